@@ -1,4 +1,4 @@
-/** Where on the page somebody is. It stands behind the # of the address, so that a link leads there, and "back" goes back. */
+/** Client-side routing. The current view and znode are kept in the URL fragment, so links and the Back button work. */
 import { signal } from "@preact/signals";
 
 export const VIEWS = ["nodes", "search", "watch", "locks", "clients", "ensemble"] as const;
@@ -6,7 +6,7 @@ export type View = (typeof VIEWS)[number];
 
 export interface Place {
   readonly view: View;
-  /** Of a node. */
+  /** The path of the selected znode. */
   readonly path: string;
 }
 
@@ -16,7 +16,7 @@ function placeOf(hash: string): Place {
   try {
     path = decodeURIComponent(rest) || "/";
   } catch {
-    // Typed by hand.
+    // A hand-typed URL may have invalid percent-encoding. Fall back to the root.
   }
   return { view: VIEWS.find((each) => each === view) ?? "nodes", path };
 }

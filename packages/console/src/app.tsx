@@ -1,4 +1,3 @@
-/** The frame of the page: what there is to see, who looks, and whether the gateway answers. */
 import { Keyboard, LogIn, LogOut, Moon, Sun } from "lucide-preact";
 import { linkTo, linkToNode, place, VIEWS, type View } from "./address.ts";
 import { ClientsPage } from "./clients/clients-page.tsx";
@@ -26,18 +25,19 @@ const names: Readonly<Record<View, string>> = {
   ensemble: "Ensemble",
 };
 
-/** The others are about all of it. */
+/** Views that show the tree in a sidebar. The other views cover the entire ensemble. */
 const WITH_TREE: ReadonlySet<View> = new Set(["nodes", "search", "watch", "locks"]);
 
+/** The application shell: navigation, the signed-in user, a connection warning and the current view. */
 export function App() {
   const { view, path } = place.value;
-  const silent = isReachable.value ? "No server answers the gateway" : "The gateway does not answer";
+  const silent = isReachable.value ? "The gateway cannot reach any server" : "The gateway is unreachable";
   return (
     <>
       <Header />
       {!(isReachable.value && visitor.value.isConnected) && (
         <p class="banner" role="alert">
-          {silent}. What you see may be old; the page goes on by itself.
+          {silent}. The data shown may be stale. Reconnecting automatically.
         </p>
       )}
       <div class={WITH_TREE.has(view) ? "body" : "body wide"}>
@@ -117,7 +117,7 @@ function Header() {
   );
 }
 
-/** Tells production from staging, and leads from one to the other. */
+/** Shows the name of this ensemble, such as production or staging, and links to the other configured ensembles. */
 function EnsembleChoice() {
   const { ensembles } = visitor.value;
   const here = ensembles.find(({ url }) => url === null)?.name ?? "";

@@ -1,4 +1,4 @@
-/** Puts the page together when a browser has loaded it. */
+/** The browser entry point of the console. */
 import { h, render } from "preact";
 import { App } from "./app.tsx";
 import { followVisitor } from "./gateway/visitor.ts";

@@ -1,22 +1,22 @@
-/** Single keys for what is done often. Each presses the button or link that names it in `aria-keyshortcuts`. */
+/** Keyboard shortcuts. Each key activates the element that names it in `aria-keyshortcuts`. */
 import { Dialog } from "./parts/dialog.tsx";
 
 const KEYS = {
-  "1 … 6": "The views, in their order",
-  t: "To the tree",
-  "↑ ↓ ← →": "Move in it, close and open",
-  Space: "Pick a node",
+  "1 … 6": "Switch view",
+  t: "Focus the tree",
+  "↑ ↓ ← →": "Navigate, collapse and expand",
+  Space: "Select a node",
   "/": "Type a path",
   e: "Edit the data; Ctrl-S saves",
   n: "New child",
   m: "Copy, move or rename",
   Delete: "Delete, after a preview",
   h: "History",
-  "?": "This list",
+  "?": "Show this list",
 };
 
 export function pressShortcut(event: KeyboardEvent): void {
-  // The editor lies in a shadow root.
+  // Use the composed path, because the editor is inside a shadow root.
   const [target] = event.composedPath();
   const isTaken =
     target instanceof Element && target.closest("input, textarea, select, dialog, [contenteditable=true]");

@@ -1,4 +1,4 @@
-/** Identities are ZooKeeper's own: a user and a password of its scheme `digest`, or a token. */
+/** Signs in with a ZooKeeper identity: a user and password for the `digest` scheme, or a token. */
 import { useState } from "preact/hooks";
 import { signIn } from "./gateway/visitor.ts";
 import { Dialog } from "./parts/dialog.tsx";
@@ -24,8 +24,7 @@ export function SignInDialog() {
         />
       </label>
       <p class="muted">
-        As in <code>addauth digest user:password</code>. ZooKeeper cannot say whether a password is right: what its
-        nodes allow you shows it.
+        Equivalent to <code>addauth digest user:password</code>. ZooKeeper accepts any password; a wrong one shows only as denied permissions.
       </p>
       <label class="field">
         Or a token

@@ -1,7 +1,3 @@
-/**
- * One session with ZooKeeper for each identity that asks: requests with the same credentials share it, those without any
- * share another. ZooKeeper itself judges what they may do.
- */
 
 import { createHash } from "node:crypto";
 import { type ClientOptions, ZooKeeper } from "@vivarium/client";
@@ -14,28 +10,34 @@ import { Problem } from "./problem.ts";
 export interface AccountsOptions {
   readonly connectString: string;
   readonly client: ClientOptions;
-  /** Identities at a time, beside those who prove none. */
+  /** The maximum number of identities with a session, not counting anonymous callers. */
   readonly maxIdentities: number;
   readonly feedPool: FeedPool;
   readonly inside: Inside | undefined;
 }
 
-/** The way into a server of this process, which takes the gateway's word for a caller's certificate and address. */
+/**
+ * The connection to a server in the same process. That server trusts the address and certificate that the gateway
+ * reports for a caller.
+ */
 export interface Inside {
   readonly network: InsideNetwork;
-  /** True: each address is an identity, with a session of its own. False: only 127.0.0.1 and ::1 are passed on. */
+  /**
+   * If true, each caller address is a separate identity with its own session. If false, only 127.0.0.1 and ::1 are
+   * passed on.
+   */
   readonly passesAddresses: boolean;
 }
 
-/** Each try costs the servers a session: who insists on a bad token is refused here meanwhile. */
+/** Each attempt creates a session on the servers, so credentials that failed are not tried again within this time. */
 const RETRY_MS = 5000;
 const THIS_MACHINE = ["127.0.0.1", "::1"];
 
-/** Somebody's session. */
+/** The ZooKeeper session and event feeds of one identity. */
 export class Account {
   readonly zk: ZooKeeper;
   readonly feeds: Feeds;
-  /** Requests under way. */
+  /** The number of requests in flight. */
   users = 0;
   readonly #sinceMs: number;
 
@@ -45,7 +47,7 @@ export class Account {
     this.feeds = new Feeds(zk, feedPool);
   }
 
-  /** True: it will never have a session again, and it is time for another try. */
+  /** Whether the session has failed permanently and the retry delay has passed. */
   get isOver(): boolean {
     const { state, ports } = this.zk;
     return (state === "authFailed" || state === "closed") && ports.clock.monotonicMs() > this.#sinceMs + RETRY_MS;
@@ -67,6 +69,10 @@ const EVICTION: EvictionPolicy<Known> = {
   own: (known) => known.findLast(({ account }) => account.feeds.isRead),
 };
 
+/**
+ * Keeps one ZooKeeper session per caller identity. Requests with the same credentials share a session, and so do
+ * anonymous requests. The gateway makes no access decisions: the servers enforce the ACLs.
+ */
 export class Accounts {
   readonly #options: AccountsOptions;
   /** For callers without credentials, by the few addresses that are shared. They are not in the pool. */
@@ -81,7 +87,10 @@ export class Accounts {
     this.#anonymousAt(options.inside === undefined ? UNKNOWN_ADDRESS : "127.0.0.1");
   }
 
-  /** The session for these credentials. While it has `users`, it is not evicted as idle. @throws Problem 401 or 503 */
+  /**
+   * Returns the account for these credentials. It is not evicted as idle while it has requests in flight.
+   * @throws Problem 401 or 503
+   */
   of(authorization: string | undefined, caller: Caller): Account {
     const identity = identityOf(authorization);
     const guest = this.#guestOf(caller);
@@ -112,12 +121,18 @@ export class Accounts {
     return account;
   }
 
-  /** A session that nobody shares. @throws Problem 401 */
+  /**
+   * Opens a session that is not shared with other callers.
+   * @throws Problem 401
+   */
   openOwn(authorization: string | undefined, caller: Caller, sessionTimeoutMs: number): Account {
     return this.#connect(identityOf(authorization), this.#guestOf(caller), { sessionTimeoutMs, renewSession: false });
   }
 
-  /** What the server is told of a caller. It never gets an address that is not its own, such as 127.0.0.1. */
+  /**
+   * Returns the caller's origin as reported to the server. A remote caller never inherits another address, such as
+   * 127.0.0.1.
+   */
   #guestOf(caller: Caller): Guest {
     const { inside } = this.#options;
     if (inside === undefined) return { address: UNKNOWN_ADDRESS, security: undefined };
@@ -157,13 +172,16 @@ export class Accounts {
   }
 }
 
-/** What is proven to ZooKeeper, and by which of its schemes. */
+/** Credentials for a ZooKeeper authentication scheme. */
 export interface Identity {
   readonly scheme: "digest" | "token";
   readonly auth: string;
 }
 
-/** Undefined for who proves nothing. */
+/**
+ * Parses an `Authorization` header. Returns undefined if there is none.
+ * @throws Problem 401 if the header is malformed or unsupported
+ */
 export function identityOf(authorization: string | undefined): Identity | undefined {
   if (authorization === undefined) return undefined;
   const token = /^bearer +([\w.~+/=-]+)$/i.exec(authorization)?.[1];
@@ -172,6 +190,6 @@ export function identityOf(authorization: string | undefined): Identity | undefi
   const auth = Buffer.from(credentials ?? "", "base64").toString("utf8");
   if (auth.includes(":")) return { scheme: "digest", auth };
   const detail =
-    "Only Basic credentials, user and password of ZooKeeper's scheme digest, and Bearer tokens of its scheme token are understood.";
+    "Unsupported Authorization header. Send Basic credentials for ZooKeeper's digest scheme, or a Bearer token for its token scheme.";
   throw new Problem(401, detail);
 }

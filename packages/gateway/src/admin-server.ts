@@ -11,7 +11,7 @@ export interface AdminQuestion {
   readonly caller: Guest;
 }
 
-/** Runs an admin command of the server in this process. `CommandRunner.run` of @vivarium/admin has this shape. */
+/** Runs an admin command of the server in this process. Matches the server's `CommandRunner.run`. */
 export type RunAdminCommand = (request: {
   readonly name: string;
   readonly method: "GET" | "POST";
@@ -45,11 +45,14 @@ export class AdminServer {
     this.#commands = commands;
   }
 
-  /** @throws Problem */
+  /**
+   * Runs a command and returns its JSON response.
+   * @throws Problem
+   */
   async ask(question: AdminQuestion): Promise<Record<string, unknown>> {
     const commands = this.#commands;
     if (commands === undefined) {
-      const detail = "This gateway knows no admin server, which could do that. See --admin in docs/http.md.";
+      const detail = "This operation needs an admin server, and the gateway has none configured. See --admin in docs/http.md.";
       throw new Problem(501, detail, { members: { code: "NOADMIN" } });
     }
     const asking = typeof commands === "string" ? askOverHttp(commands, question) : askInProcess(commands, question);
@@ -57,7 +60,7 @@ export class AdminServer {
     if (status === 200 && (data["error"] ?? null) === null) return data;
     const error = data["error"] ?? data["detail"] ?? `status ${status}`;
     if (status === 401 || status === 403) throw new Problem(403, `${error}.`, { members: { code: "NOAUTH" } });
-    throw new Problem([400, 404, 429, 503].includes(status) ? status : 502, `The admin server says: ${error}.`);
+    throw new Problem([400, 404, 429, 503].includes(status) ? status : 502, `The admin command failed: ${error}.`);
   }
 }
 
@@ -76,14 +79,17 @@ function askInProcess(run: RunAdminCommand, question: AdminQuestion): Promise<Ad
   });
 }
 
-/** Forwards only the credentials: the admin port would take the gateway's address for the caller's. */
+/**
+ * Forwards only the credentials. They are required, because the admin port sees the gateway's address instead of the
+ * caller's.
+ */
 async function askOverHttp(
   url: string,
   { command, method, query, authorization }: AdminQuestion,
 ): Promise<AdminAnswer> {
   const identity = identityOf(authorization);
   if (identity === undefined || !/^[!-~]+$/.test(identity.auth)) {
-    const detail = "This needs an administrator: a token, or a user name and password in ASCII without spaces.";
+    const detail = "This operation needs administrator credentials: a token, or a user name and password in ASCII without spaces.";
     throw new Problem(401, detail, { members: { code: "NOAUTH" } });
   }
   const response = await fetch(`${url}/${command}?${new URLSearchParams(query)}`, {
@@ -91,7 +97,7 @@ async function askOverHttp(
     headers: { authorization: `${identity.scheme} ${identity.auth}` },
     signal: AbortSignal.timeout(TIMEOUT_MS),
   }).catch((error: Error) => {
-    throw new Problem(502, `The admin server ${url} does not answer: ${error.message}.`);
+    throw new Problem(502, `The admin server ${url} is unreachable: ${error.message}.`);
   });
   const data = await response.json().catch(() => ({ error: `status ${response.status}, and the body is not JSON` }));
   return { status: response.status, data: data as Record<string, unknown> };

@@ -1,6 +1,7 @@
 /**
- * If-Match and If-None-Match as compare-and-set. An ETag holds the mzxid and the version of the data. A server compares
- * only versions, so the mzxid is compared before: it tells a node that was deleted and made again.
+ * Conditional requests (If-Match and If-None-Match) as compare-and-set. An ETag holds the znode's mzxid and data
+ * version. The server compares only the version, so the gateway first compares the mzxid to detect a znode that was
+ * deleted and recreated.
  */
 import { BadVersionError, NodeExistsError, NoNodeError, type Stat, type ZooKeeper } from "@vivarium/client";
 import { etagOf, statHeaders, statJson } from "./node-json.ts";
@@ -8,21 +9,27 @@ import { Problem } from "./problem.ts";
 
 const ANY_VERSION = -1;
 
-/** Whether what the reader has is what there is. A proxy that compresses marks ETags as weak, which changes nothing here. */
+/** Whether one of the listed ETags matches the znode. Weak ETags match too, because compressing proxies weaken them. */
 export function isKnown(ifNoneMatch: string | undefined, stat: Stat): boolean {
   if (ifNoneMatch === undefined) return false;
   const tags = ifNoneMatch.split(",").map((tag) => tag.trim().replace(/^W\//, ""));
   return tags.includes("*") || tags.includes(etagOf(stat));
 }
 
-/** If-None-Match of a write: only `*` makes sense, "if there is none". */
+/**
+ * Whether a write has `If-None-Match: *`, which means create only.
+ * @throws Problem 412 for any other value
+ */
 export function wantsNone(ifNoneMatch: string | undefined): boolean {
   if (ifNoneMatch === undefined) return false;
   if (ifNoneMatch.trim() === "*") return true;
-  throw new Problem(412, "If-None-Match of a write can only be *: write if there is no such node.");
+  throw new Problem(412, "If-None-Match on a write must be *, which creates the node only if it does not exist.");
 }
 
-/** Runs a write for the version that `ifMatch` names. What is there instead comes with the refusal. @throws Problem 412 */
+/**
+ * Runs a write conditionally on `ifMatch`.
+ * @throws Problem 412, with the znode's current Stat
+ */
 export async function ifMatches<T>(
   { zk, path, ifMatch }: { zk: ZooKeeper; path: string; ifMatch: string | undefined },
   write: (version: number) => Promise<T>,
@@ -36,7 +43,10 @@ export async function ifMatches<T>(
   }
 }
 
-/** Runs a write that only makes sense for a node that is not there. @throws Problem 412 */
+/**
+ * Runs a create that requires the znode not to exist.
+ * @throws Problem 412
+ */
 export async function ifAbsent<T>(zk: ZooKeeper, path: string, write: () => Promise<T>): Promise<T> {
   try {
     return await write();
@@ -50,10 +60,10 @@ async function versionOf(zk: ZooKeeper, path: string, ifMatch: string): Promise<
   if (ifMatch === "*") return ANY_VERSION;
   const version = /^(?:W\/)?"\d+\.(-?\d+)"$/.exec(ifMatch)?.[1];
   if (version === undefined) {
-    throw new Problem(412, `If-Match ${ifMatch} is no ETag of this gateway: send the one that came with the node.`);
+    throw new Problem(412, `If-Match ${ifMatch} is not a valid ETag: send the one returned with the node.`);
   }
   if (isKnown(ifMatch, await present(zk, path))) return Number(version);
-  // The server in use may be behind the one that the ETag comes from.
+  // This server may lag behind the server that produced the ETag.
   await zk.sync(path);
   if (isKnown(ifMatch, await present(zk, path))) return Number(version);
   throw await unmet(zk, path);
@@ -67,8 +77,8 @@ async function present(zk: ZooKeeper, path: string): Promise<Stat> {
 
 async function unmet(zk: ZooKeeper, path: string): Promise<Problem> {
   const stat = await zk.exists(path);
-  if (stat === null) return new Problem(412, `There is no node ${path}.`, { members: { code: "NONODE", path } });
-  return new Problem(412, `Node ${path} is not what the request expects; its ETag is ${etagOf(stat)}.`, {
+  if (stat === null) return new Problem(412, `Node ${path} does not exist.`, { members: { code: "NONODE", path } });
+  return new Problem(412, `Node ${path} does not match the precondition; its current ETag is ${etagOf(stat)}.`, {
     members: { code: "BADVERSION", path, stat: statJson(stat) },
     headers: statHeaders(stat),
   });

@@ -14,7 +14,7 @@ async function openBedWithConsole(t: TestContext, mayChange: boolean): Promise<B
 
 const ownPage = ({ gateway }: Bed) => ({ origin: `http://127.0.0.1:${gateway.port}` });
 
-test("the page may run its own scripts and nothing else", async (t) => {
+test("the console is served with a strict Content Security Policy, and path traversal fails", async (t) => {
   const bed = await openBedWithConsole(t, true);
   const page = await bed.ask("GET", "/");
   assert.equal(await page.text(), "<p>page</p>");
@@ -23,7 +23,7 @@ test("the page may run its own scripts and nothing else", async (t) => {
   assert.equal((await bed.ask("GET", "/console/%2e%2e%2fpackage.json")).status, 404);
 });
 
-test("a console that only looks may change nothing, whoever has signed in; programs may", async (t) => {
+test("a read-only console cannot write, but other HTTP clients can", async (t) => {
   const bed = await openBedWithConsole(t, false);
   const headers = ownPage(bed);
   assert.deepEqual(await refusalOf(await bed.ask("PUT", "/v1/nodes/a", { headers, body: "1" })), {
@@ -40,7 +40,7 @@ test("a console that only looks may change nothing, whoever has signed in; progr
   await events.body?.cancel();
 });
 
-test("who has signed in reads what the ACL allows, until the sign-out", async (t) => {
+test("a signed-in user has the permissions of that identity until signing out", async (t) => {
   const bed = await openBedWithConsole(t, true);
   const headers = ownPage(bed);
   const owner = { authorization: `Basic ${btoa("anna:secret")}` };

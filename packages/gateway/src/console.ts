@@ -1,4 +1,4 @@
-/** The console: a page of this gateway, whose files another room makes. It has no rights but those of who looks at it. */
+/** An entry in the console's ensemble selector. */
 
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
@@ -8,33 +8,33 @@ import { Problem } from "./problem.ts";
 
 export interface NamedEnsemble {
   readonly name: string;
-  /** Of its gateway; null for the one behind this gateway. */
+  /** The URL of the ensemble's gateway, or null for this gateway. */
   readonly url: string | null;
 }
 
 export interface ConsoleOptions {
-  /** Where its files are; an absolute path. */
+  /** The absolute path of the console's static files. */
   readonly folder: string;
-  /** False: the console may only look, whoever has signed in. */
+  /** If false, the console is read-only for every user. */
   readonly mayChange: boolean;
-  /** What this ensemble is called, and others, that are a click away. Default none. */
+  /** The name of this ensemble, and links to others. Default none. */
   readonly ensembles?: readonly NamedEnsemble[];
 }
 
 const ADDRESS = "/console/";
-/** Beside a file may lie the same, compressed; the smallest first. */
+/** File extensions of precompressed variants by content encoding, smallest first. */
 const ENDINGS = Object.entries({ br: ".br", gzip: ".gz", "": "" });
 
-/** Its own scripts and styles, and nothing from anywhere else. */
+/** The Content Security Policy: only same-origin scripts, styles and connections. */
 const POLICY = [
   "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; connect-src 'self'",
   "frame-ancestors 'none'; base-uri 'none'; form-action 'none'",
 ].join("; ");
 
-/** For "/" and all below /console. */
+/** Serves the console's static files below /console/. The console has only the permissions of its user. */
 export function consolePage({ folder }: ConsoleOptions): Page {
   return async ({ req: { path } }, { header }) => {
-    // A browser that comes to the port by itself is somebody who wants to see something.
+    // Redirect "/" and "/console" to the console.
     if (!path.startsWith(ADDRESS)) return { status: 302, headers: { location: ADDRESS } };
     const name = path.slice(ADDRESS.length) || "index.html";
     const accepted = ENDINGS.filter(([encoding]) => (header("accept-encoding") ?? "").includes(encoding));
@@ -42,12 +42,12 @@ export function consolePage({ folder }: ConsoleOptions): Page {
       const body = await readFile(join(folder, name + ending)).catch(() => undefined);
       if (body !== undefined) return { status: 200, headers: headersOf(name, encoding), body, policy: POLICY };
     }
-    throw new Problem(404, `The console has no file ${path}. Load ${ADDRESS} again.`);
+    throw new Problem(404, `The console has no file ${path}. Reload ${ADDRESS}.`);
   };
 }
 
 function headersOf(name: string, encoding: string): Record<string, string> {
-  // Files whose names tell what is in them never change.
+  // Files with a content hash in their name are immutable.
   const isNamedByContent = /-[A-Z0-9]{8}\.\w+$/.test(name);
   return {
     "content-type": getMimeType(name) ?? "application/octet-stream",

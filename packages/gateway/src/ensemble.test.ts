@@ -11,7 +11,7 @@ interface Clients {
   readonly problems: string[];
 }
 
-test("the server tells how it is, what it counts, and of its clients with what is theirs", async (t) => {
+test("the ensemble endpoints report server state, metrics, and clients with their ephemeral nodes", async (t) => {
   const { ask, server } = await openBed(t);
   const get = async <T>(address: string) => (await (await ask("GET", address)).json()) as T;
   const { id } = (await (await ask("POST", "/v1/sessions", { body: "{}" })).json()) as { id: string };
@@ -32,7 +32,7 @@ test("the server tells how it is, what it counts, and of its clients with what i
   const one = await get<{ ephemerals: string[]; watches: string[] }>(`/v1/ensemble/clients/${clients[0]?.session}`);
   assert.deepEqual([one.ephemerals, one.watches], [["/mine"], []]);
   assert.equal((await ask("GET", "/v1/ensemble/clients/0x1")).status, 404);
-  // Only an admin server ends sessions, and here is none.
+  // Closing a session needs an admin server, and this gateway has none.
   assert.equal((await refusalOf(await ask("DELETE", `/v1/ensemble/clients/${clients[0]?.session}`))).status, 501);
 });
 
@@ -54,7 +54,7 @@ test("paths from four-letter words are shown only to callers that may list their
   assert.deepEqual(await seenBy({}), [0, ["/open"], []]);
 });
 
-test("a caller whose session cannot be confirmed gets no answer to a four-letter word", async (t) => {
+test("a caller whose session cannot be confirmed gets no four-letter word output", async (t) => {
   const { server } = await openBed(t);
   const servers = new Servers({ connectString: server.connectString, tls: undefined, now: () => 0 });
   const [open, closed] = [await server.connect(), await server.connect()];

@@ -33,7 +33,7 @@ async function take(
 const short = ({ type, path, text }: Change) => [type, path, ...(text === undefined ? [] : [text])].join(" ");
 const put = ({ ask }: Bed, path: string, body: string) => ask("PUT", `/v1/nodes${path}?parents=true`, { body });
 
-test("a stream tells each change below a node with what the node has become", async (t) => {
+test("a recursive stream reports each change in the subtree", async (t) => {
   const bed = await openBed(t);
   await put(bed, "/a", "0");
   const events = eventsOf(await bed.ask("GET", "/v1/events/a?recursive=true"));
@@ -52,7 +52,7 @@ test("a stream tells each change below a node with what the node has become", as
   await events.return();
 });
 
-test("who comes back with the last id gets what happened meanwhile, once", async (t) => {
+test("a client that reconnects with Last-Event-ID gets each missed event once", async (t) => {
   const bed = await openBed(t);
   await put(bed, "/a", "0");
   const first = eventsOf(await bed.ask("GET", "/v1/events/a"));
@@ -69,11 +69,11 @@ test("who comes back with the last id gets what happened meanwhile, once", async
     told.map(({ type }) => type),
     ["ready", "dataChanged", "dataChanged"],
   );
-  assert.equal(told[0]?.id, seen?.id, "until the next event, this is where the reader stands");
+  assert.equal(told[0]?.id, seen?.id, "the ready event repeats the reader's position");
   await again.return();
 });
 
-test("a zxid from long ago is answered by a gap, unless the node itself shows that nothing has happened", async (t) => {
+test("resuming from an old zxid yields a gap, unless the node's Stat shows no change", async (t) => {
   const bed = await openBed(t);
   await put(bed, "/a", "0");
   const { next } = (await (await bed.ask("GET", "/v1/events/a?wait=0")).json()) as { next: string };
@@ -88,7 +88,7 @@ test("a zxid from long ago is answered by a gap, unless the node itself shows th
   assert.deepEqual(await poll(`/v1/events/?recursive=true&wait=0&since=${zxid}`), ["gap /"]);
 });
 
-test("a long poll is answered by the next change", async (t) => {
+test("a long poll returns on the next change", async (t) => {
   const bed = await openBed(t);
   await put(bed, "/a", "0");
   const { next } = (await (await bed.ask("GET", "/v1/events/a?wait=0")).json()) as { next: string };
@@ -98,7 +98,7 @@ test("a long poll is answered by the next change", async (t) => {
   assert.deepEqual(events.map(short), ["dataChanged /a 1"]);
 });
 
-test("streams beyond the limit are refused, and a place is free again when its reader has gone", async (t) => {
+test("streams beyond the limit are rejected until a reader disconnects", async (t) => {
   const bed = await openBed(t, { maxStreams: 1 });
   const stopping = new AbortController();
   const open = await bed.ask("GET", "/v1/events/", { signal: stopping.signal });
@@ -112,7 +112,7 @@ test("streams beyond the limit are refused, and a place is free again when its r
   assert.equal(status, 200);
 });
 
-test("what happened between reading a directory and listening to it is told", async (t) => {
+test("a change between listing a node and subscribing to it is reported as a gap", async (t) => {
   const bed = await openBed(t);
   for (const path of ["/here", "/there"]) await put(bed, path, "0");
   const zxid = Number((await bed.ask("GET", "/v1/children/here")).headers.get("zookeeper-zxid"));
@@ -124,7 +124,7 @@ test("what happened between reading a directory and listening to it is told", as
   await events.return();
 });
 
-test("one stream tells of many nodes, and a busy one silences no other", async (t) => {
+test("one stream covers several nodes, and a busy node does not starve the others", async (t) => {
   const bed = await openBed(t);
   for (const path of ["/busy", "/calm"]) await put(bed, path, "0");
   const paths = JSON.stringify({ paths: ["/busy", "/calm", "/none"] });

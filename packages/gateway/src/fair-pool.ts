@@ -1,6 +1,6 @@
 /** Which entries of a full {@link FairPool} may be evicted. Each function gets one client's entries, oldest first. */
 export interface EvictionPolicy<T> {
-  /** An entry whose loss costs its owner nothing. It yields to every client. */
+  /** An entry whose loss costs its owner nothing. It can be evicted for any client. */
   idle?(entries: readonly T[]): T | undefined;
   /** An entry to take from a client that holds more than an equal share. */
   surplus?(entries: readonly T[]): T | undefined;

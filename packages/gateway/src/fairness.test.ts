@@ -1,4 +1,4 @@
-// One address must not take a whole pool of the gateway.
+// One client address must not be able to exhaust any of the gateway's pools.
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { MemoryBudget } from "@vivarium/core/runtime";
@@ -58,7 +58,7 @@ for (const user of [USER, ATTACKER]) {
   });
 }
 
-test("sign-ins that are in use yield to another address, and to their own only when they are stale", () => {
+test("sign-ins in use can be evicted for another address, and for the same address only when stale", () => {
   let nowMs = 0;
   const signIns = new SignIns(3, () => nowMs, new MemoryBudget());
   const open = (client: string) => signIns.open(client, { user: client, authorization: "" }, false);
@@ -89,7 +89,7 @@ test("one address gets half of the sessions, on both interfaces", async (t) => {
   assert.deepEqual(statuses, [201, 201, 503, 201, 503]);
 });
 
-test("a session that was never used yields, and one that was used does not", async (t) => {
+test("an unused session can be evicted, and a used one cannot", async (t) => {
   const server = await TestServer.start({ time: "virtual" });
   t.after(() => server.stop());
   const feedPool = new FeedPool({ maxStreams: 1, maxJournalBytes: 1, budget: new MemoryBudget() });

@@ -1,3 +1,3 @@
-/** HTTP for applications that use ZooKeeper: its tree as URLs, its changes as live events. */
+/** The HTTP gateway: a REST API for znodes, with changes as server-sent events. */
 export type { ConsoleOptions } from "./console.ts";
 export { type Gateway, type GatewayOptions, openGateway, type TlsLayer } from "./open-gateway.ts";

@@ -12,7 +12,7 @@ interface Report {
   readonly deadlocks: { waitsFor: string }[][];
 }
 
-test("one session holds a lock, the next gets it when it is given back, with a higher token", async (t) => {
+test("a released lock passes to the next session with a higher fencing token", async (t) => {
   const bed = await openBed(t);
   const [one, two] = [await sessionOf(bed), await sessionOf(bed)];
   const first = (await (await bed.ask("POST", "/v1/locks/jobs/a", { headers: one })).json()) as { token: number };
@@ -29,7 +29,7 @@ test("one session holds a lock, the next gets it when it is given back, with a h
   assert.equal((await bed.ask("POST", "/v1/locks/jobs/a")).status, 400);
 });
 
-test("who waits in a circle is found, and a queue is no lock", async (t) => {
+test("a deadlock is detected, and a queue is not reported as a lock", async (t) => {
   const bed = await openBed(t);
   const [one, two] = [await sessionOf(bed), await sessionOf(bed)];
   await bed.ask("POST", "/v1/nodes/queue?prefix=item-&parents=true", { body: "" });
@@ -56,7 +56,7 @@ test("who waits in a circle is found, and a queue is no lock", async (t) => {
   assert.equal((await waits[0])?.status, 200);
 });
 
-test("who goes away leaves the line, and whose session ends while it waits is told", async (t) => {
+test("a waiter that disconnects leaves the queue, and one whose session closes gets 410", async (t) => {
   const bed = await openBed(t);
   const [one, two] = [await sessionOf(bed), await sessionOf(bed)];
   const untilWaiting = async (count: number) => {

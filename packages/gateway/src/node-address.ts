@@ -1,31 +1,33 @@
-/** A znode's path as part of an address, and back. */
+/** Converts between znode paths and URL paths. */
 import { Problem } from "./problem.ts";
 
-/** Each name is encoded by itself. */
+/** Returns the URL path of a znode, percent-encoding each name. */
 export function addressOf(prefix: string, path: string): string {
   return path === "/" ? `${prefix}/` : prefix + path.split("/").map(encodeURIComponent).join("/");
 }
 
-/** The path of a child. */
 export function childOf(path: string, name: string): string {
   return `${path === "/" ? "" : path}/${name}`;
 }
 
-/** What follows the prefix of a route. A slash may be written as %2F, too: no name contains one. */
+/**
+ * Decodes the part of a URL path after the route's prefix. %2F is accepted as a slash, because no znode name contains
+ * one.
+ */
 export function pathOf(rest: string): string {
   if (rest === "") return "/";
   if (!rest.includes("%")) return rest;
   try {
     return decodeURIComponent(rest);
   } catch {
-    throw new Problem(400, "The address is not well encoded: a % must be written as %25, other characters as UTF-8.");
+    throw new Problem(400, "The URL has invalid percent-encoding: write % as %25, and encode other characters as UTF-8.");
   }
 }
 
 const letter = "\\u0020-\\u002d\\u0030-\\u007e\\u00a0-\\ud7ff\\uf900-\\uffef";
-/** No name is empty, "." or "..". */
+/** A znode name, which must not be empty, "." or "..". */
 const name = `(\\.{0,2}[${letter}][${letter}.]*|\\.{3,}[${letter}.]*)`;
-/** What a path looks like, for documents: ZooKeeper's client says better what is wrong with one. */
+/** Path patterns for the OpenAPI document only. The ZooKeeper client validates paths, with better error messages. */
 export const NODE_PATH = {
   belowRoot: `^(/${name})+$`,
   withoutSlash: `^${name}(/${name})*$`,

@@ -1,14 +1,14 @@
-/** How a node looks over HTTP: its Stat as one header or as JSON, its data as bytes, or within JSON as text or base64. */
+/** The HTTP representation of a znode: its Stat as a header or as JSON, and its data as text or Base64 within JSON. */
 import { isUtf8 } from "node:buffer";
 import type { Stat } from "@vivarium/client";
 import { z } from "zod";
 
-/** Changes whenever the data does, also when the node is deleted and made again. */
+/** Returns an ETag that changes with every data change, and when the znode is deleted and recreated. */
 export function etagOf({ mzxid, version }: Stat): string {
   return `"${mzxid}.${version}"`;
 }
 
-/** `Znode-Stat` is a dictionary as in RFC 9651. */
+/** Returns the ETag and `Znode-Stat` headers. `Znode-Stat` is a structured-field dictionary (RFC 9651). */
 export function statHeaders(stat: Stat): Record<string, string> {
   return { etag: etagOf(stat), "znode-stat": statText(stat) };
 }
@@ -23,20 +23,20 @@ export function statText(stat: Stat): string {
 }
 
 export const StatSchema = z.object({
-  czxid: z.int().describe("The transaction that made the node."),
-  mzxid: z.int().describe("The one that changed its data last."),
-  ctime: z.int().describe("When it was made: milliseconds since 1970."),
-  mtime: z.int().describe("When its data changed last."),
-  version: z.int().describe("How often its data has changed."),
-  cversion: z.int().describe("How often its children have changed."),
-  aversion: z.int().describe("How often its ACL has changed."),
-  ephemeralOwner: z.string().describe("The session that it ends with, in hexadecimal; 0x0 for none."),
+  czxid: z.int().describe("The zxid of the transaction that created the node."),
+  mzxid: z.int().describe("The zxid of the last change to its data."),
+  ctime: z.int().describe("Creation time, as Unix time in milliseconds."),
+  mtime: z.int().describe("Time of the last change to its data, as Unix time in milliseconds."),
+  version: z.int().describe("The number of changes to its data."),
+  cversion: z.int().describe("The number of changes to its children."),
+  aversion: z.int().describe("The number of changes to its ACL."),
+  ephemeralOwner: z.string().describe("The ID of the owning session in hexadecimal, or 0x0 if the node is not ephemeral."),
   dataLength: z.int().describe("Bytes."),
   numChildren: z.int(),
-  pzxid: z.int().describe("The transaction that changed its children last."),
+  pzxid: z.int().describe("The zxid of the last change to its children."),
 });
 
-/** A session's id has 64 bits, more than a number of JSON can be trusted with. */
+/** Formats a session ID as hexadecimal text, because JSON numbers cannot hold 64 bits reliably. */
 export const sessionText = (id: bigint): string => (id === 0n ? "0x0" : `0x${BigInt.asUintN(64, id).toString(16)}`);
 
 export function statJson(stat: Stat): z.output<typeof StatSchema> {
@@ -44,11 +44,11 @@ export function statJson(stat: Stat): z.output<typeof StatSchema> {
 }
 
 export const dataShape = {
-  text: z.string().optional().describe("The data, where it is UTF-8."),
-  base64: z.base64().optional().describe("The data, where it is not."),
+  text: z.string().optional().describe("The data, if it is valid UTF-8."),
+  base64: z.base64().optional().describe("The data in Base64, if it is not valid UTF-8."),
 };
 
-/** Neither for a node that has null for data. */
+/** Encodes data for JSON. Null data has neither field. */
 export function dataJson(data: Buffer | null): { text?: string; base64?: string } {
   if (data === null) return {};
   return isUtf8(data) ? { text: data.toString("utf8") } : { base64: data.toString("base64") };

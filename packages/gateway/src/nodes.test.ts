@@ -5,7 +5,7 @@ import { openBed, refusalOf } from "./testing/bed.ts";
 
 const PROBLEM = "application/problem+json";
 
-test("a node is made, read, changed and deleted at its address, byte for byte", async (t) => {
+test("a node is created, read, updated and deleted, and its data is preserved byte for byte", async (t) => {
   const { ask, server } = await openBed(t);
   const bytes = new Uint8Array(256).map((_, index) => index);
   const made = await ask("PUT", "/v1/nodes/a/%E2%82%AC%2Fb%20c?parents=true", { body: bytes });
@@ -30,24 +30,24 @@ test("a node is made, read, changed and deleted at its address, byte for byte", 
   assert.deepEqual(server.dump(), {});
 });
 
-test("If-Match writes what the reader has seen and nothing else, also when the node was made again", async (t) => {
+test("If-Match rejects a write after the node was changed or recreated", async (t) => {
   const { ask } = await openBed(t);
   const first = (await ask("PUT", "/v1/nodes/a", { body: "1" })).headers.get("etag") ?? "";
   const write = (etag: string, body: string) => ask("PUT", "/v1/nodes/a", { body, headers: { "if-match": etag } });
   const second = await write(first, "2");
   assert.equal(second.status, 204);
   const late = await write(first, "3");
-  assert.equal(late.headers.get("etag"), second.headers.get("etag"), "a refusal tells what there is");
+  assert.equal(late.headers.get("etag"), second.headers.get("etag"), "the error has the current ETag");
   assert.deepEqual(await refusalOf(late), { status: 412, code: "BADVERSION", type: PROBLEM });
 
   assert.equal((await ask("DELETE", "/v1/nodes/a", { headers: { "if-match": first } })).status, 412);
   assert.equal((await ask("DELETE", "/v1/nodes/a")).status, 204);
   await ask("PUT", "/v1/nodes/a", { body: "another" });
-  assert.equal((await write(first, "4")).status, 412, "the same version of another node");
+  assert.equal((await write(first, "4")).status, 412, "the recreated node has the same version");
   assert.equal(await (await ask("GET", "/v1/nodes/a")).text(), "another");
 });
 
-test("If-None-Match makes only what is missing, and spares readers what they have", async (t) => {
+test("If-None-Match makes a write create-only and a read conditional", async (t) => {
   const { ask } = await openBed(t);
   const headers = { "if-none-match": "*" };
   const made = await ask("PUT", "/v1/nodes/a", { body: "1", headers });
@@ -58,7 +58,7 @@ test("If-None-Match makes only what is missing, and spares readers what they hav
   assert.deepEqual([again.status, await again.text()], [304, ""]);
 });
 
-test("POST gives a child the next number", async (t) => {
+test("POST creates a sequential child", async (t) => {
   const { ask } = await openBed(t);
   const post = async () => (await ask("POST", "/v1/nodes/queue?prefix=item-&parents=true")).headers.get("location");
   assert.deepEqual(
@@ -67,7 +67,7 @@ test("POST gives a child the next number", async (t) => {
   );
 });
 
-test("everything below a node comes page by page, each name once", async (t) => {
+test("a recursive listing is paginated and returns each name once", async (t) => {
   const { ask, server } = await openBed(t);
   await server.seed({ "/a": "", "/a/b": "1", "/a/b/c": "2", "/a/d": "3", "/a!": "", "/e": "" });
   type Page = { children: { name: string; text?: string }[]; next?: string };
@@ -82,7 +82,7 @@ test("everything below a node comes page by page, each name once", async (t) => 
   assert.deepEqual(seen, ["a=", "a/b=1", "a/b/c=2", "a/d=3", "a!=", "e="]);
 });
 
-test("a page ends early when its data is much, and the next one goes on", async (t) => {
+test("a page ends early when its data is large, and the next page continues after it", async (t) => {
   const { ask, server } = await openBed(t);
   const names = Array.from({ length: 40 }, (_, index) => `n${String(index).padStart(2, "0")}`);
   await server.seed(Object.fromEntries(names.map((name) => [`/a/${name}`, "x".repeat(100_000)])));
@@ -97,7 +97,7 @@ test("a page ends early when its data is much, and the next one goes on", async 
   assert.deepEqual([seen, pages], [names, 3]);
 });
 
-test("a multi happens as a whole, or says which operation is at fault", async (t) => {
+test("a multi is atomic, and a failure identifies the operation", async (t) => {
   const { ask, server } = await openBed(t);
   const multi = (operations: object[]) => ask("POST", "/v1/multi", { body: JSON.stringify({ operations }) });
   const create = { op: "create", path: "/a", text: "1" };
@@ -124,7 +124,7 @@ test("a multi happens as a whole, or says which operation is at fault", async (t
   assert.deepEqual(Object.keys(server.dump()), ["/a"]);
 });
 
-test("ZooKeeper judges whoever asks by the user and password that came along", async (t) => {
+test("ACLs are checked against the request's Basic credentials", async (t) => {
   const { ask, server } = await openBed(t);
   const zk = await server.connect();
   await zk.create("/secret", "x", { acl: [digestAcl("ann", "pw"), worldAcl("c")] });
@@ -151,7 +151,7 @@ test("an ACL is read and replaced, with its own ETag", async (t) => {
   assert.equal((await ask("PUT", "/v1/nodes/a", { body: "x" })).status, 401);
 });
 
-test("who may write a node needs no permission on its parent", async (t) => {
+test("updating a node needs no permission on its parent", async (t) => {
   const { ask } = await openBed(t);
   await ask("PUT", "/v1/nodes/a/b?parents=true");
   await ask("PUT", "/v1/acl/a", { body: '{"acl":[{"scheme":"world","id":"anyone","perms":"r"}]}' });
@@ -165,7 +165,7 @@ test("a recursive delete of the root deletes nothing", async (t) => {
   assert.equal((await ask("GET", "/v1/nodes/a")).status, 200);
 });
 
-test("a multi that is refused has a code for each operation", async (t) => {
+test("a failed multi has a result code for each operation", async (t) => {
   const { ask } = await openBed(t);
   const operations = ["/a", "/none/b", "/c"].map((path) => ({ op: "create", path }));
   const refused = await ask("POST", "/v1/multi", { body: JSON.stringify({ operations }) });

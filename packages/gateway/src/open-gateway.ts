@@ -1,4 +1,3 @@
-/** The gateway's port, and its sessions with the servers behind it. What strangers can cost is bounded by name. */
 import type { Server } from "node:http";
 import type { Socket } from "node:net";
 import { getRequestListener } from "@hono/node-server";
@@ -19,62 +18,65 @@ import { Sessions } from "./sessions.ts";
 import { SignIns } from "./sign-ins.ts";
 import { WalkLimiter } from "./walk-limiter.ts";
 
-/** What makes a port speak HTTPS: `Https` of @vivarium/tls is one. */
+/** Adds TLS to an HTTP server. Implemented by the server's `Https` class. */
 export interface TlsLayer {
   layUnder(server: Server): void;
-  /** What the handshake of a connection has found out. */
+  /** Returns the TLS protocol and client certificate of a connection. */
   securityOf(socket: Socket): Security | undefined;
   close(): void;
 }
 
 export interface GatewayOptions extends ShareLimits {
-  /** The servers behind it: "host:port,host:port/chroot". */
+  /** The servers to connect to: "host:port,host:port/chroot". */
   readonly connectString: string;
-  /** Of the sessions with them: TLS, timeouts. */
+  /** Options for the gateway's ZooKeeper sessions, such as TLS and timeouts. */
   readonly client?: ClientOptions;
   /**
    * The admin commands that close sessions and read node history: a URL such as "http://127.0.0.1:8080/commands", or a
    * function in a server's process. Default none.
    */
   readonly admin?: string | RunAdminCommand | undefined;
-  /** For a gateway in a server's process. Default none: sessions go over the network. */
+  /** Set for a gateway in a server's process. By default, sessions connect over TCP. */
   readonly inside?: Inside | undefined;
-  /** Ends with the gateway. Default none: plain HTTP. */
+  /** Enables HTTPS, and is closed with the gateway. Default: plain HTTP. */
   readonly https?: TlsLayer | undefined;
-  /** Whose X-Forwarded-For is believed: addresses, or networks such as "10.0.0.0/8". Default nobody's. */
+  /** Addresses or networks, such as "10.0.0.0/8", whose X-Forwarded-For header is trusted. Default none. */
   readonly trustedProxies?: readonly string[];
-  /** Default 127.0.0.1: only for this machine. */
+  /** The address to listen on. Default 127.0.0.1. */
   readonly host?: string;
-  /** 0: any free one. */
+  /** The port to listen on, or 0 for any free port. */
   readonly port: number;
   readonly logger: Logger;
-  /** Sites whose pages may use the gateway from a browser, such as "https://console.example.com". Default none. */
+  /** Origins that may use the gateway from a browser (CORS), such as "https://console.example.com". Default none. */
   readonly allowedOrigins?: readonly string[];
   /** Further host names that clients may use, such as "zk.example.com" or "*.example.com". Default none. */
   readonly allowedHosts?: readonly string[];
-  /** A page at /console/ on which people look at the tree, and perhaps change it. Default none. */
+  /** Serves the web console at /console/. Default: no console. */
   readonly console?: ConsoleOptions | undefined;
-  /** Open HTTP connections. Beyond it, the client with the most loses one. Default 10 000. */
+  /** The maximum number of HTTP connections. At the limit, the client with the most loses one. Default 10,000. */
   readonly maxConnections?: number;
-  /** Readers of live events at a time. Default 8 000. */
+  /** The maximum number of concurrent event subscriptions. Default 8,000. */
   readonly maxStreams?: number;
-  /** Sessions held for others at a time. Default 1 000. */
+  /** The maximum number of sessions opened through the sessions endpoints. Default 1,000. */
   readonly maxSessions?: number;
-  /** The same for one address. Default half of `maxSessions`; without `inside` at most 16. */
+  /** The session limit per client address. Default half of `maxSessions`, and at most 16 without `inProcess`. */
   readonly maxSessionsPerClient?: number | undefined;
-  /** Different users at a time. Default 40, within the maxClientCnxns of a server; with `inside` 1 000. */
+  /**
+   * The maximum number of concurrent identities. Default 40, to stay within a server's maxClientCnxns, or 1,000 with
+   * `inProcess`.
+   */
   readonly maxIdentities?: number | undefined;
-  /** Of a request. Default 1 048 575, the servers' jute.maxbuffer. */
+  /** The maximum size of a request body. Default 1,048,575, the default jute.maxbuffer. */
   readonly maxBodyBytes?: number;
-  /** Of all large requests and answers that are on their way. Default 128 MiB. */
+  /** The maximum total size of large requests and responses in flight. Default 128 MiB. */
   readonly maxBufferedBytes?: number;
   /** Recent events kept for all readers together. Default 32 MiB, and never more than an eighth of `budget`. */
   readonly maxJournalBytes?: number;
-  /** Operations on whole subtrees that run at a time; more wait. Default 8. */
+  /** The maximum number of concurrent subtree operations. Further ones wait. Default 8. */
   readonly maxWalks?: number;
   /** Every buffer that a caller can grow is charged here. Default: no limit besides those above. */
   readonly budget?: MemoryBudget;
-  /** Whether /znodes/v1 may answer with JSONP. Default false. */
+  /** Whether /znodes/v1 may respond with JSONP. Default false. */
   readonly allowsJsonp?: boolean;
 }
 
@@ -83,28 +85,33 @@ export interface Gateway {
   readonly port: number;
   /** Every method and path pattern that the router serves, such as "GET /v1/acl/*". */
   readonly endpoints: readonly string[];
-  /** Ends what is under way, and the sessions with the servers. */
+  /** Aborts requests in flight, and closes the listener and all ZooKeeper sessions. */
   close(): Promise<void>;
 }
 
-/** Within which a call to ZooKeeper must be answered. */
+/** The default timeout of a ZooKeeper request. */
 const PATIENCE_MS = 10_000;
-/** File descriptors that HTTP leaves to the process: the server in it has files and clients of its own. */
+/**
+ * Asks the listener to leave as many file descriptors as it can, half of the limit, for a server in the same process.
+ */
 const HALF_OF_ALL = Number.POSITIVE_INFINITY;
 /** With the 40 identities, the sessions of one address stay below the servers' default `maxClientCnxns` of 60. */
 const SESSIONS_OVER_TCP = 16;
 const SHARED_IDENTITY =
-  "gateway: it authenticates to the servers, so every HTTP caller has the permissions of that identity. Grant it only what anonymous callers may do, or run the gateway in the server's process";
+  "gateway: the gateway has its own credentials, so every HTTP caller has the permissions of that identity. Grant it only what anonymous callers may do, or run the gateway in the server's process";
 
-/** Longer than that of common proxies, which would otherwise send a request into a connection that is closing. */
+/** Longer than the idle timeout of common proxies, which could otherwise send a request on a closing connection. */
 const IDLE_TIMEOUT_MS = 75_000;
 const REQUEST_TIMEOUT_MS = 60_000;
 
 function refuseInvalidUrl(error: unknown): Response {
-  return new Problem(400, `The address or the Host header is invalid: ${(error as Error).message}.`).toResponse();
+  return new Problem(400, `The URL or the Host header is invalid: ${(error as Error).message}.`).toResponse();
 }
 
-/** @throws the error of listening, such as EADDRINUSE; ClientOptionError */
+/**
+ * Starts an HTTP gateway. Every resource that an unauthenticated caller can consume has a limit in `options`.
+ * @throws the listener's error, such as EADDRINUSE, or ClientOptionError
+ */
 export async function openGateway(options: GatewayOptions): Promise<Gateway> {
   const { connectString, client = {}, host = "127.0.0.1", logger, inside, https } = options;
   const { maxConnections = 10_000, maxIdentities = inside === undefined ? 40 : 1000, maxBodyBytes = 0xfffff } = options;
@@ -132,7 +139,7 @@ export async function openGateway(options: GatewayOptions): Promise<Gateway> {
     shares,
     origins: { allowedOrigins: new Set(options.allowedOrigins) },
     limits: { maxBodyBytes, buffers: new BufferPool(options.maxBufferedBytes ?? 128 << 20, budget) },
-    onFault: (error, page) => faultLog.error("a fault of the gateway; please report it", { page, error }),
+    onFault: (error, page) => faultLog.error("gateway: internal error; please report it", { page, error }),
   });
   const pages = pagesOf({
     accounts,
@@ -153,7 +160,7 @@ export async function openGateway(options: GatewayOptions): Promise<Gateway> {
     handle: getRequestListener(pages.fetch, { overrideGlobalObjects: false, errorHandler: refuseInvalidUrl }),
     tls: https,
     maxConnections,
-    // A proxy's connections belong to all its clients.
+    // A proxy's connections are shared by its clients, so the per-client limit does not apply.
     maxConnectionsOf: (peer) =>
       callers.isProxy(plainAddress(peer)) ? Number.POSITIVE_INFINITY : shares.maxConnectionsOf(plainAddress(peer)),
     alwaysAdmits: false,

@@ -1,4 +1,3 @@
-/** The OpenAPI 3.1 document of a list of routes. */
 import { z } from "zod";
 import { NODE_PATH } from "./node-address.ts";
 import type { Answer, AnyRoute } from "./route.ts";
@@ -8,27 +7,28 @@ const NODE_PARAMETER = {
   in: "path",
   required: true,
   schema: { type: "string", pattern: NODE_PATH.withoutSlash },
-  description: "A znode's path without its first slash. Slashes may be written as they are.",
+  description: "The znode path without its leading slash. Slashes need not be encoded.",
 };
-/** What stands in braces in an address. */
+/** Patterns of the path parameters, by name. */
 const PARTS: Readonly<Record<string, string>> = { id: "^[0-9a-f-]{36}$", session: "^0x[0-9a-f]{1,16}$" };
 const PROBLEM = { $ref: "#/components/schemas/Problem" };
 
-/** RFC 9457, and what ZooKeeper says beside it. */
+/** Problem details (RFC 9457), extended with ZooKeeper's error information. */
 const Problem = z.looseObject({
   title: z.string(),
   status: z.int(),
-  detail: z.string().describe("What is wrong, and what to do."),
+  detail: z.string().describe("What failed, and how to fix it."),
   code: z.string().optional().describe("ZooKeeper's error code, such as NONODE."),
   path: z.string().optional(),
-  index: z.int().optional().describe("The operation of a multi that was refused."),
+  index: z.int().optional().describe("The index of the operation that made a multi fail."),
   results: z
     .array(z.object({ path: z.string(), code: z.string() }))
     .optional()
-    .describe("Of each operation of a multi that was refused."),
-  mayHaveHappened: z.boolean().optional().describe("true: no answer came, and the change may have been made."),
+    .describe("The result of each operation of a failed multi."),
+  mayHaveHappened: z.boolean().optional().describe("True if the server did not respond, so the change may have been applied."),
 });
 
+/** Generates the OpenAPI 3.1 document for a list of routes. */
 export function openApiDocument(routes: readonly AnyRoute[]): object {
   const paths: Record<string, Record<string, object>> = {};
   for (const route of routes) {
@@ -42,8 +42,8 @@ export function openApiDocument(routes: readonly AnyRoute[]): object {
     components: {
       schemas: { Problem: schemaOf(Problem) },
       securitySchemes: {
-        digest: { type: "http", scheme: "basic", description: "ZooKeeper's scheme digest." },
-        token: { type: "http", scheme: "bearer", description: "ZooKeeper's scheme token." },
+        digest: { type: "http", scheme: "basic", description: "A user name and password for ZooKeeper's digest scheme." },
+        token: { type: "http", scheme: "bearer", description: "A token for the token scheme." },
       },
     },
     security: [{}, { digest: [] }, { token: [] }],
@@ -97,7 +97,7 @@ function responseOf({ doc, schema, contentType }: Answer): object {
   return { description: doc, ...(contentType === undefined ? {} : { content: { [contentType]: {} } }) };
 }
 
-/** What a client sends, where that differs from what we make of it. */
+/** Converts a schema to JSON Schema. It describes the input that a client sends, before defaults and transforms. */
 function schemaOf(schema: z.ZodType): object {
   const { $schema: _, ...rest } = z.toJSONSchema(schema, { io: "input", unrepresentable: "any" });
   return rest;

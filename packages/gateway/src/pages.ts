@@ -1,4 +1,3 @@
-/** All that the port answers, made of the list of routes. */
 import { type Context, Hono } from "hono";
 import type { z } from "zod";
 import type { Accounts } from "./accounts.ts";
@@ -54,13 +53,14 @@ export interface PagesOptions {
   readonly signIns: SignIns;
   readonly walks: WalkLimiter;
   readonly logReads: WalkLimiter;
-  /** Whether /znodes/v1 may answer with JSONP. */
+  /** Whether /znodes/v1 may respond with JSONP. */
   readonly allowsJsonp: boolean;
-  /** Undefined: there is none. */
+  /** Undefined if the console is disabled. */
   readonly console: ConsoleOptions | undefined;
   readonly reception: Reception;
 }
 
+/** Builds the gateway's router: the /v1 routes, the OpenAPI document, Apache's REST interface and the console. */
 export function pagesOf(options: PagesOptions): Hono<Env> {
   const { accounts, sessions, reception, console, allowsJsonp } = options;
   const pages = new Hono<Env>();
@@ -86,18 +86,21 @@ export function pagesOf(options: PagesOptions): Hono<Env> {
   return pages;
 }
 
-/** Checks what is asked, and runs the route with the session that the request names, or else with the one of its user. */
+/**
+ * Creates the handler of a route. It validates the request, then runs the route in the session named by
+ * `Zookeeper-Session`, or else in the caller's shared session.
+ */
 function pageOf(
   route: AnyRoute,
   { accounts, sessions, servers, admin, signIns, walks, logReads, console }: PagesOptions,
 ): Page {
   const isForConsole = route.method === "GET" || route.isSafe === true || console?.mayChange !== false;
-  const defaults = checked(route.query, {}, "The address");
+  const defaults = checked(route.query, {}, "The query");
   return async (c, exchange, caller) => {
     const { url = "", headers } = c.env.incoming;
     if (!isForConsole) refuseConsole(headers);
     const path = route.ofNode === true ? pathOf(c.req.path.slice(route.address.length)) : "/";
-    const query = url.includes("?") ? checked(route.query, c.req.query(), "The address") : defaults;
+    const query = url.includes("?") ? checked(route.query, c.req.query(), "The query") : defaults;
     const body = route.body === undefined ? undefined : bodyOf(route.body, await exchange.body());
     const { cookie: cookies } = headers;
     const { header } = exchange;
@@ -151,7 +154,7 @@ function bodyOf(schema: z.ZodType | "bytes", bytes: Buffer): unknown {
   return checked(schema, value, "The body");
 }
 
-/** Of one request, that are told. */
+/** The maximum number of validation errors in one response. */
 const MAX_ISSUES = 10;
 
 function checked(schema: z.ZodType | undefined, value: unknown, what: string): unknown {
@@ -159,7 +162,7 @@ function checked(schema: z.ZodType | undefined, value: unknown, what: string): u
   if (result === undefined || result.success) return result?.data;
   const issues = result.error.issues.slice(0, MAX_ISSUES).map(({ path, message }) => ({ at: path.join("."), message }));
   const sentences = issues.map(({ at, message }) => (at === "" ? message : `${at}: ${message}`));
-  throw new Problem(400, `${what} is not as expected. ${sentences.join("; ")}`, { members: { issues } });
+  throw new Problem(400, `${what} is invalid. ${sentences.join("; ")}`, { members: { issues } });
 }
 
 function missing(c: Asking): Problem {
@@ -169,19 +172,19 @@ function missing(c: Asking): Problem {
       (ofNode === true || c.req.path === address),
   );
   if (here.length === 0) {
-    return new Problem(404, `There is nothing at ${c.req.path}. /v1/openapi.json lists what there is.`);
+    return new Problem(404, `No endpoint matches ${c.req.path}. See /v1/openapi.json for the available endpoints.`);
   }
   const allow = here.map(({ method }) => method).join(", ");
-  return new Problem(405, `${c.req.method} is not for this address; ${allow} are.`, { headers: { allow } });
+  return new Problem(405, `Method ${c.req.method} is not allowed here. Allowed methods: ${allow}.`, { headers: { allow } });
 }
 
-/** Who has proven nothing and may not is asked to prove something. */
+/** Converts a problem to a reply. NOAUTH for a caller without credentials becomes 401 with a challenge. */
 function refusalOf(problem: Problem, c: Asking): Reply {
   const { authorization, "sec-fetch-dest": destination } = c.env.incoming.headers;
   const { members = {} } = problem.more;
   const mayProveMore = members["code"] === "NOAUTH" && authorization === undefined;
   if (problem.status !== 401 && !mayProveMore) return problem.toReply();
-  // A browser that reads this on the answer to a script opens a window of its own, which asks for a password.
+  // Omit the challenge for script requests, where it would make the browser open its own password prompt.
   const headers = destination === "empty" ? {} : { "www-authenticate": CHALLENGE };
   return new Problem(401, problem.message, { members, headers }).toReply();
 }

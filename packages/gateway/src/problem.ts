@@ -1,6 +1,6 @@
 /**
- * What a request is refused with, in the form of RFC 9457. Each of ZooKeeper's error codes has one HTTP status; beside the
- * status there is the code, and a sentence that says what to do.
+ * Error responses as problem details (RFC 9457). Each ZooKeeper error code maps to one HTTP status, and the body also
+ * carries the code.
  */
 
 import { STATUS_CODES } from "node:http";
@@ -9,12 +9,12 @@ import { RecipeError } from "@vivarium/recipes";
 import type { ReplyHeaders } from "./reply.ts";
 
 export interface ProblemMore {
-  /** Further members of the JSON object. */
+  /** Extension members of the JSON body. */
   readonly members?: Readonly<Record<string, unknown>>;
   readonly headers?: Readonly<Record<string, string>>;
 }
 
-/** Thrown anywhere below a route; becomes the answer. */
+/** An error that becomes the HTTP response when a handler throws it. */
 export class Problem extends Error {
   override readonly name = "Problem";
   readonly status: number;
@@ -36,7 +36,7 @@ export class Problem extends Error {
     };
   }
 
-  /** For where Hono does the writing. */
+  /** For the cases in which Hono writes the response. */
   toResponse(): Response {
     const { body, ...init } = this.toReply();
     return new Response(body, init);
@@ -67,7 +67,7 @@ const statuses = new Map<number, number>([
   [ErrorCode.OPERATIONTIMEOUT, 504],
   [ErrorCode.REQUESTTIMEOUT, 504],
 ]);
-/** The server behind the gateway failed at something that is nobody's fault here. */
+/** The status for any other ZooKeeper error: the upstream server failed. */
 const BAD_GATEWAY = 502;
 
 const codeNames = new Map<number, string>(Object.entries(ErrorCode).map(([name, code]) => [code, name]));
@@ -76,10 +76,10 @@ export function statusOf(code: number): number {
   return statuses.get(code) ?? BAD_GATEWAY;
 }
 
-/** What a refusal by ZooKeeper is for those who asked by HTTP; undefined for any other error, which is a fault of ours. */
+/** Converts a ZooKeeper or recipe error to a problem. Returns undefined for any other error, which indicates a bug. */
 export function problemOf(error: unknown): Problem | undefined {
   if (error instanceof Problem) return error;
-  // Something on the way is not as a recipe left it: the sentence says which node.
+  // A znode is not in the state that the recipe expects. The message names the znode.
   if (error instanceof RecipeError) return new Problem(409, `${error.message}.`, { members: { path: error.path } });
   if (!(error instanceof ZooKeeperError)) return undefined;
   const { code, path, message } = error;

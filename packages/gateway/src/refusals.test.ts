@@ -25,7 +25,7 @@ const nonsense: [method: string, address: string, status: number, body?: string]
   ["DELETE", "/v1/nodes/none", 404],
 ];
 
-test("nonsense gets its status and a sentence, and is no fault of the gateway", async (t) => {
+test("an invalid request gets an error status with a message, and is not logged as an internal error", async (t) => {
   const { ask, faults } = await openBed(t, { maxBodyBytes: 1000 });
   for (const [method, address, status, body] of nonsense) {
     const response = await ask(method, address, body === undefined ? {} : { body });
@@ -36,7 +36,7 @@ test("nonsense gets its status and a sentence, and is no fault of the gateway", 
   assert.deepEqual(faults(), []);
 });
 
-test("a body of unknown length is taken, unless it is too large; so is a request without any", async (t) => {
+test("a chunked body is accepted up to the size limit, and so is a PUT without a body", async (t) => {
   const { ask, gateway } = await openBed(t, { maxBodyBytes: 1000 });
   const statusOf = (path: string, chunks: readonly string[], headers: Record<string, string>) =>
     new Promise((resolve, reject) => {
@@ -54,10 +54,10 @@ test("a body of unknown length is taken, unless it is too large; so is a request
 
   const socket = connect(gateway.port, "127.0.0.1");
   socket.write("PUT /v1/nodes/b HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n");
-  assert.match((await socket.setEncoding("utf8").toArray()).join(""), /^HTTP\/1.1 201 /, "as curl -X PUT asks");
+  assert.match((await socket.setEncoding("utf8").toArray()).join(""), /^HTTP\/1.1 201 /, "as sent by curl -X PUT");
 });
 
-test("a page of another site can change nothing, nor can a name that was pointed here read anything", async (t) => {
+test("CSRF and DNS rebinding requests are rejected", async (t) => {
   const { ask, gateway } = await openBed(t, { allowedOrigins: ["https://console.example.com"] });
   const host = `127.0.0.1:${gateway.port}`;
   const statusWith = (headers: Record<string, string>, method = "PUT") =>
@@ -71,12 +71,12 @@ test("a page of another site can change nothing, nor can a name that was pointed
   assert.equal(await statusWith({ host, origin: "null" }), 403);
   assert.equal(await statusWith({ host, "sec-fetch-site": "cross-site" }), 403);
   assert.equal(await statusWith({ host: "evil.example" }, "GET"), 421);
-  assert.equal((await ask("GET", "/v1/nodes/a")).status, 404, "nothing was made");
+  assert.equal((await ask("GET", "/v1/nodes/a")).status, 404, "nothing was created");
   assert.equal(await statusWith({ host, origin: `http://${host}` }), 201);
   assert.equal(await statusWith({ host, origin: "https://console.example.com" }), 204);
 });
 
-test("no browser takes a node's data for a page", async (t) => {
+test("node data is served so that browsers cannot render it as HTML", async (t) => {
   const { ask } = await openBed(t);
   await ask("PUT", "/v1/nodes/a", { body: "<script>alert(1)</script>" });
   const { headers } = await ask("GET", "/v1/nodes/a", { headers: { accept: "text/html" } });
@@ -86,7 +86,7 @@ test("no browser takes a node's data for a page", async (t) => {
   assert.equal(headers.get("access-control-allow-origin"), null);
 });
 
-test("while no server answers, requests are told so", async (t) => {
+test("requests fail with 503 or 504 while no server is reachable", async (t) => {
   const { ask, server } = await openBed(t, { client: { requestTimeoutMs: 100 } });
   await server.kill();
   assert.ok([503, 504].includes((await ask("GET", "/v1/nodes/")).status));

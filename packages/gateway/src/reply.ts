@@ -1,16 +1,18 @@
-/** What a request is answered with, as plain data: a `Response` of the web costs more than all the rest of a read. */
 import type { Socket } from "node:net";
 
 export type ReplyHeaders = Readonly<Record<string, string>>;
 
+/** An HTTP response as plain data. Creating a Fetch API `Response` would cost more than the rest of a read. */
 export interface Reply {
   readonly status: number;
-  /** By names in small letters. */
+  /** Header names are in lowercase. */
   readonly headers?: ReplyHeaders;
-  /** Its Content-Security-Policy. Default: no browser may take it for a page of this site. */
+  /** The Content-Security-Policy. The default forbids all active content. */
   readonly policy?: string;
   readonly body?: string | Uint8Array | null;
-  /** Instead of a body: gets the connection when the headers have left, and writes until one side ends it. */
+  /**
+   * An alternative to `body`: receives the socket after the headers are sent, and writes until either side closes it.
+   */
   readonly stream?: (socket: Socket) => void;
 }
 

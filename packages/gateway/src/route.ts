@@ -1,6 +1,6 @@
 /**
- * One operation of the interface as data. From the list of them follow what the port answers (`pages.ts`), what is
- * checked before an operation runs, and the OpenAPI document (`openapi.ts`), so that the three cannot differ.
+ * Routes are declared as data. The router (`router.ts`), request validation and the OpenAPI document (`openapi.ts`) are
+ * all derived from these declarations, so they cannot disagree.
  */
 
 import type { ZooKeeper } from "@vivarium/client";
@@ -19,19 +19,22 @@ import type { WalkLimiter } from "./walk-limiter.ts";
 
 export type Method = "GET" | "PUT" | "POST" | "DELETE";
 
-/** What an operation is given when it runs. */
+/** The validated request and the services that a route runs with. */
 export interface Asked<Query, Body> {
-  /** Acts with the identity of whoever asks. */
+  /** A client with the caller's identity. */
   readonly zk: ZooKeeper;
-  /** Of the node that the address names; "/" where the route is of none. */
+  /** The znode path from the URL, or "/" if the route takes none. */
   readonly path: string;
   readonly query: Query;
-  /** Checked JSON, or bytes. */
+  /** Validated JSON, or raw bytes. */
   readonly body: Body;
   header(name: string): string | undefined;
-  /** A part of the address, where the route's has a name in braces. */
+  /** Returns a path parameter, such as `id` for "/v1/sessions/{id}". */
   parameter(name: string): string;
-  /** The session that the request names: `zk` is its own, and may have ephemeral nodes and locks. */
+  /**
+   * The session named by `Zookeeper-Session`, if any. `zk` is then that session's client, and can own ephemeral nodes
+   * and locks.
+   */
   readonly session: HeldSession | undefined;
   readonly exchange: Pick<Exchange, "whenOver" | "client" | "abort" | "hold">;
   readonly walks: WalkLimiter;
@@ -43,52 +46,52 @@ export interface Asked<Query, Body> {
   readonly sessions: Sessions;
   readonly servers: Servers;
   readonly admin: AdminServer;
-  /** Proves who asks; undefined for nobody in particular. */
+  /** The caller's credentials in `Authorization` format, or undefined for an anonymous caller. */
   readonly authorization: string | undefined;
   readonly signIns: SignIns;
-  /** What a browser sends back by itself. */
+  /** The `Cookie` header. */
   readonly cookies: string | undefined;
-  /** Undefined: there is none. */
+  /** Undefined if the console is disabled. */
   readonly console: ConsoleOptions | undefined;
 }
 
 export interface HeaderDoc {
   readonly doc: string;
-  /** Others are refused. */
+  /** A regular expression for the valid values. */
   readonly pattern?: string;
   readonly required?: boolean;
 }
 
 export interface Answer {
   readonly doc: string;
-  /** Of JSON. */
+  /** The schema of a JSON response. */
   readonly schema?: z.ZodType;
-  /** For what is not JSON. */
+  /** The content type of any other response. */
   readonly contentType?: string;
 }
 
 interface Described {
   readonly method: Method;
   readonly address: string;
-  /** True: a node's path follows the address. */
+  /** Whether a znode path follows the route's prefix. */
   readonly ofNode?: boolean;
-  /** True: changes no node, whatever its method says. */
+  /** Marks a route that changes no znode although its method is not GET. */
   readonly isSafe?: boolean;
   readonly summary: string;
-  /** Headers of the request that it heeds. */
+  /** The request headers that the route uses. */
   readonly headers?: Readonly<Record<string, HeaderDoc>>;
-  /** By status. Refusals are the same everywhere and need not be listed. */
+  /** Successful responses by status. Errors have the same format everywhere and are not listed. */
   readonly answers: Readonly<Record<number, Answer>>;
 }
 
 export interface Route<Query extends z.ZodType = z.ZodType, Body extends z.ZodType = z.ZodType> extends Described {
   readonly query?: Query;
-  /** Of a JSON body; "bytes" for any. */
+  /** The schema of a JSON body, or "bytes" for a raw body. */
   readonly body?: Body | "bytes";
   run(asked: Asked<z.output<Query>, z.output<Body>>): Promise<Reply>;
 }
 
-/** A route of a list: what it is asked has been checked against its own schemas. */
+/** A route with its type parameters erased. The router validates each request against the route's schemas. */
 export type AnyRoute = Described & {
   readonly query?: z.ZodType;
   readonly body?: z.ZodType | "bytes";
@@ -97,21 +100,21 @@ export type AnyRoute = Described & {
 
 const NoQuery = z.strictObject({});
 
-/** Takes JSON in its body, or none. */
+/** Declares a route with a JSON body or no body. */
 export function route<Query extends z.ZodType = typeof NoQuery, Body extends z.ZodType = z.ZodUndefined>(
   given: Route<Query, Body> & { readonly body?: Body },
 ): AnyRoute {
   return { query: NoQuery, ...given } as unknown as AnyRoute;
 }
 
-/** Takes any bytes in its body. */
+/** Declares a route with a raw body. */
 export function bytesRoute<Query extends z.ZodType = typeof NoQuery>(
   given: Omit<Route<Query, z.ZodCustom<Buffer>>, "body">,
 ): AnyRoute {
   return { query: NoQuery, ...given, body: "bytes" } as unknown as AnyRoute;
 }
 
-/** Parameters of an address are text. */
+/** A boolean query parameter. */
 export const flag = z.enum(["true", "false"]).transform((word) => word === "true");
 export const wholeNumber = (from: number, to: number) => z.coerce.number().int().min(from).max(to);
 
@@ -119,10 +122,13 @@ export const consistency = z
   .enum(["local", "sync"])
   .default("local")
   .describe(
-    "local: what the server in use has, which may be a moment old. sync: nothing older than the moment of the question.",
+    "local: read from the connected server, which may be slightly stale. sync: sync with the leader first.",
   );
 
-/** Both are sent at once: a session's requests are answered in their order. */
+/**
+ * Runs a read with the requested consistency. The sync and the read are pipelined, because a session's requests are
+ * processed in order.
+ */
 export function readAs<T>(
   { zk, path }: { zk: ZooKeeper; path: string },
   wanted: "local" | "sync",

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { isRefusal, readConnections, readDump, readFigures, readPathsBySession } from "./server-words.ts";
 
-test("connections are read as Apache's servers and ours write them, and those without a session left out", () => {
+test("cons output is parsed, and connections without a session are skipped", () => {
   const answer = ` /127.0.0.1:35658[1](queued=0,recved=7,sent=8,sid=0x1a2a97e6e8a0001,lop=PING,est=1798141058124,to=10000,lcxid=0x0,lzxid=0xffffffffffffffff,lresp=781,llat=0,minlat=0,avglat=1,maxlat=3)
  /0:0:0:0:0:0:0:1:35660[1](queued=2,recved=1,sent=1,sid=0x2,lop=SESS,est=5,to=4000,lzxid=0x1,lresp=1,llat=0,minlat=0,avglat=0,maxlat=0)
  /127.0.0.1:35688[0](queued=0,recved=1,sent=0)
@@ -47,12 +47,12 @@ Sessions with Ephemerals (0):
 Connections dump:
 `;
 
-test("sessions and their ephemeral nodes are read from a leader's dump and a follower's", () => {
+test("sessions and ephemeral nodes are parsed from the dump of a leader and of a follower", () => {
   assert.deepEqual(readDump(leader), { sessions: ["0x1a"], ephemerals: new Map([["0x1a", ["/a b", "/c"]]]) });
   assert.deepEqual(readDump(follower), { sessions: ["0x1a", "0x1b"], ephemerals: new Map() });
 });
 
-test("watches are read by session, figures as numbers, and a refusal as one", () => {
+test("wchc output, mntr output and whitelist errors are parsed", () => {
   assert.deepEqual(
     readPathsBySession("0x1a\n\t/a\n0x1b\n\t/b\n\t/c\n"),
     new Map([

@@ -1,32 +1,32 @@
 /**
- * What servers answer to the four-letter words `cons`, `dump`, `wchc` and `mntr`, read as data: the only way that Apache's
- * servers and ours tell of their clients alike.
+ * Parsers for the four-letter words `cons`, `dump`, `wchc` and `mntr`. The gateway uses these because both Apache
+ * ZooKeeper and Vivarium support them on the client port.
  */
 
-/** A client that is connected to the server that tells of it. */
+/** One connection in the output of `cons`. */
 export interface ConnectedClient {
-  /** As everywhere here: "0x1000a3c5f2b0000". */
+  /** The session ID, such as "0x1000a3c5f2b0000". */
   readonly session: string;
   /** "127.0.0.1:35658" */
   readonly address: string;
   readonly timeoutMs: number;
-  /** Milliseconds since 1970. */
+  /** When the connection was established, as Unix time in milliseconds. */
   readonly connectedMs: number;
   readonly received: number;
   readonly sent: number;
-  /** Requests that wait for their answers. */
+  /** The number of outstanding requests. */
   readonly queued: number;
-  /** Of one request, in milliseconds. */
+  /** The average request latency. */
   readonly averageMs: number;
   readonly longestMs: number;
 }
 
-/** True: the server does not answer this word to anybody. */
+/** Whether the server refused to run the four-letter word. */
 export function isRefusal(answer: string): boolean {
   return /^\w{4} is not executed because /.test(answer);
 }
 
-/** Connections without a session, such as the one that asks, are left out. */
+/** Parses `cons`. Skips connections without a session, such as the one that sent the command. */
 export function readConnections(answer: string): ConnectedClient[] {
   return [...answer.matchAll(/^ *\/(.+)\[\d+\]\((.*)\)$/gm)].flatMap(([, address = "", list = ""]) => {
     const said = Object.fromEntries(list.split(",").map((part) => part.split("=")));
@@ -46,7 +46,7 @@ export function readConnections(answer: string): ConnectedClient[] {
 }
 
 export interface Dump {
-  /** All that the server knows of, connected to it or not. */
+  /** All sessions that the server knows, including those connected elsewhere. */
   readonly sessions: readonly string[];
   readonly ephemerals: ReadonlyMap<string, readonly string[]>;
 }
@@ -59,7 +59,7 @@ export function readDump(answer: string): Dump {
   };
 }
 
-/** `0x…` in a line, and below it paths that are indented: the form of `wchc`, and a part of `dump`. */
+/** Parses session IDs that are each followed by indented paths, as in `wchc` and in part of `dump`. */
 export function readPathsBySession(answer: string): Map<string, string[]> {
   const blocks = answer.matchAll(/^(0x[0-9a-f]+):?\n((?:\t.*\n)*)/gm);
   return new Map(
@@ -73,7 +73,7 @@ export function readPathsBySession(answer: string): Map<string, string[]> {
   );
 }
 
-/** Numbers where they are numbers. */
+/** Parses `mntr`, converting numeric values to numbers. */
 export function readFigures(answer: string): Record<string, number | string> {
   const rows = [...answer.matchAll(/^(\w+)\t(.*)$/gm)].map(([, name = "", text = ""]) => {
     const number = Number(text);

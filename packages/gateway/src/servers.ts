@@ -1,7 +1,3 @@
-/**
- * The servers behind the gateway, asked about themselves and their clients. However many look at the same time, a server is
- * asked once in a while.
- */
 import {
   type EnsembleView,
   fourLetterWord,
@@ -30,7 +26,7 @@ export interface ServersOptions {
   readonly now: () => number;
 }
 
-/** What several servers say, and why others don't. */
+/** The results of the servers that responded, and the errors of the others. */
 export interface Told<T> {
   readonly told: ReadonlyMap<ServerView, T>;
   readonly problems: readonly string[];
@@ -55,13 +51,15 @@ const DISCONNECTED = {
   longestMs: null,
 };
 
-/** A server that is behind may know fewer. */
+/**
+ * Returns the ephemeral nodes by session from the dump with the most sessions, because a lagging server may know fewer.
+ */
 function ownedIn(dumps: readonly Dump[]): ReadonlyMap<string, readonly string[]> {
   const sized = dumps.map(({ ephemerals }) => ephemerals).sort((a, b) => b.size - a.size);
   return sized[0] ?? new Map();
 }
 
-/** For how long an answer is good enough for others. */
+/** How long a result is cached. */
 const FRESH_MS = 1000;
 const PATIENCE_MS = 3000;
 
@@ -70,7 +68,7 @@ interface Kept {
   readonly answer: Promise<unknown>;
 }
 
-/** Why the servers do not serve this session; undefined if they do. */
+/** Returns the error with which the servers reject this session's requests, or undefined if they accept them. */
 async function refusalOf(zk: ZooKeeper): Promise<Problem | undefined> {
   try {
     await zk.exists("/", { timeoutMs: PATIENCE_MS });
@@ -83,13 +81,20 @@ async function refusalOf(zk: ZooKeeper): Promise<Problem | undefined> {
   }
 }
 
+/**
+ * Queries the servers for their state, metrics and clients. Results are cached briefly, so the load does not grow with
+ * the number of callers.
+ */
 export class Servers {
   readonly #options: ServersOptions;
   /** Views by session, because the membership is read with the caller's identity. */
   readonly #views = new WeakMap<ZooKeeper, Map<string, Kept>>();
-  /** Answers to four-letter words. All callers share them, so that made-up identities cannot multiply a large answer. */
+  /**
+   * Cached four-letter word results. All callers share them, so that made-up identities cannot multiply a large
+   * response.
+   */
   readonly #words = new Map<string, Kept>();
-  /** Those that were named by whoever opened the gateway, who also says whether they speak TLS. */
+  /** The addresses in the connect string. The TLS options apply only to these. */
   readonly #named: ReadonlySet<string>;
   readonly #chroot: string;
   #before: readonly ServerView[] = [];
@@ -101,18 +106,18 @@ export class Servers {
     this.#chroot = chroot;
   }
 
-  /** Something has just been done that changes what they would say. */
+  /** Invalidates the cached results after a change. */
   askAgain(zk: ZooKeeper): void {
     this.#views.delete(zk);
     this.#words.clear();
   }
 
-  /** A path as servers know it. */
+  /** Converts a client path to a server path by prepending the chroot. */
   there(path: string): string {
     return path === "/" ? this.#chroot || "/" : `${this.#chroot}${path}`;
   }
 
-  /** Servers know no chroot. Nodes outside it are not for those who come this way. */
+  /** Converts server paths to client paths, dropping those outside the chroot. */
   here(paths: readonly string[]): string[] {
     const chroot = this.#chroot;
     return paths.filter((path) => path.startsWith(`${chroot}/`)).map((path) => path.slice(chroot.length));
@@ -128,7 +133,7 @@ export class Servers {
         viewEnsemble(zk, { hosts, tls, timeoutMs: PATIENCE_MS, before: this.#before }),
         refusalOf(zk),
       ]);
-      // Other failures are no reason to withhold it: the view matters most when there is no quorum.
+      // Return the view despite other failures: it matters most when there is no quorum.
       if (refusal?.status === 401) throw refusal;
       this.#before = view.servers;
       return view;
@@ -136,8 +141,8 @@ export class Servers {
   }
 
   /**
-   * Sends a four-letter word to every server that serves. The word goes out with the gateway's address and certificate, so
-   * the caller gets the answer only if the servers accept its own session.
+   * Sends a four-letter word to every serving server. It is sent with the gateway's address and certificate, so the
+   * caller gets the result only if the servers accept the caller's own session.
    */
   async #ask<T>(zk: ZooKeeper, word: string, read: (answer: string) => T): Promise<Told<T>> {
     const { servers } = await this.view(zk);
@@ -159,7 +164,7 @@ export class Servers {
       };
       await Promise.all(servers.filter(({ isServing }) => isServing).map(askOne));
       if (refusing.length > 0) {
-        problems.push(`${refusing.sort().join(", ")}: put ${word} into 4lw.commands.whitelist to see more here.`);
+        problems.push(`${refusing.sort().join(", ")}: add ${word} to 4lw.commands.whitelist to see more here.`);
       }
       return { told, problems };
     });
@@ -169,12 +174,15 @@ export class Servers {
     return this.#ask(zk, "mntr", readFigures);
   }
 
-  /** By session, on each server. */
+  /** Returns each server's watched paths by session. */
   watches(zk: ZooKeeper): Promise<Told<Map<string, string[]>>> {
     return this.#ask(zk, "wchc", readPathsBySession);
   }
 
-  /** All sessions: every server knows its connections and all ephemeral nodes, and the leader every session. */
+  /**
+   * Lists all sessions. Each server reports its own connections and all ephemeral nodes, and the leader reports every
+   * session.
+   */
   async clients(zk: ZooKeeper): Promise<{ clients: Client[]; problems: string[] }> {
     const [connected, dumps] = await Promise.all([
       this.#ask(zk, "cons", readConnections),

@@ -9,11 +9,11 @@ async function openSession({ ask }: Bed, timeoutMs = 30_000): Promise<string> {
   return ((await response.json()) as { id: string }).id;
 }
 
-test("an ephemeral node is there as long as its session", async (t) => {
+test("an ephemeral node exists as long as its session", async (t) => {
   const bed = await openBed(t);
   const id = await openSession(bed);
   const headers = { "zookeeper-session": id };
-  assert.equal((await bed.ask("PUT", "/v1/nodes/me?kind=ephemeral")).status, 422, "it would be everybody's");
+  assert.equal((await bed.ask("PUT", "/v1/nodes/me?kind=ephemeral")).status, 422, "the shared session must not own ephemeral nodes");
   assert.equal((await bed.ask("PUT", "/v1/nodes/me?kind=ephemeral", { headers })).status, 201);
   assert.equal((await bed.ask("PUT", `/v1/sessions/${id}`)).status, 204);
   assert.equal((await bed.ask("GET", "/v1/nodes/me")).status, 200);
@@ -23,7 +23,7 @@ test("an ephemeral node is there as long as its session", async (t) => {
   assert.deepEqual([late.status, late.code], [410, "SESSIONEXPIRED"]);
 });
 
-test("sessions beyond the limit are refused, and one that ZooKeeper has ended is over here, too", async (t) => {
+test("sessions beyond the limit are rejected, and an expired session frees its slot", async (t) => {
   const bed = await openBed(t, { maxSessions: 1 });
   const id = await openSession(bed);
   const again = await bed.ask("POST", "/v1/sessions", { body: "{}" });

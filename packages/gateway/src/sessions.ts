@@ -1,6 +1,6 @@
 /**
- * Sessions for those who speak HTTP: a client of ZooKeeper that the gateway holds for somebody, with its ephemeral nodes.
- * It ends when its holder has not been heard of for as long as was agreed. Whoever knows its id may use it.
+ * A ZooKeeper session that the gateway holds for an HTTP client. It is closed after `timeoutMs` without a heartbeat.
+ * Its ID is a bearer secret.
  */
 import { randomUUID } from "node:crypto";
 import { NoAuthError } from "@vivarium/client";
@@ -14,7 +14,7 @@ export interface HeldSession {
   readonly id: string;
   readonly account: Account;
   readonly timeoutMs: number;
-  /** What it holds, by the paths of the locks. */
+  /** The locks that the session holds, by path. */
   readonly locks: Map<string, Handle>;
 }
 
@@ -25,7 +25,7 @@ interface Held extends HeldSession {
   isUsed: boolean;
 }
 
-/** A session that has not been used for so long after it was opened yields to a new one. */
+/** A session that is still unused this long after it was opened can be evicted. */
 const UNUSED_MS = 10_000;
 
 function firstIdle(sessions: readonly Held[]): Held | undefined {
@@ -39,9 +39,9 @@ export interface SessionLimits {
   readonly maxSessionsPerClient: number;
 }
 
-/** What who names such a session is told. */
+/** The error for a request that names an unknown or expired session. */
 export function sessionOver(): Problem {
-  const detail = "There is no such session: it has ended, and its ephemeral nodes are gone. Open a new one.";
+  const detail = "The session does not exist. If it has expired, its ephemeral nodes have been deleted. Open a new session.";
   return new Problem(410, detail, { members: { code: "SESSIONEXPIRED" } });
 }
 
@@ -108,7 +108,7 @@ export class Sessions {
     return zk.ports.clock.setTimer(timeoutMs, () => void this.close(id), { background: true });
   }
 
-  /** Undefined when there is none, or ZooKeeper has ended it. */
+  /** Returns undefined if the session is unknown, expired or closed. */
   find(id: string): HeldSession | undefined {
     const session = this.#held.get(id);
     if (session === undefined) return undefined;
@@ -118,7 +118,7 @@ export class Sessions {
     return undefined;
   }
 
-  /** Its holder lives: the time begins anew. False when there is none. */
+  /** Restarts the session's timeout. Returns false if the session does not exist. */
   heartbeat(id: string): boolean {
     const session = this.find(id) as Held | undefined;
     if (session === undefined) return false;
@@ -127,7 +127,7 @@ export class Sessions {
     return true;
   }
 
-  /** Its ephemeral nodes are gone when this resolves. False when there was none. */
+  /** Closes a session. Its ephemeral nodes have been deleted when this resolves. Returns false if it did not exist. */
   async close(id: string): Promise<boolean> {
     const session = this.#held.get(id);
     if (session === undefined) return false;

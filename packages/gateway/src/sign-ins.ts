@@ -1,18 +1,14 @@
-/**
- * People who have signed in with a browser. The browser keeps a cookie that no script can read and no other site can send;
- * what it stands for stays here, in memory. Who knows user and password needs none of this: `Authorization` does.
- */
 import { randomBytes } from "node:crypto";
 import type { MemoryAccount, MemoryBudget } from "@vivarium/core/runtime";
 import { parse, serialize } from "hono/utils/cookie";
 import { FairPool } from "./fair-pool.ts";
 import { Problem } from "./problem.ts";
 
-/** After which somebody who has not come back is forgotten. */
+/** A sign-in expires after this long without a request. */
 const IDLE_MS = 12 * 3_600_000;
-/** After which a sign-in yields to a new one from the same address. */
+/** After this long without a request, a sign-in can be evicted for a new one from the same address. */
 const STALE_MS = 15 * 60_000;
-/** The objects of one sign-in, besides its credentials. */
+/** Estimated memory of one sign-in, excluding its credentials. */
 const SIGN_IN_BYTES = 512;
 
 interface SignIn {
@@ -21,17 +17,21 @@ interface SignIn {
   readonly authorization: string;
   readonly account: MemoryAccount;
   usedMs: number;
-  /** Whether its cookie has ever come back. */
+  /** Whether any request has presented its cookie. */
   isUsed: boolean;
 }
 
+/**
+ * Tracks browser sign-ins. The browser holds an HttpOnly, SameSite=Strict cookie with a random secret, and the
+ * credentials stay in the gateway's memory.
+ */
 export class SignIns {
   readonly #pool: FairPool<SignIn>;
   readonly #now: () => number;
   readonly #budget: MemoryBudget;
   /** By their secrets. */
   readonly #known = new Map<string, SignIn>();
-  /** Cookies are those of a machine's name: another gateway there has a port of its own. */
+  /** Cookies are not isolated by port, so the name includes the port to separate gateways on one host. */
   #cookie = "vivarium";
 
   constructor(limit: number, now: () => number, budget: MemoryBudget) {
@@ -44,7 +44,10 @@ export class SignIns {
     this.#cookie = `vivarium-${port}`;
   }
 
-  /** @returns the header `Set-Cookie`. @throws Problem 503 */
+  /**
+   * @returns the value of the `Set-Cookie` header
+   * @throws Problem 503
+   */
   open(client: string, { user, authorization }: Pick<SignIn, "user" | "authorization">, isSecure: boolean): string {
     if (this.#pool.isFull) this.#evictFor(client);
     const secret = randomBytes(32).toString("base64url");
@@ -81,7 +84,7 @@ export class SignIns {
     signIn.account.close();
   }
 
-  /** Undefined for who has not signed in, or too long ago. */
+  /** Returns undefined if the cookies hold no valid, unexpired sign-in. */
   find(cookies: string | undefined): Pick<SignIn, "user" | "authorization"> | undefined {
     if (cookies === undefined) return undefined;
     const secret = this.#secretIn(cookies);
@@ -98,7 +101,7 @@ export class SignIns {
     return signIn;
   }
 
-  /** Returns the header `Set-Cookie`, which makes the browser forget. */
+  /** Signs out. Returns the `Set-Cookie` value that deletes the cookie. */
   close(cookies: string | undefined): string {
     const signIn = this.#known.get(this.#secretIn(cookies));
     if (signIn !== undefined) this.#forget(signIn);

@@ -14,7 +14,7 @@ export async function visiblePaths(zk: ZooKeeper, paths: readonly string[]): Pro
   };
   const check = async (path: string): Promise<boolean> => {
     try {
-      // It needs the same permission as listing, and unlike `exists` it does on every version of Apache ZooKeeper.
+      // `getData` needs the same permission as listing on every version of Apache ZooKeeper, unlike `exists`.
       await zk.getData(path);
       return true;
     } catch (error) {

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { TestServer } from "@vivarium/testkit";
 import { namesBelow } from "./walk.ts";
 
-test("pages of a large directory miss nothing that is made between them, in it or further down", async (t) => {
+test("paging through a large directory includes nodes created between pages, at any depth", async (t) => {
   const server = await TestServer.start();
   t.after(() => server.stop());
   const zk = await server.connect();
@@ -18,7 +18,7 @@ test("pages of a large directory miss nothing that is made between them, in it o
   assert.deepEqual(await page("5998"), { names: ["5999", "last"], isAll: true });
 });
 
-test("a recursive walk counts the full name of each node, and ends when it may hold no more", async (t) => {
+test("a recursive walk charges the full name of each node, and stops at the memory limit", async (t) => {
   const server = await TestServer.start();
   t.after(() => server.stop());
   const zk = await server.connect();

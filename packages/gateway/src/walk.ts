@@ -1,24 +1,28 @@
-/** All below a node, a page at a time, at a cost for the servers that grows with the page and not with the tree. */
+/**
+ * Options for listing one page of a subtree. The cost to the servers grows with the page size, not with the subtree.
+ */
 import { NoAuthError, NoNodeError, UnimplementedError, type ZooKeeper } from "@vivarium/client";
 import type { Timer } from "@vivarium/core/runtime";
 import { childOf } from "./node-address.ts";
 
 export interface Walk {
-  /** The names on the way to the last one that is known. */
+  /** The cursor: the path segments of the last name on the previous page. */
   readonly after: readonly string[];
   readonly recursive: boolean;
   readonly limit: number;
-  /** Counts memory that the walk holds. It throws to end the walk. */
+  /** Charges memory to the request. Throws to abort the walk. */
   readonly hold: (bytes: number) => void;
 }
 
-/** Nodes whose children are asked for together. */
+/** The number of znodes whose children are requested concurrently. */
 export const AT_ONCE = 64;
-/** From so many children on a list is kept for the next page, and it pays to ask whether all of them are leaves. */
+/**
+ * A child list of at least this size is cached for the next page, and is worth checking for consisting only of leaves.
+ */
 const LARGE = 5000;
 const KEPT_MS = 10_000;
 
-/** The most recent large list. One for all sessions, so that made-up identities cannot multiply it. */
+/** The most recent large list. All sessions share this one slot, so that made-up identities cannot multiply it. */
 let kept:
   | { readonly zk: ZooKeeper; readonly path: string; readonly pzxid: number; readonly names: string[] }
   | undefined;
@@ -31,7 +35,9 @@ export function bytesOfNames(names: readonly string[]): number {
   return names.reduce((sum, name) => sum + NAME_OVERHEAD_BYTES + name.length, 0);
 }
 
-/** Depth first and by name, so that a page can begin where the one before it ended, whatever has changed since. */
+/**
+ * Lists names depth-first in sorted order, so that a page can resume after the previous one despite concurrent changes.
+ */
 export async function namesBelow(zk: ZooKeeper, top: string, walk: Walk): Promise<{ names: string[]; isAll: boolean }> {
   const { recursive, limit, hold } = walk;
   const names: string[] = [];
@@ -58,7 +64,9 @@ export async function namesBelow(zk: ZooKeeper, top: string, walk: Walk): Promis
   return { names: names.slice(0, limit), isAll: names.length <= limit };
 }
 
-/** None of a node that has gone since its parent was read, or is not for this reader: the rest is none the worse. */
+/**
+ * Lists the children of a znode. Returns none if it has been deleted or is unreadable, so that the walk can continue.
+ */
 export function visibleChildren(zk: ZooKeeper, path: string): Promise<readonly string[]> {
   return sortedChildren(zk, path).catch((error) => {
     if (error instanceof NoNodeError || error instanceof NoAuthError) return [];
@@ -66,7 +74,7 @@ export function visibleChildren(zk: ZooKeeper, path: string): Promise<readonly s
   });
 }
 
-/** True where one question shows that none of a node's `count` children has any. */
+/** Checks with one request whether all `count` children are leaves. Always false for short lists. */
 export async function areLeaves(zk: ZooKeeper, path: string, count: number): Promise<boolean> {
   if (count < LARGE) return false;
   try {

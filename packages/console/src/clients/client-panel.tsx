@@ -1,4 +1,3 @@
-/** One session: its nodes and watches, and the end of it. */
 import { X } from "lucide-preact";
 import { linkToNode } from "../address.ts";
 import { ask } from "../gateway/ask.ts";
@@ -19,6 +18,7 @@ interface Details {
 const EVERY_MS = 3000;
 const addressOf = (session: string): string => `/v1/ensemble/clients/${session}`;
 
+/** Shows the ephemeral nodes and watches of one session, with a button to close the session. */
 export function ClientPanel({ session, onClose }: { readonly session: string; readonly onClose: () => void }) {
   const { value, problem } = usePolled(session, EVERY_MS, async (signal) => {
     return (await (await ask("GET", addressOf(session), { signal })).json()) as Details;
@@ -36,7 +36,7 @@ export function ClientPanel({ session, onClose }: { readonly session: string; re
       {value !== undefined && (
         <>
           {value.timeoutMs !== null && (
-            <p class="hint">Ends {value.timeoutMs / 1000} s after its client was last heard.</p>
+            <p class="hint">Session timeout: {value.timeoutMs / 1000} s</p>
           )}
           <Paths title="Ephemeral nodes" paths={value.ephemerals} />
           <Paths title="Watches" paths={value.watches} />
@@ -51,7 +51,7 @@ export function ClientPanel({ session, onClose }: { readonly session: string; re
               class="danger"
               onClick={() => openDialog(<EndDialog session={session} nodes={value.ephemerals.length} />)}
             >
-              End this session
+              Close this session
             </button>
           )}
         </>
@@ -80,15 +80,15 @@ function Paths({ title, paths }: { readonly title: string; readonly paths: reado
 function EndDialog({ session, nodes }: { readonly session: string; readonly nodes: number }) {
   const submit = async () => {
     await ask("DELETE", addressOf(session));
-    tell(`Session ${session} has ended.`);
+    tell(`Session ${session} was closed.`);
   };
   return (
-    <Dialog title={`End session ${session}?`} action="End it" isDangerous onSubmit={submit}>
+    <Dialog title={`Close session ${session}?`} action="Close session" isDangerous onSubmit={submit}>
       <p>
         {nodes === 0
           ? "It has no ephemeral nodes."
-          : `${countText(nodes, "ephemeral node")} go with it, and its locks.`}{" "}
-        Its client is told that the session has expired.
+          : `This deletes its ${countText(nodes, "ephemeral node")} and releases its locks.`}{" "}
+        The client will see its session as expired.
       </p>
     </Dialog>
   );

@@ -1,4 +1,3 @@
-/** Who is connected, and what is theirs: the nodes that go with a session, and those that it watches. */
 import { useState } from "preact/hooks";
 import { ask } from "../gateway/ask.ts";
 import { agoText, countText, timeText } from "../parts/texts.ts";
@@ -7,7 +6,7 @@ import { ClientPanel } from "./client-panel.tsx";
 
 export interface Client {
   readonly session: string;
-  /** Null, as all that follows, while it is connected to none. */
+  /** Null while the session is disconnected, as are the other connection fields. */
   readonly server: string | null;
   readonly address: string | null;
   readonly timeoutMs: number | null;
@@ -26,6 +25,7 @@ interface Answer {
 
 const EVERY_MS = 3000;
 
+/** Lists the client sessions of the ensemble with their connection statistics. */
 export function ClientsPage() {
   const [find, setFind] = useState("");
   const [chosen, setChosen] = useState<string>();
@@ -80,7 +80,7 @@ function Table({ clients, chosen, onChoose }: TableProps) {
             <th>Server</th>
             <th>Connected</th>
             <th class="number">Requests</th>
-            <th class="number">Each takes</th>
+            <th class="number">Average latency</th>
             <th class="number">Ephemeral nodes</th>
           </tr>
         </thead>
@@ -98,7 +98,7 @@ function Table({ clients, chosen, onChoose }: TableProps) {
                 {connectedMs === null ? "–" : agoText(connectedMs, Date.now())}
               </td>
               <td class="number">{received?.toLocaleString("en") ?? "–"}</td>
-              <td class="number" title={`at most ${longestMs ?? 0} ms`}>
+              <td class="number" title={`Maximum latency: ${longestMs ?? 0} ms`}>
                 {averageMs === null ? "–" : `${averageMs} ms`}
               </td>
               <td class="number">{ephemerals.toLocaleString("en")}</td>

@@ -1,11 +1,13 @@
-/** What has happened to the ensemble between two looks at it. */
 
 interface Member {
   readonly id: number | null;
   readonly state: string;
 }
 
-/** As sentences. Without a quorum nobody has an id, and nothing can be said. */
+/**
+ * Describes the membership and state changes between two polls. Returns nothing if a server ID is unknown, as it is
+ * without a quorum.
+ */
 export function changesBetween(before: readonly Member[], after: readonly Member[]): string[] {
   if (before.length === 0 || [...before, ...after].some(({ id }) => id === null)) return [];
   const left = before.filter(({ id }) => !after.some((member) => member.id === id));

@@ -1,4 +1,3 @@
-/** The servers: what each does, how far it is behind, and what they have counted since somebody looks. */
 
 import { ask } from "../gateway/ask.ts";
 import { visitor } from "../gateway/visitor.ts";
@@ -32,7 +31,7 @@ interface View {
 }
 
 const EVERY_MS = 2000;
-/** Ten minutes; they stay while somebody looks at something else. */
+/** Ten minutes of samples. Kept at module level so that they survive switching views. */
 const history = new History(300);
 const KEPT_CHANGES = 10;
 const seen = { servers: [] as readonly Server[], changes: [] as readonly { atMs: number; text: string }[] };
@@ -47,16 +46,19 @@ const whole = (value: number): string => Math.round(value).toLocaleString("en");
 const milliseconds = (value: number): string => `${value < 10 ? value.toFixed(1) : whole(value)} ms`;
 
 const plots: readonly { title: string; measure: Measure; text: (value: number) => string }[] = [
-  { title: "Requests a second", measure: { rate: "zk_packets_received" }, text: whole },
+  { title: "Requests per second", measure: { rate: "zk_packets_received" }, text: whole },
   { title: "Connections", measure: { now: "zk_num_alive_connections" }, text: whole },
-  { title: "A write takes", measure: { average: "updatelatency" }, text: milliseconds },
-  { title: "A read takes", measure: { average: "readlatency" }, text: milliseconds },
-  { title: "The disk takes", measure: { average: "fsynctime" }, text: milliseconds },
-  { title: "Waiting requests", measure: { now: "zk_outstanding_requests" }, text: whole },
+  { title: "Average write latency", measure: { average: "updatelatency" }, text: milliseconds },
+  { title: "Average read latency", measure: { average: "readlatency" }, text: milliseconds },
+  { title: "Fsync latency", measure: { average: "fsynctime" }, text: milliseconds },
+  { title: "Outstanding requests", measure: { now: "zk_outstanding_requests" }, text: whole },
   { title: "Nodes", measure: { now: "zk_znode_count" }, text: whole },
   { title: "Data", measure: { now: "zk_approximate_data_size" }, text: sizeText },
 ];
 
+/**
+ * Shows the state and replication lag of each server, and charts of the metrics collected since the console was opened.
+ */
 export function EnsemblePage() {
   const view = usePolled("ensemble", EVERY_MS, async (signal) => {
     const now = (await (await ask("GET", "/v1/ensemble", { signal })).json()) as View;
@@ -73,11 +75,11 @@ export function EnsemblePage() {
   const mayChange = visitor.value.mayChange && version > 0;
   const problems = [view.problem, ...(view.value?.problems ?? []), ...(figures.value?.problems ?? [])];
   return (
-    // biome-ignore lint/a11y/noNoninteractiveTabindex: it scrolls, and has nothing in it that keys could reach
+    // biome-ignore lint/a11y/noNoninteractiveTabindex: a scrollable region without focusable content needs keyboard focus
     <main tabIndex={0}>
       <div class="page-head">
         <h1>Ensemble</h1>
-        {version > 0 && <span class="muted">configuration of 0x{version.toString(16)}</span>}
+        {version > 0 && <span class="muted">config version 0x{version.toString(16)}</span>}
         <span class="space" />
         {mayChange && (
           <button type="button" onClick={() => openDialog(<JoinDialog version={version} />)}>
@@ -120,17 +122,17 @@ export function EnsemblePage() {
   );
 }
 
-/** `version`: of the configuration, where that may be changed. */
+/** `version` is the config version, or undefined if the user cannot reconfigure the ensemble. */
 function ServerCard({ server, version }: { readonly server: Server; readonly version: number | undefined }) {
   const { id, role, state, isServing, client, zxid, epoch, lag, responseTimeMs, lastContactMs, problem } = server;
   const name = id === null ? (client ?? "Server") : `Server ${id}`;
   const rows: [string, string | null][] = [
-    ["Clients", id === null ? null : (client ?? "not known")],
-    ["Has a vote", role === null ? null : role === "participant" ? "yes" : "no"],
-    ["Last change", zxid === null ? null : `0x${zxid.toString(16)}, epoch ${epoch}`],
-    ["Behind by", lag === null || state === "leader" ? null : `${whole(lag)} changes`],
-    ["Answers in", responseTimeMs === null ? null : `${responseTimeMs} ms`],
-    ["Last heard", responseTimeMs !== null || lastContactMs === null ? null : agoText(lastContactMs, Date.now())],
+    ["Clients", id === null ? null : (client ?? "unknown")],
+    ["Voting", role === null ? null : role === "participant" ? "yes" : "no"],
+    ["Last zxid", zxid === null ? null : `0x${zxid.toString(16)}, epoch ${epoch}`],
+    ["Lag", lag === null || state === "leader" ? null : `${whole(lag)} changes`],
+    ["Response time", answerMs === null ? null : `${answerMs} ms`],
+    ["Last contact", answerMs !== null || lastContactMs === null ? null : agoText(lastContactMs, Date.now())],
   ];
   return (
     <section class="panel" aria-label={name}>
@@ -148,7 +150,7 @@ function ServerCard({ server, version }: { readonly server: Server; readonly ver
             text !== null && (
               <div key={term}>
                 <dt>{term}</dt>
-                <dd title={term === "Last heard" && lastContactMs !== null ? timeText(lastContactMs) : undefined}>
+                <dd title={term === "Last contact" && lastContactMs !== null ? timeText(lastContactMs) : undefined}>
                   {text}
                 </dd>
               </div>
@@ -159,7 +161,7 @@ function ServerCard({ server, version }: { readonly server: Server; readonly ver
         <footer>
           {state === "follower" && (
             <button type="button" class="quiet" onClick={() => openDialog(<LeadDialog id={id} version={version} />)}>
-              Let it lead
+              Make leader
             </button>
           )}
           <button type="button" class="quiet" onClick={() => openDialog(<LeaveDialog id={id} version={version} />)}>

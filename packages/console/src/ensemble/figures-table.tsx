@@ -1,22 +1,22 @@
-/** Everything that the servers count, by the names of `mntr`, for who looks for one figure. */
 import { useState } from "preact/hooks";
 import type { Counted } from "./history.ts";
 
 const SHOWN = 50;
 
+/** A searchable table of the `mntr` metrics of all servers. */
 export function FiguresTable({ servers }: Pick<Counted, "servers">) {
   const [find, setFind] = useState("");
   const all = [...new Set(servers.flatMap(({ figures }) => Object.keys(figures)))];
   const names = find === "" ? [] : all.filter((name) => name.includes(find)).slice(0, SHOWN);
   return (
-    <section class="panel below" aria-label="All figures">
+    <section class="panel below" aria-label="All metrics">
       <header>
-        <h2>All {all.length} figures</h2>
+        <h2>All {all.length} metrics</h2>
         <span class="space" />
         <input
           type="search"
           aria-label="Figure"
-          placeholder="A part of a name, as watch"
+          placeholder="Filter by name, such as watch"
           value={find}
           onInput={({ currentTarget }) => setFind(currentTarget.value)}
         />

@@ -7,7 +7,7 @@ const at = (atMs: number, ...figures: Record<string, number>[]): Counted => ({
   servers: figures.map((each, nth) => ({ client: null, id: nth + 1, figures: each })),
 });
 
-test("figures become lines: as they are, by the second, and on average; a restart leaves a gap", () => {
+test("samples become gauge, rate and average series, and a server restart leaves a gap", () => {
   const history = new History(3);
   history.add(at(0, { n: 1 }));
   history.add(at(1000, { n: 10, zk_cnt_fsync: 4, zk_sum_fsync: 8 }));

@@ -1,7 +1,7 @@
-/** What the servers have counted since somebody began to look: figures of `mntr`, made into lines over time. */
+/** The `mntr` metrics of all servers at one point in time. */
 
 export interface Counted {
-  /** Milliseconds since 1970. */
+  /** Unix time in milliseconds. */
   readonly atMs: number;
   readonly servers: readonly {
     readonly client: string | null;
@@ -10,21 +10,22 @@ export interface Counted {
   }[];
 }
 
-/** How a line is made of a figure. */
+/** How a chart series is derived from a metric. */
 export type Measure =
-  /** The figure itself. */
+  /** The current value. */
   | { readonly now: string }
-  /** How much it grows in a second. */
+  /** The increase per second. */
   | { readonly rate: string }
-  /** Of a summary: what one of them took since the last look. */
+  /** The mean of a summary's observations since the previous sample. */
   | { readonly average: string };
 
 export interface Line {
   readonly name: string;
-  /** One for each time; null: not known. */
+  /** One value per sample; null if unknown. */
   readonly values: readonly (number | null)[];
 }
 
+/** Keeps the most recent metric samples and turns them into time series. */
 export class History {
   readonly #limit: number;
   #all: readonly Counted[] = [];
@@ -38,12 +39,12 @@ export class History {
     this.#all = [...this.#all.slice(1 - this.#limit), counted];
   }
 
-  /** In seconds since 1970. */
+  /** The time of each sample, as Unix time in seconds. */
   get times(): number[] {
     return this.#all.map(({ atMs }) => atMs / 1000);
   }
 
-  /** A line for each server that has ever answered. */
+  /** Returns one series for each server that appears in any sample. */
   lines(measure: Measure): Line[] {
     const names = new Set(this.#all.flatMap(({ servers }) => servers.map(nameOf)));
     return [...names].sort().map((name) => ({
@@ -61,7 +62,7 @@ function measured(measure: Measure, name: string, counted: Counted, before: Coun
     return typeof value === "number" ? value : null;
   };
   if ("now" in measure) return read(counted, measure.now);
-  /** Null after a restart, when it begins anew. */
+  /** Returns null if the counter has decreased, which means that the server restarted. */
   const growth = (figure: string): number | null => {
     const [now, then] = [read(counted, figure), read(before, figure)];
     return now === null || then === null || now < then ? null : now - then;

@@ -1,4 +1,7 @@
-/** What is asked before the members change. Each change is of the configuration that was seen, and of no other. */
+/**
+ * Dialogs for dynamic reconfiguration. Each request carries the displayed config version, so it fails after a
+ * concurrent change.
+ */
 import { useState } from "preact/hooks";
 import { ask } from "../gateway/ask.ts";
 import { Dialog } from "../parts/dialog.tsx";
@@ -16,11 +19,11 @@ async function change(json: object, done: string): Promise<void> {
 
 export function JoinDialog({ version }: Pick<MemberProps, "version">) {
   const [line, setLine] = useState("");
-  const submit = () => change({ version, joining: [line.trim()] }, "The server is a member.");
+  const submit = () => change({ version, joining: [line.trim()] }, "The server was added.");
   return (
     <Dialog title="Add a server" action="Add" isReady={line !== ""} onSubmit={submit}>
       <label class="field">
-        Its line
+        Server specification
         <input
           class="mono"
           placeholder="server.4=host:2888:3888;2181"
@@ -29,28 +32,28 @@ export function JoinDialog({ version }: Pick<MemberProps, "version">) {
         />
       </label>
       <p class="muted">
-        Start it first, with the lines of the members and its own. The id of a member changes that member.
+        Start the server first, with a configuration that lists it and the current members. An existing ID updates that member.
       </p>
     </Dialog>
   );
 }
 
 export function LeaveDialog({ id, version }: MemberProps) {
-  const submit = () => change({ version, leaving: [id] }, `Server ${id} is no member any more.`);
+  const submit = () => change({ version, leaving: [id] }, `Server ${id} was removed.`);
   return (
     <Dialog title={`Remove server ${id}?`} action="Remove" isDangerous onSubmit={submit}>
       <p>
-        More than half of the remaining voters must then be up for the ensemble to serve. Stop the server afterwards.
+        The ensemble will need a majority of the remaining voters to be running. Stop the server after removing it.
       </p>
     </Dialog>
   );
 }
 
 export function LeadDialog({ id, version }: MemberProps) {
-  const submit = () => change({ version, leader: id }, `Server ${id} takes over.`);
+  const submit = () => change({ version, leader: id }, `Transferring leadership to server ${id}.`);
   return (
-    <Dialog title={`Let server ${id} lead?`} action="Hand over" onSubmit={submit}>
-      <p>Clients keep their sessions, and wait a moment.</p>
+    <Dialog title={`Make server ${id} the leader?`} action="Transfer leadership" onSubmit={submit}>
+      <p>Clients keep their sessions. Requests pause briefly.</p>
     </Dialog>
   );
 }

@@ -1,4 +1,3 @@
-/** Lines over time, one for each server. Who does not see them reads the last values beside the names. */
 
 import { useEffect, useRef } from "preact/hooks";
 import type UPlot from "uplot";
@@ -7,17 +6,18 @@ import { isDark } from "../parts/theme.ts";
 import type { Line } from "./history.ts";
 
 const HEIGHT_PX = 130;
-/** The first lines begin at the right. */
+/** The minimum span of the time axis, so that the first samples appear at the right edge. */
 const SHORTEST_S = 60;
 
 export interface PlotProps {
   readonly title: string;
   readonly times: readonly number[];
   readonly lines: readonly Line[];
-  /** How a value is written. */
+  /** Formats a value for display. */
   readonly text: (value: number) => string;
 }
 
+/** A time-series chart with one line per server. The legend repeats the latest values as text for screen readers. */
 export function Plot({ title, times, lines, text }: PlotProps) {
   const figure = useRef<HTMLElement>(null);
   const plot = useRef<UPlot>(undefined);
@@ -33,7 +33,7 @@ export function Plot({ title, times, lines, text }: PlotProps) {
       if (isOver) return;
       plot.current = new Plotter(optionsFor(box, text), latest.current, box);
     };
-    // The gateway went away before it came: the values are there in words.
+    // If the chart library fails to load, the legend still shows the values.
     draw().catch(() => undefined);
     const observer = new ResizeObserver(() => plot.current?.setSize({ width: box.clientWidth, height: HEIGHT_PX }));
     observer.observe(box);
@@ -67,7 +67,7 @@ export function Plot({ title, times, lines, text }: PlotProps) {
   );
 }
 
-/** A canvas knows no style sheet: colours are those that the names and the page around it have. */
+/** A canvas cannot use CSS, so the colors are copied from the computed styles of the legend and the container. */
 function optionsFor(box: HTMLElement, text: (value: number) => string): UPlot.Options {
   const marks = [...(box.parentElement?.querySelectorAll(".line") ?? [])];
   const { color: ink, borderTopColor: grid } = getComputedStyle(box);
@@ -85,7 +85,7 @@ function optionsFor(box: HTMLElement, text: (value: number) => string): UPlot.Op
     cursor: { show: false },
     scales: {
       x: {
-        // Of a single moment uPlot would make years.
+        // With a single sample, uPlot's default range would span years.
         range: ({ data: [times] }, first) => {
           const last = times[times.length - 1] ?? first;
           return [Math.min(first, last - SHORTEST_S), last];

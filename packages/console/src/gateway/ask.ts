@@ -1,21 +1,21 @@
-/** Requests to the gateway that this page comes from, and what it says when it refuses one. */
+/** Options of a request to the gateway. */
 import { signal } from "@preact/signals";
 
 export interface Asking {
   readonly query?: Readonly<Record<string, string | number | boolean>>;
   readonly headers?: Readonly<Record<string, string>>;
-  /** Sent as JSON. */
+  /** A body that is serialized as JSON. */
   readonly json?: unknown;
-  /** Sent as it is. */
+  /** A raw body. */
   readonly bytes?: Uint8Array;
   readonly signal?: AbortSignal | undefined;
 }
 
-/** A request that was refused: a sentence for people, a code for us. */
+/** A failed request. `message` is for display, and `code` is for program logic. */
 export class Refusal extends Error {
   override readonly name = "Refusal";
   readonly status: number;
-  /** ZooKeeper's, such as "NONODE"; "" for none. */
+  /** The error code, such as "NONODE", or "" if the response has none. */
   readonly code: string;
 
   constructor(status: number, detail: string, code: string) {
@@ -25,10 +25,13 @@ export class Refusal extends Error {
   }
 }
 
-/** False while the gateway does not answer: the page says so, and whoever reads something tries again. */
+/** False while the gateway is unreachable. The console then shows a banner and keeps retrying. */
 export const isReachable = signal(true);
 
-/** @throws Refusal; DOMException AbortError */
+/**
+ * Sends a request to the gateway that served the console.
+ * @throws {@link GatewayError} for a network failure or an error status, or an `AbortError` if `signal` aborts
+ */
 export async function ask(method: string, address: string, asking: Asking = {}): Promise<Response> {
   const { query = {}, headers = {}, json, bytes } = asking;
   const search = new URLSearchParams(Object.entries(query).map(([name, value]) => [name, String(value)])).toString();
@@ -51,16 +54,16 @@ async function reached(address: string, init: RequestInit): Promise<Response> {
   } catch (error) {
     if ((error as Error).name === "AbortError") throw error;
     isReachable.value = false;
-    throw new Refusal(0, "The gateway does not answer.", "UNREACHABLE");
+    throw new Refusal(0, "The gateway is unreachable.", "UNREACHABLE");
   }
 }
 
 async function refusalOf(response: Response): Promise<Refusal> {
   const problem = (await response.json().catch(() => ({}))) as { detail?: string; code?: string };
-  return new Refusal(response.status, problem.detail ?? `The gateway answers ${response.status}.`, problem.code ?? "");
+  return new Refusal(response.status, problem.detail ?? `The gateway responded with status ${response.status}.`, problem.code ?? "");
 }
 
 export const wasAborted = (error: unknown): boolean => (error as Error).name === "AbortError";
-/** A refusal with one of these codes. */
+/** Whether `error` is a {@link GatewayError} with one of these codes. */
 export const isRefusal = (error: unknown, ...codes: string[]): boolean =>
   error instanceof Refusal && codes.includes(error.code);

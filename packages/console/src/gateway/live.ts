@@ -1,7 +1,3 @@
-/**
- * Changes of the nodes that are on the screen, as they happen. There is one stream for all of them; when others come onto
- * the screen, the old stream stays until the new one is ready, so that nothing is missed between them.
- */
 
 import { ask, wasAborted } from "./ask.ts";
 import type { Stat } from "./nodes.ts";
@@ -13,26 +9,30 @@ export interface NodeEvent {
 }
 
 export interface LiveOptions {
-  /** The transaction as of which the page knows a node; undefined for one that it has yet to read. */
+  /** Returns the zxid at which the console last read a znode, or undefined if it has not read it yet. */
   readonly readAt: (path: string) => number | undefined;
   readonly onEvent: (event: NodeEvent) => void;
-  /** Something was missed: read again what is shown. */
+  /** Called when events may have been missed. The caller should reload what it displays. */
   readonly onGap: () => void;
 }
 
-/** Scrolling changes what is on the screen all the time. */
+/** Debounces reconnects, because scrolling changes the visible paths continuously. */
 const SETTLE_MS = 150;
 const FIRST_RETRY_MS = 500;
 const LAST_RETRY_MS = 4000;
 
+/**
+ * Subscribes to changes of the visible znodes through a single event stream. When the set of paths changes, the old
+ * stream stays open until the new one is established, so no event is lost.
+ */
 export class LiveNodes {
   readonly #options: LiveOptions;
   #paths: readonly string[] = [];
   #stream: AbortController | undefined;
-  /** What the stream tells of, and until when it has told all. */
+  /** The paths that the current stream covers. `#zxid` is the last zxid that it delivered. */
   #covered: ReadonlySet<string> = new Set();
   #zxid = 0;
-  /** Counts up: of two that are asked for at the same time, the later one is right. */
+  /** Numbers the subscription attempts, so that the latest of several concurrent attempts wins. */
   #asked = 0;
   #settling: number | undefined;
   #retryMs = FIRST_RETRY_MS;
@@ -43,7 +43,7 @@ export class LiveNodes {
     document.addEventListener("visibilitychange", () => this.restart());
   }
 
-  /** From now on these, and no others. */
+  /** Replaces the set of watched paths. */
   watch(paths: readonly string[]): void {
     const isSame = paths.length === this.#paths.length && paths.every((path, nth) => path === this.#paths[nth]);
     if (isSame) return;
@@ -52,7 +52,7 @@ export class LiveNodes {
     this.#settling = window.setTimeout(() => void this.#open(), SETTLE_MS);
   }
 
-  /** What the old stream would tell no longer counts. */
+  /** Discards the current stream and opens a new one. */
   restart(): void {
     this.#hasMissed = true;
     this.#stream?.abort();
@@ -63,7 +63,7 @@ export class LiveNodes {
   async #open(): Promise<void> {
     const stream = new AbortController();
     const asked = ++this.#asked;
-    // A browser has six connections to a site: streams of tabs that nobody sees would leave none for the one in front.
+    // Browsers allow six connections per origin. Streams of background tabs would leave none for the active tab.
     if (document.hidden) return;
     const paths = this.#paths;
     try {

@@ -1,16 +1,16 @@
-/** The tree, as the gateway gives it: nodes, lists of children, and several writes at once. */
+/** Typed wrappers for the gateway's znode, children, ACL and multi endpoints. */
 import { ask } from "./ask.ts";
 
 export interface Stat {
   readonly czxid: number;
   readonly mzxid: number;
-  /** Milliseconds since 1970. */
+  /** Unix time in milliseconds. */
   readonly ctime: number;
   readonly mtime: number;
   readonly version: number;
   readonly cversion: number;
   readonly aversion: number;
-  /** "0x0" for none. */
+  /** The owning session, or "0x0" if the znode is not ephemeral. */
   readonly ephemeralOwner: string;
   readonly dataLength: number;
   readonly numChildren: number;
@@ -20,14 +20,14 @@ export interface Stat {
 export interface Node {
   readonly path: string;
   readonly stat: Stat;
-  /** For `write`: what the node was when it was read. */
+  /** Pass this to {@link writeNode} for a conditional write. */
   readonly etag: string;
   /** Null for a node without data. */
   readonly data: Uint8Array | null;
 }
 
 export interface Child {
-  /** Its path from the node that was asked for. */
+  /** The path relative to the listed znode. */
   readonly name: string;
   readonly stat?: Stat;
   readonly text?: string;
@@ -37,7 +37,7 @@ export interface Child {
 
 export type AclEntry = { readonly scheme: string; readonly id: string; readonly perms: string };
 
-/** "digest:anna:HASH:rw", as files and histories have it. */
+/** Formats an ACL entry as in exports and history responses, for example "digest:anna:HASH:rw". */
 export const aclText = ({ scheme, id, perms }: AclEntry): string => `${scheme}:${id}:${perms}`;
 
 export function aclEntryOf(text: string): AclEntry {
@@ -51,7 +51,7 @@ export type Operation =
   | { op: "delete"; path: string; version?: number };
 export type Written = { text?: string; base64?: string };
 
-/** One page of names may be a whole directory. */
+/** The largest page size that the gateway accepts, so that one request lists all children. */
 const ALL_NAMES = 1_000_000;
 
 export const addressOf = (kind: string, path: string): string =>
@@ -67,7 +67,7 @@ export async function readNode(path: string, signal?: AbortSignal): Promise<Node
   return { path, stat, etag: response.headers.get("etag") ?? "", data: bytesOf(written) };
 }
 
-/** Fails when the node is not what `etag` says any more. */
+/** Sets the data of a znode. Fails with BADVERSION if the znode no longer matches `etag`. */
 export async function writeNode(path: string, bytes: Uint8Array, etag: string): Promise<void> {
   await ask("PUT", addressOf("nodes", path), { bytes, headers: { "if-match": etag } });
 }
@@ -76,11 +76,11 @@ export interface NewNode {
   readonly bytes: Uint8Array;
   readonly kind: "persistent" | "container";
   readonly ttlMs: number | undefined;
-  /** True: the name gets the next number. */
+  /** Whether the server appends a sequence number to the name. */
   readonly isNumbered: boolean;
 }
 
-/** Makes missing parents, too. Returns its path. */
+/** Creates a znode and any missing parents. Returns the created path. */
 export async function makeNode(path: string, { bytes, kind, ttlMs, isNumbered }: NewNode): Promise<string> {
   const query = { parents: true, kind, ...(ttlMs === undefined ? {} : { ttlMs }) };
   if (!isNumbered) {
@@ -98,7 +98,7 @@ export async function deleteNode(path: string, recursive: boolean): Promise<void
   await ask("DELETE", addressOf("nodes", path), { query: { recursive } });
 }
 
-/** `zxid`: they have all that had happened by then. */
+/** Lists the children of a znode. The list reflects all transactions up to the returned `zxid`. */
 export async function listNames(path: string): Promise<{ names: string[]; zxid: number }> {
   const response = await ask("GET", addressOf("children", path), { query: { limit: ALL_NAMES } });
   const { children } = (await response.json()) as { children: Child[] };
@@ -112,7 +112,7 @@ export interface Walk {
   readonly signal?: AbortSignal;
 }
 
-/** What is below a node, page by page, parents before their children. */
+/** Yields the children or descendants of a znode page by page, parents first. */
 export async function* walkBelow(path: string, { signal, ...query }: Walk): AsyncGenerator<Child[], void, void> {
   for (let after = ""; ; ) {
     const response = await ask("GET", addressOf("children", path), { query: { limit: 1000, ...query, after }, signal });
@@ -123,7 +123,7 @@ export async function* walkBelow(path: string, { signal, ...query }: Walk): Asyn
   }
 }
 
-/** All happen, or none. */
+/** Applies the operations atomically. */
 export async function writeTogether(operations: readonly Operation[]): Promise<void> {
   await ask("POST", "/v1/multi", { json: { operations } });
 }
@@ -143,7 +143,7 @@ export function bytesOf({ text, base64 }: Written): Uint8Array | null {
   return base64 === undefined ? null : Uint8Array.from(atob(base64), (letter) => letter.charCodeAt(0));
 }
 
-/** As the gateway writes it: text where it is text. */
+/** Encodes data as the gateway does: as text if it is valid UTF-8, otherwise as Base64. */
 export function written(bytes: Uint8Array | null): Written {
   if (bytes === null) return {};
   try {
@@ -154,7 +154,7 @@ export function written(bytes: Uint8Array | null): Written {
 }
 
 export function toBase64(bytes: Uint8Array): string {
-  // As many at a time as may be arguments of one call.
+  // Convert in chunks, because a function call takes a limited number of arguments.
   const letters = Array.from({ length: Math.ceil(bytes.length / 8192) }, (_, part) =>
     String.fromCharCode(...bytes.subarray(part * 8192, (part + 1) * 8192)),
   );

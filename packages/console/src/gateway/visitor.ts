@@ -1,17 +1,17 @@
-/** Who looks at the page, and what it may do for them. */
+/** The current user and the gateway's status, from `GET /v1/sign-in`. */
 import { computed, effect, signal } from "@preact/signals";
 import { ask, isReachable } from "./ask.ts";
 
 export interface Visitor {
-  /** Null: nobody has signed in. */
+  /** Null if no user is signed in. */
   readonly user: string | null;
-  /** Whose certificate the browser has shown. */
+  /** The subject of the browser's client certificate, if any. */
   readonly certificate: string | null;
-  /** False: the gateway reaches no server. */
+  /** Whether the gateway is connected to a server. */
   readonly isConnected: boolean;
-  /** False: this console only looks. */
+  /** False if the console is read-only. */
   readonly mayChange: boolean;
-  /** Those that have names; `url` is null for the one that this page shows. */
+  /** The configured ensembles. `url` is null for the current one. */
   readonly ensembles: readonly { readonly name: string; readonly url: string | null }[];
 }
 
@@ -24,7 +24,7 @@ export const visitor = signal<Visitor>({
 });
 
 const EVERY_MS = 3000;
-/** A network that is cut says nothing: only a question without an answer shows it. */
+/** A network partition produces no error, so it can only be detected by a timeout. */
 const PATIENCE_MS = 8000;
 
 async function readVisitor(): Promise<void> {
@@ -32,11 +32,14 @@ async function readVisitor(): Promise<void> {
   if (text !== JSON.stringify(visitor.peek())) visitor.value = JSON.parse(text) as Visitor;
 }
 
-/** Asks for as long as the page is open. @param onNewStart somebody else looks, or an outage is over */
+/**
+ * Polls the sign-in status while the console is open.
+ * @param onReset called when the user changes or an outage ends
+ */
 export function followVisitor(onNewStart: () => void): void {
   const again = async () => {
     await readVisitor().catch(() => undefined);
-    // No frame comes while nobody sees the page.
+    // Animation frames do not fire in a background tab, which pauses the polling.
     setTimeout(() => requestAnimationFrame(again), EVERY_MS);
   };
   void again();

@@ -1,4 +1,3 @@
-/** Who holds which lock, who waits for it and since when; and who waits for each other in a circle, which nobody ends. */
 
 import { useState } from "preact/hooks";
 import { linkToNode, place } from "../address.ts";
@@ -26,9 +25,10 @@ interface Report {
 }
 
 const EVERY_MS = 2000;
-/** Of those who wait for one lock. */
+/** The number of holders or waiters shown before the list is expanded. */
 const SHOWN = 5;
 
+/** Shows the holders and waiters of the locks below the selected znode, and any deadlocks among them. */
 export function LocksPage() {
   const { path } = place.value;
   const { value, problem } = usePolled(path, EVERY_MS, async (signal) => {
@@ -45,7 +45,7 @@ export function LocksPage() {
       </div>
       {problem !== undefined && <p class="problem">{problem}</p>}
       {value?.isWhole === false && (
-        <p class="hint">There are too many nodes to look at all. Choose one further down.</p>
+        <p class="hint">The subtree is too large to scan completely. Select a deeper node.</p>
       )}
       {value?.deadlocks.map((circle) => (
         <p key={circle[0]?.waitsFor} class="conflict" role="alert">
@@ -55,7 +55,7 @@ export function LocksPage() {
       ))}
       {value?.locks.length === 0 && (
         <p class="muted">
-          Nobody holds or waits for a lock here. Locks, elections and semaphores of every client count.
+          No locks are held here. This view shows the locks, elections and semaphores of all clients.
         </p>
       )}
       <div class="cards">
@@ -67,7 +67,7 @@ export function LocksPage() {
               </h2>
               <span class="space" />
               <span class="muted">
-                {waiting.length === 0 ? "nobody waits" : `${waiting.length.toLocaleString("en")} waiting`}
+                {waiting.length === 0 ? "no waiters" : `${waiting.length.toLocaleString("en")} waiting`}
               </span>
             </header>
             <Contenders title="Held by" all={holders} />

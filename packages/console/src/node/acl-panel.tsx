@@ -1,4 +1,3 @@
-/** Who may do what with a node. */
 import { Plus, X } from "lucide-preact";
 import { useEffect, useState } from "preact/hooks";
 import { isRefusal } from "../gateway/ask.ts";
@@ -10,6 +9,7 @@ import { setAclBelow } from "./subtree.ts";
 const PERMISSIONS = { r: "read", w: "write", c: "create", d: "delete", a: "admin" } as const;
 const SCHEMES = ["world", "digest", "auth", "sasl", "x509", "token", "ip"];
 
+/** Shows and edits the ACL of a znode. */
 export function AclPanel({ path, stat }: { readonly path: string; readonly stat: Stat }) {
   const [saved, setSaved] = useState<{ acl: AclEntry[]; etag: string } | "hidden">();
   const [draft, setDraft] = useState<AclEntry[]>();
@@ -25,7 +25,7 @@ export function AclPanel({ path, stat }: { readonly path: string; readonly stat:
   };
   useEffect(() => void load(), [path, stat.aversion, visitor.value.user]);
   if (saved === undefined) return null;
-  if (saved === "hidden") return <AclFrame>Only those who may read this node, or administer it, see its ACL.</AclFrame>;
+  if (saved === "hidden") return <AclFrame>Viewing the ACL requires the read or admin permission on this node.</AclFrame>;
   const entries = draft ?? saved.acl;
   const save = async () => {
     const done = await attempt(async () => {
@@ -33,7 +33,7 @@ export function AclPanel({ path, stat }: { readonly path: string; readonly stat:
       await writeAcl(path, entries, saved.etag);
       return below;
     });
-    if (done !== undefined) tell(done === 0 ? "Permissions saved." : `Permissions saved, also of ${done} nodes below.`);
+    if (done !== undefined) tell(done === 0 ? "Permissions saved." : `Permissions saved, including ${done} descendants.`);
     await load();
   };
   const change = (nth: number, entry: AclEntry | undefined) =>
@@ -57,7 +57,7 @@ export function AclPanel({ path, stat }: { readonly path: string; readonly stat:
                 checked={isRecursive}
                 onChange={({ currentTarget }) => setRecursive(currentTarget.checked)}
               />{" "}
-              also of all below
+              Apply recursively
             </label>
             <button type="button" onClick={() => setDraft(undefined)}>
               Cancel
@@ -85,7 +85,7 @@ export function AclPanel({ path, stat }: { readonly path: string; readonly stat:
           class="quiet"
           onClick={() => setDraft([...entries, { scheme: "digest", id: "", perms: "r" }])}
         >
-          <Plus size={14} /> Somebody else
+          <Plus size={14} /> Add entry
         </button>
       )}
     </section>
@@ -119,7 +119,7 @@ function ShownEntry({ entry: { scheme, id, perms } }: { readonly entry: AclEntry
 
 interface EntryFormProps {
   readonly entry: AclEntry;
-  /** Undefined: taken away. */
+  /** Called with undefined when the entry is removed. */
   readonly onChange: (entry: AclEntry | undefined) => void;
 }
 
@@ -154,7 +154,7 @@ function EntryForm({ entry, onChange }: EntryFormProps) {
           </label>
         ))}
       </span>
-      <button type="button" class="quiet" aria-label="Take away" onClick={() => onChange(undefined)}>
+      <button type="button" class="quiet" aria-label="Remove entry" onClick={() => onChange(undefined)}>
         <X size={14} />
       </button>
     </>

@@ -1,4 +1,4 @@
-/** What is asked before nodes are made, copied, moved or deleted. */
+/** Dialogs that create, copy, move and delete znodes. */
 import { useEffect, useState } from "preact/hooks";
 import { goToNode } from "../address.ts";
 import { childOf, deleteNode, makeNode, parentOf } from "../gateway/nodes.ts";
@@ -8,9 +8,9 @@ import { countText } from "../parts/texts.ts";
 import { copySubtree, type Extent, extentOf, SHOWN } from "./subtree.ts";
 
 const KINDS = {
-  persistent: "stays until it is deleted",
-  container: "goes when its last child has gone",
-  ttl: "goes when nobody changes it",
+  persistent: "kept until it is deleted",
+  container: "deleted after its last child is deleted",
+  ttl: "deleted when it is unmodified and has no children",
 } as const;
 
 export function CreateDialog({ parent }: { readonly parent: string }) {
@@ -36,14 +36,14 @@ export function CreateDialog({ parent }: { readonly parent: string }) {
           <code>{parent === "/" ? "/" : `${parent}/`}</code>
           <input value={name} onInput={({ currentTarget }) => setName(currentTarget.value)} />
         </span>
-        <small>Slashes make nodes below each other.</small>
+        <small>Missing parent nodes are created.</small>
       </label>
       <label class="field">
         Data
         <textarea rows={5} value={data} onInput={({ currentTarget }) => setData(currentTarget.value)} />
       </label>
       <fieldset>
-        <legend>Kind</legend>
+        <legend>Type</legend>
         {Object.entries(KINDS).map(([each, meaning]) => (
           <label key={each}>
             <input type="radio" name="kind" checked={kind === each} onChange={() => setKind(each as typeof kind)} />{" "}
@@ -63,8 +63,7 @@ export function CreateDialog({ parent }: { readonly parent: string }) {
         )}
         {kind !== "container" && (
           <label>
-            <input type="checkbox" checked={isNumbered} onChange={() => setNumbered(!isNumbered)} /> Name ends in the
-            next number
+            <input type="checkbox" checked={isNumbered} onChange={() => setNumbered(!isNumbered)} /> Sequential
           </label>
         )}
       </fieldset>
@@ -77,7 +76,7 @@ export function CopyDialog({ path }: { readonly path: string }) {
   const [moves, setMoves] = useState(false);
   const extent = useExtent([path]);
   const submit = async () => {
-    if (to.startsWith(`${path}/`)) throw new Error("A node cannot go below itself.");
+    if (to.startsWith(`${path}/`)) throw new Error("A node cannot be copied or moved into its own subtree.");
     const count = await copySubtree({ from: path, to, moves });
     tell(`${moves ? "Moved" : "Copied"} ${countText(count, "node")}.`);
     goToNode(to);
@@ -114,12 +113,12 @@ export function DeleteDialog({
   return (
     <Dialog title={`Delete ${what}?`} action="Delete" isDangerous isReady={extent !== undefined} onSubmit={submit}>
       <ExtentText extent={extent} />
-      <p class="muted">Only the history of each node, where the gateway knows an admin server, can bring it back.</p>
+      <p class="muted">A deleted node can be restored only from its history, which requires an admin server.</p>
     </Dialog>
   );
 }
 
-/** Undefined until all of it has been looked at. */
+/** Counts the znodes in the subtrees at `paths`. Returns undefined while counting. */
 function useExtent(paths: readonly string[]): (Extent & { isWhole: boolean }) | undefined {
   const [extent, setExtent] = useState<Extent & { isWhole: boolean }>();
   useEffect(() => {
@@ -142,13 +141,13 @@ function useExtent(paths: readonly string[]): (Extent & { isWhole: boolean }) | 
 }
 
 function ExtentText({ extent }: { readonly extent: (Extent & { isWhole: boolean }) | undefined }) {
-  if (extent === undefined) return <p class="muted">Looking at what is below…</p>;
+  if (extent === undefined) return <p class="muted">Counting nodes…</p>;
   const { count, first, isWhole } = extent;
   return (
     <div class="extent">
       <p>
         <strong>{countText(count, "node")}</strong>
-        {isWhole ? "" : " at least: not everything below may be read"}
+        {isWhole ? "" : " or more: part of the subtree could not be read"}
       </p>
       {first.length > 0 && (
         <ul>

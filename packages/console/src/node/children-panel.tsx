@@ -1,11 +1,10 @@
-/** A node's children side by side, in any order: which is the largest, which was changed last? */
 import { useState } from "preact/hooks";
 import { linkToNode } from "../address.ts";
 import { childOf, type Stat, walkBelow } from "../gateway/nodes.ts";
 import { agoText, sizeText } from "../parts/texts.ts";
 import { usePolled } from "../parts/use-polled.ts";
 
-/** Larger directories are only in the tree. */
+/** The panel is hidden for a znode with more children. They are still listed in the tree. */
 export const MAX_CHILDREN = 1000;
 const SHOWN = 25;
 const EVERY_MS = 3000;
@@ -21,6 +20,7 @@ const columns: readonly {
   { title: "Changed", field: "mtime", text: ago },
 ];
 
+/** A table of a znode's children, sortable by size, creation time and modification time. */
 export function ChildrenPanel({ path }: { readonly path: string }) {
   const [order, setOrder] = useState<(typeof columns)[number]["field"]>();
   const { value: children = [] } = usePolled(path, EVERY_MS, async (signal) => {

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import fc from "fast-check";
 import { FORMS, formOf, isText, problemIn, read, show, tidied } from "./data-forms.ts";
 
-test("bytes come back from every form that can hold them", () => {
+test("bytes round-trip through every format that can represent them", () => {
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 100 }), fc.constantFrom(...FORMS), (bytes, form) => {
       if (form !== "hex" && form !== "base64" && !isText(bytes)) return;
@@ -12,7 +12,7 @@ test("bytes come back from every form that can hold them", () => {
   );
 });
 
-test("the form follows from what is there", () => {
+test("the format is detected from the data and the node name", () => {
   const cases: [string, string, string][] = [
     ['{"a":1}', "x", "json"],
     ["{broken", "x", "text"],
@@ -26,15 +26,15 @@ test("the form follows from what is there", () => {
   for (const [text, name, form] of cases) assert.equal(formOf(new TextEncoder().encode(text), name), form, text);
 });
 
-test("what is wrong is said with its place", async () => {
-  assert.match((await problemIn("00 0g", "hex")) ?? "", /Line 1: "0g" is no byte/);
-  assert.match((await problemIn("a", "base64")) ?? "", /no Base64/);
+test("validation errors describe the problem and its location", async () => {
+  assert.match((await problemIn("00 0g", "hex")) ?? "", /Line 1: "0g" is not a byte/);
+  assert.match((await problemIn("a", "base64")) ?? "", /Invalid Base64/);
   assert.match((await problemIn("{", "json")) ?? "", /JSON/);
   assert.match((await problemIn("a: 1\na: 2", "yaml")) ?? "", /unique at line 2/);
   assert.match((await problemIn("a=\\\\user\nb=\\user", "properties")) ?? "", /Line 2/);
   assert.equal(await problemIn("anything", "text"), undefined);
 });
 
-test("tidying changes nothing but the blanks", () => {
+test("formatting JSON changes only whitespace", () => {
   assert.equal(tidied('{"b":72057594037927937,"1":1.0}', "json"), '{\n  "b": 72057594037927937,\n  "1": 1.0\n}');
 });

@@ -1,7 +1,4 @@
-/**
- * How a node's bytes are shown, and how what somebody types becomes bytes again. Whatever form is chosen, bytes that nobody
- * has touched come back as they were.
- */
+/** Converts znode data to and from editable text. In every format, unedited data round-trips unchanged. */
 import { toBase64 } from "../gateway/nodes.ts";
 
 export const FORMS = ["text", "json", "yaml", "xml", "properties", "hex", "base64"] as const;
@@ -20,7 +17,7 @@ export const formNames: Readonly<Record<Form, string>> = {
 const utf8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
 export function isText(bytes: Uint8Array): boolean {
-  // Zeros are valid UTF-8, and no text.
+  // NUL bytes are valid UTF-8, but indicate binary data.
   if (bytes.includes(0)) return false;
   try {
     utf8.decode(bytes);
@@ -30,7 +27,7 @@ export function isText(bytes: Uint8Array): boolean {
   }
 }
 
-/** Which of them fits best. */
+/** Detects the most likely format from the data and the znode's name. */
 export function formOf(bytes: Uint8Array, name: string): Form {
   if (!isText(bytes)) return "hex";
   const text = utf8.decode(bytes).trim();
@@ -47,18 +44,21 @@ export function show(bytes: Uint8Array, form: Form): string {
   return new TextDecoder("utf-8", { ignoreBOM: true }).decode(bytes);
 }
 
-/** @throws Error with what is wrong */
+/**
+ * Converts edited text back to bytes.
+ * @throws Error if the text is not valid hex or Base64
+ */
 export function read(text: string, form: Form): Uint8Array {
   if (form === "hex") return hexBytes(text);
   if (form !== "base64") return new TextEncoder().encode(text);
   try {
     return Uint8Array.from(atob(text.replace(/\s/g, "")), (letter) => letter.charCodeAt(0));
   } catch {
-    throw new Error("This is no Base64: it has letters, digits, + and /, four at a time, and = only at the end.");
+    throw new Error("Invalid Base64: use letters, digits, + and / in groups of four, with = only at the end.");
   }
 }
 
-/** Each throws what is wrong. */
+/** Syntax checks by format. Each throws on invalid text. */
 const checks: Readonly<Partial<Record<Form, (text: string) => unknown>>> = {
   json: (text) => JSON.parse(text),
   async yaml(text) {
@@ -67,10 +67,10 @@ const checks: Readonly<Partial<Record<Form, (text: string) => unknown>>> = {
   },
   xml(text) {
     const error = new DOMParser().parseFromString(text, "application/xml").querySelector("parsererror");
-    if (error !== null) throw new Error((error.querySelector("div") ?? error).textContent ?? "This is no XML.");
+    if (error !== null) throw new Error((error.querySelector("div") ?? error).textContent ?? "Invalid XML.");
   },
   properties(text) {
-    // The one thing that Java refuses.
+    // A malformed Unicode escape is the only syntax error in Java's `Properties.load`.
     const nth = text
       .split("\n")
       .findIndex((line) => /^(?!\s*[#!]).*\\u(?![\da-fA-F]{4})/.test(line.replaceAll("\\\\", "")));
@@ -78,7 +78,7 @@ const checks: Readonly<Partial<Record<Form, (text: string) => unknown>>> = {
   },
 };
 
-/** What keeps a text from being of its form; undefined: nothing. */
+/** Returns the syntax error in `text`, or undefined if it is valid. */
 export async function problemIn(text: string, form: Form): Promise<string | undefined> {
   try {
     read(text, form);
@@ -91,7 +91,7 @@ export async function problemIn(text: string, form: Form): Promise<string | unde
 
 const LINE = 16;
 
-/** "00000010  48 65 6c 6c 6f  |Hello|", as hexdump -C has it. */
+/** Formats bytes like `hexdump -C`: "00000010  48 65 6c 6c 6f  |Hello|". */
 function hexText(bytes: Uint8Array): string {
   const lines = Array.from({ length: Math.ceil(bytes.length / LINE) }, (_, nth) => {
     const some = [...bytes.subarray(nth * LINE, (nth + 1) * LINE)];
@@ -102,24 +102,24 @@ function hexText(bytes: Uint8Array): string {
   return lines.join("\n");
 }
 
-/** Pairs of digits; what stands before them and behind them is there to be read by people. */
+/** Parses a hex dump. The offset and ASCII columns are ignored. */
 function hexBytes(text: string): Uint8Array {
   const pairs = text.split("\n").flatMap((line, nth) => {
     const digits = line.replace(/^[\da-f]{8} {2}/i, "").replace(/\|.*$/, "");
     const found = digits.trim() === "" ? [] : digits.trim().split(/\s+/);
     const wrong = found.find((pair) => !/^[\da-f]{2}$/i.test(pair));
-    if (wrong !== undefined) throw new Error(`Line ${nth + 1}: "${wrong}" is no byte: write two digits, 00 to ff.`);
+    if (wrong !== undefined) throw new Error(`Line ${nth + 1}: "${wrong}" is not a byte: write two hex digits, 00 to ff.`);
     return found;
   });
   return Uint8Array.from(pairs, (pair) => Number.parseInt(pair, 16));
 }
 
-/** The same, laid out for people; undefined where nobody can. */
+/** Pretty-prints JSON. Returns undefined for invalid JSON and for other formats. */
 export function tidied(text: string, form: Form): string | undefined {
   if (form !== "json") return undefined;
   try {
     JSON.parse(text);
-    // Names and values stand aside meanwhile: as numbers of JavaScript, long ones would lose digits.
+    // Replace strings and numbers with placeholders first, because `JSON.parse` would round large numbers.
     const words: string[] = [];
     const frame = text.replace(/"(?:[^"\\]|\\.)*"|[-\d][\d.eE+-]*/g, (word) => `"w${words.push(word) - 1}"`);
     return JSON.stringify(JSON.parse(frame), null, 2).replace(/"w(\d+)"/g, (_, nth) => words[nth] ?? "");
@@ -128,5 +128,8 @@ export function tidied(text: string, form: Form): string | undefined {
   }
 }
 
-/** Its data is covered until somebody asks for it, against looks over the shoulder. Only ACLs protect it. */
+/**
+ * Whether the path suggests a secret. The console hides such data until it is requested, against shoulder surfing. Only
+ * ACLs protect it.
+ */
 export const isSecret = (path: string): boolean => /passw|pwd|secret/i.test(path);

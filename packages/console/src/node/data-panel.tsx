@@ -1,7 +1,3 @@
-/**
- * A node's data: to be read first, and changed when somebody asks for it. A change is written only over what its author has
- * seen; when somebody else was faster, both are shown.
- */
 import type { VNode } from "preact";
 import { useEffect, useMemo, useState } from "preact/hooks";
 import { isRefusal } from "../gateway/ask.ts";
@@ -17,15 +13,15 @@ import type { ShownNode } from "./use-node.ts";
 interface Draft {
   readonly text: string;
   readonly form: Form;
-  /** What it began with. */
+  /** The znode as it was when editing began. */
   readonly from: Node;
-  /** Counts up when the text was changed by something else than typing, which the editor has to be told. */
+  /** Incremented when the text is replaced programmatically, which recreates the editor. */
   readonly round: number;
 }
 
 const NOTHING = new Uint8Array();
 
-/** The form that was last chosen for this node, if its data still fits that; else the one that fits best. */
+/** Returns the format last chosen for this znode if it can still represent the data, otherwise the detected format. */
 function useForm(path: string, data: Uint8Array): [Form, (form: Form) => void] {
   const key = `vivarium.form ${path}`;
   const [chosen, setChosen] = useState(() => localStorage.getItem(key));
@@ -42,7 +38,7 @@ function useForm(path: string, data: Uint8Array): [Form, (form: Form) => void] {
 
 const formsFor = (data: Uint8Array): readonly Form[] => (isText(data) ? FORMS : ["hex", "base64"]);
 
-/** What is wrong with a draft, a moment after it was typed. */
+/** Validates a draft asynchronously and returns its syntax error, if any. */
 function useProblem(draft: Draft | undefined): string | undefined {
   const [problem, setProblem] = useState<string>();
   useEffect(() => {
@@ -55,6 +51,10 @@ function useProblem(draft: Draft | undefined): string | undefined {
   return problem;
 }
 
+/**
+ * Shows and edits the data of a znode. Saving is conditional on the version that the user started from. After a
+ * concurrent change, the panel offers a diff.
+ */
 export function DataPanel({ node, onSaved }: { readonly node: ShownNode; readonly onSaved: () => void }) {
   const data = node.unpacked ?? node.data ?? NOTHING;
   const [formAtRest, setForm] = useForm(node.path, data);
@@ -83,7 +83,7 @@ export function DataPanel({ node, onSaved }: { readonly node: ShownNode; readonl
   const choose = (next: Form) =>
     attempt(async () => {
       const bytes = draft === undefined ? data : read(draft.text, form);
-      if (!formsFor(bytes).includes(next)) throw new Error("These bytes are no text.");
+      if (!formsFor(bytes).includes(next)) throw new Error("The data is binary and cannot be shown as text.");
       if (draft !== undefined) redraft({ ...draft, form: next }, show(bytes, next));
       setForm(next);
     });
@@ -111,7 +111,7 @@ export function DataPanel({ node, onSaved }: { readonly node: ShownNode; readonl
           <>
             {tidy !== undefined && tidy !== draft.text && (
               <button type="button" class="quiet" onClick={() => redraft(draft, tidy)}>
-                Tidy up
+                Reformat
               </button>
             )}
             <button type="button" class="quiet" aria-pressed={compares} onClick={() => setCompares(!compares)}>
@@ -154,7 +154,7 @@ interface CoverProps {
   readonly children: VNode;
 }
 
-/** The editor, unless there is nothing to see, or nothing that should be seen unasked. */
+/** Renders the editor, unless the data is empty or is a secret that the user has not revealed. */
 function Cover({ isEmpty, isSecret, isOpen, children }: CoverProps) {
   const [isLifted, setLifted] = useState(!isSecret);
   if (isEmpty && !isOpen) return null;
@@ -174,7 +174,7 @@ interface FormChoiceProps {
 
 function FormChoice({ form, data, onChoose }: FormChoiceProps) {
   return (
-    <select aria-label="Shown as" value={form} onChange={({ currentTarget }) => onChoose(currentTarget.value as Form)}>
+    <select aria-label="Format" value={form} onChange={({ currentTarget }) => onChoose(currentTarget.value as Form)}>
       {formsFor(data).map((each) => (
         <option key={each} value={each}>
           {formNames[each]}
@@ -194,15 +194,15 @@ interface ConflictProps {
 function Conflict({ node, draft, onDraft, onCompare }: ConflictProps) {
   return (
     <p class="conflict" role="alert">
-      <span>Somebody else has changed this node while you were editing.</span>
+      <span>Another client changed this node while you were editing.</span>
       <button type="button" onClick={onCompare}>
         Compare
       </button>
       <button type="button" onClick={() => onDraft(undefined)}>
-        Take theirs
+        Discard my changes
       </button>
       <button type="button" onClick={() => onDraft({ ...draft, from: node })}>
-        Keep mine
+        Keep my changes
       </button>
     </p>
   );

@@ -1,12 +1,12 @@
-/** What ZooKeeper keeps of a node beside its data: its Stat, in words. */
 import type { Stat } from "../gateway/nodes.ts";
 import { agoText, timeText } from "../parts/texts.ts";
 
 const hex = (zxid: number): string => `0x${zxid.toString(16)}`;
 
+/** Shows the Stat of a znode. */
 export function DetailsPanel({ stat }: { readonly stat: Stat }) {
   const nowMs = Date.now();
-  const time = (ms: number) => (ms === 0 ? "at the beginning" : <Moment ms={ms} nowMs={nowMs} />);
+  const time = (ms: number) => (ms === 0 ? "–" : <Moment ms={ms} nowMs={nowMs} />);
   const rows = [
     ["Created", time(stat.ctime), hex(stat.czxid)],
     ["Changed", time(stat.mtime), hex(stat.mzxid)],
@@ -14,7 +14,7 @@ export function DetailsPanel({ stat }: { readonly stat: Stat }) {
     ["Children", stat.numChildren.toLocaleString("en"), hex(stat.pzxid)],
     ["Children version", stat.cversion, ""],
     ["ACL version", stat.aversion, ""],
-    ...(stat.ephemeralOwner === "0x0" ? [] : [["Ends with session", stat.ephemeralOwner, ""]]),
+    ...(stat.ephemeralOwner === "0x0" ? [] : [["Ephemeral owner", stat.ephemeralOwner, ""]]),
   ] as const;
   return (
     <section class="panel" aria-label="Details">

@@ -1,6 +1,6 @@
 /**
- * The text editor, which is larger than the rest of the page and comes when it is needed. It lives in a shadow root: there it
- * may bring its styles along without the page allowing any text to be a style.
+ * The CodeMirror editor. It is loaded lazily because it is larger than the rest of the console. It runs in a shadow
+ * root, where it can add its styles without `unsafe-inline` in the Content Security Policy.
  */
 import { defaultKeymap, history, historyKeymap } from "@codemirror/commands";
 import { bracketMatching, HighlightStyle, syntaxHighlighting } from "@codemirror/language";
@@ -13,16 +13,16 @@ import type { Form } from "./data-forms.ts";
 export interface EditorOptions {
   readonly text: string;
   readonly form: Form;
-  /** False: for reading. */
+  /** False for a read-only editor. */
   readonly isOpen: boolean;
-  /** Shows what differs from this text. */
+  /** If set, the editor shows a diff against this text. */
   readonly compareWith?: string | undefined;
   readonly onChange: (text: string) => void;
-  /** Ctrl-S. */
+  /** Called on Ctrl-S. */
   readonly onSave: () => void;
 }
 
-/** Grammars come when something is written in them. */
+/** Grammars are loaded on first use. */
 const languages: Readonly<Partial<Record<Form, () => Promise<Extension>>>> = {
   json: async () => (await import("./languages/json.ts")).language,
   yaml: async () => (await import("./languages/yaml.ts")).language,
@@ -71,12 +71,13 @@ const look = EditorView.theme({
   ".cm-deletedChunk": { backgroundColor: "var(--removed)" },
 });
 
-/** Returns what takes it away. */
+/** Mounts an editor in `container`. Returns a function that destroys it. */
 export async function openEditor(place: HTMLElement, options: EditorOptions): Promise<() => void> {
   const { text, form, isOpen, compareWith, onChange, onSave } = options;
   const language = (await languages[form]?.()) ?? [];
   const differences = await differencesTo(compareWith);
-  // The editor would make all ends of lines alike. Those of Windows are put back; mixed ones stay as letters of their lines.
+  // CodeMirror normalizes line endings. Consistent CRLF endings are restored on output. With mixed endings, each CR
+  // stays a character of its line.
   const lineEnd = text.includes("\r\n") && !/\r(?!\n)|(?<!\r)\n/.test(text) ? "\r\n" : "\n";
   const keepsReturns = lineEnd === "\n" && text.includes("\r") ? EditorState.lineSeparator.of("\n") : [];
   const root = place.shadowRoot ?? place.attachShadow({ mode: "open" });

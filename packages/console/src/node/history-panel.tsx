@@ -1,4 +1,3 @@
-/** What became of a node, as far back as the server's logs reach, and the way back to any of it. */
 import { useEffect, useState } from "preact/hooks";
 import { ask, isRefusal } from "../gateway/ask.ts";
 import { aclEntryOf, addressOf, type Node, nameOf, writeNode, writeTogether, written } from "../gateway/nodes.ts";
@@ -40,11 +39,12 @@ function bytesOf({ data, encoding }: Value): Uint8Array {
 
 export interface HistoryPanelProps {
   readonly path: string;
-  /** As it is now; undefined: it is not there. */
+  /** The current znode, or undefined if it does not exist. */
   readonly node: Node | undefined;
   readonly onRestored: () => void;
 }
 
+/** Lists the changes to a znode that are still in the server's transaction logs, and restores an earlier version. */
 export function HistoryPanel({ path, node, onRestored }: HistoryPanelProps) {
   const [history, setHistory] = useState<History | Error>();
   const [chosen, setChosen] = useState<Change>();
@@ -71,7 +71,7 @@ export function HistoryPanel({ path, node, onRestored }: HistoryPanelProps) {
               {problem}
             </p>
           ))}
-          {history.changes.length === 0 && <p class="hint">The server's logs tell nothing of it any more.</p>}
+          {history.changes.length === 0 && <p class="hint">The transaction logs contain no changes to this node.</p>}
           <ul class="found short">
             {history.changes.toReversed().map((change) => (
               <ChangeRow
@@ -91,7 +91,7 @@ export function HistoryPanel({ path, node, onRestored }: HistoryPanelProps) {
 
 function whyNot(error: Error): string {
   if (isRefusal(error, "NOADMIN"))
-    return "Histories come from a server's logs, by its admin server: none is known here.";
+    return "History requires an admin server, and the gateway has none configured.";
   return error.message;
 }
 
@@ -111,7 +111,7 @@ function ChangeRow({ change, isChosen, onChoose }: ChangeRowProps) {
       </button>
       <time title={timeText(atMs)}>{agoText(atMs, Date.now())}</time>
       <span class="muted">
-        {byItsSessionsEnd ? "with its session" : "by"} <code>{session}</code>
+        {byItsSessionsEnd ? "on close of session" : "by"} <code>{session}</code>
       </span>
       <span class="muted">
         {what === "acl" ? acl?.join(", ") : what === "deleted" ? "" : sizeText(bytesOf(after).length)}
@@ -122,14 +122,17 @@ function ChangeRow({ change, isChosen, onChoose }: ChangeRowProps) {
 
 interface VersionProps extends HistoryPanelProps {
   readonly change: Change;
-  /** The last that the logs tell of. */
+  /** The most recent ACL in the history. */
   readonly acl: Change["acl"];
 }
 
-/** A deleted node is shown as it was last, and comes back with its permissions. */
+/**
+ * Shows one version with a button to restore it. A deleted znode is shown with its last data and restored with its last
+ * ACL.
+ */
 function Version({ path, node, change, acl, onRestored }: VersionProps) {
   const value = change.what === "deleted" ? change.before : change.after;
-  if (value === undefined) return <p class="hint">Nobody knows any more what it was.</p>;
+  if (value === undefined) return <p class="hint">The previous data is no longer in the logs.</p>;
   const bytes = bytesOf(value);
   const form = formOf(bytes, nameOf(path));
   const restore = async () => {
@@ -145,7 +148,7 @@ function Version({ path, node, change, acl, onRestored }: VersionProps) {
       return true;
     });
     if (isDone === undefined) return;
-    tell(`${path} is as it was at ${change.zxid}.`);
+    tell(`Restored ${path} to its state at ${change.zxid}.`);
     onRestored();
   };
   const now = node === undefined ? undefined : show(node.data ?? new Uint8Array(), form);
@@ -155,12 +158,12 @@ function Version({ path, node, change, acl, onRestored }: VersionProps) {
       <header>
         <h3>At {change.zxid}</h3>
         <span class="muted">
-          {now === undefined ? "" : now === text ? "the same as now" : "beside what is there now"}
+          {now === undefined ? "" : now === text ? "identical to the current data" : "compared with the current data"}
         </span>
         <span class="space" />
         {visitor.value.mayChange && now !== text && (
           <button type="button" onClick={() => void restore()}>
-            Bring this back
+            Restore this version
           </button>
         )}
       </header>

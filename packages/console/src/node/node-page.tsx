@@ -1,4 +1,3 @@
-/** One node: where it is, what is in it, who may do what, and what can be done with it. */
 import { Copy, Download, History as HistoryIcon, Plus, RefreshCw, Trash2, Upload } from "lucide-preact";
 import { useState } from "preact/hooks";
 import { linkToNode } from "../address.ts";
@@ -16,6 +15,7 @@ import { PathBar } from "./path-bar.tsx";
 import { exportSubtree, ImportDialog } from "./transfer.tsx";
 import { useNode } from "./use-node.ts";
 
+/** The view of one znode: its path, data, Stat, ACL, children and actions. */
 export function NodePage({ path }: { readonly path: string }) {
   const { found, load } = useNode(path);
   const [showsHistory, setShowsHistory] = useState(false);
@@ -67,10 +67,10 @@ function Absent({ path, error }: { readonly path: string; readonly error: Error 
   const isGone = isRefusal(error, "NONODE");
   return (
     <section class="panel absent">
-      <h2>{isGone ? "There is no such node" : isRefusal(error, "NOAUTH") ? "Not for you" : "It cannot be read"}</h2>
+      <h2>{isGone ? "Node does not exist" : isRefusal(error, "NOAUTH") ? "Permission denied" : "Cannot read the node"}</h2>
       <p class="muted">
         {isGone
-          ? "It has been deleted, or has never been there. It appears here when somebody makes it."
+          ? "It will appear here when it is created."
           : error.message}
       </p>
       {path !== "/" && <a href={linkToNode(parentOf(path))}>Go to its parent</a>}
@@ -98,12 +98,12 @@ function Actions({ path, isThere, onReload }: ActionsProps) {
     },
     { name: "Import", icon: Upload, does: () => openDialog(<ImportDialog path={path} />), changes: true },
     { name: "Export", icon: Download, does: () => void exportSubtree(path), changes: false },
-    { name: "Read again", icon: RefreshCw, does: onReload, changes: false },
+    { name: "Reload", icon: RefreshCw, does: onReload, changes: false },
   ];
   const possible = actions.filter(
     ({ name, changes }) =>
       (mayChange || !changes) &&
-      (isThere || name === "Read again") &&
+      (isThere || name === "Reload") &&
       !(path === "/" && (name === "Delete" || name === "Copy or move")),
   );
   return (

@@ -1,4 +1,4 @@
-/** Where a node is: each part leads there, and the whole can be typed over. */
+/** Breadcrumbs for a znode's path. Clicking beside them opens a field for typing a path. */
 import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
 import { goToNode, linkToNode } from "../address.ts";
 

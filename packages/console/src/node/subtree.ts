@@ -1,6 +1,6 @@
 /**
- * Work on a node with all that is below it. A server takes so much at once, and all or none of it; larger trees go in several
- * steps, parents before their children, so that it can stop anywhere and be begun again.
+ * Operations on subtrees. A multi is atomic but limited in size, so a large subtree takes several batches. Parents are
+ * written before their children, so an interrupted operation can be restarted.
  */
 import {
   type AclEntry,
@@ -18,7 +18,7 @@ import {
 const MAX_OPERATIONS = 500;
 const MAX_CHARACTERS = 300_000;
 
-/** What is there: how many nodes, and the first few by name. */
+/** The number of znodes in a subtree, and the first few names. */
 export interface Extent {
   readonly count: number;
   readonly first: readonly string[];
@@ -26,7 +26,7 @@ export interface Extent {
 
 export const SHOWN = 8;
 
-/** A node and all below it. */
+/** Counts a znode and its descendants. */
 export async function extentOf(path: string, signal: AbortSignal): Promise<Extent> {
   const first: string[] = [];
   let count = 1;
@@ -37,7 +37,9 @@ export async function extentOf(path: string, signal: AbortSignal): Promise<Exten
   return { count, first };
 }
 
-/** A node and all below it, parents first; the name of the node itself is "". Of what may not be read there is no `stat`. */
+/**
+ * Reads a znode and its descendants, parents first. The znode itself has the name "". Unreadable znodes have no `stat`.
+ */
 export async function readSubtree(path: string): Promise<Child[]> {
   const [{ data, stat }, { acl }] = await Promise.all([readNode(path), readAcl(path)]);
   const all: Child[] = [{ name: "", stat, acl, ...written(data) }];
@@ -49,14 +51,15 @@ export const pathBelow = (top: string, name: string): string => (name === "" ? t
 export const isLasting = ({ stat }: Child): boolean => stat?.ephemeralOwner === "0x0";
 
 /**
- * Copies have the permissions of their originals; ephemeral nodes get none. An original is deleted only as it was copied.
- * @returns how many there were
+ * Copies or moves a subtree with its ACLs. A copy skips ephemeral descendants. A move deletes each original only if its
+ * version has not changed.
+ * @returns the number of znodes copied
  */
 export async function copySubtree({ from, to, moves }: { from: string; to: string; moves: boolean }): Promise<number> {
   const all = await readSubtree(from);
   for (const node of all) {
     const obstacle = obstacleIn(node, moves || node.name === "");
-    if (obstacle !== undefined) throw new Error(`Nothing was done: ${pathBelow(from, node.name)} ${obstacle}.`);
+    if (obstacle !== undefined) throw new Error(`Nothing was changed: ${pathBelow(from, node.name)} ${obstacle}.`);
   }
   const copies = all
     .filter(isLasting)
@@ -69,11 +72,11 @@ export async function copySubtree({ from, to, moves }: { from: string; to: strin
 }
 
 function obstacleIn(node: Child, isNeeded: boolean): string | undefined {
-  if (node.stat === undefined) return "is not for you to read";
-  // So a server hides the hashes of passwords from those who may not administer a node.
+  if (node.stat === undefined) return "is not readable with your permissions";
+  // The server replaces password hashes with "x" for clients without the admin permission.
   if (node.acl?.some(({ scheme, id }) => scheme === "digest" && id.endsWith(":x")))
-    return "hides its permissions from you";
-  return isNeeded && !isLasting(node) ? "is ephemeral, and belongs to its session" : undefined;
+    return "has an ACL that only its administrators can read";
+  return isNeeded && !isLasting(node) ? "is ephemeral and belongs to its session" : undefined;
 }
 
 export async function writeAll(operations: readonly Operation[]): Promise<void> {
@@ -84,7 +87,7 @@ export async function writeAll(operations: readonly Operation[]): Promise<void> 
   }
 }
 
-/** Sends what goes in one step, and tells how many that were. */
+/** Sends as many leading operations as fit in one multi, and returns their number. */
 async function writeFirst(operations: readonly Operation[]): Promise<number> {
   let [count, characters] = [0, 0];
   for (const operation of operations) {
@@ -96,7 +99,10 @@ async function writeFirst(operations: readonly Operation[]): Promise<number> {
   return count;
 }
 
-/** Children before their parents: the new permissions may forbid looking for them. @returns how many there were */
+/**
+ * Sets the ACL of all descendants. Children come first, because the new ACL may forbid access through the parent.
+ * @returns the number of descendants
+ */
 export async function setAclBelow(path: string, acl: readonly AclEntry[]): Promise<number> {
   const all: Child[] = [];
   for await (const page of walkBelow(path, { recursive: true, include: "names" })) all.push(...page);

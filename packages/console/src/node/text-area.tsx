@@ -1,8 +1,10 @@
-/** The place of the editor, and the plain text until it is there. */
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import type { EditorOptions } from "./editor.ts";
 
-/** `name`: another one begins anew, the same keeps cursor and history. */
+/**
+ * Hosts the lazily loaded editor, and shows plain text until it has loaded. Changing `name` recreates the editor, which
+ * resets the cursor and the undo history.
+ */
 export function TextArea({ name, ...options }: EditorOptions & { readonly name: string }) {
   const place = useRef<HTMLDivElement>(null);
   const latest = useRef(options);
@@ -22,7 +24,7 @@ export function TextArea({ name, ...options }: EditorOptions & { readonly name: 
       close = closeThis;
       setState("there");
     };
-    // The gateway went away before all parts of the editor had come: plain text does, too.
+    // If the editor fails to load, fall back to a plain textarea.
     if (place.current !== null) open(place.current).catch(() => setState("missing"));
     return () => {
       isOver = true;

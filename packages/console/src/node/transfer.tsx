@@ -1,4 +1,4 @@
-/** A subtree as a file, and back: the same JSON that `vivarium shell` writes with `export` and reads with `import`. */
+/** Export and import of subtrees, in the JSON format of the `export` and `import` commands of `vivarium shell`. */
 import { useState } from "preact/hooks";
 import { aclEntryOf, aclText, bytesOf, type Child, nameOf, type Operation, type Written } from "../gateway/nodes.ts";
 import { Dialog } from "../parts/dialog.tsx";
@@ -7,13 +7,13 @@ import { countText } from "../parts/texts.ts";
 import { unpacked } from "./gzip.ts";
 import { isLasting, pathBelow, readSubtree, writeAll } from "./subtree.ts";
 
-/** By their paths below the top, which is "/" itself. */
+/** Entries by path relative to the exported znode, which is "/". */
 type File = Record<string, string | null | Entry>;
 
 interface Entry {
   readonly data?: string | null;
   readonly encoding?: "base64";
-  /** Left out: everybody may do everything. */
+  /** Omitted for the open ACL, `world:anyone:rwcda`. */
   readonly acl?: readonly string[];
   readonly container?: boolean;
   readonly ttl?: number;
@@ -33,7 +33,7 @@ function entryOf({ text, base64, acl = [] }: Child): File[string] {
 export async function exportSubtree(path: string): Promise<void> {
   const all = await attempt(() => readSubtree(path));
   if (all === undefined) return;
-  // What is below /zookeeper belongs to these very servers.
+  // /zookeeper is specific to this ensemble and is not exported.
   const kept = all.filter((node) => isLasting(node) && !(path === "/" && /^zookeeper(\/|$)/.test(node.name)));
   const file: File = Object.fromEntries(kept.map((node) => [`/${node.name}`, entryOf(node)]));
   const link = document.createElement("a");
@@ -43,7 +43,7 @@ export async function exportSubtree(path: string): Promise<void> {
   URL.revokeObjectURL(link.href);
   tell(`Exported ${countText(kept.length, "node")}.`);
   const hidden = all.filter(({ stat }) => stat === undefined).length;
-  if (hidden > 0) tell(`Left out: ${countText(hidden, "node")} that you may not read, and all below.`, true);
+  if (hidden > 0) tell(`Skipped ${countText(hidden, "node")} that you cannot read, and their descendants.`, true);
 }
 
 interface Plan {
@@ -76,7 +76,7 @@ export function ImportDialog({ path }: { readonly path: string }) {
     <Dialog title={`Import below ${path}`} action="Import" isReady={ready !== undefined} onSubmit={submit}>
       <label class="field">
         <span>
-          A file that was exported here or by <code>vivarium shell</code>
+          A file exported by this console or by <code>vivarium shell</code>
         </span>
         <input
           type="file"
@@ -88,13 +88,11 @@ export function ImportDialog({ path }: { readonly path: string }) {
       {ready !== undefined && (
         <>
           <p>
-            {countText(ready.made.length, "new node")}, {ready.changed.length.toLocaleString("en")} with other data
-            here, {ready.same.toLocaleString("en")} the same.
+            {countText(ready.made.length, "new node")}, {ready.changed.length.toLocaleString("en")} with different data, {ready.same.toLocaleString("en")} unchanged.
           </p>
           {ready.changed.length > 0 && (
             <label>
-              <input type="checkbox" checked={overwrites} onChange={() => setOverwrites(!overwrites)} /> Overwrite those
-              that differ
+              <input type="checkbox" checked={overwrites} onChange={() => setOverwrites(!overwrites)} /> Overwrite nodes with different data
             </label>
           )}
         </>
@@ -103,14 +101,14 @@ export function ImportDialog({ path }: { readonly path: string }) {
   );
 }
 
-/** What the file would change. Nodes that differ are written only over what is there now. */
+/** Compares the file with the current subtree. Updates are conditional on the versions read here. */
 async function planOf(path: string, file: File): Promise<Plan> {
-  if (typeof file !== "object" || file === null) throw new Error("This is no export: that has a path for each node.");
+  if (typeof file !== "object" || file === null) throw new Error("Invalid export file: expected an object with one path per node.");
   const here = new Map((await readSubtree(path)).map((node) => [`/${node.name}`, node]));
   const [made, changed]: Operation[][] = [[], []];
   let same = 0;
   for (const below of Object.keys(file).sort()) {
-    if (!below.startsWith("/")) throw new Error(`"${below}" in the file is no path: it does not begin with /.`);
+    if (!below.startsWith("/")) throw new Error(`Invalid path "${below}" in the file: it must begin with /.`);
     const wanted = writtenOf(file[below] ?? null);
     const at = pathBelow(path, below.slice(1));
     const live = here.get(below);
@@ -121,7 +119,7 @@ async function planOf(path: string, file: File): Promise<Plan> {
   return { made: made ?? [], changed: changed ?? [], same };
 }
 
-/** What only a new node is given. */
+/** The options that apply only when a znode is created. */
 function natureOf(entry: File[string]) {
   const { acl, container, ttl }: Entry = typeof entry === "object" && entry !== null ? entry : {};
   return {

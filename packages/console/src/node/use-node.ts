@@ -1,4 +1,3 @@
-/** A node as it is now: read again whenever it changes, one read at a time. */
 import { useEffect, useMemo, useState } from "preact/hooks";
 import { isRefusal } from "../gateway/ask.ts";
 import { type Node, readNode } from "../gateway/nodes.ts";
@@ -6,14 +5,17 @@ import { tree } from "../tree/node-tree.ts";
 import { unpacked } from "./gzip.ts";
 
 export interface ShownNode extends Node {
-  /** What is in its data, where that is gzip. */
+  /** The decompressed data, if the data is gzip. */
   readonly unpacked: Uint8Array | undefined;
 }
 
-/** Between reads of a node that changes all the time. */
+/** The minimum pause between reads of a frequently changing znode. */
 const PAUSE_MS = 100;
 
-/** For a component that is made anew for each path. `found` is undefined at first. */
+/**
+ * Reads a znode and rereads it on every change, one read at a time. `found` is undefined until the first read
+ * completes. The component must be keyed by `path`.
+ */
 export function useNode(path: string): { found: ShownNode | Error | undefined; load: () => void } {
   const [found, setFound] = useState<ShownNode | Error>();
   const load = useMemo(() => {
@@ -24,7 +26,7 @@ export function useNode(path: string): { found: ShownNode | Error | undefined; l
         const node = await readNode(path);
         setFound({ ...node, unpacked: await unpacked(node.data) });
       } catch (error) {
-        // An outage takes nothing off the page, least of all what somebody is typing.
+        // Keep the last value during an outage, so that an unsaved edit is not lost.
         setFound((old) => (old === undefined || isRefusal(error, "NONODE", "NOAUTH") ? (error as Error) : old));
       }
       setTimeout(() => {

@@ -1,4 +1,3 @@
-/** A question in front of the page. The browser's own dialog keeps the focus in it, and closes it with Escape. */
 import { signal } from "@preact/signals";
 import type { ComponentChildren, VNode } from "preact";
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
@@ -13,22 +12,23 @@ export function closeDialog(): void {
   shown.value = null;
 }
 
-/** Where the one that is open appears. */
+/** Renders the open dialog, if any. */
 export function DialogPlace() {
   return shown.value;
 }
 
 export interface DialogProps {
   readonly title: string;
-  /** What the button says that does it; left out, there is only something to read. */
+  /** The label of the submit button. Omit it for an informational dialog. */
   readonly action?: string;
   readonly isDangerous?: boolean;
   readonly isReady?: boolean;
-  /** The dialog closes when it is done; a refusal is shown in it. */
+  /** The dialog closes when this resolves, and shows the error if it rejects. */
   readonly onSubmit?: () => Promise<void>;
   readonly children: ComponentChildren;
 }
 
+/** A modal dialog. The native `<dialog>` element traps the focus and closes on Escape. */
 export function Dialog({ title, action, isDangerous, isReady = true, onSubmit, children }: DialogProps) {
   const box = useRef<HTMLDialogElement>(null);
   const [problem, setProblem] = useState("");
@@ -36,7 +36,7 @@ export function Dialog({ title, action, isDangerous, isReady = true, onSubmit, c
   useLayoutEffect(() => {
     const before = document.activeElement as HTMLElement | null;
     box.current?.showModal();
-    // A browser gives the focus back when its dialog is closed, but not when it is taken away.
+    // Browsers restore the focus when a dialog is closed, but not when it is removed from the DOM.
     return () => queueMicrotask(() => before?.focus());
   }, []);
   const submit = async (event: Event) => {
@@ -66,7 +66,7 @@ export function Dialog({ title, action, isDangerous, isReady = true, onSubmit, c
           </button>
           {action !== undefined && (
             <button type="submit" class={isDangerous === true ? "main danger" : "main"} disabled={!isReady || isBusy}>
-              {isBusy ? "One moment…" : action}
+              {isBusy ? "Working…" : action}
             </button>
           )}
         </div>

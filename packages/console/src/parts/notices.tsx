@@ -1,4 +1,4 @@
-/** Short sentences about what has just been done, or could not be. They go by themselves; those about faults stay longer. */
+/** A toast notification. It disappears automatically; errors stay longer. */
 import { signal } from "@preact/signals";
 import { X } from "lucide-preact";
 
@@ -22,7 +22,7 @@ export function tell(text: string, isFault = false): void {
   setTimeout(() => dismiss(id), isFault ? SHOWN_MS.fault : SHOWN_MS.news);
 }
 
-/** Runs what somebody has asked for; a refusal is told, and undefined returned. */
+/** Runs a user action. If it fails, shows the error and returns undefined. */
 export async function attempt<T>(work: () => Promise<T>): Promise<T | undefined> {
   try {
     return await work();

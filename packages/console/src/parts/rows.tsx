@@ -1,28 +1,30 @@
-/**
- * A list of any length, of which only the rows on the screen exist. Browsers draw nothing higher than some ten million
- * pixels: a longer list is scrolled faster than the finger.
- */
 import type { ComponentChildren, RefObject } from "preact";
 import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
 
 export const ROW_PX = 28;
 const MAX_HEIGHT_PX = 10_000_000;
-/** Rows beyond both edges, so that a fast finger sees no white. */
+/** Extra rows rendered beyond both edges, so that fast scrolling shows no blank area. */
 const SPARE = 8;
 
 export interface RowsProps {
   readonly count: number;
   readonly render: (index: number) => ComponentChildren;
-  /** Rows on the screen, the last one not among them. */
+  /** Called with the range of rendered rows. `end` is exclusive. */
   readonly onRange?: (first: number, end: number) => void;
-  /** The row of `chosen`; -1 for none. */
+  /** The index of the `chosen` row, or -1. */
   readonly current: number;
-  /** Another one is brought onto the screen. Rows that come and go above it pull nobody back who has scrolled away. */
+  /**
+   * Identifies the selected row. The list scrolls to the row when this changes, but not when only its index changes.
+   */
   readonly chosen: string;
-  /** Another one: the rows on the screen may be others. */
+  /** Change this to report the range again after the rows have changed. */
   readonly revision: number;
 }
 
+/**
+ * A virtualized list that renders only the visible rows. Browsers limit element height to about ten million pixels, so
+ * the scroll position of a longer list is scaled.
+ */
 export function Rows({ count, render, onRange, current, chosen, revision }: RowsProps) {
   const box = useRef<HTMLDivElement>(null);
   const [{ top, height }, setView] = useState({ top: 0, height: 600 });
@@ -54,7 +56,7 @@ function useSize(box: RefObject<HTMLDivElement | null>, onHeight: (px: number) =
   }, []);
 }
 
-/** Scrolls no further than it must. */
+/** Scrolls by the smallest distance that makes the row visible. */
 function bringOn(box: HTMLDivElement | null, { current, ratio }: { current: number; ratio: number }): void {
   if (box === null || current < 0) return;
   const [fromPx, untilPx] = [current * ROW_PX, (current + 1) * ROW_PX];

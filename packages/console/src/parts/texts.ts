@@ -1,4 +1,4 @@
-/** Figures as people say them. */
+/** Formats sizes, counts and times for display. */
 
 const UNITS = ["B", "KB", "MB", "GB"];
 

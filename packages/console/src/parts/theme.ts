@@ -1,4 +1,4 @@
-/** Light or dark: as the system has it, until somebody chooses. */
+/** The light or dark theme. It follows the system preference until the user chooses one. */
 import { signal } from "@preact/signals";
 
 const KEY = "vivarium.theme";

@@ -1,19 +1,19 @@
-/** What has no events is asked for again and again, while somebody looks. */
+/** The state of a polled resource. */
 import { useEffect, useState } from "preact/hooks";
 import { wasAborted } from "../gateway/ask.ts";
 
 export interface Polled<T> {
-  /** The last that came; undefined before. */
+  /** The latest value, or undefined before the first response. */
   readonly value: T | undefined;
-  /** Why there is nothing newer. */
+  /** The error message, if the latest poll failed. */
   readonly problem: string | undefined;
 }
 
-/** What takes the servers long is asked for the less often. */
+/** The pause is at least this multiple of the last poll's duration, so expensive requests are sent less often. */
 const PAUSE_FACTOR = 5;
 const MAX_PAUSE_MS = 15_000;
 
-/** `key`: another one asks anew. */
+/** Calls `read` periodically while the component is mounted. Changing `key` restarts the polling. */
 export function usePolled<T>(key: string, everyMs: number, read: (signal: AbortSignal) => Promise<T>): Polled<T> {
   const [polled, setPolled] = useState<Polled<T>>({ value: undefined, problem: undefined });
   useEffect(() => {
@@ -21,7 +21,7 @@ export function usePolled<T>(key: string, everyMs: number, read: (signal: AbortS
     let timer = 0;
     const again = async () => {
       const startedMs = performance.now();
-      // Nobody sees a page in the background.
+      // Do not poll in a background tab.
       if (document.visibilityState === "visible") {
         try {
           const value = await read(stop.signal);

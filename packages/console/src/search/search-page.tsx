@@ -1,4 +1,3 @@
-/** Finds nodes by a part of their path, or of their data, below a node. Results come while it looks on. */
 
 import { signal } from "@preact/signals";
 import { useEffect, useRef, useState } from "preact/hooks";
@@ -11,7 +10,7 @@ import { countText } from "../parts/texts.ts";
 
 interface Found {
   readonly path: string;
-  /** Around what was found in the data. */
+  /** The text around a match in the data. */
   readonly excerpt?: string;
 }
 
@@ -23,10 +22,11 @@ interface Search {
 
 const MAX_FOUND = 1000;
 const AROUND = 60;
-/** Stays while somebody looks at a result and comes back. */
+/** Kept at module level, so that the search survives opening a result and going back. */
 const asked = signal({ words: "", inData: true });
 const result = signal<Search | undefined>(undefined);
 
+/** Searches the paths and data below the selected znode. Results appear while the search runs. */
 export function SearchPage() {
   const { path } = place.value;
   const { words, inData } = asked.value;
@@ -67,7 +67,7 @@ export function SearchPage() {
               asked.value = { words, inData: currentTarget.checked };
             }}
           />{" "}
-          also in data
+          Include data
         </label>
         <span class="muted">
           below <code>{path}</code>
@@ -90,7 +90,7 @@ function Results({
       <header>
         <h2>{countText(found.length, "result")}</h2>
         <span class="muted">
-          {isOver ? `in ${countText(looked, "node")}` : `${countText(looked, "node")} looked at…`}
+          {isOver ? `in ${countText(looked, "node")}` : `${countText(looked, "node")} scanned…`}
         </span>
         <span class="space" />
         {!isOver && (
@@ -135,7 +135,7 @@ async function search(top: string, { pattern, inData, signal: stop }: Question):
   result.value = { ...now, isOver: true };
 }
 
-/** Text as it is, capital or not; between slashes a regular expression. */
+/** Compiles a pattern: `/…/` is a regular expression, and anything else is case-insensitive literal text. */
 function expressionOf(pattern: string): RegExp {
   const written = /^\/(.+)\/(i?)$/.exec(pattern);
   if (written?.[1] !== undefined) return new RegExp(written[1], written[2]);

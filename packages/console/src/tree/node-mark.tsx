@@ -1,4 +1,4 @@
-/** What a row tells of its node at a glance: whose it is, how much is in it, how many are below it. */
+/** The badge of a tree row: an icon for an ephemeral znode, and the number of children or the data size. */
 import { Zap } from "lucide-preact";
 import type { Stat } from "../gateway/nodes.ts";
 import { sizeText } from "../parts/texts.ts";
@@ -8,7 +8,7 @@ export function NodeMark({ stat }: { stat: Stat }) {
   return (
     <span class="mark">
       {ephemeralOwner !== "0x0" && (
-        <span title={`Ends with session ${ephemeralOwner}`}>
+        <span title={`Ephemeral owner: ${ephemeralOwner}`}>
           <Zap size={12} aria-label="ephemeral" />
         </span>
       )}

@@ -1,31 +1,31 @@
-/**
- * The part of the tree that is on the screen, kept true: open directories are read again when their children change, rows
- * when their nodes do. A change of a large directory is looked at the less often the longer that takes.
- */
 import { signal } from "@preact/signals";
 import { isRefusal } from "../gateway/ask.ts";
 import { LiveNodes, type NodeEvent } from "../gateway/live.ts";
 import { childOf, listNames, parentOf, type Stat, walkBelow } from "../gateway/nodes.ts";
 import { Outline } from "./outline.ts";
 
-/** Larger directories are shown by their names alone. */
+/** Stats are not loaded for a znode with more children than this. */
 const MAX_DESCRIBED = 1000;
 const MIN_PAUSE_MS = 100;
-/** How much longer than reading it took a directory is left alone. */
+/** The pause before the next listing, as a multiple of the last listing's duration. */
 const PAUSE_FACTOR = 5;
-/** For how long a changed row glows. */
+/** How long a changed row is highlighted. */
 const GLOW_MS = 1500;
 
+/**
+ * Keeps the visible part of the tree up to date. It lists an expanded znode again when its children change, and updates
+ * a row when its znode changes. The longer a listing takes, the less often it is repeated.
+ */
 export class NodeTree {
   readonly outline = new Outline();
-  /** Counts up with whatever a row shows. */
+  /** Incremented whenever the rows need to be rendered again. */
   readonly revision = signal(0);
   readonly #stats = new Map<string, Stat>();
   readonly #changedMs = new Map<string, number>();
-  /** Directories that are being read; true: they have changed meanwhile. */
+  /** The paths that are being listed. The value is true if the children have changed again in the meantime. */
   readonly #reading = new Map<string, boolean>();
   readonly #listeners = new Set<(event: NodeEvent) => void>();
-  /** As of which transaction the children of a directory were read. */
+  /** The zxid at which the children of each path were listed. */
   readonly #readAt = new Map<string, number>();
   readonly #live = new LiveNodes({
     readAt: (path) => this.#readAt.get(path) ?? this.#readAt.get(parentOf(path)),
@@ -39,18 +39,18 @@ export class NodeTree {
     return this.#stats.get(path);
   }
 
-  /** True for a moment after its data has changed. */
+  /** Whether the znode's data changed recently. */
   glows(path: string): boolean {
     return performance.now() - (this.#changedMs.get(path) ?? Number.NEGATIVE_INFINITY) < GLOW_MS;
   }
 
-  /** Returns what ends it. */
+  /** Subscribes to events. Returns a function that unsubscribes. */
   listen(listener: (event: NodeEvent) => void): () => void {
     this.#listeners.add(listener);
     return () => this.#listeners.delete(listener);
   }
 
-  /** Opens all above a node, so that it has a row, as far as that is there and may be read. */
+  /** Expands the ancestors of a znode, as far as they exist and are readable. */
   async reveal(path: string): Promise<void> {
     this.#selected = path;
     this.#watch();
@@ -58,13 +58,16 @@ export class NodeTree {
     for (const name of path.split("/").slice(1)) {
       const child = childOf(parent, name);
       const isMissing = this.outline.childrenOf(parent).length === 0 || this.outline.indexOf(child) === -1;
-      // The page of the node says what is wrong.
+      // The node view displays the error.
       if (isMissing) await this.open(parent).catch(() => undefined);
       parent = child;
     }
   }
 
-  /** @throws Refusal */
+  /**
+   * Lists the children of a znode and expands it.
+   * @throws GatewayError
+   */
   async open(path: string): Promise<void> {
     const { names, zxid } = await listNames(path);
     this.#readAt.set(path, zxid);
@@ -85,11 +88,11 @@ export class NodeTree {
       }
       this.#changed();
     } catch {
-      // Rows look a little plainer.
+      // Without Stats, the rows only lack their badges.
     }
   }
 
-  /** Rows that somebody sees. */
+  /** Sets the paths of the visible rows. */
   show(paths: readonly string[]): void {
     this.#onScreen = paths;
     this.#watch();
@@ -97,7 +100,7 @@ export class NodeTree {
 
   #watch(): void {
     const open = this.outline.openPaths.filter((path) => this.#onScreen.includes(path) || this.#hasRowsOnScreen(path));
-    // An address may be typed by hand, and one that is no path would be the end of the whole stream.
+    // The URL may be hand-typed, and one invalid path would make the gateway reject the entire stream.
     const selected = /^(\/(?!\.\.?(\/|$))[ -.0-~\u00a0-\ud7ff\uf900-\uffef]+)+$/.test(this.#selected)
       ? this.#selected
       : "/";
@@ -108,13 +111,13 @@ export class NodeTree {
     return this.#onScreen.some((row) => parentOf(row) === path);
   }
 
-  /** All that is open: something was missed, or somebody else looks. */
+  /** Reloads all expanded znodes, after missed events or a change of user. */
   readAgain(): void {
     for (const path of this.outline.openPaths) void this.#refresh(path);
     for (const listener of this.#listeners) listener({ type: "gap", path: this.#selected });
   }
 
-  /** Somebody else looks, who may see other things. */
+  /** Resubscribes and reloads, because a different user may have different permissions. */
   restart(): void {
     this.#live.restart();
     this.readAgain();

@@ -10,7 +10,7 @@ const drawn = (outline: Outline): string[] =>
     return row === undefined ? "?" : `${"  ".repeat(row.depth)}${row.name}${row.isOpen ? " -" : ""}`;
   });
 
-test("rows follow what is opened, closed and deleted", () => {
+test("rows reflect expanded, collapsed and deleted nodes", () => {
   const outline = new Outline();
   outline.setChildren("/", ["c", "a", "b"]);
   outline.setChildren("/b", ["y", "x"]);
@@ -24,7 +24,7 @@ test("rows follow what is opened, closed and deleted", () => {
   assert.deepEqual(outline.openPaths, ["/"]);
 });
 
-test("who is not listed cannot be opened", () => {
+test("a node that its parent does not list cannot be expanded", () => {
   const outline = new Outline();
   outline.setChildren("/", ["a"]);
   outline.setChildren("/b", ["x"]);
@@ -34,7 +34,7 @@ test("who is not listed cannot be opened", () => {
   assert.equal(outline.indexOf("/b"), -1);
 });
 
-test("each row is found again by its path", () => {
+test("indexOf is the inverse of at", () => {
   const names = fc.uniqueArray(fc.constantFrom(..."abcdefgh"), { maxLength: 6 });
   const steps = fc.array(fc.record({ row: fc.nat(20), names, close: fc.boolean() }), { maxLength: 20 });
   fc.assert(

@@ -1,8 +1,3 @@
-/**
- * The tree as rows, one below the other: which node is in row 217 004, and in which row is a node? A directory may have a
- * million children, so no row is kept: each open directory has its sorted names and the number of rows below it, and the
- * answer is found on the way down.
- */
 
 export interface Row {
   readonly path: string;
@@ -17,15 +12,20 @@ interface Directory {
   readonly parent: Directory | undefined;
   readonly depth: number;
   names: readonly string[];
-  /** Those of its children that are open, in the order of their names. */
+  /** The expanded children, sorted by name. */
   opened: { readonly name: string; at: number; readonly directory: Directory }[];
-  /** All that are shown below it. */
+  /** The number of visible descendants. */
   rows: number;
 }
 
 const ROOT = "/";
 const childPath = (parent: string, name: string): string => (parent === ROOT ? `/${name}` : `${parent}/${name}`);
 
+/**
+ * Maps between row indexes and paths in a partly expanded tree. A znode can have a million children, so rows are not
+ * stored. Each expanded znode keeps its sorted child names and its number of visible descendants, and lookups descend
+ * from the root.
+ */
 export class Outline {
   readonly #open = new Map<string, Directory>();
   readonly #root: Directory;
@@ -39,7 +39,7 @@ export class Outline {
     return { path, parent, depth: (parent?.depth ?? -1) + 1, names: [], opened: [], rows: 0 };
   }
 
-  /** With the one of the root. */
+  /** The number of rows, including the root. */
   get rows(): number {
     return this.#root.rows + 1;
   }
@@ -56,7 +56,7 @@ export class Outline {
     return this.#open.get(path)?.names ?? [];
   }
 
-  /** Opens it, or takes over what it has become. Nothing happens while its parent is closed, or does not list it. */
+  /** Expands a znode or updates its children. Does nothing if its parent is collapsed or does not list it. */
   setChildren(path: string, names: readonly string[]): void {
     let directory = this.#open.get(path);
     if (directory === undefined) {
@@ -102,12 +102,12 @@ export class Outline {
     }
   }
 
-  /** Undefined behind the last row. */
+  /** Returns the row at `index`, or undefined past the last row. */
   at(index: number): Row | undefined {
     if (index === 0) return { path: ROOT, name: ROOT, depth: 0, isOpen: true };
     let directory = this.#root;
     for (let left = index - 1; ; ) {
-      // Rows of open directories that lie before it.
+      // The rows contributed by expanded siblings before the target.
       let passed = 0;
       let deeper: Directory | undefined;
       for (const { at, directory: below } of directory.opened) {
@@ -131,7 +131,7 @@ export class Outline {
     return { path, name, depth: depth + 1, isOpen: this.#open.has(path) };
   }
 
-  /** -1 for a node that is not shown. */
+  /** Returns the row index of a path, or -1 if it is not visible. */
   indexOf(path: string): number {
     if (path === ROOT) return 0;
     const slash = path.lastIndexOf("/");
@@ -145,7 +145,7 @@ export class Outline {
   }
 }
 
-/** The order in which ZooKeeper's numbered nodes count up. */
+/** Compares by UTF-16 code unit, which sorts sequential znodes by their sequence number. */
 function byCode(a: string, b: string): number {
   if (a === b) return 0;
   return a < b ? -1 : 1;

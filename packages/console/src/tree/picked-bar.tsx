@@ -1,4 +1,4 @@
-/** What can be done with the nodes that somebody has picked. */
+/** The toolbar for the znodes selected in the tree. */
 import { visitor } from "../gateway/visitor.ts";
 import { DeleteDialog } from "../node/change-dialogs.tsx";
 import { openDialog } from "../parts/dialog.tsx";
@@ -11,13 +11,13 @@ export function PickedBar() {
   const clear = () => {
     picked.value = new Set();
   };
-  // What lies below another one goes with it.
+  // Deletion is recursive, so skip znodes that have a selected ancestor.
   const tops = paths.filter(
     (path) => ![...path.matchAll(/\//g)].some(({ index }) => picked.value.has(path.slice(0, index))),
   );
   return (
     <div class="picked-bar">
-      <span>{countText(paths.length, "node")} picked</span>
+      <span>{countText(paths.length, "node")} selected</span>
       <span class="space" />
       {visitor.value.mayChange && (
         <button

@@ -1,4 +1,3 @@
-/** The tree at the left of the page: rows that open, and follow what happens. Keys do what they do in every file manager. */
 import { signal, useSignalEffect } from "@preact/signals";
 import { ChevronRight } from "lucide-preact";
 import { useEffect, useState } from "preact/hooks";
@@ -9,9 +8,10 @@ import { NodeMark } from "./node-mark.tsx";
 import { tree } from "./node-tree.ts";
 import type { Row } from "./outline.ts";
 
-/** Nodes that somebody has picked, to do something with all of them. */
+/** The paths selected for a bulk action. */
 export const picked = signal<ReadonlySet<string>>(new Set());
 
+/** The live tree in the sidebar, with the usual keyboard navigation of a file manager. */
 export function TreeView() {
   const [version, setVersion] = useState(0);
   const { path } = place.value;
@@ -55,7 +55,7 @@ function TreeRow({ index, current }: { index: number; version: number; current: 
   const isLeaf = path !== "/" && stat?.numChildren === 0;
   const classes = ["row", path === current && "current", isPicked && "picked", tree.glows(path) && "glows"];
   return (
-    // biome-ignore lint/a11y/useKeyWithClickEvents: the tree around it has the focus, and knows all keys
+    // biome-ignore lint/a11y/useKeyWithClickEvents: the enclosing tree has the focus and handles the keyboard
     <div
       id={`row-${index}`}
       tabIndex={-1}
@@ -115,7 +115,7 @@ function pick(path: string): void {
   picked.value = now;
 }
 
-/** A page of rows. */
+/** The number of rows that Page Up and Page Down move by. */
 const LEAP = 20;
 
 function onKey(event: KeyboardEvent, path: string): void {

@@ -1,4 +1,3 @@
-/** What happens at a node and below it, as it happens, the newest first. */
 import { useEffect, useState } from "preact/hooks";
 import { linkToNode, place } from "../address.ts";
 import type { NodeEvent } from "../gateway/live.ts";
@@ -11,12 +10,12 @@ type Seen = NodeEvent & Written & { readonly nth: number; readonly atMs: number 
 
 const KEPT = 200;
 const EXCERPT = 200;
-/** However much happens, the page is drawn no more often. */
+/** The render interval, independent of the event rate. */
 const DRAW_MS = 200;
 const RETRY_MS = 3000;
 const verbs: Readonly<Record<NodeEvent["type"], string>> = {
   ready: "watching",
-  gap: "some missed",
+  gap: "events missed",
   created: "created",
   deleted: "deleted",
   dataChanged: "changed",
@@ -36,7 +35,7 @@ function useEvents(path: string): readonly Seen[] {
     };
     let source = open();
     const drawing = setInterval(() => setShown(seen), DRAW_MS);
-    // After a refusal a browser does not come back by itself.
+    // EventSource does not reconnect after an error status.
     const retrying = setInterval(() => {
       if (source.readyState === EventSource.CLOSED) source = open();
     }, RETRY_MS);
@@ -48,6 +47,7 @@ function useEvents(path: string): readonly Seen[] {
   return shown;
 }
 
+/** A live list of the changes in the selected subtree, newest first. */
 export function WatchPage() {
   const { path } = place.value;
   const events = useEvents(path);
@@ -61,11 +61,11 @@ export function WatchPage() {
         </span>
         <span class="space" />
         <button type="button" onClick={() => setPaused(paused === undefined ? events : undefined)}>
-          {paused === undefined ? "Pause" : "Go on"}
+          {paused === undefined ? "Pause" : "Resume"}
         </button>
       </div>
       <section class="panel" aria-label="Changes">
-        {events.length === 0 && <span class="muted">Asking for a watch…</span>}
+        {events.length === 0 && <span class="muted">Adding a watch…</span>}
         <ul class="found events">
           {(paused ?? events).map(({ nth, atMs, type, path: at, text }) => (
             <li key={nth}>

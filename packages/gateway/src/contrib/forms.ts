@@ -1,6 +1,6 @@
 /**
- * The forms in which the REST interface of Apache ZooKeeper's contrib directory answers: JSON, JSON in a call, XML, text.
- * Facts: its SPEC.txt, and the answers of its Jersey resources.
+ * The response formats of Apache ZooKeeper's contrib REST interface: JSON, JSONP, XML and plain bytes. See its SPEC.txt
+ * and its Jersey resources.
  */
 
 export type Value = string | number | bigint | readonly string[];
@@ -15,7 +15,7 @@ const types: readonly (readonly [type: string, form: Form])[] = [
   ["application/octet-stream", "octet"],
 ];
 
-/** The first form in `Accept` that is supported and allowed; JSON if there is none. */
+/** Returns the first supported and allowed format in `Accept`, or JSON if there is none. */
 export function formOf(accept: string | undefined, allowsJsonp = false): Form {
   for (const one of (accept ?? "").split(",")) {
     const found = types.find(([type]) => one.trim().startsWith(type));
@@ -34,7 +34,7 @@ export function contentTypeOf(form: Form): string {
   return types.find(([, one]) => one === form)?.[0] ?? "application/json";
 }
 
-/** Session ids have 64 bits and are numbers all the same: that is how it has always been there. */
+/** Writes 64-bit session IDs as JSON numbers, as Apache's implementation does. */
 function jsonOf(fields: Fields): string {
   const members = Object.entries(fields).flatMap(([name, value]) =>
     value === undefined ? [] : [`${JSON.stringify(name)}:${typeof value === "bigint" ? value : JSON.stringify(value)}`],
@@ -53,7 +53,7 @@ function element(name: string, fields: Fields): string {
 
 const entities: Readonly<Record<string, string>> = { "&": "&amp;", "<": "&lt;", ">": "&gt;", "\r": "&#13;" };
 
-/** What XML 1.0 has no way to write becomes a question mark. */
+/** Escapes text for XML. Characters that XML 1.0 cannot represent become question marks. */
 function escaped(text: string): string {
   const writable = text.replace(/(?![\t\n\r\x7f-\x9f])[\p{Cc}\ufffe\uffff]/gu, "?");
   return writable.replace(/[&<>\r]/g, (character) => entities[character] ?? character);

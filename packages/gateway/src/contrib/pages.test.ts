@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { openBed } from "../testing/bed.ts";
 
-test("nodes have the forms that programs for Apache's REST interface read", async (t) => {
+test("responses have the formats of Apache's REST interface", async (t) => {
   const { ask, server, gateway } = await openBed(t, { allowsJsonp: true });
   await server.seed({ "/a": "<&>", "/a/b": "" });
   const uri = `http://127.0.0.1:${gateway.port}/znodes/v1/a`;
@@ -35,7 +35,7 @@ test("without gateway.jsonp, a request for a script gets JSON", async (t) => {
   }
 });
 
-test("refusals have its statuses", async (t) => {
+test("errors have the status codes of Apache's REST interface", async (t) => {
   const { ask, server, faults } = await openBed(t);
   await server.seed({ "/a": "", "/a/b": "" });
   const rows: [method: string, address: string, status: number][] = [

@@ -1,7 +1,3 @@
-/**
- * The REST interface of Apache ZooKeeper's contrib directory, version 2, at its own addresses, for programs that were
- * written for it: /znodes/v1/PATH and /sessions/v1/ID.
- */
 
 import { CreateMode, type Stat, type ZooKeeper } from "@vivarium/client";
 import { type Context, type Handler, Hono } from "hono";
@@ -19,7 +15,7 @@ const ZNODES = "/znodes/v1";
 const SESSIONS = "/sessions/v1";
 const DEFAULT_EXPIRE_S = 5;
 
-/** Requests that may be answered with JSONP. */
+/** Requests that may get a JSONP response. */
 const jsonpRequests = new WeakSet<Context>();
 const formAsked = (c: Context): Form => formOf(c.req.header("accept"), jsonpRequests.has(c));
 
@@ -32,6 +28,10 @@ export interface ContribOptions {
   readonly allowsJsonp: boolean;
 }
 
+/**
+ * Implements version 2 of Apache ZooKeeper's contrib REST interface, /znodes/v1/PATH and /sessions/v1/ID, for existing
+ * clients.
+ */
 export function contribPages({
   accounts,
   sessions,
@@ -47,7 +47,7 @@ export function contribPages({
       return page(c, exchange, caller);
     }, refusalOf);
 
-  /** With the session that the address names, or that of whoever asks. */
+  /** Wraps a handler so that it runs in the session named by `?session=`, or else in the caller's shared session. */
   const withClient = (
     work: (c: Context, asked: { zk: ZooKeeper; path: string; exchange: Exchange }) => Promise<Reply>,
   ) =>
@@ -165,7 +165,7 @@ function octets(data: Buffer | null): Reply {
 function answer(c: Context, name: string, fields: Fields, { status, headers: more }: Reply = { status: 200 }): Reply {
   const form = formAsked(c);
   const callback = c.req.query("callback");
-  // Letters and digits only, or somebody else's words would run in a page.
+  // Allow only word characters in the callback name, to prevent script injection.
   const isName = callback === undefined || /^\w{1,100}$/.test(callback);
   const headers = { "content-type": contentTypeOf(form), ...more };
   if (form === "octet") return { status, headers, body: textOf(name, fields) };
@@ -176,7 +176,7 @@ function textOf(name: string, { path = "", request = "", message = "" }: Fields)
   return name === "error" ? `Request ${request} failed due to ${message}` : String(path);
 }
 
-/** As whoever asks knows it. */
+/** The request URL without its query. */
 function addressOf(c: Context): string {
   return c.req.url.replace(/[?#].*$/, "");
 }

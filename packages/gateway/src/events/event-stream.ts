@@ -1,23 +1,25 @@
-/** Events as an answer that does not end: server-sent events, which browsers read with EventSource. */
 import type { Socket } from "node:net";
 import type { MemoryBudget } from "@vivarium/core/runtime";
 import type { Reply } from "../reply.ts";
 import { type EventId, eventBytes } from "./journal.ts";
 import type { Reader } from "./reader.ts";
 
-/** After which a browser comes back when its stream has ended. */
+/** Sets the delay after which EventSource reconnects. */
 const RETRY = Buffer.from("retry: 3000\n");
-/** A comment, which shows everybody on the way that the stream is alive. */
+/** A comment line, which keeps proxies and clients from closing an idle stream. */
 const SIGN_OF_LIFE = Buffer.from(":\n\n");
 const HEADERS = { "content-type": "text/event-stream", "cache-control": "no-store", "x-accel-buffering": "no" };
 
-/** Where a stream charges the events that its client has not received yet. */
+/** The budget and client that a stream's unsent events are charged to. */
 interface Payer {
   readonly budget: MemoryBudget;
   readonly client: string;
 }
 
-/** @param ready the first event: from then on nothing is missed */
+/**
+ * Creates a response that streams server-sent events (SSE).
+ * @param ready the first event; no change after it is missed
+ */
 export function eventStream(
   readers: readonly Reader[],
   ready: { readonly id: EventId; readonly event: object },
@@ -32,19 +34,19 @@ export function eventStream(
 }
 
 /**
- * Writes nothing while the socket is full, so a slow reader holds at most one event beyond the socket's high-water mark.
- * That is charged to the budget, because the socket keeps it alive after the journal has dropped it.
+ * Pipes events to the socket with backpressure, so a slow reader holds at most one event beyond the socket's high-water
+ * mark. Unsent bytes are charged to the budget, because the socket keeps them alive after the journal has dropped them.
  */
 function follow(readers: readonly Reader[], socket: Socket, { budget, client }: Payer): void {
   const account = budget.open({ kind: "gateway", owner: client, shed: () => socket.destroy() });
-  /** Those that found it full, the longest waiting first: a busy feed silences no other. */
+  /** Readers waiting for the socket to drain, in FIFO order, so that a busy feed cannot starve the others. */
   const stalled = new Set<Reader>();
   const pour = (reader: Reader, isBeat = false) => {
     if (!socket.writable) return;
     while (!socket.writableNeedDrain) {
       const entry = reader.take();
       if (entry === undefined) break;
-      // Several leave together; one alone is quicker without that.
+      // Cork only when more events follow; a single event is faster without it.
       if (reader.hasNews && socket.writableCorked === 0) socket.cork();
       socket.write(entry.bytes);
     }

@@ -1,24 +1,23 @@
-/**
- * The changes of one node, or of all below it: one watch, however many read. Each change is read once, and told with what
- * the node has become.
- */
 import { NoAuthError, NoNodeError, type Watch, type WatchEvent, type ZooKeeper } from "@vivarium/client";
 import type { MemoryAccount, MemoryBudget, Timer } from "@vivarium/core/runtime";
 import { dataJson, statJson } from "../node-json.ts";
 import { Journal } from "./journal.ts";
 import type { JournalPool } from "./journal-pool.ts";
 
-/** Kept for readers that are slow or come back. */
+/** How much history the journal keeps for slow or reconnecting readers. */
 const LIMITS = { entries: 1000, characters: 2 << 20 };
-/** More is not told: each slow reader may hold an event in its connection. Who wants it reads the node. */
+/**
+ * Larger data is omitted from events, because each slow reader can hold one event in its socket. Clients read the znode
+ * instead.
+ */
 const MAX_DATA_BYTES = 64 << 10;
-/** How often readers are woken although nothing has happened, so that a silent stream can show that it lives. */
+/** The interval at which listeners are called without a change, so that idle streams can send a heartbeat. */
 const BEAT_MS = 15_000;
-/** Of one turn of the event loop, for telling readers. */
+/** The time per event-loop turn that may be spent notifying listeners. */
 const TURN_MS = 3;
 /** Events whose nodes have not been read yet. More are replaced by one `gap`. */
 const MAX_PENDING = 10_000;
-/** The objects of a feed, its watch and its timers, and those of one pending event. */
+/** Estimated memory of a feed with its watch and timers, and of one pending event. */
 const FEED_BYTES = 2048;
 const PENDING_BYTES = 128;
 
@@ -35,6 +34,10 @@ type Pending = Pick<WatchEvent, "type" | "path" | "zxid">;
 
 const bytesOf = ({ path }: Pending): number => PENDING_BYTES + 2 * path.length;
 
+/**
+ * The changes to one znode or subtree. All readers share one watch. The feed reads the znode once per change and adds
+ * its Stat and data to the event.
+ */
 export class Feed {
   readonly #zk: ZooKeeper;
   readonly #options: FeedOptions;
@@ -45,7 +48,7 @@ export class Feed {
   #watch: Watch | undefined;
   #isReading = false;
   readonly #listeners = new Set<() => void>();
-  /** Those that are yet to be called. */
+  /** Listeners that have not been notified yet. */
   readonly #due = new Set<() => void>();
   #isStirred = false;
   #isCalling = false;
@@ -60,7 +63,10 @@ export class Feed {
     this.#account.charge(FEED_BYTES + 4 * path.length);
   }
 
-  /** @throws what the watch is refused with */
+  /**
+   * Adds the watch and starts the feed.
+   * @throws the error of `addWatch`
+   */
   static async open(zk: ZooKeeper, options: FeedOptions): Promise<Feed> {
     const feed = new Feed(zk, options);
     try {
@@ -83,12 +89,12 @@ export class Feed {
     return this.#journal;
   }
 
-  /** True: nothing more will come. */
+  /** Whether the feed has ended. */
   get isOver(): boolean {
     return this.#isOver;
   }
 
-  /** Calls whenever there may be something new, after a beat at the latest. Returns what ends that. */
+  /** Calls `listener` when there may be new events, and at every heartbeat. Returns a function that unsubscribes. */
   listen(listener: () => void): () => void {
     this.#listeners.add(listener);
     return () => {
@@ -145,7 +151,7 @@ export class Feed {
       }
       return { type, path, stat: statJson(stat), ...(stat.dataLength > MAX_DATA_BYTES ? {} : dataJson(data)) };
     } catch (error) {
-      // What became of it is the next event, or not for this reader.
+      // The znode has been deleted, which the next event reports, or this session may not read it.
       if (error instanceof NoNodeError || error instanceof NoAuthError) return { type, path };
       throw error;
     }
@@ -164,7 +170,10 @@ export class Feed {
     if (!this.#isCalling) this.#callSome();
   }
 
-  /** Thousands of readers are told over several turns, between which a server in this process serves its clients. */
+  /**
+   * Spreads notifications over several event-loop turns, so that thousands of readers cannot stall a server in the same
+   * process.
+   */
   #callSome(): void {
     const { clock } = this.#zk.ports;
     if (this.#due.size === 0 && this.#isStirred) {
@@ -191,7 +200,7 @@ export class Feed {
   }
 }
 
-/** Data above this size is encoded in a turn of the event loop of its own. */
+/** Data above this size is encoded in a separate event-loop turn. */
 const LARGE_DATA_BYTES = 4096;
 let lastTurn: Promise<unknown> = Promise.resolve();
 

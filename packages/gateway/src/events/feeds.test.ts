@@ -4,7 +4,7 @@ import { MemoryBudget } from "@vivarium/core/runtime";
 import { TestServer } from "@vivarium/testkit";
 import { FeedPool, Feeds } from "./feeds.ts";
 
-test("a feed stays as long as somebody comes back in time, however often, and then goes", async (t) => {
+test("a feed stays open while readers return within the linger time, and then closes", async (t) => {
   const server = await TestServer.start({ time: "virtual" });
   t.after(() => server.stop());
   const feeds = new Feeds(

@@ -1,4 +1,3 @@
-/** The feeds that one session keeps, by what they tell of. One that nobody reads stays a while for who comes back. */
 import type { ZooKeeper } from "@vivarium/client";
 import type { MemoryBudget, Timer } from "@vivarium/core/runtime";
 import { FairPool } from "../fair-pool.ts";
@@ -6,15 +5,15 @@ import { Problem } from "../problem.ts";
 import { Feed } from "./feed.ts";
 import { JournalPool } from "./journal-pool.ts";
 
-/** An EventSource comes back after three seconds, or a little more. */
+/** Comfortably longer than the three seconds after which EventSource reconnects. */
 const LINGER_MS = 30_000;
-/** Feeds without readers, on all sessions together. Each is a watch on a server. */
+/** The limit on feeds without readers, across all sessions. Each holds a watch on a server. */
 const MAX_LINGERING = 500;
 
 interface Place {
   readonly feed: Promise<Feed>;
   readers: number;
-  /** Ends it, if nobody has come back by then. */
+  /** Closes the feed unless a reader returns first. */
   end: Timer | undefined;
 }
 
@@ -31,7 +30,7 @@ export interface FeedLimits {
   readonly budget: MemoryBudget;
 }
 
-/** What the feeds of all sessions of a gateway share. */
+/** The limits and state shared by the feeds of all sessions of a gateway. */
 export class FeedPool {
   readonly budget: MemoryBudget;
   readonly journals: JournalPool;
@@ -47,7 +46,7 @@ export class FeedPool {
 
   /**
    * Counts one reader. If the pool is full, the client with the most readers loses its newest stream.
-   * @returns the function that gives the seat back
+   * @returns a function that releases the slot
    * @throws Problem 503
    */
   takeSeat(subscriber: Subscriber): () => void {
@@ -66,6 +65,9 @@ export class FeedPool {
   }
 }
 
+/**
+ * The feeds of one session, by path. A feed without readers lingers briefly, so that a reconnecting reader can resume.
+ */
 export class Feeds {
   readonly #zk: ZooKeeper;
   readonly #pool: FeedPool;
@@ -81,12 +83,15 @@ export class Feeds {
     return this.#pool.budget;
   }
 
-  /** False when the session may go without anybody missing it. */
+  /** Whether any feed has a reader. A session without readers can be evicted unnoticed. */
   get isRead(): boolean {
     return this.#readers > 0;
   }
 
-  /** A place as a reader, to be given back by `leave`. @throws Problem 503; what the watch is refused with */
+  /**
+   * Subscribes to a feed, opening it if necessary. The caller must call `leave` when it is done.
+   * @throws Problem 503, or the error of `addWatch`
+   */
   async join(path: string, recursive: boolean, subscriber: Subscriber): Promise<{ feed: Feed; leave: () => void }> {
     const leaveSeat = this.#pool.takeSeat(subscriber);
     const { budget, journals, lingering } = this.#pool;
@@ -133,7 +138,7 @@ export class Feeds {
     if (lingering.size > MAX_LINGERING) lingering.values().next().value?.();
   }
 
-  /** Another one may have taken its place. */
+  /** Removes the entry, unless a newer one has replaced it. */
   #forget(key: string, place: Place): void {
     if (this.#places.get(key) === place) this.#places.delete(key);
   }

@@ -4,7 +4,7 @@ import { type EventId, formatEventId, Journal, parseEventId } from "./journal.ts
 
 const id = (text: string) => parseEventId(text) as EventId;
 
-test("who comes back goes on behind the last event seen, within one transaction too", () => {
+test("a reader resumes after the last event it saw, even within a transaction", () => {
   const journal = new Journal(10, { entries: 3, characters: 100 });
   for (const zxid of [11, 11, 12]) journal.push(zxid, "x");
   const rows: [seen: string, position: number | undefined][] = [
@@ -23,7 +23,7 @@ test("who comes back goes on behind the last event seen, within one transaction 
   );
 });
 
-test("what is too much is forgotten, and a reader behind it hears that it has missed something", () => {
+test("entries beyond the limits are dropped, and their positions report as missed", () => {
   for (const [limits, json] of [
     [{ entries: 2, characters: 100 }, "x"],
     [{ entries: 100, characters: 20 }, "x".repeat(10)],
@@ -37,6 +37,6 @@ test("what is too much is forgotten, and a reader behind it hears that it has mi
   }
 });
 
-test("an id is read only as it is written", () => {
+test("malformed event IDs are rejected", () => {
   for (const text of ["", "x", "1.", "-1", "1.2.3", "1".repeat(30)]) assert.equal(parseEventId(text), undefined, text);
 });

@@ -1,11 +1,5 @@
-/**
- * What has happened lately, for any number of readers. A reader holds a position and nothing else, so that a slow one
- * costs no memory: when its place is gone it is told that it has missed something.
- *
- * Positions count entries since the beginning; ids are what a reader brings along from elsewhere.
- */
 
-/** The transaction, and which event of that transaction it is. */
+/** Identifies an event by its transaction and its index within that transaction. */
 export interface EventId {
   readonly zxid: number;
   readonly nth: number;
@@ -13,7 +7,7 @@ export interface EventId {
 
 export interface Entry {
   readonly id: EventId;
-  /** As a server-sent event: the same bytes for all readers. */
+  /** The encoded server-sent event, shared by all readers. */
   readonly bytes: Uint8Array;
 }
 
@@ -22,7 +16,7 @@ interface KeptEntry extends Entry {
   readonly characters: number;
 }
 
-/** The objects of one entry, besides its bytes. */
+/** Estimated memory of one entry, excluding its bytes. */
 const ENTRY_OVERHEAD_BYTES = 400;
 const encoder = new TextEncoder();
 
@@ -31,13 +25,20 @@ export interface JournalLimits {
   readonly characters: number;
 }
 
+/**
+ * A bounded buffer of recent events, shared by any number of readers. A reader holds only a position, so a slow reader
+ * costs no memory; if its entry has been dropped, it gets a gap.
+ *
+ * A position counts the entries since the journal was created. An {@link EventId} is valid across journals and
+ * gateways.
+ */
 export class Journal {
   readonly #limits: JournalLimits;
   readonly #entries: KeptEntry[] = [];
   #characters = 0;
   #sizeBytes = 0;
   #first = 0;
-  /** Everything after this is here. */
+  /** The journal holds every event after this ID. */
   #since: EventId;
 
   constructor(zxid: number, limits: JournalLimits) {
@@ -45,7 +46,7 @@ export class Journal {
     this.#limits = limits;
   }
 
-  /** Where a reader stands that wants only what is new. */
+  /** The position of the next entry to be added. */
   get end(): number {
     return this.#first + this.#entries.length;
   }
@@ -85,12 +86,12 @@ export class Journal {
     this.#since = entry.id;
   }
 
-  /** Undefined: nothing yet. "missed": it was here, and had to go. */
+  /** Returns the entry at a position: undefined if it has not been added yet, or "missed" if it has been dropped. */
   at(position: number): Entry | "missed" | undefined {
     return position < this.#first ? "missed" : this.#entries[position - this.#first];
   }
 
-  /** Where a reader goes on that has seen everything up to `id`; undefined when that is too long ago to know. */
+  /** Returns the position of the first event after `id`, or undefined if events after `id` may have been dropped. */
   after(id: EventId): number | undefined {
     if (isAfter(this.#since, id)) return undefined;
     const index = this.#entries.findIndex((entry) => isAfter(entry.id, id));
@@ -104,7 +105,7 @@ export function eventBytes(id: EventId, json: string): Uint8Array {
   return encoder.encode(`id: ${formatEventId(id)}\ndata: ${json}\n\n`);
 }
 
-/** The event that `eventBytes` has encoded. */
+/** Decodes an event encoded by `eventBytes`. */
 export function eventOf({ bytes }: Entry): unknown {
   const text = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString("utf8");
   return JSON.parse(text.slice(text.indexOf("{")));
@@ -114,7 +115,7 @@ function isAfter(a: EventId, b: EventId): boolean {
   return a.zxid > b.zxid || (a.zxid === b.zxid && a.nth > b.nth);
 }
 
-/** "17.2", or "17" for all of that transaction. */
+/** Parses "17.2", or "17" for the end of that transaction. Returns undefined for malformed text. */
 export function parseEventId(text: string): EventId | undefined {
   const [, zxid, nth] = /^(\d{1,16})(?:\.(\d{1,9}))?$/.exec(text) ?? [];
   if (zxid === undefined) return undefined;

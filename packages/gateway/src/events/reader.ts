@@ -1,4 +1,4 @@
-/** Somebody's place in a feed. */
+/** One subscriber's cursor in a feed. */
 import type { Feed } from "./feed.ts";
 import { type Entry, type EventId, eventBytes } from "./journal.ts";
 
@@ -7,10 +7,10 @@ export class Reader {
   readonly #path: string;
   #position: number;
   #hasMissed: boolean;
-  /** Of the last event that was taken. */
+  /** The ID of the last event that was taken. */
   id: EventId;
 
-  /** @param since what the reader has seen before; undefined for one that wants only what is new */
+  /** @param since the last event that the reader has seen, or undefined to receive only new events */
   constructor(feed: Feed, path: string, since: EventId | undefined) {
     const { journal } = feed;
     const position = since === undefined ? journal.end : journal.after(since);
@@ -21,12 +21,12 @@ export class Reader {
     this.id = since ?? journal.last;
   }
 
-  /** True until it is told, unless somebody knows better. */
+  /** Whether a gap event is pending because the journal does not reach back to `since`. */
   get hasMissed(): boolean {
     return this.#hasMissed;
   }
 
-  /** Whether `take` has something. */
+  /** Whether `take` would return an event. */
   get hasNews(): boolean {
     return this.#hasMissed || this.#position < this.feed.journal.end;
   }
@@ -35,7 +35,7 @@ export class Reader {
     this.#hasMissed = false;
   }
 
-  /** The next event; undefined when there is none yet. A gap comes instead of what is no longer known. */
+  /** Returns the next event, or undefined if there is none yet. Dropped events are replaced by one gap event. */
   take(): Entry | undefined {
     const { journal } = this.feed;
     let entry = journal.at(this.#position);

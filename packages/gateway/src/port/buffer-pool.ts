@@ -19,7 +19,7 @@ interface Client {
   bytes: number;
 }
 
-/** A request that holds no more is never refused, so that small requests are served whatever the large ones hold. */
+/** A request that holds at most this much is never rejected, so large requests cannot block small ones. */
 const SMALL_BYTES = 16 << 10;
 
 /**

@@ -9,18 +9,18 @@ const callerOf = (remoteAddress: string, forwarded: string | undefined) =>
   callers.of({ remoteAddress } as Socket, { "x-forwarded-for": forwarded });
 
 const cases: [title: string, peer: string, forwarded: string | undefined, address: string][] = [
-  ["a stranger is not believed", "192.0.2.1", "127.0.0.1", "192.0.2.1"],
-  ["a proxy is", "::ffff:10.0.0.1", "192.0.2.1", "192.0.2.1"],
-  ["what its client has written is not", "10.0.0.1", "nonsense, 127.0.0.1, 192.0.2.1", "192.0.2.1"],
-  ["proxies in a row are passed", "::1", "127.0.0.1, 192.0.2.1:4711, 10.2.3.4", "192.0.2.1"],
-  ["a port is no part of an address", "10.0.0.1", "[2001:db8::1]:80", "2001:db8::1"],
-  ["a proxy may ask for itself", "10.0.0.1", undefined, "10.0.0.1"],
+  ["ignored from an untrusted peer", "192.0.2.1", "127.0.0.1", "192.0.2.1"],
+  ["accepted from a trusted proxy", "::ffff:10.0.0.1", "192.0.2.1", "192.0.2.1"],
+  ["entries forged by the client are ignored", "10.0.0.1", "nonsense, 127.0.0.1, 192.0.2.1", "192.0.2.1"],
+  ["a chain of trusted proxies is skipped", "::1", "127.0.0.1, 192.0.2.1:4711, 10.2.3.4", "192.0.2.1"],
+  ["a port number is removed", "10.0.0.1", "[2001:db8::1]:80", "2001:db8::1"],
+  ["a proxy that omits it is the caller", "10.0.0.1", undefined, "10.0.0.1"],
 ];
 for (const [title, peer, forwarded, address] of cases) {
   test(`X-Forwarded-For: ${title}`, () => assert.equal(callerOf(peer, forwarded).address, address));
 }
 
-test("nobody gets the address or the certificate of a proxy", () => {
+test("a forwarded caller inherits neither the address nor the certificate of the proxy", () => {
   assert.equal(callerOf("10.0.0.1", "192.0.2.1").security, undefined);
   assert.throws(() => callerOf("10.0.0.1", "unknown"), { status: 400 });
 });

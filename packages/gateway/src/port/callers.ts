@@ -1,9 +1,6 @@
 /**
- * Who sends a request. Anybody can write `X-Forwarded-For`, so it is read from its end, and only as long as the one who
- * added to it is a proxy that the operator has named.
- *
- *   X-Forwarded-For: forged, client, proxy 1      connection from: proxy 2
- *                            ▲ the first from the right that is no proxy
+ * The sender of a request. `X-Forwarded-For` can be forged, so it is read from right to left and only through trusted
+ * proxies. For "forged, client, proxy1" on a connection from proxy2, the caller is "client".
  */
 import type { IncomingHttpHeaders } from "node:http";
 import { BlockList, isIP, type Socket } from "node:net";
@@ -11,16 +8,18 @@ import type { Guest, Security } from "@vivarium/core/runtime";
 import { Problem } from "../problem.ts";
 
 export interface Caller extends Guest {
-  /** It speaks HTTPS, with the gateway or with a proxy. */
+  /** Whether the caller uses HTTPS, to the gateway or to a trusted proxy. */
   readonly isSecure: boolean;
-  /** It says that it forwards the request, but it is not a trusted proxy: `address` is not that of the real caller. */
+  /** Set if an untrusted peer claims to forward the request. `address` is then not that of the real caller. */
   readonly isRelayed?: true;
 }
 
-/** Stands for a caller whose address the server is not told. Only an ACL that names every address matches it. */
+/**
+ * The placeholder for an address that is not passed to the server. Only an ACL that covers every address matches it.
+ */
 export const UNKNOWN_ADDRESS = "0.0.0.0";
 
-/** The caller as ACLs may see it. A proxy's address is not lent to the clients behind it. */
+/** Returns the origin that ACLs are checked against. Clients behind an untrusted proxy do not inherit its address. */
 export function guestOf({ address, security, isRelayed }: Caller): Guest {
   return { address: isRelayed === true ? UNKNOWN_ADDRESS : address, security };
 }
@@ -37,7 +36,7 @@ export class Callers {
       const [, address = "", bits] = /^([^/]+)(?:\/(\d+))?$/.exec(proxy) ?? [];
       const allBits = isIP(address) === 6 ? 128 : 32;
       if (isIP(address) === 0 || Number(bits) > allBits) {
-        throw new TypeError(`${proxy} is no proxy's address: write 10.0.0.7, or 10.0.0.0/8 for a network`);
+        throw new TypeError(`invalid proxy address ${proxy}: write an address such as 10.0.0.7, or a network such as 10.0.0.0/8`);
       }
       this.#proxies.addSubnet(address, Number(bits ?? allBits), familyOf(address));
     }
@@ -57,8 +56,8 @@ export class Callers {
     }
     const hops = String(forwarded).split(",").map(plainAddress);
     const address = hops.findLast((hop) => !this.isProxy(hop)) ?? hops[0] ?? "";
-    if (isIP(address) === 0) throw new Problem(400, `"${address}" in X-Forwarded-For is no IP address.`);
-    // A proxy's certificate is not that of those who come through it.
+    if (isIP(address) === 0) throw new Problem(400, `"${address}" in X-Forwarded-For is not an IP address.`);
+    // A proxy's certificate does not identify its clients.
     return { address, security: undefined, isSecure: headers["x-forwarded-proto"] === "https" };
   }
 
@@ -73,7 +72,7 @@ export class Callers {
 
 const familyOf = (address: string) => (address.includes(":") ? "ipv6" : "ipv4");
 
-/** Without the port that some proxies add, and an IPv4 address never in its IPv6 form. */
+/** Removes the port that some proxies append, and unmaps an IPv4-mapped IPv6 address. */
 export function plainAddress(text: string): string {
   const address = text.trim().replace(/^\[(.*)\](?::\d+)?$|^([\d.]+):\d+$/, "$1$2");
   return address.replace(/^::ffff:(?=\d+\.)/i, "");

@@ -5,18 +5,21 @@ import { Problem } from "../problem.ts";
 import type { Reply, ReplyHeaders } from "../reply.ts";
 
 export interface Origins {
-  /** Sites whose pages may use the gateway from a browser, such as "https://console.example.com". */
+  /** Origins that may use the gateway from a browser, such as "https://console.example.com". */
   readonly allowedOrigins: ReadonlySet<string>;
 }
 
-/** What lets a page of an allowed site read an answer. It proves who it is by `Authorization`, never by a cookie. */
+/**
+ * Returns the headers that let an allowed origin read a response. Such callers authenticate with `Authorization`;
+ * cookies are not allowed.
+ */
 export function corsHeaders({ origin }: IncomingHttpHeaders, { allowedOrigins }: Origins): ReplyHeaders | undefined {
   if (allowedOrigins.size === 0) return undefined;
   if (origin === undefined || !allowedOrigins.has(origin)) return { vary: "origin" };
   return { vary: "origin", "access-control-allow-origin": origin, "access-control-expose-headers": "*" };
 }
 
-/** For a browser that asks before it sends. It allows nothing without `corsHeaders` beside it. */
+/** The response to a CORS preflight request. It has no effect without the headers from `corsHeaders`. */
 export const PREFLIGHT: Reply = {
   status: 204,
   headers: {
@@ -26,10 +29,13 @@ export const PREFLIGHT: Reply = {
   },
 };
 
-/** The console is a page of this very site. It may be one that only looks. @throws Problem 403 */
+/**
+ * Enforces a read-only console. The console is recognized by its same-origin requests.
+ * @throws Problem 403
+ */
 export function refuseConsole(headers: IncomingHttpHeaders): void {
   if (!isSameOrigin(headers)) return;
-  throw new Problem(403, "The console may only look here. With gateway.console=write it may change nodes, too.", {
+  throw new Problem(403, "The console is read-only. Set gateway.console=write to allow changes.", {
     members: { code: "READONLY" },
   });
 }

@@ -1,14 +1,15 @@
-/** One request and its answer. What either holds in memory is counted, so that slow clients cannot fill the process. */
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { Problem } from "../problem.ts";
 import type { Reply, ReplyHeaders } from "../reply.ts";
 import type { BufferLease, BufferPool } from "./buffer-pool.ts";
 
-/** What came from a node may be somebody's HTML: no browser may ever take it for a page of this site. */
+/**
+ * The default Content Security Policy. Znode data may be untrusted HTML, which a browser must never run in this origin.
+ */
 const NO_PAGE = "default-src 'none'; frame-ancestors 'none'; sandbox";
 /** A response up to this size fits into the kernel's socket buffer, and is not counted. */
 const SMALL_BYTES = 16 << 10;
-/** For which a reader of a large answer may take nothing of it. */
+/** The connection is closed if the client reads nothing of a large response for this long. */
 const STALLED_MS = 30_000;
 const NOTHING = Buffer.alloc(0);
 
@@ -18,6 +19,7 @@ export interface BodyLimits {
   readonly buffers: BufferPool;
 }
 
+/** One request and its response. The memory of both is accounted for, so that slow clients cannot exhaust it. */
 export class Exchange {
   /** The client whose share of each pool the request uses. Set once the caller is known. */
   client = "";
@@ -32,10 +34,13 @@ export class Exchange {
     this.#limits = limits;
   }
 
-  /** @param name in small letters */
+  /** @param name in lowercase */
   readonly header = (name: string): string | undefined => this.#incoming.headers[name] as string | undefined;
 
-  /** Calls back when the answer has left, or whoever asked has gone; at once if that is so already. */
+  /**
+   * Calls `callback` when the response has been sent or the client has disconnected, immediately if that has already
+   * happened.
+   */
   whenOver(callback: () => void): void {
     if (this.#outgoing.destroyed) callback();
     else this.#outgoing.setMaxListeners(0).on("close", callback);
@@ -46,7 +51,10 @@ export class Exchange {
     this.#outgoing.destroy();
   }
 
-  /** Counts memory that the request holds until it is over. @throws Problem 503 */
+  /**
+   * Charges memory to the request until it ends.
+   * @throws Problem 503
+   */
   hold(bytes: number): void {
     if (!this.#hold(bytes)) throw noRoom();
   }
@@ -57,10 +65,12 @@ export class Exchange {
     const incoming = this.#incoming;
     const declaredBytes = Number(this.header("content-length") ?? maxBodyBytes);
     return new Promise((resolve, reject) => {
-      // One buffer that doubles: a list of chunks would cost a hundred times the body of who sends it byte by byte.
+      // Use one buffer that doubles in size. A list of chunks would cost a hundred times the size of a body sent byte
+      // by byte.
       let body = NOTHING;
       let sizeBytes = 0;
-      // The rest flows on, for nobody: who is cut off while sending never sees the answer.
+      // The rest of the body is discarded. Closing the connection during the upload would hide the response from the
+      // client.
       const refuse = (problem: Problem) => {
         incoming.off("data", take);
         this.#lease?.release(body.length);
@@ -79,17 +89,18 @@ export class Exchange {
       };
       incoming.on("data", take).once("end", () => resolve(body.subarray(0, sizeBytes)));
       if (declaredBytes > maxBodyBytes) refuse(tooLarge(maxBodyBytes));
-      this.whenOver(() => incoming.readableEnded || refuse(new Problem(400, "The body was cut short.")));
+      this.whenOver(() => incoming.readableEnded || refuse(new Problem(400, "The request body is incomplete.")));
     });
   }
 
-  /** @param more headers that do not depend on the reply */
+  /** @param extraHeaders headers that do not depend on the reply */
   send({ status, headers, body, stream, policy = NO_PAGE }: Reply, more: ReplyHeaders | undefined): void {
     const outgoing = this.#outgoing;
     const { method, socket } = this.#incoming;
     const sizeBytes = typeof body === "string" ? Buffer.byteLength(body) : (body?.length ?? 0);
     if (sizeBytes > SMALL_BYTES) {
-      // A write has already happened, and a 503 would say that it had not. A closed connection leaves that open.
+      // After a write, a 503 would wrongly imply that it was not applied. Closing the connection leaves the outcome
+      // unknown.
       if (!this.#hold(sizeBytes)) return method === "GET" ? this.send(noRoom().toReply(), more) : this.abort();
       outgoing.setTimeout(STALLED_MS);
     }
@@ -97,7 +108,7 @@ export class Exchange {
     for (const name in headers) lines.push(name, headers[name] as string);
     for (const name in more) lines.push(name, more[name] as string);
     if (stream === undefined && status !== 204 && status !== 304) lines.push("content-length", String(sizeBytes));
-    // A stream ends with its connection and needs no chunks: all its readers are sent the very same bytes.
+    // A stream ends when its connection closes. Without chunked encoding, all readers can share the same bytes.
     if (stream !== undefined) outgoing.useChunkedEncodingByDefault = false;
     outgoing.writeHead(status, lines);
     if (stream === undefined || method === "HEAD") return void outgoing.end(body);
@@ -105,7 +116,10 @@ export class Exchange {
     stream(socket);
   }
 
-  /** Counts bytes until the exchange is over. @returns false if there is no space for them */
+  /**
+   * Charges bytes until the exchange ends.
+   * @returns false if the pool is full
+   */
   #hold(bytes: number): boolean {
     if (this.#lease === undefined) {
       this.#lease = this.#limits.buffers.lease(this.client, () => this.abort());
@@ -116,10 +130,10 @@ export class Exchange {
 }
 
 function tooLarge(maxBytes: number): Problem {
-  return new Problem(413, `The body is larger than ${maxBytes} bytes, and so would be the node (jute.maxbuffer).`);
+  return new Problem(413, `The body exceeds the maximum node size of ${maxBytes} bytes (jute.maxbuffer).`);
 }
 
 function noRoom(): Problem {
-  const detail = "Too many large bodies are on their way (gateway.maxBufferedBytes). Try again later.";
+  const detail = "Too many large requests and responses are in flight (gateway.maxBufferedBytes). Try again later.";
   return new Problem(503, detail, { headers: { "retry-after": "5" } });
 }

@@ -22,7 +22,7 @@ async function untilStatus(status: number, ask: () => Promise<Response>): Promis
   }
 }
 
-test("what never reaches a page gets a status and a sentence, too", async (t) => {
+test("malformed HTTP gets an error status with problem details", async (t) => {
   const bed = await openBed(t);
   const cases: [text: string, status: number][] = [
     ["ruok\r\n\r\n", 400],
@@ -35,14 +35,14 @@ test("what never reaches a page gets a status and a sentence, too", async (t) =>
   }
 });
 
-test("pipelined requests are done in their order", async (t) => {
+test("pipelined requests are handled in order", async (t) => {
   const bed = await openBed(t);
   const text = `${head("PUT /v1/nodes/a", "Content-Length: 3")}one${head("HEAD /v1/events/a")}`;
   const first = `${head("PUT /v1/nodes/b", "Content-Length: 3")}two${head("GET /v1/nodes/b")}`;
   assert.match((await sent(bed, first + text).toArray()).join(""), /^HTTP\/1.1 201 .*twoHTTP\/1.1 201 .*event-stream/s);
 });
 
-test("who asks too often is told to wait, and others behind the same proxy are not", async (t) => {
+test("the rate limit applies to each client behind a proxy separately", async (t) => {
   const { ask } = await openBed(t, { maxRequestsPerSecond: 1, trustedProxies: ["127.0.0.1"] });
   const from = (address: string, page: string) => ask("GET", page, { headers: { "x-forwarded-for": address } });
   for (const page of ["/v1/nodes/", "/znodes/v1/", "/nothing"]) {
@@ -51,7 +51,7 @@ test("who asks too often is told to wait, and others behind the same proxy are n
   assert.equal((await from("192.0.2.2", "/v1/nodes/")).status, 200);
 });
 
-test("a connection beyond a client's share replaces an idle one, and is closed if all are busy", async (t) => {
+test("a connection beyond the per-client limit replaces an idle one, and is closed if all are busy", async (t) => {
   const bed = await openBed(t, { maxConnectionsPerClient: 1 });
   const idle = sent(bed, head("GET /v1/nodes/"));
   await once(idle, "data");
@@ -59,7 +59,7 @@ test("a connection beyond a client's share replaces an idle one, and is closed i
   await assert.rejects(bed.ask("GET", "/v1/nodes/"));
 });
 
-test("bodies that never end keep out large ones only, until their senders go", async (t) => {
+test("an unfinished upload blocks only large bodies, and only until its client disconnects", async (t) => {
   const bed = await openBed(t, { maxBufferedBytes: 100_000 });
   await bed.ask("PUT", "/v1/nodes/large", { body: "x".repeat(50_000) });
   const slow = sent(bed, `${head("PUT /v1/nodes/slow", "Content-Length: 90000")}${"x".repeat(80_000)}`);
@@ -71,14 +71,14 @@ test("bodies that never end keep out large ones only, until their senders go", a
   assert.deepEqual([(await bed.ask("GET", "/v1/nodes/slow")).status, bed.faults()], [404, []]);
 });
 
-test("a reader that takes nothing is told of a gap when it reads on, and its seat is free when it goes", async (t) => {
+test("a stalled reader gets a gap when it resumes, and frees its slot when it disconnects", async (t) => {
   const bed = await openBed(t, { maxStreams: 1 });
   const zk = await bed.server.connect();
   const slow = sent(bed, head("GET /v1/events/"));
   await once(slow, "readable");
   const poll = () => bed.ask("GET", "/v1/events/?wait=0");
   assert.equal((await poll()).status, 503);
-  // Each zero takes six bytes as JSON: far more than a connection and the journal hold together.
+  // Each NUL takes six bytes in JSON, so this is far more than the socket and the journal can hold.
   for (let count = 0; count < 80; count++) await zk.setData("/", Buffer.alloc(60_000));
   let text = "";
   for await (const chunk of slow) {
@@ -89,7 +89,7 @@ test("a reader that takes nothing is told of a gap when it reads on, and its sea
   await untilStatus(200, poll);
 });
 
-test("only pages of allowed sites may read answers", async (t) => {
+test("only allowed origins get CORS headers", async (t) => {
   const { ask } = await openBed(t, { allowedOrigins: ["https://a.example"] });
   for (const [origin, allowed] of [
     ["https://a.example", "https://a.example"],

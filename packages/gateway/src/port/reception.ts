@@ -1,8 +1,3 @@
-/**
- * What every request passes, whichever page it is for.
- *
- *   who is it? ─► within its share? ─► page ─► reply, or the refusal as one
- */
 
 import type { IncomingMessage } from "node:http";
 import type { HttpBindings } from "@hono/node-server";
@@ -24,10 +19,14 @@ export interface ReceptionOptions {
   readonly shares: Shares;
   readonly origins: Origins;
   readonly limits: BodyLimits;
-  /** Of faults of ours. */
+  /** Called for unexpected errors. */
   readonly onFault: (error: unknown, page: string) => void;
 }
 
+/**
+ * The steps common to every request: identify the caller, apply the rate limit, run the handler, and send its reply or
+ * error.
+ */
 export class Reception {
   readonly #options: ReceptionOptions;
 
@@ -35,7 +34,10 @@ export class Reception {
     this.#options = options;
   }
 
-  /** A page as a handler for Hono. @param refusal how its interface writes a problem */
+  /**
+   * Adapts a handler for Hono.
+   * @param errorReply formats a problem for the API that the handler belongs to
+   */
   serve(page: Page, refusal: (problem: Problem, c: Context<Env>) => Reply) {
     const { limits, origins } = this.#options;
     return async (c: Context<Env>): Promise<Response> => {
@@ -59,16 +61,16 @@ export class Reception {
     const { callers, shares } = this.#options;
     const caller = callers.of(socket, headers);
     if (!shares.takeRequest(caller.address, performance.now())) {
-      const detail = `${caller.address} asks more often than gateway.maxRequestsPerSecond allows. Wait a second.`;
+      const detail = `${caller.address} has exceeded gateway.maxRequestsPerSecond. Retry in one second.`;
       throw new Problem(429, detail, { headers: { "retry-after": "1" } });
     }
     return caller;
   }
 
-  /** What is no refusal is a fault of ours, and is logged. */
+  /** Converts an error to a problem. An unexpected error is logged and becomes status 500. */
   problemOf(error: unknown, c: Context<Env>): Problem {
     const problem = problemOf(error);
     if (problem === undefined) this.#options.onFault(error, `${c.req.method} ${c.req.path}`);
-    return problem ?? new Problem(500, "A fault of this gateway; its log tells more.");
+    return problem ?? new Problem(500, "Internal error. See the gateway's log for details.");
   }
 }

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Shares } from "./shares.ts";
 
-test("a client has its share of each second, whatever others take", () => {
+test("each client, or IPv6 /64 network, has its own request limit per second", () => {
   const shares = new Shares({ maxRequestsPerSecond: 2 });
   const asked: [address: string, atMs: number, isTaken: boolean][] = [
     ["10.0.0.1", 0, true],
@@ -21,7 +21,7 @@ test("a client has its share of each second, whatever others take", () => {
   );
 });
 
-test("without a setting only other machines have a connection limit", () => {
+test("by default only remote clients have a connection limit", () => {
   const shares = new Shares({});
   assert.deepEqual([shares.maxConnectionsOf("127.0.0.1"), shares.maxConnectionsOf("10.0.0.1")], [Infinity, 1000]);
 });

@@ -1,8 +1,7 @@
-/** What one client may take of the gateway: requests in a second, and connections at a time. */
 import { clientKeyOf } from "@vivarium/core/runtime";
 import { isLoopback } from "./callers.ts";
 
-/** 0: no limit. Undefined: 1 000 for other machines, and no limit for this one. */
+/** For each limit, 0 means unlimited. The default is 1,000 for remote clients and unlimited for loopback clients. */
 export interface ShareLimits {
   readonly maxRequestsPerSecond?: number | undefined;
   readonly maxConnectionsPerClient?: number | undefined;
@@ -11,9 +10,10 @@ export interface ShareLimits {
 const FOR_OTHER_MACHINES = 1000;
 const SECOND_MS = 1000;
 
+/** Per-client limits on the request rate and on concurrent connections. */
 export class Shares {
   readonly #limits: ShareLimits;
-  /** Of this second alone, so that it never knows more clients than can ask in one. */
+  /** Request counts for the current second. Clearing the map every second bounds its size. */
   readonly #requests = new Map<string, number>();
   #secondEndsMs = 0;
 
@@ -21,7 +21,7 @@ export class Shares {
     this.#limits = limits;
   }
 
-  /** Counts a request. False: this client has had its share of this second. */
+  /** Counts a request. Returns false if the client has reached its limit for this second. */
   takeRequest(address: string, nowMs: number): boolean {
     if (nowMs >= this.#secondEndsMs) {
       this.#requests.clear();

@@ -1,4 +1,4 @@
-/** Who may do what with a node. */
+/** Routes that read and replace the ACL of a znode. */
 
 import { type ACL, acl } from "@vivarium/client";
 import { z } from "zod";
@@ -11,11 +11,11 @@ const LETTERS = "rwcda";
 
 export const Entry = z.strictObject({
   scheme: z.string().describe("world, auth, digest, ip, x509, sasl"),
-  id: z.string().describe("anyone; a name and the hash of its password; an address"),
+  id: z.string().describe("Depends on the scheme: anyone, user:hash, or an address, for example."),
   perms: z
     .string()
     .regex(/^[rwcda]*$/)
-    .describe("Letters: read, write, create, delete, admin."),
+    .describe("Any of r (read), w (write), c (create), d (delete) and a (admin)."),
 });
 const List = z.strictObject({ acl: z.array(Entry).min(1) });
 
@@ -29,8 +29,8 @@ const read = route({
   method: "GET",
   address,
   ofNode: true,
-  summary: "A node's ACL",
-  answers: { 200: { doc: "Its ETag is for a PUT.", schema: List } },
+  summary: "Get the ACL of a node",
+  answers: { 200: { doc: "The ACL. Use its ETag for a conditional PUT.", schema: List } },
   async run({ zk, path }) {
     const { acl: entries, stat } = await zk.getACL(path);
     return jsonAnswer({ acl: aclJson(entries) }, 200, { etag: `"${stat.aversion}"` });
@@ -41,10 +41,10 @@ const write = route({
   method: "PUT",
   address,
   ofNode: true,
-  summary: "Replaces a node's ACL",
+  summary: "Replace the ACL of a node",
   body: List,
   headers: {
-    "If-Match": { doc: "The ETag of the ACL that is replaced. If there is another: 412.", pattern: '^("\\d+"|\\*)$' },
+    "If-Match": { doc: "The expected ETag of the ACL. A mismatch fails with 412.", pattern: '^("\\d+"|\\*)$' },
   },
   answers: { 204: { doc: "Replaced." } },
   async run({ zk, path, body, header }) {
@@ -56,7 +56,7 @@ const write = route({
 function versionOf(ifMatch: string | undefined): number {
   if (ifMatch === undefined || ifMatch.trim() === "*") return -1;
   const version = /^(?:W\/)?"(\d+)"$/.exec(ifMatch.trim())?.[1];
-  if (version === undefined) throw new Problem(412, `If-Match ${ifMatch} is no ETag of an ACL.`);
+  if (version === undefined) throw new Problem(412, `If-Match ${ifMatch} is not a valid ACL ETag.`);
   return Number(version);
 }
 

@@ -1,4 +1,4 @@
-/** What is below a node, a page at a time. */
+/** The route that lists children or descendants, with pagination. */
 
 import { NoAuthError, NoNodeError, type ZooKeeper } from "@vivarium/client";
 import { z } from "zod";
@@ -9,18 +9,18 @@ import { consistency, flag, readAs, route, wholeNumber } from "../route.ts";
 import { bytesOfNames, namesBelow } from "../walk.ts";
 import { aclJson, Entry } from "./acls.ts";
 
-/** Data on one page, after which no further nodes are read for it. */
+/** A page ends once it holds this much znode data. */
 const FULL_PAGE_BYTES = 1 << 20;
-/** Each may have a megabyte. */
+/** Bounds memory, because each read can return a megabyte. */
 const READS_AT_ONCE = 16;
-/** After which a page ends that tells more than names. */
+/** The maximum size of a page that includes more than names. */
 const MAX_READS = 10_000;
 
 type Included = "stat" | "data" | "acl";
 
 const Child = z.object({
-  name: z.string().describe("Its path from the node that was asked for."),
-  stat: StatSchema.optional().describe("Missing, as the data, for a node that you may not read."),
+  name: z.string().describe("The path relative to the listed node."),
+  stat: StatSchema.optional().describe("Omitted, like the data, if the caller may not read the node."),
   ...dataShape,
   acl: z.array(Entry).optional(),
 });
@@ -29,26 +29,26 @@ const list = route({
   method: "GET",
   address: "/v1/children",
   ofNode: true,
-  summary: "Names of a node's children, or of all below it",
+  summary: "List the children or descendants of a node",
   query: z.strictObject({
     consistency,
-    recursive: flag.default(false).describe("true: all below the node, parents before their children."),
+    recursive: flag.default(false).describe("List all descendants, parents before their children."),
     limit: wholeNumber(1, 1_000_000)
       .default(1000)
-      .describe(`Names on one page; fewer when their data is much, and at most ${MAX_READS} with their Stat or data.`),
-    after: z.string().default("").describe("The `next` of the page before."),
+      .describe(`The maximum page size. A page is shorter if its data is large, and has at most ${MAX_READS} entries unless include=names.`),
+    after: z.string().default("").describe("The `next` value of the previous page."),
     include: z
       .enum(["names", "stat", "data", "acl"])
       .default("names")
-      .describe("stat: the Stat of each, too. data: that and the data. acl: these and the ACL."),
+      .describe("stat adds each node's Stat. data adds the Stat and data. acl adds the Stat, data and ACL."),
   }),
   answers: {
     200: {
-      doc: "In the order of their names. It has all that had happened by Zookeeper-Zxid, with which /v1/events goes on.",
+      doc: "Sorted by name. The page reflects all transactions up to the Zookeeper-Zxid header, which can be passed to /v1/events as `since`.",
       schema: z.object({
         path: z.string(),
         children: z.array(Child),
-        next: z.string().optional().describe("Where the next page begins; missing on the last one."),
+        next: z.string().optional().describe("The cursor for the next page. Omitted on the last page."),
       }),
     },
   },
@@ -76,7 +76,7 @@ const list = route({
   },
 });
 
-/** @param zxid that all of it is at least as new as */
+/** @param zxid the page reflects all transactions up to this one */
 function pageOf(
   path: string,
   zxid: number,
@@ -88,11 +88,11 @@ function pageOf(
 
 interface Reading {
   readonly include: Included;
-  /** Counts memory that the page holds. It throws to end the request. */
+  /** Charges memory to the request. Throws to abort it. */
   readonly hold: (bytes: number) => void;
 }
 
-/** The objects of a child with its Stat, and those of one ACL entry. */
+/** Estimated memory of a child with its Stat, and of one ACL entry. */
 const CHILD_BYTES = 256;
 const ACL_ENTRY_BYTES = 96;
 
@@ -100,7 +100,7 @@ function bytesOfChild({ text = "", base64 = "", acl = [] }: z.infer<typeof Child
   return acl.reduce((sum, { id }) => sum + ACL_ENTRY_BYTES + id.length, CHILD_BYTES + text.length + base64.length);
 }
 
-/** Reads nodes until the page is full. `read` is how many of the names that took. */
+/** Reads znodes until the page is full. `read` is the number of names consumed. */
 async function described(zk: ZooKeeper, path: string, names: readonly string[], { include, hold }: Reading) {
   const describe = async (name: string) => {
     const child = await describedChild(zk, path, name, include);
@@ -121,7 +121,7 @@ async function described(zk: ZooKeeper, path: string, names: readonly string[], 
   return { children, read };
 }
 
-/** Undefined for one that has gone since; of one that is not for this reader there is only its name. */
+/** Returns undefined if the child has been deleted, and only its name if the caller may not read it. */
 async function describedChild(
   zk: ZooKeeper,
   path: string,

@@ -1,4 +1,4 @@
-/** The servers behind the gateway and the clients that they have: for consoles, and for scripts that watch. */
+/** Routes that report on the servers and their clients, for the console and for monitoring scripts. */
 
 import { z } from "zod";
 import { guestOf } from "../port/callers.ts";
@@ -10,30 +10,30 @@ import { visiblePaths } from "../visible-paths.ts";
 const address = "/v1/ensemble";
 const number = z.number().nullable();
 
-const Problems = z.array(z.string()).describe("What is wrong, or could not be told, as sentences.");
+const Problems = z.array(z.string()).describe("Problems with the ensemble or with collecting this information.");
 const Server = z.object({
-  id: number.describe("Null for one that runs alone."),
-  role: z.enum(["participant", "observer"]).nullable().describe("participant: it votes."),
+  id: number.describe("Null for a standalone server."),
+  role: z.enum(["participant", "observer"]).nullable().describe("A participant is a voting member."),
   state: z.string().describe("leader, follower, observer, standalone, read-only, not serving, no answer or unknown."),
   isServing: z.boolean(),
-  client: z.string().nullable().describe("Where clients reach it."),
-  zxid: number.describe("Of the last transaction that it has."),
+  client: z.string().nullable().describe("The client address of the server."),
+  zxid: number.describe("The server's last zxid."),
   epoch: number,
-  lag: number.describe("Transactions that the leader has and it has not."),
-  responseTimeMs: number,
-  lastContactMs: number.describe("Milliseconds since 1970."),
+  lag: number.describe("The number of transactions by which the server is behind the leader."),
+  answerMs: number,
+  lastContactMs: number.describe("Unix time in milliseconds."),
   problem: z.string().nullable(),
 });
 
 const view = route({
   method: "GET",
   address,
-  summary: "Who belongs to the ensemble, and how each server is",
+  summary: "Get the members of the ensemble and their state",
   answers: {
     200: {
-      doc: "Also without a quorum: then of the servers that the gateway was given.",
+      doc: "Without a quorum, the response covers the servers in the gateway's connect string.",
       schema: z.object({
-        version: number.describe("Of the configuration."),
+        version: number.describe("The config version."),
         servers: z.array(Server),
         problems: Problems,
       }),
@@ -48,12 +48,12 @@ const view = route({
 const figures = route({
   method: "GET",
   address: `${address}/figures`,
-  summary: "What each server counts and measures, by the names of `mntr`",
+  summary: "Get the `mntr` metrics of each server",
   answers: {
     200: {
-      doc: "docs/metrics.md tells what they mean.",
+      doc: "The metrics are described in docs/metrics.md.",
       schema: z.object({
-        atMs: z.number().describe("Milliseconds since 1970."),
+        atMs: z.number().describe("Unix time in milliseconds."),
         servers: z.array(
           z.object({
             client: z.string().nullable(),
@@ -74,29 +74,29 @@ const figures = route({
 
 const Client = z.object({
   session: z.string(),
-  server: z.string().nullable().describe("Null while it is connected to none."),
+  server: z.string().nullable().describe("Null while the session is disconnected."),
   address: z.string().nullable(),
   timeoutMs: number,
-  connectedMs: number.describe("Milliseconds since 1970."),
-  received: number.describe("Packets that the server has had from it."),
+  connectedMs: number.describe("When the connection was established, as Unix time in milliseconds."),
+  received: number.describe("The number of packets received from the client."),
   sent: number,
-  queued: number.describe("Requests that wait for their answers."),
-  averageMs: number.describe("Of one request."),
+  queued: number.describe("The number of outstanding requests."),
+  averageMs: number.describe("The average request latency."),
   longestMs: number,
-  ephemerals: z.int().describe("Nodes that go with it."),
+  ephemerals: z.int().describe("The number of ephemeral nodes that the session owns."),
 });
 
 const clients = route({
   method: "GET",
   address: `${address}/clients`,
-  summary: "Sessions of all clients of the ensemble, with what is theirs",
+  summary: "List the client sessions of the ensemble",
   query: z.strictObject({
-    find: z.string().default("").describe("Only those whose id, address or ephemeral nodes have this text."),
+    find: z.string().default("").describe("Return only sessions whose ID, address or ephemeral node paths contain this text."),
     limit: wholeNumber(1, 100_000).default(1000),
   }),
   answers: {
     200: {
-      doc: "Those with the most ephemeral nodes first.",
+      doc: "Sorted by the number of ephemeral nodes, descending.",
       schema: z.object({ total: z.int(), clients: z.array(Client), problems: Problems }),
     },
   },
@@ -121,7 +121,7 @@ const MAX_PATHS = 1000;
 const client = route({
   method: "GET",
   address: `${address}/clients/{session}`,
-  summary: "One session: its ephemeral nodes and watches",
+  summary: "Get the ephemeral nodes and watches of a session",
   answers: {
     200: {
       doc: `At most ${MAX_PATHS} paths of each, and only those whose parent you may list.`,
@@ -137,7 +137,7 @@ const client = route({
     const id = parameter("session");
     const [{ clients: all, problems }, watched] = await Promise.all([servers.clients(zk), servers.watches(zk)]);
     const found = all.find(({ session }) => session === id);
-    if (found === undefined) throw new Problem(404, `There is no session ${id}. ${problems.join(" ")}`.trim());
+    if (found === undefined) throw new Problem(404, `Session ${id} does not exist. ${problems.join(" ")}`.trim());
     const watches = servers.here([...watched.told.values()].flatMap((paths) => paths.get(id) ?? []));
     return jsonAnswer({
       ...found,
@@ -151,9 +151,9 @@ const client = route({
 const end = route({
   method: "DELETE",
   address: `${address}/clients/{session}`,
-  summary: "Ends somebody's session: its ephemeral nodes and locks go",
+  summary: "Close a client's session, which deletes its ephemeral nodes and releases its locks",
   answers: {
-    204: { doc: "It ends. Needs the superuser, or an identity that the ACL of / names with all permissions." },
+    204: { doc: "Closed. Requires the superuser, or an identity that the ACL of / names with all permissions." },
   },
   async run({ zk, servers, admin, parameter, authorization, caller }) {
     const query = { id: parameter("session") };

@@ -1,4 +1,4 @@
-/** What changes, as it happens: a stream of events, or the next few as the answer to one request. */
+/** Routes that report changes, as server-sent events or by long polling. */
 
 import { NoAuthError, type ZooKeeper } from "@vivarium/client";
 import { z } from "zod";
@@ -10,30 +10,30 @@ import { jsonAnswer } from "../reply.ts";
 import { type Asked, flag, route, wholeNumber } from "../route.ts";
 
 const MAX_WAIT_S = 300;
-/** One page shows no more. */
+/** The maximum number of paths in one stream, which is more than the console displays at a time. */
 const MAX_PATHS = 1000;
 
 const events = route({
   method: "GET",
   address: "/v1/events",
   ofNode: true,
-  summary: "Changes of a node, as they happen",
+  summary: "Watch a node for changes",
   query: z.strictObject({
-    recursive: flag.default(false).describe("true: of everything below it, too."),
+    recursive: flag.default(false).describe("Also watch all descendants."),
     since: z
       .string()
       .optional()
-      .describe("An event's id, or a zxid: begins with what came after it. Otherwise: with what comes now."),
+      .describe("An event ID or zxid to resume after. By default, only new changes are reported."),
     wait: wholeNumber(0, MAX_WAIT_S)
       .optional()
-      .describe("Seconds. Instead of a stream: JSON, as soon as something has changed, or when the time is over."),
+      .describe("Long polling: wait up to this many seconds for a change, and return JSON instead of a stream."),
   }),
   headers: {
-    "Last-Event-ID": { doc: "The same as `since`; browsers send it when they come back.", pattern: "^\\d+(\\.\\d+)?$" },
+    "Last-Event-ID": { doc: "Equivalent to `since`. Browsers send it when they reconnect.", pattern: "^\\d+(\\.\\d+)?$" },
   },
   answers: {
     200: {
-      doc: "Events ready, created, dataChanged, childrenChanged, deleted, and gap: something was missed, read again.",
+      doc: "Event types: ready, created, dataChanged, childrenChanged, deleted and gap. After a gap, events were missed: read the nodes again.",
       contentType: "text/event-stream",
     },
   },
@@ -54,7 +54,7 @@ type Asking = Pick<Asked<unknown, unknown>, "zk" | "feeds" | "exchange">;
 
 const payerOf = ({ feeds, exchange }: Asking) => ({ budget: feeds.budget, client: exchange.client });
 
-/** Its seat is given back when the exchange is over, however that ends. */
+/** Subscribes to a feed for the duration of the exchange. */
 async function readerOf(
   { zk, feeds, exchange }: Asking,
   { path, recursive, since }: { path: string; recursive: boolean; since: EventId | undefined },
@@ -70,14 +70,17 @@ async function readerOf(
 function idOf(text: string | undefined): EventId | undefined {
   if (text === undefined) return undefined;
   const id = parseEventId(text);
-  if (id === undefined) throw new Problem(400, `${text} is no event's id and no zxid.`);
+  if (id === undefined) throw new Problem(400, `${text} is not a valid event ID or zxid.`);
   return id;
 }
 
-/** A node that is there says by itself what was last done with it; of one that is not, nobody knows since when. */
+/**
+ * Whether the znode's Stat shows no change after the given zxid. A missing znode could have been deleted at any time,
+ * so it counts as changed.
+ */
 async function isUnchanged(zk: ZooKeeper, path: string, { zxid }: EventId): Promise<boolean> {
   const stat = await zk.exists(path).catch((error) => {
-    // One node that is not for this reader must not end the stream of all others.
+    // One unreadable znode must not fail a stream that covers others.
     if (error instanceof NoAuthError) return null;
     throw error;
   });
@@ -104,17 +107,17 @@ const eventsOfMany = route({
   method: "POST",
   address: "/v1/events",
   isSafe: true,
-  summary: "Changes of several nodes, as they happen, in one stream",
+  summary: "Watch several nodes in one stream",
   body: z.strictObject({
     paths: z.array(z.string().startsWith("/")).min(1).max(MAX_PATHS),
     since: z
       .record(z.string(), z.int().min(0))
       .default({})
-      .describe("By path, the Zookeeper-Zxid with which it was read: what has happened since then is told, or a gap."),
+      .describe("For each path, the Zookeeper-Zxid at which it was read. Later changes are replayed, or reported as a gap."),
   }),
   answers: {
     200: {
-      doc: "Events as of one node; ready has no path. After the end of the stream read again what matters.",
+      doc: "The same events as for one node, except that ready has no path. Read the nodes again after the stream ends.",
       contentType: "text/event-stream",
     },
   },

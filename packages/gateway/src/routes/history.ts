@@ -1,4 +1,4 @@
-/** What became of a node: who changed it, when, from what to what, as far back as a server's logs reach. */
+/** The route that returns the change history of a znode from a server's transaction logs. */
 import { NoNodeError } from "@vivarium/client";
 import { z } from "zod";
 import { guestOf } from "../port/callers.ts";
@@ -11,10 +11,10 @@ const history = route({
   method: "GET",
   address: "/v1/history",
   ofNode: true,
-  summary: "Who changed a node, when, from what to what",
+  summary: "Get the change history of a node",
   answers: {
     200: {
-      doc: "Oldest first; the newest 200. Only changes that the ACL at their time let you read.",
+      doc: "The latest 200 changes, oldest first. Includes only changes that the ACL at the time allowed the caller to read.",
       schema: z.object({
         path: z.string(),
         changes: z.array(
@@ -22,20 +22,20 @@ const history = route({
             time: z.string(),
             zxid: z.string(),
             what: z.enum(["created", "changed", "acl", "deleted"]),
-            session: z.string().describe("Of the client that did it."),
-            server: z.int().describe("At which that session began."),
-            before: Value.optional().describe("Missing: nobody knows any more."),
+            session: z.string().describe("The session that made the change."),
+            server: z.int().describe("The ID of the server that created the session."),
+            before: Value.optional().describe("Omitted if the previous data is no longer in the logs."),
             after: Value,
             acl: z.array(z.string()).optional(),
             byItsSessionsEnd: z.boolean(),
           }),
         ),
-        problems: z.array(z.string()).describe("Logs that are damaged, which may hide changes."),
+        problems: z.array(z.string()).describe("Corrupt logs, which may hide changes."),
       }),
     },
   },
   async run({ zk, path, servers, admin, authorization, caller, logReads, exchange }) {
-    // A node that the caller may not read now has no history for it. The server authorizes each entry.
+    // The caller must be allowed to read the znode now. The server also authorizes each entry.
     await zk.getData(path).catch((error) => {
       if (!(error instanceof NoNodeError)) throw error;
     });

@@ -1,4 +1,4 @@
-/** Locks for programs without a client of ZooKeeper, and for people: who holds one, who waits, and who waits in a circle. */
+/** Routes that acquire, release and inspect distributed locks, with deadlock detection. */
 
 import { RequestTimeoutError, type ZooKeeper } from "@vivarium/client";
 import { ForeignNodeError, type Handle, inspectLocks, type LockReport, Mutex } from "@vivarium/recipes";
@@ -14,37 +14,37 @@ import { AT_ONCE, areLeaves, bytesOfNames, visibleChildren } from "../walk.ts";
 
 const address = "/v1/locks";
 const MAX_WAIT_S = 300;
-/** Nodes that are looked at for locks below one. */
+/** The maximum number of znodes scanned in a recursive search for locks. */
 const MAX_LOOKED = 100_000;
 
 const Contender = z.object({
-  path: z.string().describe("The node by which it waits."),
-  kind: z.string().describe("lock, or read and write of a lock that has both."),
-  holder: z.string().describe("What it calls itself."),
+  path: z.string().describe("The contender's lock node."),
+  kind: z.string().describe("lock, or read or write for a read-write lock."),
+  holder: z.string().describe("The name that the contender gave."),
   session: z.string(),
-  since: z.int().describe("Milliseconds since 1970."),
+  since: z.int().describe("Unix time in milliseconds."),
 });
 const Report = z.object({
-  isWhole: z.boolean().describe("false: there are too many nodes to look at all. Ask further down."),
+  isWhole: z.boolean().describe("False if the subtree is too large to scan completely. Query a deeper path."),
   locks: z.array(z.object({ path: z.string(), holders: z.array(Contender), waiting: z.array(Contender) })),
   deadlocks: z
     .array(z.array(z.object({ session: z.string(), holder: z.string(), waitsFor: z.string() })))
-    .describe("Circles: each waits for a lock that the next one holds."),
+    .describe("Cycles in which each session waits for a lock that the next one holds."),
 });
 const Held = z.object({
-  path: z.string().describe("The node that stands for it."),
+  path: z.string().describe("The holder's lock node."),
   token: z
     .int()
-    .describe("Rises from holder to holder: a store that refuses lower ones is safe from who was too slow."),
+    .describe("A fencing token, which increases with each holder. A store that rejects lower tokens is safe from stale holders."),
 });
 
 const read = route({
   method: "GET",
   address,
   ofNode: true,
-  summary: "Who holds a lock, and who waits",
-  query: z.strictObject({ recursive: flag.default(false).describe("true: all locks below the node.") }),
-  answers: { 200: { doc: "Locks of every format that recipes know.", schema: Report } },
+  summary: "Get the holders and waiters of a lock",
+  query: z.strictObject({ recursive: flag.default(false).describe("Report all locks in the subtree.") }),
+  answers: { 200: { doc: "Covers every lock format that the recipes support.", schema: Report } },
   run: ({ zk, path, query, walks, exchange }) =>
     walks.run(exchange, async () => {
       if (!query.recursive) return jsonAnswer({ ...reportJson(await inspectLocks(zk, [path])), isWhole: true });
@@ -57,17 +57,17 @@ const acquire = route({
   method: "POST",
   address,
   ofNode: true,
-  summary: "Takes a lock, for the session that the request names",
+  summary: "Acquire a lock for a session",
   query: z.strictObject({
-    wait: wholeNumber(0, MAX_WAIT_S).default(0).describe("Seconds to wait for it, in the order of asking."),
+    wait: wholeNumber(0, MAX_WAIT_S).default(0).describe("How many seconds to wait. Waiters acquire the lock in FIFO order."),
     holder: z
       .string()
       .max(200)
       .optional()
-      .describe("What others are told of who holds it. Default: the address of who asks."),
+      .describe("The holder name shown to other clients. Defaults to the caller's address."),
   }),
-  headers: { "Zookeeper-Session": { doc: "The lock goes with it.", required: true } },
-  answers: { 200: { doc: "It holds the lock. Otherwise 409.", schema: Held } },
+  headers: { "Zookeeper-Session": { doc: "The lock is released when this session ends.", required: true } },
+  answers: { 200: { doc: "Acquired. If the lock is not available in time, the status is 409.", schema: Held } },
   async run({ zk, path, query, session, exchange, caller }) {
     const { locks } = needed(session);
     const held = locks.get(path);
@@ -78,14 +78,14 @@ const acquire = route({
     const handle = await taken(mutex, query.wait * 1000, gone.signal);
     if (handle === null) {
       const [first] = await mutex.contenders();
-      throw new Problem(409, `${first?.holder ?? "Somebody else"} holds it.`, { members: { code: "LOCKED", path } });
+      throw new Problem(409, `The lock is held by ${first?.holder ?? "another client"}.`, { members: { code: "LOCKED", path } });
     }
     locks.set(path, handle);
     return jsonAnswer({ path: handle.path, token: handle.token });
   },
 });
 
-/** Null when the time is over. */
+/** Returns null on timeout or abort. */
 async function taken(mutex: Mutex, timeoutMs: number, signal: AbortSignal): Promise<Handle | null> {
   if (timeoutMs === 0) return mutex.tryAcquire();
   try {
@@ -100,9 +100,9 @@ const release = route({
   method: "DELETE",
   address,
   ofNode: true,
-  summary: "Gives a lock back",
-  headers: { "Zookeeper-Session": { doc: "The one that holds it.", required: true } },
-  answers: { 204: { doc: "Others can have it." } },
+  summary: "Release a lock",
+  headers: { "Zookeeper-Session": { doc: "The session that holds the lock.", required: true } },
+  answers: { 204: { doc: "Released." } },
   async run({ path, session }) {
     const { locks } = needed(session);
     const handle = locks.get(path);
@@ -115,10 +115,10 @@ const release = route({
 
 function needed(session: HeldSession | undefined): HeldSession {
   if (session !== undefined) return session;
-  throw new Problem(400, "A lock needs a session: open one at /v1/sessions, and name it in Zookeeper-Session.");
+  throw new Problem(400, "A lock needs a session: open one at /v1/sessions and send its ID in the Zookeeper-Session header.");
 }
 
-/** Numbered nodes may be something else, which its owner knows. */
+/** Inspects the candidate paths, dropping those whose sequential children turn out not to be lock nodes. */
 async function inspectAll(zk: ZooKeeper, paths: Set<string>): Promise<LockReport> {
   for (;;) {
     try {
@@ -129,7 +129,10 @@ async function inspectAll(zk: ZooKeeper, paths: Set<string>): Promise<LockReport
   }
 }
 
-/** Nodes with numbered ones below them that have a session, as those of a queue have not. The nearest come first. */
+/**
+ * Searches breadth-first for candidate lock paths: znodes with sequential children. Large queues, whose children are
+ * persistent, are skipped.
+ */
 async function locksBelow(
   zk: ZooKeeper,
   top: string,
@@ -158,7 +161,10 @@ async function locksBelow(
   return found;
 }
 
-/** A few are simply inspected. Of many, one tells whether that is worth it. */
+/**
+ * Whether the sequential children may be lock nodes. A short list always qualifies; a long one only if a sampled child
+ * is ephemeral.
+ */
 async function mayContend(zk: ZooKeeper, path: string, numbered: readonly string[]): Promise<boolean> {
   const sample = numbered[AT_ONCE];
   if (sample === undefined) return numbered.length > 0;

@@ -1,4 +1,4 @@
-/** Who belongs to the ensemble, changed while it runs. The leader judges it as it does any `reconfig`. */
+/** The route for dynamic reconfiguration. The leader validates and authorizes it like any other `reconfig`. */
 import { BadArgumentsError, UnimplementedError } from "@vivarium/client";
 import { z } from "zod";
 import { Problem } from "../problem.ts";
@@ -8,16 +8,16 @@ import { route } from "../route.ts";
 const change = route({
   method: "POST",
   address: "/v1/ensemble/members",
-  summary: "Adds servers, removes some, or names the next leader",
+  summary: "Add or remove servers, or transfer leadership",
   body: z.strictObject({
-    joining: z.array(z.string()).default([]).describe("Lines such as server.4=host:2888:3888;2181."),
-    leaving: z.array(z.int().min(0)).default([]).describe("Ids of servers."),
-    leader: z.int().min(0).optional().describe("Id of the server that is to lead. Apache ZooKeeper refuses it."),
-    version: z.int().min(0).optional().describe("Of the configuration that is meant. If there is another: 412."),
+    joining: z.array(z.string()).default([]).describe("Server specifications, such as server.4=host:2888:3888;2181."),
+    leaving: z.array(z.int().min(0)).default([]).describe("The IDs of the servers to remove."),
+    leader: z.int().min(0).optional().describe("The ID of the new leader. Not supported by Apache ZooKeeper."),
+    version: z.int().min(0).optional().describe("The expected config version. A mismatch fails with 412."),
   }),
   answers: {
     200: {
-      doc: "Changed. For those who may write /zookeeper/config.",
+      doc: "Reconfigured. Requires the write permission on /zookeeper/config.",
       schema: z.object({ version: z.number().nullable() }),
     },
   },
@@ -31,9 +31,9 @@ const change = route({
       });
       return jsonAnswer({ version: config.version ?? null });
     } catch (error) {
-      if (error instanceof UnimplementedError) throw new Problem(409, "A server that runs alone has no members.");
+      if (error instanceof UnimplementedError) throw new Problem(409, "A standalone server cannot be reconfigured.");
       if (!(error instanceof BadArgumentsError)) throw error;
-      throw new Problem(422, `That makes no ensemble; the leader's log says why. ${error.message}`);
+      throw new Problem(422, `The new membership is invalid; see the leader's log for the reason. ${error.message}`);
     } finally {
       servers.askAgain(zk);
     }

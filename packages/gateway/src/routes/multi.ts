@@ -1,4 +1,4 @@
-/** Several writes that all happen, or none. */
+/** The route for atomic multi-operation transactions. */
 
 import type { CreateResult, Stat, Transaction } from "@vivarium/client";
 import { z } from "zod";
@@ -23,7 +23,7 @@ const Operation = z.discriminatedUnion("op", [
     kind,
     ttlMs,
     ...dataShape,
-    numbered: z.boolean().default(false).describe("true: the name gets the next number."),
+    numbered: z.boolean().default(false).describe("Append a sequence number to the name."),
     acl: z.array(Entry).min(1).optional(),
   }),
   z.strictObject({ op: z.literal("set"), path, version, ...dataShape }),
@@ -34,13 +34,13 @@ const Operation = z.discriminatedUnion("op", [
 const run = route({
   method: "POST",
   address: "/v1/multi",
-  summary: "Several writes that all happen, or none",
+  summary: "Apply several operations atomically",
   body: z.strictObject({ operations: z.array(Operation).min(1).max(MAX_OPERATIONS) }),
   answers: {
     200: {
-      doc: "All happened. A refusal names the one at fault by its `index`, and nothing happened.",
+      doc: "All operations were applied. On failure none is applied, and `index` identifies the failed one.",
       schema: z.object({
-        results: z.array(z.object({ path: z.string(), stat: StatSchema.optional() })).describe("One for each."),
+        results: z.array(z.object({ path: z.string(), stat: StatSchema.optional() })).describe("One result per operation."),
       }),
     },
   },
@@ -54,7 +54,10 @@ const run = route({
   },
 });
 
-/** The codes are those that ZooKeeper gives the operations before and after the one that it refuses. */
+/**
+ * Adds a result code per operation to a failure. As in ZooKeeper, earlier operations get OK and later ones
+ * RUNTIMEINCONSISTENCY.
+ */
 function refusalOfEach(error: unknown, operations: readonly { readonly path: string }[]): unknown {
   const problem = problemOf(error);
   const members = problem?.more.members ?? {};

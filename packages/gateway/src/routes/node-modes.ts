@@ -1,4 +1,4 @@
-/** What kind of node is made: the same words in addresses and in the operations of a multi. */
+/** The type of a new znode, shared by query parameters and multi operations. */
 import { CreateMode } from "@vivarium/client";
 import { z } from "zod";
 import { Problem } from "../problem.ts";
@@ -7,9 +7,9 @@ export const kind = z
   .enum(["persistent", "ephemeral", "container"])
   .default("persistent")
   .describe(
-    "persistent: stays until it is deleted. ephemeral: ends with its session. container: ends when its last child has gone.",
+    "persistent: kept until it is deleted. ephemeral: deleted when its session ends. container: deleted after its last child is deleted.",
   );
-/** Servers keep it in 40 bits. */
+/** Servers store the TTL in 40 bits. */
 export const MAX_TTL_MS = 2 ** 40 - 1;
 export const ttlMs = z
   .number()
@@ -17,13 +17,16 @@ export const ttlMs = z
   .min(1)
   .max(MAX_TTL_MS)
   .optional()
-  .describe("Milliseconds without change and children after which a persistent node goes.");
+  .describe("Time to live: a persistent node without children is deleted after this many milliseconds without a change.");
 
 type Kind = z.output<typeof kind>;
 
 const modes = { persistent: CreateMode.PERSISTENT, ephemeral: CreateMode.EPHEMERAL, container: CreateMode.CONTAINER };
 
-/** The options of a create. @throws Problem for what does not go together */
+/**
+ * Returns the create mode and TTL.
+ * @throws Problem 422 for an invalid combination
+ */
 export function modeOf(
   of: Kind,
   more: { ttlMs?: number | undefined; isNumbered?: boolean; inSession: boolean },
@@ -32,7 +35,7 @@ export function modeOf(
   if (of === "ephemeral" && !inSession) {
     throw new Problem(
       422,
-      "An ephemeral node needs a session: open one at /v1/sessions, and name it in Zookeeper-Session.",
+      "An ephemeral node needs a session: open one at /v1/sessions and send its ID in the Zookeeper-Session header.",
     );
   }
   if (ttl !== undefined) {
@@ -41,6 +44,6 @@ export function modeOf(
     return { mode, ttlMs: ttl };
   }
   if (!isNumbered) return { mode: modes[of] };
-  if (of === "container") throw new Problem(422, "A container has no number in its name.");
+  if (of === "container") throw new Problem(422, "A container node cannot be sequential.");
   return { mode: of === "ephemeral" ? CreateMode.EPHEMERAL_SEQUENTIAL : CreateMode.PERSISTENT_SEQUENTIAL };
 }

@@ -1,4 +1,4 @@
-/** A node at its address: the body is its data, byte for byte. */
+/** Routes that read, write, create and delete a znode. The HTTP body is the znode's data. */
 
 import { type CreateResult, NoNodeError } from "@vivarium/client";
 import { z } from "zod";
@@ -12,28 +12,28 @@ import { kind, MAX_TTL_MS, modeOf } from "./node-modes.ts";
 
 const address = "/v1/nodes";
 const ifMatch = {
-  doc: "The ETag that the node must have, or * for any. If it has another: 412, with what there is.",
+  doc: "The expected ETag of the node, or * for any. A mismatch fails with 412 and returns the current Stat.",
   pattern: '^("\\d+\\.\\d+"|\\*)$',
 };
 const makes = {
   kind,
   ttlMs: wholeNumber(1, MAX_TTL_MS)
     .optional()
-    .describe("Milliseconds without change and children after which a new persistent node goes."),
-  parents: flag.default(false).describe("true: missing parents are made, too."),
+    .describe("Time to live of a new persistent node: without children, it is deleted after this many milliseconds without a change."),
+  parents: flag.default(false).describe("Create missing parents."),
 };
 
 const read = route({
   method: "GET",
   address,
   ofNode: true,
-  summary: "Data and Stat of a node",
+  summary: "Get the data and Stat of a node",
   query: z.strictObject({ consistency }),
   headers: {
     Accept: {
-      doc: "application/json: path, stat, and the data as text or base64. Anything else: the bytes as they are.",
+      doc: "application/json returns the path, the Stat, and the data as text or base64. Any other type returns the raw data.",
     },
-    "If-None-Match": { doc: "The ETag of what the reader has. If that is still so: 304." },
+    "If-None-Match": { doc: "The ETag of a cached copy. If it is still current, the status is 304." },
   },
   answers: {
     200: { doc: "The data; ETag and Znode-Stat describe it.", contentType: "application/octet-stream" },
@@ -59,11 +59,11 @@ const write = bytesRoute({
   method: "PUT",
   address,
   ofNode: true,
-  summary: "Sets a node's data; makes the node if there is none",
+  summary: "Set the data of a node, creating the node if necessary",
   query: z.strictObject(makes),
   headers: {
     "If-Match": ifMatch,
-    "If-None-Match": { doc: "*: only makes the node. If there is one: 412.", pattern: "^\\*$" },
+    "If-None-Match": { doc: "With *, only create the node. If it exists, the status is 412.", pattern: "^\\*$" },
   },
   answers: { 201: { doc: "Made." }, 204: { doc: "Set." } },
   async run({ zk, path, query, body, header, session }) {
@@ -80,7 +80,7 @@ const write = bytesRoute({
       return made(await ifAbsent(zk, path, () => zk.create(path, body, options)));
     }
     try {
-      // This first: who may write a node need not be allowed to make one beside it.
+      // Try the update first, because it does not need the create permission on the parent.
       return { status: 204, headers: statHeaders(await zk.setData(path, body)) };
     } catch (error) {
       if (!(error instanceof NoNodeError)) throw error;
@@ -95,12 +95,12 @@ const append = bytesRoute({
   method: "POST",
   address,
   ofNode: true,
-  summary: "Makes a child whose name ends in the next number",
+  summary: "Create a sequential child",
   query: z.strictObject({
-    prefix: z.string().meta({ pattern: NODE_PATH.prefix }).default("").describe("What its name begins with."),
+    prefix: z.string().meta({ pattern: NODE_PATH.prefix }).default("").describe("The part of the name before the sequence number."),
     ...makes,
   }),
-  answers: { 201: { doc: "Made; Location is its address." } },
+  answers: { 201: { doc: "Created. The Location header has the node's URL." } },
   async run({ zk, path, query, body, session }) {
     const options = {
       ...modeOf(query.kind, { ...query, inSession: session !== undefined, isNumbered: true }),
@@ -114,16 +114,16 @@ const remove = route({
   method: "DELETE",
   address,
   ofNode: true,
-  summary: "Deletes a node",
-  query: z.strictObject({ recursive: flag.default(false).describe("true: with all below it; none is no error.") }),
+  summary: "Delete a node",
+  query: z.strictObject({ recursive: flag.default(false).describe("Also delete all descendants. A missing node is not an error.") }),
   headers: { "If-Match": ifMatch },
   answers: { 204: { doc: "Deleted." } },
   async run({ zk, path, query, header, walks, exchange }) {
     const ifMatch = header("if-match");
     if (query.recursive) {
-      if (path === "/") throw new Problem(400, "The root cannot be deleted. Name what is to go.");
+      if (path === "/") throw new Problem(400, "The root cannot be deleted. Specify a node below it.");
       if (ifMatch !== undefined) {
-        throw new Problem(422, "Recursive deletes take several steps, so that If-Match cannot hold for them.");
+        throw new Problem(422, "If-Match cannot be used with a recursive delete, because that is not atomic.");
       }
       await walks.run(exchange, () => zk.deleteSubtree(path));
     } else {

@@ -1,4 +1,4 @@
-/** Sessions that the gateway holds for whoever speaks HTTP, for ephemeral nodes. */
+/** Routes that manage ZooKeeper sessions for HTTP clients, which need them for ephemeral nodes and locks. */
 
 import { z } from "zod";
 import { jsonAnswer } from "../reply.ts";
@@ -7,16 +7,16 @@ import { sessionOver } from "../sessions.ts";
 
 const address = "/v1/sessions";
 const Session = z.object({
-  id: z.string().describe("For the header Zookeeper-Session. A secret: whoever knows it may use the session."),
+  id: z.string().describe("The value for the Zookeeper-Session header. Keep it secret: it grants use of the session."),
   timeoutMs: z.int(),
 });
 
 const open = route({
   method: "POST",
   address,
-  summary: "Opens a session, for ephemeral nodes",
+  summary: "Open a session for ephemeral nodes and locks",
   body: z.strictObject({
-    timeoutMs: z.int().min(1000).max(3_600_000).default(30_000).describe("Ends after so long without a heartbeat."),
+    timeoutMs: z.int().min(1000).max(3_600_000).default(30_000).describe("The session expires after this long without a heartbeat."),
   }),
   answers: { 201: { doc: "Open.", schema: Session } },
   async run({ body: { timeoutMs }, sessions, accounts, authorization, caller, exchange }) {
@@ -32,8 +32,8 @@ const open = route({
 const heartbeat = route({
   method: "PUT",
   address: `${address}/{id}`,
-  summary: "Keeps a session for another timeoutMs",
-  answers: { 204: { doc: "It lives." } },
+  summary: "Send a heartbeat, which extends the session by timeoutMs",
+  answers: { 204: { doc: "Extended." } },
   async run({ parameter, sessions }) {
     if (!sessions.heartbeat(parameter("id"))) throw sessionOver();
     return { status: 204 };
@@ -43,7 +43,7 @@ const heartbeat = route({
 const close = route({
   method: "DELETE",
   address: `${address}/{id}`,
-  summary: "Ends a session and its ephemeral nodes",
+  summary: "Close a session and delete its ephemeral nodes",
   answers: { 204: { doc: "Ended." } },
   async run({ parameter, sessions }) {
     if (!(await sessions.close(parameter("id")))) throw sessionOver();

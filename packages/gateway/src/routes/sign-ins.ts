@@ -1,4 +1,4 @@
-/** Signing in with a browser. The console needs it; other programs send `Authorization`. */
+/** Cookie-based sign-in for the console. Other clients send `Authorization` instead. */
 import type { ZooKeeper } from "@vivarium/client";
 import { z } from "zod";
 import { Problem } from "../problem.ts";
@@ -7,28 +7,28 @@ import { route } from "../route.ts";
 
 const address = "/v1/sign-in";
 const Visitor = z.object({
-  user: z.string().nullable().describe("null: nobody has signed in, and the ACLs of `world` and `ip` decide."),
+  user: z.string().nullable().describe("Null if no user is signed in. Only `world` and `ip` ACL entries then apply."),
   mayChange: z.boolean().describe("Whether the console may change nodes."),
-  isConnected: z.boolean().describe("false: the gateway reaches no server at the moment."),
-  certificate: z.string().nullable().describe("Whose certificate the browser has shown."),
-  ensembles: z.array(z.object({ name: z.string(), url: z.string().nullable().describe("null: this one.") })),
+  isConnected: z.boolean().describe("Whether the gateway is connected to a server."),
+  certificate: z.string().nullable().describe("The subject of the browser's client certificate."),
+  ensembles: z.array(z.object({ name: z.string(), url: z.string().nullable().describe("Null for this ensemble.") })),
 });
 
-/** For which a session that is on its way counts as one. */
+/** How long to wait for a connecting session before reporting it as disconnected. */
 const PATIENCE_MS = 1500;
 const NEVER_KEPT = { "cache-control": "no-store" };
 
 const who = route({
   method: "GET",
   address,
-  summary: "Who has signed in with this browser",
-  answers: { 200: { doc: "What the console shows, and whether it may change anything.", schema: Visitor } },
+  summary: "Get the sign-in status of this browser",
+  answers: { 200: { doc: "The current user and the console's settings.", schema: Visitor } },
   async run({ zk, signIns, cookies, console, caller }) {
     const isConnected = await zk.connected({ timeoutMs: PATIENCE_MS }).then(
       () => true,
       () => zk.state === "authFailed",
     );
-    // A token has run out.
+    // The token has expired.
     if (zk.state === "authFailed") signIns.close(cookies);
     const user = signIns.find(cookies)?.user ?? null;
     const certificate = caller.security?.certificate?.subject ?? null;
@@ -41,19 +41,19 @@ const signIn = route({
   method: "POST",
   address,
   isSafe: true,
-  summary: "Signs in: what this browser asks for is asked with this identity",
+  summary: "Sign in, so that this browser's requests use the given identity",
   body: z.union([
     z.strictObject({
       user: z
         .string()
         .min(1)
         .max(1000)
-        .regex(/^[^:]*$/, "has no colon"),
+        .regex(/^[^:]*$/, "must not contain a colon"),
       password: z.string().max(1000),
     }),
     z.strictObject({ token: z.string().min(1).max(16_000) }),
   ]),
-  answers: { 204: { doc: "A cookie that no script can read stands for it. ZooKeeper's ACLs judge what it is worth." } },
+  answers: { 204: { doc: "Sets an HttpOnly cookie. ZooKeeper's ACLs determine the permissions of the identity." } },
   async run({ signIns, body, accounts, caller, exchange }) {
     const authorization =
       "token" in body
@@ -65,19 +65,19 @@ const signIn = route({
   },
 });
 
-/** Only the server knows whom a token names, and whether it is good. */
+/** Asks the server to validate the token, and returns its user name. */
 async function bearerOf(zk: ZooKeeper): Promise<string> {
   const user = (await zk.whoAmI()).find(({ authScheme }) => authScheme === "token")?.user;
   if (typeof user === "string") return user;
-  throw new Problem(401, "This token names nobody: it may have expired. Get a new one.");
+  throw new Problem(401, "The token is invalid or has expired. Get a new one.");
 }
 
 const signOut = route({
   method: "DELETE",
   address,
   isSafe: true,
-  summary: "Signs out",
-  answers: { 204: { doc: "Forgotten, here and by the browser." } },
+  summary: "Sign out",
+  answers: { 204: { doc: "The sign-in and its cookie are removed." } },
   async run({ signIns, cookies }) {
     return { status: 204, headers: { "set-cookie": signIns.close(cookies), ...NEVER_KEPT } };
   },

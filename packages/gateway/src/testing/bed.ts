@@ -1,4 +1,4 @@
-/** A server in memory with the gateway in front of it, over a real port: HTTP is the point. */
+/** A test fixture: an in-memory server behind a gateway that listens on a real port. */
 import type { TestContext } from "node:test";
 import { collectLogs } from "@vivarium/core/runtime";
 import { TestServer } from "@vivarium/testkit";
@@ -8,7 +8,7 @@ export interface Bed {
   readonly server: TestServer;
   readonly gateway: Gateway;
   readonly faults: () => readonly string[];
-  /** The address is that of the gateway; a string for a body is sent as bytes. */
+  /** Sends a request to the gateway. `address` is the URL path with its query. */
   ask(method: string, address: string, options?: Omit<RequestInit, "method">): Promise<Response>;
 }
 
@@ -28,7 +28,7 @@ export async function openBed(t: TestContext, options: Partial<GatewayOptions> =
   };
 }
 
-/** What a refusal says for programs. */
+/** Extracts the status, error code and content type of an error response. */
 export async function refusalOf(response: Response): Promise<{ status: number; code?: unknown; type: string | null }> {
   const { code } = (await response.json()) as { code?: unknown };
   return { status: response.status, code, type: response.headers.get("content-type") };

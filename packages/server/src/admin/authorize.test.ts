@@ -42,7 +42,7 @@ async function start(t: TestContext, settings: Record<string, string>, rootAcl?:
   return bed;
 }
 
-/** The primary names of the commands that answer with one of `statuses`. Every alias and HEAD must agree. */
+/** The primary names of the commands that respond with one of `statuses`. Every alias and HEAD must agree. */
 async function answering(bed: Bed, statuses: readonly number[], authorization?: string): Promise<string[]> {
   const headers = authorization === undefined ? {} : { authorization };
   const found: string[] = [];

@@ -20,7 +20,7 @@ export interface Caller {
   readonly address: string;
   /** The client certificate that TLS has verified. */
   readonly certificate: PeerCertificate | null;
-  /** What an auth packet would hold. `auth` is missing for schemes that need no secret, such as `ip`. */
+  /** The contents of an equivalent auth packet. `auth` is missing for schemes that need no secret, such as `ip`. */
   readonly credentials: { readonly scheme: string; readonly auth?: string | undefined } | undefined;
   /** "gateway": the gateway in this server's process. */
   readonly via: "admin port" | "gateway";

@@ -2,7 +2,7 @@ import type { HttpBindings } from "@hono/node-server";
 import type { MemoryBudget } from "@vivarium/core/runtime";
 import type { MiddlewareHandler } from "hono";
 
-/** The objects of one request, and headers of the largest size that Node.js accepts. */
+/** Estimated memory of one request, with headers of the largest size that Node.js accepts. */
 const REQUEST_BYTES = 32 << 10;
 /** Node.js has no event for a growing write queue, so it is measured at this interval while a response is unsent. */
 const MEASURE_MS = 20;

@@ -1,6 +1,7 @@
 /**
- * The admin commands over HTTP, as Apache ZooKeeper 3.9.5 has them: GET /commands/<name>, JSON with the keys `command` and
- * `error`, and 200 for most of what goes wrong, because tools look at `error`. @see Commands, JettyAdminServer
+ * The HTTP interface of the admin commands, compatible with Apache ZooKeeper 3.9.5 (`Commands`, `JettyAdminServer`).
+ * GET /commands/<name> returns JSON with the keys `command` and `error`. Most failures have status 200, because tools
+ * check `error`.
  */
 import type { Socket } from "node:net";
 import { TLSSocket } from "node:tls";
@@ -23,7 +24,7 @@ export function commandPages(commands: CommandRunner, config: ServerConfig): Hon
   for (const index of [path, `${path}/`]) pages.get(index, (c) => c.html(links));
   pages.on(["GET", "POST"], `${path}/*`, async (c) => {
     const name = decoded(c.req.path.slice(path.length + 1));
-    if (name === undefined) return c.text("the address is not well written", 400);
+    if (name === undefined) return c.text("the URL has invalid percent-encoding", 400);
     const answer = await commands.run({
       name,
       method: c.req.method === "POST" ? "POST" : "GET",
@@ -41,8 +42,8 @@ export function commandPages(commands: CommandRunner, config: ServerConfig): Hon
 }
 
 /**
- * Whether a request may change something. Apache's commands that reset counters are called by GET. Only a plainly
- * written address is known to be harmless: dot segments and escapes could spell any command.
+ * Whether a request may change state, for CSRF protection. Apache's commands that reset counters use GET. A URL with
+ * dot segments or escapes could name any command, so it always counts as changing state.
  */
 export function changesState(url: string, commandsPath: string): boolean {
   const [path = ""] = url.split("?", 1);

@@ -27,7 +27,7 @@ export class CommandRunner {
     const command = commandsByName.get(name);
     if (command === undefined) return refused(200, `Unknown command: ${name}`);
     const expected = command.method ?? "GET";
-    if (method !== expected) return refused(405, `${name} is asked by ${expected}`);
+    if (method !== expected) return refused(405, `${name} requires the ${expected} method`);
     const facts = this.#shared.running.facts();
     const verdict = await authorize({ name, access: command.access }, caller, facts);
     if (!("ids" in verdict)) return verdict;

@@ -7,19 +7,19 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { DiskCheck } from "./disk-check.ts";
 
-test("a disk that hangs is told as such, and takes no more than one thread however often one asks", {
+test("a hanging disk is reported, and repeated checks block only one thread", {
   skip: process.platform === "win32",
   timeout: 30_000,
 }, async (t) => {
   const directory = mkdtempSync(join(tmpdir(), "vivarium-disk-check-"));
   const check = new DiskCheck(directory, { sharedMs: -1, patienceMs: 5 });
-  // Whoever opens a pipe to write waits until somebody reads.
+  // Opening a FIFO for writing blocks until it has a reader.
   const pipe = join(directory, `.probe-${process.pid}`);
   execFileSync("mkfifo", [pipe]);
   t.after(() => {
     openSync(pipe, constants.O_RDONLY | constants.O_NONBLOCK);
     rmSync(directory, { recursive: true, force: true });
   });
-  for (let asked = 0; asked < 8; asked++) assert.match((await check.problem()) ?? "", /did not take a few bytes/);
-  assert.deepEqual(await readdir(directory), readdirSync(directory), "others can read files");
+  for (let asked = 0; asked < 8; asked++) assert.match((await check.problem()) ?? "", /did not complete within/);
+  assert.deepEqual(await readdir(directory), readdirSync(directory), "the thread pool is still usable");
 });

@@ -1,8 +1,3 @@
-/**
- * Whether the disk of the log takes what is written to it: a small file is written, synced and removed. Whoever asks often
- * shares one answer, and a disk that hangs is told as such instead of being waited for. It is asked once: each question that
- * hangs holds one of the few threads by which the process reads and writes all its files.
- */
 import { open, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -10,19 +5,24 @@ import { FileMode } from "@vivarium/core/runtime";
 
 const DEFAULT_TIMES = { sharedMs: 5000, patienceMs: 2000 };
 
+/**
+ * Checks that the log directory is writable by writing, syncing and removing a small file. The result is cached, and a
+ * hanging disk is reported after a timeout. Only one write is in flight at a time, because each blocked write occupies
+ * a thread of libuv's small pool.
+ */
 export class DiskCheck {
   readonly #directory: string;
   readonly #times: typeof DEFAULT_TIMES;
   #writing: Promise<string | null> | null = null;
   #last: { readonly atMs: number; readonly problem: Promise<string | null> } | null = null;
 
-  /** @param directory where the log is */
+  /** @param directory the transaction log directory */
   constructor(directory: string, times = DEFAULT_TIMES) {
     this.#directory = directory;
     this.#times = times;
   }
 
-  /** Null: it can be written. */
+  /** Resolves to a description of the failure, or to null if the disk is writable. */
   problem(): Promise<string | null> {
     const nowMs = performance.now();
     const { sharedMs, patienceMs } = this.#times;
@@ -30,7 +30,7 @@ export class DiskCheck {
       this.#writing ??= write(join(this.#directory, `.probe-${process.pid}`)).finally(() => {
         this.#writing = null;
       });
-      const problem = `${this.#directory} did not take a few bytes in ${patienceMs} ms`;
+      const problem = `a test write to ${this.#directory} did not complete within ${patienceMs} ms`;
       const late = sleep(patienceMs, problem, { ref: false });
       this.#last = { atMs: nowMs, problem: Promise.race([this.#writing, late]) };
     }

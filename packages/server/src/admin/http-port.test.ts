@@ -160,7 +160,7 @@ for (const [attack, text] of Object.entries(attacks)) {
   });
 }
 
-test("with the default limits a health check is answered beside 300 idle connections", async (t) => {
+test("with the default limits a health check succeeds despite 300 idle connections", async (t) => {
   const { admin } = await startBed(t);
   for (let i = 0; i < 300; i++) await hold(t, admin.adminPort, "");
   assert.equal((await send(admin.adminPort, "/livez")).statusCode, 200);

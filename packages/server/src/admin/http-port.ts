@@ -6,23 +6,26 @@ import type { Https } from "../tls/index.ts";
 
 /** Long enough to upload a snapshot. */
 const REQUEST_TIMEOUT_MS = 300_000;
-/** ZooKeeper's client port leaves more, so health checks still get a file descriptor when clients have used up theirs. */
+/**
+ * The client port reserves more than this, so health checks still get a file descriptor when clients have exhausted
+ * theirs.
+ */
 const SPARE_DESCRIPTORS = 32;
 
 export interface HttpPortOptions extends Pick<HttpListenOptions, "changesState" | "healthCheckPaths" | "logger"> {
   readonly host: string;
-  /** 0: any free one. */
+  /** The port to listen on, or 0 for any free port. */
   readonly port: number;
   readonly config: ServerConfig;
   readonly pages: Hono<{ Bindings: HttpBindings }>;
-  /** Makes the port speak HTTPS. Closed with the port. */
+  /** Enables HTTPS. Closed with the port. */
   readonly https?: Https | undefined;
 }
 
 /**
  * Opens the admin port or the metrics port.
  *
- * @throws the error of listening, such as EADDRINUSE
+ * @throws the listener's error, such as EADDRINUSE
  */
 export async function openHttpPort({ config, pages, https, ...options }: HttpPortOptions): Promise<HttpListener> {
   try {

@@ -1,4 +1,4 @@
-// The admin port with TLS, asked by node:https. Certificates are those of room tls.
+// Tests the admin port over TLS with node:https, using the certificates of the tls module.
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { request as askPlainly } from "node:http";
@@ -17,14 +17,14 @@ const stores = {
   "ssl.quorum.trustStore.location": file("ca.pem"),
 };
 const superUser = {
-  // Known by itself only where there is a secureClientPort, as in Apache ZooKeeper.
+  // As in Apache ZooKeeper, this provider is registered automatically only with a secureClientPort.
   "authProvider.x509": "org.apache.zookeeper.server.auth.X509AuthenticationProvider",
   "X509AuthenticationProvider.superUser": "CN=bob,O=Example,DC=org",
 };
 
 type Question = RequestOptions & { readonly as?: string; readonly body?: Uint8Array };
 
-/** The status of an answer and what it says, or "closed". */
+/** Returns the status and body of the response, or "closed" if the connection fails. */
 function ask(bed: Bed, address: string, { as, body, ...options }: Question = {}): Promise<[number, string] | "closed"> {
   const [protocol, path] = address.split(":") as [string, string];
   const own = as === undefined ? {} : { key: read(as), cert: read(as) };
@@ -42,16 +42,16 @@ function ask(bed: Bed, address: string, { as, body, ...options }: Question = {})
 
 const problems = ({ lines }: Bed) => lines.flatMap(({ fields }) => String(fields["problem"] ?? []));
 
-test("with admin.forceHttps only TLS is answered, and the others' line says what to write", async (t) => {
+test("admin.forceHttps rejects plain HTTP and logs the fix", async (t) => {
   const bed = await startBed(t, { ...stores, "admin.forceHttps": "true" });
   assert.equal((await ask(bed, "https:/commands/ruok"))[0], 200);
   assert.equal(await ask(bed, "http:/commands/ruok"), "closed");
   assert.match(String(problems(bed)), /plain HTTP, but this port accepts only HTTPS: use an https:/);
 });
 
-test("with admin.portUnification one port answers both, and counts who comes plainly", async (t) => {
+test("admin.portUnification serves HTTP and HTTPS on one port, and counts plain connections", async (t) => {
   const bed = await startBed(t, { ...stores, "admin.portUnification": "true" });
-  // More than the first packet holds: what is read to tell TLS from HTTP is not lost, and stays in its place.
+  // A body larger than the first packet shows that the bytes read for TLS detection are neither lost nor reordered.
   const body = new Uint8Array(3_000_000).fill(65);
   for (const protocol of ["https", "http"]) {
     assert.equal((await ask(bed, `${protocol}:/commands/ruok`))[0], 200);
@@ -61,7 +61,7 @@ test("with admin.portUnification one port answers both, and counts who comes pla
   assert.equal(bed.server.facts().stats.plainToAdmin, 2);
 });
 
-test("admin.needClientAuth wants a certificate that is trusted, and ACLs know its owner", async (t) => {
+test("admin.needClientAuth requires a trusted certificate, whose subject is used for ACLs", async (t) => {
   const settings = { ...stores, ...superUser, "admin.forceHttps": "true", "admin.needClientAuth": "true" };
   const bed = await startBed(t, settings);
   const headers = { authorization: "x509" };
@@ -71,7 +71,7 @@ test("admin.needClientAuth wants a certificate that is trusted, and ACLs know it
     String(problems(bed)),
     /no certificate, but admin\.needClientAuth requires one,its certificate is not trusted/,
   );
-  // Many, for a refusal that closed the socket under TLS crashed the process only now and then.
+  // Repeat, because closing the socket underneath TLS used to crash the process only occasionally.
   for (let i = 0; i < 20; i++) {
     for (const who of [{}, { as: "untrusted.pem" }])
       assert.equal(await ask(bed, "https:/commands/ruok", who), "closed");
@@ -80,7 +80,7 @@ test("admin.needClientAuth wants a certificate that is trusted, and ACLs know it
   assert.equal((await ask(bed, "https:/commands/snapshot?streaming=false", { as: "bob.pem", headers }))[0], 200);
 });
 
-test("who begins a handshake and never ends it does not keep the server from ending", async (t) => {
+test("an unfinished TLS handshake does not block shutdown", async (t) => {
   const bed = await startBed(t, { ...stores, "admin.forceHttps": "true" });
   const { connect } = await import("node:net");
   const silent = connect(bed.admin.adminPort ?? 0, "127.0.0.1");
@@ -92,7 +92,7 @@ test("who begins a handshake and never ends it does not keep the server from end
   await closed;
 });
 
-test("stores that cannot be used cost the admin server, not the server", async (t) => {
+test("an unusable key store disables the admin server, but the server keeps running", async (t) => {
   const broken: readonly (readonly [Record<string, string>, RegExp])[] = [
     [{}, /^ssl\.quorum\.keyStore\.location: not set, and HTTPS needs it/],
     [{ ...stores, "ssl.quorum.keyStore.location": file("server.p12") }, /server\.p12 cannot be used: its password is/],
@@ -102,6 +102,6 @@ test("stores that cannot be used cost the admin server, not the server", async (
     assert.equal(bed.admin.adminPort, undefined);
     assert.ok(bed.server.facts().server);
     assert.match(String(problems(bed)), problem);
-    assert.match(bed.lines.find(({ level }) => level === "error")?.message ?? "", /TLS cannot begin/);
+    assert.match(bed.lines.find(({ level }) => level === "error")?.message ?? "", /cannot initialize TLS/);
   }
 });

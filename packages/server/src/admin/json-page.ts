@@ -1,10 +1,10 @@
-/** JSON as an answer of HTTP: at once if it is short, and otherwise in pieces, as fast as the client takes them. */
 import { setImmediate } from "node:timers/promises";
 import { json } from "./json.ts";
 
-/** How much one turn of the event loop makes: about a millisecond's work. */
+/** The amount serialized per event-loop turn: about a millisecond of work. */
 const TURN_CHARACTERS = 64 << 10;
 
+/** Creates a JSON response. A short one is sent at once, and a long one is streamed with backpressure. */
 export function jsonPage(
   value: unknown,
   options: { status?: number; headers?: Readonly<Record<string, string>> } = {},

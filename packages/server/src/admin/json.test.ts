@@ -4,13 +4,13 @@ import { Entries, json } from "./json.ts";
 
 const text = (value: unknown) => [...json(value)].join("");
 
-test("what JSON knows can be read back", () => {
+test("plain JSON values round-trip", () => {
   for (const value of [null, 1.5, true, 'a"\n\u0000é', [], {}, [1, [2, { a: null }]], { a: { b: [] }, "": "" }]) {
     assert.deepEqual(JSON.parse(text(value)), value);
   }
 });
 
-test("a bigint is a number, a Map an object, an iterable a list; spaces are Apache ZooKeeper's", () => {
+test("bigints, Maps and iterables are serialized, with Apache ZooKeeper's whitespace", () => {
   const connections = [{ session_id: 2n ** 63n - 1n, last: 1 }, new Entries([["a", 1]])];
   const value = {
     connections,

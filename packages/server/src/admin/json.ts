@@ -1,14 +1,6 @@
-/**
- * Values as JSON, piece by piece, so that a long one need not be whole in memory, nor be made in one turn of the event
- * loop. Beyond JSON's own kinds there is what servers have: a bigint is a number (session ids have 64 bits), a Map an
- * object, any other iterable a list.
- *
- * Spaces and line ends are those of Apache ZooKeeper's admin server, because scripts look for lines such as
- * `"znode_count" : 7`.
- */
 import { escapeControls } from "@vivarium/core/runtime";
 
-/** An object whose entries are made when they are written. */
+/** A JSON object whose entries are produced lazily, during serialization. */
 export class Entries {
   readonly entries: Iterable<readonly [key: unknown, value: unknown]>;
 
@@ -17,6 +9,12 @@ export class Entries {
   }
 }
 
+/**
+ * Serializes a value to JSON incrementally, so that a large one need not fit in memory or in one event-loop turn. A
+ * bigint becomes a number (session IDs have 64 bits), a Map an object, and any other iterable an array.
+ *
+ * The whitespace matches Apache ZooKeeper's AdminServer, because scripts search for lines such as `"znode_count" : 7`.
+ */
 export function* json(value: unknown, margin = "\n"): Generator<string, void, void> {
   if (typeof value === "bigint") yield String(value);
   else if (value === null || typeof value !== "object") yield escapeControls(JSON.stringify(value ?? null));

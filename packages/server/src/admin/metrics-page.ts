@@ -1,7 +1,6 @@
 /**
- * The figures as Prometheus reads them, under the names and labels of Apache ZooKeeper's PrometheusMetricsProvider.
- * `prom-client` writes the format, and adds what it knows of the process; our figures are counted by the server, whether
- * anybody asks or not, and only read here.
+ * Exposes the metrics to Prometheus, with the names and labels of Apache ZooKeeper's PrometheusMetricsProvider. The
+ * server records the metrics itself; `prom-client` only formats them and adds the process metrics.
  */
 
 import { escapeControls } from "@vivarium/core/runtime";
@@ -15,7 +14,7 @@ export interface MetricsPage {
 
 export interface MetricsPageOptions {
   facts(): ServerFacts;
-  /** Whether to add what Node.js knows of its process. */
+  /** Whether to include the Node.js process metrics. */
   readonly ofProcess: boolean;
 }
 
@@ -40,12 +39,12 @@ interface Value {
   readonly metricName?: string;
 }
 
-/** What a registry asks of a metric: its values at this moment. */
+/** Adapts a metric's current values for a `prom-client` registry. */
 function asMetric(figure: Figure, recent: Recent): Metric {
   const { name, kind: type, unit } = figure;
   const help = unit === "ms" || unit === "bytes" ? `${figure.help} In ${unit}.` : figure.help;
   const values = figure.kind === "summary" ? summaryValues(figure, recent) : figure.samples.map(plainValue);
-  // The classes of prom-client count for themselves; a registry needs no more than this of them.
+  // The metric classes of prom-client keep their own values. A registry needs only `name` and `get`.
   return { name, get: async () => ({ name, type, help, values, aggregator: "sum" }) } as unknown as Metric;
 }
 

@@ -1,5 +1,5 @@
-// The dashboard and the alert rules of examples/monitoring: each expression is one that Prometheus understands, and asks for
-// metrics and quantiles that a server gives.
+// Checks that every expression in the dashboard and alert rules of examples/monitoring is valid PromQL and uses only
+// metrics and quantiles that the server exports.
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
@@ -31,7 +31,7 @@ function selectorsIn(expression: string): Selector[] {
   const selectors: Selector[] = [];
   parser.parse(text).iterate({
     enter({ type, from, to }) {
-      assert.ok(!type.isError, `"${expression}" makes no sense at ${from}`);
+      assert.ok(!type.isError, `"${expression}" has a syntax error at ${from}`);
       if (type.name !== "VectorSelector") return;
       const selector = text.slice(from, to);
       selectors.push({
@@ -48,27 +48,27 @@ function checkExpression(expression: string): void {
   assert.notEqual(selectors.length, 0, expression);
   for (const { metric, quantile } of selectors) {
     const figure = figures.get(metric);
-    assert.ok(figure !== undefined || ofProcess.has(metric) || metric === "up", `no server gives ${metric}`);
+    assert.ok(figure !== undefined || ofProcess.has(metric) || metric === "up", `the server does not export ${metric}`);
     if (figure?.kind !== "summary") assert.equal(quantile, undefined, expression);
     else assert.ok((figure.isDetailed ? ["0.5", "0.9", "0.99"] : ["0.5"]).includes(quantile ?? ""), expression);
   }
 }
 
-test("every alert asks for what servers give", () => {
+test("every alert uses exported metrics", () => {
   const { groups } = parse(read("alerts.yml")) as { groups: { rules: { alert: string; expr: string }[] }[] };
   const rules = groups.flatMap((group) => group.rules);
   assert.ok(rules.length > 5);
   for (const { expr } of rules) checkExpression(expr);
 });
 
-test("every panel of the dashboard asks for what servers give", () => {
+test("every dashboard panel uses exported metrics", () => {
   const { panels } = JSON.parse(read("grafana.json")) as { panels: { targets?: { expr: string }[] }[] };
   const expressions = panels.flatMap(({ targets = [] }) => targets.map(({ expr }) => expr));
   assert.ok(expressions.length > 20);
   for (const expression of expressions) checkExpression(expression);
 });
 
-test("the check notices a name, a quantile and a syntax that are wrong", () => {
+test("the check detects a wrong name, a wrong quantile and a syntax error", () => {
   for (const wrong of ["rate(znode_cuont[5m])", 'fsynctime{quantile="0.99"}', "sum(znode_count", "readlatency"])
     assert.throws(() => checkExpression(wrong), Error, `accepted: ${wrong}`);
 });

@@ -1,5 +1,5 @@
-// A server with its admin port, over real sockets: HTTP is the point. What commands answer in detail is compared with a
-// real Apache ZooKeeper by `npm run interop -- --only admin`.
+// Tests the admin port over real sockets. `npm run interop -- --only admin` compares the responses in detail with those
+// of Apache ZooKeeper.
 import assert from "node:assert/strict";
 import { mkdir, writeFile } from "node:fs/promises";
 import { createServer as createHttpServer } from "node:http";
@@ -20,7 +20,7 @@ async function portOf(listener: Server): Promise<number> {
   return address.port;
 }
 
-/** Below those that the system gives out, of which any socket could take one before its server listens. */
+/** Below the ephemeral port range, where another socket could take the port before the server binds it. */
 let nextPort = 9100;
 
 async function freePort(): Promise<number> {
@@ -34,7 +34,7 @@ async function freePort(): Promise<number> {
 
 const superUser = { "DigestAuthenticationProvider.superDigest": "super:D/InIHSb7yEEbrWz8b9l71RjZJU=" };
 
-test("every command is answered by each of its names, with its name and no error", async (t) => {
+test("every command responds under each of its names", async (t) => {
   const bed = await start(t);
   for (const { names, method = "GET", access } of allCommands) {
     if (method !== "GET" || isForAdministrators(access)) continue;
@@ -53,12 +53,12 @@ test("every command is answered by each of its names, with its name and no error
   assert.equal(list.match(/<a href/g)?.length, allCommands.length);
 });
 
-test("what is no command, and a wrong method, are told", async (t) => {
+test("an unknown command and a wrong method are reported", async (t) => {
   const bed = await start(t);
   const cases: readonly [path: string, method: string, status: number, error: RegExp][] = [
     ["/commands/nonsense", "GET", 200, /^Unknown command: nonsense$/],
     ["/commands/ruok/", "GET", 200, /^Unknown command: ruok\/$/],
-    ["/commands/ruok", "POST", 405, /asked by GET/],
+    ["/commands/ruok", "POST", 405, /requires the GET method/],
   ];
   for (const [path, method, status, error] of cases) {
     const answer = await bed.ask(path, { method });
@@ -70,7 +70,7 @@ test("what is no command, and a wrong method, are told", async (t) => {
   assert.equal((await bed.ask("/commands/%E0%A4%A", {})).status, 400);
 });
 
-test("secrets of the configuration are not told", async (t) => {
+test("secrets in the configuration are redacted", async (t) => {
   const bed = await start(t, superUser);
   for (const name of ["icfg", "sysp"]) {
     const text = await (await bed.ask(`/commands/${name}`)).text();
@@ -79,12 +79,12 @@ test("secrets of the configuration are not told", async (t) => {
   }
 });
 
-test("a server that still reads its files is alive and not ready; one that serves is both; one that has ended, neither", async (t) => {
+test("a loading server is live but not ready, a serving one is both, and a stopped one is neither", async (t) => {
   const bed = await start(t, {}, async ({ ask }) => {
     assert.equal((await ask("/livez")).status, 200);
     const answer = await ask("/readyz");
     assert.equal(answer.status, 503);
-    assert.equal(((await answer.json()) as { serving: string }).serving, "it is reading its files");
+    assert.equal(((await answer.json()) as { serving: string }).serving, "the server is loading its data");
     const { error } = (await (await ask("/commands/stat")).json()) as { error: string };
     assert.equal(error, "This ZooKeeper instance is not currently serving requests");
     assert.equal((await ask("/commands/monitor")).status, 200);
@@ -113,7 +113,7 @@ test("a member without a quorum is alive and not ready", async (t) => {
   });
   const answer = await bed.ask("/readyz");
   const { serving } = (await answer.json()) as { serving: string };
-  assert.deepEqual([answer.status, serving], [503, "it serves nobody: it has no leader"]);
+  assert.deepEqual([answer.status, serving], [503, "the server is not serving because it has no leader"]);
   assert.equal((await bed.ask("/livez")).status, 200);
 });
 
@@ -130,7 +130,7 @@ test("a quarantined member is alive and not ready, and its metrics say why", asy
   assert.match(await (await bed.ask("/metrics")).text(), /^digest_quarantined 1$/m);
 });
 
-test("the page for Prometheus has every figure, on its own port and on the admin port", async (t) => {
+test("Prometheus metrics are served on the metrics port and on the admin port", async (t) => {
   const className = "org.apache.zookeeper.metrics.prometheus.PrometheusMetricsProvider";
   const provider = { "metricsProvider.className": className, "metricsProvider.httpPort": "0" };
   const bed = await start(t, { ...provider, "metricsProvider.httpHost": "127.0.0.1" });
@@ -145,7 +145,7 @@ test("the page for Prometheus has every figure, on its own port and on the admin
   }
 });
 
-test("a port that is in use costs the admin server, not the server", async (t) => {
+test("a port conflict disables the admin server, but the server keeps running", async (t) => {
   const stranger = createServer();
   t.after(() => stranger.close());
   const bed = await start(t, { "admin.serverPort": String(await portOf(stranger)) });
@@ -156,7 +156,7 @@ test("a port that is in use costs the admin server, not the server", async (t) =
 
 const everything = { authorization: "digest super:test" };
 
-test("a snapshot goes out, comes back and takes the place of what was written since", async (t) => {
+test("restoring a downloaded snapshot discards later writes", async (t) => {
   const bed = await start(t, { ...superUser, "admin.rateLimiterIntervalInMS": "0" });
   const zk = await connect(`127.0.0.1:${bed.server.address.port}`);
   t.after(() => zk.close());
@@ -171,7 +171,7 @@ test("a snapshot goes out, comes back and takes the place of what was written si
   const post = (body: Uint8Array<ArrayBuffer>) =>
     bed.ask("/commands/restore", { method: "POST", headers: everything, body });
   assert.equal((await post(snapshot.slice(0, 200))).status, 500);
-  assert.notEqual(await zk.exists("/lost"), null, "a damaged one changes nothing");
+  assert.notEqual(await zk.exists("/lost"), null, "a corrupt snapshot changes nothing");
   const restored = await post(snapshot);
   assert.deepEqual(await restored.json(), { last_zxid: 2, command: "restore", error: null });
   const again = await connect(`127.0.0.1:${bed.server.address.port}`);
@@ -180,7 +180,7 @@ test("a snapshot goes out, comes back and takes the place of what was written si
   await again.create("/later");
 });
 
-test("guarded commands want all permissions on the root, and come one at a time", async (t) => {
+test("privileged commands require all permissions on the root, and are rate limited", async (t) => {
   const bed = await start(t, superUser);
   const status = async (init: RequestInit) => (await bed.ask("/commands/snapshot?streaming=false", init)).status;
   assert.equal(await status({}), 401);
@@ -193,7 +193,7 @@ test("guarded commands want all permissions on the root, and come one at a time"
   assert.deepEqual([await status({ headers: everything }), await status({ headers: everything })], [200, 429]);
 });
 
-test("shed closes the asked share of connections, and says what it cannot understand", async (t) => {
+test("shed closes the requested percentage of connections and rejects invalid bodies", async (t) => {
   const bed = await start(t, superUser);
   const shed = async (body: string) => {
     const answer = await bed.ask("/commands/shed", { method: "POST", headers: everything, body });
@@ -205,10 +205,10 @@ test("shed closes the asked share of connections, and says what it cannot unders
     assert.deepEqual(await shed(nonsense), [400, undefined], nonsense);
   assert.deepEqual(await shed('{"percentage":0}'), [200, 0]);
   assert.deepEqual(await shed('{"percentage":100}'), [200, 1]);
-  assert.notEqual(await zk.exists("/"), null, "its client comes back");
+  assert.notEqual(await zk.exists("/"), null, "the client reconnects");
 });
 
-test("learner_master wants a server's id, and a server that observes", async (t) => {
+test("learner_master requires a server ID, and works only on an observer", async (t) => {
   const bed = await start(t, superUser);
   const status = async (query: string, headers: Record<string, string>) =>
     (await bed.ask(`/commands/learner_master${query}`, { method: "POST", headers })).status;
@@ -219,11 +219,11 @@ test("learner_master wants a server's id, and a server that observes", async (t)
   assert.equal(await status("?id=2", everything), 409);
 });
 
-test("an OpenTelemetry collector gets the metrics, and one that is away is told of once", async (t) => {
+test("metrics are exported to an OpenTelemetry collector, and an outage is logged once", async (t) => {
   let refusals = 0;
   const collector = createHttpServer();
   t.after(() => collector.close());
-  // Refuses until the server is there and has been refused twice.
+  // Reject exports until the server has started and two exports have failed.
   const taken = new Promise<{ url: string | undefined; body: string }>((resolve) => {
     collector.on("request", async (request, response) => {
       const body = await text(request);
@@ -237,7 +237,7 @@ test("an OpenTelemetry collector gets the metrics, and one that is away is told 
   const bed = await start(t, { "otlp.endpoint": endpoint, "otlp.interval": "100" });
   const { url, body } = await taken;
   assert.equal(url, "/v1/metrics");
-  assert.equal(bed.lines.filter(({ message }) => message.endsWith("takes no metrics")).length, 1);
+  assert.equal(bed.lines.filter(({ message }) => message.endsWith("cannot export metrics to the OpenTelemetry collector")).length, 1);
   const metrics = JSON.parse(body).resourceMetrics[0].scopeMetrics[0].metrics as { name: string }[];
   const found = (name: string) => JSON.stringify(metrics.find((metric) => metric.name === `zookeeper.${name}`));
   assert.match(found("znode_count"), /"gauge":.*"asDouble":5\b/);
@@ -245,7 +245,7 @@ test("an OpenTelemetry collector gets the metrics, and one that is away is told 
   assert.match(found("dbinittime"), /"histogram":.*"count":1\b/);
 });
 
-test("a server gives its files piece by piece, and no others", async (t) => {
+test("the files command serves byte ranges of data files, and no other files", async (t) => {
   const bed = await start(t, superUser);
   const zk = await connect(`127.0.0.1:${bed.server.address.port}`);
   t.after(() => zk.close());

@@ -1,7 +1,3 @@
-/**
- * What stands beside a server and tells how it is: the admin server's port and that of Prometheus, each where the
- * configuration asks for it. Neither can harm the server: a port that is in use is a line in the log.
- */
 import type { HttpBindings } from "@hono/node-server";
 import { type HttpListener, type Logger, LogThrottle, NodeClock } from "@vivarium/core/runtime";
 import { Hono } from "hono";
@@ -22,7 +18,7 @@ import { type Findings, Probes } from "./probes.ts";
 type Pages = Hono<{ Bindings: HttpBindings }>;
 
 export interface Admin {
-  /** Undefined where there is none. */
+  /** Undefined if the port is disabled or could not be opened. */
   readonly adminPort: number | undefined;
   readonly metricsPort: number | undefined;
   /** Runs commands for the gateway in this process. Undefined without an admin port. */
@@ -31,13 +27,15 @@ export interface Admin {
 }
 
 /**
- * @param server may not have started yet: then that is what is told
- * @param traffic what looks at its requests; without it there is no top, and there are no spans
+ * Opens the admin port and the Prometheus port and starts the OpenTelemetry export, as configured. A port that cannot
+ * be opened is logged and does not stop the server.
+ * @param server may still be starting, which the endpoints then report
+ * @param traffic the request sampler; without it, the `top` command and tracing are unavailable
  */
 export async function openAdmin(server: RunningServer, logger: Logger, traffic?: Traffic): Promise<Admin> {
   const { config } = server.facts();
   const page = pageOnDemand(server);
-  // Where somebody is sure to ask, no client shall wait for the library to be loaded.
+  // A scrape is certain, so load the library now instead of stalling clients later.
   if (config.metricsProvider === "prometheus") await page();
   const commands = new CommandRunner(server, traffic);
   const admin =
@@ -91,8 +89,8 @@ async function opened(
   const { host, pages } = options;
   const log = new LogThrottle({ logger, now: () => performance.now() });
   pages.onError((error, c) => {
-    log.error(`a fault of the ${what}; please report it`, { page: c.req.path, error });
-    return c.text("a fault of this server; its log tells more", 500);
+    log.error(`${what}: internal error; please report it`, { page: c.req.path, error });
+    return c.text("internal error; see the server's log for details", 500);
   });
   try {
     const port = await openHttpPort({ ...options, https: await options.https?.(), logger });
@@ -100,8 +98,8 @@ async function opened(
     return port;
   } catch (error) {
     const { port } = options;
-    const why = error instanceof ConfigError ? "TLS cannot begin" : `cannot listen; choose another ${setting}`;
-    logger.error(`no ${what}: ${why}. Clients are served all the same`, {
+    const why = error instanceof ConfigError ? "cannot initialize TLS" : `cannot listen; choose another ${setting}`;
+    logger.error(`${what} disabled: ${why}. Clients are still served`, {
       host,
       port,
       problem: (error as Error).message,
@@ -110,7 +108,7 @@ async function opened(
   }
 }
 
-/** Where the configuration asks for it; only then is its room loaded. */
+/** Sets up HTTPS if it is configured. The tls module is loaded only in that case. */
 async function httpsOf(server: RunningServer, logger: Logger): Promise<Https | undefined> {
   const { config, stats } = server.facts();
   if (!config.adminForceHttps && !config.adminPortUnification) return undefined;
@@ -131,7 +129,7 @@ function adminPages(server: RunningServer, commands: CommandRunner): Pages {
   const pages: Pages = new Hono();
   pages.get("/livez", () => findingsPage(probes.live()));
   pages.get("/readyz", async () => findingsPage(await probes.ready()));
-  // Probes, above, do not wait.
+  // The health checks are registered first, so they bypass the memory budget and the throttle.
   pages.use(chargeResponses(server.facts().budget), paced());
   return pages.route("/", commandPages(commands, config));
 }
@@ -148,7 +146,7 @@ function withMetrics(pages: Pages, page: () => Promise<MetricsPage>): Pages {
   });
 }
 
-/** The first who asks has the library loaded. */
+/** Returns a function that loads the Prometheus exporter on first use. */
 function pageOnDemand(server: RunningServer): () => Promise<MetricsPage> {
   let page: Promise<MetricsPage> | undefined;
   return () => {

@@ -15,7 +15,10 @@ interface SentSpan {
   attributes: { key: string; value: { stringValue: string } }[];
 }
 
-/** A write and a read that fails. @returns the client's spans, and those that the collector gets first */
+/**
+ * Performs a write and a failing read.
+ * @returns the client's spans, and the first batch that the collector receives
+ */
 async function trace(t: TestContext, settings: Record<string, string>, isTraced: boolean) {
   const collector = createServer().listen(0, "127.0.0.1");
   t.after(() => collector.close());
@@ -53,7 +56,7 @@ test("a request's span is a child of its client's", async (t) => {
   assert.deepEqual(outcomes, ["/a OK", "/none NONODE"]);
 });
 
-test("otlp.sampleRate gives spans to the requests of any client", async (t) => {
+test("otlp.sampleRate traces the requests of clients that send no trace context", async (t) => {
   const { sent } = await trace(t, { "otlp.sampleRate": "1" }, false);
   assert.deepEqual(
     (await sent).map((span) => span.parentSpanId ?? told(span, "zookeeper.path")),
@@ -61,7 +64,7 @@ test("otlp.sampleRate gives spans to the requests of any client", async (t) => {
   );
 });
 
-test("a server that takes no traces, and would close the connection for one, is sent none", async (t) => {
+test("a client sends no trace context to a server that has tracing disabled", async (t) => {
   const { own } = await trace(t, { "otlp.traces": "false" }, true);
   assert.deepEqual(
     own.map(({ status }) => status.code),

@@ -1,7 +1,3 @@
-/**
- * Sends the spans of requests to an OpenTelemetry collector. Its library makes their ids, gathers them and writes the protocol;
- * the variables OTEL_BSP_* bound its queue, and what does not fit in is lost, never waited for.
- */
 import { setTimeout as sleep } from "node:timers/promises";
 import { ROOT_CONTEXT, SpanKind, SpanStatusCode, type Tracer, trace } from "@opentelemetry/api";
 import { ExportResultCode, parseTraceParent } from "@opentelemetry/core";
@@ -15,11 +11,15 @@ import { LAST_WORDS_MS, type OtlpExport, type OtlpOptions, resourceOf, TIMEOUT_M
 
 type Options = Omit<OtlpOptions, "intervalMs">;
 
+/**
+ * Exports request spans to an OpenTelemetry collector. The SDK generates the IDs and batches the spans. The OTEL_BSP_*
+ * environment variables bound its queue, and spans are dropped when it is full.
+ */
 export function exportSpans(traffic: Traffic, options: Options): OtlpExport {
   const batches = new BatchSpanProcessor(exporterTo(options));
   let tracer: Tracer | undefined;
   traffic.sendSpans((span) => {
-    // Only a server that serves knows its port.
+    // Created lazily, because the client port is known only once the server is serving.
     tracer ??= new BasicTracerProvider({ resource: resourceOf(options.facts()), spanProcessors: [batches] }).getTracer(
       "vivarium",
       VIVARIUM_VERSION,
@@ -31,7 +31,7 @@ export function exportSpans(traffic: Traffic, options: Options): OtlpExport {
   };
 }
 
-/** Says once that the collector is away. */
+/** Creates an exporter that logs one warning per collector outage. */
 function exporterTo({ endpoint, logger }: Options): SpanExporter {
   const exporter = new OTLPTraceExporter({
     url: `${endpoint.replace(/\/$/, "")}/v1/traces`,
@@ -43,7 +43,7 @@ function exporterTo({ endpoint, logger }: Options): SpanExporter {
       exporter.export(spans, (result) => {
         const isRefused = result.code !== ExportResultCode.SUCCESS;
         if (isRefused && !isAway)
-          logger.warn("the OpenTelemetry collector takes no traces", {
+          logger.warn("cannot export traces to the OpenTelemetry collector", {
             endpoint: redactUrl(endpoint),
             problem: result.error?.message,
           });
@@ -71,7 +71,7 @@ function record(
   };
   const endMs = performance.now();
   const span = tracer.startSpan(op, { kind: SpanKind.SERVER, startTime: endMs - tookMs, attributes }, context);
-  // Codes from APIERROR down are answers, such as that there is no such node, and no failures of a server.
+  // Codes at or below APIERROR, such as NONODE, are normal results and not server failures.
   if (err !== ErrorCode.OK && err > ErrorCode.APIERROR)
     span.setStatus({ code: SpanStatusCode.ERROR, message: errorName(err) });
   span.end(endMs);

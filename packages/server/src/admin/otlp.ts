@@ -1,8 +1,3 @@
-/**
- * Sends the figures to an OpenTelemetry collector, every so often. Its library writes the protocol (OTLP over HTTP, JSON); what
- * is sent is read from the same table as every other printer's. A collector that is away costs a line in the log, and nothing
- * is kept for it: counters tell the whole when it is back.
- */
 import { hostname } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
 import { type HrTime, ValueType } from "@opentelemetry/api";
@@ -14,13 +9,13 @@ import { type Logger, redactUrl } from "@vivarium/core/runtime";
 import { type Figure, figuresOf, type Sample, type ServerFacts, VIVARIUM_VERSION } from "../service/index.ts";
 
 export const TIMEOUT_MS = 5000;
-/** A server that stops does not wait for a collector for longer. */
+/** How long shutdown waits for the final export. */
 export const LAST_WORDS_MS = 1000;
-/** What is measured lies between these, whether it is milliseconds, transactions or watches. */
+/** The histogram bucket boundaries, used for every unit. */
 const BOUNDARIES = [1, 2, 5, 10, 20, 50, 100, 200, 500, 1000, 2000, 5000, 10_000, 60_000];
 
 export interface OtlpOptions {
-  /** Of the collector, such as http://127.0.0.1:4318. */
+  /** The collector's URL, such as http://127.0.0.1:4318. */
   readonly endpoint: string;
   readonly intervalMs: number;
   readonly logger: Logger;
@@ -28,10 +23,14 @@ export interface OtlpOptions {
 }
 
 export interface OtlpExport {
-  /** Sends once more what there is, if the collector takes it in time. */
+  /** Attempts a final export and stops. */
   close(): Promise<void>;
 }
 
+/**
+ * Exports the metrics periodically to an OpenTelemetry collector, using OTLP over HTTP with JSON. A collector outage is
+ * logged once. Nothing is buffered, because the counters are cumulative.
+ */
 export function exportByOtlp({ endpoint, intervalMs, logger, facts }: OtlpOptions): OtlpExport {
   const exporter = new OTLPMetricExporter({
     url: `${endpoint.replace(/\/$/, "")}/v1/metrics`,
@@ -48,12 +47,12 @@ export function exportByOtlp({ endpoint, intervalMs, logger, facts }: OtlpOption
       exporter.export({ resource: resourceOf(facts()), scopeMetrics: [{ scope, metrics }] }, ({ code, error }) => {
         const isRefused = code !== ExportResultCode.SUCCESS;
         if (isRefused && !isAway)
-          logger.warn("the OpenTelemetry collector takes no metrics", {
+          logger.warn("cannot export metrics to the OpenTelemetry collector", {
             endpoint: redactUrl(endpoint),
             problem: error?.message,
           });
         if (!isRefused && isAway)
-          logger.info("the OpenTelemetry collector takes metrics again", { endpoint: redactUrl(endpoint) });
+          logger.info("exporting metrics to the OpenTelemetry collector works again", { endpoint: redactUrl(endpoint) });
         isAway = isRefused;
         resolve();
       });
@@ -69,7 +68,7 @@ export function exportByOtlp({ endpoint, intervalMs, logger, facts }: OtlpOption
     async close() {
       clearInterval(timer);
       if (!isAway) await Promise.race([send(), sleep(LAST_WORDS_MS)]);
-      // What is still under way is given up with the process.
+      // Do not wait for exports in flight; they are abandoned when the process exits.
       exporter.shutdown().catch(() => {});
     },
   };
@@ -111,7 +110,7 @@ function asMetricData(figure: Figure, times: Times): MetricData {
   return { ...common, dataPointType: DataPointType.SUM, isMonotonic: true, dataPoints };
 }
 
-/** As the Unified Code for Units of Measure has it: what is only counted stands in braces. */
+/** Converts a unit to UCUM (Unified Code for Units of Measure), which writes counted things in braces. */
 function unitOf(unit: string): string {
   if (unit === "ms") return "ms";
   if (unit === "bytes") return "By";

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { Hono } from "hono";
 import { paced } from "./pace.ts";
 
-test("of a storm one question is taken up at once, a hundred wait, and the rest is refused", async () => {
+test("in a burst, one request starts at once, a hundred wait, and the rest are rejected", async () => {
   let begun = 0;
   const pages = new Hono().use(paced()).get("/", (c) => c.text(String(++begun)));
   const answers = Array.from({ length: 105 }, () => pages.request("/"));

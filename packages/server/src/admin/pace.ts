@@ -2,11 +2,11 @@ import type { HttpBindings } from "@hono/node-server";
 import { clientKeyOf } from "@vivarium/core/runtime";
 import type { MiddlewareHandler } from "hono";
 
-/** Requests get at most a fifth of the time. */
+/** The pause after a request as a multiple of its duration, which limits requests to 20% of event-loop time. */
 const REST_PER_WORK = 4;
-/** The process may have been paused meanwhile. */
+/** Caps the pause, because the measured duration may include a suspension of the process. */
 const MAX_REST_MS = 200;
-/** Requests of one client that wait. */
+/** The maximum number of waiting requests per client. */
 const MAX_WAITING = 100;
 
 /**
@@ -48,7 +48,8 @@ export function paced(): MiddlewareHandler<{ Bindings: HttpBindings }> {
     });
     if (!hasTurn) return c.body(null, 408);
     const startMs = performance.now();
-    // From within a continuation this comes after all that follow from it.
+    // When scheduled from a microtask, `nextTick` runs after all following microtasks, so it measures the handler's
+    // synchronous work.
     process.nextTick(() => setTimeout(startNext, Math.min(MAX_REST_MS, REST_PER_WORK * (performance.now() - startMs))));
     return next();
   };

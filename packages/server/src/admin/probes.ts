@@ -1,14 +1,14 @@
-/**
- * What a probe may rely on. `/livez`: this process answers, and has not ended its server; who is not alive is restarted.
- * `/readyz`: a client that comes now is served, with data that is not old; who is not ready gets no clients. A server that
- * looks for a leader is alive and not ready: restarting it would only make that longer.
- */
 import type { RunningServer, ServerFacts } from "../service/index.ts";
 import type { DiskCheck } from "./disk-check.ts";
 
-/** What was looked at: null if it is well, else what is wrong, as a sentence without its full stop. */
+/** The result of each check: null if it passed, otherwise the reason for the failure. */
 export type Findings = Readonly<Record<string, string | null>>;
 
+/**
+ * The health checks. `/livez` (liveness) passes while the process responds and the server has not stopped. `/readyz`
+ * (readiness) passes if a new client would be served with recent data. A server in leader election is live but not
+ * ready, because a restart would only prolong the election.
+ */
 export class Probes {
   readonly #server: RunningServer;
   readonly #disk: DiskCheck;
@@ -24,7 +24,7 @@ export class Probes {
   }
 
   live(): Findings {
-    return { server: this.#hasEnded ? "the server has ended" : null };
+    return { server: this.#hasEnded ? "the server has stopped" : null };
   }
 
   async ready(): Promise<Findings> {
@@ -40,11 +40,11 @@ export class Probes {
 
 function serving({ server, serverState, ensemble, outOfService }: ServerFacts): string | null {
   if (outOfService !== undefined) return outOfService;
-  if (server === null) return ensemble === undefined ? "it is reading its files" : "it serves nobody: it has no leader";
-  return serverState === "read-only" ? "it has no quorum, and serves reads only" : null;
+  if (server === null) return ensemble === undefined ? "the server is loading its data" : "the server is not serving because it has no leader";
+  return serverState === "read-only" ? "the server has no quorum and serves only reads" : null;
 }
 
 function lag({ ensemble, config }: ServerFacts): string | null {
   const lagMs = ensemble?.lagMs ?? 0;
-  return lagMs > config.adminMaxLagMs ? `it has been behind its leader for ${Math.round(lagMs)} ms` : null;
+  return lagMs > config.adminMaxLagMs ? `the server has been behind its leader for ${Math.round(lagMs)} ms` : null;
 }

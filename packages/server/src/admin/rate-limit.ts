@@ -1,4 +1,4 @@
-/** Lets one through, and then nobody until some time has passed. */
+/** Allows at most one operation per interval. */
 export class RateLimit {
   readonly #intervalMs: number;
   #nextMs = Number.NEGATIVE_INFINITY;

@@ -1,9 +1,9 @@
-/** Marks what a grammar does not understand: every one of them has a node for that. */
 import { syntaxTree } from "@codemirror/language";
 import { type Diagnostic, linter, lintGutter } from "@codemirror/lint";
 
 const MAX_MARKS = 20;
 
+/** A linter for any language: it marks the error nodes of the syntax tree. */
 export const unexpected = [
   lintGutter(),
   linter((view) => {
@@ -11,7 +11,7 @@ export const unexpected = [
     syntaxTree(view.state).iterate({
       enter({ type, from, to }) {
         if (type.isError && found.length < MAX_MARKS) {
-          found.push({ from, to, severity: "error", message: "Not expected here." });
+          found.push({ from, to, severity: "error", message: "Syntax error." });
         }
       },
     });

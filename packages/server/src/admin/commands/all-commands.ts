@@ -1,4 +1,4 @@
-/** All admin commands, by each of their names. */
+/** All admin commands. */
 import { clientCommands } from "./clients.ts";
 import type { Command } from "./command.ts";
 import { dataCommands } from "./data.ts";

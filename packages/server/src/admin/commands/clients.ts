@@ -66,28 +66,31 @@ export const clientCommands: readonly Command[] = [
   },
 ];
 
-/** For its transaction to come back from the quorum. */
+/** How long to wait for the closeSession transaction to commit. */
 const END_WITHIN_MS = 5000;
 const END_LOOK_MS = 5;
 
-/** Ends a client's session, wherever it is connected: its ephemeral nodes and locks go. Only Vivarium has this. */
+/**
+ * Closes a session, whichever server it is connected to, which deletes its ephemeral nodes. Apache ZooKeeper has no
+ * such command.
+ */
 async function closeSession(server: ServerInService, { query }: Asked): Promise<Answer> {
   const text = query.get("id") ?? "";
   if (!/^0x[0-9a-f]{1,16}$/i.test(text))
-    return refused(400, "which session? Write ?id=0x1000a3c5f2b0000, as `cons` tells it");
+    return refused(400, "missing or invalid session ID: pass it as `cons` prints it, such as ?id=0x1000a3c5f2b0000");
   const id = BigInt.asIntN(64, BigInt(text));
-  if (!server.tree.sessions.has(id)) return refused(404, `there is no session ${text}`);
-  server.logger.warn("ends a session, because the admin command close_session asks for it", { session: text });
+  if (!server.tree.sessions.has(id)) return refused(404, `session ${text} does not exist`);
+  server.logger.warn("closing a session for the admin command close_session", { session: text });
   server.closeSession(id);
   const deadlineMs = performance.now() + END_WITHIN_MS;
   while (server.tree.sessions.has(id)) {
-    if (performance.now() > deadlineMs) return refused(504, `session ${text} is not over yet: is there a quorum?`);
+    if (performance.now() > deadlineMs) return refused(504, `timed out closing session ${text}; check that the ensemble has a quorum`);
     await wait(END_LOOK_MS);
   }
   return { data: { session_id: id } };
 }
 
-/** What `connections` tells of each, and `stats` in brief. */
+/** Yields the details of each connection for the `connections` command, or the brief form for `stats`. */
 export function* connections({ listener }: ServerInService, { brief }: { brief: boolean }) {
   for (const connection of listener.connections()) {
     const { figures, intake, session } = connection;
@@ -123,7 +126,7 @@ function sessionOf(watcher: unknown): bigint {
   return watcher instanceof ClientConnection ? watcher.sessionId : 0n;
 }
 
-/** An object whose entries are made when they are written. */
+/** Maps items to the entries of a JSON object lazily, during serialization. */
 function mapped<T>(items: Iterable<T>, entry: (item: T) => readonly [unknown, unknown]): Entries {
   function* entries() {
     for (const item of items) yield entry(item);

@@ -1,4 +1,4 @@
-/** One admin command: its names, how it is asked, who may, and what it answers. */
+/** The request and the server state that an admin command runs with. */
 
 import type { Id } from "@vivarium/core/protocol";
 import type { RunningServer, ServerFacts, ServerInService } from "../../service/index.ts";
@@ -10,19 +10,19 @@ export interface Asked {
   readonly facts: ServerFacts;
   readonly running: RunningServer;
   readonly traffic: Traffic | undefined;
-  /** The parameters of the address, by name. */
+  /** The query parameters. */
   readonly query: URLSearchParams;
   readonly body: ReadableStream<Uint8Array> | null;
-  /** On the commands that are work. */
+  /** Rate limits for the expensive commands. */
   readonly limits: { readonly snapshot: RateLimit; readonly restore: RateLimit };
 }
 
-/** What is answered instead of a plain 200 with JSON. */
+/** A command's response, for when it needs more than status 200 with JSON. */
 export interface Answer {
   readonly status?: number;
   readonly headers?: Readonly<Record<string, string>>;
   readonly data?: Data;
-  /** Instead of JSON. */
+  /** A binary body, sent instead of `data`. */
   readonly stream?: ReadableStream<Uint8Array> | Uint8Array<ArrayBuffer>;
 }
 
@@ -30,7 +30,7 @@ export function refused(status: number, error: string | null): Answer {
   return { status, data: { error } };
 }
 
-/** Keys in the order in which they are told; `command` and `error` follow. */
+/** The fields of a JSON response, in output order. `command` and `error` are appended. */
 export type Data = Readonly<Record<string, unknown>>;
 
 /** A caller that may run the command. */
@@ -67,25 +67,25 @@ export const SHOWS_SESSIONS: Access = { origin: "apache", exposes: "sessions", c
 export const CHANGES_COUNTERS: Access = { origin: "apache", exposes: "nothing", changes: "counters" };
 
 interface Described {
-  /** The first is the one in the list of commands. */
+  /** The primary name, which the command list shows, followed by any aliases. */
   readonly names: readonly [string, ...string[]];
   readonly method?: "GET" | "POST";
   readonly access: Access;
 }
 
-/** A command that needs a server in service. */
+/** A command that requires the server to be serving requests. */
 export interface ServerCommand extends Described {
   readonly always?: false;
   run(server: ServerInService, asked: Asked): Data | Promise<Data>;
 }
 
-/** One that is answered whatever the server is doing. */
+/** A command that is available in every server state. */
 export interface FreeCommand extends Described {
   readonly always: true;
   run(asked: Asked): Data | Promise<Data>;
 }
 
-/** One that says more than JSON. */
+/** A command that sets its own status, headers or binary body. */
 export interface RichCommand extends Described {
   readonly always?: false;
   answer(server: ServerInService, asked: Asked): Answer | Promise<Answer>;

@@ -1,4 +1,4 @@
-/** Commands that take the data out, put other data in its place, and send clients to other servers. */
+/** The commands that take a snapshot, restore one, and shed client connections. */
 import { createReadStream } from "node:fs";
 import { stat } from "node:fs/promises";
 import { Readable } from "node:stream";
@@ -27,9 +27,9 @@ const MAX_JSON_LETTERS = 4096;
 const NO_ZXID = "snapshots have no zxid: set serializeLastProcessedZxid.enabled=true";
 
 const MEMBER =
-  "a member of an ensemble is not restored alone, because its leader would bring it into step again: restore a standalone server, and start all members on copies of its data";
+  "cannot restore a single member of an ensemble, because its leader would resynchronize it: restore a standalone server, and start all members on copies of its data";
 
-/** A snapshot that is written now, as its file lies on disk. `?streaming=false` only writes it. */
+/** Takes a snapshot and streams the file. With `?streaming=false`, only writes it to disk. */
 async function snapshot({ config, stats, logger }: ServerInService, asked: Asked): Promise<Answer> {
   if (!config.serializeLastProcessedZxid) return refused(500, NO_ZXID);
   if (!asked.limits.snapshot.admits(performance.now())) {
@@ -38,7 +38,7 @@ async function snapshot({ config, stats, logger }: ServerInService, asked: Asked
   }
   try {
     const file = await asked.facts.takeSnapshot();
-    if (file === null) throw new Error("this server's role has changed meanwhile; ask again");
+    if (file === null) throw new Error("the server's role changed during the snapshot; try again");
     const { size } = await stat(file.path);
     const headers = { last_zxid: `0x${zxidHex(file.zxid)}`, snapshot_size: String(size) };
     if (asked.query.get("streaming")?.toLowerCase() === "false") return { headers };
@@ -51,7 +51,7 @@ async function snapshot({ config, stats, logger }: ServerInService, asked: Asked
   }
 }
 
-/** What `snapshot` has given takes the place of all data. */
+/** Replaces all data with the snapshot in the request body. */
 async function restore({ config, stats, logger, clock }: ServerInService, asked: Asked): Promise<Answer> {
   if (!config.serializeLastProcessedZxid) return refused(500, NO_ZXID);
   if (asked.body === null) return refused(400, "the snapshot is missing: send it as the body of the request");
@@ -64,7 +64,7 @@ async function restore({ config, stats, logger, clock }: ServerInService, asked:
   try {
     const zxid = await asked.running.restore(asked.body);
     stats.restores.add(clock.monotonicMs() - startMs);
-    logger.warn("a snapshot has taken the place of all data", { zxid: `0x${zxidHex(zxid)}` });
+    logger.warn("restored a snapshot, replacing all data", { zxid: `0x${zxidHex(zxid)}` });
     return { data: { last_zxid: zxid } };
   } catch (error) {
     stats.restoreErrors++;
@@ -73,7 +73,7 @@ async function restore({ config, stats, logger, clock }: ServerInService, asked:
   }
 }
 
-/** Closes about so many of a hundred connections; their clients go to another server, or come back. */
+/** Closes each connection with the given probability, in percent. The clients reconnect, possibly to another server. */
 async function shed({ listener, logger }: ServerInService, { body }: Asked): Promise<Answer> {
   if (body === null) return refused(400, "Request body is required");
   let json = "";
@@ -86,7 +86,7 @@ async function shed({ listener, logger }: ServerInService, { body }: Asked): Pro
   let count = 0;
   for (const connection of [...listener.connections()]) {
     if (Math.random() * 100 >= percentage) continue;
-    connection.close("its server sheds connections");
+    connection.close("closed by the admin command shed_connections");
     count++;
   }
   listener.flush();
@@ -94,7 +94,7 @@ async function shed({ listener, logger }: ServerInService, { body }: Asked): Pro
   return { data: { connections_shed: count, percentage_requested: percentage } };
 }
 
-/** What stands in `{"percentage": 10}`, or what is wrong with it. */
+/** Parses a body such as `{"percentage": 10}`. Returns the percentage or an error message. */
 function percentageIn(json: string): number | string {
   let asked: unknown;
   try {

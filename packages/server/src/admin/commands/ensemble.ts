@@ -1,4 +1,4 @@
-/** Commands about the ensemble: who leads, who votes, how far this server is. */
+/** Commands about the ensemble: the leader, the membership and this server's Zab state. */
 import {
   formatHostAndPort,
   type Member,
@@ -49,7 +49,7 @@ export const ensembleCommands: readonly Command[] = [
     method: "POST",
     answer: (_, asked) => learnFrom(asked),
   },
-  // Nothing is counted of a learner's connection that could begin anew.
+  // Vivarium keeps no resettable statistics for observer connections.
   { names: ["observer_connection_stat_reset", "orst"], access: CHANGES_COUNTERS, run: () => ({}) },
   {
     names: ["last_snapshot", "lsnp"],
@@ -61,11 +61,14 @@ export const ensembleCommands: readonly Command[] = [
   },
 ];
 
-/** Sends an observer to another follower, `?id=2`. In Apache ZooKeeper that is an attribute of JMX, LearnerMaster. */
+/**
+ * Makes this observer sync from the server given by `?id=`. Apache ZooKeeper offers this as the JMX attribute
+ * LearnerMaster.
+ */
 function learnFrom({ query, running }: Asked): Answer {
   const id = readWholeNumber(query.get("id") ?? undefined);
-  if (id === undefined) return refused(400, "say to which server: learner_master?id=2");
-  const refusal = running.learnFrom === undefined ? "this server runs alone" : running.learnFrom(id);
+  if (id === undefined) return refused(400, "missing or invalid server ID: use learner_master?id=2, for example");
+  const refusal = running.learnFrom === undefined ? "this server is standalone" : running.learnFrom(id);
   return refusal === null ? { data: { learner_master: id } } : refused(409, refusal);
 }
 
@@ -110,7 +113,7 @@ function zabState({ server, ensemble, clientPort, config }: ServerFacts): Data {
   };
 }
 
-/** All that Apache's server says of the addresses of one port. */
+/** The fields that Apache ZooKeeper serializes for a `MultipleAddresses` object. */
 function severalAddresses(member: Member, port: "quorumPort" | "electionPort"): Data {
   const all = addresses(member, port);
   const ports = member.addresses.map((address) => address[port]);

@@ -1,6 +1,6 @@
 /**
- * A live server gives its snapshots and logs as they lie on disk, so that `vivarium backup` takes them from elsewhere and the
- * server has no more to do than to read. Apache's server has no such command.
+ * The `files` command serves the snapshot and log files unchanged, so that `vivarium backup` can copy them remotely at
+ * little cost to the server. Apache ZooKeeper has no such command.
  */
 import { open, readdir } from "node:fs/promises";
 import { join } from "node:path";
@@ -15,7 +15,7 @@ export const fileCommands: readonly Command[] = [
 const NAME = /^(log|snapshot)\.[0-9a-f]{1,16}(\.gz|\.snappy)?$/;
 /** The files that tell a backup which cluster the data belongs to, and whether it is complete and trusted. */
 const METADATA = ["vivarium.watermark", "clusterId", "digestAlarm", "repair"];
-/** What one answer gives of a file. */
+/** The maximum number of file bytes in one response. */
 const MAX_PIECE_BYTES = 1 << 20;
 
 /**
@@ -24,7 +24,7 @@ const MAX_PIECE_BYTES = 1 << 20;
  */
 async function files(server: ServerInService, { facts, query }: Asked): Promise<Answer> {
   const { config } = server;
-  if (facts.serverState === "read-only") return refused(503, "without a quorum nobody knows what is agreed upon");
+  if (facts.serverState === "read-only") return refused(503, "the server has no quorum, so it cannot determine which transactions are committed");
   const name = query.get("name");
   const directories = new Set([config.dataDir, config.dataLogDir].map((directory) => join(directory, "version-2")));
   if (name === null) {
@@ -37,12 +37,12 @@ async function files(server: ServerInService, { facts, query }: Asked): Promise<
   const [from, bytes] = [Number(query.get("from") ?? 0), Number(query.get("bytes") ?? MAX_PIECE_BYTES)];
   const isPiece = [from, bytes].every((number) => Number.isSafeInteger(number) && number >= 0);
   if (!(NAME.test(name) || METADATA.includes(name)) || !isPiece)
-    return refused(400, "there is no such file, or no such piece of it");
+    return refused(400, "invalid file name or byte range");
   for (const directory of directories) {
     const piece = await pieceOf(join(directory, name), from, Math.min(bytes, MAX_PIECE_BYTES));
     if (piece !== null) return piece;
   }
-  return refused(404, "there is no such file");
+  return refused(404, "the file does not exist");
 }
 
 async function pieceOf(path: string, from: number, bytes: number): Promise<Answer | null> {

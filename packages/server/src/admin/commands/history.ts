@@ -24,19 +24,19 @@ export const historyCommands: readonly Command[] = [
   },
 ];
 
-/** The newest changes that one answer tells. */
+/** The maximum number of changes in one response. The newest are kept. */
 const MAX_CHANGES = 200;
 const MAX_DATA_BYTES = 8 << 20;
 const ACL_ENTRY_BYTES = 64;
 
-/** Servers whose logs are being read: that is much work, which nobody can have done twice at a time. */
+/** Servers whose logs are being read. The scan is expensive, so each server runs only one at a time. */
 const busy = new WeakSet<object>();
 
 async function history(server: ServerInService, { query, caller }: Asked): Promise<Answer> {
   const { config, log } = server;
   const path = query.get("path") ?? "";
-  if (!path.startsWith("/")) return refused(400, "which node? Write ?path=/config/app");
-  if (busy.has(config)) return refused(429, "the logs are being read for somebody else: ask again in a moment");
+  if (!path.startsWith("/")) return refused(400, "missing or invalid path: use ?path=/config/app, for example");
+  if (busy.has(config)) return refused(429, "another history request is in progress; try again shortly");
   busy.add(config);
   try {
     const directory = (place: string) => join(place, "version-2");
@@ -51,7 +51,7 @@ async function history(server: ServerInService, { query, caller }: Asked): Promi
   }
 }
 
-/** The ACL is that of the entry's time; the roles are the current ones. */
+/** Checks each entry against the ACL at the time of the entry, and against the current roles. */
 function readerOf({ auth, tree: { roles } }: ServerInService, path: string, ids: readonly Id[]): HistoryReader {
   return {
     isUnlimited: auth.isUnlimited(ids),

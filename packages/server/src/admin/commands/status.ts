@@ -1,4 +1,4 @@
-/** Commands about the server as a whole: its figures, its settings, what it runs on. */
+/** Commands that report the server's metrics, configuration and environment. */
 
 import { DIGEST_VERSION } from "@vivarium/core/protocol";
 import { shownValue } from "../../config/index.ts";
@@ -99,7 +99,7 @@ function configuration({ config, clientPort, serverId }: Asked["facts"]): Data {
   };
 }
 
-/** The settings that were given. What is secret is not told: whoever reaches this port may ask. */
+/** Returns the explicitly configured settings. Secrets are redacted, because these commands need no authentication. */
 function given(config: Asked["facts"]["config"]): [name: string, value: string][] {
   return [...config.given].map(([name, value]) => [name, shownValue(name, value)]);
 }

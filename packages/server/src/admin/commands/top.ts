@@ -1,11 +1,14 @@
-/** `top?seconds=5&depth=2&rows=10&by=requests`, Vivarium's own: looks at the requests of the next seconds, and tells the heaviest. */
 import { type RichCommand, refused } from "./command.ts";
 
 const MAX_SECONDS = 60;
-/** Each costs the requests that it looks at. */
+/** Each request hook adds overhead to every request. */
 const MAX_ONLOOKERS = 6;
 const ORDERS = ["requests", "reads", "writes", "bytes"] as const;
 
+/**
+ * `top?seconds=5&depth=2&rows=10&by=requests` samples requests for some seconds and reports the heaviest traffic.
+ * Apache ZooKeeper has no such command.
+ */
 export const topCommand: RichCommand = {
   names: ["top"],
   access: { origin: "vivarium", exposes: "sessions", changes: "nothing" },
@@ -15,12 +18,12 @@ export const topCommand: RichCommand = {
     const rows = Number(query.get("rows") ?? 10);
     const by = ORDERS.find((order) => order === (query.get("by") ?? "requests"));
     if (!(seconds > 0 && seconds <= MAX_SECONDS))
-      return refused(400, `seconds is a number above 0, up to ${MAX_SECONDS}`);
+      return refused(400, `seconds must be greater than 0 and at most ${MAX_SECONDS}`);
     if (![depth, rows].every((count) => Number.isInteger(count) && count >= 1 && count <= 1000))
-      return refused(400, "depth and rows are whole numbers from 1 to 1000");
-    if (by === undefined) return refused(400, `by is one of: ${ORDERS.join(", ")}`);
-    if (traffic === undefined) return refused(501, "nothing looks at the requests of this server");
-    if (traffic.onlookers >= MAX_ONLOOKERS) return refused(429, "too many samples are being taken; ask again later");
+      return refused(400, "depth and rows must be integers from 1 to 1000");
+    if (by === undefined) return refused(400, `by must be one of: ${ORDERS.join(", ")}`);
+    if (traffic === undefined) return refused(501, "request sampling is not available on this server");
+    if (traffic.onlookers >= MAX_ONLOOKERS) return refused(429, "too many samples are in progress; try again later");
     const end = traffic.sample({ depth, rows, by });
     await new Promise<void>((resolve) => clock.setTimer(seconds * 1000, resolve, { background: true }));
     return { data: { seconds, ...end() } };
