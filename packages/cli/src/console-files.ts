@@ -12,5 +12,5 @@ export function consoleOptionsFor(
   rights: ServerConfig["gatewayConsole"],
   ensembles: readonly NamedPlace[],
 ): ConsoleOptions | undefined {
-  return rights === "off" ? undefined : { folder, mayChange: rights === "write", ensembles };
+  return rights === "off" ? undefined : { folder, isWritable: rights === "write", ensembles };
 }

@@ -62,7 +62,7 @@ export function App() {
 
 function Header() {
   const { view, path } = place.value;
-  const { user, certificate, mayChange } = visitor.value;
+  const { user, certificate, isWritable } = visitor.value;
   return (
     <header class="top">
       <a class="brand" href={linkToNode("/")}>
@@ -84,8 +84,8 @@ function Header() {
           </a>
         ))}
       </nav>
-      <span class="space" />
-      {!mayChange && <span class="tag">read-only</span>}
+      <span class="spacer" />
+      {!isWritable && <span class="tag">read-only</span>}
       {certificate !== null && (
         <span class="tag" title={certificate}>
           {certificate.replace(/,.*/, "")}
@@ -93,23 +93,28 @@ function Header() {
       )}
       <button
         type="button"
-        class="quiet wide-only"
-        aria-label="Keys"
-        title="Keys (?)"
+        class="subtle wide-only"
+        aria-label="Keyboard shortcuts"
+        title="Keyboard shortcuts (?)"
         aria-keyshortcuts="?"
         onClick={() => openDialog(<KeysDialog />)}
       >
         <Keyboard size={16} />
       </button>
-      <button type="button" class="quiet" aria-label={isDark.value ? "Light" : "Dark"} onClick={switchTheme}>
+      <button
+        type="button"
+        class="subtle"
+        aria-label={isDark.value ? "Light theme" : "Dark theme"}
+        onClick={switchTheme}
+      >
         {isDark.value ? <Sun size={16} /> : <Moon size={16} />}
       </button>
       {user === null ? (
-        <button type="button" class="quiet" onClick={() => openDialog(<SignInDialog />)}>
+        <button type="button" class="subtle" onClick={() => openDialog(<SignInDialog />)}>
           <LogIn size={16} aria-hidden="true" /> Sign in
         </button>
       ) : (
-        <button type="button" class="quiet" title="Sign out" onClick={() => void attempt(signOut)}>
+        <button type="button" class="subtle" title="Sign out" onClick={() => void attempt(signOut)}>
           {user} <LogOut size={16} aria-hidden="true" />
         </button>
       )}

@@ -30,7 +30,7 @@ export function pressShortcut(event: KeyboardEvent): void {
 
 export function KeysDialog() {
   return (
-    <Dialog title="Keys">
+    <Dialog title="Keyboard shortcuts">
       <dl class="details">
         {Object.entries(KEYS).map(([key, does]) => (
           <div key={key}>

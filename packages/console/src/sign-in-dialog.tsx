@@ -24,7 +24,8 @@ export function SignInDialog() {
         />
       </label>
       <p class="muted">
-        Equivalent to <code>addauth digest user:password</code>. ZooKeeper accepts any password; a wrong one shows only as denied permissions.
+        Equivalent to <code>addauth digest user:password</code>. ZooKeeper accepts any password; a wrong one shows only
+        as denied permissions.
       </p>
       <label class="field">
         Or a token

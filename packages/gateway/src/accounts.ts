@@ -1,4 +1,3 @@
-
 import { createHash } from "node:crypto";
 import { type ClientOptions, ZooKeeper } from "@vivarium/client";
 import { clientKeyOf, type Guest, type InsideNetwork } from "@vivarium/core/runtime";

@@ -21,3 +21,19 @@ test("a separate gateway forwards its caller's credentials to the admin port, an
   await ask(`Basic ${btoa("alice:secret")}`);
   assert.deepEqual(received, ["digest alice:secret"]);
 });
+
+test("failed admin commands map to HTTP statuses, including errors reported with status 200", async () => {
+  const caller = { address: "127.0.0.1", security: undefined };
+  for (const [adminStatus, status] of [
+    [200, 502],
+    [401, 403],
+    [403, 403],
+    [404, 404],
+    [429, 429],
+    [500, 502],
+  ] as const) {
+    const admin = new AdminServer(async () => ({ status: adminStatus, data: { error: "the reason" } }));
+    const running = admin.ask({ method: "GET", command: "history", query: {}, authorization: undefined, caller });
+    await assert.rejects(running, { status, message: /the reason/ });
+  }
+});

@@ -52,7 +52,8 @@ export class AdminServer {
   async ask(question: AdminQuestion): Promise<Record<string, unknown>> {
     const commands = this.#commands;
     if (commands === undefined) {
-      const detail = "This operation needs an admin server, and the gateway has none configured. See --admin in docs/http.md.";
+      const detail =
+        "This operation needs an admin server, and the gateway has none configured. See --admin in docs/http.md.";
       throw new Problem(501, detail, { members: { code: "NOADMIN" } });
     }
     const asking = typeof commands === "string" ? askOverHttp(commands, question) : askInProcess(commands, question);
@@ -89,7 +90,8 @@ async function askOverHttp(
 ): Promise<AdminAnswer> {
   const identity = identityOf(authorization);
   if (identity === undefined || !/^[!-~]+$/.test(identity.auth)) {
-    const detail = "This operation needs administrator credentials: a token, or a user name and password in ASCII without spaces.";
+    const detail =
+      "This operation needs administrator credentials: a token, or a user name and password in ASCII without spaces.";
     throw new Problem(401, detail, { members: { code: "NOAUTH" } });
   }
   const response = await fetch(`${url}/${command}?${new URLSearchParams(query)}`, {

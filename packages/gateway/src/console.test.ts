@@ -5,11 +5,11 @@ import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { type Bed, openBed, refusalOf } from "./testing/bed.ts";
 
-async function openBedWithConsole(t: TestContext, mayChange: boolean): Promise<Bed> {
+async function openBedWithConsole(t: TestContext, isWritable: boolean): Promise<Bed> {
   const folder = mkdtempSync(join(tmpdir(), "console-"));
   t.after(() => rmSync(folder, { recursive: true, force: true }));
   writeFileSync(join(folder, "index.html"), "<p>page</p>");
-  return openBed(t, { console: { folder, mayChange } });
+  return openBed(t, { console: { folder, isWritable } });
 }
 
 const ownPage = ({ gateway }: Bed) => ({ origin: `http://127.0.0.1:${gateway.port}` });
@@ -54,10 +54,33 @@ test("a signed-in user has the permissions of that identity until signing out", 
   assert.match(setCookie, /^vivarium-\d+=\S{40,}; Max-Age=\d+; Path=\/; HttpOnly; SameSite=Strict$/);
   const cookie = setCookie.replace(/;.*/, "");
   const who = async () => (await (await bed.ask("GET", "/v1/sign-in", { headers: { cookie } })).json()) as object;
-  assert.deepEqual(await who(), { user: "anna", certificate: null, isConnected: true, mayChange: true, ensembles: [] });
+  assert.deepEqual(await who(), {
+    user: "anna",
+    certificate: null,
+    isConnected: true,
+    isWritable: true,
+    ensembles: [],
+  });
   assert.equal(await (await bed.ask("GET", "/v1/nodes/own", { headers: { cookie } })).text(), "mine");
 
   await bed.ask("DELETE", "/v1/sign-in", { headers: { ...headers, cookie } });
-  assert.deepEqual(await who(), { user: null, certificate: null, isConnected: true, mayChange: true, ensembles: [] });
+  assert.deepEqual(await who(), { user: null, certificate: null, isConnected: true, isWritable: true, ensembles: [] });
   assert.equal((await bed.ask("GET", "/v1/nodes/own", { headers: { cookie } })).status, 401);
+});
+
+test("the console serves the smallest accepted encoding, and only hashed files are immutable", async (t) => {
+  const folder = mkdtempSync(join(tmpdir(), "console-"));
+  t.after(() => rmSync(folder, { recursive: true, force: true }));
+  for (const name of ["a.js", "a.js.gz", "a.js.br", "b-ABCD1234.js"]) writeFileSync(join(folder, name), "");
+  const bed = await openBed(t, { console: { folder, isWritable: false } });
+  const cases = [
+    ["a.js", "gzip, br", "br", "no-cache"],
+    ["a.js", "gzip", "gzip", "no-cache"],
+    ["a.js", "identity", null, "no-cache"],
+    ["b-ABCD1234.js", "gzip, br", null, "public, max-age=31536000, immutable"],
+  ] as const;
+  for (const [name, accepted, encoding, caching] of cases) {
+    const { headers } = await bed.ask("HEAD", `/console/${name}`, { headers: { "accept-encoding": accepted } });
+    assert.deepEqual([headers.get("content-encoding"), headers.get("cache-control")], [encoding, caching]);
+  }
 });

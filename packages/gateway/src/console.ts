@@ -16,7 +16,7 @@ export interface ConsoleOptions {
   /** The absolute path of the console's static files. */
   readonly folder: string;
   /** If false, the console is read-only for every user. */
-  readonly mayChange: boolean;
+  readonly isWritable: boolean;
   /** The name of this ensemble, and links to others. Default none. */
   readonly ensembles?: readonly NamedEnsemble[];
 }

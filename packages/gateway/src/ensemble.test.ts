@@ -24,10 +24,10 @@ test("the ensemble endpoints report server state, metrics, and clients with thei
   assert.deepEqual([servers.map(({ state }) => state), problems], [["standalone"], []]);
   assert.equal(servers[0]?.client, server.connectString);
 
-  const counted = await get<{ servers: { figures: Record<string, unknown> }[] }>("/v1/ensemble/figures");
-  assert.equal(counted.servers[0]?.figures["zk_ephemerals_count"], 1);
+  const counted = await get<{ servers: { metrics: Record<string, unknown> }[] }>("/v1/ensemble/metrics");
+  assert.equal(counted.servers[0]?.metrics["zk_ephemerals_count"], 1);
 
-  const { total, clients } = await get<Clients>("/v1/ensemble/clients?find=/mine");
+  const { total, clients } = await get<Clients>("/v1/ensemble/clients?search=/mine");
   assert.deepEqual([total, clients.length, clients[0]?.ephemerals], [1, 1, 1]);
   const one = await get<{ ephemerals: string[]; watches: string[] }>(`/v1/ensemble/clients/${clients[0]?.session}`);
   assert.deepEqual([one.ephemerals, one.watches], [["/mine"], []]);
@@ -45,7 +45,7 @@ test("paths from four-letter words are shown only to callers that may list their
   const session = sessionText(server.node("/open")?.stat.ephemeralOwner ?? 0n);
   const seenBy = async (headers: Record<string, string>) => {
     const get = async <T>(address: string) => (await (await ask("GET", address, { headers })).json()) as T;
-    const { total } = await get<Clients>("/v1/ensemble/clients?find=secr");
+    const { total } = await get<Clients>("/v1/ensemble/clients?search=secr");
     const one = await get<{ ephemerals: string[]; watches: string[] }>(`/v1/ensemble/clients/${session}`);
     return [total, one.ephemerals.sort(), one.watches];
   };
@@ -59,6 +59,18 @@ test("a caller whose session cannot be confirmed gets no four-letter word output
   const servers = new Servers({ connectString: server.connectString, tls: undefined, now: () => 0 });
   const [open, closed] = [await server.connect(), await server.connect()];
   await closed.close();
-  assert.equal((await servers.figures(open)).told.size, 1);
-  await assert.rejects(servers.figures(closed), { status: 503 });
+  assert.equal((await servers.metrics(open)).told.size, 1);
+  await assert.rejects(servers.metrics(closed), { status: 503 });
+});
+
+test("server paths are translated for a chroot, and paths outside it are hidden", () => {
+  const servers = new Servers({ connectString: "localhost:2181/app", tls: undefined, now: () => 0 });
+  assert.deepEqual([servers.there("/"), servers.there("/a")], ["/app", "/app/a"]);
+  assert.deepEqual(servers.here(["/app/a", "/application/b", "/other"]), ["/a"]);
+});
+
+test("a server's status has the response time under its documented key", async (t) => {
+  const bed = await openBed(t);
+  const { servers } = (await (await bed.ask("GET", "/v1/ensemble")).json()) as { servers: Record<string, unknown>[] };
+  assert.equal(typeof servers[0]?.["responseTimeMs"], "number");
 });

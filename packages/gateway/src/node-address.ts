@@ -20,7 +20,10 @@ export function pathOf(rest: string): string {
   try {
     return decodeURIComponent(rest);
   } catch {
-    throw new Problem(400, "The URL has invalid percent-encoding: write % as %25, and encode other characters as UTF-8.");
+    throw new Problem(
+      400,
+      "The URL has invalid percent-encoding: write % as %25, and encode other characters as UTF-8.",
+    );
   }
 }
 

@@ -30,7 +30,9 @@ export const StatSchema = z.object({
   version: z.int().describe("The number of changes to its data."),
   cversion: z.int().describe("The number of changes to its children."),
   aversion: z.int().describe("The number of changes to its ACL."),
-  ephemeralOwner: z.string().describe("The ID of the owning session in hexadecimal, or 0x0 if the node is not ephemeral."),
+  ephemeralOwner: z
+    .string()
+    .describe("The ID of the owning session in hexadecimal, or 0x0 if the node is not ephemeral."),
   dataLength: z.int().describe("Bytes."),
   numChildren: z.int(),
   pzxid: z.int().describe("The zxid of the last change to its children."),

@@ -175,3 +175,30 @@ test("a failed multi has a result code for each operation", async (t) => {
     ["OK", "NONODE", "RUNTIMEINCONSISTENCY"],
   );
 });
+
+test("a multi creates a sequential node and returns its path", async (t) => {
+  const bed = await openBed(t);
+  const operations = [
+    { op: "create", path: "/q" },
+    { op: "create", path: "/q/n-", sequential: true },
+  ];
+  const response = await bed.ask("POST", "/v1/multi", { body: JSON.stringify({ operations }) });
+  const { results } = (await response.json()) as { results: { path: string }[] };
+  assert.equal(results[1]?.path, "/q/n-0000000000");
+});
+
+test("weak ETags and lists match, and an unusable precondition never becomes an unconditional write", async (t) => {
+  const bed = await openBed(t);
+  const etag = (await bed.ask("PUT", "/v1/nodes/a", { body: "1" })).headers.get("etag") ?? "";
+  const cases: [method: string, url: string, headers: Record<string, string>, status: number][] = [
+    ["GET", "/v1/nodes/a", { "if-none-match": `"0.0", W/${etag}` }, 304],
+    ["PUT", "/v1/nodes/a", { "if-match": "garbage" }, 412],
+    ["PUT", "/v1/nodes/a", { "if-none-match": etag }, 412],
+    ["PUT", "/v1/nodes/missing", { "if-match": "*" }, 412],
+    ["DELETE", "/v1/nodes/a?recursive=true", { "if-match": etag }, 422],
+    ["PUT", "/v1/nodes/a", { "if-match": `W/${etag}` }, 204],
+  ];
+  for (const [method, url, headers, status] of cases) {
+    assert.equal((await bed.ask(method, url, { headers })).status, status, `${method} ${JSON.stringify(headers)}`);
+  }
+});

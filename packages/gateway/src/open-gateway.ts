@@ -139,7 +139,7 @@ export async function openGateway(options: GatewayOptions): Promise<Gateway> {
     shares,
     origins: { allowedOrigins: new Set(options.allowedOrigins) },
     limits: { maxBodyBytes, buffers: new BufferPool(options.maxBufferedBytes ?? 128 << 20, budget) },
-    onFault: (error, page) => faultLog.error("gateway: internal error; please report it", { page, error }),
+    onFault: (error, route) => faultLog.error("gateway: internal error; please report it", { route, error }),
   });
   const pages = pagesOf({
     accounts,

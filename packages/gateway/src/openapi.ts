@@ -25,7 +25,10 @@ const Problem = z.looseObject({
     .array(z.object({ path: z.string(), code: z.string() }))
     .optional()
     .describe("The result of each operation of a failed multi."),
-  mayHaveHappened: z.boolean().optional().describe("True if the server did not respond, so the change may have been applied."),
+  mayHaveHappened: z
+    .boolean()
+    .optional()
+    .describe("True if the server did not respond, so the change may have been applied."),
 });
 
 /** Generates the OpenAPI 3.1 document for a list of routes. */
@@ -42,7 +45,11 @@ export function openApiDocument(routes: readonly AnyRoute[]): object {
     components: {
       schemas: { Problem: schemaOf(Problem) },
       securitySchemes: {
-        digest: { type: "http", scheme: "basic", description: "A user name and password for ZooKeeper's digest scheme." },
+        digest: {
+          type: "http",
+          scheme: "basic",
+          description: "A user name and password for ZooKeeper's digest scheme.",
+        },
         token: { type: "http", scheme: "bearer", description: "A token for the token scheme." },
       },
     },
@@ -71,7 +78,7 @@ function operationOf({ summary, ofNode, address, query, headers = {}, body, answ
     ...(body === undefined ? {} : { requestBody: { required: body !== "bytes", content: bodyOf(body) } }),
     responses: {
       ...Object.fromEntries(Object.entries(answers).map(([status, answer]) => [status, responseOf(answer)])),
-      default: { description: "Refused.", content: { "application/problem+json": { schema: PROBLEM } } },
+      default: { description: "An error.", content: { "application/problem+json": { schema: PROBLEM } } },
     },
   };
 }

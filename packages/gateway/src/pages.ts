@@ -76,7 +76,7 @@ export function pagesOf(options: PagesOptions): Hono<Env> {
   );
   pages.route(
     "/",
-    contribPages({ accounts, sessions, reception, allowsJsonp, consoleMayChange: console?.mayChange !== false }),
+    contribPages({ accounts, sessions, reception, allowsJsonp, isConsoleWritable: console?.isWritable !== false }),
   );
   if (console !== undefined) pages.on("GET", ["/", "/console/*"], serve(consolePage(console)));
   const isPreflight = (c: Asking) =>
@@ -94,7 +94,7 @@ function pageOf(
   route: AnyRoute,
   { accounts, sessions, servers, admin, signIns, walks, logReads, console }: PagesOptions,
 ): Page {
-  const isForConsole = route.method === "GET" || route.isSafe === true || console?.mayChange !== false;
+  const isForConsole = route.method === "GET" || route.isSafe === true || console?.isWritable !== false;
   const defaults = checked(route.query, {}, "The query");
   return async (c, exchange, caller) => {
     const { url = "", headers } = c.env.incoming;
@@ -175,7 +175,9 @@ function missing(c: Asking): Problem {
     return new Problem(404, `No endpoint matches ${c.req.path}. See /v1/openapi.json for the available endpoints.`);
   }
   const allow = here.map(({ method }) => method).join(", ");
-  return new Problem(405, `Method ${c.req.method} is not allowed here. Allowed methods: ${allow}.`, { headers: { allow } });
+  return new Problem(405, `Method ${c.req.method} is not allowed here. Allowed methods: ${allow}.`, {
+    headers: { allow },
+  });
 }
 
 /** Converts a problem to a reply. NOAUTH for a caller without credentials becomes 401 with a challenge. */

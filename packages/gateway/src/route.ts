@@ -121,9 +121,7 @@ export const wholeNumber = (from: number, to: number) => z.coerce.number().int()
 export const consistency = z
   .enum(["local", "sync"])
   .default("local")
-  .describe(
-    "local: read from the connected server, which may be slightly stale. sync: sync with the leader first.",
-  );
+  .describe("local: read from the connected server, which may be slightly stale. sync: sync with the leader first.");
 
 /**
  * Runs a read with the requested consistency. The sync and the read are pipelined, because a session's requests are

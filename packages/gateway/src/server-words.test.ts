@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { isRefusal, readConnections, readDump, readFigures, readPathsBySession } from "./server-words.ts";
+import { isRefusal, parseMetrics, readConnections, readDump, readPathsBySession } from "./server-words.ts";
 
 test("cons output is parsed, and connections without a session are skipped", () => {
   const answer = ` /127.0.0.1:35658[1](queued=0,recved=7,sent=8,sid=0x1a2a97e6e8a0001,lop=PING,est=1798141058124,to=10000,lcxid=0x0,lzxid=0xffffffffffffffff,lresp=781,llat=0,minlat=0,avglat=1,maxlat=3)
@@ -13,12 +13,12 @@ test("cons output is parsed, and connections without a session are skipped", () 
     session: "0x1a2a97e6e8a0001",
     address: "127.0.0.1:35658",
     timeoutMs: 10_000,
-    connectedMs: 1798141058124,
+    connectedAtMs: 1798141058124,
     received: 7,
     sent: 8,
     queued: 0,
-    averageMs: 1,
-    longestMs: 3,
+    avgLatencyMs: 1,
+    maxLatencyMs: 3,
   });
   assert.equal(two?.address, "0:0:0:0:0:0:0:1:35660");
   assert.deepEqual(others, []);
@@ -60,7 +60,7 @@ test("wchc output, mntr output and whitelist errors are parsed", () => {
       ["0x1b", ["/b", "/c"]],
     ]),
   );
-  assert.deepEqual(readFigures("zk_version\t3.9.5\nzk_avg_latency\t0.5\nzk_x\t\n"), {
+  assert.deepEqual(parseMetrics("zk_version\t3.9.5\nzk_avg_latency\t0.5\nzk_x\t\n"), {
     zk_version: "3.9.5",
     zk_avg_latency: 0.5,
     zk_x: "",

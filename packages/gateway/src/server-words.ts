@@ -11,14 +11,14 @@ export interface ConnectedClient {
   readonly address: string;
   readonly timeoutMs: number;
   /** When the connection was established, as Unix time in milliseconds. */
-  readonly connectedMs: number;
+  readonly connectedAtMs: number;
   readonly received: number;
   readonly sent: number;
   /** The number of outstanding requests. */
   readonly queued: number;
   /** The average request latency. */
-  readonly averageMs: number;
-  readonly longestMs: number;
+  readonly avgLatencyMs: number;
+  readonly maxLatencyMs: number;
 }
 
 /** Whether the server refused to run the four-letter word. */
@@ -35,12 +35,12 @@ export function readConnections(answer: string): ConnectedClient[] {
       session: said["sid"],
       address,
       timeoutMs: Number(said["to"]),
-      connectedMs: Number(said["est"]),
+      connectedAtMs: Number(said["est"]),
       received: Number(said["recved"]),
       sent: Number(said["sent"]),
       queued: Number(said["queued"]),
-      averageMs: Number(said["avglat"]),
-      longestMs: Number(said["maxlat"]),
+      avgLatencyMs: Number(said["avglat"]),
+      maxLatencyMs: Number(said["maxlat"]),
     };
   });
 }
@@ -74,7 +74,7 @@ export function readPathsBySession(answer: string): Map<string, string[]> {
 }
 
 /** Parses `mntr`, converting numeric values to numbers. */
-export function readFigures(answer: string): Record<string, number | string> {
+export function parseMetrics(answer: string): Record<string, number | string> {
   const rows = [...answer.matchAll(/^(\w+)\t(.*)$/gm)].map(([, name = "", text = ""]) => {
     const number = Number(text);
     return [name, text === "" || Number.isNaN(number) ? text : number] as const;

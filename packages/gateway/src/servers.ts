@@ -14,9 +14,9 @@ import {
   type ConnectedClient,
   type Dump,
   isRefusal,
+  parseMetrics,
   readConnections,
   readDump,
-  readFigures,
   readPathsBySession,
 } from "./server-words.ts";
 
@@ -43,12 +43,12 @@ const DISCONNECTED = {
   server: null,
   address: null,
   timeoutMs: null,
-  connectedMs: null,
+  connectedAtMs: null,
   received: null,
   sent: null,
   queued: null,
-  averageMs: null,
-  longestMs: null,
+  avgLatencyMs: null,
+  maxLatencyMs: null,
 };
 
 /**
@@ -170,8 +170,8 @@ export class Servers {
     });
   }
 
-  figures(zk: ZooKeeper): Promise<Told<Record<string, number | string>>> {
-    return this.#ask(zk, "mntr", readFigures);
+  metrics(zk: ZooKeeper): Promise<Told<Record<string, number | string>>> {
+    return this.#ask(zk, "mntr", parseMetrics);
   }
 
   /** Returns each server's watched paths by session. */

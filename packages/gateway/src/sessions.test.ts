@@ -13,7 +13,11 @@ test("an ephemeral node exists as long as its session", async (t) => {
   const bed = await openBed(t);
   const id = await openSession(bed);
   const headers = { "zookeeper-session": id };
-  assert.equal((await bed.ask("PUT", "/v1/nodes/me?kind=ephemeral")).status, 422, "the shared session must not own ephemeral nodes");
+  assert.equal(
+    (await bed.ask("PUT", "/v1/nodes/me?kind=ephemeral")).status,
+    422,
+    "the shared session must not own ephemeral nodes",
+  );
   assert.equal((await bed.ask("PUT", "/v1/nodes/me?kind=ephemeral", { headers })).status, 201);
   assert.equal((await bed.ask("PUT", `/v1/sessions/${id}`)).status, 204);
   assert.equal((await bed.ask("GET", "/v1/nodes/me")).status, 200);

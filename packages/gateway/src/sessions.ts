@@ -41,7 +41,8 @@ export interface SessionLimits {
 
 /** The error for a request that names an unknown or expired session. */
 export function sessionOver(): Problem {
-  const detail = "The session does not exist. If it has expired, its ephemeral nodes have been deleted. Open a new session.";
+  const detail =
+    "The session does not exist. If it has expired, its ephemeral nodes have been deleted. Open a new session.";
   return new Problem(410, detail, { members: { code: "SESSIONEXPIRED" } });
 }
 

@@ -36,9 +36,9 @@ export const dataSteps = {
       ["YAML", "a: 1\na: 2", /unique/, "a: 1"],
       ["XML", "<a></b>", /line 1/, "<a/>"],
       ["Properties", "a=\\u12", /four/, "a=1"],
-      ["Base64", "!", /no Base64/, "aGk=", "hi"],
+      ["Base64", "!", /Invalid Base64/, "aGk=", "hi"],
     ]) {
-      await page.getByLabel("Shown as").selectOption(form);
+      await page.getByLabel("Format").selectOption(form);
       await edit(page);
       await type(page, wrong);
       await region(page, "Data").getByRole("status").getByText(message).waitFor();
@@ -94,7 +94,7 @@ export const dataSteps = {
     await putPrivate(gateway, "/safe/own", "anna");
     await open(page, gateway, "/nodes/safe");
     await move(page, "/vault");
-    await page.getByText("Nothing was done: /safe/own is not for you").waitFor();
+    await page.getByText("Nothing was changed: /safe/own is not readable").waitFor();
     await confirm(page, "Cancel");
     await signIn(page, { User: "anna", Password: "pass" });
     await move(page, "/vault");
@@ -113,10 +113,10 @@ export const dataSteps = {
     assert.equal((await sendToGateway(gateway, "GET", "/history/vault/own")).status, 401);
     await sendToGateway(gateway, "DELETE", "/nodes/vault/own");
     await open(page, gateway, "/nodes/vault/own");
-    await page.getByText("There is no such node").waitFor();
+    await page.getByText("Node does not exist").waitFor();
     await button(page, "History").click();
     await button(page, "Deleted").first().click();
-    await button(page, "Bring this back").click();
+    await button(page, "Restore this version").click();
     await region(page, "Data").getByText("gold").waitFor();
     assert.equal(await read(gateway, "/vault/own"), 401);
   },
@@ -126,9 +126,9 @@ export const dataSteps = {
     await open(page, gateway, "/nodes/shut");
     await edit(page, "Permissions");
     await page.getByLabel("read", { exact: true }).uncheck();
-    await page.getByLabel("also of all below").check();
+    await page.getByLabel("Apply recursively").check();
     await button(page, "Save").click();
-    await page.getByText("also of 2 nodes below").waitFor();
+    await page.getByText("including 2 descendants").waitFor();
     assert.equal((await sendToGateway(gateway, "GET", "/nodes/shut/a/b", { headers: basicAuth("anna") })).status, 403);
   },
 
@@ -155,12 +155,12 @@ export const dataSteps = {
     await edit(page);
     await type(page, "mine");
     for (const [link, message, name] of [
-      [toGateway, "The gateway does not answer. What", "first"],
-      [toServer, "No server answers the gateway", "second"],
+      [toGateway, "The gateway is unreachable. The data", "first"],
+      [toServer, "The gateway cannot reach any server", "second"],
     ]) {
       link.down();
       await page.getByText(message).waitFor();
-      await button(page, "Read again").click();
+      await button(page, "Reload").click();
       await put(gateway, `/${name}`);
       link.up();
       await row(page, name).waitFor();

@@ -59,8 +59,8 @@ export const operatorSteps = {
     await page.getByText("1 session", { exact: true }).waitFor();
     await page.getByRole("table").getByRole("button").click();
     await region(page, "Session").getByRole("list").last().getByRole("link", { name: "/dead/b/" }).waitFor();
-    await button(page, "End this session").click();
-    await confirm(page, "End it");
+    await button(page, "Close this session").click();
+    await confirm(page, "Close session");
     assert.deepEqual(
       (await waits).map(({ value }) => value?.status),
       [410, 200],
@@ -147,19 +147,19 @@ export const operatorSteps = {
     const [one, other] = await ensemble.followers();
     const card = ({ sid }) => region(page, `Server ${sid}`);
     await card(one)
-      .getByText(/Behind by\s*\d/)
+      .getByText(/Lag\s*\d/)
       .waitFor();
     await button(card(one), "Remove").click();
     await confirm(page, "Remove");
     await page.getByText(`Server ${one.sid} has left.`).waitFor();
     await button(page, "Add a server").click();
-    await page.getByLabel("Its line").fill(ensemble.lineOf(one));
+    await page.getByLabel("Server specification").fill(ensemble.lineOf(one));
     await confirm(page, "Add");
     await page.getByText(`Server ${one.sid} has joined.`).waitFor();
-    await button(card(other), "Let it lead").click();
-    await confirm(page, "Hand over");
+    await button(card(other), "Make leader").click();
+    await confirm(page, "Transfer leadership");
     await card(other).getByText("leader").waitFor();
-    await page.getByLabel("Figure", { exact: true }).fill("znode_count");
+    await page.getByLabel("Metric", { exact: true }).fill("znode_count");
     await page.getByRole("cell", { name: "zk_znode_count" }).waitFor();
     await assertAccessible(page, axe, "three servers");
     await page.getByRole("combobox", { name: "Ensemble" }).selectOption("alone");
@@ -170,12 +170,12 @@ export const operatorSteps = {
     await put(gateway, "/small/child", "a: 1");
     await page.setViewportSize({ width: 400, height: 800 });
     await open(page, gateway, "/nodes/small");
-    await button(page, "Dark").click();
+    await button(page, "Dark theme").click();
     await region(page, "Children").waitFor();
     const readySelectors = {
       n: "dialog",
-      m: ".extent",
-      Delete: ".extent",
+      m: ".subtree-preview",
+      Delete: ".subtree-preview",
       "?": "kbd",
       h: ".change",
       2: ".search",

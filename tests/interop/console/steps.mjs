@@ -17,7 +17,7 @@ export const steps = {
     await fetch(`${gateway.base}/v1/nodes/live/b`, { method: "DELETE" });
     await row(page, "b").waitFor({ state: "detached" });
     await fetch(`${gateway.base}/v1/nodes/live/a`, { method: "DELETE" });
-    await page.getByText("There is no such node").waitFor();
+    await page.getByText("Node does not exist").waitFor();
   },
 
   async "an edit does not silently overwrite a concurrent change"({ page, gateway }) {
@@ -33,9 +33,9 @@ export const steps = {
     await data.getByRole("button", { name: "Edit" }).click();
     await type(page, '{"a":3}');
     await put(gateway, "/edit", '{"a":"theirs"}');
-    await page.getByText("Somebody else has changed this node").waitFor();
+    await page.getByText("Another client changed this node").waitFor();
     assert.ok(await button(page, "Save").isDisabled());
-    await button(page, "Keep mine").click();
+    await button(page, "Keep my changes").click();
     await button(page, "Save").click();
     await until("the save", async () => (await read(gateway, "/edit")) === '{"a":3}');
   },
@@ -46,7 +46,7 @@ export const steps = {
     await page.getByText("00000000 00 ff 41").waitFor();
     await page.getByRole("region", { name: "Data" }).getByRole("button", { name: "Edit" }).click();
     await type(page, "00 zz");
-    await page.getByText('"zz" is no byte').waitFor();
+    await page.getByText('"zz" is not a byte').waitFor();
     assert.ok(await button(page, "Save").isDisabled());
     await type(page, "00 fe");
     await button(page, "Save").click();
@@ -92,8 +92,8 @@ export const steps = {
     await open(page, gateway, "/nodes/many/a");
     await row(page, "b").click({ modifiers: ["Control"] });
     await row(page, "d").click({ modifiers: ["Control"] });
-    await page.getByText("2 nodes picked").waitFor();
-    await page.locator(".picked-bar").getByRole("button", { name: "Delete" }).click();
+    await page.getByText("2 nodes selected").waitFor();
+    await page.locator(".selection-bar").getByRole("button", { name: "Delete" }).click();
     await page.getByRole("dialog").getByRole("button", { name: "Delete" }).click();
     await row(page, "b").waitFor({ state: "detached" });
     const { children } = await (await fetch(`${gateway.base}/v1/children/many`)).json();
@@ -114,7 +114,7 @@ export const steps = {
     await permissions.getByRole("button", { name: "Save" }).click();
     await permissions.getByText("anna:").waitFor();
     await page.getByTitle("Sign out").click();
-    await page.getByText("Not for you").waitFor();
+    await page.getByText("Permission denied").waitFor();
     assert.equal(await read(gateway, "/secret"), 401);
   },
 
@@ -140,7 +140,7 @@ export const steps = {
     await put(gateway, "/tree/a", "2");
     await button(page, "Import").click();
     await page.getByLabel("A file").setInputFiles(file);
-    await page.getByText("2 new nodes, 1 with other data here, 1 the same.").waitFor();
+    await page.getByText("2 new nodes, 1 with different data, 1 unchanged.").waitFor();
     await page.getByLabel("Overwrite").check();
     await page.getByRole("dialog").getByRole("button", { name: "Import" }).click();
     await until("the import", async () => (await read(gateway, "/tree/a")) === "1");
@@ -153,12 +153,12 @@ export const steps = {
     await fetch(`${gateway.base}/v1/nodes/worker-7?kind=ephemeral`, { method: "PUT", headers });
     await fetch(`${gateway.base}/v1/locks/leader`, { method: "POST", headers });
     await open(page, gateway, "/clients/");
-    await page.getByRole("searchbox", { name: "Find" }).fill("worker-7");
+    await page.getByRole("searchbox", { name: "Search sessions" }).fill("worker-7");
     await page.getByText("1 session", { exact: true }).waitFor();
     await page.getByRole("table").getByRole("button").click();
     await page.getByRole("region", { name: "Session" }).getByRole("link", { name: "/worker-7" }).waitFor();
     await open(page, gateway, "/locks/");
-    await page.getByRole("region", { name: "/leader" }).getByText("nobody waits").waitFor();
+    await page.getByRole("region", { name: "/leader" }).getByText("no waiters").waitFor();
   },
 
   async "old and deleted data is restored from the history"({ page, server, gateway }) {
@@ -169,12 +169,12 @@ export const steps = {
     const history = page.getByRole("region", { name: "History" });
     if (server.name === "apache") return history.getByText("Unknown command: history").waitFor();
     await history.getByRole("button", { name: "Changed" }).last().click();
-    await button(page, "Bring this back").click();
+    await button(page, "Restore this version").click();
     await until("the old data", async () => (await read(gateway, "/past")) === "second");
     await fetch(`${gateway.base}/v1/nodes/past`, { method: "DELETE" });
-    await page.getByText("There is no such node").waitFor();
+    await page.getByText("Node does not exist").waitFor();
     await history.getByRole("button", { name: "Deleted" }).click();
-    await button(page, "Bring this back").click();
+    await button(page, "Restore this version").click();
     await until("the node", async () => (await read(gateway, "/past")) === "second");
   },
 
@@ -215,11 +215,11 @@ export const steps = {
     await open(page, gateway, "/nodes/cut");
     await page.getByText("before").waitFor();
     await gateway.stop();
-    await page.getByText("The gateway does not answer").waitFor();
+    await page.getByText("The gateway is unreachable").waitFor();
     await gateway.start();
     await put(gateway, "/cut", "after");
     await page.getByText("after", { exact: true }).waitFor();
-    await page.getByText("The gateway does not answer").waitFor({ state: "detached" });
+    await page.getByText("The gateway is unreachable").waitFor({ state: "detached" });
   },
 
   async "a read-only console offers no changes"({ page, gateway, startGateway }) {

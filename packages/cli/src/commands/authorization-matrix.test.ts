@@ -224,7 +224,7 @@ const GATEWAY_ROUTES: Record<string, Expectation> = {
   "DELETE /v1/locks/*": { rule: client, inSession: true, url: at("/v1/locks"), status: 409, refusedStatus: [410] },
 
   "GET /v1/ensemble": { rule: client },
-  "GET /v1/ensemble/figures": { rule: client },
+  "GET /v1/ensemble/metrics": { rule: client },
   "GET /v1/ensemble/clients": { rule: whereWordsAreOpen, refusedStatus: [200] },
   "GET /v1/ensemble/clients/:session": {
     rule: whereWordsAreOpen,

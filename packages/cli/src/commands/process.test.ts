@@ -83,7 +83,7 @@ test("through the gateway an anonymous caller reads node history, and only an ad
     fetch(`${gateway}${address}`, { method, ...more });
   const { id } = (await (await ask("POST", "/v1/sessions", { body: "{}" })).json()) as { id: string };
   await ask("PUT", "/v1/nodes/stuck?kind=ephemeral", { headers: { "zookeeper-session": id } });
-  const answer = await ask("GET", "/v1/ensemble/clients?find=/stuck");
+  const answer = await ask("GET", "/v1/ensemble/clients?search=/stuck");
   const { clients } = (await answer.json()) as { clients: { session: string }[] };
   const history = (await (await ask("GET", "/v1/history/stuck")).json()) as {
     changes: { what: string; session: string }[];

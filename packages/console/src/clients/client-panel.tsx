@@ -27,17 +27,15 @@ export function ClientPanel({ session, onClose }: { readonly session: string; re
     <section class="panel" aria-label="Session">
       <header>
         <h2 class="mono">{session}</h2>
-        <span class="space" />
-        <button type="button" class="quiet" aria-label="Close" onClick={onClose}>
+        <span class="spacer" />
+        <button type="button" class="subtle" aria-label="Close" onClick={onClose}>
           <X size={14} />
         </button>
       </header>
       {problem !== undefined && <p class="problem">{problem}</p>}
       {value !== undefined && (
         <>
-          {value.timeoutMs !== null && (
-            <p class="hint">Session timeout: {value.timeoutMs / 1000} s</p>
-          )}
+          {value.timeoutMs !== null && <p class="hint">Session timeout: {value.timeoutMs / 1000} s</p>}
           <Paths title="Ephemeral nodes" paths={value.ephemerals} />
           <Paths title="Watches" paths={value.watches} />
           {value.problems.map((each) => (
@@ -45,7 +43,7 @@ export function ClientPanel({ session, onClose }: { readonly session: string; re
               {each}
             </p>
           ))}
-          {visitor.value.mayChange && (
+          {visitor.value.isWritable && (
             <button
               type="button"
               class="danger"
@@ -66,7 +64,7 @@ function Paths({ title, paths }: { readonly title: string; readonly paths: reado
       <h3>
         {title} <span class="muted">{paths.length === 0 ? "none" : paths.length.toLocaleString("en")}</span>
       </h3>
-      <ul class="found short">
+      <ul class="item-list scrollable">
         {paths.map((path) => (
           <li key={path}>
             <a href={linkToNode(path)}>{path}</a>

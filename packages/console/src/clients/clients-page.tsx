@@ -10,10 +10,10 @@ export interface Client {
   readonly server: string | null;
   readonly address: string | null;
   readonly timeoutMs: number | null;
-  readonly connectedMs: number | null;
+  readonly connectedAtMs: number | null;
   readonly received: number | null;
-  readonly averageMs: number | null;
-  readonly longestMs: number | null;
+  readonly avgLatencyMs: number | null;
+  readonly maxLatencyMs: number | null;
   readonly ephemerals: number;
 }
 
@@ -27,10 +27,10 @@ const EVERY_MS = 3000;
 
 /** Lists the client sessions of the ensemble with their connection statistics. */
 export function ClientsPage() {
-  const [find, setFind] = useState("");
+  const [search, setSearch] = useState("");
   const [chosen, setChosen] = useState<string>();
-  const { value, problem } = usePolled(find, EVERY_MS, async (signal) => {
-    const response = await ask("GET", "/v1/ensemble/clients", { query: { find }, signal });
+  const { value, problem } = usePolled(search, EVERY_MS, async (signal) => {
+    const response = await ask("GET", "/v1/ensemble/clients", { query: { search }, signal });
     return (await response.json()) as Answer;
   });
   const problems = problem === undefined ? (value?.problems ?? []) : [problem];
@@ -39,13 +39,13 @@ export function ClientsPage() {
       <div class="page-head">
         <h1>Clients</h1>
         <span class="muted">{value === undefined ? "" : countText(value.total, "session")}</span>
-        <span class="space" />
+        <span class="spacer" />
         <input
           type="search"
-          aria-label="Find"
+          aria-label="Search sessions"
           placeholder="Address, session or node"
-          value={find}
-          onInput={({ currentTarget }) => setFind(currentTarget.value.trim())}
+          value={search}
+          onInput={({ currentTarget }) => setSearch(currentTarget.value.trim())}
         />
       </div>
       {problems.map((each) => (
@@ -85,25 +85,27 @@ function Table({ clients, chosen, onChoose }: TableProps) {
           </tr>
         </thead>
         <tbody>
-          {clients.map(({ session, server, address, connectedMs, received, averageMs, longestMs, ephemerals }) => (
-            <tr key={session} class={session === chosen ? "current" : ""}>
-              <td>
-                <button type="button" class="link" onClick={() => onChoose(session)}>
-                  {address ?? "not connected"}
-                </button>
-              </td>
-              <td class="mono">{session}</td>
-              <td>{server ?? "–"}</td>
-              <td title={connectedMs === null ? "" : timeText(connectedMs)}>
-                {connectedMs === null ? "–" : agoText(connectedMs, Date.now())}
-              </td>
-              <td class="number">{received?.toLocaleString("en") ?? "–"}</td>
-              <td class="number" title={`Maximum latency: ${longestMs ?? 0} ms`}>
-                {averageMs === null ? "–" : `${averageMs} ms`}
-              </td>
-              <td class="number">{ephemerals.toLocaleString("en")}</td>
-            </tr>
-          ))}
+          {clients.map(
+            ({ session, server, address, connectedAtMs, received, avgLatencyMs, maxLatencyMs, ephemerals }) => (
+              <tr key={session} class={session === chosen ? "current" : ""}>
+                <td>
+                  <button type="button" class="link" onClick={() => onChoose(session)}>
+                    {address ?? "not connected"}
+                  </button>
+                </td>
+                <td class="mono">{session}</td>
+                <td>{server ?? "–"}</td>
+                <td title={connectedAtMs === null ? "" : timeText(connectedAtMs)}>
+                  {connectedAtMs === null ? "–" : agoText(connectedAtMs, Date.now())}
+                </td>
+                <td class="number">{received?.toLocaleString("en") ?? "–"}</td>
+                <td class="number" title={`Maximum latency: ${maxLatencyMs ?? 0} ms`}>
+                  {avgLatencyMs === null ? "–" : `${avgLatencyMs} ms`}
+                </td>
+                <td class="number">{ephemerals.toLocaleString("en")}</td>
+              </tr>
+            ),
+          )}
         </tbody>
       </table>
     </div>

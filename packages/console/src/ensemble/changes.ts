@@ -1,4 +1,3 @@
-
 interface Member {
   readonly id: number | null;
   readonly state: string;

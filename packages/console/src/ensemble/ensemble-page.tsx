@@ -1,13 +1,12 @@
-
 import { ask } from "../gateway/ask.ts";
 import { visitor } from "../gateway/visitor.ts";
 import { openDialog } from "../parts/dialog.tsx";
 import { agoText, clockText, sizeText, timeText } from "../parts/texts.ts";
 import { usePolled } from "../parts/use-polled.ts";
 import { changesBetween } from "./changes.ts";
-import { FiguresTable } from "./figures-table.tsx";
 import { type Counted, History, type Measure } from "./history.ts";
 import { JoinDialog, LeadDialog, LeaveDialog } from "./member-dialogs.tsx";
+import { MetricsTable } from "./metrics-table.tsx";
 import { Plot } from "./plot.tsx";
 
 interface Server {
@@ -53,7 +52,7 @@ const plots: readonly { title: string; measure: Measure; text: (value: number) =
   { title: "Fsync latency", measure: { average: "fsynctime" }, text: milliseconds },
   { title: "Outstanding requests", measure: { now: "zk_outstanding_requests" }, text: whole },
   { title: "Nodes", measure: { now: "zk_znode_count" }, text: whole },
-  { title: "Data", measure: { now: "zk_approximate_data_size" }, text: sizeText },
+  { title: "Data size", measure: { now: "zk_approximate_data_size" }, text: sizeText },
 ];
 
 /**
@@ -65,23 +64,23 @@ export function EnsemblePage() {
     note(now);
     return now;
   });
-  const figures = usePolled("figures", EVERY_MS, async (signal) => {
-    const counted = (await (await ask("GET", "/v1/ensemble/figures", { signal })).json()) as Counted &
+  const metrics = usePolled("metrics", EVERY_MS, async (signal) => {
+    const counted = (await (await ask("GET", "/v1/ensemble/metrics", { signal })).json()) as Counted &
       Pick<View, "problems">;
     history.add(counted);
     return counted;
   });
   const version = view.value?.version ?? 0;
-  const mayChange = visitor.value.mayChange && version > 0;
-  const problems = [view.problem, ...(view.value?.problems ?? []), ...(figures.value?.problems ?? [])];
+  const isWritable = visitor.value.isWritable && version > 0;
+  const problems = [view.problem, ...(view.value?.problems ?? []), ...(metrics.value?.problems ?? [])];
   return (
     // biome-ignore lint/a11y/noNoninteractiveTabindex: a scrollable region without focusable content needs keyboard focus
     <main tabIndex={0}>
       <div class="page-head">
         <h1>Ensemble</h1>
         {version > 0 && <span class="muted">config version 0x{version.toString(16)}</span>}
-        <span class="space" />
-        {mayChange && (
+        <span class="spacer" />
+        {isWritable && (
           <button type="button" onClick={() => openDialog(<JoinDialog version={version} />)}>
             Add a server
           </button>
@@ -97,12 +96,12 @@ export function EnsemblePage() {
       )}
       <div class="cards servers">
         {view.value?.servers.map((server) => (
-          <ServerCard key={server.client ?? server.id} server={server} version={mayChange ? version : undefined} />
+          <ServerCard key={server.client ?? server.id} server={server} version={isWritable ? version : undefined} />
         ))}
       </div>
       {seen.changes.length > 0 && (
         <section class="panel below" aria-label="Changes">
-          <ul class="found events">
+          <ul class="item-list events">
             {seen.changes.map(({ atMs, text }) => (
               <li key={`${atMs} ${text}`}>
                 <time class="muted">{clockText(atMs)}</time> {text}
@@ -112,12 +111,12 @@ export function EnsemblePage() {
         </section>
       )}
       <div class="cards plots">
-        {figures.value !== undefined &&
+        {metrics.value !== undefined &&
           plots.map(({ title, measure, text }) => (
             <Plot key={title} title={title} times={history.times} lines={history.lines(measure)} text={text} />
           ))}
       </div>
-      {figures.value !== undefined && <FiguresTable servers={figures.value.servers} />}
+      {metrics.value !== undefined && <MetricsTable servers={metrics.value.servers} />}
     </main>
   );
 }
@@ -127,19 +126,19 @@ function ServerCard({ server, version }: { readonly server: Server; readonly ver
   const { id, role, state, isServing, client, zxid, epoch, lag, responseTimeMs, lastContactMs, problem } = server;
   const name = id === null ? (client ?? "Server") : `Server ${id}`;
   const rows: [string, string | null][] = [
-    ["Clients", id === null ? null : (client ?? "unknown")],
+    ["Client address", id === null ? null : (client ?? "unknown")],
     ["Voting", role === null ? null : role === "participant" ? "yes" : "no"],
     ["Last zxid", zxid === null ? null : `0x${zxid.toString(16)}, epoch ${epoch}`],
-    ["Lag", lag === null || state === "leader" ? null : `${whole(lag)} changes`],
-    ["Response time", answerMs === null ? null : `${answerMs} ms`],
-    ["Last contact", answerMs !== null || lastContactMs === null ? null : agoText(lastContactMs, Date.now())],
+    ["Lag", lag === null || state === "leader" ? null : `${whole(lag)} transactions`],
+    ["Response time", responseTimeMs === null ? null : `${responseTimeMs} ms`],
+    ["Last contact", responseTimeMs !== null || lastContactMs === null ? null : agoText(lastContactMs, Date.now())],
   ];
   return (
     <section class="panel" aria-label={name}>
       <header>
         <h2>{name}</h2>
-        <span class="space" />
-        <span class={`tag ${isServing ? (state === "follower" || state === "observer" ? "" : "main") : "danger"}`}>
+        <span class="spacer" />
+        <span class={`tag ${isServing ? (state === "follower" || state === "observer" ? "" : "primary") : "danger"}`}>
           {state}
         </span>
       </header>
@@ -160,11 +159,11 @@ function ServerCard({ server, version }: { readonly server: Server; readonly ver
       {id !== null && version !== undefined && (
         <footer>
           {state === "follower" && (
-            <button type="button" class="quiet" onClick={() => openDialog(<LeadDialog id={id} version={version} />)}>
+            <button type="button" class="subtle" onClick={() => openDialog(<LeadDialog id={id} version={version} />)}>
               Make leader
             </button>
           )}
-          <button type="button" class="quiet" onClick={() => openDialog(<LeaveDialog id={id} version={version} />)}>
+          <button type="button" class="subtle" onClick={() => openDialog(<LeaveDialog id={id} version={version} />)}>
             Remove
           </button>
         </footer>

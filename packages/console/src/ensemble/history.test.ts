@@ -2,9 +2,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type Counted, History } from "./history.ts";
 
-const at = (atMs: number, ...figures: Record<string, number>[]): Counted => ({
-  atMs,
-  servers: figures.map((each, nth) => ({ client: null, id: nth + 1, figures: each })),
+const at = (timestampMs: number, ...metrics: Record<string, number>[]): Counted => ({
+  timestampMs,
+  servers: metrics.map((each, nth) => ({ client: null, id: nth + 1, metrics: each })),
 });
 
 test("samples become gauge, rate and average series, and a server restart leaves a gap", () => {

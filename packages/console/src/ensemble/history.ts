@@ -2,11 +2,11 @@
 
 export interface Counted {
   /** Unix time in milliseconds. */
-  readonly atMs: number;
+  readonly timestampMs: number;
   readonly servers: readonly {
     readonly client: string | null;
     readonly id: number | null;
-    readonly figures: Readonly<Record<string, number | string>>;
+    readonly metrics: Readonly<Record<string, number | string>>;
   }[];
 }
 
@@ -35,13 +35,13 @@ export class History {
   }
 
   add(counted: Counted): void {
-    if (counted.atMs === this.#all.at(-1)?.atMs) return;
+    if (counted.timestampMs === this.#all.at(-1)?.timestampMs) return;
     this.#all = [...this.#all.slice(1 - this.#limit), counted];
   }
 
   /** The time of each sample, as Unix time in seconds. */
   get times(): number[] {
-    return this.#all.map(({ atMs }) => atMs / 1000);
+    return this.#all.map(({ timestampMs }) => timestampMs / 1000);
   }
 
   /** Returns one series for each server that appears in any sample. */
@@ -57,19 +57,19 @@ export class History {
 const nameOf = ({ client, id }: Counted["servers"][number]): string => (id === null ? (client ?? "") : `Server ${id}`);
 
 function measured(measure: Measure, name: string, counted: Counted, before: Counted | undefined): number | null {
-  const read = (from: Counted | undefined, figure: string): number | null => {
-    const value = from?.servers.find((server) => nameOf(server) === name)?.figures[figure];
+  const read = (from: Counted | undefined, metric: string): number | null => {
+    const value = from?.servers.find((server) => nameOf(server) === name)?.metrics[metric];
     return typeof value === "number" ? value : null;
   };
   if ("now" in measure) return read(counted, measure.now);
   /** Returns null if the counter has decreased, which means that the server restarted. */
-  const growth = (figure: string): number | null => {
-    const [now, then] = [read(counted, figure), read(before, figure)];
+  const growth = (metric: string): number | null => {
+    const [now, then] = [read(counted, metric), read(before, metric)];
     return now === null || then === null || now < then ? null : now - then;
   };
   if ("rate" in measure) {
     const grown = growth(measure.rate);
-    return grown === null || before === undefined ? null : (grown * 1000) / (counted.atMs - before.atMs);
+    return grown === null || before === undefined ? null : (grown * 1000) / (counted.timestampMs - before.timestampMs);
   }
   const [count, sum] = [growth(`zk_cnt_${measure.average}`), growth(`zk_sum_${measure.average}`)];
   return count === null || sum === null || count === 0 ? null : sum / count;

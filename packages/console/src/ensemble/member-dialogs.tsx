@@ -32,7 +32,8 @@ export function JoinDialog({ version }: Pick<MemberProps, "version">) {
         />
       </label>
       <p class="muted">
-        Start the server first, with a configuration that lists it and the current members. An existing ID updates that member.
+        Start the server first, with a configuration that lists it and the current members. An existing ID updates that
+        member.
       </p>
     </Dialog>
   );
@@ -42,9 +43,7 @@ export function LeaveDialog({ id, version }: MemberProps) {
   const submit = () => change({ version, leaving: [id] }, `Server ${id} was removed.`);
   return (
     <Dialog title={`Remove server ${id}?`} action="Remove" isDangerous onSubmit={submit}>
-      <p>
-        The ensemble will need a majority of the remaining voters to be running. Stop the server after removing it.
-      </p>
+      <p>The ensemble will need a majority of the remaining voters to be running. Stop the server after removing it.</p>
     </Dialog>
   );
 }

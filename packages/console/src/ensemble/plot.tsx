@@ -1,4 +1,3 @@
-
 import { useEffect, useRef } from "preact/hooks";
 import type UPlot from "uplot";
 import { clockText } from "../parts/texts.ts";
@@ -19,13 +18,13 @@ export interface PlotProps {
 
 /** A time-series chart with one line per server. The legend repeats the latest values as text for screen readers. */
 export function Plot({ title, times, lines, text }: PlotProps) {
-  const figure = useRef<HTMLElement>(null);
+  const container = useRef<HTMLElement>(null);
   const plot = useRef<UPlot>(undefined);
   const data = [times, ...lines.map(({ values }) => values)] as UPlot.AlignedData;
   const latest = useRef(data);
   latest.current = data;
   useEffect(() => {
-    const box = figure.current;
+    const box = container.current;
     if (box === null) return undefined;
     let isOver = false;
     const draw = async () => {
@@ -49,7 +48,7 @@ export function Plot({ title, times, lines, text }: PlotProps) {
     <section class="panel" aria-label={title}>
       <header>
         <h2>{title}</h2>
-        <span class="space" />
+        <span class="spacer" />
         <ul class="legend">
           {lines.map(({ name, values }, nth) => {
             const last = values.at(-1) ?? null;
@@ -62,7 +61,7 @@ export function Plot({ title, times, lines, text }: PlotProps) {
           })}
         </ul>
       </header>
-      <figure class="plot" ref={figure} aria-hidden="true" />
+      <div class="plot" ref={container} aria-hidden="true" />
     </section>
   );
 }

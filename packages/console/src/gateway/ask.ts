@@ -12,8 +12,8 @@ export interface Asking {
 }
 
 /** A failed request. `message` is for display, and `code` is for program logic. */
-export class Refusal extends Error {
-  override readonly name = "Refusal";
+export class GatewayError extends Error {
+  override readonly name = "GatewayError";
   readonly status: number;
   /** The error code, such as "NONODE", or "" if the response has none. */
   readonly code: string;
@@ -54,16 +54,20 @@ async function reached(address: string, init: RequestInit): Promise<Response> {
   } catch (error) {
     if ((error as Error).name === "AbortError") throw error;
     isReachable.value = false;
-    throw new Refusal(0, "The gateway is unreachable.", "UNREACHABLE");
+    throw new GatewayError(0, "The gateway is unreachable.", "UNREACHABLE");
   }
 }
 
-async function refusalOf(response: Response): Promise<Refusal> {
+async function refusalOf(response: Response): Promise<GatewayError> {
   const problem = (await response.json().catch(() => ({}))) as { detail?: string; code?: string };
-  return new Refusal(response.status, problem.detail ?? `The gateway responded with status ${response.status}.`, problem.code ?? "");
+  return new GatewayError(
+    response.status,
+    problem.detail ?? `The gateway responded with status ${response.status}.`,
+    problem.code ?? "",
+  );
 }
 
 export const wasAborted = (error: unknown): boolean => (error as Error).name === "AbortError";
 /** Whether `error` is a {@link GatewayError} with one of these codes. */
 export const isRefusal = (error: unknown, ...codes: string[]): boolean =>
-  error instanceof Refusal && codes.includes(error.code);
+  error instanceof GatewayError && codes.includes(error.code);

@@ -1,4 +1,3 @@
-
 import { ask, wasAborted } from "./ask.ts";
 import type { Stat } from "./nodes.ts";
 

@@ -63,8 +63,8 @@ export const nameOf = (path: string): string => path.slice(path.lastIndexOf("/")
 
 export async function readNode(path: string, signal?: AbortSignal): Promise<Node> {
   const response = await ask("GET", addressOf("nodes", path), { headers: { accept: "application/json" }, signal });
-  const { stat, ...written } = (await response.json()) as { stat: Stat } & Written;
-  return { path, stat, etag: response.headers.get("etag") ?? "", data: bytesOf(written) };
+  const { stat, ...encoded } = (await response.json()) as { stat: Stat } & Written;
+  return { path, stat, etag: response.headers.get("etag") ?? "", data: bytesOf(encoded) };
 }
 
 /** Sets the data of a znode. Fails with BADVERSION if the znode no longer matches `etag`. */
@@ -77,13 +77,13 @@ export interface NewNode {
   readonly kind: "persistent" | "container";
   readonly ttlMs: number | undefined;
   /** Whether the server appends a sequence number to the name. */
-  readonly isNumbered: boolean;
+  readonly isSequential: boolean;
 }
 
 /** Creates a znode and any missing parents. Returns the created path. */
-export async function makeNode(path: string, { bytes, kind, ttlMs, isNumbered }: NewNode): Promise<string> {
+export async function makeNode(path: string, { bytes, kind, ttlMs, isSequential }: NewNode): Promise<string> {
   const query = { parents: true, kind, ...(ttlMs === undefined ? {} : { ttlMs }) };
-  if (!isNumbered) {
+  if (!isSequential) {
     await ask("PUT", addressOf("nodes", path), { bytes, query, headers: { "if-none-match": "*" } });
     return path;
   }

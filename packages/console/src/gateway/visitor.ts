@@ -10,7 +10,7 @@ export interface Visitor {
   /** Whether the gateway is connected to a server. */
   readonly isConnected: boolean;
   /** False if the console is read-only. */
-  readonly mayChange: boolean;
+  readonly isWritable: boolean;
   /** The configured ensembles. `url` is null for the current one. */
   readonly ensembles: readonly { readonly name: string; readonly url: string | null }[];
 }
@@ -19,7 +19,7 @@ export const visitor = signal<Visitor>({
   user: null,
   certificate: null,
   isConnected: true,
-  mayChange: false,
+  isWritable: false,
   ensembles: [],
 });
 

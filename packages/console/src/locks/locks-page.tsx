@@ -1,4 +1,3 @@
-
 import { useState } from "preact/hooks";
 import { linkToNode, place } from "../address.ts";
 import { ask } from "../gateway/ask.ts";
@@ -15,7 +14,7 @@ interface Contender {
 }
 
 interface Report {
-  readonly isWhole: boolean;
+  readonly isComplete: boolean;
   readonly locks: readonly {
     readonly path: string;
     readonly holders: readonly Contender[];
@@ -44,7 +43,7 @@ export function LocksPage() {
         </span>
       </div>
       {problem !== undefined && <p class="problem">{problem}</p>}
-      {value?.isWhole === false && (
+      {value?.isComplete === false && (
         <p class="hint">The subtree is too large to scan completely. Select a deeper node.</p>
       )}
       {value?.deadlocks.map((circle) => (
@@ -54,9 +53,7 @@ export function LocksPage() {
         </p>
       ))}
       {value?.locks.length === 0 && (
-        <p class="muted">
-          No locks are held here. This view shows the locks, elections and semaphores of all clients.
-        </p>
+        <p class="muted">No locks are held here. This view shows the locks, elections and semaphores of all clients.</p>
       )}
       <div class="cards">
         {value?.locks.map(({ path: lock, holders, waiting }) => (
@@ -65,13 +62,13 @@ export function LocksPage() {
               <h2>
                 <a href={linkToNode(lock)}>{lock}</a>
               </h2>
-              <span class="space" />
+              <span class="spacer" />
               <span class="muted">
                 {waiting.length === 0 ? "no waiters" : `${waiting.length.toLocaleString("en")} waiting`}
               </span>
             </header>
             <Contenders title="Held by" all={holders} />
-            {waiting.length > 0 && <Contenders title="Next" all={waiting} />}
+            {waiting.length > 0 && <Contenders title="Waiting" all={waiting} />}
           </section>
         ))}
       </div>
@@ -95,7 +92,7 @@ function Contenders({ title, all }: { readonly title: string; readonly all: read
         </div>
       ))}
       {shown.length < all.length && (
-        <button type="button" class="quiet" onClick={() => setShowsAll(true)}>
+        <button type="button" class="subtle" onClick={() => setShowsAll(true)}>
           {(all.length - shown.length).toLocaleString("en")} more
         </button>
       )}

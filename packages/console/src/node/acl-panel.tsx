@@ -25,7 +25,8 @@ export function AclPanel({ path, stat }: { readonly path: string; readonly stat:
   };
   useEffect(() => void load(), [path, stat.aversion, visitor.value.user]);
   if (saved === undefined) return null;
-  if (saved === "hidden") return <AclFrame>Viewing the ACL requires the read or admin permission on this node.</AclFrame>;
+  if (saved === "hidden")
+    return <AclFrame>Viewing the ACL requires the read or admin permission on this node.</AclFrame>;
   const entries = draft ?? saved.acl;
   const save = async () => {
     const done = await attempt(async () => {
@@ -33,7 +34,8 @@ export function AclPanel({ path, stat }: { readonly path: string; readonly stat:
       await writeAcl(path, entries, saved.etag);
       return below;
     });
-    if (done !== undefined) tell(done === 0 ? "Permissions saved." : `Permissions saved, including ${done} descendants.`);
+    if (done !== undefined)
+      tell(done === 0 ? "Permissions saved." : `Permissions saved, including ${done} descendants.`);
     await load();
   };
   const change = (nth: number, entry: AclEntry | undefined) =>
@@ -42,9 +44,9 @@ export function AclPanel({ path, stat }: { readonly path: string; readonly stat:
     <section class="panel" aria-label="Permissions">
       <header>
         <h2>Permissions</h2>
-        <span class="space" />
+        <span class="spacer" />
         {draft === undefined ? (
-          visitor.value.mayChange && (
+          visitor.value.isWritable && (
             <button type="button" onClick={() => setDraft([...saved.acl])}>
               Edit
             </button>
@@ -62,7 +64,7 @@ export function AclPanel({ path, stat }: { readonly path: string; readonly stat:
             <button type="button" onClick={() => setDraft(undefined)}>
               Cancel
             </button>
-            <button type="button" class="main" disabled={entries.length === 0} onClick={() => void save()}>
+            <button type="button" class="primary" disabled={entries.length === 0} onClick={() => void save()}>
               Save
             </button>
           </>
@@ -82,7 +84,7 @@ export function AclPanel({ path, stat }: { readonly path: string; readonly stat:
       {draft !== undefined && (
         <button
           type="button"
-          class="quiet"
+          class="subtle"
           onClick={() => setDraft([...entries, { scheme: "digest", id: "", perms: "r" }])}
         >
           <Plus size={14} /> Add entry
@@ -104,15 +106,13 @@ function AclFrame({ children }: { readonly children: string }) {
 }
 
 function ShownEntry({ entry: { scheme, id, perms } }: { readonly entry: AclEntry }) {
-  const words = Object.entries(PERMISSIONS).flatMap(([letter, word]) => (perms.includes(letter) ? [word] : []));
-  const isAnybody = scheme === "world";
+  const granted = Object.entries(PERMISSIONS).flatMap(([letter, name]) => (perms.includes(letter) ? [name] : []));
   return (
     <>
-      <span class="who" title={id}>
-        {isAnybody ? "Anybody" : id}
+      <span class="acl-id" title={id}>
+        {`${scheme}:${id}`}
       </span>
-      {!isAnybody && <span class="muted">{scheme}</span>}
-      <span class="may">{words.length === 5 ? "everything" : words.join(", ") || "nothing"}</span>
+      <span class="acl-permissions">{granted.length === 5 ? "all" : granted.join(", ") || "none"}</span>
     </>
   );
 }
@@ -148,13 +148,13 @@ function EntryForm({ entry, onChange }: EntryFormProps) {
         onInput={({ currentTarget }) => onChange({ ...entry, id: currentTarget.value })}
       />
       <span class="checks">
-        {Object.entries(PERMISSIONS).map(([letter, word]) => (
+        {Object.entries(PERMISSIONS).map(([letter, name]) => (
           <label key={letter}>
-            <input type="checkbox" checked={perms.includes(letter)} onChange={() => toggle(letter)} /> {word}
+            <input type="checkbox" checked={perms.includes(letter)} onChange={() => toggle(letter)} /> {name}
           </label>
         ))}
       </span>
-      <button type="button" class="quiet" aria-label="Remove entry" onClick={() => onChange(undefined)}>
+      <button type="button" class="subtle" aria-label="Remove entry" onClick={() => onChange(undefined)}>
         <X size={14} />
       </button>
     </>

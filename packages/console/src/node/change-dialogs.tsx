@@ -17,19 +17,19 @@ export function CreateDialog({ parent }: { readonly parent: string }) {
   const [name, setName] = useState("");
   const [kind, setKind] = useState<keyof typeof KINDS>("persistent");
   const [ttlMinutes, setTtlMinutes] = useState(60);
-  const [isNumbered, setNumbered] = useState(false);
+  const [isSequential, setSequential] = useState(false);
   const [data, setData] = useState("");
   const submit = async () => {
     const path = await makeNode(childOf(parent, name), {
       bytes: new TextEncoder().encode(data),
       kind: kind === "container" ? "container" : "persistent",
       ttlMs: kind === "ttl" ? ttlMinutes * 60_000 : undefined,
-      isNumbered: isNumbered && kind !== "container",
+      isSequential: isSequential && kind !== "container",
     });
     goToNode(path);
   };
   return (
-    <Dialog title="New node" action="Create" isReady={name !== "" || isNumbered} onSubmit={submit}>
+    <Dialog title="New node" action="Create" isReady={name !== "" || isSequential} onSubmit={submit}>
       <label class="field">
         Name
         <span class="with-prefix">
@@ -63,7 +63,7 @@ export function CreateDialog({ parent }: { readonly parent: string }) {
         )}
         {kind !== "container" && (
           <label>
-            <input type="checkbox" checked={isNumbered} onChange={() => setNumbered(!isNumbered)} /> Sequential
+            <input type="checkbox" checked={isSequential} onChange={() => setSequential(!isSequential)} /> Sequential
           </label>
         )}
       </fieldset>
@@ -119,8 +119,8 @@ export function DeleteDialog({
 }
 
 /** Counts the znodes in the subtrees at `paths`. Returns undefined while counting. */
-function useExtent(paths: readonly string[]): (Extent & { isWhole: boolean }) | undefined {
-  const [extent, setExtent] = useState<Extent & { isWhole: boolean }>();
+function useExtent(paths: readonly string[]): (Extent & { isComplete: boolean }) | undefined {
+  const [extent, setExtent] = useState<Extent & { isComplete: boolean }>();
   useEffect(() => {
     const stop = new AbortController();
     const look = async () => {
@@ -132,22 +132,22 @@ function useExtent(paths: readonly string[]): (Extent & { isWhole: boolean }) | 
           first: [...all.first, path, ...first.map((name) => childOf(path, name))].slice(0, SHOWN),
         };
       }
-      setExtent({ ...all, isWhole: true });
+      setExtent({ ...all, isComplete: true });
     };
-    look().catch(() => setExtent({ count: paths.length, first: [], isWhole: false }));
+    look().catch(() => setExtent({ count: paths.length, first: [], isComplete: false }));
     return () => stop.abort();
   }, []);
   return extent;
 }
 
-function ExtentText({ extent }: { readonly extent: (Extent & { isWhole: boolean }) | undefined }) {
+function ExtentText({ extent }: { readonly extent: (Extent & { isComplete: boolean }) | undefined }) {
   if (extent === undefined) return <p class="muted">Counting nodes…</p>;
-  const { count, first, isWhole } = extent;
+  const { count, first, isComplete } = extent;
   return (
-    <div class="extent">
+    <div class="subtree-preview">
       <p>
         <strong>{countText(count, "node")}</strong>
-        {isWhole ? "" : " or more: part of the subtree could not be read"}
+        {isComplete ? "" : " or more: part of the subtree could not be read"}
       </p>
       {first.length > 0 && (
         <ul>

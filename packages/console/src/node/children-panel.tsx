@@ -17,7 +17,7 @@ const columns: readonly {
 }[] = [
   { title: "Size", field: "dataLength", text: sizeText },
   { title: "Created", field: "ctime", text: ago },
-  { title: "Changed", field: "mtime", text: ago },
+  { title: "Modified", field: "mtime", text: ago },
 ];
 
 /** A table of a znode's children, sortable by size, creation time and modification time. */

@@ -108,7 +108,8 @@ function hexBytes(text: string): Uint8Array {
     const digits = line.replace(/^[\da-f]{8} {2}/i, "").replace(/\|.*$/, "");
     const found = digits.trim() === "" ? [] : digits.trim().split(/\s+/);
     const wrong = found.find((pair) => !/^[\da-f]{2}$/i.test(pair));
-    if (wrong !== undefined) throw new Error(`Line ${nth + 1}: "${wrong}" is not a byte: write two hex digits, 00 to ff.`);
+    if (wrong !== undefined)
+      throw new Error(`Line ${nth + 1}: "${wrong}" is not a byte: write two hex digits, 00 to ff.`);
     return found;
   });
   return Uint8Array.from(pairs, (pair) => Number.parseInt(pair, 16));

@@ -96,9 +96,9 @@ export function DataPanel({ node, onSaved }: { readonly node: ShownNode; readonl
         <span class="muted">{node.data === null ? "none" : sizeText(data.length)}</span>
         {node.unpacked !== undefined && <span class="tag">gzip</span>}
         <FormChoice form={form} data={data} onChoose={choose} />
-        <span class="space" />
+        <span class="spacer" />
         {draft === undefined ? (
-          visitor.value.mayChange && (
+          visitor.value.isWritable && (
             <button
               type="button"
               aria-keyshortcuts="e"
@@ -110,17 +110,22 @@ export function DataPanel({ node, onSaved }: { readonly node: ShownNode; readonl
         ) : (
           <>
             {tidy !== undefined && tidy !== draft.text && (
-              <button type="button" class="quiet" onClick={() => redraft(draft, tidy)}>
+              <button type="button" class="subtle" onClick={() => redraft(draft, tidy)}>
                 Reformat
               </button>
             )}
-            <button type="button" class="quiet" aria-pressed={compares} onClick={() => setCompares(!compares)}>
+            <button type="button" class="subtle" aria-pressed={compares} onClick={() => setCompares(!compares)}>
               Compare
             </button>
             <button type="button" onClick={() => setDraft(undefined)}>
               Cancel
             </button>
-            <button type="button" class="main" disabled={problem !== undefined || isStale} onClick={() => void save()}>
+            <button
+              type="button"
+              class="primary"
+              disabled={problem !== undefined || isStale}
+              onClick={() => void save()}
+            >
               Save
             </button>
           </>

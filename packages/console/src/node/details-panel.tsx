@@ -9,7 +9,7 @@ export function DetailsPanel({ stat }: { readonly stat: Stat }) {
   const time = (ms: number) => (ms === 0 ? "–" : <Moment ms={ms} nowMs={nowMs} />);
   const rows = [
     ["Created", time(stat.ctime), hex(stat.czxid)],
-    ["Changed", time(stat.mtime), hex(stat.mzxid)],
+    ["Modified", time(stat.mtime), hex(stat.mzxid)],
     ["Data version", stat.version, ""],
     ["Children", stat.numChildren.toLocaleString("en"), hex(stat.pzxid)],
     ["Children version", stat.cversion, ""],
@@ -28,7 +28,7 @@ export function DetailsPanel({ stat }: { readonly stat: Stat }) {
             <dd>
               {value}
               {zxid !== "" && (
-                <code class="muted" title="Transaction">
+                <code class="muted" title="zxid">
                   {zxid}
                 </code>
               )}

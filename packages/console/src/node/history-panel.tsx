@@ -72,7 +72,7 @@ export function HistoryPanel({ path, node, onRestored }: HistoryPanelProps) {
             </p>
           ))}
           {history.changes.length === 0 && <p class="hint">The transaction logs contain no changes to this node.</p>}
-          <ul class="found short">
+          <ul class="item-list scrollable">
             {history.changes.toReversed().map((change) => (
               <ChangeRow
                 key={`${change.zxid} ${change.what}`}
@@ -90,8 +90,7 @@ export function HistoryPanel({ path, node, onRestored }: HistoryPanelProps) {
 }
 
 function whyNot(error: Error): string {
-  if (isRefusal(error, "NOADMIN"))
-    return "History requires an admin server, and the gateway has none configured.";
+  if (isRefusal(error, "NOADMIN")) return "History requires an admin server, and the gateway has none configured.";
   return error.message;
 }
 
@@ -160,8 +159,8 @@ function Version({ path, node, change, acl, onRestored }: VersionProps) {
         <span class="muted">
           {now === undefined ? "" : now === text ? "identical to the current data" : "compared with the current data"}
         </span>
-        <span class="space" />
-        {visitor.value.mayChange && now !== text && (
+        <span class="spacer" />
+        {visitor.value.isWritable && now !== text && (
           <button type="button" onClick={() => void restore()}>
             Restore this version
           </button>

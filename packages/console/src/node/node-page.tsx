@@ -22,13 +22,13 @@ export function NodePage({ path }: { readonly path: string }) {
   const node = found instanceof Error ? undefined : found;
   return (
     <main class="node">
-      <h1 class="unseen">{path}</h1>
+      <h1 class="visually-hidden">{path}</h1>
       <div class="node-head">
         <PathBar path={path} />
         <Actions path={path} isThere={node !== undefined} onReload={load} />
         <button
           type="button"
-          class="quiet"
+          class="subtle"
           title="History (h)"
           aria-keyshortcuts="h"
           aria-label="History"
@@ -66,13 +66,11 @@ export function NodePage({ path }: { readonly path: string }) {
 function Absent({ path, error }: { readonly path: string; readonly error: Error }) {
   const isGone = isRefusal(error, "NONODE");
   return (
-    <section class="panel absent">
-      <h2>{isGone ? "Node does not exist" : isRefusal(error, "NOAUTH") ? "Permission denied" : "Cannot read the node"}</h2>
-      <p class="muted">
-        {isGone
-          ? "It will appear here when it is created."
-          : error.message}
-      </p>
+    <section class="panel">
+      <h2>
+        {isGone ? "Node does not exist" : isRefusal(error, "NOAUTH") ? "Permission denied" : "Cannot read the node"}
+      </h2>
+      <p class="muted">{isGone ? "It will appear here when it is created." : error.message}</p>
       {path !== "/" && <a href={linkToNode(parentOf(path))}>Go to its parent</a>}
     </section>
   );
@@ -85,7 +83,7 @@ interface ActionsProps {
 }
 
 function Actions({ path, isThere, onReload }: ActionsProps) {
-  const { mayChange } = visitor.value;
+  const { isWritable } = visitor.value;
   const actions = [
     { name: "New child", key: "n", icon: Plus, does: () => openDialog(<CreateDialog parent={path} />), changes: true },
     { name: "Copy or move", key: "m", icon: Copy, does: () => openDialog(<CopyDialog path={path} />), changes: true },
@@ -102,7 +100,7 @@ function Actions({ path, isThere, onReload }: ActionsProps) {
   ];
   const possible = actions.filter(
     ({ name, changes }) =>
-      (mayChange || !changes) &&
+      (isWritable || !changes) &&
       (isThere || name === "Reload") &&
       !(path === "/" && (name === "Delete" || name === "Copy or move")),
   );
@@ -112,7 +110,7 @@ function Actions({ path, isThere, onReload }: ActionsProps) {
         <button
           key={name}
           type="button"
-          class="quiet"
+          class="subtle"
           title={key === undefined ? name : `${name} (${key})`}
           aria-keyshortcuts={key}
           aria-label={name}

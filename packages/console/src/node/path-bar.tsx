@@ -43,7 +43,7 @@ export function PathBar({ path }: { readonly path: string }) {
       })}
       <button
         type="button"
-        class="rest"
+        class="edit-path"
         aria-label="Type a path"
         title="Type a path (/)"
         aria-keyshortcuts="/"

@@ -9,7 +9,7 @@ export function TextArea({ name, ...options }: EditorOptions & { readonly name: 
   const place = useRef<HTMLDivElement>(null);
   const latest = useRef(options);
   latest.current = options;
-  const [state, setState] = useState<"coming" | "there" | "missing">("coming");
+  const [state, setState] = useState<"loading" | "loaded" | "failed">("loading");
   useLayoutEffect(() => {
     let close: (() => void) | undefined;
     let isOver = false;
@@ -22,10 +22,10 @@ export function TextArea({ name, ...options }: EditorOptions & { readonly name: 
       });
       if (isOver) return closeThis();
       close = closeThis;
-      setState("there");
+      setState("loaded");
     };
     // If the editor fails to load, fall back to a plain textarea.
-    if (place.current !== null) open(place.current).catch(() => setState("missing"));
+    if (place.current !== null) open(place.current).catch(() => setState("failed"));
     return () => {
       isOver = true;
       close?.();
@@ -33,8 +33,8 @@ export function TextArea({ name, ...options }: EditorOptions & { readonly name: 
   }, [name]);
   return (
     <div class="text-area">
-      {state !== "there" && !(state === "missing" && options.isOpen) && <pre>{options.text.slice(0, 20_000)}</pre>}
-      {state === "missing" && options.isOpen && (
+      {state !== "loaded" && !(state === "failed" && options.isOpen) && <pre>{options.text.slice(0, 20_000)}</pre>}
+      {state === "failed" && options.isOpen && (
         <textarea
           aria-label="Data"
           value={options.text}

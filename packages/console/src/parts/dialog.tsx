@@ -65,7 +65,11 @@ export function Dialog({ title, action, isDangerous, isReady = true, onSubmit, c
             {action === undefined ? "Close" : "Cancel"}
           </button>
           {action !== undefined && (
-            <button type="submit" class={isDangerous === true ? "main danger" : "main"} disabled={!isReady || isBusy}>
+            <button
+              type="submit"
+              class={isDangerous === true ? "primary danger" : "primary"}
+              disabled={!isReady || isBusy}
+            >
               {isBusy ? "Working…" : action}
             </button>
           )}

@@ -36,9 +36,9 @@ export function Notices() {
   return (
     <div class="notices" role="status" aria-live="polite">
       {notices.value.map(({ id, text, isFault }) => (
-        <div key={id} class={isFault ? "notice fault" : "notice"}>
+        <div key={id} class={isFault ? "notice error" : "notice"}>
           <span>{text}</span>
-          <button type="button" class="quiet" aria-label="Dismiss" onClick={() => dismiss(id)}>
+          <button type="button" class="subtle" aria-label="Dismiss" onClick={() => dismiss(id)}>
             <X size={14} />
           </button>
         </div>

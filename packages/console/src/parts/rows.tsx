@@ -38,7 +38,7 @@ export function Rows({ count, render, onRange, current, chosen, revision }: Rows
   useLayoutEffect(() => bringOn(box.current, { current, ratio }), [chosen, current === -1]);
   return (
     <div class="rows" ref={box} onScroll={({ currentTarget: { scrollTop } }) => setView({ top: scrollTop, height })}>
-      <div class="rows-all" style={{ height: `${listPx}px` }}>
+      <div class="rows-content" style={{ height: `${listPx}px` }}>
         <div style={{ transform: `translateY(${top + first * ROW_PX - top * ratio}px)` }}>
           {Array.from({ length: end - first }, (_, nth) => render(first + nth))}
         </div>

@@ -1,27 +1,19 @@
-
 import { signal } from "@preact/signals";
 import { useEffect, useRef, useState } from "preact/hooks";
 import { linkToNode, place } from "../address.ts";
 import { wasAborted } from "../gateway/ask.ts";
-import { type Child, childOf, walkBelow } from "../gateway/nodes.ts";
-import { isSecret } from "../node/data-forms.ts";
+import { walkBelow } from "../gateway/nodes.ts";
 import { tell } from "../parts/notices.tsx";
 import { countText } from "../parts/texts.ts";
-
-interface Found {
-  readonly path: string;
-  /** The text around a match in the data. */
-  readonly excerpt?: string;
-}
+import { compilePattern, matchNode, type SearchMatch } from "./matching.ts";
 
 interface Search {
-  readonly found: readonly Found[];
+  readonly found: readonly SearchMatch[];
   readonly looked: number;
   readonly isOver: boolean;
 }
 
 const MAX_FOUND = 1000;
-const AROUND = 60;
 /** Kept at module level, so that the search survives opening a result and going back. */
 const asked = signal({ words: "", inData: true });
 const result = signal<Search | undefined>(undefined);
@@ -46,7 +38,7 @@ export function SearchPage() {
   };
   return (
     <main class="search">
-      <h1 class="unseen">Search</h1>
+      <h1 class="visually-hidden">Search</h1>
       <form class="search-form" onSubmit={submit}>
         <input
           type="search"
@@ -56,7 +48,7 @@ export function SearchPage() {
           value={pattern}
           onInput={({ currentTarget }) => setPattern(currentTarget.value)}
         />
-        <button type="submit" class="main" disabled={pattern === ""}>
+        <button type="submit" class="primary" disabled={pattern === ""}>
           Search
         </button>
         <label>
@@ -92,14 +84,14 @@ function Results({
         <span class="muted">
           {isOver ? `in ${countText(looked, "node")}` : `${countText(looked, "node")} scanned…`}
         </span>
-        <span class="space" />
+        <span class="spacer" />
         {!isOver && (
           <button type="button" onClick={onStop}>
             Stop
           </button>
         )}
       </header>
-      <ul class="found">
+      <ul class="item-list">
         {found.map(({ path, excerpt }) => (
           <li key={path}>
             <a href={linkToNode(path)}>{path}</a>
@@ -121,10 +113,10 @@ async function search(top: string, { pattern, inData, signal: stop }: Question):
   let now: Search = { found: [], looked: 0, isOver: false };
   result.value = now;
   try {
-    const expression = expressionOf(pattern);
+    const expression = compilePattern(pattern);
     const walk = { recursive: true, include: inData ? "data" : "names", signal: stop } as const;
     for await (const page of walkBelow(top, walk)) {
-      const found = page.flatMap((child) => matchIn(child, top, expression));
+      const found = page.flatMap((child) => matchNode(child, top, expression));
       now = { found: [...now.found, ...found].slice(0, MAX_FOUND), looked: now.looked + page.length, isOver: false };
       result.value = now;
       if (now.found.length === MAX_FOUND) break;
@@ -133,22 +125,4 @@ async function search(top: string, { pattern, inData, signal: stop }: Question):
     if (!wasAborted(error)) tell((error as Error).message, true);
   }
   result.value = { ...now, isOver: true };
-}
-
-/** Compiles a pattern: `/…/` is a regular expression, and anything else is case-insensitive literal text. */
-function expressionOf(pattern: string): RegExp {
-  const written = /^\/(.+)\/(i?)$/.exec(pattern);
-  if (written?.[1] !== undefined) return new RegExp(written[1], written[2]);
-  return new RegExp(pattern.replace(/[.*+?^${}()|[\]\\]/g, "\\$&"), "i");
-}
-
-function matchIn({ name, text }: Child, top: string, expression: RegExp): Found[] {
-  const path = childOf(top, name);
-  const match = text === undefined ? null : expression.exec(text);
-  if (match !== null && text !== undefined) {
-    if (isSecret(path)) return [{ path }];
-    const [from, to] = [Math.max(0, match.index - AROUND), match.index + match[0].length + AROUND];
-    return [{ path, excerpt: text.slice(from, to).replace(/\s+/g, " ") }];
-  }
-  return expression.test(name) ? [{ path }] : [];
 }

@@ -6,7 +6,7 @@ import { sizeText } from "../parts/texts.ts";
 export function NodeMark({ stat }: { stat: Stat }) {
   const { numChildren, dataLength, ephemeralOwner } = stat;
   return (
-    <span class="mark">
+    <span class="badge">
       {ephemeralOwner !== "0x0" && (
         <span title={`Ephemeral owner: ${ephemeralOwner}`}>
           <Zap size={12} aria-label="ephemeral" />

@@ -1,4 +1,3 @@
-
 export interface Row {
   readonly path: string;
   readonly name: string;

@@ -16,10 +16,10 @@ export function PickedBar() {
     (path) => ![...path.matchAll(/\//g)].some(({ index }) => picked.value.has(path.slice(0, index))),
   );
   return (
-    <div class="picked-bar">
+    <div class="selection-bar">
       <span>{countText(paths.length, "node")} selected</span>
-      <span class="space" />
-      {visitor.value.mayChange && (
+      <span class="spacer" />
+      {visitor.value.isWritable && (
         <button
           type="button"
           class="danger"

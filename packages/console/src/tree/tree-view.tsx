@@ -53,7 +53,7 @@ function TreeRow({ index, current }: { index: number; version: number; current: 
   const stat = tree.statOf(path);
   const isPicked = picked.value.has(path);
   const isLeaf = path !== "/" && stat?.numChildren === 0;
-  const classes = ["row", path === current && "current", isPicked && "picked", tree.glows(path) && "glows"];
+  const classes = ["row", path === current && "current", isPicked && "selected", tree.glows(path) && "highlighted"];
   return (
     // biome-ignore lint/a11y/useKeyWithClickEvents: the enclosing tree has the focus and handles the keyboard
     <div
@@ -71,8 +71,8 @@ function TreeRow({ index, current }: { index: number; version: number; current: 
       <button
         type="button"
         tabIndex={-1}
-        aria-label={isOpen ? "Close" : "Open"}
-        class={["twist", isLeaf && "none", isOpen && "open"].filter(Boolean).join(" ")}
+        aria-label={isOpen ? "Collapse" : "Expand"}
+        class={["expander", isLeaf && "none", isOpen && "open"].filter(Boolean).join(" ")}
         onClick={(event) => {
           event.stopPropagation();
           toggle(row);

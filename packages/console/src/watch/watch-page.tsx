@@ -59,14 +59,14 @@ export function WatchPage() {
         <span class="muted">
           below <code>{path}</code>
         </span>
-        <span class="space" />
+        <span class="spacer" />
         <button type="button" onClick={() => setPaused(paused === undefined ? events : undefined)}>
           {paused === undefined ? "Pause" : "Resume"}
         </button>
       </div>
       <section class="panel" aria-label="Changes">
         {events.length === 0 && <span class="muted">Adding a watch…</span>}
-        <ul class="found events">
+        <ul class="item-list events">
           {(paused ?? events).map(({ nth, atMs, type, path: at, text }) => (
             <li key={nth}>
               <time class="muted">{clockText(atMs)}</time>

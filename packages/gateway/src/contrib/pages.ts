@@ -1,4 +1,3 @@
-
 import { CreateMode, type Stat, type ZooKeeper } from "@vivarium/client";
 import { type Context, type Handler, Hono } from "hono";
 import type { Accounts } from "../accounts.ts";
@@ -23,7 +22,7 @@ export interface ContribOptions {
   readonly accounts: Accounts;
   readonly sessions: Sessions;
   readonly reception: Reception;
-  readonly consoleMayChange: boolean;
+  readonly isConsoleWritable: boolean;
   /** JSONP is a script, which a page of another site can include. */
   readonly allowsJsonp: boolean;
 }
@@ -36,14 +35,14 @@ export function contribPages({
   accounts,
   sessions,
   reception,
-  consoleMayChange,
+  isConsoleWritable,
   allowsJsonp,
 }: ContribOptions): Hono<Env> {
   const pages = new Hono<Env>();
   const serve = (page: Page) =>
     reception.serve((c, exchange, caller) => {
       if (allowsJsonp) jsonpRequests.add(c);
-      if (!consoleMayChange && !["GET", "HEAD"].includes(c.req.method)) refuseConsole(c.env.incoming.headers);
+      if (!isConsoleWritable && !["GET", "HEAD"].includes(c.req.method)) refuseConsole(c.env.incoming.headers);
       return page(c, exchange, caller);
     }, refusalOf);
 
@@ -192,10 +191,10 @@ function versionOf(c: Context, path: string): number {
 }
 
 function modeOf(c: Context): CreateMode {
-  const isNumbered = c.req.query("sequence") === "true";
+  const isSequential = c.req.query("sequence") === "true";
   if (c.req.query("ephemeral") !== "true") {
-    return isNumbered ? CreateMode.PERSISTENT_SEQUENTIAL : CreateMode.PERSISTENT;
+    return isSequential ? CreateMode.PERSISTENT_SEQUENTIAL : CreateMode.PERSISTENT;
   }
   if ((c.req.query("session") ?? "") === "") throw new Problem(400, "an ephemeral node needs a session");
-  return isNumbered ? CreateMode.EPHEMERAL_SEQUENTIAL : CreateMode.EPHEMERAL;
+  return isSequential ? CreateMode.EPHEMERAL_SEQUENTIAL : CreateMode.EPHEMERAL;
 }

@@ -1,4 +1,3 @@
-
 /** Identifies an event by its transaction and its index within that transaction. */
 export interface EventId {
   readonly zxid: number;

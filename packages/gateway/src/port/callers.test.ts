@@ -11,7 +11,7 @@ const callerOf = (remoteAddress: string, forwarded: string | undefined) =>
 const cases: [title: string, peer: string, forwarded: string | undefined, address: string][] = [
   ["ignored from an untrusted peer", "192.0.2.1", "127.0.0.1", "192.0.2.1"],
   ["accepted from a trusted proxy", "::ffff:10.0.0.1", "192.0.2.1", "192.0.2.1"],
-  ["entries forged by the client are ignored", "10.0.0.1", "nonsense, 127.0.0.1, 192.0.2.1", "192.0.2.1"],
+  ["entries forged by the client are ignored", "10.0.0.1", "garbage, 127.0.0.1, 192.0.2.1", "192.0.2.1"],
   ["a chain of trusted proxies is skipped", "::1", "127.0.0.1, 192.0.2.1:4711, 10.2.3.4", "192.0.2.1"],
   ["a port number is removed", "10.0.0.1", "[2001:db8::1]:80", "2001:db8::1"],
   ["a proxy that omits it is the caller", "10.0.0.1", undefined, "10.0.0.1"],

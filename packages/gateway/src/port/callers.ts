@@ -36,7 +36,9 @@ export class Callers {
       const [, address = "", bits] = /^([^/]+)(?:\/(\d+))?$/.exec(proxy) ?? [];
       const allBits = isIP(address) === 6 ? 128 : 32;
       if (isIP(address) === 0 || Number(bits) > allBits) {
-        throw new TypeError(`invalid proxy address ${proxy}: write an address such as 10.0.0.7, or a network such as 10.0.0.0/8`);
+        throw new TypeError(
+          `invalid proxy address ${proxy}: write an address such as 10.0.0.7, or a network such as 10.0.0.0/8`,
+        );
       }
       this.#proxies.addSubnet(address, Number(bits ?? allBits), familyOf(address));
     }

@@ -1,4 +1,3 @@
-
 import type { IncomingMessage } from "node:http";
 import type { HttpBindings } from "@hono/node-server";
 import { RESPONSE_ALREADY_SENT } from "@hono/node-server/utils/response";
@@ -20,7 +19,7 @@ export interface ReceptionOptions {
   readonly origins: Origins;
   readonly limits: BodyLimits;
   /** Called for unexpected errors. */
-  readonly onFault: (error: unknown, page: string) => void;
+  readonly onFault: (error: unknown, route: string) => void;
 }
 
 /**

@@ -35,7 +35,9 @@ const list = route({
     recursive: flag.default(false).describe("List all descendants, parents before their children."),
     limit: wholeNumber(1, 1_000_000)
       .default(1000)
-      .describe(`The maximum page size. A page is shorter if its data is large, and has at most ${MAX_READS} entries unless include=names.`),
+      .describe(
+        `The maximum page size. A page is shorter if its data is large, and has at most ${MAX_READS} entries unless include=names.`,
+      ),
     after: z.string().default("").describe("The `next` value of the previous page."),
     include: z
       .enum(["names", "stat", "data", "acl"])

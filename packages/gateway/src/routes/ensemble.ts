@@ -20,7 +20,7 @@ const Server = z.object({
   zxid: number.describe("The server's last zxid."),
   epoch: number,
   lag: number.describe("The number of transactions by which the server is behind the leader."),
-  answerMs: number,
+  responseTimeMs: number,
   lastContactMs: number.describe("Unix time in milliseconds."),
   problem: z.string().nullable(),
 });
@@ -41,24 +41,25 @@ const view = route({
   },
   async run({ zk, servers }) {
     const { config, servers: seen, problems } = await servers.view(zk);
-    return jsonAnswer({ version: config?.version ?? null, servers: seen, problems });
+    const members = seen.map(({ answerMs, ...server }) => ({ ...server, responseTimeMs: answerMs }));
+    return jsonAnswer({ version: config?.version ?? null, servers: members, problems });
   },
 });
 
-const figures = route({
+const metrics = route({
   method: "GET",
-  address: `${address}/figures`,
+  address: `${address}/metrics`,
   summary: "Get the `mntr` metrics of each server",
   answers: {
     200: {
       doc: "The metrics are described in docs/metrics.md.",
       schema: z.object({
-        atMs: z.number().describe("Unix time in milliseconds."),
+        timestampMs: z.number().describe("Unix time in milliseconds."),
         servers: z.array(
           z.object({
             client: z.string().nullable(),
             id: number,
-            figures: z.record(z.string(), z.union([z.number(), z.string()])),
+            metrics: z.record(z.string(), z.union([z.number(), z.string()])),
           }),
         ),
         problems: Problems,
@@ -66,9 +67,9 @@ const figures = route({
     },
   },
   async run({ zk, servers }) {
-    const { told, problems } = await servers.figures(zk);
-    const all = [...told].map(([{ client, id }, counted]) => ({ client, id, figures: counted }));
-    return jsonAnswer({ atMs: Date.now(), servers: all, problems });
+    const { told, problems } = await servers.metrics(zk);
+    const all = [...told].map(([{ client, id }, counted]) => ({ client, id, metrics: counted }));
+    return jsonAnswer({ timestampMs: Date.now(), servers: all, problems });
   },
 });
 
@@ -77,12 +78,12 @@ const Client = z.object({
   server: z.string().nullable().describe("Null while the session is disconnected."),
   address: z.string().nullable(),
   timeoutMs: number,
-  connectedMs: number.describe("When the connection was established, as Unix time in milliseconds."),
+  connectedAtMs: number.describe("When the connection was established, as Unix time in milliseconds."),
   received: number.describe("The number of packets received from the client."),
   sent: number,
   queued: number.describe("The number of outstanding requests."),
-  averageMs: number.describe("The average request latency."),
-  longestMs: number,
+  avgLatencyMs: number.describe("The average request latency."),
+  maxLatencyMs: number,
   ephemerals: z.int().describe("The number of ephemeral nodes that the session owns."),
 });
 
@@ -91,7 +92,10 @@ const clients = route({
   address: `${address}/clients`,
   summary: "List the client sessions of the ensemble",
   query: z.strictObject({
-    find: z.string().default("").describe("Return only sessions whose ID, address or ephemeral node paths contain this text."),
+    search: z
+      .string()
+      .default("")
+      .describe("Return only sessions whose ID, address or ephemeral node paths contain this text."),
     limit: wholeNumber(1, 100_000).default(1000),
   }),
   answers: {
@@ -100,15 +104,15 @@ const clients = route({
       schema: z.object({ total: z.int(), clients: z.array(Client), problems: Problems }),
     },
   },
-  async run({ zk, servers, walks, exchange, query: { find, limit } }) {
+  async run({ zk, servers, walks, exchange, query: { search, limit } }) {
     const { clients: all, problems } = await servers.clients(zk);
     // Searching in paths that the caller may not list would reveal them letter by letter.
     const matching =
-      find === "" ? [] : all.flatMap(({ ephemerals }) => ephemerals.filter((path) => path.includes(find)));
+      search === "" ? [] : all.flatMap(({ ephemerals }) => ephemerals.filter((path) => path.includes(search)));
     const visible = new Set(matching.length === 0 ? [] : await walks.run(exchange, () => visiblePaths(zk, matching)));
     const found = all.filter(
       ({ session, address: from, ephemerals }) =>
-        session.includes(find) || from?.includes(find) === true || ephemerals.some((path) => visible.has(path)),
+        session.includes(search) || from?.includes(search) === true || ephemerals.some((path) => visible.has(path)),
     );
     found.sort((a, b) => b.ephemerals.length - a.ephemerals.length);
     const shown = found.slice(0, limit).map((client) => ({ ...client, ephemerals: client.ephemerals.length }));
@@ -136,7 +140,7 @@ const client = route({
   async run({ zk, servers, parameter }) {
     const id = parameter("session");
     const [{ clients: all, problems }, watched] = await Promise.all([servers.clients(zk), servers.watches(zk)]);
-    const found = all.find(({ session }) => session === id);
+    const found = all.search(({ session }) => session === id);
     if (found === undefined) throw new Problem(404, `Session ${id} does not exist. ${problems.join(" ")}`.trim());
     const watches = servers.here([...watched.told.values()].flatMap((paths) => paths.get(id) ?? []));
     return jsonAnswer({
@@ -169,4 +173,4 @@ const end = route({
   },
 });
 
-export const ensembleRoutes = [view, figures, clients, client, end];
+export const ensembleRoutes = [view, metrics, clients, client, end];

@@ -29,7 +29,10 @@ const events = route({
       .describe("Long polling: wait up to this many seconds for a change, and return JSON instead of a stream."),
   }),
   headers: {
-    "Last-Event-ID": { doc: "Equivalent to `since`. Browsers send it when they reconnect.", pattern: "^\\d+(\\.\\d+)?$" },
+    "Last-Event-ID": {
+      doc: "Equivalent to `since`. Browsers send it when they reconnect.",
+      pattern: "^\\d+(\\.\\d+)?$",
+    },
   },
   answers: {
     200: {
@@ -113,7 +116,9 @@ const eventsOfMany = route({
     since: z
       .record(z.string(), z.int().min(0))
       .default({})
-      .describe("For each path, the Zookeeper-Zxid at which it was read. Later changes are replayed, or reported as a gap."),
+      .describe(
+        "For each path, the Zookeeper-Zxid at which it was read. Later changes are replayed, or reported as a gap.",
+      ),
   }),
   answers: {
     200: {

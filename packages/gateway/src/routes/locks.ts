@@ -25,7 +25,7 @@ const Contender = z.object({
   since: z.int().describe("Unix time in milliseconds."),
 });
 const Report = z.object({
-  isWhole: z.boolean().describe("False if the subtree is too large to scan completely. Query a deeper path."),
+  isComplete: z.boolean().describe("False if the subtree is too large to scan completely. Query a deeper path."),
   locks: z.array(z.object({ path: z.string(), holders: z.array(Contender), waiting: z.array(Contender) })),
   deadlocks: z
     .array(z.array(z.object({ session: z.string(), holder: z.string(), waitsFor: z.string() })))
@@ -35,7 +35,9 @@ const Held = z.object({
   path: z.string().describe("The holder's lock node."),
   token: z
     .int()
-    .describe("A fencing token, which increases with each holder. A store that rejects lower tokens is safe from stale holders."),
+    .describe(
+      "A fencing token, which increases with each holder. A store that rejects lower tokens is safe from stale holders.",
+    ),
 });
 
 const read = route({
@@ -47,9 +49,9 @@ const read = route({
   answers: { 200: { doc: "Covers every lock format that the recipes support.", schema: Report } },
   run: ({ zk, path, query, walks, exchange }) =>
     walks.run(exchange, async () => {
-      if (!query.recursive) return jsonAnswer({ ...reportJson(await inspectLocks(zk, [path])), isWhole: true });
-      const { paths, isWhole } = await locksBelow(zk, path, (bytes) => exchange.hold(bytes));
-      return jsonAnswer({ ...reportJson(await inspectAll(zk, new Set(paths))), isWhole });
+      if (!query.recursive) return jsonAnswer({ ...reportJson(await inspectLocks(zk, [path])), isComplete: true });
+      const { paths, isComplete } = await locksBelow(zk, path, (bytes) => exchange.hold(bytes));
+      return jsonAnswer({ ...reportJson(await inspectAll(zk, new Set(paths))), isComplete });
     }),
 });
 
@@ -59,7 +61,9 @@ const acquire = route({
   ofNode: true,
   summary: "Acquire a lock for a session",
   query: z.strictObject({
-    wait: wholeNumber(0, MAX_WAIT_S).default(0).describe("How many seconds to wait. Waiters acquire the lock in FIFO order."),
+    wait: wholeNumber(0, MAX_WAIT_S)
+      .default(0)
+      .describe("How many seconds to wait. Waiters acquire the lock in FIFO order."),
     holder: z
       .string()
       .max(200)
@@ -72,13 +76,15 @@ const acquire = route({
     const { locks } = needed(session);
     const held = locks.get(path);
     if (held?.isHeld === true) return jsonAnswer({ path: held.path, token: held.token });
-    const mutex = new Mutex(zk, path, { holder: query.holder ?? `${caller.address} by HTTP` });
+    const mutex = new Mutex(zk, path, { holder: query.holder ?? `${caller.address} via HTTP` });
     const gone = new AbortController();
     exchange.whenOver(() => gone.abort());
     const handle = await taken(mutex, query.wait * 1000, gone.signal);
     if (handle === null) {
       const [first] = await mutex.contenders();
-      throw new Problem(409, `The lock is held by ${first?.holder ?? "another client"}.`, { members: { code: "LOCKED", path } });
+      throw new Problem(409, `The lock is held by ${first?.holder ?? "another client"}.`, {
+        members: { code: "LOCKED", path },
+      });
     }
     locks.set(path, handle);
     return jsonAnswer({ path: handle.path, token: handle.token });
@@ -115,7 +121,10 @@ const release = route({
 
 function needed(session: HeldSession | undefined): HeldSession {
   if (session !== undefined) return session;
-  throw new Problem(400, "A lock needs a session: open one at /v1/sessions and send its ID in the Zookeeper-Session header.");
+  throw new Problem(
+    400,
+    "A lock needs a session: open one at /v1/sessions and send its ID in the Zookeeper-Session header.",
+  );
 }
 
 /** Inspects the candidate paths, dropping those whose sequential children turn out not to be lock nodes. */
@@ -137,16 +146,16 @@ async function locksBelow(
   zk: ZooKeeper,
   top: string,
   hold: (bytes: number) => void,
-): Promise<{ paths: string[]; isWhole: boolean }> {
-  const found = { paths: [] as string[], isWhole: true };
+): Promise<{ paths: string[]; isComplete: boolean }> {
+  const found = { paths: [] as string[], isComplete: true };
   const places = [top];
   const look = async (path: string) => {
     const names = await visibleChildren(zk, path);
-    const numbered = names.filter((name) => /\d{10}$/.test(name));
-    if (await mayContend(zk, path, numbered)) found.paths.push(path);
+    const sequential = names.filter((name) => /\d{10}$/.test(name));
+    if (await mayContend(zk, path, sequential)) found.paths.push(path);
     if (await areLeaves(zk, path, names.length)) return;
     if (places.length + names.length > MAX_LOOKED) {
-      found.isWhole = false;
+      found.isComplete = false;
       return;
     }
     hold(bytesOfNames(names) + names.length * path.length);
@@ -165,13 +174,13 @@ async function locksBelow(
  * Whether the sequential children may be lock nodes. A short list always qualifies; a long one only if a sampled child
  * is ephemeral.
  */
-async function mayContend(zk: ZooKeeper, path: string, numbered: readonly string[]): Promise<boolean> {
-  const sample = numbered[AT_ONCE];
-  if (sample === undefined) return numbered.length > 0;
+async function mayContend(zk: ZooKeeper, path: string, sequential: readonly string[]): Promise<boolean> {
+  const sample = sequential[AT_ONCE];
+  if (sample === undefined) return sequential.length > 0;
   return (await zk.exists(childOf(path, sample)))?.ephemeralOwner !== 0n;
 }
 
-function reportJson({ locks, deadlocks }: LockReport): Omit<z.output<typeof Report>, "isWhole"> {
+function reportJson({ locks, deadlocks }: LockReport): Omit<z.output<typeof Report>, "isComplete"> {
   const one = ({ path, kind, holder, sessionId, since }: LockReport["locks"][number]["holders"][number]) => ({
     path,
     kind,

@@ -23,7 +23,7 @@ const Operation = z.discriminatedUnion("op", [
     kind,
     ttlMs,
     ...dataShape,
-    numbered: z.boolean().default(false).describe("Append a sequence number to the name."),
+    sequential: z.boolean().default(false).describe("Append a sequence number to the name."),
     acl: z.array(Entry).min(1).optional(),
   }),
   z.strictObject({ op: z.literal("set"), path, version, ...dataShape }),
@@ -40,7 +40,9 @@ const run = route({
     200: {
       doc: "All operations were applied. On failure none is applied, and `index` identifies the failed one.",
       schema: z.object({
-        results: z.array(z.object({ path: z.string(), stat: StatSchema.optional() })).describe("One result per operation."),
+        results: z
+          .array(z.object({ path: z.string(), stat: StatSchema.optional() }))
+          .describe("One result per operation."),
       }),
     },
   },
@@ -72,8 +74,8 @@ function refusalOfEach(error: unknown, operations: readonly { readonly path: str
 function add(transaction: Transaction<unknown[]>, operation: z.output<typeof Operation>, inSession: boolean): void {
   const { op } = operation;
   if (op === "create") {
-    const { kind: of, numbered, acl } = operation;
-    const mode = modeOf(of, { ttlMs: operation.ttlMs, isNumbered: numbered, inSession });
+    const { kind: of, sequential, acl } = operation;
+    const mode = modeOf(of, { ttlMs: operation.ttlMs, isSequential: sequential, inSession });
     transaction.create(operation.path, dataOf(operation), {
       ...mode,
       ...(acl === undefined ? {} : { acl: aclOf(acl) }),

@@ -17,7 +17,9 @@ export const ttlMs = z
   .min(1)
   .max(MAX_TTL_MS)
   .optional()
-  .describe("Time to live: a persistent node without children is deleted after this many milliseconds without a change.");
+  .describe(
+    "Time to live: a persistent node without children is deleted after this many milliseconds without a change.",
+  );
 
 type Kind = z.output<typeof kind>;
 
@@ -29,9 +31,9 @@ const modes = { persistent: CreateMode.PERSISTENT, ephemeral: CreateMode.EPHEMER
  */
 export function modeOf(
   of: Kind,
-  more: { ttlMs?: number | undefined; isNumbered?: boolean; inSession: boolean },
+  more: { ttlMs?: number | undefined; isSequential?: boolean; inSession: boolean },
 ): { mode: CreateMode; ttlMs?: number } {
-  const { ttlMs: ttl, isNumbered = false, inSession } = more;
+  const { ttlMs: ttl, isSequential = false, inSession } = more;
   if (of === "ephemeral" && !inSession) {
     throw new Problem(
       422,
@@ -40,10 +42,10 @@ export function modeOf(
   }
   if (ttl !== undefined) {
     if (of !== "persistent") throw new Problem(422, `Only persistent nodes have a ttlMs, not ${of} ones.`);
-    const mode = isNumbered ? CreateMode.PERSISTENT_SEQUENTIAL_WITH_TTL : CreateMode.PERSISTENT_WITH_TTL;
+    const mode = isSequential ? CreateMode.PERSISTENT_SEQUENTIAL_WITH_TTL : CreateMode.PERSISTENT_WITH_TTL;
     return { mode, ttlMs: ttl };
   }
-  if (!isNumbered) return { mode: modes[of] };
+  if (!isSequential) return { mode: modes[of] };
   if (of === "container") throw new Problem(422, "A container node cannot be sequential.");
   return { mode: of === "ephemeral" ? CreateMode.EPHEMERAL_SEQUENTIAL : CreateMode.PERSISTENT_SEQUENTIAL };
 }

@@ -19,7 +19,9 @@ const makes = {
   kind,
   ttlMs: wholeNumber(1, MAX_TTL_MS)
     .optional()
-    .describe("Time to live of a new persistent node: without children, it is deleted after this many milliseconds without a change."),
+    .describe(
+      "Time to live of a new persistent node: without children, it is deleted after this many milliseconds without a change.",
+    ),
   parents: flag.default(false).describe("Create missing parents."),
 };
 
@@ -65,7 +67,7 @@ const write = bytesRoute({
     "If-Match": ifMatch,
     "If-None-Match": { doc: "With *, only create the node. If it exists, the status is 412.", pattern: "^\\*$" },
   },
-  answers: { 201: { doc: "Made." }, 204: { doc: "Set." } },
+  answers: { 201: { doc: "Created." }, 204: { doc: "Updated." } },
   async run({ zk, path, query, body, header, session }) {
     const ifMatch = header("if-match");
     if (ifMatch !== undefined) {
@@ -97,13 +99,17 @@ const append = bytesRoute({
   ofNode: true,
   summary: "Create a sequential child",
   query: z.strictObject({
-    prefix: z.string().meta({ pattern: NODE_PATH.prefix }).default("").describe("The part of the name before the sequence number."),
+    prefix: z
+      .string()
+      .meta({ pattern: NODE_PATH.prefix })
+      .default("")
+      .describe("The part of the name before the sequence number."),
     ...makes,
   }),
   answers: { 201: { doc: "Created. The Location header has the node's URL." } },
   async run({ zk, path, query, body, session }) {
     const options = {
-      ...modeOf(query.kind, { ...query, inSession: session !== undefined, isNumbered: true }),
+      ...modeOf(query.kind, { ...query, inSession: session !== undefined, isSequential: true }),
       makeParents: query.parents,
     };
     return made(await zk.create(childOf(path, query.prefix), body, options));
@@ -115,7 +121,9 @@ const remove = route({
   address,
   ofNode: true,
   summary: "Delete a node",
-  query: z.strictObject({ recursive: flag.default(false).describe("Also delete all descendants. A missing node is not an error.") }),
+  query: z.strictObject({
+    recursive: flag.default(false).describe("Also delete all descendants. A missing node is not an error."),
+  }),
   headers: { "If-Match": ifMatch },
   answers: { 204: { doc: "Deleted." } },
   async run({ zk, path, query, header, walks, exchange }) {

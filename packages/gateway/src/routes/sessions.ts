@@ -16,9 +16,14 @@ const open = route({
   address,
   summary: "Open a session for ephemeral nodes and locks",
   body: z.strictObject({
-    timeoutMs: z.int().min(1000).max(3_600_000).default(30_000).describe("The session expires after this long without a heartbeat."),
+    timeoutMs: z
+      .int()
+      .min(1000)
+      .max(3_600_000)
+      .default(30_000)
+      .describe("The session expires after this long without a heartbeat."),
   }),
-  answers: { 201: { doc: "Open.", schema: Session } },
+  answers: { 201: { doc: "Opened.", schema: Session } },
   async run({ body: { timeoutMs }, sessions, accounts, authorization, caller, exchange }) {
     const { id } = await sessions.open(
       exchange.client,
@@ -44,7 +49,7 @@ const close = route({
   method: "DELETE",
   address: `${address}/{id}`,
   summary: "Close a session and delete its ephemeral nodes",
-  answers: { 204: { doc: "Ended." } },
+  answers: { 204: { doc: "Closed." } },
   async run({ parameter, sessions }) {
     if (!(await sessions.close(parameter("id")))) throw sessionOver();
     return { status: 204 };

@@ -8,7 +8,7 @@ import { route } from "../route.ts";
 const address = "/v1/sign-in";
 const Visitor = z.object({
   user: z.string().nullable().describe("Null if no user is signed in. Only `world` and `ip` ACL entries then apply."),
-  mayChange: z.boolean().describe("Whether the console may change nodes."),
+  isWritable: z.boolean().describe("Whether the console may change nodes."),
   isConnected: z.boolean().describe("Whether the gateway is connected to a server."),
   certificate: z.string().nullable().describe("The subject of the browser's client certificate."),
   ensembles: z.array(z.object({ name: z.string(), url: z.string().nullable().describe("Null for this ensemble.") })),
@@ -32,8 +32,8 @@ const who = route({
     if (zk.state === "authFailed") signIns.close(cookies);
     const user = signIns.find(cookies)?.user ?? null;
     const certificate = caller.security?.certificate?.subject ?? null;
-    const { mayChange = false, ensembles = [] } = console ?? {};
-    return jsonAnswer({ user, certificate, isConnected, mayChange, ensembles }, 200, NEVER_KEPT);
+    const { isWritable = false, ensembles = [] } = console ?? {};
+    return jsonAnswer({ user, certificate, isConnected, isWritable, ensembles }, 200, NEVER_KEPT);
   },
 });
 

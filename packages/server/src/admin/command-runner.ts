@@ -35,6 +35,6 @@ export class CommandRunner {
     if (command.always) return { data: await command.run(asked) };
     const { server } = facts;
     if (server === null) return refused(200, NOT_SERVING);
-    return "answer" in command ? command.answer(server, asked) : { data: await command.run(server, asked) };
+    return "respond" in command ? command.respond(server, asked) : { data: await command.run(server, asked) };
   }
 }

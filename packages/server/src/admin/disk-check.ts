@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { FileMode } from "@vivarium/core/runtime";
 
-const DEFAULT_TIMES = { sharedMs: 5000, patienceMs: 2000 };
+const DEFAULT_TIMES = { cacheMs: 5000, timeoutMs: 2000 };
 
 /**
  * Checks that the log directory is writable by writing, syncing and removing a small file. The result is cached, and a
@@ -25,13 +25,13 @@ export class DiskCheck {
   /** Resolves to a description of the failure, or to null if the disk is writable. */
   problem(): Promise<string | null> {
     const nowMs = performance.now();
-    const { sharedMs, patienceMs } = this.#times;
-    if (this.#last === null || nowMs - this.#last.atMs > sharedMs) {
+    const { cacheMs, timeoutMs } = this.#times;
+    if (this.#last === null || nowMs - this.#last.atMs > cacheMs) {
       this.#writing ??= write(join(this.#directory, `.probe-${process.pid}`)).finally(() => {
         this.#writing = null;
       });
-      const problem = `a test write to ${this.#directory} did not complete within ${patienceMs} ms`;
-      const late = sleep(patienceMs, problem, { ref: false });
+      const problem = `a test write to ${this.#directory} did not complete within ${timeoutMs} ms`;
+      const late = sleep(timeoutMs, problem, { ref: false });
       this.#last = { atMs: nowMs, problem: Promise.race([this.#writing, late]) };
     }
     return this.#last.problem;

@@ -16,7 +16,7 @@ test("bigints, Maps and iterables are serialized, with Apache ZooKeeper's whites
     connections,
     by: new Map([[7n, new Set(["/a", "/b"])]]),
     none: new Set(),
-    nobody: new Map(),
+    empty: new Map(),
     x: undefined,
   };
   assert.equal(
@@ -32,7 +32,7 @@ test("bigints, Maps and iterables are serialized, with Apache ZooKeeper's whites
     "7" : [ "/a", "/b" ]
   },
   "none" : [ ],
-  "nobody" : { },
+  "empty" : { },
   "x" : null
 }`,
   );

@@ -56,7 +56,7 @@ test("every command responds under each of its names", async (t) => {
 test("an unknown command and a wrong method are reported", async (t) => {
   const bed = await start(t);
   const cases: readonly [path: string, method: string, status: number, error: RegExp][] = [
-    ["/commands/nonsense", "GET", 200, /^Unknown command: nonsense$/],
+    ["/commands/unknown", "GET", 200, /^Unknown command: unknown$/],
     ["/commands/ruok/", "GET", 200, /^Unknown command: ruok\/$/],
     ["/commands/ruok", "POST", 405, /requires the GET method/],
   ];
@@ -184,7 +184,7 @@ test("privileged commands require all permissions on the root, and are rate limi
   const bed = await start(t, superUser);
   const status = async (init: RequestInit) => (await bed.ask("/commands/snapshot?streaming=false", init)).status;
   assert.equal(await status({}), 401);
-  for (const authorization of ["digest", "nonsense x", "digest a:b c"])
+  for (const authorization of ["digest", "unknown x", "digest a:b c"])
     assert.equal(await status({ headers: { authorization } }), 401, authorization);
   const zk = await connect(`127.0.0.1:${bed.server.address.port}`);
   t.after(() => zk.close());
@@ -201,8 +201,8 @@ test("shed closes the requested percentage of connections and rejects invalid bo
   };
   const zk = await connect(`127.0.0.1:${bed.server.address.port}`);
   t.after(() => zk.close());
-  for (const nonsense of ["", "{", "{}", '{"percentage":101}', '{"percentage":"all"}', "null"])
-    assert.deepEqual(await shed(nonsense), [400, undefined], nonsense);
+  for (const invalid of ["", "{", "{}", '{"percentage":101}', '{"percentage":"all"}', "null"])
+    assert.deepEqual(await shed(invalid), [400, undefined], invalid);
   assert.deepEqual(await shed('{"percentage":0}'), [200, 0]);
   assert.deepEqual(await shed('{"percentage":100}'), [200, 1]);
   assert.notEqual(await zk.exists("/"), null, "the client reconnects");
@@ -237,7 +237,10 @@ test("metrics are exported to an OpenTelemetry collector, and an outage is logge
   const bed = await start(t, { "otlp.endpoint": endpoint, "otlp.interval": "100" });
   const { url, body } = await taken;
   assert.equal(url, "/v1/metrics");
-  assert.equal(bed.lines.filter(({ message }) => message.endsWith("cannot export metrics to the OpenTelemetry collector")).length, 1);
+  assert.equal(
+    bed.lines.filter(({ message }) => message.endsWith("cannot export metrics to the OpenTelemetry collector")).length,
+    1,
+  );
   const metrics = JSON.parse(body).resourceMetrics[0].scopeMetrics[0].metrics as { name: string }[];
   const found = (name: string) => JSON.stringify(metrics.find((metric) => metric.name === `zookeeper.${name}`));
   assert.match(found("znode_count"), /"gauge":.*"asDouble":5\b/);

@@ -89,7 +89,7 @@ async function opened(
   const { host, pages } = options;
   const log = new LogThrottle({ logger, now: () => performance.now() });
   pages.onError((error, c) => {
-    log.error(`${what}: internal error; please report it`, { page: c.req.path, error });
+    log.error(`${what}: internal error; please report it`, { path: c.req.path, error });
     return c.text("internal error; see the server's log for details", 500);
   });
   try {

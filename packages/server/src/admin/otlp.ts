@@ -52,7 +52,9 @@ export function exportByOtlp({ endpoint, intervalMs, logger, facts }: OtlpOption
             problem: error?.message,
           });
         if (!isRefused && isAway)
-          logger.info("exporting metrics to the OpenTelemetry collector works again", { endpoint: redactUrl(endpoint) });
+          logger.info("exporting metrics to the OpenTelemetry collector works again", {
+            endpoint: redactUrl(endpoint),
+          });
         isAway = isRefused;
         resolve();
       });

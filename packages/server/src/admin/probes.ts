@@ -40,7 +40,10 @@ export class Probes {
 
 function serving({ server, serverState, ensemble, outOfService }: ServerFacts): string | null {
   if (outOfService !== undefined) return outOfService;
-  if (server === null) return ensemble === undefined ? "the server is loading its data" : "the server is not serving because it has no leader";
+  if (server === null)
+    return ensemble === undefined
+      ? "the server is loading its data"
+      : "the server is not serving because it has no leader";
   return serverState === "read-only" ? "the server has no quorum and serves only reads" : null;
 }
 

@@ -62,7 +62,7 @@ export const clientCommands: readonly Command[] = [
     names: ["close_session"],
     access: { origin: "vivarium", exposes: "nothing", changes: "service" },
     method: "POST",
-    answer: closeSession,
+    respond: closeSession,
   },
 ];
 
@@ -84,7 +84,8 @@ async function closeSession(server: ServerInService, { query }: Asked): Promise<
   server.closeSession(id);
   const deadlineMs = performance.now() + END_WITHIN_MS;
   while (server.tree.sessions.has(id)) {
-    if (performance.now() > deadlineMs) return refused(504, `timed out closing session ${text}; check that the ensemble has a quorum`);
+    if (performance.now() > deadlineMs)
+      return refused(504, `timed out closing session ${text}; check that the ensemble has a quorum`);
     await wait(END_LOOK_MS);
   }
   return { data: { session_id: id } };

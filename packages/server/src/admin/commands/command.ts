@@ -88,7 +88,7 @@ export interface FreeCommand extends Described {
 /** A command that sets its own status, headers or binary body. */
 export interface RichCommand extends Described {
   readonly always?: false;
-  answer(server: ServerInService, asked: Asked): Answer | Promise<Answer>;
+  respond(server: ServerInService, asked: Asked): Answer | Promise<Answer>;
 }
 
 export type Command = ServerCommand | FreeCommand | RichCommand;

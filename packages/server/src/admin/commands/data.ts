@@ -7,18 +7,18 @@ import type { ServerInService } from "../../service/index.ts";
 import { type Answer, type Asked, type Command, refused } from "./command.ts";
 
 export const dataCommands: readonly Command[] = [
-  { names: ["snapshot", "snap"], access: { origin: "apache", exposes: "data", changes: "nothing" }, answer: snapshot },
+  { names: ["snapshot", "snap"], access: { origin: "apache", exposes: "data", changes: "nothing" }, respond: snapshot },
   {
     names: ["restore", "rest"],
     access: { origin: "apache", exposes: "nothing", changes: "data" },
     method: "POST",
-    answer: restore,
+    respond: restore,
   },
   {
     names: ["shed_connections", "shed"],
     access: { origin: "apache", exposes: "nothing", changes: "service" },
     method: "POST",
-    answer: shed,
+    respond: shed,
   },
 ];
 

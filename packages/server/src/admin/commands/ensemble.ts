@@ -47,7 +47,7 @@ export const ensembleCommands: readonly Command[] = [
     names: ["learner_master"],
     access: { origin: "vivarium", exposes: "nothing", changes: "service" },
     method: "POST",
-    answer: (_, asked) => learnFrom(asked),
+    respond: (_, asked) => learnFrom(asked),
   },
   // Vivarium keeps no resettable statistics for observer connections.
   { names: ["observer_connection_stat_reset", "orst"], access: CHANGES_COUNTERS, run: () => ({}) },

@@ -9,7 +9,7 @@ import type { ServerInService } from "../../service/index.ts";
 import { type Answer, type Asked, type Command, refused } from "./command.ts";
 
 export const fileCommands: readonly Command[] = [
-  { names: ["files"], access: { origin: "vivarium", exposes: "data", changes: "nothing" }, answer: files },
+  { names: ["files"], access: { origin: "vivarium", exposes: "data", changes: "nothing" }, respond: files },
 ];
 
 const NAME = /^(log|snapshot)\.[0-9a-f]{1,16}(\.gz|\.snappy)?$/;
@@ -24,7 +24,8 @@ const MAX_PIECE_BYTES = 1 << 20;
  */
 async function files(server: ServerInService, { facts, query }: Asked): Promise<Answer> {
   const { config } = server;
-  if (facts.serverState === "read-only") return refused(503, "the server has no quorum, so it cannot determine which transactions are committed");
+  if (facts.serverState === "read-only")
+    return refused(503, "the server has no quorum, so it cannot determine which transactions are committed");
   const name = query.get("name");
   const directories = new Set([config.dataDir, config.dataLogDir].map((directory) => join(directory, "version-2")));
   if (name === null) {
@@ -36,8 +37,7 @@ async function files(server: ServerInService, { facts, query }: Asked): Promise<
   }
   const [from, bytes] = [Number(query.get("from") ?? 0), Number(query.get("bytes") ?? MAX_PIECE_BYTES)];
   const isPiece = [from, bytes].every((number) => Number.isSafeInteger(number) && number >= 0);
-  if (!(NAME.test(name) || METADATA.includes(name)) || !isPiece)
-    return refused(400, "invalid file name or byte range");
+  if (!(NAME.test(name) || METADATA.includes(name)) || !isPiece) return refused(400, "invalid file name or byte range");
   for (const directory of directories) {
     const piece = await pieceOf(join(directory, name), from, Math.min(bytes, MAX_PIECE_BYTES));
     if (piece !== null) return piece;

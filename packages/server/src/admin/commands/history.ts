@@ -20,7 +20,7 @@ export const historyCommands: readonly Command[] = [
   {
     names: ["history"],
     access: { origin: "vivarium", exposes: "data", changes: "nothing", filtersByAcl: true },
-    answer: history,
+    respond: history,
   },
 ];
 

@@ -2,7 +2,14 @@
 
 import { DIGEST_VERSION } from "@vivarium/core/protocol";
 import { shownValue } from "../../config/index.ts";
-import { environmentEntries, FULL_VERSION, monitorLines, type ServerInService, trace } from "../../service/index.ts";
+import {
+  environmentEntries,
+  FULL_VERSION,
+  monitorLines,
+  type ServerFacts,
+  type ServerInService,
+  trace,
+} from "../../service/index.ts";
 import { connections } from "./clients.ts";
 import { type Asked, CHANGES_COUNTERS, type Command, type Data, SHOWS_STATUS } from "./command.ts";
 
@@ -85,7 +92,7 @@ export const statusCommands: readonly Command[] = [
   { names: ["set_trace_mask", "stmk"], access: CHANGES_COUNTERS, always: true, run: setTraceMask },
 ];
 
-function configuration({ config, clientPort, serverId }: Asked["facts"]): Data {
+function configuration({ config, clientPort, serverId }: ServerFacts): Data {
   return {
     client_port: clientPort,
     data_dir: `${config.dataDir}/version-2`,
@@ -100,7 +107,7 @@ function configuration({ config, clientPort, serverId }: Asked["facts"]): Data {
 }
 
 /** Returns the explicitly configured settings. Secrets are redacted, because these commands need no authentication. */
-function given(config: Asked["facts"]["config"]): [name: string, value: string][] {
+function given(config: ServerFacts["config"]): [name: string, value: string][] {
   return [...config.given].map(([name, value]) => [name, shownValue(name, value)]);
 }
 

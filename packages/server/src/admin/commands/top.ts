@@ -12,7 +12,7 @@ const ORDERS = ["requests", "reads", "writes", "bytes"] as const;
 export const topCommand: RichCommand = {
   names: ["top"],
   access: { origin: "vivarium", exposes: "sessions", changes: "nothing" },
-  async answer({ clock }, { traffic, query }) {
+  async respond({ clock }, { traffic, query }) {
     const seconds = Number(query.get("seconds") ?? 5);
     const depth = Number(query.get("depth") ?? 2);
     const rows = Number(query.get("rows") ?? 10);

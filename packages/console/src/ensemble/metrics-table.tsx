@@ -4,21 +4,21 @@ import type { Counted } from "./history.ts";
 const SHOWN = 50;
 
 /** A searchable table of the `mntr` metrics of all servers. */
-export function FiguresTable({ servers }: Pick<Counted, "servers">) {
-  const [find, setFind] = useState("");
-  const all = [...new Set(servers.flatMap(({ figures }) => Object.keys(figures)))];
-  const names = find === "" ? [] : all.filter((name) => name.includes(find)).slice(0, SHOWN);
+export function MetricsTable({ servers }: Pick<Counted, "servers">) {
+  const [search, setSearch] = useState("");
+  const all = [...new Set(servers.flatMap(({ metrics }) => Object.keys(metrics)))];
+  const names = search === "" ? [] : all.filter((name) => name.includes(search)).slice(0, SHOWN);
   return (
     <section class="panel below" aria-label="All metrics">
       <header>
         <h2>All {all.length} metrics</h2>
-        <span class="space" />
+        <span class="spacer" />
         <input
           type="search"
-          aria-label="Figure"
+          aria-label="Metric"
           placeholder="Filter by name, such as watch"
-          value={find}
-          onInput={({ currentTarget }) => setFind(currentTarget.value)}
+          value={search}
+          onInput={({ currentTarget }) => setSearch(currentTarget.value)}
         />
       </header>
       {names.length > 0 && (
@@ -37,9 +37,9 @@ export function FiguresTable({ servers }: Pick<Counted, "servers">) {
             {names.map((name) => (
               <tr key={name}>
                 <td class="mono">{name}</td>
-                {servers.map(({ client, figures }) => (
+                {servers.map(({ client, metrics }) => (
                   <td key={client} class="number">
-                    {figures[name] ?? "–"}
+                    {metrics[name] ?? "–"}
                   </td>
                 ))}
               </tr>

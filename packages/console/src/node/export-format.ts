@@ -1,0 +1,70 @@
+/** The export file format, shared with the `export` and `import` commands of `vivarium shell`. */
+import { aclEntryOf, aclText, bytesOf, type Child, type Operation, type Written } from "../gateway/nodes.ts";
+import { pathBelow } from "./subtree.ts";
+
+/** Entries by path relative to the exported znode, which is "/". */
+export type ExportFile = Record<string, string | null | Entry>;
+
+interface Entry {
+  readonly data?: string | null;
+  readonly encoding?: "base64";
+  /** Omitted for the open ACL, `world:anyone:rwcda`. */
+  readonly acl?: readonly string[];
+  readonly container?: boolean;
+  readonly ttl?: number;
+}
+
+/** Converts a znode to its entry: plain text where possible, otherwise an object. */
+export function entryOf({ text, base64, acl = [] }: Child): ExportFile[string] {
+  const aclTexts = acl.map(aclText);
+  const isOpen = aclTexts.join() === "world:anyone:rwcda";
+  if (isOpen && base64 === undefined) return text ?? null;
+  return {
+    data: base64 ?? text ?? null,
+    ...(base64 !== undefined && { encoding: "base64" }),
+    ...(!isOpen && { acl: aclTexts }),
+  };
+}
+
+export interface ImportPlan {
+  readonly creates: readonly Operation[];
+  readonly updates: readonly Operation[];
+  readonly unchanged: number;
+}
+
+/** Compares the file with the current subtree. Updates are conditional on the versions in `subtree`. */
+export function planImport(path: string, file: ExportFile, subtree: readonly Child[]): ImportPlan {
+  if (typeof file !== "object" || file === null)
+    throw new Error("Invalid export file: expected an object with one path per node.");
+  const existing = new Map(subtree.map((node) => [`/${node.name}`, node]));
+  const [creates, updates]: Operation[][] = [[], []];
+  let unchanged = 0;
+  for (const below of Object.keys(file).sort()) {
+    if (!below.startsWith("/")) throw new Error(`Invalid path "${below}" in the file: it must begin with /.`);
+    const wanted = encodedDataOf(file[below] ?? null);
+    const at = pathBelow(path, below.slice(1));
+    const live = existing.get(below);
+    if (live === undefined)
+      creates?.push({ op: "create", path: at, ...wanted, ...createOptionsOf(file[below] ?? null) });
+    else if (String(bytesOf(live) ?? "") === String(bytesOf(wanted) ?? "")) unchanged++;
+    else updates?.push({ op: "set", path: at, ...(live.stat && { version: live.stat.version }), ...wanted });
+  }
+  return { creates: creates ?? [], updates: updates ?? [], unchanged };
+}
+
+/** The options that apply only when a znode is created. */
+function createOptionsOf(entry: ExportFile[string]) {
+  const { acl, container, ttl }: Entry = typeof entry === "object" && entry !== null ? entry : {};
+  return {
+    ...(acl && { acl: acl.map(aclEntryOf) }),
+    ...(container && { kind: "container" as const }),
+    ...(ttl && { ttlMs: ttl }),
+  };
+}
+
+function encodedDataOf(entry: ExportFile[string]): Written {
+  if (entry === null || entry === undefined) return {};
+  if (typeof entry !== "object") return { text: String(entry) };
+  if (entry.data === null || entry.data === undefined) return {};
+  return entry.encoding === "base64" ? { base64: entry.data } : { text: String(entry.data) };
+}
