@@ -18,7 +18,7 @@ export interface PlotProps {
 
 /** A time-series chart with one line per server. The legend repeats the latest values as text for screen readers. */
 export function Plot({ title, times, lines, text }: PlotProps) {
-  const container = useRef<HTMLElement>(null);
+  const container = useRef<HTMLDivElement>(null);
   const plot = useRef<UPlot>(undefined);
   const data = [times, ...lines.map(({ values }) => values)] as UPlot.AlignedData;
   const latest = useRef(data);

@@ -140,7 +140,7 @@ const client = route({
   async run({ zk, servers, parameter }) {
     const id = parameter("session");
     const [{ clients: all, problems }, watched] = await Promise.all([servers.clients(zk), servers.watches(zk)]);
-    const found = all.search(({ session }) => session === id);
+    const found = all.find(({ session }) => session === id);
     if (found === undefined) throw new Problem(404, `Session ${id} does not exist. ${problems.join(" ")}`.trim());
     const watches = servers.here([...watched.told.values()].flatMap((paths) => paths.get(id) ?? []));
     return jsonAnswer({
