@@ -41,8 +41,7 @@ const view = route({
   },
   async run({ zk, servers }) {
     const { config, servers: seen, problems } = await servers.view(zk);
-    const members = seen.map(({ answerMs, ...server }) => ({ ...server, responseTimeMs: answerMs }));
-    return jsonAnswer({ version: config?.version ?? null, servers: members, problems });
+    return jsonAnswer({ version: config?.version ?? null, servers: seen, problems });
   },
 });
 

@@ -55,7 +55,7 @@ export async function startBed(
     admin = await openAdmin(server, logger, traffic);
     await early?.({ ask });
   };
-  const server = await startServer({ config, logger, made }).catch(async (error: unknown) => {
+  const server = await startServer({ config, logger, onCreated }).catch(async (error: unknown) => {
     // An open port would keep the process of a failed test alive.
     await admin?.close();
     throw error;
