@@ -77,7 +77,7 @@ test("the selected workloads run under the chroot, and the results are printed a
     const args = [`${hostPort}/team`, "--only", "multi,mixed", "--read-percent", "0", ...small];
     assert.equal(await benchCommand({ args, terminal }), 0, terminal.errors);
     const lines = terminal.printed.trimEnd().split("\n");
-    assert.match(lines[0] ?? "", /^multis of 10 setData +[\d,]+ ops\/s$/);
+    assert.match(lines[0] ?? "", /^multis of 10 setData +[\d,]+ +ops\/s$/);
     assert.equal(lines.filter((line) => line.includes("percentile of a read")).length, 0);
     assert.equal(lines.filter((line) => line.includes("percentile of a write")).length, 1);
     assert.match(terminal.errors, /^multi: multis of 10 setData\nmixed: reads and writes\n/);

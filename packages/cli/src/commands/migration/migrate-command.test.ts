@@ -74,7 +74,7 @@ test("a server is migrated if all checks pass, and rolled back on failure", {
 test("invalid arguments exit with code 2 and an explanation", async () => {
   const cases: readonly [string[], RegExp][] = [
     [[], /missing required argument 'zoo\.cfg'/],
-    [["zoo.cfg"], /Write --apache 'bin\/zkServer\.sh \{\}'/],
+    [["zoo.cfg"], /Pass --apache 'bin\/zkServer\.sh \{\}'/],
     [["a", "b", "--check"], /too many arguments/],
     [["zoo.cfg", "--check", "--set", "x"], /--set x: expected --set name=value/],
     [["/no/such/zoo.cfg", "--check"], /there is no such file/],
