@@ -54,7 +54,7 @@ test("a certificate is an ACL identity, and the superuser's certificate bypasses
   assert.deepEqual((await bob.getACL("/bob")).acl, [acl("x509", "CN=bob,O=Example,DC=org", "cdrwa")]);
   await assert.rejects(other.getData("/bob"), { name: "NoAuthError" });
   assert.equal(Buffer.from((await superUser.getData("/bob")).data ?? []).toString(), "his");
-  await assert.rejects(bob.create("/x", "", { acl: [acl("x509", "nobody", "r")] }), { name: "InvalidAclError" });
+  await assert.rejects(bob.create("/x", "", { acl: [acl("x509", "not-a-dn", "r")] }), { name: "InvalidAclError" });
 });
 
 test("a client certificate authenticates a four-letter word only where its scheme is the required one", async (t) => {
