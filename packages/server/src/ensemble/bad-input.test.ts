@@ -141,7 +141,7 @@ test("a server that only its own configuration lists does not count towards a qu
   const stranger = new Member({ id: 8, clock: ensemble.clock, network: ensemble.network, settings });
   await stranger.start();
   await ensemble.run(500);
-  for (const member of ensemble.members) assert.match(warnings(member), /no server.N line lists .* 8$/m);
+  for (const member of ensemble.members) assert.match(warnings(member), /no server.N line lists; .* 8$/m);
   for (const member of ensemble.followers) await member.kill();
   await ensemble.until("the leader loses its quorum although the unlisted server is running", () =>
     ensemble.members.every(({ role }) => role === null),
