@@ -20,12 +20,12 @@ async function writeMuch(ensemble: Ensemble, writes: number): Promise<void> {
 }
 
 const limits = [
-  { name: "snapshots", settings: { "leader.maxConcurrentSnapSyncs": 2, snapshotSizeFactor: -1 }, isWiped: true },
-  { name: "differences", settings: { "leader.maxConcurrentDiffSyncs": 2 }, isWiped: false },
+  { name: "SNAP", settings: { "leader.maxConcurrentSnapSyncs": 2, snapshotSizeFactor: -1 }, isWiped: true },
+  { name: "DIFF", settings: { "leader.maxConcurrentDiffSyncs": 2 }, isWiped: false },
 ];
 
 for (const { name, settings, isWiped } of limits) {
-  test(`observers that connect at the same time receive ${name} two at a time, and all of them sync`, async () => {
+  test(`observers that connect at the same time get ${name} syncs two at a time, and all of them sync`, async () => {
     const ensemble = await Ensemble.start({ observers: OBSERVERS, settings, latencyMs: 3 });
     const observers = ensemble.members.slice(3);
     for (const observer of observers) await observer.kill();
@@ -38,7 +38,7 @@ for (const { name, settings, isWiped } of limits) {
     await ensemble.agree();
     assert.ok(observers.every(({ role }) => role === "observer"));
     const sentAway = leader.logs.records.filter(({ fields }) =>
-      `${fields["reason"]}`.startsWith(`no more than 2 ${name} at a time`),
+      `${fields["reason"]}`.startsWith(`the limit of 2 concurrent ${name} syncs is reached`),
     );
     assert.ok(sentAway.length > 0, "at least one observer was throttled");
     assert.ok(ensemble.leader === leader, "the leader did not change");
