@@ -170,6 +170,9 @@ export const operatorSteps = {
     await put(gateway, "/small/child", "a: 1");
     await page.setViewportSize({ width: 400, height: 800 });
     await open(page, gateway, "/nodes/small");
+    // Through a separate gateway, the history panel needs an administrator.
+    await signIn(page, { User: "anna", Password: "pass" });
+    await page.getByTitle("Sign out").waitFor();
     await button(page, "Dark theme").click();
     await region(page, "Children").waitFor();
     const readySelectors = {

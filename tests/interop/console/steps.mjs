@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { put, putMany } from "../lib/gateway.mjs";
 import { until } from "../lib/net.mjs";
-import { assertAccessible, button, open, read, row, signIn, type } from "./helpers.mjs";
+import { assertAccessible, button, confirm, open, read, row, signIn, type } from "./helpers.mjs";
 
 export const steps = {
   async "the tree shows other clients' changes live"({ page, gateway }) {
@@ -61,7 +61,7 @@ export const steps = {
     await button(page, "New child").click();
     await page.getByLabel("Name", { exact: false }).first().fill("one/two");
     await page.getByRole("dialog").getByLabel("Data").fill("hello");
-    await button(page, "Create").click();
+    await confirm(page, "Create");
     await until("the new node", async () => (await read(gateway, "/plans/one/two")) === "hello");
 
     await open(page, gateway, "/nodes/plans/one");
