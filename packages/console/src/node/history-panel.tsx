@@ -20,7 +20,7 @@ interface Change {
   readonly before?: Value;
   readonly after: Value;
   readonly acl?: readonly string[];
-  readonly byItsSessionsEnd: boolean;
+  readonly bySessionClose: boolean;
 }
 
 interface History {
@@ -101,7 +101,7 @@ interface ChangeRowProps {
 }
 
 function ChangeRow({ change, isChosen, onChoose }: ChangeRowProps) {
-  const { time, what, session, after, acl, byItsSessionsEnd } = change;
+  const { time, what, session, after, acl, bySessionClose } = change;
   const atMs = Date.parse(time);
   return (
     <li class="change">
@@ -110,7 +110,7 @@ function ChangeRow({ change, isChosen, onChoose }: ChangeRowProps) {
       </button>
       <time title={timeText(atMs)}>{agoText(atMs, Date.now())}</time>
       <span class="muted">
-        {byItsSessionsEnd ? "on close of session" : "by"} <code>{session}</code>
+        {bySessionClose ? "on close of session" : "by"} <code>{session}</code>
       </span>
       <span class="muted">
         {what === "acl" ? acl?.join(", ") : what === "deleted" ? "" : sizeText(bytesOf(after).length)}

@@ -27,7 +27,7 @@ const history = route({
             before: Value.optional().describe("Omitted if the previous data is no longer in the logs."),
             after: Value,
             acl: z.array(z.string()).optional(),
-            byItsSessionsEnd: z.boolean(),
+            bySessionClose: z.boolean(),
           }),
         ),
         problems: z.array(z.string()).describe("Corrupt logs, which may hide changes."),

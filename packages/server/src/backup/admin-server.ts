@@ -1,4 +1,4 @@
-/** The admin server as commands ask it: whatever goes wrong is a sentence that says what to do. */
+/** An HTTP client for the admin server, used by CLI commands. Failures are thrown as a `BackupError` with advice. */
 
 import { redactUrl } from "@vivarium/core/base";
 import type { Zxid } from "@vivarium/core/protocol";
@@ -6,7 +6,7 @@ import { BackupError } from "./backup-error.ts";
 import type { OriginStatus } from "./origin.ts";
 
 export class AdminServer {
-  /** For messages: without credentials. */
+  /** The URL without credentials, for use in messages. */
   readonly url: string;
   readonly #commands: string;
   readonly #headers: Record<string, string>;
@@ -18,38 +18,41 @@ export class AdminServer {
     this.#headers = authorization === null ? {} : { authorization };
   }
 
-  /** Null: it is a server of Apache's, which has no such command. */
+  /** Lists the server's data files. Returns null for an Apache server, which has no `files` command. */
   async list(): Promise<{ lastZxid: Zxid; files: string[] } | null> {
     const found = await this.json<{ last_zxid: string; files: string[] }>("files");
     return found && { lastZxid: Number(found.last_zxid), files: found.files };
   }
 
-  /** Has a Vivarium server sync with its leader first. An older one does not say how recent its data is. */
+  /** Makes a Vivarium server sync with its leader and returns its status. Older versions do not report `latest`. */
   async status(): Promise<OriginStatus | null> {
     const found = await this.json<{ last_zxid: string; latest_zxid?: string | null }>("files?sync=true");
     const latest = found?.latest_zxid ?? null;
     return found && { committed: Number(found.last_zxid), latest: latest === null ? null : Number(latest) };
   }
 
-  /** A small file that describes the data, such as the watermark; null if the server has none or does not give it. */
+  /**
+   * Fetches a small metadata file, such as the watermark. Returns null if the server does not have it or does not serve
+   * it.
+   */
   async smallFile(name: string): Promise<Uint8Array | null> {
     const answer = await this.ask(`files?name=${name}`, [400, 404]);
     const bytes = new Uint8Array(await answer.arrayBuffer().catch(this.brokeOff));
     return answer.ok ? bytes : null;
   }
 
-  /** Null: it has no such command. @throws BackupError */
+  /** Runs a command and returns its JSON response, or null if the command is unknown. @throws BackupError */
   async json<Answer>(command: string): Promise<Answer | null> {
     const answer = (await (await this.ask(command)).json().catch(() => null)) as { error?: unknown } | null;
     const error = answer?.error;
     if (error === null) return answer as Answer;
     if (typeof error !== "string" || error.startsWith("Unknown command")) return null;
-    throw new BackupError(`${this.url} says: ${error}`, "Ask another server, or this one later.");
+    throw new BackupError(`${this.url} returned an error: ${error}`, "Try another server, or try again later.");
   }
 
-  /** For an answer that did not come to its end. */
+  /** Throws the error for a response body that ended prematurely. */
   readonly brokeOff = (error: Error): never => {
-    throw new BackupError(`The answer of ${this.url} broke off: ${error.message}`, "Try again.");
+    throw new BackupError(`The response from ${this.url} was interrupted: ${error.message}`, "Try again.");
   };
 
   /**
@@ -60,15 +63,15 @@ export class AdminServer {
     const answer = await fetch(`${this.#commands}/${command}`, { headers: this.#headers }).catch((error: Error) => {
       const { message } = (error.cause ?? error) as Error;
       throw new BackupError(
-        `${this.url} does not answer: ${message}`,
-        "Name the admin server (admin.enableServer=true, admin.serverPort=8080), not the port for clients.",
+        `${this.url} is unreachable: ${message}`,
+        "Specify the admin server (admin.enableServer=true, admin.serverPort=8080), not the client port.",
       );
     });
     if (answer.ok || tolerated.includes(answer.status)) return answer;
     // Commands explain a refusal in `error`, the HTTP listener in `detail`.
     const body = (await answer.json().catch(() => null)) as { error?: string | null; detail?: string } | null;
     const error = body?.error ?? body?.detail ?? null;
-    const advice = ADVICE[answer.status] ?? "Its log may tell more.";
+    const advice = ADVICE[answer.status] ?? "Check the server's log for details.";
     throw new BackupError(`${this.url} refuses (${answer.status}${error === null ? "" : `: ${error}`})`, advice);
   }
 }
@@ -76,10 +79,10 @@ export class AdminServer {
 const WHO =
   "Pass --auth-file with a file that holds USER:PASSWORD of the superuser, or of a user that the ACL of / names with all permissions. A new server has neither: see docs/operate.md#create-a-superuser.";
 const ADVICE: Readonly<Record<number, string>> = {
-  400: "--help tells the options.",
+  400: "See --help for the options.",
   401: WHO,
   403: WHO,
   421: "Use a name that the server knows: see docs/operate.md#host-names-and-browsers.",
-  503: "Ask a member that has a quorum. A backup over HTTP also needs admin.snapshot.enabled=true on that server.",
-  429: "Try again later; for snapshots admin.rateLimiterIntervalInMS says how much.",
+  503: "Use a member that has a quorum. A backup over HTTP also needs admin.snapshot.enabled=true on that server.",
+  429: "Try again later. For snapshots, admin.rateLimiterIntervalInMS sets the minimum interval.",
 };

@@ -6,7 +6,7 @@ import { newDisk, SmallServer, START_MS } from "./testing/small-server.ts";
 
 const HOUR_MS = 60 * 60 * 1000;
 
-/** A server whose archive runs once a second, of a clock that the test moves on. */
+/** Starts a server whose archive runs once per second of a virtual clock. */
 async function begin(options: Partial<ArchiveOptions> = {}) {
   const disk = newDisk();
   const server = await SmallServer.start(disk);
@@ -32,7 +32,7 @@ async function begin(options: Partial<ArchiveOptions> = {}) {
     clock,
     records,
     archive,
-    /** Until the next run has ended. */
+    /** Triggers the next run and waits for it to finish. */
     run: () =>
       new Promise<void>((resolve) => {
         ended = resolve;
@@ -42,14 +42,14 @@ async function begin(options: Partial<ArchiveOptions> = {}) {
   };
 }
 
-test("what a server writes is archived run by run, and each moment can be restored", async () => {
+test("each run archives the new writes, and every point in time can be restored", async () => {
   const { server, archive, run, backups, clock } = await begin();
   for (let i = 0; i < 4; i++) {
     await server.create(3);
     await run();
     assert.equal(endOf((await backups())[0]?.manifest ?? assert.fail()), server.zxid);
   }
-  // An idle server's backup goes on; with a newer snapshot another is begun, and the third one drives out the first.
+  // An idle server's backup is continued. A newer snapshot starts a new backup, and the third backup evicts the first.
   for (let i = 0; i < 3; i++) {
     clock.jumpWall(HOUR_MS);
     await run();
@@ -65,7 +65,7 @@ test("what a server writes is archived run by run, and each moment can be restor
   await archive.close();
 });
 
-test("a folder that is not there yet is asked for again, and the log says so once", async () => {
+test("an unavailable folder is retried, and the failure is logged once", async () => {
   let isMounted = false;
   const bed = await begin({
     openFolder: async () => {
@@ -77,7 +77,7 @@ test("a folder that is not there yet is asked for again, and the log says so onc
   for (let i = 0; i < 3; i++) await bed.run();
   assert.deepEqual(
     bed.records.map(({ message }) => message),
-    ["not archived; trying again: nothing is mounted"],
+    ["archiving failed and will be retried: nothing is mounted"],
   );
   isMounted = true;
   await bed.run();
@@ -85,7 +85,7 @@ test("a folder that is not there yet is asked for again, and the log says so onc
   await bed.archive.close();
 });
 
-test("a server that stops does not wait for a long copy, and the next one goes on", async () => {
+test("closing aborts a copy in progress and releases the folder", async () => {
   const { disk, server, archive, clock, backups } = await begin();
   await server.create(3);
   clock.advance(1000);

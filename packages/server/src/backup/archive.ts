@@ -1,7 +1,3 @@
-/**
- * Continuous archiving: as long as a server runs, what its log gets goes into a folder of backups, every few seconds. A run that
- * fails harms nobody: the next one goes on where the last good one ended.
- */
 import { isFault } from "@vivarium/core/base";
 import { type Clock, type DiskLock, type Logger, LogThrottle, type Timer } from "@vivarium/core/runtime";
 import { listSnapshots } from "../storage/index.ts";
@@ -12,16 +8,16 @@ import { applyRetention, type Retention } from "./retention.ts";
 import { takeBackup } from "./take-backup.ts";
 
 export interface ArchiveOptions {
-  /** Asked until it is there: a key file may come later, and so may what is mounted. */
+  /** Retried until it succeeds, because the key file or the mount may become available later. */
   openFolder(): Promise<BackupFolder>;
-  /** Null: the server serves nobody now, and nothing that its log has is certain. */
+  /** Returns null while the server is not serving, when its log may hold uncommitted transactions. */
   origin(): Origin | null;
   readonly clock: Clock;
   readonly logger: Logger;
   readonly intervalMs: number;
-  /** After so long another backup is begun, with the newest snapshot. */
+  /** The age at which a new backup is started from the newest snapshot. */
   readonly renewalMs: number;
-  /** Undefined: all backups are kept. */
+  /** If undefined, all backups are kept. */
   readonly retention: Retention | undefined;
   /** A run has succeeded, and the folder has every write acknowledged before `wallMs`. */
   onArchived?(wallMs: number): void;
@@ -30,9 +26,13 @@ export interface ArchiveOptions {
 
 const HOUR_MS = 60 * 60 * 1000;
 
+/**
+ * Continuous archiving for point-in-time restore: copies new transactions of a running server to a backup folder every
+ * few seconds. A failed run is harmless, because the next run resumes after the last successful one.
+ */
 export class Archive {
   readonly #options: ArchiveOptions;
-  /** A run every few seconds would say the same again and again. */
+  /** Throttled, because a persistent failure would otherwise be logged on every run. */
   readonly #log: LogThrottle;
   readonly #closing = new AbortController();
   #held: { readonly folder: BackupFolder; readonly lock: DiskLock } | null = null;
@@ -46,7 +46,7 @@ export class Archive {
     this.#timer = this.#schedule();
   }
 
-  /** What was being copied is left for the next start. */
+  /** Stops archiving. A copy in progress is aborted, and repeated after the next start. */
   async close(): Promise<void> {
     this.#timer.cancel();
     this.#closing.abort();
@@ -74,7 +74,7 @@ export class Archive {
       if (isFault(error)) throw error;
       if (this.#closing.signal.aborted) return;
       onFailure?.();
-      this.#log.warn(`not archived; trying again: ${(error as Error).message}`);
+      this.#log.warn(`archiving failed and will be retried: ${(error as Error).message}`);
     }
     if (!this.#closing.signal.aborted) this.#timer = this.#schedule();
   }
@@ -91,10 +91,10 @@ export class Archive {
       onNotice: (message) => this.#log.warn(message),
     });
     if (!isNew) return backup;
-    logger.info("archive: another backup is begun", { path: backup.path });
+    logger.info("archive: started a new backup", { path: backup.path });
     if (retention === undefined) return backup;
     for await (const old of applyRetention(folder, retention, clock.wallMs())) {
-      logger.info("archive: an old backup is deleted", { path: old.path });
+      logger.info("archive: deleted an old backup", { path: old.path });
     }
     return backup;
   }
@@ -107,7 +107,7 @@ export class Archive {
     return this.#held;
   }
 
-  /** An idle server has no newer snapshot, and its backup can go on for ever. */
+  /** Whether to start a new backup. An idle server has no newer snapshot, so its backup is continued indefinitely. */
   async #isDue(folder: BackupFolder, origin: Origin): Promise<boolean> {
     const { clock, renewalMs } = this.#options;
     const newest = (await folder.backups(() => {})).at(0);

@@ -1,4 +1,6 @@
-/** A backup cannot be taken, read or brought back. The message says what is wrong and what to do; nothing was changed. */
+/**
+ * A backup could not be taken, read or restored. The message states the problem and what to do. Nothing was changed.
+ */
 export class BackupError extends Error {
   override readonly name: string = "BackupError";
   /** The message without its advice. */
@@ -10,9 +12,9 @@ export class BackupError extends Error {
   }
 }
 
-/** Something of a backup is not what was written. */
+/** A file of a backup is missing or corrupt. */
 export class DamageError extends BackupError {
   constructor(problem: string, cause?: unknown) {
-    super(problem, "Restore from another backup, or get this folder from another copy.", cause);
+    super(problem, "Restore from another backup, or from another copy of this folder.", cause);
   }
 }

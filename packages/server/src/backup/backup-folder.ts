@@ -1,4 +1,3 @@
-/** A folder with backups, each in a directory named by the time of its beginning. One process at a time writes there. */
 import { basename, join } from "node:path";
 import { DirectoryLockedError, type Disk, type DiskLock } from "@vivarium/core/runtime";
 import { Backup, type BackupPlace, MANIFEST_FILE } from "./backup.ts";
@@ -6,7 +5,10 @@ import { BackupError, DamageError } from "./backup-error.ts";
 import type { BackupKey } from "./backup-key.ts";
 
 const NAME = /^\d{8}T\d{6}Z(-\d+)?$/;
-/** Lies in a directory that has no manifest yet, or no more. Without it that is damage, and nothing is cleared away. */
+/**
+ * Marker file in a backup that is being created or deleted. A directory with neither this marker nor a manifest is
+ * treated as damaged, and is never cleaned up.
+ */
 const UNFINISHED = "unfinished";
 
 export interface BackupFolderOptions {
@@ -15,6 +17,7 @@ export interface BackupFolderOptions {
   readonly key: BackupKey | null;
 }
 
+/** A folder of backups, each in a directory named after its start time. A lock allows one writer at a time. */
 export class BackupFolder {
   readonly path: string;
   readonly key: BackupKey | null;
@@ -27,8 +30,8 @@ export class BackupFolder {
   }
 
   /**
-   * Makes the folder if need be, keeps others from writing there, and clears away what an interrupted run has left.
-   * @throws BackupError when somebody else writes there
+   * Creates the folder if necessary, locks it for writing, and removes the leftovers of interrupted runs.
+   * @throws BackupError if another process holds the lock
    */
   async lock(holder: string): Promise<DiskLock> {
     await this.#disk.makeDirectory(this.path);
@@ -36,7 +39,7 @@ export class BackupFolder {
       if (!(error instanceof DirectoryLockedError)) throw error;
       throw new BackupError(
         `${this.path} is in use by ${error.holder}`,
-        "Wait until that is done, or name another folder.",
+        "Wait for it to finish, or use another folder.",
       );
     });
     try {
@@ -49,9 +52,9 @@ export class BackupFolder {
   }
 
   /**
-   * Newest first.
-   * @param onProblem told of each that makes no sense: the others are as good as before
-   * @throws BackupError when the folder cannot be read
+   * Lists the backups, newest first.
+   * @param onProblem called for each invalid backup, which is skipped
+   * @throws BackupError if the folder cannot be read
    */
   async backups(onProblem: (problem: BackupError, isNewest: boolean) => void): Promise<Backup[]> {
     const backups: Backup[] = [];
@@ -69,10 +72,10 @@ export class BackupFolder {
     return backups;
   }
 
-  /** A directory for a new backup. */
+  /** Creates the directory for a new backup. */
   async newPlace(nowMs: number): Promise<BackupPlace> {
     const time = new Date(nowMs).toISOString().replace(/[-:]|\.\d+/g, "");
-    // Names tell which is the newest, also after a clock was set back.
+    // Names must sort in creation order, even if the clock was set back.
     const [newest = "", number = 1] = (await this.#names())[0]?.split("-") ?? [];
     const name = time > newest ? time : `${newest}-${Number(number) + 1}`;
     await this.#disk.makeDirectory(join(this.path, name));
@@ -81,17 +84,17 @@ export class BackupFolder {
     return this.#place(name);
   }
 
-  /** A new place has its manifest, by which it is known from now on. */
+  /** Removes the marker file. Call it after the new backup's manifest has been written. */
   async finish({ path }: BackupPlace): Promise<void> {
     await this.#disk.unlink(join(path, UNFINISHED));
   }
 
-  /** Clears away a new place that came to nothing. If that fails, the next run does it. */
+  /** Removes the directory of a failed backup. If that fails too, the next run removes it. */
   async abandon({ path }: BackupPlace): Promise<void> {
     await this.#clear(basename(path)).catch(() => {});
   }
 
-  /** Deletes a backup; from the first moment on it is none. */
+  /** Deletes a backup. The manifest is removed first, so a partly deleted backup is never listed. */
   async remove({ path }: Backup): Promise<void> {
     const name = basename(path);
     await this.#mark(name);
@@ -127,7 +130,7 @@ export class BackupFolder {
     } catch (error) {
       throw new BackupError(
         `${this.path} cannot be read: ${(error as Error).message}`,
-        "Name the folder that `vivarium backup` has written to.",
+        "Specify the folder that `vivarium backup` wrote to.",
         error,
       );
     }

@@ -1,33 +1,36 @@
-/**
- * The secret of a key file, and what follows from it: a key for each file, a seal for the manifest, and an id by which a wrong
- * key is told apart from a damaged backup. HKDF and HMAC with SHA-256.
- */
 import { createHmac, hkdfSync } from "node:crypto";
 import { BackupError } from "./backup-error.ts";
 
 const MIN_SECRET_BYTES = 32;
 const KEY_BYTES = 32;
 
+/**
+ * The secret from a key file and the values derived from it with HKDF-SHA-256: an encryption key per file, an HMAC key
+ * for the manifest, and a key ID that distinguishes a wrong key from a damaged backup.
+ */
 export class BackupKey {
   readonly #secret: Buffer;
-  /** Tells nothing about the secret. */
+  /** Identifies the key without revealing the secret. */
   readonly id: string;
 
-  /** @param content of the key file; its last line break does not count. @throws BackupError */
+  /**
+   * @param content the key file's content; trailing line breaks are ignored
+   * @throws BackupError if the secret is too short
+   */
   constructor(content: Uint8Array, file: string) {
     const secret = Buffer.from(content);
     const end = /[\r\n]*$/.exec(secret.toString("latin1"))?.index ?? secret.length;
     if (end < MIN_SECRET_BYTES) {
       throw new BackupError(
-        `${file} has ${end} bytes, and a key needs ${MIN_SECRET_BYTES}`,
-        `Make one, and keep a copy where the backups are not: openssl rand -hex 32 > ${file}`,
+        `${file} has ${end} bytes, but a key needs at least ${MIN_SECRET_BYTES}`,
+        `Generate a key, and store a copy separately from the backups: openssl rand -hex 32 > ${file}`,
       );
     }
     this.#secret = secret.subarray(0, end);
     this.id = this.#derive("", "id").subarray(0, 8).toString("hex");
   }
 
-  /** @param salt drawn for this file alone */
+  /** Derives the encryption key of one file. @param salt random, and unique to this file */
   forFile(salt: Uint8Array, name: string): Buffer {
     return this.#derive(salt, `file ${name}`);
   }

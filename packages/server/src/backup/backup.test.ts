@@ -57,7 +57,7 @@ for (const [name, secret] of [
   ["plain", null],
   ["encrypted", key],
 ] as const) {
-  test(`every moment from the first backup on can be restored: ${name}`, async () => {
+  test(`every point in time since the first backup can be restored: ${name}`, async () => {
     const disk = newDisk();
     const server = await SmallServer.start(disk);
     await server.create(5);
@@ -65,7 +65,7 @@ for (const [name, secret] of [
     assert.equal(first.isNew, true);
     server.storage.rollLog();
     await server.create(3);
-    // One that is written while others write.
+    // A fuzzy snapshot: writes continue while it is taken.
     const snapshot = server.storage.takeSnapshot(server.tree.snapshotSource());
     await server.create(2);
     server.storage.rollLog();
@@ -73,7 +73,7 @@ for (const [name, secret] of [
     await snapshot;
     const second = await backUp(disk, { key: secret, nowMs: server.nowMs });
     assert.equal(second.isNew, false);
-    assert.ok(second.bytes < first.bytes, "what was there already is not written again");
+    assert.ok(second.bytes < first.bytes, "an incremental backup writes only the new data");
     const third = await backUp(disk, { key: secret, nowMs: server.nowMs });
     assert.deepEqual([third.isNew, third.bytes], [false, 0]);
 
@@ -92,7 +92,7 @@ for (const [name, secret] of [
   });
 }
 
-test("a second full backup leaves no moment out between it and the first", async () => {
+test("a second full backup leaves no gap after the first", async () => {
   const disk = newDisk();
   const server = await SmallServer.start(disk);
   await server.create(5);
@@ -106,7 +106,7 @@ test("a second full backup leaves no moment out between it and the first", async
   for (const zxid of server.digests.keys()) await findMoment(backups, { zxid });
 });
 
-test("when the log was purged before it was backed up, another backup is begun, and the old one stays", async () => {
+test("a new backup is started and the old one kept if the log was purged in between", async () => {
   const disk = newDisk();
   const server = await SmallServer.start(disk);
   await server.create(3);
@@ -119,14 +119,14 @@ test("when the log was purged before it was backed up, another backup is begun, 
   assert.notEqual((await server.storage.purge()).length, 0);
   const next = await backUp(disk);
   assert.equal(next.isNew, true);
-  assert.match(next.notices.join(), /another backup is begun: the log no longer has transaction 0x100000003/);
+  assert.match(next.notices.join(), /a new backup was started: the log no longer has transaction 0x100000003/);
   assert.deepEqual(
     (await backupsOf(disk)).map(({ manifest }) => zxidHex(endOf(manifest))),
     ["10000000c", "100000003"],
   );
 });
 
-test("what another ensemble has is refused, and nothing of it stays", async () => {
+test("data of another ensemble is refused and leaves no files behind", async () => {
   const disk = newDisk();
   const ours = await SmallServer.start(disk);
   await ours.create(4);
@@ -145,18 +145,18 @@ test("what another ensemble has is refused, and nothing of it stays", async () =
   assert.equal((await disk.readDirectory("/backups")).length, 1);
 });
 
-test("a server that was put back and went another way has backups of both ways", async () => {
+test("both histories of a rolled-back server can be restored", async () => {
   const disk = newDisk();
   const server = await SmallServer.start(disk);
   await server.create(9);
   await backUp(disk, { nowMs: server.nowMs });
   const { tree } = await loadBackup((await findMoment(await backupsOf(disk))).backup, 0x100000005);
-  // Put back by copying files, which continues with the same zxids; `restore` would start a later epoch.
+  // A rollback by copying files reuses the same zxids; `restore` would start a later epoch.
   const again = await SmallServer.resume(disk, "/new", tree, server.nowMs);
   await again.storage.takeSnapshot(tree.snapshotSource());
   await again.create(7);
   const { notices } = await backUp(disk, { from: "/new", nowMs: again.nowMs });
-  assert.match(notices.join(), /another backup is begun: the log has another transaction 0x100000009/);
+  assert.match(notices.join(), /a new backup was started: the log has a different transaction 0x100000009/);
   const backups = await backupsOf(disk);
   for (const [seconds, digest] of [
     [8.5, server.digests.get(0x100000008)],
@@ -167,7 +167,7 @@ test("a server that was put back and went another way has backups of both ways",
   }
 });
 
-test("a log that is cut off anywhere is backed up as far as it is whole, and then continued", async () => {
+test("a truncated log is backed up to its last complete record, and continued later", async () => {
   const disk = newDisk();
   const server = await SmallServer.start(disk);
   await server.create(4);
@@ -187,7 +187,7 @@ test("a log that is cut off anywhere is backed up as far as it is whole, and the
   }
 });
 
-test("what an interrupted run has left is cleared away, and a backup without its manifest is not", async () => {
+test("leftovers of an interrupted run are removed, but a backup that lost its manifest is kept", async () => {
   const disk = newDisk();
   const server = await SmallServer.start(disk);
   await server.create(4);
@@ -203,7 +203,7 @@ test("what an interrupted run has left is cleared away, and a backup without its
   assert.equal((await backupsOf(disk)).length, 1);
 });
 
-test("damage of each kind is found, and said", async () => {
+test("each kind of damage is detected and reported", async () => {
   const disk = newDisk();
   const server = await SmallServer.start(disk);
   await server.create(5);
@@ -216,10 +216,10 @@ test("damage of each kind is found, and said", async () => {
   };
   await load();
   const damages: [path: string, change: (bytes: Buffer) => Buffer, said: RegExp][] = [
-    [log, (bytes) => bytes.fill(bytes.readUInt8(99) ^ 1, 99, 100), /log.100000001 is damaged: its SHA-256 is another/],
+    [log, (bytes) => bytes.fill(bytes.readUInt8(99) ^ 1, 99, 100), /log.100000001 is damaged: SHA-256 mismatch/],
     [log, (bytes) => bytes.subarray(0, 60), /log.100000001 is damaged: it has 60 bytes/],
     [manifest, (bytes) => Buffer.from(bytes.toString().replace("0x100000005", "0x100000004")), /changed after it was/],
-    [manifest, (bytes) => bytes.subarray(0, 99), /backup.json is damaged: it is no JSON/],
+    [manifest, (bytes) => bytes.subarray(0, 99), /backup.json is damaged: it is not a JSON object/],
     [manifest, (bytes) => Buffer.from(bytes.toString().replace(/"version": 1/, '"version": 2')), /has format 2/],
   ];
   for (const [path, change, said] of damages) {
@@ -233,7 +233,7 @@ test("damage of each kind is found, and said", async () => {
   await load();
 });
 
-test("wherever a run ends, the backups there are whole, and the next run goes on", async () => {
+test("a crash at any point leaves existing backups intact, and the next run succeeds", async () => {
   for (let operations = 0, isDone = false; !isDone; operations += 3) {
     const disk = newDisk();
     const target = newDisk();
@@ -257,7 +257,7 @@ test("wherever a run ends, the backups there are whole, and the next run goes on
   }
 });
 
-test("a full disk is said to be full, and what was there stays", async () => {
+test("a full disk is reported, and existing backups stay intact", async () => {
   const disk = newDisk();
   const target = newDisk();
   const server = await SmallServer.start(disk);
@@ -265,11 +265,11 @@ test("a full disk is said to be full, and what was there stays", async () => {
   await backUp(target, { source: disk });
   await server.create(50);
   target.capacityBytes = target.usedBytes + 200;
-  await assert.rejects(backUp(target, { source: disk }), /There is no room for the backup/);
+  await assert.rejects(backUp(target, { source: disk }), /Not enough disk space for the backup/);
   assert.equal(endOf((await backupsOf(target))[0]?.manifest ?? assert.fail()), 0x100000003);
 });
 
-test("a server begins with what was restored, and goes on in a later epoch", async () => {
+test("a restored data directory starts in a later epoch", async () => {
   const disk = newDisk();
   const server = await SmallServer.start(disk);
   await server.create(9);
@@ -295,13 +295,13 @@ test("a server begins with what was restored, and goes on in a later epoch", asy
     "currentEpoch",
     "snapshot.3ec00000000",
   ]);
-  await assert.rejects(restore("/new"), /has a server's data already \(snapshot.3ec00000000\).*Nothing was changed/);
+  await assert.rejects(restore("/new"), /already contains server data \(snapshot.3ec00000000\).*Nothing was changed/);
   await assert.rejects(restore("/data"), /\/data is in use by a small server/);
 });
 
 const apache = fileURLToPath(new URL("../../src/storage/testdata/apache-3.9.5/", import.meta.url));
 for (const name of readdirSync(apache)) {
-  test(`files of Apache's server: ${name}`, async () => {
+  test(`backs up files written by Apache ZooKeeper: ${name}`, async () => {
     const disk = newDisk();
     const { backup } = await backUp(disk, { source: new NodeDisk(), from: join(apache, name) });
     const { tree } = await loadBackup(backup, endOf(backup.manifest));
@@ -322,7 +322,7 @@ async function write(disk: MemoryDisk, path: string, bytes: Uint8Array): Promise
   await file.write(bytes, 0);
 }
 
-test("young ensembles, whose snapshots are empty, are told apart by their logs", async () => {
+test("new ensembles with empty snapshots are distinguished by their logs", async () => {
   const disk = newDisk();
   await (await SmallServer.start(disk)).create(3);
   await backUp(disk);
@@ -332,7 +332,7 @@ test("young ensembles, whose snapshots are empty, are told apart by their logs",
   await assert.rejects(backUp(disk, { from: "/theirs" }), /another ensemble/);
 });
 
-test("an ensemble whose oldest nodes are all gone is known by its log, and a clock that was set back changes no order", async () => {
+test("an ensemble whose oldest nodes were deleted is recognized by its log, and setting the clock back does not reorder backups", async () => {
   const disk = newDisk();
   const server = await SmallServer.start(disk);
   await server.create(3);
@@ -346,7 +346,7 @@ test("an ensemble whose oldest nodes are all gone is known by its log, and a clo
   );
 });
 
-test("a key vouches for no plain backup, and a forgotten key writes none", async () => {
+test("an unencrypted backup is refused with a key, and an encrypted folder is refused without one", async () => {
   const disk = newDisk();
   const server = await SmallServer.start(disk);
   await server.create(3);

@@ -1,10 +1,3 @@
-/**
- * One backup: a directory with a snapshot, the log after it, and a manifest that says what belongs to it. Unless they are
- * encrypted the files are a server's own, of Apache's format: without Vivarium they can be copied into a `version-2`.
- *
- * Files only grow: what is new is written and synced, and then the manifest says how long they are. What lies beyond is no part of
- * the backup, and the next run writes over it. So whoever reads one is not disturbed by who continues it.
- */
 import { createHash, type Hash } from "node:crypto";
 import { basename, join } from "node:path";
 import type { Disk, DiskFile } from "@vivarium/core/runtime";
@@ -20,16 +13,27 @@ export const MANIFEST_FILE = "backup.json";
 export interface BackupPlace {
   readonly disk: Disk;
   readonly path: string;
-  /** What new files are encrypted with, and old ones opened; null: without it. */
+  /** The key that encrypts new files and decrypts existing ones; null for no encryption. */
   readonly key: BackupKey | null;
 }
 
+/**
+ * One backup: a directory with a snapshot, the log that follows it, and a manifest that lists these files. Unencrypted
+ * files are in Apache's format, so they can be copied into a `version-2` directory without Vivarium.
+ *
+ * Files are append-only. New data is written and synced before the manifest records the new length. Bytes beyond that
+ * length are not part of the backup, and the next run overwrites them. A backup can therefore be read while it is being
+ * continued.
+ */
 export class Backup extends ReadOnlyDisk {
   readonly path: string;
   readonly #place: BackupPlace;
   #manifest: Manifest;
 
-  /** Null: there is no manifest, so no backup. @throws BackupError when it makes no sense, or was made with another key */
+  /**
+   * Returns null if the directory has no manifest.
+   * @throws BackupError if the manifest is invalid or was signed with another key
+   */
   static async read(place: BackupPlace): Promise<Backup | null> {
     const { disk, path, key } = place;
     const file = join(path, MANIFEST_FILE);
@@ -54,7 +58,7 @@ export class Backup extends ReadOnlyDisk {
     return this.#manifest;
   }
 
-  /** Says what it consists of from now on. */
+  /** Atomically replaces the manifest. */
   async commit(manifest: Manifest): Promise<void> {
     const { disk, path, key } = this.#place;
     const text = manifestText(manifest, key && ((content) => key.seal(content)));
@@ -62,7 +66,7 @@ export class Backup extends ReadOnlyDisk {
     this.#manifest = manifest;
   }
 
-  /** The names of its files: what an interrupted run has left is not among them. */
+  /** Lists the files in the manifest, which excludes the leftovers of an interrupted run. */
   async readDirectory(): Promise<string[]> {
     return this.#files.map(({ name }) => name);
   }
@@ -71,16 +75,16 @@ export class Backup extends ReadOnlyDisk {
     return [this.#manifest.snapshot, ...this.#manifest.logs];
   }
 
-  /** One of its files, as it was before it was encrypted. @throws BackupError without the right key */
+  /** Opens a file of the backup, decrypting it if necessary. @throws BackupError if the key is missing or wrong */
   async open(path: string): Promise<DiskFile> {
     const { disk, key } = this.#place;
     const { keyId } = this.#manifest;
     if (keyId !== null && key?.id !== keyId) throw wrongKey(this.path, key);
-    // Or anybody could put a backup of his own in the place of one that is signed.
+    // Otherwise an attacker could replace a signed backup with an unsigned one.
     if (keyId === null && key !== null)
       throw new BackupError(
-        `${this.path} is not encrypted, so the key proves nothing of it`,
-        "If you trust it, leave out --key-file.",
+        `${this.path} is not encrypted, so the key cannot authenticate it`,
+        "If you trust it, omit --key-file.",
       );
     const name = path.slice(this.path.length + 1);
     const stored = this.#files.find((file) => file.name === name);
@@ -89,9 +93,9 @@ export class Backup extends ReadOnlyDisk {
   }
 
   /**
-   * Writes a file, or goes on with one. What it adds is a part of the backup once the manifest says so.
-   * @param before what there is of it
-   * @throws DamageError when that is not what it was; BackupError when there is no room
+   * Creates a file or appends to it. The new data becomes part of the backup when the manifest is committed.
+   * @param before the file's manifest entry, when appending
+   * @throws DamageError if the existing content does not match `before`; BackupError if the disk is full
    */
   async store(name: string, chunks: AsyncIterable<Uint8Array>, before: StoredFile | null = null): Promise<StoredFile> {
     const { disk, path } = this.#place;
@@ -129,12 +133,12 @@ export class Backup extends ReadOnlyDisk {
       : sealed(chunks, { key, name, before: file && (await SealedFile.open(file, key, name)) });
   }
 
-  /** Deletes a file that is not to be a part of the backup. */
+  /** Deletes a file that will not be added to the manifest. */
   discard(name: string): Promise<void> {
     return this.#place.disk.unlink(join(this.path, name));
   }
 
-  /** @throws DamageError unless a file is what was written. Needs no key. */
+  /** Verifies a file's length and checksum. Needs no key. @throws DamageError */
   async check(stored: StoredFile): Promise<void> {
     const path = join(this.path, stored.name);
     if ((await this.#place.disk.stat(path)) === null) throw new DamageError(`${path} is missing`);
@@ -146,30 +150,34 @@ export class Backup extends ReadOnlyDisk {
     }
   }
 
-  /** @param hash gets what there is */
+  /** @param hash is updated with the file's content */
   async #prove(file: DiskFile, { bytes, sha256 }: StoredFile, hash: Hash): Promise<void> {
     const found = await file.size();
-    if (found < bytes)
-      throw new DamageError(`${file.path} is damaged: it has ${found} bytes, and should have ${bytes}`);
+    if (found < bytes) throw new DamageError(`${file.path} is damaged: it has ${found} bytes, expected ${bytes}`);
     for await (const chunk of fileChunks(new FilePart(file, bytes))) hash.update(chunk);
-    if (hash.copy().digest("hex") !== sha256) throw new DamageError(`${file.path} is damaged: its SHA-256 is another`);
+    if (hash.copy().digest("hex") !== sha256)
+      throw new DamageError(
+        `${file.path} is damaged: SHA-256 mismatch (expected ${sha256}, got ${hash.copy().digest("hex")})`,
+      );
   }
 }
 
-/** Only those of this folder: what is read from elsewhere has errors of its own. */
+/**
+ * Converts an out-of-space error to a `BackupError`. Other errors may come from the origin, and are returned unchanged.
+ */
 function writeFailure(error: unknown): Error {
   const { code, message } = error as NodeJS.ErrnoException;
   const isFull = code === "ENOSPC" || code === "EDQUOT" || code === "EFBIG";
   if (!isFull) return error as Error;
   return new BackupError(
-    `There is no room for the backup: ${message}`,
-    "Make some, or keep fewer backups (--keep). The ones that were there are as good as before.",
+    `Not enough disk space for the backup: ${message}`,
+    "Free some space, or keep fewer backups (--keep). Existing backups are intact.",
     error,
   );
 }
 
 function wrongKey(path: string, key: BackupKey | null): BackupError {
   return key === null
-    ? new BackupError(`${path} is encrypted`, "Name the key file: --key-file FILE.")
-    : new BackupError(`${path} was encrypted with another key`, "Name the file with the key that it was made with.");
+    ? new BackupError(`${path} is encrypted`, "Specify the key file with --key-file FILE.")
+    : new BackupError(`${path} was encrypted with another key`, "Specify the key file that was used to create it.");
 }

@@ -1,4 +1,4 @@
-// Backups of servers whose history is not a simple line: SNAP syncs, truncations, rollbacks, lagging and emptied members.
+// Backups of servers with a non-linear history: SNAP syncs, truncations, rollbacks, lagging and emptied members.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -119,7 +119,7 @@ for (const isArchive of [false, true]) {
       await follower.create(2);
       assert.equal((await backUp()).isNew, false);
       await site.assertRestores(follower);
-      assert.equal((await site.keep({ count: 1 })).length, 1, "both backups are of one history");
+      assert.equal((await site.keep({ count: 1 })).length, 1, "both backups belong to the same history");
     });
   }
 }
@@ -156,7 +156,7 @@ for (const [name, clusterId, restored, warning] of [
   // The last server may have been rolled back, so the higher zxid does not show which backup is later.
   ["without a cluster ID", undefined, 0x100000004, /^The older backup \S+T000001Z has later transactions/],
 ] as const) {
-  test(`backups taken separately ${name} are one history, in which a lagging member's displaces none that is ahead`, async () => {
+  test(`backups taken separately ${name} form one history, and a lagging member's backup does not displace a more recent one`, async () => {
     const site = new Site();
     for (const [at, nodes] of [2, 9, 4].entries()) {
       const server = await site.server(`/data${at}`, nodes, clusterId);

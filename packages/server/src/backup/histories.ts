@@ -1,6 +1,7 @@
 /**
- * A folder can hold backups of several histories: `restore` and `recover` start a new one, in which a zxid or a time can
- * mean a different state. Backups of different histories are never chained, and never displace each other.
+ * A folder can hold backups of several histories. `restore` and `recover` start a new history, in which the same zxid
+ * or time can refer to a different state. Backups of different histories are never chained, and never displace each
+ * other.
  */
 import { type ClusterId, type Zxid, zxidEpoch, zxidHex } from "@vivarium/core/protocol";
 import type { Backup } from "./backup.ts";
@@ -19,7 +20,7 @@ export function byHistory(backups: readonly Backup[]): Backup[][] {
 
 /**
  * The backup that `restore` uses by default: the head of the history that reaches the latest time. A history that was
- * backed up last and also has the highest zxid wins whatever its times are, because a clock can be set back.
+ * backed up last and also has the highest zxid is chosen regardless of its timestamps, because a clock can be set back.
  * @param backups newest first
  */
 export function latestBackup(backups: readonly Backup[]): Backup | undefined {
@@ -30,16 +31,19 @@ export function latestBackup(backups: readonly Backup[]): Backup | undefined {
 }
 
 /**
- * The backup that reaches furthest in one history. Committed zxids decide before names do, because the names of backups
- * taken separately come from the clocks of different machines. In the history without a label the newest backup wins:
- * its backups may never have been compared, so a lower zxid can be a rollback.
+ * The most advanced backup of one history. Committed zxids take precedence over names, because the names of backups
+ * taken separately come from the clocks of different machines. In the unlabelled history the newest backup is chosen:
+ * its backups may never have been compared, so a lower zxid can mean a rollback.
  * @param history newest first, not empty
  */
 function headOf(history: readonly Backup[]): Backup {
   return history.reduce((head, older) => (older.manifest.history !== "" && isAheadOf(older, head) ? older : head));
 }
 
-/** Whether a backup has committed transactions beyond the end of another, as when that is of a lagging member. */
+/**
+ * Whether a backup has committed transactions beyond the end of `other`, for example because `other` came from a
+ * lagging member.
+ */
 export function isAheadOf({ manifest }: Backup, other: Backup): boolean {
   return (manifest.committed ?? endOf(manifest)) > endOf(other.manifest);
 }
@@ -58,7 +62,9 @@ export function predecessorOf(backups: readonly Backup[], cluster: ClusterId | n
   );
 }
 
-/** Whether the cluster ID shows that an origin has another history than a backup. A missing ID shows nothing. */
+/**
+ * Whether the cluster ID shows that the origin and the backup have different histories. A missing ID is inconclusive.
+ */
 export function isOtherCluster(manifest: Manifest, cluster: ClusterId | null): boolean {
   if (cluster === null) return false;
   if (manifest.clusterId !== null && manifest.clusterId !== cluster.id) return true;
@@ -84,10 +90,10 @@ export interface Successor {
 }
 
 /**
- * Decides whether a new backup belongs to the history of the one before it.
+ * Decides whether a new backup belongs to the same history as its predecessor.
  *
- * @param landmarks those of `before`
- * @throws BackupError if the origin was emptied, belongs to an unrelated ensemble, or has less than `before`
+ * @param landmarks the landmarks of `before`
+ * @throws BackupError if the origin was emptied, belongs to an unrelated ensemble, or is behind `before`
  */
 export function continuesHistory(before: Backup, landmarks: readonly string[], next: Successor): boolean {
   const { manifest, path } = before;

@@ -1,4 +1,4 @@
-/** Backups of a server's data: taken, continued, proven, and brought back. */
+/** Full and incremental backups, continuous archiving, verification and point-in-time restore. */
 
 export { AdminServer } from "./admin-server.ts";
 export { Archive, type ArchiveOptions } from "./archive.ts";

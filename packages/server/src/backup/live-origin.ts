@@ -1,6 +1,6 @@
 /**
- * A server that runs elsewhere, by its admin port. Ours gives its files piece by piece (the admin command `files`). Apache's gives
- * a snapshot and no log: such a backup is a new one each time, and ends with its snapshot.
+ * A remote server, read through its admin port. Vivarium serves its files in ranges (the `files` admin command). Apache
+ * serves only a snapshot, so each backup of an Apache server is a full backup without a log.
  */
 import { createWriteStream } from "node:fs";
 import { mkdtemp, rename, rm } from "node:fs/promises";
@@ -19,16 +19,17 @@ import { ReadOnlyDisk, ReadOnlyFile } from "./read-only-disk.ts";
 import { surveySnapshot } from "./survey-snapshot.ts";
 
 export interface LiveOrigin extends Origin {
-  /** It has no log, so that no backup can be continued with it. */
+  /** True if the origin provides no log, so incremental backups are impossible. */
   readonly isSnapshotOnly: boolean;
-  /** What a person should know of it. */
+  /** A warning to show to the operator. */
   readonly notice: string | null;
   close(): Promise<void>;
 }
 
 /**
- * @param url of the admin server: http://host:8080, or with the path of its commands
- * @param authorization as the header has it: "digest super:secret"
+ * Connects to a remote server.
+ * @param url the admin server's URL, such as http://host:8080, optionally with the command path
+ * @param authorization the value of the Authorization header, such as "digest super:secret"
  * @throws BackupError
  */
 export async function liveOrigin(url: string, authorization: string | null): Promise<LiveOrigin> {
@@ -48,7 +49,7 @@ export async function liveOrigin(url: string, authorization: string | null): Pro
   };
 }
 
-/** The files of a live server. Its directories are one here. */
+/** The files of a remote server. Its snapshot and log directories appear as a single directory. */
 class RemoteDisk extends ReadOnlyDisk {
   readonly #server: AdminServer;
 
@@ -64,7 +65,7 @@ class RemoteDisk extends ReadOnlyDisk {
   async open(path: string): Promise<DiskFile> {
     const name = path.slice(Math.max(path.lastIndexOf("/"), path.lastIndexOf("\\")) + 1);
     if (/^(log|snapshot)\./.test(name)) return new RemoteFile(this.#server, path, name);
-    // In one request, because the server replaces these files while it runs.
+    // Fetched in one request, because the server replaces these files while it runs.
     const bytes = await this.#server.smallFile(name);
     if (bytes === null) throw Object.assign(new Error(`${this.#server.url} has no ${name}`), { code: "ENOENT" });
     return new FetchedFile(path, bytes);
@@ -132,7 +133,7 @@ class RemoteFile extends ReadOnlyFile {
   async close(): Promise<void> {}
 }
 
-/** Puts a snapshot that is taken now into a directory of its own, named by the last transaction that it may have. */
+/** Downloads a new snapshot to a temporary directory, and names it after the last transaction that it may contain. */
 async function snapshotOf(server: AdminServer): Promise<LiveOrigin> {
   const directory = await mkdtemp(join(tmpdir(), "vivarium-backup-"));
   const close = () => rm(directory, { recursive: true, force: true });
@@ -141,8 +142,8 @@ async function snapshotOf(server: AdminServer): Promise<LiveOrigin> {
     const answer = await server.ask("snapshot?streaming=true");
     if (!answer.headers.has("last_zxid"))
       throw new BackupError(
-        `${server.url} gives no snapshot`,
-        "Name the admin server of a ZooKeeper that serves, 3.9 or later; or its data directory.",
+        `${server.url} did not return a snapshot`,
+        "Specify the admin server of a running ZooKeeper 3.9 or later, or its data directory.",
       );
     const zxid = Number(answer.headers.get("last_zxid"));
     const path = join(directory, "taken");
@@ -157,7 +158,7 @@ async function snapshotOf(server: AdminServer): Promise<LiveOrigin> {
     const notice =
       last === zxid
         ? null
-        : `Clients wrote while this snapshot was taken: what they did from 0x${zxidHex(zxid + 1)} to 0x${zxidHex(last)} may be there in part. The data directory gives an exact backup.`;
+        : `Clients wrote while this snapshot was taken, so transactions 0x${zxidHex(zxid + 1)} to 0x${zxidHex(last)} may be only partly included. Back up the data directory for an exact copy.`;
     const place = { name: server.url, snapshots: directory, logs: directory };
     // A follower can lag behind its leader; the other roles have every acknowledged write.
     const role = await server.json<{ server_stats?: { server_state?: string } }>("server_stats");

@@ -1,7 +1,3 @@
-/**
- * A backup becomes a tree again, which proves it: each file's checksum, the snapshot's seals, transactions that follow one
- * another without a gap, and after each of them the digest that the server had then.
- */
 import { ProtocolError } from "@vivarium/core/jute";
 import { readTxn, type Zxid, zxidHex } from "@vivarium/core/protocol";
 import { Compression, DamagedDataError, readSnapshot, readTxnLog } from "../storage/index.ts";
@@ -11,14 +7,16 @@ import { BackupError, DamageError } from "./backup-error.ts";
 
 export interface LoadedBackup {
   readonly tree: DataTree;
-  /** Transactions that were replayed. */
+  /** The number of transactions replayed. */
   readonly replayed: number;
 }
 
 /**
- * @param through the last transaction that is to have happened
- * @param onFile called before each file is looked at
- * @throws BackupError when it is damaged
+ * Rebuilds the tree from a backup. This also verifies the backup: each file's checksum, the snapshot's internal
+ * checksums, the continuity of the log, and the tree digest after each transaction.
+ * @param through the last transaction to apply
+ * @param onFile called before each file is verified
+ * @throws BackupError if the backup is damaged or does not contain `through`
  */
 export async function loadBackup(backup: Backup, through: Zxid, onFile = (_: string) => {}): Promise<LoadedBackup> {
   const { snapshot, logs } = backup.manifest;
@@ -39,7 +37,7 @@ export async function loadBackup(backup: Backup, through: Zxid, onFile = (_: str
     const tree = await loadSnapshot(backup, new SnapshotLoader(options, snapshot.zxid));
     const replayed = await replay(backup, tree, through);
     if (differsAt !== null) {
-      const problem = `${backup.path}: after transaction 0x${zxidHex(differsAt)} the tree is not what the server had`;
+      const problem = `${backup.path}: digest mismatch after transaction 0x${zxidHex(differsAt)}; the restored tree differs from the server's`;
       throw new DamageError(problem);
     }
     if (tree.lastProcessedZxid !== through) {

@@ -1,8 +1,7 @@
 /**
- * backup.json: what a backup consists of. A file belongs to it once it stands here, so that a run that was interrupted has
- * added nothing. Pure: text in, text out.
- *
- *   snapshot ─► log ─► log ─► …        each continues the one before it
+ * Serializes and parses backup.json, which lists the files of a backup: one snapshot and the consecutive logs that
+ * follow it. A file belongs to the backup only once it is listed, so an interrupted run adds nothing. This module does
+ * no I/O.
  */
 import { ProtocolError } from "@vivarium/core/jute";
 import { type Zxid, zxidHex } from "@vivarium/core/protocol";
@@ -15,15 +14,15 @@ const VERSION = 1;
 export interface StoredFile {
   readonly name: string;
   readonly bytes: number;
-  /** Of the bytes as they lie there, in hexadecimal: `sha256sum` shows the same, also of what is encrypted. */
+  /** The hex digest of the stored (possibly encrypted) bytes, as `sha256sum` prints it. */
   readonly sha256: string;
 }
 
 export interface StoredSnapshot extends StoredFile {
   readonly zxid: Zxid;
-  /** It was written while clients wrote: only with the log through this transaction is it a state that there was. */
+  /** The snapshot is fuzzy: it is consistent only after the log has been replayed through this zxid. */
   readonly wholeFrom: Zxid;
-  /** From when on it can be restored by a time: when its transaction was made, as far as that is known. */
+  /** The earliest time that it can restore: the time of its transaction, if known. */
   readonly latestMs: number;
   readonly znodes: number;
 }
@@ -31,19 +30,19 @@ export interface StoredSnapshot extends StoredFile {
 export interface StoredLog extends StoredFile {
   readonly first: Zxid;
   readonly through: Zxid;
-  /** By the clocks of the leaders that made its transactions. */
+  /** The range of its transaction timestamps, which come from the leaders' clocks. */
   readonly earliestMs: number;
   readonly latestMs: number;
 }
 
 export interface Manifest {
-  /** Where the files come from, for people. */
+  /** Where the files came from, for display. */
   readonly origin: string;
-  /** When it was started, by the clock of the machine that took it. */
+  /** The start time, by the clock of the machine that took the backup. */
   readonly begunMs: number;
   /**
-   * It has every write acknowledged before this time: the last time a server confirmed that there was nothing newer, or
-   * else the time of its last transaction.
+   * The backup has every write acknowledged before this time. It is the last time a server confirmed that there was
+   * nothing newer, or else the time of the last transaction.
    */
   readonly checkedMs: number;
   /** The confirmed cluster ID of the origin; null if it had none. */
@@ -57,20 +56,20 @@ export interface Manifest {
   readonly committed: Zxid | null;
   readonly snapshot: StoredSnapshot;
   readonly logs: readonly StoredLog[];
-  /** The transaction with which it ends, by which its log is known again; null: it has no log yet. */
+  /** The last transaction, used to find where to resume in the origin's log; null if the backup has no log yet. */
   readonly last: LogMark | null;
-  /** Some nodes by which an ensemble is known again (`landmarkOf`). */
+  /** Hashes of the oldest znodes, which identify the ensemble (see `landmarkOf`). */
   readonly landmarks: readonly string[];
-  /** Which key opens its files; null: they are not encrypted. */
+  /** The ID of the encryption key; null if the files are not encrypted. */
   readonly keyId: string | null;
 }
 
-/** The last transaction that it holds. */
+/** The zxid of the backup's last transaction. */
 export function endOf({ snapshot, logs }: Manifest): Zxid {
   return logs.at(-1)?.through ?? snapshot.zxid;
 }
 
-/** @param seal proves to who has the key that nobody else wrote this; null without a key */
+/** Serializes a manifest. @param seal computes the HMAC that authenticates it; null without a key */
 export function manifestText(manifest: Manifest, seal: ((text: string) => string) | null): string {
   const { origin, begunMs, checkedMs, snapshot, logs, last, landmarks, keyId, clusterId, history, committed } =
     manifest;
@@ -108,17 +107,19 @@ function lastFields({ zxid, timeMs, ...place }: LogMark) {
 }
 
 /**
- * @param path for messages
- * @param sealOf null: nothing proves the manifest, because nobody has the key
+ * Parses and validates a manifest.
+ * @param path used in error messages
+ * @param sealOf computes the expected HMAC; if null, the manifest is not authenticated
  * @throws BackupError
  */
 export function readManifest(text: string, path: string, sealOf: ((text: string) => string) | null): Manifest {
   const { seal, ...content } = parse(text, path);
-  if (content["format"] !== FORMAT) throw new BackupError(`${path} is no manifest of a backup`, "Name another folder.");
+  if (content["format"] !== FORMAT)
+    throw new BackupError(`${path} is not a backup manifest`, "Specify another folder.");
   const version = content["version"];
   if (typeof version !== "number" || version > VERSION) {
     throw new BackupError(
-      `${path} has format ${String(version)}, and this Vivarium knows formats up to ${VERSION}`,
+      `${path} has format ${String(version)}, but this version of Vivarium supports formats up to ${VERSION}`,
       "Use the version of Vivarium that wrote it, or a newer one.",
     );
   }
@@ -138,9 +139,9 @@ function parse(text: string, path: string): Record<string, unknown> {
     const value: unknown = JSON.parse(text);
     if (typeof value === "object" && value !== null) return value as Record<string, unknown>;
   } catch {
-    // Said below.
+    // Reported below.
   }
-  throw new DamageError(`${path} is damaged: it is no JSON`);
+  throw new DamageError(`${path} is damaged: it is not a JSON object`);
 }
 
 function manifestOf(fields: Fields): Manifest {
@@ -181,19 +182,19 @@ function manifestOf(fields: Fields): Manifest {
 
 function fileOf(file: Fields): StoredFile {
   const name = file.text("name");
-  if (!/^[\w.-]+$/.test(name)) throw new ProtocolError(`${JSON.stringify(name)} is no file's name`);
+  if (!/^[\w.-]+$/.test(name)) throw new ProtocolError(`${JSON.stringify(name)} is not a valid file name`);
   return { name, bytes: file.count("bytes"), sha256: file.text("sha256") };
 }
 
 const zxidText = (zxid: Zxid) => `0x${zxidHex(zxid)}`;
 const timeText = (ms: number) => new Date(ms).toISOString();
 
-/** What an object must hold; all else is a ProtocolError that names the field. */
+/** Typed access to the fields of a JSON object. A missing or invalid field throws a `ProtocolError` that names it. */
 class Fields {
   readonly #values: Record<string, unknown>;
 
   constructor(value: unknown) {
-    if (typeof value !== "object" || value === null) throw new ProtocolError("an object expected");
+    if (typeof value !== "object" || value === null) throw new ProtocolError("expected an object");
     this.#values = value as Record<string, unknown>;
   }
 
@@ -214,19 +215,19 @@ class Fields {
 
   text(name: string): string {
     const value = this.#values[name];
-    return this.#take(name, "a text", typeof value === "string" ? value : undefined);
+    return this.#take(name, "a string", typeof value === "string" ? value : undefined);
   }
 
   texts(name: string): string[] {
     const value = this.#values[name];
     const isList = Array.isArray(value) && value.every((one) => typeof one === "string");
-    return this.#take(name, "a list of texts", isList ? (value as string[]) : undefined);
+    return this.#take(name, "a list of strings", isList ? (value as string[]) : undefined);
   }
 
   count(name: string): number {
     const value = this.#values[name];
     const isCount = Number.isSafeInteger(value) && (value as number) >= 0;
-    return this.#take(name, "a whole number", isCount ? (value as number) : undefined);
+    return this.#take(name, "a non-negative integer", isCount ? (value as number) : undefined);
   }
 
   zxid(name: string): Zxid {

@@ -1,4 +1,4 @@
-/** Finds the backup that holds a restore point, and the transaction at which the restore ends. */
+/** Point-in-time restore: finds the backup that contains a restore point, and the last transaction to apply. */
 import { type Zxid, zxidHex } from "@vivarium/core/protocol";
 import { findLastBefore, findTransaction } from "../storage/index.ts";
 import type { Backup } from "./backup.ts";
@@ -7,7 +7,7 @@ import { byHistory, isAheadOf, latestBackup } from "./histories.ts";
 import { loadBackup } from "./load-backup.ts";
 import { endOf } from "./manifest.ts";
 
-/** A transaction, or a time in milliseconds since 1970 by the clock of the leaders. */
+/** A zxid, or a time in milliseconds since the Unix epoch by the leaders' clocks. */
 export type Moment = { readonly zxid: Zxid } | { readonly timeMs: number };
 
 export interface PlaceInTime {
@@ -28,7 +28,7 @@ type Candidate = Omit<PlaceInTime, "warnings">;
 export async function findMoment(backups: readonly Backup[], moment?: Moment): Promise<PlaceInTime> {
   const latest = latestBackup(backups);
   if (latest === undefined)
-    throw new BackupError("There is no backup to restore from", "Take one: vivarium backup --help.");
+    throw new BackupError("There is no backup to restore from", "Create one first; see vivarium backup --help.");
   const warnings: string[] = [];
   const found =
     moment === undefined
@@ -47,7 +47,7 @@ export async function findMoment(backups: readonly Backup[], moment?: Moment): P
   return { ...found, warnings: [...warnings, ...(await checkCommitted(backups, found))] };
 }
 
-/** Warnings that name the backups which the operator may have expected in place of the default. */
+/** Warnings about other backups that the operator may have expected instead of the default. */
 function alternativesTo(latest: Backup, backups: readonly Backup[]): string[] {
   const warnings: string[] = [];
   const history = backups.filter(({ manifest }) => manifest.history === latest.manifest.history);
@@ -71,7 +71,7 @@ function alternativesTo(latest: Backup, backups: readonly Backup[]): string[] {
   return warnings;
 }
 
-/** Each history gives at most one candidate, and all of them must be the same state. */
+/** Each history yields at most one candidate, and all candidates must have the same state. */
 async function onlyCandidate(backups: readonly Backup[], moment: Moment, warnings: string[]): Promise<Candidate> {
   const candidates: Candidate[] = [];
   for (const history of byHistory(backups)) {
@@ -81,7 +81,10 @@ async function onlyCandidate(backups: readonly Backup[], moment: Moment, warning
   const [first, ...others] = candidates;
   if (first === undefined) {
     const gaps = "zxid" in moment ? "\nA range has gaps where the epoch changes; `vivarium log dump` lists a log." : "";
-    throw new BackupError(`No backup holds ${textOf(moment)}`, `There are:\n${backups.map(rangeOf).join("\n")}${gaps}`);
+    throw new BackupError(
+      `No backup holds ${textOf(moment)}`,
+      `Available backups:\n${backups.map(rangeOf).join("\n")}${gaps}`,
+    );
   }
   for (const other of others) {
     if (other.through === first.through && (await digestOf(other)) === (await digestOf(first))) continue;
@@ -115,7 +118,10 @@ async function candidateIn(history: readonly Backup[], moment: Moment, warnings:
   return null;
 }
 
-/** A range of zxids is not enough to tell: an epoch can end at any counter. @throws DamageError */
+/**
+ * Whether the backup contains a zxid. Checking the range is not enough, because an epoch can end at any counter.
+ * @throws DamageError
+ */
 async function has(backup: Backup, zxid: Zxid): Promise<boolean> {
   const { snapshot, logs } = backup.manifest;
   if (zxid === snapshot.zxid) return true;
@@ -125,7 +131,7 @@ async function has(backup: Backup, zxid: Zxid): Promise<boolean> {
   return zxid === log.through || (await findTransaction(backup, backup.path, zxid)) !== null;
 }
 
-/** The last transaction that was made by this time; null if the backup does not cover the time. @throws DamageError */
+/** The last transaction at or before this time; null if the backup does not cover the time. @throws DamageError */
 async function lastAt(backup: Backup, timeMs: number): Promise<Zxid | null> {
   const { snapshot, logs, checkedMs } = backup.manifest;
   if (timeMs > checkedMs) return null;
@@ -154,7 +160,7 @@ async function checkCommitted(backups: readonly Backup[], { backup, through }: C
       throw error;
     });
     if (isKept !== false) continue;
-    // An older manifest does not tell a truncation from a rollback by `restore`.
+    // With an older manifest, a truncation cannot be distinguished from a rollback by `restore`.
     if (committed === null)
       return [`${transaction} was later truncated or rolled back: ${newer.path} does not have it.`];
     throw new BackupError(
@@ -174,7 +180,7 @@ function textOf(moment: Moment): string {
   return "zxid" in moment ? `transaction 0x${zxidHex(moment.zxid)}` : timeText(moment.timeMs);
 }
 
-/** One line that says which zxids and times a backup can restore. */
+/** Describes in one line which zxids and times a backup can restore. */
 export function rangeOf({ path, manifest }: Backup): string {
   const { snapshot, logs, checkedMs, clusterId, committed } = manifest;
   const end = endOf(manifest);

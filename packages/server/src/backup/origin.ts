@@ -3,13 +3,13 @@ import type { Zxid } from "@vivarium/core/protocol";
 import type { Disk } from "@vivarium/core/runtime";
 import { DataDirectories } from "../storage/index.ts";
 
-/** What a running server says about its files. The files alone cannot show either of these. */
+/** The status reported by a running server. It cannot be derived from the files alone. */
 export interface OriginStatus {
   /** Its transactions up to this zxid are committed. */
   readonly committed: Zxid;
   /** A copy that reaches this zxid has every write acknowledged before the status was requested. Null if unknown. */
   readonly latest: Zxid | null;
-  /** When it was requested, if that was before the call of `status`. */
+  /** When the status was requested, if that was before `status()` was called. */
   readonly askedMs?: number;
 }
 
@@ -24,7 +24,7 @@ export interface Origin {
   through(): Promise<Zxid>;
   /** True if it is known not to be an ensemble member, even though it may have epoch files. */
   readonly isStandalone?: boolean;
-  /** Null, or left out, if the server is stopped or cannot be asked. */
+  /** Returns null, or is omitted, if the server is stopped or unreachable. */
   status?(): Promise<OriginStatus | null>;
 }
 
@@ -39,7 +39,7 @@ export function originOf(disk: Disk, place: DataPlace): Origin {
   return { name: dataDir, disk, snapshots, logs, through: async () => Number.POSITIVE_INFINITY };
 }
 
-/** The part of `ServerFacts` that the archive needs. */
+/** The part of the server's status that the archive needs. */
 export interface ArchivedServer {
   readonly server: { latestCommitted(): Promise<Zxid | null> } | null;
   readonly serverState: string;

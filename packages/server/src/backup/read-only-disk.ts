@@ -1,8 +1,7 @@
-/** Files that storage's readers take for a disk's, wherever they lie. Whoever would change them has a fault. */
 import { broken } from "@vivarium/core/base";
 import type { Disk, DiskFile, DiskLock, FileInfo } from "@vivarium/core/runtime";
 
-const refuse = () => broken("these files are only read");
+const refuse = () => broken("these files are read-only");
 
 export abstract class ReadOnlyFile implements DiskFile {
   abstract readonly path: string;
@@ -16,7 +15,7 @@ export abstract class ReadOnlyFile implements DiskFile {
   readonly truncate = async (): Promise<void> => refuse();
 }
 
-/** The first bytes of a file. */
+/** A view of the first bytes of a file. */
 export class FilePart extends ReadOnlyFile {
   readonly path: string;
   readonly #file: DiskFile;
@@ -43,6 +42,10 @@ export class FilePart extends ReadOnlyFile {
   }
 }
 
+/**
+ * A base class that lets the storage readers read backups and remote files as a `Disk`. Any attempt to write is a bug,
+ * and throws.
+ */
 export abstract class ReadOnlyDisk implements Disk {
   abstract open(path: string): Promise<DiskFile>;
   abstract readDirectory(path: string): Promise<string[]>;

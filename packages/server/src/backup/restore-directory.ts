@@ -1,6 +1,6 @@
 /**
- * Brings a tree back as the data directory of a new server: one snapshot, which appears when all of it is on disk. Each member
- * of an ensemble gets the same.
+ * Restores a tree into a new data directory, as a single snapshot that is written atomically. Each member of an
+ * ensemble is restored from the same tree.
  */
 import { broken } from "@vivarium/core/base";
 import type { SnapshotSource } from "@vivarium/core/protocol";
@@ -30,7 +30,7 @@ export interface RestoreDirectoryOptions extends NewHistorySettings {
   readonly lastEpoch: number;
 }
 
-/** What an interrupted restore can leave behind. */
+/** Files that an interrupted restore can leave behind. */
 const LEFTOVERS = new Set([CLUSTER_ID_FILE, "acceptedEpoch"].flatMap((name) => [name, `${name}.tmp`]));
 
 /**
@@ -47,7 +47,7 @@ export async function restoreDirectory(options: RestoreDirectoryOptions): Promis
       const used = (await disk.readDirectory(directory)).filter((name) => !LEFTOVERS.has(name));
       if (used.length === 0) continue;
       throw new BackupError(
-        `${directory} has a server's data already (${used.find((name) => name.startsWith("snapshot.")) ?? used[0]})`,
+        `${directory} already contains server data (${used.find((name) => name.startsWith("snapshot.")) ?? used[0]})`,
         "Restore into a new directory, or move these files away. Nothing was changed.",
       );
     }
@@ -80,5 +80,5 @@ export async function writePlainSnapshot(
     signal: new AbortController().signal,
     onWhole: () => {},
   });
-  return file ?? broken("a snapshot that is never aborted is written");
+  return file ?? broken("the snapshot was aborted although its signal never fires");
 }

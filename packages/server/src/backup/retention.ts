@@ -1,10 +1,10 @@
-/** Which backups are kept. Each history is judged separately, and its newest backup is always kept. */
+/** The retention policy. It applies to each history separately, and always keeps the newest backup of a history. */
 import type { Backup } from "./backup.ts";
 import { BackupError, DamageError } from "./backup-error.ts";
 import type { BackupFolder } from "./backup-folder.ts";
 import { byHistory, isAheadOf } from "./histories.ts";
 
-/** The newest `count` backups, or as many as it takes to restore each point in time of the last `ms`. */
+/** Keep the newest `count` backups, or enough backups for a point-in-time restore within the last `ms` milliseconds. */
 export type Retention = { readonly count: number } | { readonly ms: number };
 
 /**
@@ -23,7 +23,7 @@ export async function* applyRetention(
     if (kept >= history.length) continue;
     const newest = history[0] as Backup;
     await checkFiles(newest);
-    // If clients have deleted every znode, the last backup that has some is the one that the operator needs.
+    // If clients have deleted every znode, the operator needs the last backup that still has data.
     const lastWithData = history.find(({ manifest }) => manifest.landmarks.length > 0);
     for (const old of history.slice(kept).reverse()) {
       if (isAheadOf(old, newest) || old === lastWithData) continue;

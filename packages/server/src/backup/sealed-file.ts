@@ -1,12 +1,13 @@
 /**
- * A file that is encrypted: AES-256-GCM over chunks, so that each is proven before anything of it is used, and a file of any size
- * is read from any place in little memory. Like a log it can be continued: what is there stays as it is.
+ * The encrypted file format: AES-256-GCM in chunks. Each chunk is authenticated before use, and a file of any size can
+ * be read at any offset with little memory. Appending leaves existing chunks unchanged.
  *
- *   "VIVASEAL" | 16 bytes salt | { length of the plain text: 4 bytes | nonce: 12 | cipher text | tag: 16 } …
+ * Layout: `"VIVASEAL" | salt (16 bytes)`, then for each chunk `plaintext length (4) | nonce (12) | ciphertext | tag
+ * (16)`.
  *
- * Its key is made of the key file's secret, the salt and the file's name. Nonces are random, because what an interrupted run has
- * written is written over. A chunk's place is authenticated with it, so that none can be exchanged or left out; that none is cut
- * off at the end is seen by the file's length, which stands in the sealed manifest.
+ * The file key is derived from the key file's secret, the salt and the file name. Nonces are random, because the data
+ * of an interrupted run is overwritten. Each chunk's offset is authenticated, so chunks cannot be reordered or omitted.
+ * Truncation is detected by the file length in the signed manifest.
  */
 import { createCipheriv, createDecipheriv, randomBytes } from "node:crypto";
 import { invariant } from "@vivarium/core/base";
@@ -18,7 +19,7 @@ import { ReadOnlyFile } from "./read-only-disk.ts";
 const MAGIC = Buffer.from("VIVASEAL");
 const SALT_BYTES = 16;
 const HEADER_BYTES = MAGIC.length + SALT_BYTES;
-/** Of plain text. */
+/** The maximum plaintext size of a chunk. */
 const MAX_CHUNK_BYTES = 1024 * 1024;
 const NONCE_BYTES = 12;
 const CHUNK_HEADER_BYTES = 4 + NONCE_BYTES;
@@ -28,11 +29,11 @@ const CIPHER = "aes-256-gcm";
 export interface SealOptions {
   readonly key: BackupKey;
   readonly name: string;
-  /** What the file holds already; null: it is begun. */
+  /** The existing file when appending; null for a new file. */
   readonly before: SealedFile | null;
 }
 
-/** The chunks of a file as they lie encrypted. */
+/** Encrypts a stream, and yields the bytes to append to the file. */
 export async function* sealed(
   chunks: AsyncIterable<Uint8Array>,
   { key, name, before }: SealOptions,
@@ -71,7 +72,7 @@ export async function* sealed(
   if (filled > 0) yield seal();
 }
 
-/** @param at where the chunk begins in the plain text */
+/** Encodes a chunk's plaintext offset as additional authenticated data. */
 function placeOf(at: number): Uint8Array {
   const bytes = Buffer.alloc(8);
   bytes.writeDoubleBE(at);
@@ -79,14 +80,14 @@ function placeOf(at: number): Uint8Array {
 }
 
 interface Chunk {
-  /** Of its plain text. */
+  /** The offset in the plaintext. */
   readonly at: number;
   readonly bytes: number;
-  /** Where it lies in the file. */
+  /** The offset in the encrypted file. */
   readonly offset: number;
 }
 
-/** An encrypted file as if it were not. */
+/** A decrypted, read-only view of an encrypted file. */
 export class SealedFile extends ReadOnlyFile {
   readonly path: string;
   readonly salt: Uint8Array;
@@ -94,7 +95,7 @@ export class SealedFile extends ReadOnlyFile {
   readonly #key: Buffer;
   readonly #chunks: readonly Chunk[];
   readonly #size: number;
-  /** The chunk that was read last: readers go from start to end, in steps of their own. */
+  /** Caches the last chunk, because reads are sequential and not aligned to chunks. */
   #current = { at: 0, bytes: new Uint8Array(0) };
 
   /** @throws BackupError */
@@ -103,7 +104,7 @@ export class SealedFile extends ReadOnlyFile {
     const count = await file.read(header, 0);
     const chunks = await chunksOf(file);
     if (count < HEADER_BYTES || !header.subarray(0, MAGIC.length).equals(MAGIC) || chunks === null) {
-      throw new DamageError(`${file.path} is not the encrypted file that it should be`);
+      throw new DamageError(`${file.path} is not a valid encrypted file`);
     }
     return new SealedFile(file, key, name, header.subarray(MAGIC.length), chunks);
   }
@@ -135,7 +136,7 @@ export class SealedFile extends ReadOnlyFile {
     const { at, bytes } = this.#current;
     if (position >= at && position < at + bytes.length) return this.#current;
     const chunk = this.#chunks.findLast((one) => one.at <= position);
-    invariant(chunk !== undefined, "a file's chunks begin at its start");
+    invariant(chunk !== undefined, "the first chunk starts at offset 0");
     this.#current = { at: chunk.at, bytes: await this.#open(chunk) };
     return this.#current;
   }
@@ -162,7 +163,7 @@ export class SealedFile extends ReadOnlyFile {
   }
 }
 
-/** Null: their lengths make no sense. */
+/** Indexes the chunks of a file. Returns null if a chunk length is invalid. */
 async function chunksOf(file: DiskFile): Promise<Chunk[] | null> {
   const chunks: Chunk[] = [];
   const size = await file.size();

@@ -64,13 +64,16 @@ async function refuseSuspectData(origin: Origin): Promise<void> {
 /** The transactions that follow a zxid in the origin's log. */
 export interface LogSuffix {
   readonly parts: readonly LogPart[];
-  /** The last zxid of the parts, or the zxid that they were to follow. */
+  /** The last zxid in `parts`, or the starting zxid if there are none. */
   readonly end: Zxid;
-  /** Up to this zxid they are known to be committed. */
+  /** The transactions up to this zxid are known to be committed. */
   readonly committed: Zxid;
-  /** They include every write that was acknowledged before `Source.askedMs`. */
+  /** True if the suffix includes every write acknowledged before `Source.requestedMs`. */
   readonly isCurrent: boolean;
-  /** They cross into a new epoch, and the snapshot that would reveal a SNAP sync there may have been purged. */
+  /**
+   * True if the suffix crosses into a new epoch, and the snapshot that would reveal a SNAP sync there may have been
+   * purged.
+   */
   readonly mayHideGap: boolean;
 }
 
@@ -82,7 +85,10 @@ export interface SuffixRange {
   readonly limit?: Zxid;
 }
 
-/** A running server can be in the middle of writing a record. The log is read again while the apparent damage moves. */
+/**
+ * A running server may be in the middle of writing a record, so the log is reread as long as the apparent damage
+ * changes.
+ */
 const MAX_ATTEMPTS = 100;
 
 /** @throws LogGapError at a gap, DamagedDataError if the log ends before data that was durable, StorageError */
@@ -138,8 +144,8 @@ function reaches(end: Zxid, zxid: Zxid): boolean {
 }
 
 /**
- * Intact records after unreadable bytes are lost to the backup. That is harmless only if a power failure explains them: the
- * server is not running, and its own watermark shows an unclean stop before them.
+ * Intact records that follow unreadable bytes cannot be backed up. This is acceptable only after a power failure: the
+ * server is not running, and its watermark shows an unclean shutdown before those records.
  */
 async function refuseIntactTail(
   { origin, status }: Source,
@@ -165,7 +171,7 @@ async function refuseIntactTail(
   }
 }
 
-/** How far a log that was read to its end at `end` is known to be committed. */
+/** The last zxid known to be committed in a log that ends at `end`. */
 async function committedZxid({ origin, status, currentEpoch }: Source, end: Zxid): Promise<Zxid> {
   // A standalone server commits whatever it logs.
   if (currentEpoch === null) return end;

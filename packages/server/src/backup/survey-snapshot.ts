@@ -1,4 +1,3 @@
-/** Reads a snapshot to its end, which proves it, and notes what a manifest says of it. */
 import { createHash } from "node:crypto";
 import { OpCode, readTxn, type SnapshotNode, type Zxid, type ZxidDigest } from "@vivarium/core/protocol";
 import type { Disk } from "@vivarium/core/runtime";
@@ -7,20 +6,20 @@ import type { Origin } from "./origin.ts";
 
 const LANDMARKS = 16;
 const TWO_POW_32 = 0x1_0000_0000;
-/** In a persisted Stat, after czxid, mzxid and ctime. */
+/** The offset of mtime in a persisted Stat, after czxid, mzxid and ctime. */
 const MTIME_AT = 24;
 
 export interface Survey {
-  /** See `StoredSnapshot.wholeFrom`; null: the snapshot does not say how long it took to write. */
+  /** See `StoredSnapshot.wholeFrom`. Null if the snapshot does not record its last zxid. */
   readonly wholeFrom: Zxid | null;
   readonly znodes: number;
   /** The latest mtime of a node. */
   readonly lastChangeMs: number;
-  /** The oldest nodes that lasted. */
+  /** The oldest persistent nodes. */
   readonly oldest: readonly OldNode[];
 }
 
-/** Two servers that have such a node in common, with its birth, are of one ensemble. */
+/** Two servers that share a node with the same path, czxid and ctime belong to the same ensemble. */
 export interface OldNode {
   readonly path: string;
   readonly czxid: Zxid;
@@ -28,8 +27,9 @@ export interface OldNode {
 }
 
 /**
- * @param counts which nodes may be among the oldest
- * @throws ProtocolError, or an error of zlib, when it is damaged
+ * Reads and verifies a complete snapshot, and collects the values that the manifest needs.
+ * @param counts selects the nodes that may be listed in `oldest`
+ * @throws ProtocolError or a zlib error if the snapshot is damaged
  */
 export async function surveySnapshot(
   disk: Disk,
@@ -57,7 +57,7 @@ export async function surveySnapshot(
   return { wholeFrom, znodes: parser.nodeCount, lastChangeMs, oldest: oldest.found };
 }
 
-/** The first lasting nodes that a log has made after `after`. */
+/** The first persistent nodes created in the log after the zxid `after`. */
 export async function firstCreated(
   { disk, logs: directory }: Pick<Origin, "disk" | "logs">,
   after: Zxid,
@@ -78,7 +78,7 @@ export async function firstCreated(
       },
     });
   } catch (error) {
-    // A server may be writing there; whoever copies the log judges it.
+    // A server may be writing to the log. The code that copies the log validates it.
     if (!(error instanceof StorageError)) throw error;
   }
   return found.slice(0, LANDMARKS);
@@ -88,7 +88,7 @@ class OldestNodes {
   readonly found: OldNode[] = [];
   #youngest: Zxid = Number.POSITIVE_INFINITY;
 
-  /** There are millions, and hardly any is among the oldest: nothing is made of the others. */
+  /** Called for millions of nodes, so it rejects most of them without allocating. */
   see(node: SnapshotNode, counts: (path: string) => boolean): void {
     const { view, statAt } = node;
     const czxid = view.getInt32(statAt) * TWO_POW_32 + view.getUint32(statAt + 4);
@@ -103,7 +103,7 @@ class OldestNodes {
   }
 }
 
-/** For the manifest, which may lie where nobody should read the names of nodes. */
+/** Hashes a node's identity, so that the unencrypted manifest does not reveal znode paths. */
 export function landmarkOf({ path, czxid, ctime }: OldNode): string {
   return createHash("sha256").update(`${path}\0${czxid}\0${ctime}`).digest("hex").slice(0, 16);
 }

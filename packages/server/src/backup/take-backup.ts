@@ -1,7 +1,3 @@
-/**
- * Takes a backup. The newest backup of the origin's history is continued with the log since, as long as the log has its last
- * transaction and no gap after it. Otherwise a new one starts, with the newest snapshot and the log after it.
- */
 import { basename } from "node:path";
 import { ProtocolError } from "@vivarium/core/jute";
 import { type Zxid, zxidEpoch, zxidHex } from "@vivarium/core/protocol";
@@ -30,22 +26,22 @@ export interface TakeBackupOptions {
   /** Locked by the caller. */
   readonly folder: BackupFolder;
   readonly origin: Origin;
-  /** Begin another one, though the last could be continued. */
+  /** Start a full backup even if the last one could be continued. */
   readonly isFull: boolean;
   nowMs(): number;
-  /** Ends it early, and throws its reason. */
+  /** Aborts the backup, which then throws the signal's reason. */
   readonly signal?: AbortSignal;
-  /** What a person may want to know. */
+  /** Receives informational messages for the operator. */
   onNotice(message: string): void;
-  /** Called now and then, with the bytes read so far of a file and its size. */
+  /** Called periodically with the number of bytes read from a file, and the file's size. */
   onProgress?(file: string, doneBytes: number, totalBytes: number): void;
 }
 
 export interface TakenBackup {
   readonly backup: Backup;
-  /** A snapshot was taken too; otherwise an earlier backup was continued. */
+  /** True for a full backup, false if an existing backup was continued. */
   readonly isNew: boolean;
-  /** What was written. */
+  /** The number of bytes written. */
   readonly bytes: number;
   /** The server confirmed that the backup has every write acknowledged before this run. */
   readonly isCurrent: boolean;
@@ -57,7 +53,10 @@ interface Run extends TakeBackupOptions {
 
 /** How the origin's files relate to the end of an existing backup. */
 type Link =
-  /** They have its last transaction at `mark`. With a null mark the backup has no log, and they have its snapshot. */
+  /**
+   * The origin has the backup's last transaction at `mark`. If `mark` is null, the backup has no log and the origin has
+   * its snapshot.
+   */
   | { readonly isLinked: true; readonly mark: LogMark | null }
   | { readonly isLinked: false; readonly reason: string; readonly isForked?: boolean };
 
@@ -66,14 +65,18 @@ interface Predecessor {
   readonly link: Link;
 }
 
-/** @throws BackupError, StorageError, or what the origin's disk throws; then the folder has what it had before */
+/**
+ * Takes a backup. It is incremental if the origin's log still has the last transaction of the newest backup in its
+ * history, with no gap after it. Otherwise a full backup is started from the newest snapshot and the log after it.
+ * @throws BackupError, StorageError or an error of the origin's disk; the folder is then unchanged
+ */
 export async function takeBackup(options: TakeBackupOptions): Promise<TakenBackup> {
   const { folder, origin, isFull, nowMs, onNotice } = options;
   const backups = await folder.backups((problem) => onNotice(problem.message));
   if (backups[0] !== undefined && backups[0].manifest.keyId !== null && folder.key === null) {
     throw new BackupError(
       `The backups in ${folder.path} are encrypted`,
-      "Name the key file, or another folder for plain ones. Nothing was changed.",
+      "Specify the key file, or use another folder for unencrypted backups. Nothing was changed.",
     );
   }
   const run = { ...options, source: await inspectSource(origin, nowMs()) };
@@ -82,14 +85,14 @@ export async function takeBackup(options: TakeBackupOptions): Promise<TakenBacku
   const link = await findLink(backup, run);
   if (isFull) {
     const begun = await begin(run, { backup, link });
-    // So that every point between the two can be restored.
+    // Extend the previous backup, so that every point between the two can be restored.
     if (link.isLinked) await continueBackup(backup, link.mark, run, endOf(begun.backup.manifest));
     return begun;
   }
   const continued = link.isLinked ? await continueBackup(backup, link.mark, run) : link.reason;
   if (typeof continued !== "string") return continued;
   const begun = await begin(run, { backup, link });
-  onNotice(`${backup.path} ends here, and another backup is begun: ${continued}.`);
+  onNotice(`${backup.path} cannot be continued, so a new backup was started: ${continued}.`);
   return begun;
 }
 
@@ -103,15 +106,15 @@ async function findLink({ manifest }: Backup, { folder, origin, source }: Run): 
     const isThere = (await listSnapshots(origin.disk, origin.snapshots)).some(({ zxid }) => zxid === snapshot.zxid);
     return isThere ? { isLinked: true, mark: null } : unlinked("the server no longer has its snapshot");
   }
-  const name = `transaction 0x${zxidHex(last.zxid)}, with which it ends`;
+  const name = `transaction 0x${zxidHex(last.zxid)}, the last one in the backup`;
   const mark = await findTransaction(origin.disk, origin.logs, last.zxid, last);
   if (mark === null) return unlinked(`the log no longer has ${name}`);
   // A standalone server that was rolled back uses its zxids again.
-  if (mark.checksum !== last.checksum) return { ...unlinked(`the log has another ${name}`), isForked: true };
+  if (mark.checksum !== last.checksum) return { ...unlinked(`the log has a different ${name}`), isForked: true };
   return { isLinked: true, mark };
 }
 
-/** A log file that is longer is not continued, because its checksum is computed again each time. */
+/** A larger log file is not appended to, because each append recomputes its checksum. */
 const MAX_LOG_BYTES = 16 * 1024 * 1024;
 
 /**
@@ -131,9 +134,8 @@ async function continueBackup(
     const suffix = await readSuffix(source, { after, from, ...(limit === undefined ? {} : { limit }) });
     const { parts, isCurrent } = suffix;
     // Without a transaction in common, only the very next zxid shows that none was lost in between.
-    if (from === null && parts.length > 0 && parts[0]?.first !== after + 1)
-      return "it has no log by which to continue it";
-    if (suffix.mayHideGap) return "the leader has changed, and nothing shows that the log is complete";
+    if (from === null && parts.length > 0 && parts[0]?.first !== after + 1) return "it has no log to continue from";
+    if (suffix.mayHideGap) return "the leader has changed, and the log cannot be shown to be complete";
     const logs = await storeLogs(backup, parts, run);
     // Older manifests claim the time of the run, whether or not the server was up to date.
     const coveredMs = manifest.committed === null ? (manifest.last?.timeMs ?? 0) : manifest.checkedMs;
@@ -196,7 +198,7 @@ async function fill(place: BackupPlace, before: Predecessor | undefined, run: Ru
   };
   const backup = new Backup(place, empty);
   const { file, stored, survey } = await storeSnapshot(backup, run);
-  // The only snapshot of a young ensemble is empty.
+  // The only snapshot of a new ensemble is empty.
   const oldest = survey.oldest.length > 0 ? survey.oldest : await firstCreated(origin, file.zxid);
   const landmarks = oldest.map(landmarkOf);
   const begunMs = nowMs();
@@ -239,7 +241,7 @@ async function inheritedHistory(
   { folder, origin, source }: Run,
 ): Promise<string | null> {
   const { history, landmarks, keyId, snapshot } = backup.manifest;
-  // A transaction in common says more than the oldest nodes, which may all have been deleted since.
+  // A shared transaction is stronger evidence than the oldest nodes, which may all have been deleted since.
   if (link.isLinked && link.mark !== null && facts.end >= link.mark.zxid) return history;
   // A backup that started before the first node was created has its oldest nodes in its log.
   const isInLog = landmarks.length === 0 && keyId === (folder.key?.id ?? null);
@@ -254,7 +256,7 @@ async function inheritedHistory(
   return isSame ? history : null;
 }
 
-/** The newest that can be read to its end. */
+/** Copies the newest snapshot that is intact. */
 async function storeSnapshot(backup: Backup, options: TakeBackupOptions) {
   const { origin, onNotice } = options;
   const files = await listSnapshots(origin.disk, origin.snapshots);
@@ -267,12 +269,12 @@ async function storeSnapshot(backup: Backup, options: TakeBackupOptions) {
     } catch (error) {
       if (!(error instanceof ProtocolError) && !isOfZlib(error)) throw error;
       await backup.discard(basename(file.path));
-      onNotice(`${file.path} is not usable (${(error as Error).message}); taking the snapshot before it.`);
+      onNotice(`${file.path} is not usable (${(error as Error).message}); trying the previous snapshot.`);
     }
   }
   throw new BackupError(
     `${origin.name} has no ${files.length === 0 ? "" : "usable "}snapshot`,
-    "Name a server's dataDir, its zoo.cfg, or the address of its admin server.",
+    "Specify a server's dataDir, its zoo.cfg, or the address of its admin server.",
   );
 }
 

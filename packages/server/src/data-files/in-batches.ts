@@ -1,22 +1,25 @@
 /**
- * Readers push what they find as fast as the disk gives it; who shows it can be slow, or go away, as `| head` does. This
- * stands between them: a file is read no further while what was found in it has not been taken, so that one of any size
- * needs the memory of a few chunks.
+ * Backpressure between a push-based file reader and a consumer that may be slow or stop early, as `| head` does.
+ * Reading pauses until the consumer has taken the current batch, so a file of any size needs only a few chunks of
+ * memory.
  */
 import type { ReadableFile } from "../storage/index.ts";
 
 export interface Source<T> {
-  /** Keeps an item for the next batch. */
+  /** Adds an item to the next batch. */
   push(item: T): void;
-  /** The same file, whose reads wait until there is room for more. */
+  /** Wraps a file so that each read waits until the current batch has been consumed. */
   paced(file: ReadableFile): ReadableFile;
 }
 
 class NobodyReads extends Error {
-  override readonly name = "NobodyReads";
+  override readonly name = "ConsumerClosedError";
 }
 
-/** What `read` pushes, in its order, and in the end what it returns. Who stops early ends the reading. */
+/**
+ * Yields the items that `read` pushes, in order, and returns its result. If the consumer stops early, reading is
+ * aborted.
+ */
 export async function* inBatches<T, R>(read: (source: Source<T>) => Promise<R>): AsyncGenerator<T[], R, undefined> {
   let batch: T[] = [];
   let isLeft = false;

@@ -1,4 +1,7 @@
-/** Tools for a server's files: logs listed, verified, mended and followed, the history of a node, snapshots told and compared. */
+/**
+ * Tools for a server's data files: list, verify, repair and follow logs, show a node's history, and summarize and
+ * compare snapshots.
+ */
 export { LineBuffer } from "./line-buffer.ts";
 export { followLog } from "./logs/follow-log.ts";
 export { logFilesAt, versionDirectory } from "./logs/log-files.ts";

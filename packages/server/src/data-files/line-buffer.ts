@@ -1,16 +1,16 @@
-/**
- * Lines as the bytes that are written out. As strings they would all have to be carried through garbage collections until
- * somebody takes them, which is half the work of listing a large log.
- */
 const FULL_BYTES = 256 * 1024;
-/** UTF-8 needs no more for a unit of a string. */
+/** The maximum number of UTF-8 bytes per UTF-16 code unit. */
 const BYTES_PER_UNIT = 3;
 
+/**
+ * Collects output lines as bytes. Holding them as strings would spend half the time of listing a large log on garbage
+ * collection.
+ */
 export class LineBuffer {
   #bytes = Buffer.allocUnsafe(FULL_BYTES);
   #length = 0;
 
-  /** Returns what is full, and then belongs to the caller. */
+  /** Appends a line. If the buffer was full, returns its previous content, which the caller then owns. */
   add(line: string): Uint8Array | undefined {
     const needed = line.length * BYTES_PER_UNIT;
     const full = this.#length + needed > this.#bytes.length ? this.take(Math.max(FULL_BYTES, needed)) : undefined;
@@ -18,7 +18,7 @@ export class LineBuffer {
     return full;
   }
 
-  /** What is there so far. */
+  /** Returns the buffered bytes, if any, and starts a new buffer. */
   take(nextBytes = FULL_BYTES): Uint8Array | undefined {
     const taken = this.#bytes.subarray(0, this.#length);
     this.#bytes = Buffer.allocUnsafe(nextBytes);

@@ -1,13 +1,13 @@
-/** How facts of files are written: for people on one line that no terminal obeys, for programs as JSON values. */
+/** Formats values from data files, either as single-line text without terminal control characters or as JSON values. */
 import { isUtf8 } from "node:buffer";
 import { type ACL, permsText, type Zxid, zxidHex } from "@vivarium/core/protocol";
 
-/** Data as a string where it is UTF-8, else in base64; `encoding` says which. */
+/** Returns the data as a string if it is valid UTF-8, and otherwise as base64 with `encoding` set. */
 export function dataFields(data: Uint8Array | null): { data: string | null; encoding?: "base64" } {
   if (data === null) return { data: null };
   const bytes = Buffer.from(data.buffer, data.byteOffset, data.length);
   const text = bytes.toString();
-  // The mark that stands for a bad byte may also have been written as such.
+  // U+FFFD replaces invalid bytes, but valid data can also contain it.
   if (!text.includes("\ufffd") || isUtf8(data)) return { data: text };
   return { data: bytes.toString("base64"), encoding: "base64" };
 }
@@ -17,7 +17,7 @@ export const aclText = ({ id, perms }: ACL): string => `${id.scheme}:${id.id}:${
 
 export const zxidText = (zxid: Zxid): string => `0x${zxidHex(zxid)}`;
 
-/** A session's id as servers write it; in records it has a sign. */
+/** Formats a session ID as unsigned hex, as servers log it. Records store it as a signed number. */
 export function sessionText(id: bigint): string {
   const known = sessionTexts.get(id);
   if (known !== undefined) return known;
@@ -27,28 +27,28 @@ export function sessionText(id: bigint): string {
   return text;
 }
 
-/** A log names the same few again and again. */
+/** A cache, because a log repeats the same few session IDs. */
 const sessionTexts = new Map<bigint, string>();
 const MOST_SESSIONS = 1000;
 
-/** In quotes, with everything escaped that a terminal obeys, text from right to left included. */
+/** Quotes a string, escaping terminal control characters and bidirectional text controls. */
 export function quoted(text: string): string {
   if (HARMLESS.test(text)) return `"${text}"`;
   const json = JSON.stringify(text);
   return OBEYED.test(json) ? json.replace(ALL_OBEYED, escaped) : json;
 }
 
-/** Bare where it can be mistaken for nothing else. */
+/** Quotes a path only if it contains whitespace, quotes or control characters. */
 export const pathText = (path: string): string => (PLAIN_PATH.test(path) ? path : quoted(path));
 
-/** What nearly all text is made of. */
+/** The fast path: printable ASCII that needs no escaping. */
 const HARMLESS = /^[ !#-[\]-~]*$/;
 const PLAIN_PATH = /^[^\p{C}\p{Z}"]+$/u;
 const OBEYED = /[\x7f-\x9f\u061c\u200e\u200f\u2028-\u202e\u2066-\u2069]/;
 const ALL_OBEYED = new RegExp(OBEYED, "g");
 const escaped = (letter: string): string => `\\u${letter.charCodeAt(0).toString(16).padStart(4, "0")}`;
 
-/** Data that is no text is told apart from text by having no quotes. */
+/** Formats text in quotes, and binary data as unquoted base64. */
 export function dataText(data: Uint8Array | null): string {
   if (data === null) return "null";
   const { data: text, encoding } = dataFields(data);

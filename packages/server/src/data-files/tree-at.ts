@@ -1,10 +1,3 @@
-/**
- * The tree as it was after any transaction that the files still tell of: from the newest snapshot that is old enough, with the
- * log replayed up to there. It needs as much memory as a server.
- *
- * A snapshot is written while the tree changes, so it may hold some of what came after its name; one that holds what came
- * after the wanted transaction is passed over.
- */
 import { Reader } from "@vivarium/core/jute";
 import { readTxn, type SnapshotNode, STAT_PERSISTED_BYTES, StatPersisted, type Zxid } from "@vivarium/core/protocol";
 import type { Disk } from "@vivarium/core/runtime";
@@ -36,6 +29,13 @@ export interface DataFiles {
 
 const TREE_OPTIONS: DataTreeOptions = { extendedTypes: true, emulate353Ttl: false, digest: false };
 
+/**
+ * The tree at a past transaction, built from the newest snapshot that is old enough plus a replay of the log. It needs
+ * as much memory as a server.
+ *
+ * Snapshots are fuzzy, so one may contain changes later than the zxid in its name. A snapshot with changes later than
+ * the requested transaction is skipped.
+ */
 export class PastTree {
   readonly #files: DataFiles;
   #tree: DataTree;
@@ -50,7 +50,7 @@ export class PastTree {
     return new PastTree(files, tree);
   }
 
-  /** @throws StorageError when the files do not reach back so far, or not so far on */
+  /** @throws StorageError if the files do not cover `zxid` */
   static async load(files: DataFiles, zxid: Zxid): Promise<PastTree> {
     const { disk, snapshots } = files;
     const old = (await listSnapshots(disk, snapshots)).filter((snapshot) => snapshot.zxid <= zxid);
@@ -63,8 +63,8 @@ export class PastTree {
     }
     throw new StorageError(
       snapshots,
-      `no snapshot is old enough to tell what the tree was at ${zxidText(zxid)}`,
-      "Older ones were purged (autopurge.snapRetainCount), or are in a backup. A later zxid may do.",
+      `no snapshot is old enough to rebuild the tree at ${zxidText(zxid)}`,
+      "Older snapshots were purged (autopurge.snapRetainCount) or are in a backup. Try a later zxid.",
     );
   }
 
@@ -95,11 +95,11 @@ export class PastTree {
     throw new StorageError(
       logs,
       `the log ends with ${zxidText(last)}, before ${zxidText(zxid)}`,
-      "Name an earlier one.",
+      "Specify an earlier zxid.",
     );
   }
 
-  /** Those that were open then. */
+  /** The sessions that were open at that transaction. */
   get sessions(): Iterable<bigint> {
     return this.#tree.sessions.keys();
   }
@@ -120,7 +120,7 @@ export class PastTree {
   }
 }
 
-/** Undefined when it is damaged, or holds what came after `zxid`. */
+/** Returns undefined if the snapshot is damaged or contains changes later than `zxid`. */
 async function loadSnapshot(disk: Disk, snapshot: SnapshotFile, zxid: Zxid): Promise<DataTree | undefined> {
   const loader = new SnapshotLoader(TREE_OPTIONS, snapshot.zxid);
   let newest = 0;
@@ -173,12 +173,12 @@ export async function zxidAt(files: DataFiles, wallMs: number): Promise<Zxid> {
   }
   if (found.zxid !== undefined) return found.zxid;
   if (!Number.isFinite(wallMs))
-    throw new StorageError(
-      logs,
-      "there is no transaction",
-      "Is there a dataLogDir in zoo.cfg? Name it with --log-dir.",
-    );
-  throw new StorageError(logs, `no transaction is as old as ${new Date(wallMs).toISOString()}`, "Name a later time.");
+    throw new StorageError(logs, "there is no transaction", "If zoo.cfg sets dataLogDir, specify it with --log-dir.");
+  throw new StorageError(
+    logs,
+    `no transaction is as old as ${new Date(wallMs).toISOString()}`,
+    "Specify a later time.",
+  );
 }
 
 function gapError(logs: string, gap: LogGap, continuity: LogContinuity): LogGapError {

@@ -29,10 +29,10 @@ export interface Verification {
 /** Builds a tree from files and records how their digests compare with it. Use one instance for one replay. */
 export class DigestReplay implements StateBuilder<DataTree> {
   #mismatches = new ReplayMismatches();
-  /** The digest in the snapshot. It also counts if it is filed under an earlier zxid, as Apache's leaders do. */
+  /** The digest in the snapshot. It is accepted even if it is stored with an earlier zxid, as Apache's leaders do. */
   #snapshotDigest: bigint | undefined;
   #isSnapshotConfirmed = false;
-  /** The last transaction that should have had a digest and had none. A later match makes up for it. */
+  /** The last transaction that lacked an expected digest. A later matching digest confirms it. */
   #undigestedZxid: Zxid = -1;
 
   get #treeOptions(): DataTreeOptions {
@@ -102,7 +102,7 @@ export class DigestReplay implements StateBuilder<DataTree> {
 
 /**
  * Checks a snapshot's checksums, structure and digest. The log is replayed only as far as the first digest that
- * applies. A problem of the log is not the snapshot's, and gives "could not check".
+ * applies. A problem in the log gives "could not check", not "damaged".
  */
 export async function verifySnapshot(files: DataFiles, snapshot: SnapshotFile): Promise<Verification> {
   const replay = new DigestReplay();

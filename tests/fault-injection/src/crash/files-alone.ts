@@ -53,7 +53,7 @@ export async function checkStandaloneRecovery({ name, dataDir, compare }: Standa
 export async function verifyLogs(name: string, dataDir: string): Promise<void> {
   const { status, output } = await runVivarium("log", "verify", dataDir).ended;
   if (status === "exit code 0") return;
-  const problems = output.split("\n").filter((line) => !line.endsWith("whole to its end"));
+  const problems = output.split("\n").filter((line) => !line.endsWith("; complete"));
   throw new InvariantViolation(
     `vivarium log verify failed for ${name} (${status}):\n${problems.slice(0, 30).join("\n")}`,
   );

@@ -58,7 +58,7 @@ test("a missing or unusable source, key or folder is reported with advice", asyn
   for (const [command, args, expected] of [
     ["backup", [at("nowhere"), "--to", at("x")], /nowhere is not a data directory.*http:/],
     ["backup", [at("empty"), "--to", at("x")], /version-2/],
-    ["backup", ["http://127.0.0.1:1", "--to", at("x")], /does not answer.*admin\.enableServer/],
+    ["backup", ["http://127.0.0.1:1", "--to", at("x")], /is unreachable.*admin\.enableServer/],
     ["backup", [apache, "--to", at("x"), "--key-file", at("short.key")], /has 6 bytes.*openssl rand/],
     ["backup", ["verify", at("nowhere")], /cannot be read/],
     ["backup", ["verify", at("empty")], /contains no backups/],

@@ -19,7 +19,7 @@ test("a log of Apache's server is listed with what Apache's tool says of it", as
   assert.equal(said(out).length, 7);
   assert.deepEqual(said(out), said(tool));
   assert.match(out, /create \/in-ensemble "x"/);
-  assert.deepEqual([code, err], [0, `${log}: whole to its end\n`]);
+  assert.deepEqual([code, err], [0, `${log}: complete\n`]);
 });
 
 test("transactions of one subtree alone, as JSON", async () => {
@@ -34,7 +34,7 @@ test("a spoiled log is told by the exit code, and with where it is spoiled", asy
   await writeFile(file, "this is a text, and no log of transactions");
   const { code, err } = await runWith(["txnlog", file]);
   assert.equal(code, 1);
-  assert.match(err, /this is no transaction log/);
+  assert.match(err, /this is not a transaction log/);
   assert.match((await runWith(["txnlog", join(folder, "missing")])).err, /ENOENT/);
   await rm(folder, { recursive: true });
 });

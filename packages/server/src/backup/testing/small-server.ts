@@ -1,4 +1,3 @@
-/** A server that has nothing but its files: it makes nodes and keeps them, on a disk in memory. */
 import { Reader, Writer } from "@vivarium/core/jute";
 import { digestFromBigInt, OpCode, readTxn, type Txn, writeTxn, type Zxid } from "@vivarium/core/protocol";
 import { type Disk, MemoryDisk, NodeClock, SeededRandom } from "@vivarium/core/runtime";
@@ -29,13 +28,14 @@ function openStorage(disk: Disk, dataDir: string): Promise<Storage> {
   });
 }
 
+/** A minimal server for tests, with storage but no network. It creates nodes and logs them to an in-memory disk. */
 export class SmallServer {
   readonly tree: DataTree;
   readonly storage: Storage;
   /** The tree's digest after each transaction. */
   readonly digests = new Map<Zxid, bigint>();
   zxid: Zxid = 0x100000000;
-  /** Of the next transaction. */
+  /** The current time. Each transaction advances it by one second. */
   nowMs = START_MS;
 
   static async start(disk: Disk, dataDir = "/data"): Promise<SmallServer> {
@@ -44,7 +44,7 @@ export class SmallServer {
     return server;
   }
 
-  /** On what was restored. */
+  /** Starts a server from a restored tree. */
   static async resume(disk: Disk, dataDir: string, tree: DataTree, nowMs: number): Promise<SmallServer> {
     const server = new SmallServer(await openStorage(disk, dataDir), tree);
     server.zxid = tree.lastProcessedZxid;
@@ -57,7 +57,7 @@ export class SmallServer {
     this.tree = tree;
   }
 
-  /** Makes `count` nodes, one a second. */
+  /** Creates `count` nodes, one second apart. */
   async create(count: number): Promise<void> {
     for (let i = 0; i < count; i++) this.#create();
     await this.storage.drained();

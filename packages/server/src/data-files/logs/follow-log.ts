@@ -1,6 +1,6 @@
 /**
- * The transactions of a log that is being written, as they come, from one file to the next. Servers write into space that
- * was reserved before, so a file's size says nothing: it is looked at again while it was changed lately.
+ * Follows a transaction log across files, like `tail -f`. Servers preallocate log files, so the size does not reveal
+ * new records. Instead, a file is polled for as long as its modification time is recent.
  */
 import type { Reader } from "@vivarium/core/jute";
 import type { Zxid } from "@vivarium/core/protocol";
@@ -13,17 +13,17 @@ export interface FollowLogOptions<T> {
   readonly clock: Clock;
   /** The version-2 directory of dataLogDir. */
   readonly directory: string;
-  /** Aborted: it ends. */
+  /** Stops following when aborted. */
   readonly signal: AbortSignal;
   keep(entry: Reader, zxid: Zxid, offset: number): T | undefined;
 }
 
-/** How often a file is looked at. */
+/** The polling interval. */
 const LOOK_EVERY_MS = 250;
-/** File systems tell the time of a change only so exactly. */
+/** Allows for the coarse modification times of some file systems. */
 const CHANGED_LATELY_MS = 2000;
 
-/** Only what is written from now on. */
+/** Yields the transactions that are written after the call. */
 export async function* followLog<T>(options: FollowLogOptions<T>): AsyncGenerator<T[], void, undefined> {
   const { disk, clock, directory, signal, keep } = options;
   let current = (await listLogs(disk, directory)).at(-1);
@@ -33,7 +33,8 @@ export async function* followLog<T>(options: FollowLogOptions<T>): AsyncGenerato
     const { value } = await passing.next();
     position = (value as { goodBytes: number }).goodBytes;
   }
-  // A slow reader comes back long after a change, and the clock of a disk may be another.
+  // Compare successive modification times, not the current time: the consumer may be slow, and the disk may use a
+  // different clock.
   let seenMs: number | undefined;
   let seenAtMs = 0;
   let isSettled = false;
@@ -45,7 +46,7 @@ export async function* followLog<T>(options: FollowLogOptions<T>): AsyncGenerato
     return modifiedMs !== undefined;
   };
   while (!signal.aborted) {
-    // A file that has a successor gets no more: it is looked at once more, and left.
+    // A file that has a successor is complete. Read it one last time, then move on.
     const next: LogFile | undefined = (await listLogs(disk, directory)).find(
       ({ zxid }) => zxid > (current?.zxid ?? -1),
     );

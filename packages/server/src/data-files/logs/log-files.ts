@@ -1,9 +1,12 @@
-/** Which files somebody means who names a log, a data directory, or the version-2 directory in it. */
 import { join } from "node:path";
 import type { Disk } from "@vivarium/core/runtime";
 import { listLogs, StorageError } from "../../storage/index.ts";
 
-/** In the order of their transactions. @throws StorageError when there is none */
+/**
+ * Resolves paths of log files, data directories or `version-2` directories to log files. The logs of a directory are in
+ * zxid order.
+ * @throws StorageError if a directory has no log
+ */
 export async function logFilesAt(disk: Disk, places: readonly string[]): Promise<string[]> {
   const files: string[] = [];
   for (const place of places) {
@@ -15,7 +18,7 @@ export async function logFilesAt(disk: Disk, places: readonly string[]): Promise
         throw new StorageError(
           directory,
           "there is no transaction log",
-          "Is there a dataLogDir in zoo.cfg? Name that.",
+          "If zoo.cfg sets dataLogDir, specify that directory.",
         );
       }
       files.push(...logs.map(({ path }) => path));
@@ -24,7 +27,10 @@ export async function logFilesAt(disk: Disk, places: readonly string[]): Promise
   return files;
 }
 
-/** Where the files of a data directory are; undefined for a file. @throws StorageError when there is nothing */
+/**
+ * Returns the directory that holds the data files, or undefined if the path is a file. @throws StorageError if the path
+ * does not exist
+ */
 export async function versionDirectory(disk: Disk, place: string): Promise<string | undefined> {
   const found = await disk.stat(place);
   if (found === null) throw new StorageError(place, "there is no such file or directory", "Correct the path.");

@@ -12,7 +12,7 @@ import {
   tailOf,
 } from "../../storage/index.ts";
 
-/** Follows a tool through the files of a log and tells it where the log breaks. Unlike recovery, it goes on after a break. */
+/** Tracks a scan across log files and detects gaps and damage. Unlike recovery, it continues after finding them. */
 export class LogWalk {
   /** The last zxid seen; null before the first. */
   last: Zxid | null = null;
@@ -41,7 +41,10 @@ export class LogWalk {
     return tail;
   }
 
-  /** What the log has lost at its end, whether or not a snapshot has it. A SNAP sync that no write followed loses nothing. */
+  /**
+   * Reports transactions missing from the end of the log, even if a snapshot has them. A SNAP sync with no later write
+   * does not count as a loss.
+   */
   damageAtEnd(path: string): DamagedDataError | null {
     const { watermark, hasForeignEpoch } = this.continuity;
     const { tails } = this;

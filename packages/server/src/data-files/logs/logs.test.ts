@@ -32,7 +32,7 @@ async function spoil(path: string, change: (bytes: Buffer) => Uint8Array): Promi
   await writeFile(path, change(await readFile(path)));
 }
 
-/** Where the transaction of a path is in the bytes of its log. */
+/** Flips a bit in the first occurrence of `text` in a log. */
 const flip =
   (text: string) =>
   (bytes: Buffer): Buffer => {
@@ -44,28 +44,28 @@ const flip =
 const damages: readonly [about: string, plant: (folder: string) => Promise<void>, found: readonly RegExp[]][] = [
   ["nothing", async () => {}, []],
   [
-    "a bit that has turned",
+    "a flipped bit",
     (folder) => spoil(join(folder, "log.11"), flip("/all/null")),
     [
       /damaged at byte \d+: its checksum is wrong/,
       /intact transactions follow from offset \d+: \d+, from 0x\w+ to 0x20/,
     ],
   ],
-  ["a file that is gone", (folder) => rm(join(folder, "log.11")), [/transactions 0x11 to 0x20 are missing/]],
+  ["a missing file", (folder) => rm(join(folder, "log.11")), [/transactions 0x11 to 0x20 are missing/]],
   [
-    "a file that was cut between two records, and went on elsewhere",
+    "a file truncated at a record boundary and followed by another file",
     (folder) => spoil(join(folder, "log.1"), (bytes) => bytes.subarray(0, bytes.indexOf("B\0\0\0\0", 400) + 1)),
     [/transactions 0x\w+ to 0x10 are missing before the record at byte 16/],
   ],
   [
-    "a false name",
+    "a wrong file name",
     (folder) => rename(join(folder, "log.21"), join(folder, "log.31")),
-    [/its name says .* 0x31, but it begins with 0x21/],
+    [/its name indicates .* 0x31, but it begins with 0x21/],
   ],
   [
-    "something else",
+    "a file that is not a log",
     (folder) => writeFile(join(folder, "log.31"), "this is a text, and no log of transactions"),
-    [/this is no transaction log/],
+    [/this is not a transaction log/],
   ],
 ];
 
@@ -80,7 +80,7 @@ for (const [about, plant, expected] of damages) {
   });
 }
 
-test("a log that is cut anywhere is read up to there, and says where it was cut", async (t) => {
+test("a log truncated at any offset is read up to there, and the offset is reported", async (t) => {
   const path = join(await copyOf(t, "ensemble"), "log.100000001");
   const whole = await linesOf(path);
   const bytes = await readFile(path);
@@ -96,7 +96,7 @@ test("a log that is cut anywhere is read up to there, and says where it was cut"
   assert.match(endText(value as never), /the write at byte \d+ was cut off/);
 });
 
-test("a damaged log is cut where the damage begins, and a wrong checksum alone can be mended", async (t) => {
+test("a damaged log is truncated at the damage, and a record with only a wrong checksum can be repaired", async (t) => {
   const folder = await copyOf(t, "ensemble");
   const path = join(folder, "log.100000001");
   const whole = await linesOf(path);
@@ -112,7 +112,7 @@ test("a damaged log is cut where the damage begins, and a wrong checksum alone c
   const mended = await rewriteLog({ disk, from: path, to: join(folder, "mended"), believesContent: true });
   assert.deepEqual(mended.believed, [0x100000002]);
   assert.deepEqual(await linesOf(join(folder, "mended")), whole);
-  await assert.rejects(rewriteLog({ disk, from: path, to: join(folder, "cut") }), /it exists already/);
+  await assert.rejects(rewriteLog({ disk, from: path, to: join(folder, "cut") }), /it already exists/);
 });
 
 async function historyOf(t: TestContext, path: string): Promise<string[]> {
@@ -186,7 +186,7 @@ test("a log is followed from one file to the next", async () => {
   })();
   const passing = (): Promise<void> => clock.run(5000);
   await passing();
-  assert.deepEqual(seen, [], "what was there before is not shown");
+  assert.deepEqual(seen, [], "existing transactions are not shown");
   await put("/data/log.1", first as Buffer);
   await passing();
   assert.equal(seen.at(-1), 0x10);

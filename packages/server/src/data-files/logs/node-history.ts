@@ -1,6 +1,6 @@
 /**
- * Who changed a node, when, from what to what: told by the logs, one transaction after the other. What was there before the
- * first of them comes from a snapshot, where one is old enough.
+ * One change to a node, reconstructed from the transaction log. The state before the first logged change comes from a
+ * snapshot, if one is old enough.
  */
 
 import { escapeControls } from "@vivarium/core/base";
@@ -18,18 +18,18 @@ import { timeText } from "./txn-text.ts";
 export interface NodeChange {
   readonly header: TxnHeader;
   readonly what: "created" | "changed" | "acl" | "deleted";
-  /** Undefined: nobody knows any more. Null: it had none, or there was no node. */
+  /** The previous data. Undefined if unknown; null if the node had no data or did not exist. */
   readonly before: Uint8Array | null | undefined;
   readonly after: Uint8Array | null;
   /** The ACL that this change set. */
   readonly acl?: readonly ACL[];
   /** The node's ACL after this change, or before a delete. Undefined if the files do not prove what it was. */
   readonly aclAtTheTime: readonly ACL[] | undefined;
-  /** What the session's end has to do with it. */
-  readonly byItsSessionsEnd: boolean;
+  /** True if an ephemeral node was deleted because its session ended. */
+  readonly bySessionClose: boolean;
 }
 
-/** What a snapshot says of the node. */
+/** The node's state in a snapshot. */
 export interface KnownNode {
   readonly data: Uint8Array | null;
   readonly mzxid: Zxid;
@@ -38,9 +38,9 @@ export interface KnownNode {
 }
 
 /**
- * Yields the changes of a node that the logs still have, oldest first; also while the server runs.
- * @returns a sentence without a full stop for each damaged part and each gap of the log, where changes may be missing
- * @throws StorageError when there is no log
+ * Yields the changes to a node that are still in the logs, oldest first. The server may be running.
+ * @returns a message, without a full stop, for each damaged part or gap of the log, where changes may be missing
+ * @throws StorageError if there is no log
  */
 export async function* historyOf(files: DataFiles, path: string): AsyncGenerator<NodeChange[], string[], undefined> {
   const { disk, logs } = files;
@@ -73,7 +73,7 @@ export async function* historyOf(files: DataFiles, path: string): AsyncGenerator
       if (isDamaged(next.value)) damages.push(`${log}: ${endText(next.value)}`);
       else if (tail?.intact) damages.push(`${log}: ${tailText(tail)}; ${INCOMPLETE}`);
     } finally {
-      // Its reader may have gone.
+      // The consumer may have stopped early.
       await reading.return({ kind: "stopped", goodBytes: 0 });
     }
   }
@@ -86,8 +86,9 @@ export async function* historyOf(files: DataFiles, path: string): AsyncGenerator
 const INCOMPLETE = "changes in that range are not listed";
 
 /**
- * What a snapshot says of a node. Writes continue while a snapshot is taken, so its ACL may be newer than the snapshot's
- * zxid. An ACL that was never changed holds since the node's creation; any other only after the snapshot's last transaction.
+ * Reads a node's state from a snapshot. Writes continue while a snapshot is taken, so the ACL may be newer than the
+ * snapshot's zxid. An ACL that was never changed applies from the node's creation; any other applies only after the
+ * snapshot's last transaction.
  */
 async function knownIn(disk: Disk, snapshot: string, path: string): Promise<KnownNode | undefined> {
   const reading = readEntries(disk, snapshot, path);
@@ -109,12 +110,12 @@ async function knownIn(disk: Disk, snapshot: string, path: string): Promise<Know
 export class NodeHistory {
   readonly #path: string;
   readonly #known: KnownNode | undefined;
-  /** Undefined: not told by the log yet. */
+  /** Undefined until the log has set the data. */
   #data: Uint8Array | null | undefined;
   #acl: KnownNode["acl"];
   #owner = 0n;
 
-  /** @param known the node in the oldest snapshot there is */
+  /** @param known the node's state in the oldest snapshot */
   constructor(path: string, known?: KnownNode) {
     this.#path = path;
     this.#known = known;
@@ -126,10 +127,10 @@ export class NodeHistory {
     this.#acl = undefined;
   }
 
-  /** What a transaction did to the node; mostly nothing. */
+  /** Returns the changes that a transaction made to the node, usually none. */
   apply({ header, body }: Txn): NodeChange[] {
     if (body.type === OpCode.multi) {
-      // One that failed says in each part that nothing was done.
+      // A failed multi is logged as error entries, and changes nothing.
       if (body.txns.some((txn) => txn.type === OpCode.error)) return [];
       return body.txns.flatMap((txn) => this.#applyOne(txn, header));
     }
@@ -164,13 +165,13 @@ export class NodeHistory {
     }
   }
 
-  #change(header: TxnHeader, what: NodeChange["what"], after: Uint8Array | null, byItsSessionsEnd = false): NodeChange {
+  #change(header: TxnHeader, what: NodeChange["what"], after: Uint8Array | null, bySessionClose = false): NodeChange {
     const before = this.#before(header);
-    // Another ACL tells nothing of data that nobody knew.
+    // An ACL change leaves the data as it was, which may be unknown.
     if (what !== "acl") this.#data = after;
     if (what === "deleted") this.#owner = 0n;
     const aclAtTheTime = this.#acl !== undefined && header.zxid > this.#acl.zxid ? this.#acl.entries : undefined;
-    return { header, what, before, after, aclAtTheTime, byItsSessionsEnd };
+    return { header, what, before, after, aclAtTheTime, bySessionClose };
   }
 
   #before({ zxid }: TxnHeader): Uint8Array | null | undefined {
@@ -179,15 +180,15 @@ export class NodeHistory {
   }
 }
 
-/** The reader's memory is used again. */
+/** Copies the data, because the reader reuses its buffer. */
 const copyOf = (data: Uint8Array | null): Uint8Array | null => (data === null ? null : data.slice());
 
-/** Which server a session was opened at: the upper byte of its id. */
+/** The ID of the server that created a session: the top byte of the session ID. */
 const serverOf = (session: bigint): number => Number(BigInt.asUintN(64, session) >> 56n);
 
 const verbs = { created: "created", changed: "set", acl: "given another ACL", deleted: "deleted" } as const;
 
-export function changeText({ header, what, before, after, acl, byItsSessionsEnd }: NodeChange): string {
+export function changeText({ header, what, before, after, acl, bySessionClose }: NodeChange): string {
   const who = `session ${sessionText(header.clientId)} (server ${serverOf(header.clientId)})`;
   const values = {
     created: () => dataText(after),
@@ -195,11 +196,11 @@ export function changeText({ header, what, before, after, acl, byItsSessionsEnd 
     acl: () => escapeControls((acl ?? []).map(aclText).join(",")),
     deleted: () => (before === undefined ? "" : `was ${dataText(before)}`),
   };
-  const by = byItsSessionsEnd ? "by the end of its" : "by";
+  const by = bySessionClose ? "by the end of its" : "by";
   return `${timeText(header.time)} ${zxidText(header.zxid)} ${verbs[what]} ${by} ${who} ${values[what]()}`.trimEnd();
 }
 
-export function changeFields({ header, what, before, after, acl, byItsSessionsEnd }: NodeChange): object {
+export function changeFields({ header, what, before, after, acl, bySessionClose }: NodeChange): object {
   return {
     time: timeText(header.time),
     zxid: zxidText(header.zxid),
@@ -209,6 +210,6 @@ export function changeFields({ header, what, before, after, acl, byItsSessionsEn
     ...(before === undefined ? {} : { before: dataFields(before) }),
     after: dataFields(after),
     ...(acl === undefined ? {} : { acl: acl.map(aclText) }),
-    byItsSessionsEnd,
+    bySessionClose,
   };
 }

@@ -1,16 +1,19 @@
-/** The transactions of one log file, whoever wrote it, up to where it ends or is damaged. */
+/** Reads one Apache or Vivarium log file, up to its end or the first damage. */
 import { ProtocolError, type Reader } from "@vivarium/core/jute";
 import { readTxn, type Txn, type Zxid } from "@vivarium/core/protocol";
 import type { Disk } from "@vivarium/core/runtime";
 import { type LogFileEnd, scanLogFile } from "../../storage/index.ts";
 import { inBatches } from "../in-batches.ts";
 
-/** A record whose checksum is right. */
+/** A record with a valid checksum. */
 export interface LogRecord {
   readonly zxid: Zxid;
-  /** Where in the file it begins. */
+  /** The record's offset in the file. */
   readonly offset: number;
-  /** Undefined: its type or form is unknown, and `problem` says how. Its data lies in memory that is used again. */
+  /**
+   * Undefined if the record cannot be decoded; `problem` then gives the reason. The data is borrowed from a buffer that
+   * is reused.
+   */
   readonly txn: Txn | undefined;
   readonly problem?: string;
 }
@@ -18,13 +21,19 @@ export interface LogRecord {
 export interface ReadLogOptions<T> {
   readonly disk: Disk;
   readonly path: string;
-  /** Where a record begins or an earlier reading ended; default the file's start. */
+  /** The offset of a record, or the offset where an earlier read ended. Default: the start of the file. */
   readonly from?: number;
-  /** What is kept of a record, whose window is exactly `entry`; undefined for nothing. {@link recordOf} reads it. */
+  /**
+   * Maps a record to the value to yield, or to undefined to skip it. `entry` spans exactly the record; decode it with
+   * {@link recordOf}.
+   */
   keep(entry: Reader, zxid: Zxid, offset: number): T | undefined;
 }
 
-/** Returns how the file ends. @throws Error with the operating system's `code` when it cannot be read */
+/**
+ * Yields batches of records, and returns how the file ends. @throws Error with the operating system's `code` if the
+ * file cannot be read
+ */
 export function readLogFile<T>({
   disk,
   path,
@@ -55,20 +64,20 @@ export function recordOf(entry: Reader, zxid: Zxid, offset: number): LogRecord {
   }
 }
 
-/** Whether what follows the end is lost, as opposed to never written. */
+/** Whether data after this end was lost, as opposed to never written. */
 export const isDamaged = ({ kind }: LogFileEnd): boolean => kind === "corrupt" || kind === "not a log";
 
-/** A sentence without its full stop: where the file ends, and what to do about it. */
+/** Describes how a file ends, without a full stop. */
 export function endText(end: LogFileEnd): string {
   switch (end.kind) {
     case "complete":
-      return "whole to its end";
+      return "complete";
     case "stopped":
-      return "read in part";
+      return "partly read";
     case "headerless":
       return "it has no header, as when the server stopped before its first write was durable";
     case "not a log":
-      return "this is no transaction log: it does not begin with ZKLG. Snapshots are for vivarium snapshot";
+      return "this is not a transaction log: it does not begin with ZKLG. For snapshots, use vivarium snapshot";
     case "torn":
       return `the write at byte ${end.goodBytes} was cut off (${end.reason}). A power failure can cause this; a server truncates the log here unless the watermark shows that later transactions were durable`;
     case "corrupt":

@@ -25,7 +25,7 @@ const setData: TxnBody = { type: OpCode.setData, path, data, version: 1 };
 
 interface Case {
   readonly title: string;
-  /** Their zxids count from 1. Each is in a log file of its own. */
+  /** Their zxids start at 1. Each is in a separate log file. */
   readonly txns: readonly TxnBody[];
   /** The only snapshot is taken after this zxid. */
   readonly snapshotAt: number;

@@ -2,7 +2,7 @@ import { type ACL, Perms } from "@vivarium/core/protocol";
 import { maskDigests } from "../../tree/index.ts";
 import type { NodeChange } from "./node-history.ts";
 
-/** What one caller may do with the node whose history it reads. */
+/** The permissions of a caller that reads a node's history. */
 export interface HistoryReader {
   /** The superuser, or any caller if `skipACL` is set. */
   readonly isUnlimited: boolean;

@@ -1,6 +1,6 @@
 /**
- * A log file with fewer transactions, or with checksums that are right again. The file that is read is never changed: the
- * other one is written beside it, synced, and only then given a name.
+ * Writes a truncated copy of a log file, or a copy with corrected checksums, and syncs it. The input file is never
+ * modified.
  */
 import { ProtocolError, Reader, Writer } from "@vivarium/core/jute";
 import { readTxn, type Zxid } from "@vivarium/core/protocol";
@@ -12,32 +12,32 @@ import { readLogFile } from "./read-log.ts";
 export interface RewriteOptions {
   readonly disk: Disk;
   readonly from: string;
-  /** Must not exist yet. Undefined: nothing is written, and the result says what would be. */
+  /** The output file, which must not exist. If undefined, this is a dry run. */
   readonly to: string | undefined;
-  /** The last transaction that is kept; default all. */
+  /** The last transaction to keep. Default: all. */
   readonly through?: Zxid | undefined;
-  /** True: a record whose frame is whole and whose transaction makes sense is believed, whatever its checksum says. */
+  /** If true, a record with a wrong checksum is kept if its framing is intact and its transaction can be decoded. */
   readonly believesContent?: boolean | undefined;
 }
 
 export interface Rewritten {
   readonly records: number;
-  /** Null when none is kept. */
+  /** The last zxid kept; null if there is none. */
   readonly last: Zxid | null;
-  /** Whose checksums were wrong. */
+  /** The transactions that were kept despite a wrong checksum. */
   readonly believed: readonly Zxid[];
   readonly hasThrough: boolean;
-  /** Of the file that was read: where the kept part ends, and why. */
+  /** Where and why reading of the input file ended. */
   readonly end: LogFileEnd;
 }
 
 const HEADER_BYTES = 12;
 const MAX_ENTRY_BYTES = 256 * 1024 * 1024;
 
-/** @throws StorageError when `to` exists, or `from` is no log */
+/** @throws StorageError if `to` exists or `from` is not a log */
 export async function rewriteLog({ disk, from, to, through, believesContent }: RewriteOptions): Promise<Rewritten> {
   if (to !== undefined && (await disk.stat(to)) !== null) {
-    throw new StorageError(to, "it exists already", "Move it away, or name another file with --out.");
+    throw new StorageError(to, "it already exists", "Move it away, or specify another file with --out.");
   }
   const output = to === undefined ? undefined : new RecordOutput(await disk.open(to, "create"));
   try {
@@ -78,7 +78,11 @@ async function copyRecords(
     }
     const end: LogFileEnd = next.value;
     if (end.kind === "not a log")
-      throw new StorageError(from, "it does not begin with ZKLG, so it is no transaction log", "Name another file.");
+      throw new StorageError(
+        from,
+        "it does not begin with ZKLG, so it is not a transaction log",
+        "Specify another file.",
+      );
     const record = believesContent && end.kind === "corrupt" ? await readSpoiled(disk, from, end.goodBytes) : undefined;
     if (record === undefined || record.zxid > through || record.zxid <= (last ?? 0))
       return { records, last, believed, hasThrough, end };
@@ -90,7 +94,7 @@ async function copyRecords(
   }
 }
 
-/** The entry at `at`, if all but its checksum is in order. */
+/** Reads the entry at offset `at`. Returns undefined unless everything but its checksum is valid. */
 async function readSpoiled(
   disk: Disk,
   path: string,
@@ -114,7 +118,7 @@ async function readSpoiled(
   }
 }
 
-/** Writes records one behind the other, many at a time. */
+/** A buffered writer of log records. */
 class RecordOutput {
   readonly #file: DiskFile;
   readonly #writer = new Writer();
@@ -148,5 +152,5 @@ class RecordOutput {
   }
 }
 
-/** What is said of transactions whose checksums were wrong. */
+/** Formats the zxids of the transactions whose checksums were corrected. */
 export const believedText = (believed: readonly Zxid[]): string => believed.map(zxidText).join(", ");

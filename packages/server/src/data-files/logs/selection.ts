@@ -1,9 +1,9 @@
-/** Which transactions somebody asks for. What is left out is not asked. */
+/** A transaction filter. An omitted field matches every transaction. */
 import { OpCode, opName, type Txn, type TxnBody, type Zxid } from "@vivarium/core/protocol";
 import { txnText } from "./txn-text.ts";
 
 export interface Selection {
-  /** Of this node and what is below it. */
+  /** Matches this node and its descendants. */
   readonly path?: string | undefined;
   readonly session?: bigint | undefined;
   readonly fromZxid?: Zxid | undefined;
@@ -11,9 +11,12 @@ export interface Selection {
   /** Milliseconds since 1970, by the leader's clock. */
   readonly fromMs?: number | undefined;
   readonly toMs?: number | undefined;
-  /** "create", "setData": also within a multi. "create" is every kind of it that makes a node. */
+  /**
+   * An operation name such as "setData", also matched inside a multi. "create" matches every operation that creates a
+   * node.
+   */
   readonly op?: string | undefined;
-  /** Found in the line that people see. */
+  /** Matched against the transaction's text form. */
   readonly pattern?: RegExp | undefined;
 }
 
@@ -32,7 +35,7 @@ export function isSelected({ header, body, digest }: Txn, selection: Selection):
   return pattern === undefined || pattern.test(txnText({ header, body, digest }));
 }
 
-/** A multi with what is in it; any other transaction is itself alone. */
+/** Returns the transaction and, for a multi, its operations. */
 export const partsOf = (body: TxnBody): readonly TxnBody[] => ("txns" in body ? [body, ...body.txns] : [body]);
 
 export function pathsOf(body: TxnBody): readonly string[] {
@@ -40,6 +43,6 @@ export function pathsOf(body: TxnBody): readonly string[] {
   return "path" in body ? [body.path] : [];
 }
 
-/** Also for the node itself; "/" and "" are the root. */
+/** Whether `path` is `top` or a descendant of it. Both "/" and "" mean the root. */
 export const isBelow = (path: string, top: string): boolean =>
   top === "/" || top === "" || path === top || (path.startsWith(top) && path[top.length] === "/");

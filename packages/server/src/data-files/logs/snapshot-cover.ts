@@ -4,7 +4,7 @@ import { isBadContent, readSnapshot, type SnapshotFile } from "../../storage/ind
 
 const DISCARD: SnapshotSink = { session() {}, acl() {}, node() {}, digest() {} };
 
-/** Finds an intact snapshot that has what a log lacks. Each snapshot is read at most once. */
+/** Finds an intact snapshot that covers a gap in the log. Each snapshot is read at most once. */
 export class SnapshotCover {
   /** Newest first. */
   readonly files: readonly SnapshotFile[];

@@ -1,4 +1,4 @@
-/** A transaction as one line for people, and as fields for programs. */
+/** Formats a transaction as a line of text or as JSON fields. */
 import {
   type ACL,
   errorName,
@@ -19,10 +19,10 @@ export function headerText({ time, clientId, cxid, zxid }: TxnHeader): string {
   return `${timeText(time)} session ${sessionText(clientId)} cxid 0x${(cxid >>> 0).toString(16)} zxid ${zxidText(zxid)}`;
 }
 
-/** Many transactions share a second, and making its text takes longer than all the rest. */
+/** Caches the last formatted second. Many transactions share it, and date formatting is the slowest step. */
 let lastSecond = { begunMs: Number.NaN, text: "" };
 
-/** A time that no calendar has is shown as its number: a file can hold anything. */
+/** Formats a timestamp as ISO 8601. A value outside the range of `Date`, as in a corrupt file, is shown as a number. */
 export function timeText(ms: number): string {
   const begunMs = Math.floor(ms / 1000) * 1000;
   if (begunMs !== lastSecond.begunMs) {

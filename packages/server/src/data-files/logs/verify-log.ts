@@ -23,13 +23,13 @@ import { LogWalk } from "./log-walk.ts";
 import { endText, isDamaged, readLogFile, recordOf } from "./read-log.ts";
 import { SnapshotCover } from "./snapshot-cover.ts";
 
-/** Sentences without a full stop. */
+/** Messages, each without a full stop. */
 export interface LogFindings {
   /** Damage. */
   readonly problems: string[];
-  /** What may or may not be damage. */
+  /** Findings that may or may not be damage. */
   readonly unchecked: string[];
-  /** What is healthy but worth knowing, such as the gap of a SNAP sync. */
+  /** Harmless findings, such as the gap left by a SNAP sync. */
   readonly notes: string[];
 }
 
@@ -73,7 +73,7 @@ export async function* verifyLogs(
   }
 }
 
-/** Verifies a log directory that has no log files: has it lost them? */
+/** Checks whether a log directory without log files has lost them. */
 export async function verifyWithoutLogs(
   disk: Disk,
   directory: string,
@@ -86,12 +86,12 @@ export async function verifyWithoutLogs(
 
 const noFindings = (): LogFindings => ({ problems: [], unchecked: [], notes: [] });
 
-/** A record that does not simply follow the one before it. */
+/** A record that does not directly follow the previous one. */
 interface Break {
   readonly step: Succession;
   readonly last: Zxid;
   readonly next: Zxid;
-  /** Where `next` is, as the end of a sentence. */
+  /** The location of `next`, for use in a message. */
   readonly place: string;
   /** The unreadable bytes between the two. */
   readonly tails: readonly TornTail[];
@@ -146,13 +146,16 @@ class DirectoryVerifier {
     const name = /^log\.([0-9a-f]+)$/i.exec(basename(file))?.[1];
     if (name !== undefined && first !== null && Number.parseInt(name, 16) !== first.zxid) {
       problems.push(
-        `its name says that it begins with 0x${name}, but it begins with ${zxidText(first.zxid)}: a server looks for transactions by the names`,
+        `its name indicates that it begins with 0x${name}, but it begins with ${zxidText(first.zxid)}; a server locates transactions by file name`,
       );
     }
     return report;
   }
 
-  /** Whether the next file continues the intact records in a tail. After a power failure it would continue those before it. */
+  /**
+   * Whether the next file continues from the intact records after the damage. After a power failure it would continue
+   * from the records before the damage.
+   */
   #isHole({ intact }: TornTail, position: number): boolean {
     const next = position === -1 ? undefined : this.#logs[position + 1];
     if (intact === null || next === undefined) return false;
@@ -191,7 +194,10 @@ class DirectoryVerifier {
     return { report: { file, records, first, last, end, ...findings }, breaks };
   }
 
-  /** After the last file comes the watermark. A torn file that is verified alone is checked against the next file's name. */
+  /**
+   * Checks the last file against the watermark. A torn file that is verified alone is checked against the next file's
+   * name.
+   */
   async #checkWhatFollows(position: number, following: string | undefined, report: LogReport): Promise<void> {
     const next = this.#logs[position + 1];
     const { last, tails, continuity } = this.#walk;
@@ -246,7 +252,8 @@ class DirectoryVerifier {
     const { files } = this.#cover;
     const isRecorded = this.#walk.continuity.replacedAt.includes(gap.through);
     if (files.length === 0) {
-      const advice = "there is no snapshot here that could have them; if dataDir is elsewhere, name it with --data-dir";
+      const advice =
+        "there is no snapshot here that could have them; if dataDir is elsewhere, specify it with --data-dir";
       (isRecorded ? findings.unchecked : findings.problems).push(`${text}; ${advice}`);
       return;
     }

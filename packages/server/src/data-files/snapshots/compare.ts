@@ -1,7 +1,7 @@
 /**
- * What differs between the trees of two snapshot files, of any size and in any order of their nodes. The left file is read
- * for its fingerprints, the right one for what is new and what differs, and the left one again for what that was before; when
- * more differs than fits the memory, the last two are done again for the rest.
+ * Compares the trees in two snapshot files of any size and node order. The first pass fingerprints the left file. The
+ * right file is then read to find new and changed nodes, and the left file again to get their old values. If the
+ * changed nodes exceed the memory limit, the last two passes are repeated for the rest.
  */
 import { crc32 } from "node:zlib";
 import type { ACL, SnapshotNode } from "@vivarium/core/protocol";
@@ -17,13 +17,13 @@ export interface CompareOptions {
   readonly right: string;
   /** Default "/". */
   readonly top?: string;
-  /** True: also versions, zxids and times. Otherwise data, ACL and owner. */
+  /** If true, also compares versions, zxids and times. By default only data, ACL and owner are compared. */
   readonly withStat?: boolean;
-  /** Bytes of nodes that are kept at once, about. */
+  /** The approximate memory limit for buffered nodes, in bytes. */
   readonly keptBytes?: number;
 }
 
-/** Null where one of the files does not have the node. */
+/** A side is null if that file does not have the node. */
 export interface Difference {
   readonly path: string;
   readonly left: NodeEntry | null;
@@ -31,12 +31,15 @@ export interface Difference {
 }
 
 const KEPT_BYTES = 32 * 1024 * 1024;
-/** What a node takes beside its data. */
+/** The estimated memory overhead of a node, excluding its data. */
 const ENTRY_BYTES = 1024;
 
 type Acls = ReadonlyMap<number, readonly ACL[]>;
 
-/** First what only the right one has, then the others. @throws StorageError when one is no whole snapshot */
+/**
+ * Yields the nodes that exist only in the right file, then the other differences. @throws StorageError if a file is not
+ * a complete snapshot
+ */
 export async function* compareSnapshots(options: CompareOptions): AsyncGenerator<Difference[], void, undefined> {
   const { disk, left, right, top = "/", withStat = false, keptBytes = KEPT_BYTES } = options;
   const prints = new Fingerprints();
@@ -94,7 +97,7 @@ export async function* compareSnapshots(options: CompareOptions): AsyncGenerator
   }
 }
 
-/** By what a list says: its number is another in each file. */
+/** Hashes the content of an ACL, because ACL IDs differ between files. */
 function aclSum(acls: Acls, id: number): number {
   const acl = acls.get(id);
   return acl === undefined ? 0 : crc32(acl.map(aclText).sort().join());

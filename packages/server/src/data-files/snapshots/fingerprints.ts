@@ -1,11 +1,7 @@
-/**
- * What is remembered of the nodes of a snapshot to compare it with another one: 17 bytes a node, or the tree would have to
- * fit the memory. Two paths are taken for one once in 2^64 pairs, two contents of equal length once in 2^32.
- */
 import { crc32 } from "node:zlib";
 import type { SnapshotNode } from "@vivarium/core/protocol";
 
-/** Of a path (two halves), and of what is compared of its node. */
+/** A 64-bit hash of the path (`high`, `low`) and a 32-bit hash of the compared content. */
 export interface Fingerprint {
   high: number;
   low: number;
@@ -18,6 +14,10 @@ export type Mark = (typeof Mark)[keyof typeof Mark];
 const FIELDS = 3;
 const FIRST_CAPACITY = 1 << 16;
 
+/**
+ * A compact hash table of a snapshot's nodes (about 17 bytes each), so that snapshots can be compared without loading a
+ * tree. The collision probability is 2^-64 for two paths, and 2^-32 for two contents of equal length.
+ */
 export class Fingerprints {
   #fields = new Uint32Array(FIELDS * FIRST_CAPACITY);
   /** 0 for a free slot, otherwise its Mark + 1. */
@@ -31,7 +31,7 @@ export class Fingerprints {
     this.#put(slot, print, Mark.onlyLeft);
   }
 
-  /** -1: there is no node of that path. */
+  /** Returns the slot of a path, or -1 if it is absent. */
   find(print: Fingerprint): number {
     const slot = this.#slotOf(print);
     return this.#marks[slot] === 0 ? -1 : slot;
@@ -63,7 +63,7 @@ export class Fingerprints {
     this.setMark(slot, mark);
   }
 
-  /** Only while nodes are added, when all marks are the first. */
+  /** Called only while nodes are being added, when every mark is still `onlyLeft`. */
   #grow(): void {
     const [fields, marks] = [this.#fields, this.#marks];
     this.#fields = new Uint32Array(2 * fields.length);
@@ -77,7 +77,7 @@ export class Fingerprints {
   }
 }
 
-/** Two sums of the path's bytes that have nothing to do with each other. `print` is filled and returned. */
+/** Fills and returns `print`. The path is hashed with two independent functions. */
 export function fingerprintOf(node: SnapshotNode, acl: number, withStat: boolean, print: Fingerprint): Fingerprint {
   const { bytes, pathAt, pathEnd, statAt, dataAt, dataLength } = node;
   let high = 0x9e3779b9;
@@ -90,7 +90,7 @@ export function fingerprintOf(node: SnapshotNode, acl: number, withStat: boolean
   }
   print.high = high ^ (high >>> 16);
   print.low = Math.imul(low ^ (low >>> 15), 0x27d4eb2f) ^ (low >>> 11);
-  // The owner lies in the stat before the last 8 bytes.
+  // The stat is 60 bytes long, and ephemeralOwner precedes its last 8 bytes.
   const stat = withStat ? bytes.subarray(statAt, statAt + 60) : bytes.subarray(statAt + 44, statAt + 52);
   const data = bytes.subarray(dataAt, dataAt + Math.max(0, dataLength));
   print.content = crc32(stat, crc32(data, (acl + dataLength) >>> 0));

@@ -1,4 +1,4 @@
-/** The nodes of a snapshot file, whoever wrote it and however it is compressed, a few at a time. */
+/** A node read from a snapshot file. */
 import { ProtocolError } from "@vivarium/core/jute";
 import {
   type ACL,
@@ -30,30 +30,33 @@ export interface NodeEntry {
   readonly data: Uint8Array | null;
   readonly acl: readonly ACL[];
   readonly kind: NodeKind;
-  /** Of a TTL node. */
+  /** Set only for a TTL node. */
   readonly ttlMs?: number;
   readonly stat: StatPersisted;
 }
 
-/** What a snapshot has beside its nodes. */
+/** The content of a snapshot other than its nodes. */
 export interface SnapshotFacts {
   readonly nodeCount: number;
   /** Timeouts in milliseconds by session. */
   readonly sessions: ReadonlyMap<bigint, number>;
   readonly aclCount: number;
   readonly digest: ZxidDigest | null;
-  /** Of the last transaction that may be in it; null where the file does not say. */
+  /** The last transaction that the snapshot may contain; null if the file does not record it. */
   readonly lastZxid: Zxid | null;
 }
 
 export interface ReadNodesOptions<T> {
   readonly disk: Disk;
   readonly path: string;
-  /** What is kept of a node, whose memory is used again; undefined for nothing. */
+  /** Maps a node to the value to yield, or to undefined to skip it. The node's buffer is reused after the call. */
   keep(node: SnapshotNode, acls: ReadonlyMap<number, readonly ACL[]>): T | undefined;
 }
 
-/** @throws StorageError when it is no snapshot, or damaged: what came before is then worth nothing */
+/**
+ * Yields the nodes of an Apache or Vivarium snapshot in batches. The file may be compressed.
+ * @throws StorageError if the file is damaged or not a snapshot; discard the earlier batches in that case
+ */
 export function readNodes<T>({ disk, path, keep }: ReadNodesOptions<T>): AsyncGenerator<T[], SnapshotFacts, undefined> {
   return inBatches(async ({ push, paced }) => {
     const sessions = new Map<bigint, number>();
@@ -84,32 +87,35 @@ export function readNodes<T>({ disk, path, keep }: ReadNodesOptions<T>): AsyncGe
   });
 }
 
-/** Which file somebody means who names a snapshot, or a directory for its newest one. @throws StorageError when there is none */
+/**
+ * Resolves a path to a snapshot file. A directory resolves to its newest snapshot. @throws StorageError if there is
+ * none
+ */
 export async function snapshotFileAt(disk: Disk, place: string): Promise<string> {
   const directory = await versionDirectory(disk, place);
   if (directory === undefined) return place;
   const [newest] = await listSnapshots(disk, directory);
   if (newest !== undefined) return newest.path;
-  throw new StorageError(directory, "there is no snapshot", "Name the dataDir of zoo.cfg, or a file.");
+  throw new StorageError(directory, "there is no snapshot", "Specify the dataDir from zoo.cfg, or a snapshot file.");
 }
 
-const ADVICE = "A server passes over such a file and takes the one before. Logs are for vivarium log.";
+const ADVICE = "A server skips such a file and uses the previous snapshot. For logs, use vivarium log.";
 
-/** Whether an error of reading a snapshot is about its content, not about the disk. */
+/** Whether a read error was caused by the snapshot's content rather than by the disk. */
 export function isBadContent(error: unknown): error is Error {
   return error instanceof ProtocolError || String((error as { code?: unknown }).code).startsWith("Z_");
 }
 
-/** Marks of TTL nodes are read as such: no server has so many sessions that an id could look like one. */
+/** Always decode TTL markers: in practice a session ID never looks like one. */
 const RULES = { extendedTypes: true, emulate353Ttl: false };
 
-/** A copy that lasts. */
+/** Copies a node out of the reader's reused buffer. */
 export function entryOf(node: SnapshotNode, acls: ReadonlyMap<number, readonly ACL[]>): NodeEntry {
   const data = node.data?.slice() ?? null;
   return described({ path: pathOf(node), data, acl: acls.get(node.aclId) ?? OPEN_ACL_UNSAFE, stat: node.stat });
 }
 
-/** With what its owner says of it. */
+/** Adds the node's kind and TTL, which are encoded in `ephemeralOwner`. */
 export function described(node: Omit<NodeEntry, "kind" | "ttlMs">): NodeEntry {
   const owner = node.stat.ephemeralOwner;
   const kind = nodeKind(owner, RULES);

@@ -27,7 +27,7 @@ async function differences(left: string, right: string, keptBytes?: number): Pro
 }
 
 for (const keptBytes of [undefined, 0]) {
-  test(`two snapshots differ in what their nodes differ in${keptBytes === 0 ? ", also when little fits the memory" : ""}`, async () => {
+  test(`comparing two snapshots reports exactly the nodes that differ${keptBytes === 0 ? ", even with a tiny memory limit" : ""}`, async () => {
     for (const [left, right] of [
       [early, late],
       [late, early],
@@ -52,7 +52,7 @@ for (const keptBytes of [undefined, 0]) {
   });
 }
 
-test("the same tree in another compression is the same, and one changed byte of data is found", async (t) => {
+test("compression does not affect the nodes read, and a corrupted byte is detected", async (t) => {
   const [gz, plain] = [join(apache("snapshot-gz"), "snapshot.2d.gz"), join(apache("snapshot-none"), "snapshot.2d")];
   const [here, there] = await Promise.all([gz, plain].map(async (file) => [...(await nodesOf(file)).keys()].sort()));
   assert.deepEqual(here, there);
@@ -79,7 +79,7 @@ test("nodes, bytes and children are summed for each subtree", async () => {
   assert.ok(subtrees.some(({ path }) => path === "/all/container"));
 });
 
-test("a past tree is the same from whichever snapshot it is made", async (t) => {
+test("a past tree is the same regardless of the snapshot it is built from", async (t) => {
   const folder = await copyOf(t, "rolled");
   const files = { disk, snapshots: folder, logs: folder };
   const last = 0x27;

@@ -1,6 +1,6 @@
 /**
- * Where a tree's nodes and bytes are, subtree by subtree, and what is extreme in it. Only what is above a depth is kept, so
- * that a snapshot of any size needs little memory.
+ * Node counts and data sizes of one subtree. Totals are kept only down to a given depth, so a snapshot of any size
+ * needs little memory.
  */
 import type { SnapshotNode } from "@vivarium/core/protocol";
 import type { Disk } from "@vivarium/core/runtime";
@@ -9,9 +9,9 @@ import { pathOf, readNodes, type SnapshotFacts } from "./read-nodes.ts";
 
 export interface SubtreeSum {
   readonly path: string;
-  /** Itself and all below it. */
+  /** The number of nodes, including the subtree's root. */
   nodes: number;
-  /** Of the data of all these. */
+  /** The total data size of these nodes. */
   dataBytes: number;
   children: number;
 }
@@ -21,13 +21,13 @@ export interface SummaryOptions {
   readonly path: string;
   /** Default "/". */
   readonly top?: string;
-  /** How many levels below the top get a sum of their own. */
+  /** The number of levels below `top` that get separate totals. */
   readonly depth: number;
 }
 
 export interface Summary {
   readonly facts: SnapshotFacts;
-  /** By path, parents before their children. */
+  /** Sorted by path, so parents precede their children. */
   readonly subtrees: readonly SubtreeSum[];
 }
 

@@ -1,4 +1,4 @@
-/** Files that Apache's server has written, and copies of them that a test may spoil. */
+/** The path of a sample data directory written by Apache ZooKeeper. */
 import { cp, mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -14,7 +14,7 @@ export async function temporary(t: TestContext): Promise<string> {
   return folder;
 }
 
-/** A copy of such a directory. */
+/** Copies a sample directory, so that a test can modify it. */
 export async function copyOf(t: TestContext, name: string): Promise<string> {
   const folder = await temporary(t);
   await cp(apache(name), folder, { recursive: true });
