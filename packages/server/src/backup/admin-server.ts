@@ -72,7 +72,10 @@ export class AdminServer {
     const body = (await answer.json().catch(() => null)) as { error?: string | null; detail?: string } | null;
     const error = body?.error ?? body?.detail ?? null;
     const advice = ADVICE[answer.status] ?? "Check the server's log for details.";
-    throw new BackupError(`${this.url} refuses (${answer.status}${error === null ? "" : `: ${error}`})`, advice);
+    throw new BackupError(
+      `${this.url} refused the request (${answer.status}${error === null ? "" : `: ${error}`})`,
+      advice,
+    );
   }
 }
 

@@ -138,7 +138,7 @@ async function snapshotOf(server: AdminServer): Promise<LiveOrigin> {
   const directory = await mkdtemp(join(tmpdir(), "vivarium-backup-"));
   const close = () => rm(directory, { recursive: true, force: true });
   try {
-    const askedMs = Date.now();
+    const requestedMs = Date.now();
     const answer = await server.ask("snapshot?streaming=true");
     if (!answer.headers.has("last_zxid"))
       throw new BackupError(
@@ -163,7 +163,7 @@ async function snapshotOf(server: AdminServer): Promise<LiveOrigin> {
     // A follower can lag behind its leader; the other roles have every acknowledged write.
     const role = await server.json<{ server_stats?: { server_state?: string } }>("server_stats");
     const isAuthoritative = ["leader", "standalone"].includes(role?.server_stats?.server_state ?? "");
-    const status = async () => ({ committed: last, latest: isAuthoritative ? last : null, askedMs });
+    const status = async () => ({ committed: last, latest: isAuthoritative ? last : null, requestedMs });
     return { ...origin, ...place, status, isSnapshotOnly: true, notice, close };
   } catch (error) {
     await close();

@@ -10,7 +10,7 @@ export interface OriginStatus {
   /** A copy that reaches this zxid has every write acknowledged before the status was requested. Null if unknown. */
   readonly latest: Zxid | null;
   /** When the status was requested, if that was before `status()` was called. */
-  readonly askedMs?: number;
+  readonly requestedMs?: number;
 }
 
 export interface Origin {

@@ -26,7 +26,7 @@ import type { Origin, OriginStatus } from "./origin.ts";
 export interface Source {
   readonly origin: Origin;
   /** When `status` was requested. */
-  readonly askedMs: number;
+  readonly requestedMs: number;
   readonly status: OriginStatus | null;
   /** Null if the origin has no confirmed cluster ID. */
   readonly cluster: ClusterId | null;
@@ -43,7 +43,7 @@ export async function inspectSource(origin: Origin, nowMs: number): Promise<Sour
   const epochText = origin.isStandalone === true ? null : await readSmallFile(disk, join(snapshots, "currentEpoch"));
   return {
     origin,
-    askedMs: status?.askedMs ?? nowMs,
+    requestedMs: status?.requestedMs ?? nowMs,
     status,
     cluster: cluster?.isConfirmed === true ? cluster : null,
     currentEpoch: epochText === null ? null : Number(epochText) || 0,

@@ -164,8 +164,8 @@ async function hasSnapshotAfter({ disk, snapshots }: Origin, after: Zxid): Promi
 }
 
 /** See `Manifest.checkedMs`. A stopped or lagging member proves nothing about the time after its last transaction. */
-function coveredUntil(coveredMs: number, { parts, isCurrent }: LogSuffix, { askedMs }: Source): number {
-  return Math.max(coveredMs, isCurrent ? askedMs : 0, ...parts.map(({ latestMs }) => latestMs));
+function coveredUntil(coveredMs: number, { parts, isCurrent }: LogSuffix, { requestedMs }: Source): number {
+  return Math.max(coveredMs, isCurrent ? requestedMs : 0, ...parts.map(({ latestMs }) => latestMs));
 }
 
 async function begin(run: Run, before: Predecessor | undefined): Promise<TakenBackup> {
@@ -219,7 +219,7 @@ async function fill(place: BackupPlace, before: Predecessor | undefined, run: Ru
     before === undefined ? empty.history : ((await inheritedHistory(before, facts, run)) ?? basename(place.path));
   const logs = await storeLogs(backup, parts, run);
   // The earliest time at which the snapshot's state is known to have been reached.
-  const latestMs = known?.timeMs ?? parts[0]?.earliestMs ?? (isCurrent ? source.askedMs : begunMs);
+  const latestMs = known?.timeMs ?? parts[0]?.earliestMs ?? (isCurrent ? source.requestedMs : begunMs);
   await backup.commit({
     ...empty,
     begunMs,
