@@ -38,6 +38,10 @@ test("subjects are formatted as in Java, because ACLs contain these names", () =
   for (const [der, name] of names) assert.equal(subjectName(decode(Buffer.from(der, "hex"))), name);
 });
 
+test("a value that is not a string cannot pass for the name with the same bytes", () => {
+  assert.equal(subjectName(decode(Buffer.from("300e310c300a06035504030e03626f62", "hex"))), "CN=#0e03626f62");
+});
+
 test("the subject and alternative names are extracted from a certificate", () => {
   const { raw } = new X509Certificate(readTestdata("bob.pem"));
   assert.deepEqual(certificateNames(raw), {

@@ -5,7 +5,7 @@
  * Java's format depends on the original encoding of each attribute, so this uses asn1js directly rather than pkijs.
  */
 import type { PeerCertificate } from "@vivarium/core/runtime";
-import { type AsnType, BmpString, IA5String, PrintableString, TeletexString, Utf8String } from "asn1js";
+import type { AsnType } from "asn1js";
 import { contentsOf, decode, elementsOf, hasTag, octetsOf, oidOf } from "./asn1.ts";
 
 /** The attribute types that have a keyword in RFC 2253. Others are written as an OID and a hexadecimal value. */
@@ -22,6 +22,8 @@ const KEYWORDS: Readonly<Record<string, string>> = {
 };
 const SUBJECT_ALTERNATIVE_NAMES = "2.5.29.17";
 const IP_ADDRESS = 7;
+/** The tags of the string types. The classes of asn1js are too broad: its `Utf8String` also covers TIME, for example. */
+const StringTag = { utf8: 0x0c, printable: 0x13, teletex: 0x14, ia5: 0x16, bmp: 0x1e } as const;
 
 /** @param certificate a DER certificate that OpenSSL has already parsed */
 export function certificateNames(certificate: Uint8Array): PeerCertificate {
@@ -50,9 +52,10 @@ function formatAttribute(attribute: AsnType): string {
 /** Decodes the string types that names use. Returns undefined for any other type. */
 function textOf(value: AsnType): string | undefined {
   const bytes = contentsOf(value);
-  if (value instanceof Utf8String) return bytes.toString("utf8");
-  if (value instanceof BmpString) return bytes.swap16().toString("utf16le");
-  const isLatin1 = [PrintableString, TeletexString, IA5String].some((type) => value instanceof type);
+  const [tag] = value.valueBeforeDecodeView;
+  if (tag === StringTag.utf8) return bytes.toString("utf8");
+  if (tag === StringTag.bmp) return bytes.swap16().toString("utf16le");
+  const isLatin1 = tag === StringTag.printable || tag === StringTag.teletex || tag === StringTag.ia5;
   return isLatin1 ? bytes.toString("latin1") : undefined;
 }
 

@@ -8,6 +8,7 @@ import type { DetailedPeerCertificate, TLSSocket } from "node:tls";
 import { errorMessage } from "@vivarium/core/base";
 import type { PeerCertificate } from "@vivarium/core/runtime";
 import { certificateNames } from "./certificate-names.ts";
+import { isUsableClientCertificate } from "./pinned-certificate.ts";
 
 /** The peer's certificate, followed by its issuers. */
 export type Chain = readonly [X509Certificate, ...X509Certificate[]];
@@ -86,13 +87,13 @@ export function clientCertificateProblem(secured: TLSSocket, policy: ClientCerti
 
 /**
  * Whether the client's certificate is itself in the trust store. The handshake has proved that the client holds its key.
- * OpenSSL reports only one error per chain, so the validity period and the purpose are checked again here.
+ * OpenSSL reports only one error per chain, so the certificate itself is checked again here.
  */
 function isPinned(secured: TLSSocket, pinned: readonly X509Certificate[]): boolean {
   const candidates = pinned.filter((certificate) => !certificate.checkIssued(certificate));
   const raw = candidates.length === 0 ? undefined : rawCertificateOf(secured);
   const match = raw && candidates.find((certificate) => certificate.raw.equals(raw));
-  return match !== undefined && isValidForClientAuth(match, Date.now());
+  return match !== undefined && isValidForClientAuth(match, Date.now()) && isUsableClientCertificate(match);
 }
 
 /** Whether a certificate is within its validity period, and its extended key usage (if any) allows client authentication. */

@@ -95,7 +95,7 @@ test("an HTTP error, a redirect, an oversized body and a timeout all cause the c
     [(request, response) => void response.writeHead(500).end(good(request)), /status 500/],
     [(_, response) => void response.writeHead(307, { location: elsewhere.responder.url }).end(), /redirect/],
     [
-      (request, response) => void response.end(Buffer.concat([good(request), Buffer.alloc(65_536)])),
+      (request, response) => void response.end(Buffer.concat([good(request), Buffer.alloc(16_384)])),
       /response is larger than/,
     ],
     [() => {}, /did not respond/],

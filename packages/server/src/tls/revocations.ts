@@ -14,7 +14,11 @@ export interface RevocationsOptions {
 
 /** The timeout of an OCSP request, during which the handshake waits. */
 const PATIENCE_MS = 4_000;
-const MAX_ANSWER_BYTES = 64 * 1024;
+/**
+ * Real responses have a few kilobytes. A response is decoded before its signature is verified, and asn1js needs quadratic
+ * time for a long OID: a forged response of 64 KiB would block the event loop for half a second.
+ */
+const MAX_ANSWER_BYTES = 16 * 1024;
 /**
  * The maximum time that a status is cached, regardless of its nextUpdate. It bounds how long a revocation goes
  * unnoticed.

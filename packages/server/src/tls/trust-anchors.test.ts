@@ -16,6 +16,12 @@ const sibling = issue("sibling", { issuer: intermediate });
 const expired = issue("expired", { issuer: intermediate, years: [2020, 2021] });
 const wrongPurpose = issue("responder", { issuer: intermediate, signsOcsp: true });
 const expiredCa = issue("expired-ca", { isCa: true, issuer: root, years: [2020, 2021] });
+const leafWith = (critical: Record<string, string>) => issue("leaf", { issuer: intermediate, critical });
+const signing = leafWith({ "551d0f": "03020780" });
+const encrypting = leafWith({ "551d0f": "03020520" });
+const serverType = leafWith({ "6086480186f8420101": "03020640" });
+const unknownExtension = leafWith({ "2a0304": "0500" });
+const weakKey = issue("leaf", { issuer: intermediate, rsaBits: 768 });
 
 type Case = readonly [title: string, anchor: Issued, chain: readonly [Issued, ...Issued[]], isAccepted: boolean];
 
@@ -34,6 +40,11 @@ const cases: readonly Case[] = [
   ["a certificate signed by a trusted leaf", leaf, [issue("other", { issuer: leaf }), leaf], false],
   ["a trusted leaf that has expired", expired, [expired], false],
   ["a trusted leaf that is not for client authentication", wrongPurpose, [wrongPurpose], false],
+  ["a trusted leaf whose key usage is signing", signing, [signing], true],
+  ["a trusted leaf whose key usage is only encryption", encrypting, [encrypting], false],
+  ["a trusted leaf whose Netscape certificate type is server", serverType, [serverType], false],
+  ["a trusted leaf with an unknown critical extension", unknownExtension, [unknownExtension], false],
+  ["a trusted leaf with a 768-bit RSA key", weakKey, [weakKey], false],
 ];
 
 for (const [title, anchor, chain, isAccepted] of cases) {
@@ -46,8 +57,14 @@ for (const [title, anchor, chain, isAccepted] of cases) {
     t.after(() => port.close());
     const key = chain[0].key.export({ format: "pem", type: "pkcs8" });
     const cert = chain.map(({ certificate }) => certificate.toString()).join("");
+    // Lets the client load a weak key.
+    const ciphers = "DEFAULT:@SECLEVEL=0";
     for (const maxVersion of ["TLSv1.2", "TLSv1.3"]) {
-      assert.equal(await port.ask(null, { key, cert, maxVersion }), isAccepted ? "hello" : "closed", maxVersion);
+      assert.equal(
+        await port.ask(null, { key, cert, ciphers, maxVersion }),
+        isAccepted ? "hello" : "closed",
+        maxVersion,
+      );
     }
   });
 }

@@ -15,6 +15,10 @@ export interface IssueOptions {
   readonly hosts?: readonly (string | Uint8Array)[];
   readonly isCa?: boolean;
   readonly signsOcsp?: boolean;
+  /** Additional critical extensions: the OID and the DER value, both in hexadecimal. */
+  readonly critical?: Readonly<Record<string, string>>;
+  /** The size of an RSA key. Default: a P-256 key. */
+  readonly rsaBits?: number;
   /** The first year of validity, and the year at whose start it expires. */
   readonly years?: readonly [number, number];
 }
@@ -29,13 +33,19 @@ const extension = (oid: string, ...values: Uint8Array[]) =>
 const ECDSA_SHA256 = sequence(hex(Tag.oid, "2a8648ce3d040302"));
 
 export function issue(name: string, options: IssueOptions = {}): Issued {
-  const { publicKey, privateKey: key } = generateKeyPairSync("ec", { namedCurve: "P-256" });
+  const { publicKey, privateKey: key } =
+    options.rsaBits === undefined
+      ? generateKeyPairSync("ec", { namedCurve: "P-256" })
+      : generateKeyPairSync("rsa", { modulusLength: options.rsaBits });
   const { issuer = { name, key }, hosts = [], isCa = false, signsOcsp = false, years = [2020, 2120] } = options;
   const names = hosts.map((host) => writeDer(typeof host === "string" ? 0x82 : 0x87, Buffer.from(host)));
   const extensions = [
     extension("551d13", ...(isCa ? [hex(0x01, "ff")] : [])),
     ...(names.length > 0 ? [extension("551d11", ...names)] : []),
     ...(signsOcsp ? [extension("551d25", hex(Tag.oid, "2b06010505070309"))] : []),
+    ...Object.entries(options.critical ?? {}).map(([oid, value]) =>
+      sequence(hex(Tag.oid, oid), hex(0x01, "ff"), hex(Tag.octets, value)),
+    ),
   ];
   const content = sequence(
     writeDer(Tag.context0, hex(Tag.integer, "02")),
