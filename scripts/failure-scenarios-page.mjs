@@ -37,7 +37,7 @@ const scenarios = {
   "The leader is cut off": {
     fault: "isolation",
     steps: [
-      "LEADER +fault +is cut off",
+      "LEADER +fault +is partitioned",
       "IT .* looking for a leader again",
       "(?!IT).* serving clients role=leader",
       "IT .* serving clients role=follower",
@@ -46,7 +46,7 @@ const scenarios = {
   "The leader stands still": {
     fault: "freeze",
     steps: [
-      "LEADER +fault +stands still",
+      "LEADER +fault +is paused",
       ".* looking for a leader again .*silent",
       "(?!IT).* serving clients role=leader",
       "IT .* looking for a leader again",
@@ -56,7 +56,7 @@ const scenarios = {
   "A client is cut off": {
     fault: "isolation",
     steps: [
-      "c\\d +fault +is cut off",
+      "c\\d +fault +is partitioned",
       "IT\\S* +session suspended",
       "IT\\S* +session maybeExpired",
       "LEADER .* session expired",
@@ -65,13 +65,13 @@ const scenarios = {
   },
   "A disk is full": {
     fault: "fullDisk",
-    steps: ["s\\d +fault +its disk is full", "IT +log +error", "IT +server +ends", "IT .* serving clients"],
+    steps: ["s\\d +fault +its disk has only", "IT +log +error", "IT +server +exits", "IT .* serving clients"],
   },
   "The quorum is lost": {
     // This scenario comes from a simulation phase and needs no fault, so use the least disruptive one.
     fault: "wallJump",
     steps: [
-      "- +phase +all servers die but",
+      "- +phase +all servers except",
       ".* looking for a leader again",
       ".* no quorum: serving",
       "r1 +session readOnly",
@@ -83,7 +83,7 @@ const scenarios = {
     steps: ["- +phase +.*power", ".* recovered", ".* recovered", ".* serving clients role=leader"],
   },
 };
-const DISRUPTIVE_FAULT = / fault +(is |stands still)/;
+const DISRUPTIVE_FAULT = / fault +is /;
 
 const matches = (line, step, { leader, it }) =>
   new RegExp(`^\\S+ ${step.replaceAll("LEADER", leader).replaceAll("IT", it)}`).test(line);
@@ -121,11 +121,11 @@ const { formatLine, runSeed } = await import("../tests/simulation/dist/index.js"
 
 async function transcriptOf(heading, { fault, steps }) {
   for (let seed = 1; seed <= MAX_SEED; seed++) {
-    const options = { seed, servers: 3, worlds: "short", fault };
+    const options = { seed, servers: 3, runSize: "short", fault };
     const matched = findScenario((await runSeed(options)).trace.map(formatLine), steps);
     if (matched === undefined) continue;
     console.log(`${heading}: seed ${seed}`);
-    const command = `$ npm run sim -- --seed ${seed} --servers 3 --worlds short --fault ${fault} --trace`;
+    const command = `$ npm run sim -- --seed ${seed} --servers 3 --run-size short --fault ${fault} --trace`;
     return [command, ...matched.map(shorten), `seed=${seed} hash=… ok: …`].join("\n…\n");
   }
   throw new Error(`No seed up to ${MAX_SEED} shows "${heading}". Check whether the trace messages have changed.`);

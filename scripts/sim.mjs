@@ -4,12 +4,12 @@ import process from "node:process";
 import { parseArgs } from "node:util";
 import { setup } from "./setup.mjs";
 
-const usage = `usage: npm run sim -- [--seed N] [--count M] [--servers 1] [--worlds mixed] [--workload calls] [--members mixed] [--trace]
+const usage = `usage: npm run sim -- [--seed N] [--count M] [--servers 1] [--run-size mixed] [--workload calls] [--members mixed] [--trace]
                [--detectors none] [--seconds S] [--workers W] [--keep-going]
   --seed N       First seed. Default: derived from the clock
   --count M      Number of seeds to run, in parallel. Default: 1
   --servers S    Ensemble size, or a list of sizes to rotate through, such as 3,5. Default: 1
-  --worlds K     Length of a run: long (30 simulated seconds, enough for timeouts), short (a few seconds with
+  --run-size K   Length of a run: long (30 simulated seconds, enough for timeouts), short (a few seconds with
                  frequent faults), or mixed (chosen by the seed, mostly short). Default: mixed
   --workload W   Client workload: calls, recipes, or selected recipes such as recipes:mutex,semaphore. Default: calls
   --members M    Membership: fixed, changing (reconfigures voters and ports), or mixed (chosen by the seed).
@@ -27,7 +27,7 @@ const { values } = parseArgs({
     seed: { type: "string", default: String(Date.now() % 1_000_000_000) },
     count: { type: "string", default: "1" },
     servers: { type: "string", default: "1" },
-    worlds: { type: "string", default: "mixed" },
+    "run-size": { type: "string", default: "mixed" },
     workload: { type: "string", default: "calls" },
     members: { type: "string", default: "mixed" },
     detectors: { type: "string", default: "none" },
@@ -55,9 +55,9 @@ const MAX_PRINTED_FAILURES = 3;
 const seed = Number(values.seed);
 const count = Number(values.count);
 const servers = values.servers.split(",").map(Number);
-const { worlds, workload, members, detectors } = values;
+const { "run-size": runSize, workload, members, detectors } = values;
 if (
-  !WORLD_SIZES.includes(worlds) ||
+  !WORLD_SIZES.includes(runSize) ||
   !isWorkload(workload) ||
   !MEMBERS.includes(members) ||
   !DETECTORS.includes(detectors) ||
@@ -76,7 +76,7 @@ const startMs = performance.now();
 /** Runs one seed in this process. */
 async function runOne() {
   const print = values.trace ? (line) => console.log(line) : undefined;
-  const report = await runSeed({ seed, servers: servers[0], worlds, workload, members, detectors, fault, print });
+  const report = await runSeed({ seed, servers: servers[0], runSize, workload, members, detectors, fault, print });
   const { hash, events, simulatedMs, operations, acknowledged, violation } = report;
   console.log(
     `seed=${seed} hash=${hash} ${violation === null ? "ok" : "VIOLATION"}: ${(simulatedMs / 1000).toFixed(1)} s simulated, ` +
@@ -89,12 +89,12 @@ async function runOne() {
 async function runMany() {
   let printedMs = startMs;
   let printed = 0;
-  console.log(`sim: ${count} seeds starting at ${seed}, servers ${servers.join(" and ")}, worlds ${worlds}`);
+  console.log(`sim: ${count} seeds starting at ${seed}, servers ${servers.join(" and ")}, run size ${runSize}`);
   const tally = await runBatch({
     firstSeed: seed,
     count,
     servers,
-    worlds,
+    runSize,
     workload,
     members,
     detectors,

@@ -36,7 +36,7 @@ const bugs: readonly Bug[] = [
       knobs.sizes.entryChunkBytes !== undefined,
   },
   {
-    title: "corruption in the middle of a log is taken for a torn write",
+    title: "corruption in the middle of a log is mistaken for a torn write",
     edits: [
       {
         file: "storage/log-continuity.ts",
@@ -45,7 +45,7 @@ const bugs: readonly Bug[] = [
       },
     ],
     from: 14,
-    fails: /what is committed survives: .* zeroed in log\./,
+    fails: /committed transactions survive: .* zeroed in log\./,
   },
   {
     title: "recovery replays across the gap that a SNAP sync leaves in the log",
@@ -61,7 +61,7 @@ const bugs: readonly Bug[] = [
     suits: ({ servers }) => servers > 1,
   },
   {
-    title: "a restore to a zxid goes on to the end of the backup",
+    title: "a restore to a zxid continues to the end of the backup",
     edits: [
       {
         file: "backup/moment.ts",
@@ -85,7 +85,7 @@ const bugs: readonly Bug[] = [
 register("./testing/mutant-hooks.js", import.meta.url, { data: bugs.map(({ edits }) => edits) });
 
 for (const [number, { title, from, fails, suits }] of bugs.entries()) {
-  test(`the simulator finds it if ${title}`, async (t) => {
+  test(`the simulator detects that ${title}`, async (t) => {
     const mutant = (await import(`./run-seed.js?mutant=${number}`)) as { runSeed: typeof runSeed };
     const optionsOf = (seed: number) => ({ seed, servers: [1, 3, 5][seed % 3] as number });
     const options = await findSeed(t, { from, limit: 500, optionsOf, suits, run: mutant.runSeed, fails });

@@ -1,4 +1,7 @@
-/** Servers and clients in one process under one seed, with faults and checkers. */
+/**
+ * Deterministic simulation: real servers and clients in one process, driven by one seed, with fault injection and
+ * checkers.
+ */
 
 export { type BatchOptions, runBatch } from "./batch/run-batch.ts";
 export { describeTally, type Tally } from "./batch/tally.ts";

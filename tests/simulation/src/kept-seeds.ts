@@ -1,10 +1,10 @@
-/** Seeds that found something once, one sentence each. The tests run them all. */
+/** A seed that once found a bug, with a description of the bug. The tests run all of these seeds. */
 import type { MembersChoice, WorldChoice } from "./faults/swarm.ts";
 
 export interface KeptSeed {
   readonly seed: number;
   readonly servers: number;
-  readonly worlds: WorldChoice;
+  readonly runSize: WorldChoice;
   readonly members?: MembersChoice;
   readonly found: string;
 }
@@ -13,119 +13,122 @@ export const KEPT_SEEDS: readonly KeptSeed[] = [
   {
     seed: 145,
     servers: 1,
-    worlds: "long",
-    found: "storage built on a record that a failed sync had given up on, and lost it at the next power failure",
+    runSize: "long",
+    found: "storage relied on a record that a failed sync had discarded, and lost it at the next power failure",
   },
   {
     seed: 1091,
     servers: 1,
-    worlds: "long",
-    found: "the server answered reads and pings of a session that was ending, so its client counted on it",
+    runSize: "long",
+    found: "the server replied to reads and pings of a closing session, so its client kept relying on it",
   },
   {
     seed: 1112,
     servers: 1,
-    worlds: "long",
-    found: "the same, with a createSession that took longer to log than the session lived",
+    runSize: "long",
+    found: "the server replied to a closing session whose createSession took longer to log than the session timeout",
   },
   {
     seed: 218,
     servers: 1,
-    worlds: "long",
-    found: "our checker wanted an event for a node that came and went while the session had no connection",
+    runSize: "long",
+    found: "the checker expected an event for a node that was created and deleted while the session was disconnected",
   },
   {
     seed: 1177,
     servers: 1,
-    worlds: "long",
-    found: "our network kept a view of a Buffer that the client writes on, so requests changed on their way",
+    runSize: "long",
+    found: "the simulated network did not copy a Buffer that the client reuses, so requests changed in flight",
   },
   {
     seed: 6,
     servers: 3,
-    worlds: "long",
-    found: "a server would not start after a synchronisation that ended between its transactions and its epoch",
+    runSize: "long",
+    found: "a server would not start after a sync was interrupted between writing its transactions and its epoch",
   },
   {
     seed: 11,
     servers: 3,
-    worlds: "long",
-    found: "two writes of an epoch file at once, of one term and the next, took away each other's unfinished file",
+    runSize: "long",
+    found: "concurrent writes of an epoch file from two terms removed each other's temporary file",
   },
   {
     seed: 2104,
     servers: 3,
-    worlds: "long",
+    runSize: "long",
     found: "an empty currentEpoch.tmp, left by a full disk, kept a server from starting",
   },
   {
     seed: 1056,
     servers: 3,
-    worlds: "long",
-    found: "our checker did not know transactions that a server had only from a snapshot",
+    runSize: "long",
+    found: "the checker did not know transactions that a server had received only in a snapshot",
   },
   {
     seed: 5013,
     servers: 1,
-    worlds: "long",
-    found: "our checker did not wait for a sync that had begun before the healing",
+    runSize: "long",
+    found: "the checker did not wait for a slow sync that had started before the faults ended",
   },
   {
     seed: 1018079,
     servers: 5,
-    worlds: "short",
-    found: "our checker did not allow for a leader whose followers' last words reach it when the next one has begun",
+    runSize: "short",
+    found:
+      "the checker did not allow for a leader that receives its followers' last messages after the next epoch has started",
   },
   {
     seed: 1056265,
     servers: 3,
-    worlds: "mixed",
-    found:
-      "a snapshot of a tree that was still ahead of its log, from a snapshot before, gave a digest as if it were not",
+    runSize: "mixed",
+    found: "a snapshot included a digest although its tree, loaded from a fuzzy snapshot, was still ahead of the log",
   },
   {
     seed: 5030,
     servers: 3,
-    worlds: "mixed",
-    found: "our checker judged the answers of a double again by the history that began after all data was emptied",
+    runSize: "mixed",
+    found:
+      "the checker compared a duplicate session's replies with the new history after the data directories were emptied",
   },
   {
     seed: 3001018,
     servers: 3,
-    worlds: "mixed",
+    runSize: "mixed",
     members: "changing",
     found:
-      "servers whose disks were full when the members changed came back with those of before, and kept the third out",
+      "servers whose disks were full during a reconfiguration restarted with the old membership, and excluded the third server",
   },
   {
     seed: 5003789,
     servers: 5,
-    worlds: "short",
+    runSize: "short",
     members: "changing",
-    found: "a joiner that was proposed at other ports than it had was elected again and again, and reached by nobody",
+    found:
+      "a joining server that was proposed with different ports was elected repeatedly, but no server could reach it",
   },
   {
     seed: 395,
     servers: 5,
-    worlds: "mixed",
+    runSize: "mixed",
     found: "an observer switched between the election rounds of partitioned voters, and their notifications multiplied",
   },
   {
     seed: 128,
     servers: 5,
-    worlds: "mixed",
+    runSize: "mixed",
     found: "recover started a new history from a fuzzy snapshot that was ahead of the log",
   },
   {
     seed: 157,
     servers: 3,
-    worlds: "mixed",
-    found: "after a power failure during an election, a lost log file was taken for a truncation by Apache ZooKeeper",
+    runSize: "mixed",
+    found:
+      "after a power failure during an election, a lost log file was mistaken for a truncation by Apache ZooKeeper",
   },
   {
     seed: 227,
     servers: 5,
-    worlds: "mixed",
+    runSize: "mixed",
     found:
       "the watermark missed the start of an epoch after a crash, so recovery later replayed across a lost log tail",
   },

@@ -1,5 +1,5 @@
-// Each rule of agreement keeps a promise: without it the simulator finds a seed that breaks one, in whole ensembles with
-// real disks' faults. The rules that need a rarer meeting of events are tried on the machines alone, in the room zab.
+// Each protocol rule is necessary: with the rule switched off, the simulator finds a seed that violates a guarantee.
+// Rules that matter only in rarer interleavings are tested directly on the state machines, in the zab module.
 import { test } from "node:test";
 import type { SwarmOptions } from "./faults/swarm.ts";
 import { runSeed, type SeedOptions } from "./run-seed.ts";
@@ -11,10 +11,10 @@ const SEEDS = 300;
 
 interface Case {
   readonly off: readonly Rule[];
-  /** The seed that broke a promise when this was last updated. */
+  /** The seed that caused a violation when this test was last updated. */
   readonly from: number;
   readonly options?: Partial<SeedOptions>;
-  /** Seeds whose worlds lack the faults that it takes are passed over. */
+  /** Skips seeds that lack the necessary faults. */
   readonly suits?: (swarm: SwarmOptions) => boolean;
 }
 
@@ -23,21 +23,21 @@ const cases: readonly Case[] = [
   {
     off: ["newLeaderAckAfterFlush"],
     from: 652,
-    options: { worlds: "short", config: ["flushDelay=150"] },
+    options: { runSize: "short", config: ["flushDelay=150"] },
     suits: ({ faults, chaosMs, pace }) =>
       faults.powerFailure === 500 && (faults.isolation ?? chaosMs) <= 1000 && chaosMs > 3000 && pace === 0.1,
   },
   {
     off: ["noAckBeforeNewLeader"],
     from: 3,
-    options: { worlds: "short", members: "fixed" },
+    options: { runSize: "short", members: "fixed" },
     suits: ({ thinkMs }) => thinkMs === 10,
   },
   { off: ["keepUncommittedAtNewLeader"], from: 2 },
   {
     off: ["syncJoinsCommittedLog"],
     from: 7777,
-    options: { servers: 5, worlds: "short", members: "fixed" },
+    options: { servers: 5, runSize: "short", members: "fixed" },
     // A learner that has caught up must become leader without a restart, while another one is still behind.
     suits: ({ knobs, faults, chaosMs, pace, thinkMs, tickTimeMs }) =>
       knobs.commitLogCount === undefined &&
@@ -51,15 +51,15 @@ const cases: readonly Case[] = [
   {
     off: ["foreignHistoryStaysOut"],
     from: 9,
-    options: { worlds: "short" },
+    options: { runSize: "short" },
     suits: ({ ending }) => ending === "mistake",
   },
 ];
 
 for (const { off, from, options, suits } of cases) {
-  test(`without ${off.join(" and ")} a promise is broken within ${SEEDS} seeds`, async (t) => {
+  test(`without ${off.join(" and ")} a guarantee is violated within ${SEEDS} seeds`, async (t) => {
     const rules = Object.fromEntries(off.map((rule) => [rule, false]));
-    const optionsOf = (seed: number): SeedOptions => ({ seed, servers: 3, worlds: "long", rules, ...options });
+    const optionsOf = (seed: number): SeedOptions => ({ seed, servers: 3, runSize: "long", rules, ...options });
     await findSeed(t, { from, limit: SEEDS, optionsOf, suits, run: runSeed });
   });
 }

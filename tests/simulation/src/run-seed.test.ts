@@ -1,4 +1,4 @@
-// Whole seeds: equal seeds give equal traces, the seeds that found something stay good, and a few more are tried.
+// Tests of complete runs: determinism, the regression seeds, and a few more seeds.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { KEPT_SEEDS } from "./kept-seeds.ts";
@@ -11,7 +11,7 @@ async function runGood(options: SeedOptions): Promise<void> {
 }
 
 for (const seed of [1, 2, 3]) {
-  test(`seed ${seed} does the same twice, line by line`, async () => {
+  test(`seed ${seed} produces the same trace twice`, async () => {
     const lines: string[][] = [[], []];
     const hashes = [];
     for (const printed of lines) hashes.push((await runSeed({ seed, print: (line) => printed.push(line) })).hash);
@@ -20,14 +20,14 @@ for (const seed of [1, 2, 3]) {
   });
 }
 
-test("different seeds do different things", async () => {
+test("different seeds produce different traces", async () => {
   const hashes = new Set<string>();
   for (let seed = 10; seed < 14; seed++) hashes.add((await runSeed({ seed })).hash);
   assert.equal(hashes.size, 4);
 });
 
-test("with one kind of fault no other strikes, and the replay says so", async () => {
-  const report = await runSeed({ seed: 2, servers: 3, worlds: "short", fault: "kill" });
+test("the fault option injects only that kind of fault, and appears in the replay command", async () => {
+  const report = await runSeed({ seed: 2, servers: 3, runSize: "short", fault: "kill" });
   assert.deepEqual(Object.keys(report.faults), ["kill"]);
   assert.match(replayCommand(report), / --fault kill /);
 });
@@ -36,9 +36,9 @@ for (const { found, ...options } of KEPT_SEEDS) {
   test(`seed ${options.seed} with ${options.servers} servers, which found: ${found}`, () => runGood(options));
 }
 
-test("a server that acknowledges what its disk may lose is found out", async () => {
-  // What is left of its files may also keep it from starting.
-  const promise = "what is committed survives";
+test("detects a server that acknowledges writes before they are durable", async () => {
+  // Other rules may be violated first: the remaining files may prevent the server from starting.
+  const promise = "committed transactions survive";
   const rules = new Set<string>();
   for (let seed = 0; seed < 40 && !rules.has(promise); seed++) {
     const { violation } = await runSeed({ seed, config: ["forceSync=no"] });

@@ -1,13 +1,3 @@
-/**
- * One seed: a world, its servers and clients, chaos, healing, and the verdict.
- *
- *   prepare ─► chaos ─► heal: everybody must come back in time ─► clients leave: nothing of them may stay
- *     ─► power failure of all: what was committed must be there ─► the checkers read the history
- *     ─► clean stop of all
- *
- * After the power failure and after the clean stop, each member is recovered from a copy of its files alone.
- */
-
 import { errorMessage, setInternalSizes } from "@vivarium/core/base";
 import { OpCode } from "@vivarium/core/protocol";
 import type { Rules } from "@vivarium/server/internal/ensemble";
@@ -57,20 +47,20 @@ export interface SeedOptions {
   /** Default 1. */
   servers?: number;
   /** Default: mixed. */
-  worlds?: WorldChoice;
+  runSize?: WorldChoice;
   /** What the clients do. Default: calls. */
   workload?: WorkloadChoice;
   /** Default: mixed. */
   members?: MembersChoice;
   /** Default: none. */
   detectors?: DetectorsChoice;
-  /** What programs do wrong in this world, whatever the seed leaves out. */
+  /** Program faults to enable regardless of the seed. */
   certain?: readonly InnerFault[];
-  /** The only kind of fault, whatever the seed says. */
+  /** Injects only this kind of fault. */
   fault?: FaultKind;
   /** More lines for every server's zoo.cfg. */
   config?: readonly string[];
-  /** Rules of agreement to switch off: then something must go wrong in some seed. */
+  /** Protocol rules to switch off, which must cause a violation in some seed. */
   rules?: Partial<Rules>;
   /** Gets every line of the trace as it happens. */
   print?: (line: string) => void;
@@ -80,14 +70,14 @@ export interface SeedReport {
   readonly seed: number;
   readonly servers: number;
   readonly observers: number;
-  readonly worlds: WorldChoice;
+  readonly runSize: WorldChoice;
   readonly workload: WorkloadChoice;
   readonly members: MembersChoice;
   readonly fault?: FaultKind;
   readonly detectors: DetectorsChoice;
-  /** Null: nothing wrong was seen. */
+  /** Null if the run passed. */
   readonly violation: Violation | null;
-  /** Of what a program threw. */
+  /** The stack trace if simulated code threw, otherwise empty. */
   readonly stack: string;
   /** Equal seeds give equal hashes. */
   readonly hash: string;
@@ -100,7 +90,7 @@ export interface SeedReport {
   readonly trace: readonly TraceLine[];
 }
 
-/** Enough to lose the leader, to wait for another one, and to be read. */
+/** Long enough for a server to lose its leader, give up on an election, and serve read-only clients. */
 const ALONE_MS = 6000;
 const CLEAN_STOP_SHARE = 1 / 3;
 const BACKUP_RETRY_MS = 500;
@@ -108,23 +98,37 @@ const BACKUP_RETRY_MS = 500;
 const MAX_EVENTS = 2_000_000;
 const PREPARE_MS = 60_000;
 const SLOWEST_MS = 9000;
-/** Servers that have long looked in vain ask each other once a minute. */
+/** After many failed elections, servers resend their votes only once a minute. */
 const ELECTION_MS = 120_000;
-/** After healing everybody must have answers within this time: restarts, back-offs, elections and expiries included. */
+/**
+ * After the faults end, every client must get its replies within this time, including restarts, backoff, elections and
+ * expiries.
+ */
 const HEAL_MS = 60_000;
 
+/**
+ * Runs one simulation. Its phases are:
+ *
+ * 1. Prepare the tree, then run the workload with faults.
+ * 2. End the faults. All servers and clients must recover in time.
+ * 3. Stop the clients. Their sessions and ephemeral nodes must disappear.
+ * 4. Cut the power to all servers. Every committed transaction must survive.
+ * 5. Check the history, then stop all servers cleanly.
+ *
+ * After the power failure and after the clean stop, each member is recovered from a copy of its files alone.
+ */
 export async function runSeed(options: SeedOptions): Promise<SeedReport> {
   const run = new SeedRun(options);
   return run.run();
 }
 
 class SeedRun {
-  readonly #options: Pick<SeedReport, "seed" | "servers" | "worlds" | "workload" | "members" | "detectors" | "fault">;
+  readonly #options: Pick<SeedReport, "seed" | "servers" | "runSize" | "workload" | "members" | "detectors" | "fault">;
   readonly #config: readonly string[];
   readonly #rules: Partial<Rules> | undefined;
-  readonly #world: World;
-  /** What this ensemble has promised, and to whom. */
-  #truth = this.#newTruth();
+  readonly #sim: World;
+  /** The committed history of the current ensemble. */
+  #committedHistory = this.#newTruth();
   readonly #memberships = new Memberships((found) => this.#time.report(found));
   #workload: Workload;
   readonly #swarm: SwarmOptions;
@@ -142,7 +146,7 @@ class SeedRun {
     const {
       seed,
       servers = 1,
-      worlds = "mixed",
+      runSize = "mixed",
       workload = "calls",
       members = "mixed",
       detectors = "none",
@@ -152,17 +156,17 @@ class SeedRun {
       rules,
       print,
     } = options;
-    this.#options = { seed, servers, worlds, workload, members, detectors, ...(fault && { fault }) };
+    this.#options = { seed, servers, runSize, workload, members, detectors, ...(fault && { fault }) };
     this.#config = config;
     this.#rules = rules;
-    this.#world = new World(seed, print);
-    this.#time = new Timeline(this.#world, MAX_EVENTS);
-    const swarm = drawSwarm(this.#world, { servers, worlds, certain, members });
+    this.#sim = new World(seed, print);
+    this.#time = new Timeline(this.#sim, MAX_EVENTS);
+    const swarm = drawSwarm(this.#sim, { servers, runSize, certain, members });
     this.#swarm = fault === undefined ? swarm : withOnly(fault, swarm);
-    this.#detectors = new Detectors(this.#world, detectors, this.#swarm);
-    this.#world.loop.onError = (error, owner) => {
+    this.#detectors = new Detectors(this.#sim, detectors, this.#swarm);
+    this.#sim.loop.onError = (error, owner) => {
       if (error instanceof Broken) throw error;
-      this.#threw(error, owner?.name ?? "the world");
+      this.#threw(error, owner?.name ?? "the simulator");
     };
     const leaders = new Leaders((found) => this.#time.report(found));
     for (let id = 1; id <= servers + this.#swarm.observers; id++) this.#servers.push(this.#makeServer(id, leaders));
@@ -172,11 +176,16 @@ class SeedRun {
     }
     for (let reader = 1; reader <= this.#swarm.readers; reader++) this.#clients.push(this.#makeReader(reader));
     const { faults, chaosMs } = this.#swarm;
-    const backupsOptions = { world: this.#world, truth: this.#truth, servers: this.#servers, chaosMs };
+    const backupsOptions = {
+      sim: this.#sim,
+      committedHistory: this.#committedHistory,
+      servers: this.#servers,
+      chaosMs,
+    };
     this.#backups = faults.backup === undefined ? null : new Backups(backupsOptions);
     this.#nemesis = new Nemesis({
       backups: this.#backups,
-      world: this.#world,
+      sim: this.#sim,
       swarm: this.#swarm,
       servers: this.#servers,
       clients: this.#clients,
@@ -193,7 +202,7 @@ class SeedRun {
   #clockRate(): number {
     const { clockDrift } = this.#swarm;
     if (clockDrift === 0) return 1;
-    return 1 + (this.#world.dice("clock").int(2001) / 1000 - 1) * clockDrift;
+    return 1 + (this.#sim.rng("clock").int(2001) / 1000 - 1) * clockDrift;
   }
 
   #makeClient(number: number): WorldClient {
@@ -207,10 +216,10 @@ class SeedRun {
   }
 
   #makeServer(id: number, leaders: Leaders): ServerNode {
-    const crash = this.#world.dice("crash");
+    const crash = this.#sim.rng("crash");
     return new ServerNode({
-      world: this.#world,
-      truth: this.#truth,
+      sim: this.#sim,
+      committedHistory: this.#committedHistory,
       leaders,
       id,
       address: serverAddress(id),
@@ -232,8 +241,8 @@ class SeedRun {
 
   get #clientOptions(): WorkloadOptions {
     return {
-      world: this.#world,
-      truth: this.#truth,
+      sim: this.#sim,
+      committedHistory: this.#committedHistory,
       swarm: this.#swarm,
       detectors: this.#detectors,
       connectString: this.#servers.map(({ id }) => `${serverAddress(id)}:${CLIENT_PORT}`).join(","),
@@ -248,7 +257,7 @@ class SeedRun {
     return this.#options.servers === 1 ? 0 : (syncLimit + 1) * tickTimeMs + this.#slowestMs;
   }
 
-  /** How long a sync may still take that began before the healing, and whatever waits for it. */
+  /** The longest time that a sync started before the faults ended may still take, including work that waits for it. */
   get #slowestMs(): number {
     return SLOWEST_MS * this.#swarm.pace;
   }
@@ -258,7 +267,7 @@ class SeedRun {
     return longestSessionMs(this.#swarm) + 3 * this.#swarm.tickTimeMs + this.#slowestMs;
   }
 
-  // --- what is found on the way
+  // --- Events during the run
 
   #threw(error: unknown, who: string): void {
     const what = errorMessage(error);
@@ -270,16 +279,16 @@ class SeedRun {
     const { zxid, sessionId, type, effects } = txn;
     const done = effects.map(({ kind, path }) => `${kind} ${path}`).join(", ");
     const session = BigInt.asUintN(64, sessionId).toString(16);
-    this.#world.trace.add(server, "commit", `0x${zxid.toString(16)} type ${type} of 0x${session} ${done}`.trimEnd());
+    this.#sim.trace.add(server, "commit", `0x${zxid.toString(16)} type ${type} of 0x${session} ${done}`.trimEnd());
     const holders = this.#servers.filter(({ reached }) => reached >= zxid).map(({ id }) => id);
     this.#memberships.committed(server, zxid, holders);
     if (type === OpCode.closeSession && txn.cxid === 0) this.#workload.expired(sessionId, { isLocal: false });
   }
 
-  // --- the run
+  // --- Phases
 
   async run(): Promise<SeedReport> {
-    const { trace } = this.#world;
+    const { trace } = this.#sim;
     trace.add("-", "seed", `${this.#options.seed}`);
     for (const line of describeSwarm(this.#swarm)) trace.add("-", "seed", line);
     setInternalSizes(this.#swarm.knobs.sizes);
@@ -294,7 +303,7 @@ class SeedRun {
   }
 
   async #phases(): Promise<void> {
-    const { trace } = this.#world;
+    const { trace } = this.#sim;
     this.#nemesis.settle();
     for (const server of this.#servers) server.start();
     this.#clients[0]?.prepare();
@@ -311,7 +320,7 @@ class SeedRun {
     for (const client of this.#clients) client.finish();
     const healMs = this.#options.servers === 1 ? HEAL_MS : ELECTION_MS + HEAL_MS;
     await this.#time.until("every server serves", healMs, () => this.#servers.every((server) => server.isServing));
-    await this.#time.until("every client has its answers", HEAL_MS, () =>
+    await this.#time.until("every client gets its replies", HEAL_MS, () =>
       this.#clients.every((client) => client.finished),
     );
     await this.#everybodyLeaves();
@@ -324,21 +333,21 @@ class SeedRun {
 
   async #disaster(): Promise<Survivors> {
     const options = {
-      world: this.#world,
+      sim: this.#sim,
       time: this.#time,
       servers: this.#servers,
-      truth: this.#truth,
+      committedHistory: this.#committedHistory,
       quietMs: this.#quietMs,
     };
     if (this.#swarm.ending === "restore") return restoreFromBackup(options, this.#backupSets);
     return this.#swarm.ending === "recover" ? recoverFromOne(options) : options;
   }
 
-  /** One member is left alone for so long that it serves readers. */
+  /** Leaves one member without a quorum long enough for it to serve read-only clients. */
   async #loseQuorum(): Promise<void> {
-    const left = this.#world.dice("modes").pick(this.#servers);
+    const left = this.#sim.rng("modes").pick(this.#servers);
     await this.#time.until("every server serves", ELECTION_MS, () => this.#servers.every((server) => server.isServing));
-    this.#world.trace.add("-", "phase", `all servers die but ${left.name}`);
+    this.#sim.trace.add("-", "phase", `all servers except ${left.name} are killed`);
     const others = this.#servers.filter((server) => server !== left);
     for (const server of others) server.kill();
     await this.#time.pass(ALONE_MS);
@@ -351,20 +360,26 @@ class SeedRun {
     await this.#finishBackups();
     await this.#powerFailure();
     this.#workload.judge();
-    checkDoubles(this.#nemesis.doubles.splice(0), this.#truth);
+    checkDoubles(this.#nemesis.doubles.splice(0), this.#committedHistory);
     this.#time.stopIfBroken();
   }
 
   async #copyOfOne(): Promise<{ server: ServerNode; files: DataFiles }> {
-    const server = this.#world.dice("restore").pick(this.#servers);
-    return { server, files: await this.#time.finish(`the operator is done at ${server.name}`, server.files()) };
+    const server = this.#sim.rng("restore").pick(this.#servers);
+    return {
+      server,
+      files: await this.#time.finish(`the operator copies the files of ${server.name}`, server.files()),
+    };
   }
 
-  /** An operator puts an early copy of a data directory back. All others are in step, and bring that server there too. */
+  /**
+   * An operator restores an early copy of one data directory. The other servers are synced and must bring that server
+   * up to date.
+   */
   async #restore({ server, files }: { server: ServerNode; files: DataFiles }): Promise<void> {
-    this.#world.trace.add("-", "phase", `${server.name} gets its data directory of the beginning back`);
+    this.#sim.trace.add("-", "phase", `${server.name} is reset to an early copy of its data directory`);
     server.kill();
-    await this.#time.finish(`the operator is done at ${server.name}`, server.putFiles(files));
+    await this.#time.finish(`the operator replaces the files of ${server.name}`, server.putFiles(files));
     server.start();
     await this.#time.until("every server serves", HEAL_MS, () => this.#servers.every((server) => server.isServing));
     await this.#time.pass(this.#slowestMs);
@@ -372,22 +387,27 @@ class SeedRun {
   }
 
   /**
-   * An operator empties most data directories. Nothing of before is promised any more, but all that the others acknowledge
-   * from now on, whoever comes late with the old data. That server stays out until its directory is empty too.
+   * An operator empties all data directories but one, which starts a new history. Its writes must survive when the last
+   * server returns with the old data. That server must not serve until its directory is emptied too.
    */
   async #mistake(): Promise<void> {
-    const dice = this.#world.dice("mistake");
-    const late = dice.pick(this.#servers.slice(0, this.#options.servers));
+    const rng = this.#sim.rng("mistake");
+    const late = rng.pick(this.#servers.slice(0, this.#options.servers));
     const others = this.#servers.filter((server) => server !== late);
-    this.#world.trace.add("-", "phase", `all data directories are emptied but that of ${late.name}, which comes late`);
-    this.#truth = this.#newTruth();
+    this.#sim.trace.add(
+      "-",
+      "phase",
+      `all data directories are emptied except that of ${late.name}, which starts late`,
+    );
+    this.#committedHistory = this.#newTruth();
     this.#workload = this.#makeWorkload(this.#options.workload);
     const leaders = new Leaders((found) => this.#time.report(found));
     for (const server of this.#servers) {
       server.kill();
-      server.promises = { truth: this.#truth, leaders };
+      server.promises = { committedHistory: this.#committedHistory, leaders };
     }
-    for (const server of others) await this.#time.finish(`the operator is done at ${server.name}`, server.wipe());
+    for (const server of others)
+      await this.#time.finish(`the operator empties the data directory of ${server.name}`, server.wipe());
     for (const server of others) server.start();
     const client = this.#makeClient(this.#clients.length + 1);
     this.#clients.splice(0, this.#clients.length, client);
@@ -396,15 +416,17 @@ class SeedRun {
     await this.#time.until("a client prepares the new tree", PREPARE_MS, () => client.prepared);
     late.start();
     for (const server of this.#servers) server.excuse();
-    await this.#time.pass(dice.between(1000, 5000));
+    await this.#time.pass(rng.between(1000, 5000));
     if (late.isServing)
-      this.#time.report(violation("who has another history stays out", `${late.name} serves`, late.name));
+      this.#time.report(
+        violation("a server with a different history does not serve", `${late.name} serves`, late.name),
+      );
     late.kill();
-    await this.#time.finish(`the operator is done at ${late.name}`, late.wipe());
+    await this.#time.finish(`the operator empties the data directory of ${late.name}`, late.wipe());
     late.start();
     client.finish();
     await this.#time.until("every server serves", HEAL_MS, () => this.#servers.every((server) => server.isServing));
-    await this.#time.until("the client has its answers", HEAL_MS, () => client.finished);
+    await this.#time.until("the client gets its replies", HEAL_MS, () => client.finished);
     await this.#everybodyLeaves();
   }
 
@@ -418,28 +440,29 @@ class SeedRun {
     this.#time.stopIfBroken();
   }
 
-  /** Half of the clients leave with a word, half without one; then no session may be left. */
+  /** Half of the clients close their sessions and the others are killed. No session may remain afterwards. */
   async #leave(): Promise<void> {
-    const { trace } = this.#world;
+    const { trace } = this.#sim;
     trace.add("-", "phase", "clients leave");
     for (const [at, client] of this.#clients.entries()) {
       if (at % 2 === 0) client.kill();
       else client.close().catch((error) => this.#threw(error, client.name));
     }
     await this.#time.pass(this.#quietMs);
-    checkNothingLeft(this.#truth);
-    for (const { name, running } of this.#servers) checkNoLocalLeft(name, running.server.sessions.local, this.#truth);
+    checkNothingLeft(this.#committedHistory);
+    for (const { name, running } of this.#servers)
+      checkNoLocalLeft(name, running.server.sessions.local, this.#committedHistory);
     this.#time.stopIfBroken();
     this.#checkServers();
   }
 
   /** Some servers stop cleanly just before: what a clean stop writes must survive the power failure too. */
   async #powerFailure(): Promise<void> {
-    const dice = this.#world.dice("shutdown");
-    await this.#shutDown(this.#servers.filter(() => dice.chance(CLEAN_STOP_SHARE)));
-    this.#world.trace.add("-", "phase", "the power fails everywhere");
+    const rng = this.#sim.rng("shutdown");
+    await this.#shutDown(this.#servers.filter(() => rng.chance(CLEAN_STOP_SHARE)));
+    this.#sim.trace.add("-", "phase", "the power fails everywhere");
     for (const server of this.#servers) server.powerOff();
-    await this.#checkFiles({ servers: this.#servers, truth: this.#truth });
+    await this.#checkFiles({ servers: this.#servers, committedHistory: this.#committedHistory });
     await this.#checkBackups();
     for (const server of this.#servers) server.start();
     await this.#time.until("every server serves again", HEAL_MS, () =>
@@ -450,17 +473,17 @@ class SeedRun {
 
   async #shutDown(servers: readonly ServerNode[]): Promise<void> {
     if (servers.length === 0) return;
-    this.#world.trace.add("-", "phase", `${servers.map(({ name }) => name).join(", ")} stop cleanly`);
+    this.#sim.trace.add("-", "phase", `${servers.map(({ name }) => name).join(", ")} stop cleanly`);
     for (const server of servers) server.shutDown();
     await this.#time.until("servers stop", HEAL_MS, () => servers.every((server) => server.isDown));
   }
 
   /** These servers are down, and each had time to log everything that is committed. */
-  async #checkFiles({ servers, truth }: Survivors): Promise<void> {
+  async #checkFiles({ servers, committedHistory }: Survivors): Promise<void> {
     for (const { name, config, machine, isDamaged } of servers) {
       const member = { name, config, isDamaged, files: machine.disk.contents() };
-      await checkFiles(member, truth);
-      await checkDamagedFiles(member, truth, this.#world.dice("damage"));
+      await checkFiles(member, committedHistory);
+      await checkDamagedFiles(member, committedHistory, this.#sim.rng("damage"));
     }
     this.#time.stopIfBroken();
   }
@@ -470,9 +493,14 @@ class SeedRun {
     if (this.#backups === null || this.#backupSets.length > 0) return;
     const { clockDrift, faults } = this.#swarm;
     const areClocksTrue = clockDrift === 0 && faults.wallJump === undefined;
-    const wallOffsetMs = areClocksTrue ? WALL_START_MS + this.#world.loop.nowMs - this.#world.loop.elapsedMs : null;
+    const wallOffsetMs = areClocksTrue ? WALL_START_MS + this.#sim.loop.nowMs - this.#sim.loop.elapsedMs : null;
     for (const set of await this.#backups.read()) {
-      await checkBackups({ ...set, truth: this.#truth, dice: this.#world.dice("backup"), wallOffsetMs });
+      await checkBackups({
+        ...set,
+        committedHistory: this.#committedHistory,
+        rng: this.#sim.rng("backup"),
+        wallOffsetMs,
+      });
       this.#backupSets.push(set);
     }
     this.#time.stopIfBroken();
@@ -490,7 +518,7 @@ class SeedRun {
 
   #checkServers(): void {
     for (const { name, running, membership } of this.#servers) {
-      checkTree(name, running.server.tree, this.#truth);
+      checkTree(name, running.server.tree, this.#committedHistory);
       this.#memberships.settled(name, membership);
       const { digestAlarm } = running.facts();
       if (digestAlarm !== "closed") {
@@ -501,7 +529,7 @@ class SeedRun {
   }
 
   #summary(): SeedReport {
-    const { loop, trace } = this.#world;
+    const { loop, trace } = this.#sim;
     return {
       ...this.#options,
       observers: this.#swarm.observers,
@@ -511,7 +539,7 @@ class SeedRun {
       simulatedMs: loop.elapsedMs,
       events: loop.count,
       ...this.#workload.counts(),
-      committed: this.#truth.history.length,
+      committed: this.#committedHistory.history.length,
       faults: this.#nemesis.counts,
       trace: trace.lines,
     };

@@ -1,22 +1,22 @@
-/** What to tell people about a seed that broke a promise: the promise, the lines that led there, the way to see it again. */
 import type { SeedReport } from "./run-seed.ts";
 import { formatLine, type TraceLine } from "./world/trace.ts";
 
-/** Lines that matter whatever the violation is about. */
+/** Kinds of trace line that are relevant to every violation. */
 const ALWAYS: readonly string[] = ["seed", "fault", "phase", "server", "crash", "check"];
 const LONGEST_LINE = 200;
 
 export interface StoryOptions {
-  /** Lines at most. */
+  /** The maximum number of trace lines. */
   limit?: number;
 }
 
+/** Formats the report for a failed seed: the violation, the relevant trace lines, and the command to replay it. */
 export function story(report: SeedReport, { limit = 40 }: StoryOptions = {}): string {
   const { violation, seed, servers, trace, stack } = report;
   if (violation === null) return "";
   const lines = trace.filter((line) => isTold(line, violation.about)).map((line) => cut(formatLine(line)));
   const left = lines.length - limit;
-  const told = left > 0 ? [`… ${left} lines before`, ...lines.slice(left)] : lines;
+  const told = left > 0 ? [`… ${left} earlier lines`, ...lines.slice(left)] : lines;
   return [
     `seed ${seed}, ${servers} servers: ${violation.rule}`,
     `  ${violation.what}`,
@@ -28,14 +28,14 @@ export function story(report: SeedReport, { limit = 40 }: StoryOptions = {}): st
   ].join("\n");
 }
 
-export type Replay = Pick<SeedReport, "seed" | "servers" | "worlds" | "workload" | "members" | "detectors" | "fault">;
+export type Replay = Pick<SeedReport, "seed" | "servers" | "runSize" | "workload" | "members" | "detectors" | "fault">;
 
-export function replayCommand({ seed, servers, worlds, workload, members, detectors, fault }: Replay): string {
+export function replayCommand({ seed, servers, runSize, workload, members, detectors, fault }: Replay): string {
   const work = workload === "calls" ? "" : ` --workload ${workload}`;
   const more = members === "mixed" ? work : `${work} --members ${members}`;
   const drawn = detectors === "none" ? "" : ` --detectors ${detectors}`;
   const only = fault === undefined ? "" : ` --fault ${fault}`;
-  return `npm run sim -- --seed ${seed} --servers ${servers} --worlds ${worlds}${more}${drawn}${only} --trace`;
+  return `npm run sim -- --seed ${seed} --servers ${servers} --run-size ${runSize}${more}${drawn}${only} --trace`;
 }
 
 function isTold({ kind, who, what }: TraceLine, about: readonly string[]): boolean {

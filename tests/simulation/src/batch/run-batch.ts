@@ -1,8 +1,3 @@
-/**
- * Many seeds on several processes. Each worker takes a few seeds at a time, so that a slow one keeps nobody waiting, and a
- * worker that dies, or does not come to an end, is a failure of the seeds that it had.
- */
-
 import { type ChildProcess, fork } from "node:child_process";
 import { availableParallelism } from "node:os";
 import { fileURLToPath } from "node:url";
@@ -15,10 +10,10 @@ import { addTally, emptyTally, type Tally } from "./tally.ts";
 export interface BatchOptions {
   firstSeed: number;
   count: number;
-  /** One of these for each seed, in turn. */
+  /** Ensemble sizes, assigned to the seeds round-robin. */
   servers: readonly number[];
   /** Default: mixed. */
-  worlds?: WorldChoice;
+  runSize?: WorldChoice;
   /** Default: calls. */
   workload?: WorkloadChoice;
   /** Default: mixed. */
@@ -27,22 +22,25 @@ export interface BatchOptions {
   detectors?: DetectorsChoice;
   /** Default: one per core. */
   workers?: number;
-  /** No more seeds are begun after this time. */
+  /** No more seeds are started after this time. */
   limitSeconds?: number;
-  /** True: no more seeds are begun after the first violation. */
+  /** If true, no more seeds are started after the first violation. */
   stopAtFailure?: boolean;
   onProgress?: (tally: Tally) => void;
 }
 
-/** What a worker is asked for; it answers with a Tally. */
+/** A request to a worker, which responds with a Tally. */
 export interface Portion {
   readonly seeds: readonly Replay[];
 }
 
 const PORTION_SEEDS = 4;
-/** A portion takes seconds. Whoever takes so long goes round in a circle without end, and no clock inside can tell. */
+/** A job takes seconds. One that takes this long is in an infinite loop, which the virtual clock cannot detect. */
 const PATIENCE_MS = 5 * 60_000;
-/** Room for whole worlds between two collections, on a core of its own; and no stacks but those that somebody will read. */
+/**
+ * A large young generation lets a run finish between two garbage collections, and each worker uses one core. Stack
+ * traces are captured only when a failed seed is rerun.
+ */
 const WORKER_FLAGS = [
   "--min-semi-space-size=64",
   "--max-semi-space-size=64",
@@ -52,6 +50,10 @@ const WORKER_FLAGS = [
   "--enable-source-maps",
 ];
 
+/**
+ * Runs many seeds in worker processes. Each worker takes a few seeds at a time, so a slow worker does not delay the
+ * others. If a worker crashes or hangs, all seeds of its current job count as failed.
+ */
 export async function runBatch(options: BatchOptions): Promise<Tally> {
   const { workers = availableParallelism(), limitSeconds = Number.POSITIVE_INFINITY, count } = options;
   const total = emptyTally();
@@ -75,19 +77,19 @@ export async function runBatch(options: BatchOptions): Promise<Tally> {
 }
 
 function portion(
-  { firstSeed, servers, worlds = "mixed", workload = "calls", members = "mixed", detectors = "none" }: BatchOptions,
+  { firstSeed, servers, runSize = "mixed", workload = "calls", members = "mixed", detectors = "none" }: BatchOptions,
   from: number,
   to: number,
 ): Portion {
   const seeds = [];
   for (let at = from; at < to; at++) {
     const seed = firstSeed + at;
-    seeds.push({ seed, servers: servers[seed % servers.length] ?? 1, worlds, workload, members, detectors });
+    seeds.push({ seed, servers: servers[seed % servers.length] ?? 1, runSize, workload, members, detectors });
   }
   return { seeds };
 }
 
-/** One worker, from its first portion to its last. */
+/** Feeds jobs to one worker until none are left, and replaces the worker if it exits. */
 async function work(take: () => Portion | null, add: (tally: Tally) => void): Promise<void> {
   let worker: ChildProcess | null = null;
   for (let next = take(); next !== null; next = take()) {
@@ -99,14 +101,14 @@ async function work(take: () => Portion | null, add: (tally: Tally) => void): Pr
   worker?.disconnect();
 }
 
-const WORKER_DIED = "a worker ended";
+const WORKER_DIED = "a worker exited";
 
 function ask(worker: ChildProcess, { seeds }: Portion): Promise<Tally> {
   return new Promise((resolve) => {
     const patience = setTimeout(() => worker.kill("SIGKILL"), PATIENCE_MS);
     const died = (code: number | null, signal: string | null): void => {
       clearTimeout(patience);
-      const why = `the process that ran it ended with ${signal ?? code}`;
+      const why = `its worker process exited with ${signal ?? code}`;
       const failures = seeds.map((seed) => ({
         ...seed,
         rule: WORKER_DIED,

@@ -1,4 +1,3 @@
-/** What a batch of seeds has been through, in numbers that can be added up. */
 import type { SeedReport } from "../run-seed.ts";
 import { type Replay, replayCommand, story } from "../story.ts";
 
@@ -7,11 +6,12 @@ export interface Failure extends Replay {
   readonly story: string;
 }
 
+/** Statistics of a batch of seeds. Tallies can be added together. */
 export interface Tally {
   seeds: number;
-  /** Seeds whose world had so many voting servers. */
+  /** The number of runs for each number of voters. */
   readonly sizes: Record<string, number>;
-  /** Seeds whose world had observers too. */
+  /** The number of runs that also had observers. */
   observed: number;
   simulatedMs: number;
   events: number;
@@ -39,11 +39,11 @@ export function emptyTally(): Tally {
 
 export function tallyOf(report: SeedReport): Tally {
   const { simulatedMs, events, operations, acknowledged, committed, faults, violation } = report;
-  const { seed, servers, worlds, workload, members, detectors, observers } = report;
+  const { seed, servers, runSize, workload, members, detectors, observers } = report;
   const failures =
     violation === null
       ? []
-      : [{ seed, servers, worlds, workload, members, detectors, rule: violation.rule, story: story(report) }];
+      : [{ seed, servers, runSize, workload, members, detectors, rule: violation.rule, story: story(report) }];
   return {
     seeds: 1,
     sizes: { [servers]: 1 },
@@ -77,18 +77,18 @@ function addCounts(total: Record<string, number>, more: Readonly<Record<string, 
 
 const HOUR_MS = 3_600_000;
 
-/** The closing lines of a batch. */
+/** Formats the summary printed at the end of a batch. */
 export function describeTally(tally: Tally, seconds: number): string {
   const { seeds, sizes, observed, simulatedMs, events, operations, acknowledged, committed, faults, failures } = tally;
   const struck = Object.entries(faults).sort(([a], [b]) => (a < b ? -1 : 1));
   const count = (value: number): string => value.toLocaleString("en");
-  const sized = Object.entries(sizes).map(([servers, worlds]) => `${count(worlds)} of ${servers}`);
+  const sized = Object.entries(sizes).map(([servers, runs]) => `${count(runs)} runs with ${servers}`);
   const total = struck.reduce((sum, [, times]) => sum + times, 0);
   const lines = [
-    `seeds            ${count(seeds)} in ${seconds.toFixed(1)} s, ${(seeds / seconds).toFixed(1)} a second`,
-    `servers          ${sized.join(", ")}; ${count(observed)} worlds had observers too`,
+    `seeds            ${count(seeds)} in ${seconds.toFixed(1)} s, ${(seeds / seconds).toFixed(1)} per second`,
+    `servers          ${sized.join(", ")}; ${count(observed)} runs also had observers`,
     `simulated        ${(simulatedMs / HOUR_MS).toFixed(2)} hours, ${count(events)} events`,
-    `calls            ${count(operations)}, of which ${count(acknowledged)} answered with success; ${count(committed)} transactions committed`,
+    `calls            ${count(operations)}, of which ${count(acknowledged)} succeeded; ${count(committed)} transactions committed`,
     `faults           ${count(total)}: ${struck.map(([kind, times]) => `${count(times)} ${kind}`).join(", ") || "none"}`,
     `violations       ${count(failures.length)}`,
   ];

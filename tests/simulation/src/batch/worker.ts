@@ -1,4 +1,4 @@
-/** A process that runs portions of seeds for a batch. */
+/** The worker process of a batch: runs the seeds of each job that it receives. */
 import process from "node:process";
 import { runSeed, type SeedOptions, type SeedReport } from "../run-seed.ts";
 import type { Portion } from "./run-batch.ts";
@@ -16,7 +16,7 @@ process.on("message", (portion: Portion) => {
   );
 });
 
-/** Where a program threw, the seed is run once more, so that there is a stack to show. */
+/** Runs a seed. If simulated code threw, reruns the seed with stack traces enabled. */
 async function runOne(options: SeedOptions): Promise<SeedReport> {
   const report = await runSeed(options);
   if (report.stack === "") return report;

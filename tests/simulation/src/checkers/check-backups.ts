@@ -1,5 +1,3 @@
-/** A restore gives exactly the committed state at the requested point, or it fails, or it warns that it may not. */
-
 import { type Zxid, zxidHex } from "@vivarium/core/protocol";
 import { type Backup, BackupError, endOf, findMoment, loadBackup, type Moment } from "@vivarium/server/internal/backup";
 import type { Dice } from "../world/dice.ts";
@@ -14,17 +12,18 @@ export interface BackupCheck {
   readonly backups: readonly Backup[];
   /** The last transaction that a backup run has reported as saved; 0 for none. */
   readonly reported: Zxid;
-  readonly truth: Truth;
-  readonly dice: Dice;
+  readonly committedHistory: Truth;
+  readonly rng: Dice;
   /** Wall time minus simulated time. Null if clocks drift or jump, so that a time identifies no transaction. */
   readonly wallOffsetMs: number | null;
 }
 
 const RULE = "a restore gives the committed state";
 
+/** Checks that a restore produces exactly the committed state at the requested point, unless it fails or warns. */
 export async function checkBackups(check: BackupCheck): Promise<void> {
-  const { name, backups, reported, truth, dice } = check;
-  const wrong = (what: string): void => truth.report(violation(RULE, `${name}: ${what}`, "backup"));
+  const { name, backups, reported, committedHistory, rng } = check;
+  const wrong = (what: string): void => committedHistory.report(violation(RULE, `${name}: ${what}`, "backup"));
   try {
     for (const backup of backups) await loadBackup(backup, endOf(backup.manifest));
     const latest = await restore(check, undefined);
@@ -33,9 +32,9 @@ export async function checkBackups(check: BackupCheck): Promise<void> {
     }
     if (backups.length === 0) return;
     // One past a transaction is the next one, or, at the end of an epoch, a zxid that was never committed.
-    const { zxid } = dice.pick(truth.history);
-    const endsOfEpochs = truth.history.filter((txn) => truth.get(txn.zxid + 1) === undefined);
-    for (const at of [zxid, dice.pick(endsOfEpochs).zxid + 1]) await checkAtZxid(check, at, wrong);
+    const { zxid } = rng.pick(committedHistory.history);
+    const endsOfEpochs = committedHistory.history.filter((txn) => committedHistory.get(txn.zxid + 1) === undefined);
+    for (const at of [zxid, rng.pick(endsOfEpochs).zxid + 1]) await checkAtZxid(check, at, wrong);
     await checkAtTime(check, wrong);
   } catch (error) {
     wrong((error as Error).message);
@@ -46,7 +45,7 @@ async function checkAtZxid(check: BackupCheck, zxid: Zxid, wrong: (what: string)
   const found = await restore(check, { zxid });
   const asked = `--at 0x${zxidHex(zxid)}`;
   if (found !== null && found.through !== zxid) wrong(`${asked} ends at 0x${zxidHex(found.through)}`);
-  if (found !== null || check.truth.get(zxid) === undefined) return;
+  if (found !== null || check.committedHistory.get(zxid) === undefined) return;
   const holder = check.backups.find(
     ({ manifest }) =>
       manifest.snapshot.wholeFrom <= zxid && zxid <= (manifest.committed ?? -1) && zxid <= endOf(manifest),
@@ -54,23 +53,25 @@ async function checkAtZxid(check: BackupCheck, zxid: Zxid, wrong: (what: string)
   if (holder !== undefined) wrong(`${asked} is refused, but ${holder.path} lists it in its range`);
 }
 
-/** A restore to a time has every transaction that clients could see by then, and none that was made later. */
+/**
+ * A point-in-time restore must contain every transaction that clients could see by that time, and none created later.
+ */
 async function checkAtTime(check: BackupCheck, wrong: (what: string) => void): Promise<void> {
-  const { truth, dice, wallOffsetMs } = check;
+  const { committedHistory, rng, wallOffsetMs } = check;
   if (wallOffsetMs === null) return;
-  const timeMs = dice.pick(truth.history).time + dice.pick([0, 1, 100]);
+  const timeMs = rng.pick(committedHistory.history).time + rng.pick([0, 1, 100]);
   const found = await restore(check, { timeMs });
   if (found === null || found.warnings.length > 0) return;
-  const misplaced = truth.history.find(({ zxid, time, atMs }) =>
+  const misplaced = committedHistory.history.find(({ zxid, time, atMs }) =>
     zxid <= found.through ? time > timeMs : atMs + wallOffsetMs < timeMs,
   );
   if (misplaced === undefined) return;
   const at = `--at ${timeMs} ends at 0x${zxidHex(found.through)}`;
-  wrong(`${at}, but 0x${zxidHex(misplaced.zxid)} was made at ${misplaced.time}`);
+  wrong(`${at}, but 0x${zxidHex(misplaced.zxid)} was created at ${misplaced.time}`);
 }
 
 /** Restores as the command does, and compares the tree with the model. Null: the restore was refused. */
-async function restore({ name, backups, truth }: BackupCheck, moment: Moment | undefined) {
+async function restore({ name, backups, committedHistory }: BackupCheck, moment: Moment | undefined) {
   const found = await findMoment(backups, moment).catch((error: Error) => {
     if (error instanceof BackupError) return null;
     throw error;
@@ -78,14 +79,14 @@ async function restore({ name, backups, truth }: BackupCheck, moment: Moment | u
   if (found === null) return null;
   const { tree } = await loadBackup(found.backup, found.through);
   // A copy of a data directory may end with proposals that were never committed; the restore must then warn.
-  if (found.warnings.length > 0 && !truth.isCommitted(found.through)) return found;
+  if (found.warnings.length > 0 && !committedHistory.isCommitted(found.through)) return found;
   const who = `${found.backup.path} at 0x${zxidHex(found.through)}`;
-  if (truth.isCommitted(found.through)) {
-    const isSameTransaction = (truth.get(found.through)?.digest ?? tree.digest()) === tree.digest();
+  if (committedHistory.isCommitted(found.through)) {
+    const isSameTransaction = (committedHistory.get(found.through)?.digest ?? tree.digest()) === tree.digest();
     // After a power failure, a standalone server gives the zxids of lost proposals to other transactions.
-    if (isSameTransaction || found.warnings.length === 0) checkTree(who, tree, truth.until(found.through));
+    if (isSameTransaction || found.warnings.length === 0) checkTree(who, tree, committedHistory.until(found.through));
   } else {
-    truth.report(violation(RULE, `${name}: ${who} was never committed, and there is no warning`, "backup"));
+    committedHistory.report(violation(RULE, `${name}: ${who} was never committed, and there is no warning`, "backup"));
   }
   return found;
 }

@@ -35,14 +35,14 @@ export interface MemberFiles {
 const RULE = "a member recovers from its files alone";
 
 /** Checks the files of a member that is down and has logged every committed transaction. */
-export async function checkFiles(member: MemberFiles, truth: Truth): Promise<void> {
+export async function checkFiles(member: MemberFiles, committedHistory: Truth): Promise<void> {
   const { name } = member;
   try {
-    checkRecovered(name, await recoverAlone(member), truth);
-    if (!member.isDamaged) await checkLogs(member, truth);
+    checkRecovered(name, await recoverAlone(member), committedHistory);
+    if (!member.isDamaged) await checkLogs(member, committedHistory);
   } catch (error) {
     if (member.isDamaged && error instanceof DamagedDataError) return;
-    truth.report(violation(RULE, `${name}: ${(error as Error).message}`, name));
+    committedHistory.report(violation(RULE, `${name}: ${(error as Error).message}`, name));
   }
 }
 
@@ -50,10 +50,10 @@ export async function checkFiles(member: MemberFiles, truth: Truth): Promise<voi
  * Damages one file in a copy of a member's files. Recovery must then refuse, or still produce the whole history.
  * The one exception is damage beyond the watermark, which only an unclean stop leaves: recovery may then end earlier,
  * but not before the watermark.
- * @param dice chooses the file and the damage
+ * @param rng chooses the file and the damage
  */
-export async function checkDamagedFiles(member: MemberFiles, truth: Truth, dice: Dice): Promise<void> {
-  const damage = drawDamage(dice, member.files);
+export async function checkDamagedFiles(member: MemberFiles, committedHistory: Truth, rng: Dice): Promise<void> {
+  const damage = drawDamage(rng, member.files);
   if (damage === null || member.isDamaged) return;
   const name = `${member.name} with ${damage.what}`;
   const files = new Map(member.files);
@@ -63,11 +63,13 @@ export async function checkDamagedFiles(member: MemberFiles, truth: Truth, dice:
     const tree = await recoverAlone({ ...member, files });
     const { watermark } = await readWatermark(offlineDisk(member.files), new DataDirectories(member.config));
     const mayBeShort = watermark?.isClean !== true && (await isBeyondWatermark(damage, member.files));
-    if (mayBeShort) checkReaches(name, tree, truth.last(watermark?.zxid ?? 0), truth);
-    else checkRecovered(name, tree, truth);
+    if (mayBeShort) checkReaches(name, tree, committedHistory.last(watermark?.zxid ?? 0), committedHistory);
+    else checkRecovered(name, tree, committedHistory);
   } catch (error) {
     if (error instanceof DamagedDataError) return;
-    truth.report(violation("damage is refused or repaired", `${name}: ${(error as Error).message}`, member.name));
+    committedHistory.report(
+      violation("damage is refused or repaired", `${name}: ${(error as Error).message}`, member.name),
+    );
   }
 }
 
@@ -98,27 +100,27 @@ async function recoverAlone({ config, files }: MemberFiles): Promise<DataTree> {
 
 const UNREAD_STATS = new ServerStats();
 
-/** A recovered tree must hold the whole committed history. */
-function checkRecovered(name: string, tree: DataTree, truth: Truth): void {
-  checkReaches(name, tree, truth.lastZxid, truth);
-  checkTree(`the files of ${name}`, tree, truth);
-  truth.compareDigest(`the files of ${name}`, truth.lastZxid, tree.digest());
+/** A recovered tree must contain the entire committed history. */
+function checkRecovered(name: string, tree: DataTree, committedHistory: Truth): void {
+  checkReaches(name, tree, committedHistory.lastZxid, committedHistory);
+  checkTree(`the files of ${name}`, tree, committedHistory);
+  committedHistory.compareDigest(`the files of ${name}`, committedHistory.lastZxid, tree.digest());
 }
 
-function checkReaches(name: string, { lastProcessedZxid }: DataTree, owed: Zxid, truth: Truth): void {
+function checkReaches(name: string, { lastProcessedZxid }: DataTree, owed: Zxid, committedHistory: Truth): void {
   if (lastProcessedZxid >= owed) return;
   const what = `the files of ${name} end at 0x${zxidHex(lastProcessedZxid)}, but 0x${zxidHex(owed)} was committed`;
-  truth.report(violation("what is committed survives", what, name.split(" ")[0] as string));
+  committedHistory.report(violation("committed transactions survive", what, name.split(" ")[0] as string));
 }
 
 /** Recovery skips the logs before the newest snapshot, but backups, learners and a fallback to an older snapshot read them. */
-async function checkLogs({ config, files }: MemberFiles, truth: Truth): Promise<void> {
+async function checkLogs({ config, files }: MemberFiles, committedHistory: Truth): Promise<void> {
   const disk = offlineDisk(files);
   for (const log of await listLogs(disk, new DataDirectories(config).logs)) {
     let expected = log.zxid;
     const end = await scanLogFile(await disk.open(log.path, "read"), (entry, zxid) => {
       const logged = committedFrom(readTxn(entry), null, 0);
-      const committed = truth.get(zxid) ?? logged;
+      const committed = committedHistory.get(zxid) ?? logged;
       if (zxid < expected || !isSame(logged, committed) || !isDeepStrictEqual(logged.effects, committed.effects)) {
         throw new Error(`${basename(log.path)} has a record 0x${zxidHex(zxid)} that is not the committed transaction`);
       }

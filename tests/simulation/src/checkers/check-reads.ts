@@ -1,10 +1,3 @@
-/**
- * Reads are sequentially consistent per session: what a session is told comes from states of the tree that never go back,
- * that contain its own earlier writes, and that are no newer than the zxid that the reply names. After a sync they contain
- * all that anybody had been told before it. On a lone server every read contains that.
- *
- * Refusals are readings too: NoNode says that there was a moment without the node.
- */
 import { ErrorCode, type Stat, type Zxid, zxidHex } from "@vivarium/core/protocol";
 import type { History, Operation } from "../workload/history.ts";
 import { describeOperation, isWrite, type Placement } from "./check-writes.ts";
@@ -12,36 +5,43 @@ import type { ModelNode, State } from "./model.ts";
 import type { Truth } from "./truth.ts";
 import { violation } from "./violation.ts";
 
-/** The first zxid of the state that a read was answered from. */
+/** For each read, the first zxid of the state that it returned. */
 export type ReadStates = Map<Operation, Zxid>;
 
 export interface ReadOptions {
-  /** True where there is one server: nobody can lag behind. */
+  /** True for a standalone server, where no read can be stale. */
   linearizable: boolean;
 }
 
+/**
+ * Checks that reads are sequentially consistent per session. The states that a session reads never go back in time,
+ * include its own earlier writes, and are no newer than the zxid in the reply. After a sync, they include everything
+ * that any client had seen before the sync. On a standalone server this holds for every read.
+ *
+ * Errors count as reads: NoNode means that the node was absent in some state that the session may see.
+ */
 export function checkReads(
-  { history, truth, placement }: { history: History; truth: Truth; placement: Placement },
+  { history, committedHistory, placement }: { history: History; committedHistory: Truth; placement: Placement },
   options: ReadOptions,
 ): ReadStates {
   const states: ReadStates = new Map();
   for (const session of history.sessions) {
-    const reader = new SessionReader(truth, placement, states, options);
+    const reader = new SessionReader(committedHistory, placement, states, options);
     for (const operation of session.operations) reader.check(operation);
   }
   return states;
 }
 
 class SessionReader {
-  readonly #truth: Truth;
+  readonly #committedHistory: Truth;
   readonly #placement: Placement;
   readonly #states: ReadStates;
   readonly #options: ReadOptions;
-  /** The session has seen this transaction, or must have. */
+  /** The latest transaction that the session has seen or must have seen. */
   #seen: Zxid = 0;
 
-  constructor(truth: Truth, placement: Placement, states: ReadStates, options: ReadOptions) {
-    this.#truth = truth;
+  constructor(committedHistory: Truth, placement: Placement, states: ReadStates, options: ReadOptions) {
+    this.#committedHistory = committedHistory;
     this.#placement = placement;
     this.#states = states;
     this.#options = options;
@@ -78,7 +78,7 @@ class SessionReader {
   }
 
   #hasChildren({ path, children }: Operation, zxid: Zxid): boolean {
-    const expected = this.#truth.model.childrenAt(path, zxid);
+    const expected = this.#committedHistory.model.childrenAt(path, zxid);
     return expected.length === children.length && expected.every((name, at) => name === children[at]);
   }
 
@@ -89,20 +89,22 @@ class SessionReader {
       this.#seen = Math.max(this.#seen, found.from);
       return;
     }
-    const everywhere = this.#truth.model.states(operation.path).filter(({ node, from }) => matches(node, from));
+    const everywhere = this.#committedHistory.model
+      .states(operation.path)
+      .filter(({ node, from }) => matches(node, from));
     const [first] = everywhere;
     const what =
       first === undefined
-        ? "read what never was"
+        ? "read a state that never existed"
         : first.from > operation.seen
           ? `read 0x${zxidHex(first.from)}, which is newer than the 0x${zxidHex(operation.seen)} of its reply`
-          : `read the state of 0x${zxidHex(first.from)}, which had changed before 0x${zxidHex(this.#seen)}, and that had been seen`;
+          : `read the state of 0x${zxidHex(first.from)}, which is stale because the session had already seen 0x${zxidHex(this.#seen)}`;
     this.#report(operation, `${what}: ${foundText(operation)}`);
   }
 
   /** The oldest matching state that the session may still see. */
   #find(path: string, newest: Zxid, matches: (node: ModelNode | null, from: Zxid) => boolean): State | undefined {
-    const states = this.#truth.model.states(path);
+    const states = this.#committedHistory.model.states(path);
     for (let at = Math.max(0, indexAt(states, this.#seen)); at < states.length; at++) {
       const state = states[at] as State;
       if (state.from > newest) return undefined;
@@ -111,10 +113,10 @@ class SessionReader {
     return undefined;
   }
 
-  /** All from one moment: the states that were read must overlap. */
+  /** A multiRead must be atomic: the zxid ranges of the states that it read must overlap. */
   #readMany(operation: Operation): void {
     const { paths, reads, seen } = operation;
-    const { model } = this.#truth;
+    const { model } = this.#committedHistory;
     let from: Zxid = this.#seen;
     let before = Number.POSITIVE_INFINITY;
     for (const [at, path] of paths.entries()) {
@@ -124,14 +126,14 @@ class SessionReader {
         read === null ? node === null : node !== null && isAs(node, read.stat) && node.data === read.data,
       );
       const state = states[index];
-      if (state === undefined) return this.#report(operation, `read at ${path} what never was`);
+      if (state === undefined) return this.#report(operation, `read a state of ${path} that never existed`);
       from = Math.max(from, state.from);
       before = Math.min(before, states[index + 1]?.from ?? Number.POSITIVE_INFINITY);
     }
     if (from >= before || from > seen) {
       return this.#report(
         operation,
-        `read from no one moment that it may see: not before 0x${zxidHex(from)}, but before 0x${zxidHex(before)}`,
+        `did not read from a single visible state: it must be at or after 0x${zxidHex(from)}, but also before 0x${zxidHex(before)}`,
       );
     }
     this.#states.set(operation, from);
@@ -144,21 +146,23 @@ class SessionReader {
     const refuses = refusalOf(kind, code, version);
     if (refuses === undefined) return;
     if (this.#find(path, seen, refuses) !== undefined) return;
-    const last = this.#truth.model.states(path).at(-1);
+    const last = this.#committedHistory.model.states(path).at(-1);
     this.#report(
       operation,
-      `was refused without a reason; the last state is ${JSON.stringify(last?.node ?? null, bigints)}`,
+      `failed with an error that no visible state explains; the last state is ${JSON.stringify(last?.node ?? null, bigints)}`,
     );
   }
 
   #report(operation: Operation, what: string): void {
     const { path, session } = operation;
     const rule = "reads are consistent";
-    this.#truth.report(violation(rule, `${describeOperation(operation)} ${what}`, path, session.name));
+    this.#committedHistory.report(violation(rule, `${describeOperation(operation)} ${what}`, path, session.name));
   }
 }
 
-/** What must be true of a node when a call is refused with a code; undefined for codes that say nothing about it. */
+/**
+ * Returns the condition that a node must meet for a call to fail with `code`, or undefined if the code implies none.
+ */
 function refusalOf(kind: string, code: number, version: number): ((node: ModelNode | null) => boolean) | undefined {
   switch (code) {
     case ErrorCode.NONODE:
@@ -188,7 +192,7 @@ function isAs(node: ModelNode, stat: Stat | null): boolean {
   );
 }
 
-/** The state that holds at a zxid. */
+/** Returns the index of the state that is current at `zxid`. */
 export function indexAt(states: readonly State[], zxid: Zxid): number {
   let low = 0;
   let high = states.length;

@@ -1,18 +1,21 @@
-/** The client's safe writes: however often one was sent, it is done once, and where its caller was told. */
 import type { History, SafeWrite } from "../workload/history.ts";
 import { SAFE } from "../workload/safe-writes.ts";
 import type { Committed, Effect } from "./committed.ts";
 import type { Truth } from "./truth.ts";
 import { violation } from "./violation.ts";
 
-/** Transactions that only this checker judges. */
+/** Whether a transaction belongs to a safe write. The other checkers skip these. */
 export function isOfSafeWrites({ effects }: Committed): boolean {
   return effects.every(({ path }) => path.startsWith(`${SAFE}/`));
 }
 
-export function checkSafeWrites({ safeWrites }: History, truth: Truth): void {
+/**
+ * Checks that each safe write is applied at most once, however often it was retried, and at the path returned to the
+ * caller.
+ */
+export function checkSafeWrites({ safeWrites }: History, committedHistory: Truth): void {
   const done = new Map<string, Effect[]>(safeWrites.map(({ data }) => [data, []]));
-  for (const { effects } of truth.history) {
+  for (const { effects } of committedHistory.history) {
     for (const effect of effects) if (effect.kind !== "delete") done.get(effect.data)?.push(effect);
   }
   for (const write of safeWrites) {
@@ -20,12 +23,12 @@ export function checkSafeWrites({ safeWrites }: History, truth: Truth): void {
     if (problem === undefined) continue;
     const { index, kind, session, data } = write;
     const what = `safe write #${index} of ${session.name} (${kind}) ${problem}`;
-    truth.report(violation("a safe write is done once", what, session.name, data));
+    committedHistory.report(violation("a safe write is applied once", what, session.name, data));
   }
 }
 
 function problemOf({ path }: SafeWrite, done: readonly Effect[]): string | undefined {
-  if (done.length > 1) return `was done ${done.length} times: ${done.map((effect) => effect.path).join(", ")}`;
+  if (done.length > 1) return `was applied ${done.length} times: ${done.map((effect) => effect.path).join(", ")}`;
   if (path === null || done[0]?.path === path) return undefined;
-  return `was said to be ${path}, and ${done[0] === undefined ? "was not done" : `is ${done[0].path}`}`;
+  return `returned ${path}, but ${done[0] === undefined ? "was not applied" : `was applied to ${done[0].path}`}`;
 }

@@ -1,7 +1,3 @@
-/**
- * Persistent recursive watches: as long as the connection lasts, every change in the subtree is announced once, in order,
- * and before the session is shown it or anything that came after it.
- */
 import { type Zxid, zxidHex } from "@vivarium/core/protocol";
 import type { SessionRecord, SubtreeWatch } from "../workload/history.ts";
 import { type Shown, shownByReturn, type WatchCheck } from "./check-watches.ts";
@@ -16,38 +12,47 @@ interface Expected {
   readonly zxid: Zxid;
 }
 
+/**
+ * Checks persistent recursive watches. While the connection lasts, every change in the subtree is reported once, in
+ * order, and before the session reads that change or a later one.
+ */
 export function checkSubtrees(check: WatchCheck): void {
   for (const session of check.history.sessions) {
     if (session.subtreeWatches.length === 0) continue;
     const shown = shownByReturn(session, check);
-    for (const watch of session.subtreeWatches) checkSubtree(watch, session, shown, check.truth);
+    for (const watch of session.subtreeWatches) checkSubtree(watch, session, shown, check.committedHistory);
   }
 }
 
-function checkSubtree(watch: SubtreeWatch, session: SessionRecord, shown: readonly Shown[], truth: Truth): void {
+function checkSubtree(
+  watch: SubtreeWatch,
+  session: SessionRecord,
+  shown: readonly Shown[],
+  committedHistory: Truth,
+): void {
   const { path, events, setAt, askedAt } = watch;
   const wrong = (what: string): void => {
     const whole = `the watch of ${session.name} on the subtree ${path} ${what}`;
-    truth.report(violation("persistent watches tell everything", whole, path, session.name));
+    committedHistory.report(violation("persistent watches report every change", whole, path, session.name));
   };
-  const expected = changesIn(path, truth).filter(({ zxid }) => zxid > askedAt);
-  // Between the question and the answer the watch came to be: from where on it counts, the first event tells.
+  const expected = changesIn(path, committedHistory).filter(({ zxid }) => zxid > askedAt);
+  // The watch was registered at some point between the request and the reply. The first event shows where.
   const first = expected.findIndex(({ zxid }) => zxid > setAt);
   const latest = first === -1 ? expected.length : first;
   const begins = events[0] === undefined ? latest : expected.findIndex((change) => isOf(change, events[0]));
-  if (begins === -1 || begins > latest) return wrong(`was told ${describe(events[0])} first`);
+  if (begins === -1 || begins > latest) return wrong(`received ${describe(events[0])} as its first event`);
   for (const [at, event] of events.entries()) {
     const change = expected[begins + at];
     if (change === undefined || !isOf(change, event)) {
-      return wrong(`was told ${describe(event)} where ${describe(change)} was next`);
+      return wrong(`received ${describe(event)}, expected ${describe(change)}`);
     }
   }
   const missed = missing(watch, expected.slice(begins), shown);
-  if (missed !== undefined) wrong(`was not told ${describe(missed)} before the session was shown what came after it`);
+  if (missed !== undefined) wrong(`did not receive ${describe(missed)} before the session read a later state`);
 }
 
-function changesIn(root: string, truth: Truth): Expected[] {
-  return truth.history.flatMap(({ zxid, effects, closes }) => {
+function changesIn(root: string, committedHistory: Truth): Expected[] {
+  return committedHistory.history.flatMap(({ zxid, effects, closes }) => {
     const changes = effects.map(({ kind, path }) => ({ type: TYPES[kind] as string, path, zxid }));
     const ended = closes.map((path) => ({ type: TYPES.delete, path, zxid }));
     return [...changes, ...ended].filter(({ path }) => path === root || path.startsWith(`${root}/`));
@@ -59,7 +64,7 @@ function isOf(change: Expected, event: SubtreeWatch["events"][number] | undefine
   return event.zxid === null || event.zxid === change.zxid;
 }
 
-/** The first change that the session was shown, or could see the consequences of, without having been told. */
+/** Returns the first change that the session could observe before it had received the watch event. */
 function missing(watch: SubtreeWatch, expected: readonly Expected[], shown: readonly Shown[]): Expected | undefined {
   for (const { order, zxid, connection } of shown) {
     if (connection !== watch.connection || (watch.closedOrder !== 0 && order > watch.closedOrder)) continue;

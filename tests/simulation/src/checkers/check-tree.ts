@@ -1,4 +1,3 @@
-/** A server's tree is the model's, node by node. */
 import type { RunningServer } from "@vivarium/server/internal/service";
 import { text } from "./committed.ts";
 import type { ModelNode } from "./model.ts";
@@ -10,11 +9,12 @@ type Tree = RunningServer["server"]["tree"];
 const NONE = -1;
 const ROOT = 0;
 
-export function checkTree(server: string, tree: Tree, truth: Pick<Truth, "model" | "report">): void {
-  const { nodes: expected } = truth.model;
+/** Compares a server's tree with the model, node by node. */
+export function checkTree(server: string, tree: Tree, committedHistory: Pick<Truth, "model" | "report">): void {
+  const { nodes: expected } = committedHistory.model;
   let count = 0;
   const wrong = (what: string, path: string): void =>
-    truth.report(violation("every server has the whole tree", `${server}: ${what}`, server, path));
+    committedHistory.report(violation("every server has the complete tree", `${server}: ${what}`, server, path));
   const visit = (node: number, path: string): void => {
     if (path === "/zookeeper") return;
     count++;
@@ -29,7 +29,7 @@ export function checkTree(server: string, tree: Tree, truth: Pick<Truth, "model"
   visit(ROOT, "");
   const wanted = [...expected.keys()].filter((path) => !path.startsWith("/zookeeper"));
   if (count !== wanted.length) wrong(`${count} nodes instead of ${wanted.length}`, "/");
-  const sessions = [...truth.model.sessions.values()].filter(({ closedAt }) => closedAt === null);
+  const sessions = [...committedHistory.model.sessions.values()].filter(({ closedAt }) => closedAt === null);
   if (tree.sessions.size !== sessions.length) {
     wrong(`${tree.sessions.size} sessions instead of ${sessions.length}`, "/");
   }

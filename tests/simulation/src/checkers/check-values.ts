@@ -1,22 +1,22 @@
-/**
- * What an application would count on, from its own records alone: counters miss and repeat nothing, transfers neither make
- * nor lose money, sequence numbers are unique and rise.
- */
 import { ACCOUNTS, COUNTERS, FIRST_BALANCE, numberIn } from "../workload/actions.ts";
 import type { History, Operation } from "../workload/history.ts";
 import { describeOperation } from "./check-writes.ts";
 import type { Truth } from "./truth.ts";
 import { violation } from "./violation.ts";
 
-export function checkValues(history: History, truth: Truth): void {
+/**
+ * Checks application-level invariants using only the clients' records: counters lose no increment, transfers preserve
+ * the total balance, and sequence numbers are unique and increasing.
+ */
+export function checkValues(history: History, committedHistory: Truth): void {
   const acknowledged = history.operations.filter(({ outcome }) => outcome === "ok");
-  checkCounters(acknowledged, truth);
-  checkSums(acknowledged, truth);
-  checkSequences(acknowledged, truth);
+  checkCounters(acknowledged, committedHistory);
+  checkSums(acknowledged, committedHistory);
+  checkSequences(acknowledged, committedHistory);
 }
 
 /** No two increments may have set the same number. */
-function checkCounters(acknowledged: readonly Operation[], truth: Truth): void {
+function checkCounters(acknowledged: readonly Operation[], committedHistory: Truth): void {
   const setters = new Map<string, Operation>();
   for (const operation of acknowledged) {
     if (operation.kind !== "setData" || !COUNTERS.includes(operation.path)) continue;
@@ -24,39 +24,39 @@ function checkCounters(acknowledged: readonly Operation[], truth: Truth): void {
     const other = setters.get(key);
     if (other !== undefined) {
       const what = `${key} was set by ${describeOperation(other)} and by ${describeOperation(operation)}`;
-      truth.report(violation("no update is lost", what, operation.path));
+      committedHistory.report(violation("no update is lost", what, operation.path));
     }
     setters.set(key, operation);
   }
 }
 
-function checkSums(acknowledged: readonly Operation[], truth: Truth): void {
+function checkSums(acknowledged: readonly Operation[], committedHistory: Truth): void {
   for (const operation of acknowledged) {
     const isAudit = operation.kind === "multiRead" && operation.paths.join() === ACCOUNTS.join();
     if (!isAudit || operation.reads.some((read) => read === null)) continue;
     const sum = operation.reads.reduce((total, read) => total + numberIn(read?.data ?? ""), 0);
     if (sum === ACCOUNTS.length * FIRST_BALANCE) continue;
     const what = `${describeOperation(operation)} found ${sum} instead of ${ACCOUNTS.length * FIRST_BALANCE}`;
-    truth.report(violation("a multi is done wholly or not at all", what, ...ACCOUNTS));
+    committedHistory.report(violation("a multi is atomic", what, ...ACCOUNTS));
   }
 }
 
-function checkSequences(acknowledged: readonly Operation[], truth: Truth): void {
+function checkSequences(acknowledged: readonly Operation[], committedHistory: Truth): void {
   const made = acknowledged.filter((operation) => operation.sequential);
   const makers = new Map<string, Operation>();
   for (const operation of made) {
     const other = makers.get(operation.createdPath);
     if (other !== undefined) {
       const what = `${operation.createdPath} was given to ${describeOperation(other)} and to ${describeOperation(operation)}`;
-      truth.report(violation("sequence numbers are unique", what, operation.createdPath));
+      committedHistory.report(violation("sequence numbers are unique", what, operation.createdPath));
     }
     makers.set(operation.createdPath, operation);
   }
-  checkRising(made, truth);
+  checkRising(made, committedHistory);
 }
 
-/** A number asked for after another one was given is higher. */
-function checkRising(made: readonly Operation[], truth: Truth): void {
+/** A sequence number requested after another one was returned must be higher. */
+function checkRising(made: readonly Operation[], committedHistory: Truth): void {
   const byReturn = [...made].sort((a, b) => a.order - b.order);
   const byCall = [...made].sort((a, b) => a.index - b.index);
   const highest = new Map<string, Operation>();
@@ -70,6 +70,6 @@ function checkRising(made: readonly Operation[], truth: Truth): void {
     const before = highest.get(operation.path);
     if (before === undefined || before.createdPath < operation.createdPath) continue;
     const what = `${describeOperation(operation)} was given ${operation.createdPath} after ${before.createdPath} had been given`;
-    truth.report(violation("sequence numbers rise", what, operation.createdPath));
+    committedHistory.report(violation("sequence numbers increase", what, operation.createdPath));
   }
 }

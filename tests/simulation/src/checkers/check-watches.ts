@@ -1,7 +1,3 @@
-/**
- * Watches: the first change after what was read is announced once, with its own type and zxid, and before the session is
- * shown anything of that change or of what came after it. After the run every session that still lives has been told.
- */
 import { type Stat, type Zxid, zxidHex } from "@vivarium/core/protocol";
 import type { History, Operation, SessionRecord, WatchRecord } from "../workload/history.ts";
 import type { ReadStates } from "./check-reads.ts";
@@ -13,11 +9,15 @@ import { violation } from "./violation.ts";
 
 export interface WatchCheck {
   history: History;
-  truth: Truth;
+  committedHistory: Truth;
   placement: Placement;
   states: ReadStates;
 }
 
+/**
+ * Checks one-time watches. The first change after the read is reported once, with the right type and zxid, and before
+ * the session reads that change or a later one. By the end of the run, every live session has received its events.
+ */
 export function checkWatches(check: WatchCheck): void {
   for (const session of check.history.sessions) {
     const shown = shownByReturn(session, check);
@@ -27,7 +27,9 @@ export function checkWatches(check: WatchCheck): void {
   }
 }
 
-/** What a session had certainly been shown at its returns: order of the return, zxid. In order of return, rising. */
+/**
+ * A zxid that a session had certainly observed when a call returned, and the position of that return in the history.
+ */
 export interface Shown {
   readonly order: number;
   readonly zxid: Zxid;
@@ -46,29 +48,35 @@ export function shownByReturn({ operations }: SessionRecord, { placement, states
 
 function checkWatch(operation: Operation, watch: WatchRecord, shown: readonly Shown[], check: WatchCheck): void {
   const { session, path } = operation;
-  const { truth } = check;
+  const { committedHistory } = check;
   const wrong = (what: string): void =>
-    truth.report(
-      violation("watches tell before data", `the watch of ${describeOperation(operation)} ${what}`, path, session.name),
+    committedHistory.report(
+      violation(
+        "watch events precede data",
+        `the watch of ${describeOperation(operation)} ${what}`,
+        path,
+        session.name,
+      ),
     );
   const change = firstChange(operation, watch, check);
   const { event } = watch;
   if (event?.type === "lost") return;
-  if (watch.extra > 0) wrong(`was told of ${watch.extra + 1} events`);
-  if (event !== null && change === undefined) return wrong(`was told ${event.type}, but nothing changed`);
+  if (watch.extra > 0) wrong(`received ${watch.extra + 1} events`);
+  if (event !== null && change === undefined) return wrong(`received ${event.type}, but nothing changed`);
   if (change === undefined) return;
-  // A node that came and went while the session had no connection has left no trace that the server could look for.
+  // If a node was created and deleted while the session was disconnected, the server cannot detect the change.
   if (operation.stat === null && session.connections > watch.connection) return;
   const early = shown.find(({ order, zxid }) => zxid >= change.from && (event === null || order < event.order));
   if (early !== undefined) {
-    const told = event === null ? "was never told of it" : "was told later";
-    return wrong(`${told}: 0x${zxidHex(change.from)} changed it, and the session was shown 0x${zxidHex(early.zxid)}`);
+    const told = event === null ? "never fired" : "fired too late";
+    return wrong(
+      `${told}: 0x${zxidHex(change.from)} changed the node, and the session had already read 0x${zxidHex(early.zxid)}`,
+    );
   }
   if (event === null || event.connection !== watch.connection || event.zxid === null) return;
-  if (event.zxid !== change.from)
-    wrong(`was told 0x${zxidHex(event.zxid)}, but the change is 0x${zxidHex(change.from)}`);
+  if (event.zxid !== change.from) wrong(`received zxid 0x${zxidHex(event.zxid)}, expected 0x${zxidHex(change.from)}`);
   const type = typeOf(watch, change);
-  if (event.type !== type) wrong(`was told ${event.type}, but it was ${type}`);
+  if (event.type !== type) wrong(`received ${event.type}, expected ${type}`);
 }
 
 interface Change {
@@ -77,13 +85,13 @@ interface Change {
   readonly after: ModelNode | null;
 }
 
-/** The first state after the one that was read in which what is watched differs. */
+/** Returns the first change after the read that should trigger the watch. */
 function firstChange(
   operation: Operation,
   watch: WatchRecord,
-  { truth, states: found }: WatchCheck,
+  { committedHistory, states: found }: WatchCheck,
 ): Change | undefined {
-  const states = truth.model.states(operation.path);
+  const states = committedHistory.model.states(operation.path);
   const reads = operation.stat === null ? absences(operation, states, found) : [stateRead(operation.stat, states)];
   const changes = reads.map((read) => changeAfter(read, watch, states));
   return changes.find((change) => change?.from === watch.event?.zxid) ?? changes[0];
@@ -99,7 +107,7 @@ function changeAfter(read: number, watch: WatchRecord, states: readonly State[])
   return undefined;
 }
 
-/** What was read is the state whose zxids the Stat names. */
+/** Returns the index of the state whose zxids match the Stat. */
 function stateRead(stat: Stat, states: readonly State[]): number {
   return states.findIndex(
     ({ node }) => node !== null && node.czxid === stat.czxid && node.mzxid === stat.mzxid && node.pzxid === stat.pzxid,
@@ -107,8 +115,9 @@ function stateRead(stat: Stat, states: readonly State[]): number {
 }
 
 /**
- * "No node" names no state: it may be any without the node, from the oldest that the session might still see to the
- * newest that it had been told of, the newest first. For of what arrives together the client tells us after all of it.
+ * Returns the candidate states for a read that found no node, newest first. Such a read has no Stat, so it may be any
+ * state without the node between the oldest that the session may see and the newest zxid that it had received. The
+ * range is needed because the client processes all replies that arrive together before it resolves any of the calls.
  */
 function absences(operation: Operation, states: readonly State[], found: ReadStates): number[] {
   const newest = indexAt(states, operation.seen);

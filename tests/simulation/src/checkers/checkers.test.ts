@@ -1,4 +1,5 @@
-// The checkers find what they are for: each history here is good but for one planted fault, and its rule is named.
+// Tests of the checkers. Each history is valid except for one injected error, and lists the rules that the error
+// violates.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ErrorCode, makeZxid, OpCode } from "@vivarium/core/protocol";
@@ -16,7 +17,7 @@ interface World {
 }
 
 /** Two sessions and a node /a at 0x3. */
-function world(): World {
+function createFixture(): World {
   const planted = new Planted();
   const one = planted.session("c1.1", 1n, 1);
   const two = planted.session("c2.1", 2n, 2);
@@ -38,11 +39,11 @@ function subtree(session: SessionRecord): SubtreeWatch["events"] {
 const histories: readonly {
   name: string;
   broken: readonly string[];
-  plant: (world: World) => void;
+  plant: (fixture: World) => void;
   linearizable?: boolean;
 }[] = [
   {
-    name: "a good history",
+    name: "a valid history",
     broken: [],
     plant: ({ planted, one, two }) => {
       planted.getData(one, "/a");
@@ -61,38 +62,38 @@ const histories: readonly {
   },
   {
     name: "a refused write that is committed",
-    broken: ["what was refused is not done"],
+    broken: ["rejected writes are not applied"],
     plant: ({ planted, one }) =>
       planted.setData(one, "/a", "|c1.1#9", { outcome: "refused", code: ErrorCode.BADVERSION }),
   },
   {
     name: "a write that was never sent and is committed",
-    broken: ["what was refused is not done"],
+    broken: ["rejected writes are not applied"],
     plant: ({ planted, one }) => planted.setData(one, "/a", "|c1.1#9", { outcome: "unsent" }),
   },
   {
-    name: "a write that takes effect before it was asked for",
+    name: "a write that takes effect before it was requested",
     broken: ["writes are linearizable"],
     plant: ({ planted, one }) => planted.setData(one, "/a", "|c1.1#9", { toldBefore: 100 }),
   },
   {
     name: "a reply that names a zxid before its own transaction",
-    broken: ["a reply tells its zxid"],
+    broken: ["a reply carries its zxid"],
     plant: ({ planted, one }) => planted.setData(one, "/a", "|c1.1#9", { seen: 3 }),
   },
   {
-    name: "a write that is done with other data",
-    broken: ["acknowledged writes are committed", "a write is done once"],
+    name: "a write that is applied with different data",
+    broken: ["acknowledged writes are committed", "a write is applied once"],
     plant: ({ planted, one }) => planted.setData(one, "/a", "spoiled", { data: "|c1.1#9" }),
   },
   {
-    name: "a conditional write on another version",
-    broken: ["a write does what was asked"],
+    name: "a conditional write applied to a different version",
+    broken: ["a write has the requested effect"],
     plant: ({ planted, one }) => planted.setData(one, "/a", "|c1.1#9", { version: 7 }),
   },
   {
-    name: "a multi that is done in part",
-    broken: ["a write does what was asked"],
+    name: "a multi that is partially applied",
+    broken: ["a write has the requested effect"],
     plant: ({ planted, one }) => {
       const part = { kind: "setData" as const, version: -1 };
       const parts = [
@@ -103,8 +104,8 @@ const histories: readonly {
     },
   },
   {
-    name: "a write that is done twice",
-    broken: ["a write is done once"],
+    name: "a write that is applied twice",
+    broken: ["a write is applied once"],
     plant: ({ planted, one }) => {
       planted.setData(one, "/a", "|c1.1#9");
       planted.commit(5, { effects: [{ kind: "setData", path: "/a", data: "|c1.1#9", version: 2 }] });
@@ -121,7 +122,7 @@ const histories: readonly {
     },
   },
   {
-    name: "a read of what never was",
+    name: "a read of a state that never existed",
     broken: ["reads are consistent"],
     plant: ({ planted, one }) => planted.getData(one, "/a", { found: "never" }),
   },
@@ -145,7 +146,7 @@ const histories: readonly {
     },
   },
   {
-    name: "a read that lags behind, which other sessions may",
+    name: "a stale read of another session's write",
     broken: [],
     plant: ({ planted, one, two }) => {
       const stat = planted.stat("/a");
@@ -154,7 +155,7 @@ const histories: readonly {
     },
   },
   {
-    name: "a read that lags behind on a lone server",
+    name: "a stale read on a standalone server",
     linearizable: true,
     broken: ["reads are consistent"],
     plant: ({ planted, one, two }) => {
@@ -174,7 +175,7 @@ const histories: readonly {
     },
   },
   {
-    name: "a read that is newer than its reply says",
+    name: "a read that is newer than the zxid of its reply",
     broken: ["reads are consistent"],
     plant: ({ planted, one, two }) => {
       planted.setData(one, "/a", "|c1.1#9");
@@ -190,13 +191,13 @@ const histories: readonly {
     },
   },
   {
-    name: "a refusal without a reason",
+    name: "an error that no state explains",
     broken: ["reads are consistent"],
     plant: ({ planted, one }) =>
       planted.call(one, { kind: "setData", path: "/a", data: "|x", outcome: "refused", code: ErrorCode.NONODE }),
   },
   {
-    name: "a multiRead from two moments",
+    name: "a multiRead that mixes two states",
     broken: ["reads are consistent"],
     plant: ({ planted, one }) => {
       planted.create(one, "/b", "|c1.1#1");
@@ -208,7 +209,7 @@ const histories: readonly {
     },
   },
   {
-    name: "a watch that tells in time",
+    name: "a watch that fires in time",
     broken: [],
     plant: ({ planted, one, two }) => {
       const left = watch();
@@ -220,7 +221,7 @@ const histories: readonly {
   },
   {
     name: "new data before its watch event",
-    broken: ["watches tell before data"],
+    broken: ["watch events precede data"],
     plant: ({ planted, one, two }) => {
       const left = watch();
       planted.getData(two, "/a", { watch: left });
@@ -230,8 +231,8 @@ const histories: readonly {
     },
   },
   {
-    name: "later news from elsewhere before the watch event",
-    broken: ["watches tell before data"],
+    name: "a read of a later change to another node before the watch event",
+    broken: ["watch events precede data"],
     plant: ({ planted, one, two }) => {
       planted.getData(two, "/a", { watch: watch() });
       planted.setData(one, "/a", "|c1.1#9");
@@ -241,7 +242,7 @@ const histories: readonly {
   },
   {
     name: "a watch event for no change",
-    broken: ["watches tell before data"],
+    broken: ["watch events precede data"],
     plant: ({ planted, two }) => {
       const event = { type: "dataChanged", zxid: 4, order: planted.history.nextOrder(), connection: 1 };
       planted.getData(two, "/a", { watch: watch({ event }) });
@@ -249,7 +250,7 @@ const histories: readonly {
   },
   {
     name: "a watch event of the wrong kind",
-    broken: ["watches tell before data"],
+    broken: ["watch events precede data"],
     plant: ({ planted, one, two }) => {
       const left = watch();
       planted.getData(two, "/a", { watch: left });
@@ -258,7 +259,7 @@ const histories: readonly {
     },
   },
   {
-    name: "a watch on no node, whose answer arrives together with the node's coming and going",
+    name: "an exists watch whose reply arrives together with the creation and deletion of the node",
     broken: [],
     plant: ({ planted, one, two }) => {
       const left = watch();
@@ -269,8 +270,8 @@ const histories: readonly {
     },
   },
   {
-    name: "a watch on no node that tells of a change before what the session had seen",
-    broken: ["watches tell before data"],
+    name: "an exists watch that reports a change older than the session's last read",
+    broken: ["watch events precede data"],
     plant: ({ planted, one, two }) => {
       const left = watch();
       const { seen } = planted.create(one, "/b", "|c1.1#9");
@@ -283,7 +284,7 @@ const histories: readonly {
   },
   {
     name: "a watch that fires twice",
-    broken: ["watches tell before data"],
+    broken: ["watch events precede data"],
     plant: ({ planted, one, two }) => {
       const left = watch({ extra: 1 });
       planted.getData(two, "/a", { watch: left });
@@ -304,8 +305,8 @@ const histories: readonly {
     },
   },
   {
-    name: "a change of a subtree that is left out",
-    broken: ["persistent watches tell everything"],
+    name: "a subtree change without an event",
+    broken: ["persistent watches report every change"],
     plant: ({ planted, one, two }) => {
       const events = subtree(two);
       planted.setData(one, "/a", "|c1.1#9");
@@ -314,8 +315,8 @@ const histories: readonly {
     },
   },
   {
-    name: "a change of a subtree that is shown before it is told",
-    broken: ["persistent watches tell everything"],
+    name: "a subtree change that is read before its event",
+    broken: ["persistent watches report every change"],
     plant: ({ planted, one, two }) => {
       const events = subtree(two);
       planted.setData(one, "/a", "|c1.1#9");
@@ -325,7 +326,7 @@ const histories: readonly {
   },
   {
     name: "a sequence number given twice",
-    broken: ["sequence numbers are unique", "sequence numbers rise", "a write does what was asked"],
+    broken: ["sequence numbers are unique", "sequence numbers increase", "a write has the requested effect"],
     plant: ({ planted, one }) => {
       for (const number of ["0000000001", "0000000002"]) {
         const path = `/a${number}`;
@@ -363,7 +364,7 @@ const histories: readonly {
   },
   {
     name: "a closeSession that forgets an ephemeral",
-    broken: ["a session takes its ephemerals with it"],
+    broken: ["closing a session deletes its ephemerals"],
     plant: ({ planted, two }) => {
       planted.create(two, "/e", "|c2.1#9", two.id);
       planted.commit(5, { sessionId: 2n, type: OpCode.closeSession });
@@ -381,50 +382,50 @@ function whatOf({ found }: Planted): string {
 }
 
 for (const { name, broken, plant, linearizable = false } of histories) {
-  test(`${broken.length === 0 ? "nothing is wrong with" : "found"}: ${name}`, () => {
-    const made = world();
+  test(`${broken.length === 0 ? "accepts" : "detects"} ${name}`, () => {
+    const made = createFixture();
     plant(made);
     assert.deepEqual(made.planted.judge({ linearizable }).sort(), [...broken].sort(), whatOf(made.planted));
   });
 }
 
-test("found: money that is made", () => {
-  const { planted, one } = world();
+test("detects a transfer that changes the total balance", () => {
+  const { planted, one } = createFixture();
   const stat = planted.stat("/a");
   const reads = [100, 100, 101].map((value) => ({ data: `${value}|`, stat }));
   planted.call(one, { kind: "multiRead", paths: ACCOUNTS, reads });
-  assert.ok(planted.judge().includes("a multi is done wholly or not at all"));
+  assert.ok(planted.judge().includes("a multi is atomic"));
 });
 
 const safeWrites: readonly { done: readonly string[]; told: string | null; broken: readonly string[] }[] = [
   { done: ["/safe/a"], told: "/safe/a", broken: [] },
   { done: ["/safe/a"], told: null, broken: [] },
   { done: [], told: null, broken: [] },
-  { done: [], told: "/safe/a", broken: ["a safe write is done once"] },
-  { done: ["/safe/b"], told: "/safe/a", broken: ["a safe write is done once"] },
-  { done: ["/safe/a", "/safe/b"], told: "/safe/b", broken: ["a safe write is done once"] },
+  { done: [], told: "/safe/a", broken: ["a safe write is applied once"] },
+  { done: ["/safe/b"], told: "/safe/a", broken: ["a safe write is applied once"] },
+  { done: ["/safe/a", "/safe/b"], told: "/safe/b", broken: ["a safe write is applied once"] },
 ];
 for (const { done, told, broken } of safeWrites) {
-  test(`a safe write that made ${done.join(" and ") || "nothing"}, and whose caller was told ${told}: ${broken.join() || "good"}`, () => {
-    const { planted, one } = world();
+  test(`a safe write that created ${done.join(" and ") || "nothing"} and returned ${told}: ${broken.join() || "valid"}`, () => {
+    const { planted, one } = createFixture();
     planted.create(one, "/safe", "|c1.1#1");
     const data = "safe#0";
     for (const path of done) {
-      planted.commit(planted.truth.lastZxid + 1, { effects: [{ kind: "create", path, data, owner: 0n }] });
+      planted.commit(planted.committedHistory.lastZxid + 1, { effects: [{ kind: "create", path, data, owner: 0n }] });
     }
     planted.history.safeWrites.push({ index: 0, kind: "protectedCreate", session: one, data, path: told });
     assert.deepEqual(planted.judge(), broken);
   });
 }
 
-test("found: a session that outlives its client", () => {
-  const { planted } = world();
+test("detects a session that outlives its client", () => {
+  const { planted } = createFixture();
   assert.deepEqual(planted.judgeLeftovers(), ["dead sessions expire"]);
 });
 
 function views() {
   const planted = new Planted();
-  const view = (name: string) => new ServerView({ name, truth: planted.truth, nowMs: () => 0 });
+  const view = (name: string) => new ServerView({ name, committedHistory: planted.committedHistory, nowMs: () => 0 });
   const tree = { lastProcessedZxid: 0, digest: () => BigInt(tree.lastProcessedZxid) };
   const txn = (zxid: number, clientId = 1n) => {
     tree.lastProcessedZxid = zxid;
@@ -449,7 +450,7 @@ const servers: readonly { name: string; broken: readonly string[]; act: (given: 
       },
     },
     {
-      name: "a server alone that lost what nobody was told of, and used its zxid again",
+      name: "a standalone server that lost an unacknowledged transaction and reused its zxid",
       broken: [],
       act: ({ view, txn }) => {
         const server = view("s1");
@@ -464,7 +465,7 @@ const servers: readonly { name: string; broken: readonly string[]; act: (given: 
       },
     },
     {
-      name: "a server that leaves one out",
+      name: "a server that skips a transaction",
       broken: ["committed prefixes agree"],
       act: ({ planted, view, tree, txn }) => {
         for (const zxid of [1, 2, 3]) planted.commit(zxid);
@@ -494,16 +495,16 @@ const servers: readonly { name: string; broken: readonly string[]; act: (given: 
       },
     },
     {
-      name: "a lone server that has forgotten",
-      broken: ["what is committed survives"],
+      name: "a standalone server that lost a committed transaction",
+      broken: ["committed transactions survive"],
       act: ({ planted, view, tree }) => {
         planted.commit(1);
         view("s1").serves(tree, { knowsUpTo: Number.POSITIVE_INFINITY });
       },
     },
     {
-      name: "a leader of its epoch that has forgotten",
-      broken: ["what is committed survives"],
+      name: "a current leader that lost a committed transaction",
+      broken: ["committed transactions survive"],
       act: ({ planted, view, tree }) => {
         planted.commit(1);
         planted.commit(makeZxid(2, 1));
@@ -511,7 +512,7 @@ const servers: readonly { name: string; broken: readonly string[]; act: (given: 
       },
     },
     {
-      name: "a leader that does not know yet that the next one has committed something",
+      name: "a deposed leader that is unaware of its successor's commits",
       broken: [],
       act: ({ planted, view, tree }) => {
         planted.commit(1);
@@ -521,7 +522,7 @@ const servers: readonly { name: string; broken: readonly string[]; act: (given: 
       },
     },
     {
-      name: "a server that shows what was never committed",
+      name: "a server that serves an uncommitted state",
       broken: ["committed prefixes agree"],
       act: ({ planted, view, tree }) => {
         planted.commit(1);
@@ -536,22 +537,22 @@ const servers: readonly { name: string; broken: readonly string[]; act: (given: 
       act: ({ planted, view, tree, txn }) => {
         const server = view("s1");
         for (const zxid of [1, 2]) server.applied(txn(zxid), tree);
-        assert.equal(planted.truth.lastZxid, 0);
+        assert.equal(planted.committedHistory.lastZxid, 0);
         server.serves(tree, { knowsUpTo: Number.POSITIVE_INFINITY });
-        assert.equal(planted.truth.lastZxid, 2);
+        assert.equal(planted.committedHistory.lastZxid, 2);
       },
     },
   ];
 
 for (const { name, broken, act } of servers) {
-  test(`${broken.length === 0 ? "nothing is wrong with" : "found"}: ${name}`, () => {
+  test(`${broken.length === 0 ? "accepts" : "detects"} ${name}`, () => {
     const given = views();
     act(given);
     assert.deepEqual(given.planted.rules(), broken, whatOf(given.planted));
   });
 }
 
-test("found: two leaders of one epoch", () => {
+test("detects two leaders in one epoch", () => {
   const found: Violation[] = [];
   const leaders = new Leaders((violation) => found.push(violation));
   leaders.established("s1", 1);

@@ -1,4 +1,3 @@
-/** A committed transaction in the few words that checkers need. */
 import { OpCode, type Txn, type TxnBody, type Zxid } from "@vivarium/core/protocol";
 
 export type Effect =
@@ -6,20 +5,21 @@ export type Effect =
   | { readonly kind: "setData"; readonly path: string; readonly data: string; readonly version: number }
   | { readonly kind: "delete"; readonly path: string };
 
+/** The parts of a committed transaction that the checkers need. */
 export interface Committed {
   readonly zxid: Zxid;
   readonly sessionId: bigint;
   readonly cxid: number;
   readonly type: number;
-  /** By the leader's clock. */
+  /** The timestamp from the leader's clock. */
   readonly time: number;
-  /** In order; empty for what failed and for what changes no node. */
+  /** In order. Empty for failed transactions and those that change no node. */
   readonly effects: readonly Effect[];
-  /** What a closeSession says it deletes. */
+  /** The ephemeral nodes that a closeSession lists for deletion. */
   readonly closes: readonly string[];
-  /** Of the whole tree after it, as the first server had it that applied it; null as long as nobody is known to. */
+  /** The tree digest after this transaction, from the first server that applied it. Null while unknown. */
   digest: bigint | null;
-  /** World time at which a server first showed it to clients. */
+  /** The simulated time at which a server first made it visible to clients. */
   readonly atMs: number;
 }
 
@@ -55,7 +55,7 @@ export function text(data: Uint8Array | null): string {
   return data === null ? "" : Buffer.from(data.buffer, data.byteOffset, data.byteLength).toString("latin1");
 }
 
-/** Whether two servers speak of the same transaction. */
+/** Whether two records describe the same transaction. */
 export function isSame(a: Committed, b: Committed): boolean {
   return (
     a.zxid === b.zxid && a.sessionId === b.sessionId && a.cxid === b.cxid && a.type === b.type && a.time === b.time

@@ -1,4 +1,4 @@
-/** At most one established leader per epoch. */
+/** Checks that each epoch has at most one established leader. */
 import { type Report, violation } from "./violation.ts";
 
 export class Leaders {

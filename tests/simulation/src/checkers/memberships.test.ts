@@ -10,11 +10,15 @@ const AFTER = text(5, [3, 4, 5]);
 const WEIGHED = text(7, [3, 4, 5], "group.1=3:4:5", "weight.3=3");
 
 const CASES: [title: string, act: (checker: Memberships) => void, found: RegExp][] = [
-  ["a quorum of the new members may decide", (checker) => checker.committed("s3", 6, [3, 4]), /^$/],
-  ["the old members decided what came before", (checker) => checker.committed("s1", 4, [1, 2]), /^$/],
-  ["the old members decide nothing later", (checker) => checker.committed("s1", 6, [1, 2, 3]), /no quorum/],
-  ["a version has one meaning", (checker) => checker.inForce("s2", text(5, [1, 2])), /to others is/],
-  ["nobody stays with the old members", (checker) => checker.settled("s1", BEFORE), /in the end s1/],
+  ["a quorum of the new members may commit", (checker) => checker.committed("s3", 6, [3, 4]), /^$/],
+  ["the old members may commit earlier transactions", (checker) => checker.committed("s1", 4, [1, 2]), /^$/],
+  [
+    "the old members may not commit later transactions",
+    (checker) => checker.committed("s1", 6, [1, 2, 3]),
+    /no quorum/,
+  ],
+  ["a version identifies one membership", (checker) => checker.inForce("s2", text(5, [1, 2])), /other servers use/],
+  ["no server keeps the old membership", (checker) => checker.settled("s1", BEFORE), /at the end of the run s1/],
   [
     "weights count",
     (checker) => {

@@ -1,17 +1,17 @@
-/**
- * No two memberships decide at once.
- *
- * - A version means the same members to everybody.
- * - Once a membership is in force anywhere, nothing later is committed that a quorum of it does not have.
- * - When all is well again, everybody goes by the last one.
- *
- * Quorums are counted here anew, and not by the servers' code.
- */
 import { parseMembership, Role, type VersionedMembership, type Zxid, zxidHex } from "@vivarium/core/protocol";
 import { type Report, violation } from "./violation.ts";
 
-const RULE = "one membership decides";
+const RULE = "only one membership is active";
 
+/**
+ * Checks that two memberships are never active at once.
+ *
+ * - A version identifies the same members on every server.
+ * - Once a membership is active on any server, every later commit needs a quorum of it.
+ * - After the faults end, every server uses the latest membership.
+ *
+ * Quorums are computed here independently of the server's code.
+ */
 export class Memberships {
   readonly #report: Report;
   readonly #texts = new Map<Zxid, string>();
@@ -21,29 +21,30 @@ export class Memberships {
     this.#report = report;
   }
 
-  /** A server goes by this text from now on. */
+  /** Records that a server has activated this membership. */
   inForce(server: string, text: string): void {
     const membership = parseMembership(text);
-    if ("problem" in membership) return this.#broken(server, `${server} goes by nonsense: ${text}`);
+    if ("problem" in membership) return this.#broken(server, `${server} uses an invalid membership: ${text}`);
     const { version } = membership;
     const known = this.#texts.get(version) ?? text;
-    if (known !== text) this.#broken(server, `${server} goes by ${text}, which to others is ${known}`);
+    if (known !== text) this.#broken(server, `${server} uses ${text}, but for that version other servers use ${known}`);
     this.#texts.set(version, known);
     if (version > (this.#last?.version ?? -1)) this.#last = membership;
   }
 
-  /** @param holders ids of the servers that have got as far as this transaction */
+  /** @param holders ids of the servers that have this transaction */
   committed(server: string, zxid: Zxid, holders: readonly number[]): void {
     const last = this.#last;
     if (last === null || zxid < last.version || isQuorum(last, holders)) return;
     const what = `0x${zxidHex(zxid)} is committed with servers ${holders.join()}`;
-    this.#broken(server, `${what}, which are no quorum of version ${zxidHex(last.version)}`);
+    this.#broken(server, `${what}, which form no quorum of version ${zxidHex(last.version)}`);
   }
 
-  /** What a server goes by that has long been in step. */
+  /** Checks that a server that has had time to sync uses the latest membership. */
   settled(server: string, text: string): void {
     const last = this.#texts.get(this.#last?.version ?? -1) ?? text;
-    if (text !== last) this.#broken(server, `in the end ${server} goes by ${text}, and others by ${last}`);
+    if (text !== last)
+      this.#broken(server, `at the end of the run ${server} uses ${text}, but other servers use ${last}`);
   }
 
   #broken(server: string, what: string): void {
@@ -51,7 +52,9 @@ export class Memberships {
   }
 }
 
-/** Most of the groups, each by most of its weight; without groups all voters are one. */
+/**
+ * A quorum is a majority of the groups, each with a majority of its weight. Without groups, all voters form one group.
+ */
 function isQuorum({ members, groups, weights }: VersionedMembership, holders: readonly number[]): boolean {
   const voters = members.filter(({ role }) => role === Role.participant).map(({ id }) => id);
   const weigh = (ids: readonly number[]): number =>

@@ -1,7 +1,3 @@
-/**
- * The tree as it should be: the committed transactions carried out by code that shares nothing with the server's, and
- * every state that each node has had, so that what a client read can be looked for in it.
- */
 import { OpCode, type Zxid, zxidHex } from "@vivarium/core/protocol";
 import type { Committed, Effect } from "./committed.ts";
 import { type Report, violation } from "./violation.ts";
@@ -17,7 +13,7 @@ export interface ModelNode {
   readonly childCount: number;
 }
 
-/** A node's state from a zxid on, until the next one's; null: there is no node. */
+/** A node's state from a zxid until the next state. `node` is null while the node does not exist. */
 export interface State {
   readonly from: Zxid;
   readonly node: ModelNode | null;
@@ -33,16 +29,20 @@ export interface ModelSession {
   readonly id: bigint;
   readonly openedAt: Zxid;
   closedAt: Zxid | null;
-  /** World time at which it was closed. */
+  /** The simulated time at which it was closed. */
   closedMs: number;
-  /** True: the server ended it on its own account. */
+  /** True if the server expired the session. */
   expired: boolean;
 }
 
 const NOT_THERE: readonly State[] = [{ from: 0, node: null }];
-/** What every tree has, and how many children; they were made without transactions, which shows in the cversion. */
+/** The built-in nodes and their child counts. They are created without transactions, which affects their cversion. */
 const FIRST_NODES = { "/": 1, "/zookeeper": 2, "/zookeeper/config": 0, "/zookeeper/quota": 0 };
 
+/**
+ * The reference model of the tree. It applies committed transactions without using any server code, and keeps every
+ * past state of each node so that reads can be checked against them.
+ */
 export class Model {
   readonly nodes = new Map<string, ModelNode>();
   readonly sessions = new Map<bigint, ModelSession>();
@@ -101,7 +101,7 @@ export class Model {
     for (const path of this.ephemeralsOf(sessionId)) {
       if (!closes.includes(path)) {
         const what = `closeSession of 0x${hex(sessionId)} at 0x${zxidHex(zxid)} does not name its ephemeral ${path}`;
-        this.#wrong("a session takes its ephemerals with it", what, path, hex(sessionId));
+        this.#wrong("closing a session deletes its ephemerals", what, path, hex(sessionId));
       }
       this.#delete(path, zxid);
     }
@@ -173,7 +173,7 @@ export class Model {
   }
 
   #impossible(what: string, zxid: Zxid, path: string): void {
-    this.#wrong("committed transactions can be carried out", `0x${zxidHex(zxid)} is a ${what}`, path);
+    this.#wrong("committed transactions can be applied", `0x${zxidHex(zxid)} is a ${what}`, path);
   }
 
   #wrong(rule: string, what: string, ...about: string[]): void {

@@ -1,11 +1,3 @@
-/**
- * What is committed: the one history that all servers must show parts of, and the model of the tree that follows from it.
- *
- * - Committed prefixes agree: every server applies the same transactions in the same order, without holes.
- * - Equal zxid, equal digest.
- *
- * @see ServerView for when a server's transactions count as committed.
- */
 import { OpCode, type Zxid, zxidCounter, zxidHex } from "@vivarium/core/protocol";
 import { type Committed, isSame } from "./committed.ts";
 import { hex, Model } from "./model.ts";
@@ -16,13 +8,23 @@ interface Seen {
   readonly after: Zxid | null;
 }
 
+/**
+ * The single committed history that all servers must agree with, and the tree model derived from it.
+ *
+ * - Committed prefixes agree: every server applies the same transactions in the same order, without gaps.
+ * - Servers at the same zxid have the same digest.
+ *
+ * @see ServerView for when a server's transactions count as committed.
+ */
 export class Truth {
-  /** In order. */
+  /** The committed transactions in zxid order. */
   readonly history: Committed[] = [];
   readonly model: Model;
   readonly report: Report;
   readonly #at = new Map<Zxid, number>();
-  /** What any server has applied, committed or not: what another one may have got as part of a snapshot. */
+  /**
+   * Transactions that any server has applied, committed or not. Another server may have received them in a snapshot.
+   */
   readonly #seen = new Map<Zxid, Seen>();
   readonly #onCommitted: (txn: Committed, server: string) => void;
 
@@ -79,7 +81,7 @@ export class Truth {
     return next;
   }
 
-  /** What any server has applied under this zxid, committed or not. */
+  /** The transaction that any server has applied under this zxid, committed or not. */
   seen(zxid: Zxid): Committed | undefined {
     return this.get(zxid) ?? this.#seen.get(zxid)?.txn;
   }
@@ -92,15 +94,15 @@ export class Truth {
     return history[at - 1]?.zxid ?? 0;
   }
 
-  /** The zxid before a committed one; the last of all for one that is not committed yet. */
+  /** The committed zxid that precedes `zxid`. If `zxid` is not committed yet, the last committed zxid. */
   before(zxid: Zxid): Zxid {
     const index = this.#at.get(zxid);
     return index === undefined ? this.lastZxid : (this.history[index - 1]?.zxid ?? 0);
   }
 
   /**
-   * Some server that serves nobody yet has applied `txn` after another one; null: after the rest of a snapshot. It may not be
-   * committed, and be lost by a power failure: a server that is alone then gives its zxid to another one.
+   * Records that a server that is not serving yet applied `txn` after the zxid `after`, or after a snapshot if that is
+   * null. The transaction may be uncommitted and lost in a power failure. A standalone server then reuses its zxid.
    */
   saw(txn: Committed, after: Zxid | null): void {
     const known = this.#seen.get(txn.zxid);
@@ -108,13 +110,13 @@ export class Truth {
       this.#seen.set(txn.zxid, { txn, after });
   }
 
-  /** A server shows `last` and all before it, so that they count as committed from now on. */
+  /** Commits `last` and its predecessors, because a server now serves them to clients. */
   adopt(server: string, last: Zxid): void {
     const chain: Committed[] = [];
     for (let at = last; at > this.lastZxid; ) {
       const seen = this.#seen.get(at);
       if (seen === undefined) {
-        const what = `${server} serves from 0x${zxidHex(last)} on, and nobody has ever applied 0x${zxidHex(at)}`;
+        const what = `${server} serves from 0x${zxidHex(last)} on, but no server has applied 0x${zxidHex(at)}`;
         return this.report(violation("committed prefixes agree", what, server));
       }
       chain.push(seen.txn);

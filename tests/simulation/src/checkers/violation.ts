@@ -1,10 +1,10 @@
-/** A promise of ZooKeeper that was broken. */
+/** A violation of one of ZooKeeper's guarantees. */
 export interface Violation {
-  /** Which one, in a few words that stay the same from seed to seed. */
+  /** A short name for the guarantee, the same for every seed. */
   readonly rule: string;
-  /** What was seen. */
+  /** A description of the observed behavior. */
   readonly what: string;
-  /** Words by which the story picks the lines that matter: paths, sessions, servers. */
+  /** Paths, sessions and servers involved. The failure report uses them to select trace lines. */
   readonly about: readonly string[];
 }
 

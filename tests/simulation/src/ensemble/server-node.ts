@@ -1,12 +1,3 @@
-/**
- * A server machine, and whoever starts its server again when it has ended: the real server of @vivarium/server on
- * simulated ports.
- *
- *   down ─start─► starting ─► up ─(fatal disk error: ends by itself; stop; kill; power failure)─► down
- *
- * What it logs goes into the trace; an error line that no injected fault explains is a violation.
- */
-
 import { errorMessage } from "@vivarium/core/base";
 import { makeZxid, type Txn, type Zxid } from "@vivarium/core/protocol";
 import { boundlessMemory, createLogger, type LogRecord } from "@vivarium/core/runtime";
@@ -33,12 +24,12 @@ import type { World } from "../world/world.ts";
 const FOLDER = "/data/version-2";
 const ZOO_CFG = "/conf/zoo.cfg";
 
-// Loading takes real time, which a virtual clock does not wait for.
+// Load this module up front: an import takes real time, which the virtual clock does not wait for.
 await loadMembership();
 
 export interface ServerNodeOptions {
-  world: World;
-  truth: Truth;
+  sim: World;
+  committedHistory: Truth;
   leaders: Leaders;
   id: number;
   address: string;
@@ -47,35 +38,41 @@ export interface ServerNodeOptions {
   configText: string;
   /** Overrides `commitLogCount`, which zoo.cfg cannot set below 500. */
   commitLogCount?: number | undefined;
-  /** Rules of agreement that are switched off. */
+  /** Protocol rules to switch off. */
   rules?: Partial<Rules>;
-  /** True when nothing can be committed without this server. */
+  /** True for a standalone server. */
   isAlone: boolean;
-  /** It has ended a session that no other server knew, because its client was silent. */
+  /** Called when the server expires a local session. */
   onLocalExpiry?: (sessionId: bigint) => void;
-  /** It goes by the membership of this text from now on. */
+  /** Called when the server activates a membership. */
   onMembership?: (text: string) => void;
-  /** How long after an end by itself somebody starts it again. */
+  /** How long the supervisor waits before it restarts a server that has exited. */
   restartMs: () => number;
 }
 
-/** What is in a data directory: content by name. */
+/** The contents of a data directory, by file name. */
 export type DataFiles = ReadonlyMap<string, Uint8Array>;
 
+/**
+ * A simulated machine that runs the real server, and a supervisor that restarts the server when it exits.
+ *
+ * The state goes from down to starting to up, and back to down after a fatal disk error, a stop, a kill or a power
+ * failure. The server's log goes to the trace. An error log entry that no injected fault explains is a violation.
+ */
 export class ServerNode {
   readonly machine: Machine;
   readonly id: number;
   #options: ServerNodeOptions;
   #configText: string;
-  /** Parsing takes as long as the rest of a start, so its result is kept. */
+  /** Cached, because parsing takes as long as the rest of a start. */
   #parsed: { readonly text: string; readonly config: ServerConfig } | null = null;
   #config: ServerConfig | null = null;
   #view: ServerView;
   #running: RunningServer | null = null;
   #state: "down" | "starting" | "up" = "down";
-  /** An injected disk fault explains what goes wrong in this life. */
+  /** True if an injected fault explains errors of the current process. */
   #hasExcuse = false;
-  /** It was stopped for good: the supervisor does not restart it. */
+  /** True if the supervisor must not restart the server. */
   #staysDown = false;
   #serving = false;
   #role: string | null = null;
@@ -89,15 +86,15 @@ export class ServerNode {
   onRefusal: (error: StorageError) => boolean = () => false;
 
   constructor(options: ServerNodeOptions) {
-    const { world, id, address, clockRate, configText } = options;
+    const { sim, id, address, clockRate, configText } = options;
     this.#options = options;
     this.id = id;
-    this.machine = new Machine(world, { name: `s${id}`, address, clockRate });
+    this.machine = new Machine(sim, { name: `s${id}`, address, clockRate });
     this.#configText = configText;
     this.#view = this.#newView();
   }
 
-  /** The zoo.cfg of its next lives. */
+  /** The zoo.cfg for future starts. */
   get configText(): string {
     return this.#configText;
   }
@@ -114,12 +111,12 @@ export class ServerNode {
     return this.#state === "up";
   }
 
-  /** Clients can work with it. */
+  /** Whether the server accepts clients. */
   get isServing(): boolean {
     return this.#serving;
   }
 
-  /** "leader", "follower" or "observer"; null while clients cannot work with it. */
+  /** "leader", "follower" or "observer". Null while the server is not serving. */
   get role(): string | null {
     return this.#serving ? this.#role : null;
   }
@@ -145,44 +142,49 @@ export class ServerNode {
     return this.running.facts().ensemble?.membership.text ?? "";
   }
 
-  /** The last transaction that a member has had on its disk or in its tree, in any of its lives. */
+  /** The highest zxid that this member has had on disk or in its tree, across restarts. */
   get reached(): Zxid {
     if (this.#running === null || this.#options.isAlone) return this.#reached;
     const { storage, tree } = (this.#running as QuorumPeer).database;
     return Math.max(this.#reached, storage.lastFlushed, tree.lastProcessedZxid);
   }
 
-  /** A disk fault was injected: from now on this life may end in any way but a lie. */
+  /**
+   * Allows the current process to log errors or exit because a fault was injected. It must still return correct
+   * results.
+   */
   excuse(): void {
     this.#hasExcuse = true;
   }
 
   /**
-   * Its program makes a mistake, which shows when it has looked at its clock so many times. Then it must end: whatever it
-   * was about to do, it is never up without a part in the ensemble.
+   * Makes the server throw an internal error on its `clockReads`-th clock read. The process must then exit within
+   * `exitsWithinMs`: it must never stay up without taking part in the ensemble.
    */
   plantFault(looks: number, endsWithinMs: number): void {
-    const { world, truth } = this.#options;
+    const { sim, committedHistory } = this.#options;
     const life = this.machine.process;
     this.excuse();
     this.machine.clock.plantFault(looks, () => {
-      world.trace.add(this.name, "fault", "its program throws");
+      sim.trace.add(this.name, "fault", "throws an injected error");
       const look = (): void => {
         if (!life.alive) return;
-        if (life.frozen) return void world.loop.after(endsWithinMs, null, look);
-        truth.report(violation("a server that throws ends", `${this.name} is still up`, this.name));
+        if (life.frozen) return void sim.loop.after(endsWithinMs, null, look);
+        committedHistory.report(
+          violation("a server exits after an internal error", `${this.name} is still up`, this.name),
+        );
       };
-      world.loop.after(endsWithinMs, null, look);
+      sim.loop.after(endsWithinMs, null, look);
     });
   }
 
   #newView(): ServerView {
-    const { world, truth } = this.#options;
-    return new ServerView({ name: this.machine.name, truth, nowMs: () => world.loop.elapsedMs });
+    const { sim, committedHistory } = this.#options;
+    return new ServerView({ name: this.machine.name, committedHistory, nowMs: () => sim.loop.elapsedMs });
   }
 
-  /** What its next lives must keep. */
-  set promises(promises: Pick<ServerNodeOptions, "truth" | "leaders" | "onMembership">) {
+  /** Replaces the checkers for future starts. */
+  set promises(promises: Pick<ServerNodeOptions, "committedHistory" | "leaders" | "onMembership">) {
     this.#options = { ...this.#options, ...promises };
   }
 
@@ -191,7 +193,7 @@ export class ServerNode {
     await this.putFiles(new Map());
   }
 
-  /** A copy of its data directory, by name; it may be up or down. */
+  /** Copies the data directory. The server may be up or down. */
   async files(): Promise<DataFiles> {
     const { disk } = this.machine;
     return this.atDisk(async () => {
@@ -206,7 +208,7 @@ export class ServerNode {
     });
   }
 
-  /** An operator puts these files in the place of all that is in its data directory. It must be down. */
+  /** Replaces the contents of the data directory. The server must be down. */
   async putFiles(files: DataFiles): Promise<void> {
     const { disk } = this.machine;
     await this.atDisk(async () => {
@@ -232,14 +234,14 @@ export class ServerNode {
 
   start(): void {
     if (this.#state !== "down") return;
-    const { world, rules = {} } = this.#options;
+    const { sim, rules = {} } = this.#options;
     const life = this.machine.boot();
     this.#view = this.#newView();
     this.#state = "starting";
     this.#staysDown = false;
     this.#hasExcuse = this.machine.disk.capacityBytes !== Number.POSITIVE_INFINITY;
     this.starts++;
-    world.trace.add(this.name, "server", `starts, life ${this.starts}`);
+    sim.trace.add(this.name, "server", `starts (start number ${this.starts})`);
     const view = this.#view;
     const options = {
       logger: createLogger({ now: () => this.machine.clock.wallMs(), write: (record) => this.#logged(record, life) }),
@@ -248,7 +250,7 @@ export class ServerNode {
         network: this.machine.network,
         disk: this.machine.disk,
         memory: boundlessMemory,
-        random: world.stream("programs").fork(life.name),
+        random: sim.stream("programs").fork(life.name),
         onApplied: (txn: Txn, tree: DataTree) => view.applied(txn, tree),
       },
     };
@@ -275,7 +277,7 @@ export class ServerNode {
     return text.includes("reconfigEnabled=true") ? this.#configOnDisk(text) : configOf(this.id, text);
   }
 
-  /** Where members change, the servers write into their zoo.cfg themselves. */
+  /** With reconfiguration enabled, servers rewrite their zoo.cfg, so it must be on the simulated disk. */
   async #configOnDisk(text: string): Promise<ServerConfig> {
     const { disk } = this.machine;
     if ((await disk.stat(ZOO_CFG)) === null) {
@@ -300,21 +302,21 @@ export class ServerNode {
     const message = errorMessage(error);
     const isExpected = error instanceof StorageError && this.onRefusal(error);
     if (!this.#hasExcuse && !isExpected) {
-      this.#options.truth.report(
+      this.#options.committedHistory.report(
         violation("a server starts from its own files", `${this.name}: ${message}`, this.name),
       );
     }
     this.#ended(message, life);
   }
 
-  /** The process ends. Whoever wanted that starts it again; otherwise a supervisor does. */
+  /** Handles the exit of the process. The supervisor restarts it unless it was shut down on purpose. */
   #ended(why: string, life: Process): void {
     if (this.machine.process !== life || !life.alive) return;
-    const { world, restartMs } = this.#options;
-    world.trace.add(this.name, "server", `ends: ${why}`);
+    const { sim, restartMs } = this.#options;
+    sim.trace.add(this.name, "server", `exits: ${why}`);
     this.#down();
     this.machine.kill();
-    if (!this.#staysDown) world.loop.after(restartMs(), null, () => this.start());
+    if (!this.#staysDown) sim.loop.after(restartMs(), null, () => this.start());
   }
 
   #down(): void {
@@ -325,15 +327,15 @@ export class ServerNode {
   }
 
   #logged({ level, message, fields }: LogRecord, life: Process): void {
-    const { world, truth } = this.#options;
+    const { sim, committedHistory } = this.#options;
     const text = `${level} ${message}${fieldsText(fields)}`;
-    world.trace.add(this.name, "log", text);
+    sim.trace.add(this.name, "log", text);
     if (level === "error" && !this.#hasExcuse && !this.isDamaged) {
-      truth.report(violation("a server that nothing ails logs no error", `${this.name}: ${text}`, this.name));
+      committedHistory.report(violation("a healthy server logs no error", `${this.name}: ${text}`, this.name));
     }
     if (message === "local session expired") this.#options.onLocalExpiry?.(BigInt(String(fields["session"])));
     if (message === "a new membership is active") this.#options.onMembership?.(this.membership);
-    if (message === "serving clients") world.loop.after(0, null, () => this.#serves(fields, life));
+    if (message === "serving clients") sim.loop.after(0, null, () => this.#serves(fields, life));
     if (message === "looking for a leader again") {
       this.#serving = false;
       this.#view.pauses();
@@ -341,12 +343,12 @@ export class ServerNode {
   }
 
   #serves(fields: LogRecord["fields"], life: Process): void {
-    // What it said may be over by now.
+    // The server may have stopped serving since it logged the message.
     if (this.machine.process !== life || !life.alive || !this.#isInService) return;
     const { leaders, isAlone } = this.#options;
     const { role, epoch = 0 } = fields as { role?: string; epoch?: number };
     if (role === "leader") leaders.established(this.name, epoch);
-    // Of later epochs a leader need not have heard: the followers' last words may reach it when they have left it.
+    // A leader need not know of later epochs: its followers' last messages may arrive after they have left it.
     const knowsUpTo = isAlone ? Number.POSITIVE_INFINITY : role === "leader" ? makeZxid(epoch + 1, 0) : 0;
     this.#serving = true;
     this.#role = role ?? null;
@@ -364,7 +366,7 @@ export class ServerNode {
   /** Deletes old snapshots and logs, as the autopurge timer does. False: it is not a running ensemble member. */
   purge(): boolean {
     if (!this.isUp || this.#options.isAlone) return false;
-    const { trace } = this.#options.world;
+    const { trace } = this.#options.sim;
     const { storage } = (this.running as QuorumPeer).database;
     storage.purge().then(
       (deleted) => trace.add(this.name, "fault", `has purged ${deleted.length} files`),
@@ -373,7 +375,7 @@ export class ServerNode {
     return true;
   }
 
-  // --- its ends
+  // --- Stopping
 
   /** Asks the server to stop, as an operator does. */
   stop(): void {

@@ -1,9 +1,8 @@
-/** The zoo.cfg of each simulated server. */
 import type { SwarmOptions } from "../faults/swarm.ts";
 
 export const CLIENT_PORT = 2181;
 
-/** Who may change the members, and how servers know. */
+/** The superuser credentials used for reconfiguration, and the digest that servers verify them with. */
 export const OPERATOR = { password: "super:admin", digest: "super:xQJmxLMiHGwaqBvst5y6rkB6HQs=" };
 export const operatorAddress = "10.0.3.1";
 
@@ -23,6 +22,7 @@ export function longestSessionMs({ tickTimeMs, longestSession }: SwarmOptions): 
   return Math.max(tickTimeMs * longestSession, 400);
 }
 
+/** Generates the zoo.cfg of a simulated server. */
 export function zooCfg(id: number, swarm: SwarmOptions): string {
   const { servers, observers, tickTimeMs, snapCount, preAllocKb, compression, flushDelayMs, outstandingLimit } = swarm;
   const lines = [
@@ -36,7 +36,7 @@ export function zooCfg(id: number, swarm: SwarmOptions): string {
     `flushDelay=${flushDelayMs}`,
     `globalOutstandingLimit=${outstandingLimit}`,
     `maxClientCnxns=0`,
-    // A session double computes the password of the session that it takes over.
+    // A duplicate session client computes the password of the session that it takes over.
     "session.generateSecret=false",
     ...Object.entries(swarm.knobs.settings).map(([name, value]) => `${name}=${value}`),
     ...(compression === "" ? [] : [`snapshot.compression.method=${compression}`]),

@@ -16,10 +16,10 @@ const SECTOR_BYTES = 512;
 /** A log record's checksum, length and end mark. */
 const RECORD_OVERHEAD_BYTES = 13;
 
-type Harm = (content: Uint8Array, offset: number, dice: Dice) => Omit<FileDamage, "path">;
+type Harm = (content: Uint8Array, offset: number, rng: Dice) => Omit<FileDamage, "path">;
 
-const flipBit: Harm = (original, offset, dice) => {
-  const bit = dice.int(8);
+const flipBit: Harm = (original, offset, rng) => {
+  const bit = rng.int(8);
   const content = original.with(offset, (original[offset] as number) ^ (1 << bit));
   return { content, what: `bit ${bit} of byte ${offset} flipped in` };
 };
@@ -47,13 +47,13 @@ const LOG = /\/log\.[0-9a-f]+$/;
 const SNAPSHOT = /\/snapshot\.[0-9a-f]+(\.\w+)?$/;
 
 /** Chooses one file of a data directory and a fault. Null: there is no file of the kind that was chosen. */
-export function drawDamage(dice: Dice, files: Files): FileDamage | null {
+export function drawDamage(rng: Dice, files: Files): FileDamage | null {
   const paths = [...files.keys()].filter((path) => DATA_FILE.test(path));
   const logs = logsOf(files);
   const snapshots = newestFirst(paths.filter((path) => SNAPSHOT.test(path)));
   const metadata = paths.filter((path) => !LOG.test(path) && !SNAPSHOT.test(path));
   // Recovery depends on the newest files. After a SNAP sync, the newest snapshot is the only copy of part of the history.
-  const candidates = dice.pick([
+  const candidates = rng.pick([
     logs,
     logs.slice(0, 2),
     snapshots,
@@ -62,11 +62,11 @@ export function drawDamage(dice: Dice, files: Files): FileDamage | null {
     metadata,
   ]);
   if (candidates.length === 0) return null;
-  const path = dice.pick(candidates);
+  const path = rng.pick(candidates);
   const original = files.get(path) as Uint8Array;
   const usedBytes = usedPart(original).length;
-  const harm = usedBytes === 0 ? loseFile : dice.pick(HARMS);
-  const { what, ...damage } = harm(original, dice.int(Math.max(usedBytes, 1)), dice);
+  const harm = usedBytes === 0 ? loseFile : rng.pick(HARMS);
+  const { what, ...damage } = harm(original, rng.int(Math.max(usedBytes, 1)), rng);
   return { ...damage, path, what: `${what} ${basename(path)}` };
 }
 

@@ -1,4 +1,4 @@
-/** What each setting of a failure detector does to whole servers and clients, in simulated time. */
+/** Tests the effect of each failure detector setting on real servers and clients, in simulated time. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type ClientOptions, ZooKeeper } from "@vivarium/client";
@@ -11,43 +11,43 @@ import { Machine } from "../world/machine.ts";
 
 /** Servers ping each other every 100 ms, and syncLimit is a second. */
 async function warmStage(setting: string): Promise<Stage> {
-  const stage = await Stage.open({ rules: {}, config: () => ["tickTime=200", "maxSessionTimeout=12000", setting] });
-  await stage.pass(2000);
-  return stage;
+  const cluster = await Stage.open({ rules: {}, config: () => ["tickTime=200", "maxSessionTimeout=12000", setting] });
+  await cluster.pass(2000);
+  return cluster;
 }
 
-async function happensWithin(stage: Stage, [fromMs, toMs]: readonly [number, number], isSo: () => boolean) {
-  const startMs = stage.world.loop.nowMs;
-  await stage.until("it happens", isSo, toMs);
-  const tookMs = stage.world.loop.nowMs - startMs;
-  assert.ok(tookMs >= fromMs, `it happened after ${tookMs} ms already`);
+async function happensWithin(cluster: Stage, [fromMs, toMs]: readonly [number, number], isSo: () => boolean) {
+  const startMs = cluster.sim.loop.nowMs;
+  await cluster.until("the condition holds", isSo, toMs);
+  const tookMs = cluster.sim.loop.nowMs - startMs;
+  assert.ok(tookMs >= fromMs, `the condition held too early, after ${tookMs} ms`);
 }
 
-/** A client of a follower with a timeout of 9 s, which is cut off from it right after an answer. */
-async function cutOffClient(stage: Stage, options: ClientOptions = {}, pauseMs = 0) {
-  const [server] = stage.three;
-  const machine = new Machine(stage.world, { name: "c1", address: clientAddress(1), clockRate: 1 });
+/** Connects a client with a 9 s timeout to a follower, and partitions it from the follower right after a reply. */
+async function cutOffClient(cluster: Stage, options: ClientOptions = {}, pauseMs = 0) {
+  const [server] = cluster.three;
+  const machine = new Machine(cluster.sim, { name: "c1", address: clientAddress(1), clockRate: 1 });
   machine.boot();
-  const ports = { clock: machine.clock, network: machine.network, random: stage.world.stream("programs") };
+  const ports = { clock: machine.clock, network: machine.network, random: cluster.sim.stream("programs") };
   const zk = new ZooKeeper(`${server.machine.address}:${CLIENT_PORT}`, {
     sessionTimeoutMs: 9000,
     ...ports,
     ...options,
   });
-  const { network } = stage.world;
-  await stage.answer(zk.exists("/"));
+  const { network } = cluster.sim;
+  await cluster.answer(zk.exists("/"));
   network.cut(machine, server.machine);
-  await stage.pass(pauseMs);
+  await cluster.pass(pauseMs);
   network.heal(machine, server.machine);
-  await stage.pass(4000);
-  await stage.answer(zk.exists("/"));
+  await cluster.pass(4000);
+  await cluster.answer(zk.exists("/"));
   network.cut(machine, server.machine);
   const { id } = zk.session;
   return {
     zk,
     heal: () => network.heal(machine, server.machine),
     isClosed: () => server.running.server.connectionOf(id) === undefined,
-    isExpired: () => stage.leader.running.server.sessions.get(id) === undefined,
+    isExpired: () => cluster.leader.running.server.sessions.get(id) === undefined,
   };
 }
 
@@ -59,13 +59,13 @@ for (const [setting, within] of [
   ["learners=phi marginMs=5000", [890, 1110]],
 ] as const) {
   test(`${setting}: silence is noticed after ${within.join(" to ")} ms`, async () => {
-    const stage = await warmStage(`failureDetector.${setting}`);
-    const [follower, , leader] = stage.three;
-    stage.cut(follower, leader);
+    const cluster = await warmStage(`failureDetector.${setting}`);
+    const [follower, , leader] = cluster.three;
+    cluster.cut(follower, leader);
     await happensWithin(
-      stage,
+      cluster,
       within,
-      () => stage.said(setting.startsWith("leader") ? follower : leader, "is silent") > 0,
+      () => cluster.said(setting.startsWith("leader") ? follower : leader, "is silent") > 0,
     );
   });
 }
@@ -75,57 +75,62 @@ for (const { marginMs, asks, within } of [
   { marginMs: 300, asks: false, within: [3290, 3350] },
   { marginMs: 60_000, asks: true, within: [5990, 6010] },
 ] as const) {
-  test(`a client with a margin of ${marginMs} ms that ${asks ? "asks" : "is idle"} leaves after ${within[0]} ms`, async () => {
-    const stage = await warmStage("");
-    const { zk } = await cutOffClient(stage, { failureDetector: { kind: "phi", marginMs, warmUp: 1 } });
+  test(`a client with a margin of ${marginMs} ms that ${asks ? "has a request in flight" : "is idle"} disconnects after ${within[0]} ms`, async () => {
+    const cluster = await warmStage("");
+    const { zk } = await cutOffClient(cluster, { failureDetector: { kind: "phi", marginMs, warmUp: 1 } });
     if (asks) zk.exists("/").catch(() => undefined);
-    await happensWithin(stage, within, () => zk.state === "suspended");
+    await happensWithin(cluster, within, () => zk.state === "suspended");
   });
 }
 
-test("a client that has got one of two answers goes on waiting for the other with suspicion", async () => {
-  const stage = await warmStage("");
-  const { zk, heal } = await cutOffClient(stage, { failureDetector: { kind: "phi", marginMs: 300, warmUp: 1 } });
-  const [follower, , leader] = stage.three;
+test("the client's detector stays armed after the first of two pending replies arrives", async () => {
+  const cluster = await warmStage("");
+  const { zk, heal } = await cutOffClient(cluster, { failureDetector: { kind: "phi", marginMs: 300, warmUp: 1 } });
+  const [follower, , leader] = cluster.three;
   heal();
-  stage.cut(follower, leader);
+  cluster.cut(follower, leader);
   const read = zk.exists("/");
   zk.create("/unanswered").catch(() => undefined);
-  await stage.answer(read);
-  await happensWithin(stage, [290, 350], () => zk.state === "suspended");
+  await cluster.answer(read);
+  await happensWithin(cluster, [290, 350], () => zk.state === "suspended");
 });
 
-test("a suspected client loses its connection early, and its session only in time", async () => {
-  const stage = await warmStage("failureDetector.connections=phi marginMs=300 warmUp=1");
-  const { isClosed, isExpired } = await cutOffClient(stage);
-  const cutMs = stage.world.loop.nowMs;
-  await happensWithin(stage, [3290, 4500], isClosed);
-  await stage.until("the session expires", isExpired);
-  assert.ok(stage.world.loop.nowMs - cutMs >= 9000);
+test("a suspected client loses its connection early, but keeps its session until the timeout", async () => {
+  const cluster = await warmStage("failureDetector.connections=phi marginMs=300 warmUp=1");
+  const { isClosed, isExpired } = await cutOffClient(cluster);
+  const cutMs = cluster.sim.loop.nowMs;
+  await happensWithin(cluster, [3290, 4500], isClosed);
+  await cluster.until("the session expires", isExpired);
+  assert.ok(cluster.sim.loop.nowMs - cutMs >= 9000);
 });
 
 for (const { what, marginMs, pauseMs, within } of [
-  { what: "never less than its timeout", marginMs: 5000, pauseMs: 0, within: [9000, 9400] },
-  { what: "more when its client has paused before", marginMs: 5000, pauseMs: 5500, within: [10_300, 11_500] },
-  { what: "never more than maxSessionTimeout", marginMs: 60_000, pauseMs: 0, within: [12_000, 12_400] },
+  { what: "at least its timeout", marginMs: 5000, pauseMs: 0, within: [9000, 9400] },
+  {
+    what: "more than its timeout if its client has paused before",
+    marginMs: 5000,
+    pauseMs: 5500,
+    within: [10_300, 11_500],
+  },
+  { what: "at most maxSessionTimeout", marginMs: 60_000, pauseMs: 0, within: [12_000, 12_400] },
 ] as const) {
-  test(`a session gets ${what}`, async () => {
-    const stage = await warmStage(`failureDetector.sessions=histogram marginMs=${marginMs} warmUp=1`);
-    await happensWithin(stage, within, (await cutOffClient(stage, {}, pauseMs)).isExpired);
+  test(`a silent session lasts ${what}`, async () => {
+    const cluster = await warmStage(`failureDetector.sessions=histogram marginMs=${marginMs} warmUp=1`);
+    await happensWithin(cluster, within, (await cutOffClient(cluster, {}, pauseMs)).isExpired);
   });
 }
 
-test("a client refuses a detector that there is not", () => {
+test("a client rejects an invalid failure detector option", () => {
   const options = { failureDetector: "phi" } as unknown as ClientOptions;
   assert.throws(() => new ZooKeeper("localhost", options), /such as { kind: "phi" }: write one of the kinds/);
 });
 
-test("detectors that are drawn come to suspect somebody, and break no promise", async () => {
+test("randomly chosen detectors raise suspicions without violating any guarantee", async () => {
   for (let seed = 1; seed < 30; seed++) {
-    const report = await runSeed({ seed, servers: 3, worlds: "short", detectors: "random" });
+    const report = await runSeed({ seed, servers: 3, runSize: "short", detectors: "random" });
     assert.equal(report.violation, null, story(report));
     assert.match(replayCommand(report), /--detectors random/);
     if (report.trace.some(({ what }) => what.includes("suspects"))) return;
   }
-  assert.fail("nobody was ever suspected");
+  assert.fail("no detector raised a suspicion");
 });

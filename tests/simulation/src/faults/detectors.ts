@@ -1,28 +1,29 @@
-/** Failure detectors for the servers and clients of a world: any kind in any place, from rash to patient. */
-
 import { invariant } from "@vivarium/core/base";
 import { DETECTOR_KINDS, type DetectorChoice, parseChoice } from "@vivarium/core/failure-detector";
 import type { World } from "../world/world.ts";
 import type { SwarmOptions } from "./swarm.ts";
 
-/** None, as by default; each place draws its kind; or this kind everywhere. */
+/** No detectors (the default), a random kind for each use, or the same kind everywhere. */
 export const DETECTORS = ["none", "random", ...DETECTOR_KINDS] as const;
 export type DetectorsChoice = (typeof DETECTORS)[number];
 
 const PLACES = ["leader", "learners", "connections", "sessions"];
-/** Of places, in random worlds: servers with a detector must get along with those without. */
+/** With "random", the share of uses that get no detector. Servers with and without detectors must interoperate. */
 const WITHOUT_SHARE = 1 / 6;
 const TIMERS_MS = 10;
 
+/** Chooses failure detectors for the servers and clients of a run, with settings from aggressive to conservative. */
 export class Detectors {
-  readonly #world: World;
+  readonly #sim: World;
   readonly #choice: DetectorsChoice;
-  /** How long a ping and a write may take when nothing is wrong. With smaller margins a world need never come to rest. */
+  /**
+   * The longest time that a ping and a write take without faults. With smaller margins, a run might never stabilize.
+   */
   readonly #pingMs: number;
   readonly #writeMs: number;
 
-  constructor(world: World, choice: DetectorsChoice, { latencyMs, syncMs, flushDelayMs }: SwarmOptions) {
-    this.#world = world;
+  constructor(sim: World, choice: DetectorsChoice, { latencyMs, syncMs, flushDelayMs }: SwarmOptions) {
+    this.#sim = sim;
     this.#choice = choice;
     this.#pingMs = 2 * latencyMs.toMs + TIMERS_MS;
     this.#writeMs = 3 * this.#pingMs + 2 * syncMs.toMs + flushDelayMs;
@@ -41,22 +42,22 @@ export class Detectors {
     const text = this.#draw(name, this.#writeMs);
     if (text === undefined) return {};
     const parsed = parseChoice(text);
-    invariant("value" in parsed, "what is drawn is a detector");
+    invariant("value" in parsed, "the generated detector setting is valid");
     return { failureDetector: parsed.value };
   }
 
   #draw(whose: string, healthyMs: number): string | undefined {
     if (this.#choice === "none") return undefined;
-    const dice = this.#world.dice("detectors");
-    if (this.#choice === "random" && dice.chance(WITHOUT_SHARE)) return undefined;
-    const kind = this.#choice === "random" ? dice.pick(DETECTOR_KINDS) : this.#choice;
+    const rng = this.#sim.rng("detectors");
+    if (this.#choice === "random" && rng.chance(WITHOUT_SHARE)) return undefined;
+    const kind = this.#choice === "random" ? rng.pick(DETECTOR_KINDS) : this.#choice;
     const text = [
-      `${kind} marginMs=${healthyMs * dice.pick([1, 1, 2, 16])} warmUp=${dice.pick([1, 3, 10])}`,
-      ...(kind === "fixed" ? [] : [`window=${dice.pick([2, 20, 200])}`]),
-      ...(kind === "phi" ? [`threshold=${dice.pick([1, 3, 8])}`] : []),
-      ...(kind === "histogram" ? [`quantile=${dice.pick([0.5, 0.9, 1])}`] : []),
+      `${kind} marginMs=${healthyMs * rng.pick([1, 1, 2, 16])} warmUp=${rng.pick([1, 3, 10])}`,
+      ...(kind === "fixed" ? [] : [`window=${rng.pick([2, 20, 200])}`]),
+      ...(kind === "phi" ? [`threshold=${rng.pick([1, 3, 8])}`] : []),
+      ...(kind === "histogram" ? [`quantile=${rng.pick([0.5, 0.9, 1])}`] : []),
     ].join(" ");
-    this.#world.trace.add("-", "seed", `detector of ${whose}: ${text}`);
+    this.#sim.trace.add("-", "seed", `detector of ${whose}: ${text}`);
     return text;
   }
 }

@@ -1,4 +1,7 @@
-/** Whole worlds in which one session is spoken for on several servers at a time: as they are, and with the fault that this once found. */
+/**
+ * Full simulation runs in which one session is used on several servers at once. The mutant restores a bug that such
+ * runs found.
+ */
 import { runSeed } from "../run-seed.ts";
 import type { Scenario } from "../scenarios/scenario.ts";
 import { story } from "../story.ts";
@@ -8,16 +11,16 @@ const SEEDS = 30;
 export const scenarios: readonly Scenario[] = [
   {
     about: ["reply-of-another-request"],
-    title: "doubled sessions get their own answers under faults",
+    title: "duplicate connections of one session each get their own replies under faults",
     async play() {
       for (let seed = 1; seed <= SEEDS; seed++) {
-        const report = await runSeed({ seed, servers: 3, worlds: "short", certain: ["doubledSession"] });
+        const report = await runSeed({ seed, servers: 3, runSize: "short", certain: ["duplicateSession"] });
         if (report.violation !== null) throw new Error(story(report));
       }
     },
     mutants: [
       {
-        broken: "a follower knows the transactions of its clients' requests by session and xid alone",
+        broken: "a follower matches transactions to its clients' requests by session and xid only",
         file: "ensemble/learner-path.ts",
         from: "const cxid = this.#cxids.next();",
         to: "const cxid = write.cxid;",
@@ -43,7 +46,7 @@ export const scenarios: readonly Scenario[] = [
             to: 'this.#waiting.delete(header.clientId + " " + header.cxid);',
           },
         ],
-        fails: /a reply is of its own request|programs do not throw/,
+        fails: /a reply matches its request|programs do not throw/,
       },
     ],
   },

@@ -1,41 +1,41 @@
-/** The kinds of faults, in ZooKeeper operators' words: what befalls machines and their programs. */
+/** Faults in the environment: machines, disks, clocks and the network. */
 export const OUTER_FAULTS = [
-  /** A server machine loses its power, and what was not synced perhaps with it. */
+  /** A server machine loses power. Unsynced data may be lost. */
   "powerFailure",
-  /** The power fails at a certain operation of the disk. */
+  /** The power fails at a chosen disk operation. */
   "crashPoint",
   /** A server's process is killed; its files stay as they were. */
   "kill",
   /** A server is asked to stop, and started again. */
   "restart",
-  /** A process stands still for a while: server or client. */
+  /** A server or client process is paused temporarily. */
   "freeze",
-  /** Syncs take long for a while, or whole files do. */
+  /** Syncs or snapshot writes are temporarily slow. */
   "slowDisk",
-  /** Operations of a disk fail with EIO for a while. */
+  /** Disk operations temporarily fail with EIO. */
   "failingDisk",
-  /** A disk is full for a while. */
+  /** A disk is temporarily full. */
   "fullDisk",
-  /** Nothing goes from one machine to another for a while. */
-  "oneWayCut",
-  /** Nothing goes between a machine and all others for a while. */
+  /** A temporary one-way network partition between two machines. */
+  "oneWayPartition",
+  /** A temporary network partition between one machine and all others. */
   "isolation",
-  /** Connections between two machines break, with what was on its way. */
+  /** The connections between two machines are reset, and data in flight is lost. */
   "reset",
-  /** Everything travels slowly for a while. */
+  /** Network latency is temporarily high. */
   "slowNetwork",
-  /** The time on a server's wall jumps. */
+  /** A server's wall clock jumps. */
   "wallJump",
-  /** A client's process dies and another begins. */
+  /** A client process is killed and restarted. */
   "clientKill",
 ] as const;
 
-/** What programs do wrong themselves. */
+/** Faults in the programs themselves. */
 export const INNER_FAULTS = [
-  /** A server's program comes upon a mistake of its own, and throws. */
-  "ownFault",
-  /** Somebody else speaks for a client's session on another server, and counts from 1. */
-  "doubledSession",
+  /** A server throws an internal error. */
+  "internalError",
+  /** A second client uses an existing session on another server, with overlapping xids. */
+  "duplicateSession",
 ] as const;
 
 export type InnerFault = (typeof INNER_FAULTS)[number];
@@ -48,7 +48,7 @@ export const FILE_FAULTS = [
   "purge",
   /** A bit flips, a sector is zeroed or lost, or a file disappears, on a minority of the servers. */
   "damagedFile",
-  /** An operator takes a backup. In a world with backups, one server also archives continuously. */
+  /** An operator takes a backup. In a run with backups, one server also archives continuously. */
   "backup",
 ] as const;
 

@@ -40,16 +40,16 @@ const SETTINGS: Readonly<Record<string, readonly number[]>> = {
 
 const COMMIT_LOG_COUNTS = [1, 2, 5, 20];
 
-/** The chance that each knob is changed. Some worlds keep all defaults. */
+/** The chance that each knob is changed. Some runs keep all defaults. */
 const SHARES = [0, 0.5, 0.75, 0.75];
 
-export function drawKnobs(dice: Dice): Knobs {
-  const share = dice.pick(SHARES);
+export function drawKnobs(rng: Dice): Knobs {
+  const share = rng.pick(SHARES);
   const draw = (table: Readonly<Record<string, readonly number[]>>): Record<string, number> =>
     Object.fromEntries(
       Object.entries(table)
-        .filter(() => dice.chance(share))
-        .map(([name, values]) => [name, dice.pick(values)]),
+        .filter(() => rng.chance(share))
+        .map(([name, values]) => [name, rng.pick(values)]),
     );
   return { sizes: draw(SIZES), settings: draw(SETTINGS), ...draw({ commitLogCount: COMMIT_LOG_COUNTS }) };
 }

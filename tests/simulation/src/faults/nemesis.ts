@@ -1,7 +1,3 @@
-/**
- * Brings the faults about that the swarm has drawn, each kind in its own rhythm, and takes them all back when the world
- * is to be whole again.
- */
 import type { DiskOperation } from "@vivarium/core/runtime";
 import type { ServerNode } from "../ensemble/server-node.ts";
 import type { Backups } from "../operations/backups.ts";
@@ -16,19 +12,21 @@ import { StorageFaults } from "./storage-faults.ts";
 import type { SwarmOptions } from "./swarm.ts";
 
 export interface NemesisOptions {
-  world: World;
+  sim: World;
   swarm: SwarmOptions;
   servers: readonly ServerNode[];
   clients: readonly WorldClient[];
-  /** Null in a world without backups. */
+  /** Null in a run without backups. */
   backups: Backups | null;
 }
 
 const CRASH_POINT_REACH = 60;
-/** Clients have asked for so much at most when they are doubled: most have just begun, or are long at it. */
+/** Upper bounds for the first xid of a duplicate session, to match both new and long-running clients. */
 const XIDS = [1, 20, 400];
 const WHOLE_FILE = /snapshot\./;
-/** A server that has thrown is gone at once, or, before it serves, when its disk has done what it was asked for. */
+/**
+ * After an internal error, a serving server exits at once. A starting server first waits for pending disk operations.
+ */
 const ENDS_WITHIN_MS = 10_000;
 /** Bursts of writes that follow a membership change under load, about one commit apart. */
 const BURSTS = 3;
@@ -38,39 +36,43 @@ const SLOW_FILES = [/\/log\./, /\/snapshot\./, /Epoch/, MEMBERSHIP_FILES, /^(?!.
 const OUTER: ReadonlySet<FaultKind> = new Set(OUTER_FAULTS);
 const WRITING: readonly DiskOperation[] = ["write", "datasync", "syncDirectory", "rename", "open"];
 
+/**
+ * Injects the faults that the swarm configuration selects, each kind at its own rate, and reverts them when the fault
+ * phase ends.
+ */
 export class Nemesis {
-  readonly #world: World;
+  readonly #sim: World;
   readonly #swarm: SwarmOptions;
   readonly #servers: readonly ServerNode[];
   readonly #clients: readonly WorldClient[];
-  readonly #dice: Dice;
-  /** For what programs do themselves. */
+  readonly #rng: Dice;
+  /** The random stream for all faults other than environment faults. */
   readonly #inner: Dice;
-  /** What takes back the faults that last. */
+  /** Functions that revert the active faults. */
   readonly #undo = new Set<() => void>();
   readonly #operator: Operator;
   readonly #storageFaults: StorageFaults;
   readonly #backups: Backups | null;
   #active = false;
-  /** Who spoke for the sessions of clients. */
+  /** The clients that have duplicated a session. */
   readonly doubles: SessionDouble[] = [];
   readonly counts: Partial<Record<FaultKind, number>> = {};
 
-  constructor({ world, swarm, servers, clients, backups }: NemesisOptions) {
-    this.#world = world;
+  constructor({ sim, swarm, servers, clients, backups }: NemesisOptions) {
+    this.#sim = sim;
     this.#swarm = swarm;
     this.#servers = servers;
     this.#clients = clients;
-    this.#dice = world.dice("crash");
-    this.#inner = world.dice("inner");
-    this.#operator = new Operator(world, servers);
-    this.#storageFaults = new StorageFaults(world, servers, swarm.servers);
+    this.#rng = sim.rng("crash");
+    this.#inner = sim.rng("inner");
+    this.#operator = new Operator(sim, servers);
+    this.#storageFaults = new StorageFaults(sim, servers, swarm.servers);
     this.#backups = backups;
   }
 
-  /** The world as it is without faults. */
+  /** Sets the network, disks and clocks to their fault-free behavior. */
   settle(): void {
-    const { network } = this.#world;
+    const { network } = this.#sim;
     network.latency = this.#swarm.latencyMs;
     for (const { machine } of this.#servers) {
       this.#settleDisk(machine);
@@ -79,9 +81,9 @@ export class Nemesis {
   }
 
   #settleDisk({ disk }: Machine): void {
-    const dice = this.#world.dice("disk");
+    const rng = this.#sim.rng("disk");
     const { fromMs, toMs } = this.#swarm.syncMs;
-    disk.latencyMs = (operation) => (operation === "datasync" ? dice.ms(fromMs, toMs) : 0);
+    disk.latencyMs = (operation) => (operation === "datasync" ? rng.ms(fromMs, toMs) : 0);
     disk.fault = () => null;
     disk.capacityBytes = Number.POSITIVE_INFINITY;
     disk.crashPoint = null;
@@ -95,7 +97,7 @@ export class Nemesis {
     }
   }
 
-  /** No more faults; those that last end now, and what is down starts. */
+  /** Stops injecting faults, reverts the active ones, and starts every process that is down. */
   end(): void {
     this.#active = false;
     for (const undo of [...this.#undo]) undo();
@@ -106,8 +108,8 @@ export class Nemesis {
   }
 
   #schedule(kind: FaultKind, meanMs: number): void {
-    const dice = OUTER.has(kind) ? this.#dice : this.#inner;
-    this.#world.loop.after(dice.waitMs(meanMs), null, () => {
+    const rng = OUTER.has(kind) ? this.#rng : this.#inner;
+    this.#sim.loop.after(rng.waitMs(meanMs), null, () => {
       if (!this.#active) return;
       if (this.#strike(kind)) this.counts[kind] = (this.counts[kind] ?? 0) + 1;
       this.#schedule(kind, meanMs);
@@ -115,25 +117,25 @@ export class Nemesis {
   }
 
   #note(who: string, what: string): void {
-    this.#world.trace.add(who, "fault", what);
+    this.#sim.trace.add(who, "fault", what);
   }
 
-  /** How long something lasts that takes a while. */
+  /** Draws the duration of a temporary fault, scaled by the run's pace. */
   #lastsMs(fromMs: number, toMs: number): number {
     const { pace } = this.#swarm;
-    return this.#dice.ms(fromMs * pace, toMs * pace);
+    return this.#rng.ms(fromMs * pace, toMs * pace);
   }
 
-  /** Undone after a while, or when all is to be whole. */
+  /** Calls `undo` after `ms`, or when the fault phase ends if that is sooner. */
   #lasting(ms: number, undo: () => void): void {
     const once = (): void => {
       if (this.#undo.delete(once)) undo();
     };
     this.#undo.add(once);
-    this.#world.loop.after(ms, null, once);
+    this.#sim.loop.after(ms, null, once);
   }
 
-  /** False: there was nobody to strike. */
+  /** Injects one fault. Returns false if there was no suitable target. */
   #strike(kind: FaultKind): boolean {
     switch (kind) {
       case "powerFailure":
@@ -145,17 +147,17 @@ export class Nemesis {
       case "restart":
         return this.#onServer((server) => this.#restart(server));
       case "freeze":
-        return this.#freeze(this.#dice.pick([...this.#servers, ...this.#clients]).machine);
+        return this.#freeze(this.#rng.pick([...this.#servers, ...this.#clients]).machine);
       case "slowDisk":
         return this.#onServer((server) => this.#slowDisk(server));
       case "failingDisk":
         return this.#onServer((server) => this.#failingDisk(server));
       case "fullDisk":
         return this.#onServer((server) => this.#fullDisk(server));
-      case "oneWayCut":
-        return this.#oneWayCut();
+      case "oneWayPartition":
+        return this.#oneWayPartition();
       case "isolation":
-        return this.#isolate(this.#dice.pick([...this.#servers, ...this.#clients]).machine);
+        return this.#isolate(this.#rng.pick([...this.#servers, ...this.#clients]).machine);
       case "reset":
         return this.#reset();
       case "slowNetwork":
@@ -175,22 +177,22 @@ export class Nemesis {
         return false;
       case "backup":
         return this.#backups?.takeOne() === true;
-      case "ownFault":
+      case "internalError":
         return this.#plantFault(this.#inner.pick(this.#servers));
-      case "doubledSession":
+      case "duplicateSession":
         return this.#doubleSession(this.#inner.pick(this.#clients), this.#inner.pick(this.#servers));
     }
   }
 
   #onServer(act: (server: ServerNode) => void): boolean {
-    const server = this.#dice.pick(this.#servers);
+    const server = this.#rng.pick(this.#servers);
     if (server.isDown) return false;
     act(server);
     return true;
   }
 
   #startLater(server: ServerNode): void {
-    this.#world.loop.after(this.#lastsMs(100, 5000), null, () => server.start());
+    this.#sim.loop.after(this.#lastsMs(100, 5000), null, () => server.start());
   }
 
   #powerOff(server: ServerNode, why: string): void {
@@ -202,8 +204,8 @@ export class Nemesis {
 
   #setCrashPoint(server: ServerNode): void {
     const { disk } = server.machine;
-    const operationsLeft = this.#dice.int(CRASH_POINT_REACH);
-    const after = this.#dice.chance(0.5);
+    const operationsLeft = this.#rng.int(CRASH_POINT_REACH);
+    const after = this.#rng.chance(0.5);
     this.#note(
       server.name,
       `the power will fail ${after ? "after" : "before"} disk operation ${operationsLeft} from now`,
@@ -228,38 +230,41 @@ export class Nemesis {
 
   #freeze(machine: Machine): boolean {
     if (!machine.runs || machine.process.frozen) return false;
-    const ms = this.#dice.pick([this.#lastsMs(10, 300), this.#lastsMs(500, 8000)]);
-    this.#note(machine.name, `stands still for ${ms} ms`);
+    const ms = this.#rng.pick([this.#lastsMs(10, 300), this.#lastsMs(500, 8000)]);
+    this.#note(machine.name, `is paused for ${ms} ms`);
     machine.freeze();
     this.#lasting(ms, () => machine.thaw());
     return true;
   }
 
-  /** Syncs of everything take a while, or writing a whole file takes very long: a snapshot of a large tree. */
+  /** Slows down all syncs, or makes snapshots very slow, as with a large tree. */
   #slowDisk(server: ServerNode): void {
     const ms = this.#lastsMs(500, 5000);
-    const worstMs = this.#dice.pick([100, 1000, 4000]) * this.#swarm.pace;
-    const snapshotMs = this.#dice.chance(0.5) ? this.#dice.pick([1000, 8000]) * this.#swarm.pace : 0;
+    const worstMs = this.#rng.pick([100, 1000, 4000]) * this.#swarm.pace;
+    const snapshotMs = this.#rng.chance(0.5) ? this.#rng.pick([1000, 8000]) * this.#swarm.pace : 0;
     const what = snapshotMs > 0 ? `snapshots take ${snapshotMs} ms` : `syncs take up to ${worstMs} ms`;
     this.#note(server.name, `${what}, for ${ms} ms`);
-    const dice = this.#world.dice("disk");
+    const rng = this.#sim.rng("disk");
     const { fromMs, toMs } = this.#swarm.syncMs;
     server.machine.disk.latencyMs = (operation, path) => {
       if (operation !== "datasync") return 0;
-      if (snapshotMs === 0) return dice.ms(0, worstMs);
-      return WHOLE_FILE.test(path) ? snapshotMs : dice.ms(fromMs, toMs);
+      if (snapshotMs === 0) return rng.ms(0, worstMs);
+      return WHOLE_FILE.test(path) ? snapshotMs : rng.ms(fromMs, toMs);
     };
     this.#lasting(ms, () => this.#settleDisk(server.machine));
   }
 
-  /** A change is at its most delicate while one server still writes the new membership and the others commit without it. */
+  /**
+   * A reconfiguration is most fragile while one server is still writing the new membership and the others commit
+   * without it.
+   */
   #changeMembers(): boolean {
     const isUnderLoad = this.#inner.chance(0.5);
     this.#operator.change(() => {
       if (!this.#active || !isUnderLoad) return;
       this.#slowFile(this.#inner.pick(this.#servers), MEMBERSHIP_FILES);
       for (let burst = 1; burst <= BURSTS; burst++) {
-        this.#world.loop.after(burst * (this.#swarm.latencyMs.toMs + this.#swarm.syncMs.toMs), null, () => {
+        this.#sim.loop.after(burst * (this.#swarm.latencyMs.toMs + this.#swarm.syncMs.toMs), null, () => {
           if (this.#active) this.#inner.pick(this.#clients).burst?.();
         });
       }
@@ -267,7 +272,7 @@ export class Nemesis {
     return true;
   }
 
-  /** Counts itself, because it only learns asynchronously whether it struck. */
+  /** Updates the fault count itself, because the outcome is known only asynchronously. */
   async #damageFile(): Promise<void> {
     const struck = await this.#storageFaults.strike();
     if (struck === null) return;
@@ -278,14 +283,14 @@ export class Nemesis {
   }
 
   #slowFile({ name, machine }: ServerNode, files: RegExp): boolean {
-    const dice = this.#world.dice("files");
+    const rng = this.#sim.rng("files");
     const { pace } = this.#swarm;
-    const chance = dice.pick([0.2, 1, 1]);
-    const worstMs = dice.pick([100, 300, 1000]) * pace;
-    const ms = dice.ms(1000 * pace, 10_000 * pace);
+    const chance = rng.pick([0.2, 1, 1]);
+    const worstMs = rng.pick([100, 300, 1000]) * pace;
+    const ms = rng.ms(1000 * pace, 10_000 * pace);
     this.#note(name, `operations on ${files} stall for up to ${worstMs} ms with chance ${chance}, for ${ms} ms`);
     const stallMs = (operation: DiskOperation, path: string): number =>
-      operation !== "read" && files.test(path) && dice.chance(chance) ? dice.ms(0, worstMs) : 0;
+      operation !== "read" && files.test(path) && rng.chance(chance) ? rng.ms(0, worstMs) : 0;
     machine.disk.stallMs = stallMs;
     this.#lasting(ms, () => {
       if (machine.disk.stallMs === stallMs) machine.disk.stallMs = () => 0;
@@ -295,12 +300,12 @@ export class Nemesis {
 
   #failingDisk(server: ServerNode): void {
     const ms = this.#lastsMs(1, 2000);
-    const chance = this.#dice.pick([0.02, 0.2, 1]);
-    const operations = this.#dice.chance(0.5) ? WRITING : [this.#dice.pick(WRITING)];
+    const chance = this.#rng.pick([0.02, 0.2, 1]);
+    const operations = this.#rng.chance(0.5) ? WRITING : [this.#rng.pick(WRITING)];
     this.#note(server.name, `${operations.join(", ")} fail with chance ${chance}, for ${ms} ms`);
-    const dice = this.#world.dice("disk");
+    const rng = this.#sim.rng("disk");
     server.machine.disk.fault = (operation) => {
-      if (!operations.includes(operation) || !dice.chance(chance)) return null;
+      if (!operations.includes(operation) || !rng.chance(chance)) return null;
       server.excuse();
       return "EIO";
     };
@@ -309,9 +314,9 @@ export class Nemesis {
 
   #fullDisk(server: ServerNode): void {
     const ms = this.#lastsMs(100, 5000);
-    const leftBytes = this.#dice.pick([0, 100, 5000]);
+    const leftBytes = this.#rng.pick([0, 100, 5000]);
     const { disk } = server.machine;
-    this.#note(server.name, `its disk is full but for ${leftBytes} bytes, for ${ms} ms`);
+    this.#note(server.name, `its disk has only ${leftBytes} bytes free, for ${ms} ms`);
     server.excuse();
     disk.capacityBytes = disk.usedBytes + leftBytes;
     this.#lasting(ms, () => this.#settleDisk(server.machine));
@@ -321,27 +326,27 @@ export class Nemesis {
     return [...this.#servers, ...this.#clients].map(({ machine }) => machine);
   }
 
-  /** Between a server and anybody: clients have nothing to say to each other. */
+  /** Picks a server and any other machine. Clients do not talk to each other. */
   #pair(): [Machine, Machine] {
-    const server = this.#dice.pick(this.#servers).machine;
-    const other = this.#dice.pick(this.#machines().filter((machine) => machine !== server));
-    return this.#dice.chance(0.5) ? [server, other] : [other, server];
+    const server = this.#rng.pick(this.#servers).machine;
+    const other = this.#rng.pick(this.#machines().filter((machine) => machine !== server));
+    return this.#rng.chance(0.5) ? [server, other] : [other, server];
   }
 
-  #oneWayCut(): boolean {
+  #oneWayPartition(): boolean {
     const [from, to] = this.#pair();
     const ms = this.#lastsMs(50, 8000);
-    this.#note(from.name, `nothing from here reaches ${to.name}, for ${ms} ms`);
-    this.#world.network.cut(from, to);
-    this.#lasting(ms, () => this.#world.network.heal(from, to));
+    this.#note(from.name, `cannot send to ${to.name}, for ${ms} ms`);
+    this.#sim.network.cut(from, to);
+    this.#lasting(ms, () => this.#sim.network.heal(from, to));
     return true;
   }
 
   #isolate(machine: Machine): boolean {
     const ms = this.#lastsMs(100, 10_000);
-    this.#note(machine.name, `is cut off from all others, for ${ms} ms`);
+    this.#note(machine.name, `is partitioned from all other machines, for ${ms} ms`);
     const others = this.#machines().filter((other) => other !== machine);
-    const { network } = this.#world;
+    const { network } = this.#sim;
     for (const other of others) {
       network.cut(machine, other);
       network.cut(other, machine);
@@ -357,24 +362,24 @@ export class Nemesis {
 
   #reset(): boolean {
     const [a, b] = this.#pair();
-    const count = this.#world.network.reset(a, b);
+    const count = this.#sim.network.reset(a, b);
     if (count > 0) this.#note(a.name, `${count} connections with ${b.name} are reset`);
     return count > 0;
   }
 
   #slowNetwork(): boolean {
     const ms = this.#lastsMs(500, 4000);
-    const toMs = this.#dice.pick([50, 500, 2000]) * this.#swarm.pace;
-    this.#note("-", `everything travels up to ${toMs} ms, for ${ms} ms`);
-    this.#world.network.latency = { fromMs: 0, toMs };
+    const toMs = this.#rng.pick([50, 500, 2000]) * this.#swarm.pace;
+    this.#note("-", `network latency is up to ${toMs} ms, for ${ms} ms`);
+    this.#sim.network.latency = { fromMs: 0, toMs };
     this.#lasting(ms, () => {
-      this.#world.network.latency = this.#swarm.latencyMs;
+      this.#sim.network.latency = this.#swarm.latencyMs;
     });
     return true;
   }
 
   #jump(server: ServerNode): void {
-    const byMs = this.#dice.pick([-86_400_000, -5000, -1, 1, 5000, 3_600_000]);
+    const byMs = this.#rng.pick([-86_400_000, -5000, -1, 1, 5000, 3_600_000]);
     this.#note(server.name, `its wall clock jumps by ${byMs} ms`);
     server.machine.clock.jumpWall(byMs);
   }
@@ -382,14 +387,14 @@ export class Nemesis {
   #plantFault(server: ServerNode): boolean {
     if (server.isDown) return false;
     const looks = 1 + this.#inner.int(this.#inner.pick([10, 100, 1000]));
-    this.#note(server.name, `its program will throw when it looks at its clock for the ${looks}th time`);
+    this.#note(server.name, `will throw an injected error on clock read number ${looks}`);
     server.plantFault(looks, ENDS_WITHIN_MS);
     return true;
   }
 
   /**
-   * Its connection breaks at once, and it goes on at the next server while its requests are still on their way, under
-   * the numbers that it has just used.
+   * Duplicates a client's session. The duplicate soon reconnects to another server while its requests are still in
+   * flight, and reuses their xids.
    */
   #doubleSession({ name, sessionId }: WorldClient, server: ServerNode): boolean {
     if (sessionId === 0n || !server.isUp) return false;
@@ -397,7 +402,7 @@ export class Nemesis {
     const next = this.#inner.pick(this.#servers);
     const { latencyMs, syncMs } = this.#swarm;
     this.#speakFor({ name, sessionId, firstXid }, server);
-    this.#world.loop.after(this.#inner.ms(0, 2 * latencyMs.toMs + syncMs.toMs), null, () => {
+    this.#sim.loop.after(this.#inner.ms(0, 2 * latencyMs.toMs + syncMs.toMs), null, () => {
       if (this.#active && next.isUp) this.#speakFor({ name, sessionId, firstXid }, next);
     });
     return true;
@@ -406,8 +411,8 @@ export class Nemesis {
   #speakFor(client: { name: string; sessionId: bigint; firstXid: number }, server: ServerNode): void {
     const { doubles } = this;
     const double = new SessionDouble({
-      world: this.#world,
-      dice: this.#inner,
+      sim: this.#sim,
+      rng: this.#inner,
       number: doubles.length + 1,
       host: server.machine.address,
       sessionId: client.sessionId,
@@ -415,16 +420,16 @@ export class Nemesis {
       firstXid: client.firstXid,
     });
     doubles.push(double);
-    this.#note(client.name, `${double.name} speaks for its session too, on ${server.name}`);
+    this.#note(client.name, `${double.name} duplicates its session on ${server.name}`);
     this.#lasting(this.#inner.ms(10, 2000 * this.#swarm.pace), () => double.end());
   }
 
   #killClient(): boolean {
-    const client = this.#dice.pick(this.#clients);
+    const client = this.#rng.pick(this.#clients);
     if (!client.machine.runs) return false;
     this.#note(client.name, "is killed");
     client.kill();
-    this.#world.loop.after(this.#lastsMs(0, 3000), null, () => {
+    this.#sim.loop.after(this.#lastsMs(0, 3000), null, () => {
       if (!client.machine.runs) client.start();
     });
     return true;

@@ -1,7 +1,3 @@
-/**
- * Somebody who changes who is a member, who votes, who leads and where servers reach each other, while all else goes on.
- * Whatever comes of a change, the servers must go by one membership in the end, and nothing acknowledged may be lost.
- */
 import { type ReconfigOptions, ZooKeeper } from "@vivarium/client";
 import type { ServerNode } from "../ensemble/server-node.ts";
 import { CLIENT_PORT, OPERATOR, operatorAddress } from "../ensemble/zoo-cfg.ts";
@@ -9,72 +5,79 @@ import type { Dice } from "../world/dice.ts";
 import { Machine } from "../world/machine.ts";
 import type { World } from "../world/world.ts";
 
-/** Where servers reach each other. Only the first one moves: who is away while all others move finds nobody again. */
+/**
+ * Quorum and election ports. Only server 1 changes its ports: a server that is down while all others move could never
+ * rejoin.
+ */
 const DOORS = ["2888:3888", "2999:3999"];
 const SESSION_TIMEOUT_MS = 4000;
 
-type Change = (dice: Dice, servers: readonly ServerNode[]) => ReconfigOptions;
+type Change = (rng: Dice, servers: readonly ServerNode[]) => ReconfigOptions;
 
-function lineOf(dice: Dice, { id, machine }: ServerNode): string {
-  const role = dice.chance(0.7) ? "participant" : "observer";
-  const door = id === 1 ? dice.pick(DOORS) : DOORS[0];
+function lineOf(rng: Dice, { id, machine }: ServerNode): string {
+  const role = rng.chance(0.7) ? "participant" : "observer";
+  const door = id === 1 ? rng.pick(DOORS) : DOORS[0];
   return `server.${id}=${machine.address}:${door}:${role};${machine.address}:${CLIENT_PORT}`;
 }
 
-/** Who is a member already gets another role or other ports by it. */
-const join: Change = (dice, servers) => {
-  const joiners = servers.filter(() => dice.chance(0.4));
-  return { joining: joiners.map((server) => lineOf(dice, server)).join() };
+/** Adds servers. For an existing member, this changes its role or ports. */
+const join: Change = (rng, servers) => {
+  const joiners = servers.filter(() => rng.chance(0.4));
+  return { joining: joiners.map((server) => lineOf(rng, server)).join() };
 };
 
-/** Who has left runs on without a vote, and may be taken in again. */
-const leave: Change = (dice, servers) => ({ leaving: `${dice.pick(servers).id}` });
+/** Removes a server. It keeps running without a vote and may be added again. */
+const leave: Change = (rng, servers) => ({ leaving: `${rng.pick(servers).id}` });
 
-const handOver: Change = (dice, servers) => ({ leader: dice.pick(servers).id });
+const handOver: Change = (rng, servers) => ({ leader: rng.pick(servers).id });
 
-/** All at once, now and then with groups and weights. */
-const replaceAll: Change = (dice, servers) => {
-  const members = servers.filter(() => dice.chance(0.8));
-  const lines = members.map((server) => lineOf(dice, server));
+/** Replaces the entire membership, sometimes with groups and weights. */
+const replaceAll: Change = (rng, servers) => {
+  const members = servers.filter(() => rng.chance(0.8));
+  const lines = members.map((server) => lineOf(rng, server));
   const voters = members.filter((_, at) => lines[at]?.includes("participant")).map(({ id }) => id);
-  const groups = dice.chance(0.3) ? Math.min(dice.pick([1, 3]), voters.length) : 0;
+  const groups = rng.chance(0.3) ? Math.min(rng.pick([1, 3]), voters.length) : 0;
   for (let group = 0; group < groups; group++) {
     const ids = voters.filter((_, at) => at % groups === group);
-    lines.push(`group.${group + 1}=${ids.join(":")}`, ...ids.map((id) => `weight.${id}=${dice.between(1, 3)}`));
+    lines.push(`group.${group + 1}=${ids.join(":")}`, ...ids.map((id) => `weight.${id}=${rng.between(1, 3)}`));
   }
   return { newMembers: lines.join() };
 };
 
 const together =
   (one: Change, other: Change): Change =>
-  (dice, servers) => ({ ...one(dice, servers), ...other(dice, servers) });
+  (rng, servers) => ({ ...one(rng, servers), ...other(rng, servers) });
 
 const CHANGES = [join, join, leave, handOver, replaceAll, together(join, leave), together(join, handOver)];
 
+/**
+ * Changes members, roles, the leader and peer ports while the workload and other faults run. Whatever the outcome of a
+ * change, the servers must converge on one membership and lose no acknowledged write.
+ */
 export class Operator {
-  readonly #world: World;
+  readonly #sim: World;
   readonly #servers: readonly ServerNode[];
-  readonly #dice: Dice;
+  readonly #rng: Dice;
   readonly #machine: Machine;
   #zk: ZooKeeper | null = null;
 
-  constructor(world: World, servers: readonly ServerNode[]) {
-    this.#world = world;
+  constructor(sim: World, servers: readonly ServerNode[]) {
+    this.#sim = sim;
     this.#servers = servers;
-    this.#dice = world.dice("members");
-    this.#machine = new Machine(world, { name: "operator", address: operatorAddress, clockRate: 1 });
+    this.#rng = sim.rng("members");
+    this.#machine = new Machine(sim, { name: "operator", address: operatorAddress, clockRate: 1 });
   }
 
   /** Asks for one change. @param onSent called when the request leaves, which may be after the session is established */
   change(onSent: () => void): void {
-    const change = this.#dice.pick(CHANGES)(this.#dice, this.#servers);
-    this.#world.trace.add("operator", "fault", `asks for ${JSON.stringify(change)}`);
+    const change = this.#rng.pick(CHANGES)(this.#rng, this.#servers);
+    this.#sim.trace.add("operator", "fault", `requests ${JSON.stringify(change)}`);
     const zk = this.#client;
-    // A session that is never established shows in the answer below.
+    // A failure to connect is reported by the reconfig call below.
     zk.connected().then(onSent, () => {});
     zk.reconfig({ ...change, timeoutMs: SESSION_TIMEOUT_MS }).then(
-      ({ version }) => this.#world.trace.add("operator", "fault", `has version ${version.toString(16)}`),
-      (error: Error) => this.#world.trace.add("operator", "fault", `hears ${error.message}`),
+      ({ version }) => this.#sim.trace.add("operator", "fault", `reconfigured to version ${version.toString(16)}`),
+      (error: Error) => this.#sim.trace.add("operator", "fault", `reconfig failed: ${error.message}`),
     );
   }
 
@@ -87,12 +90,12 @@ export class Operator {
       auth: [{ scheme: "digest", auth: OPERATOR.password }],
       clock: this.#machine.clock,
       network: this.#machine.network,
-      random: this.#world.stream("programs").fork("operator"),
+      random: this.#sim.stream("programs").fork("operator"),
     });
     return this.#zk;
   }
 
-  /** Goes without a word; the session expires. */
+  /** Exits without closing the session, which then expires. */
   leave(): void {
     if (this.#machine.runs) this.#machine.kill();
   }

@@ -47,16 +47,16 @@ const cases: readonly Case[] = [
 ];
 
 async function open({ options, settings = [], home, stalled }: Omit<Case, "who">) {
-  const stage = new Stage({ rules: {}, ...options, config: () => [...SETTINGS, ...settings] });
-  stage.start(...stage.servers);
-  await stage.until("all servers serve", () => stage.servers.every(({ isServing }) => isServing));
-  const serverOf = (id: number) => stage.servers[id - 1] as ServerNode;
+  const cluster = new Stage({ rules: {}, ...options, config: () => [...SETTINGS, ...settings] });
+  cluster.start(...cluster.servers);
+  await cluster.until("all servers serve", () => cluster.servers.every(({ isServing }) => isServing));
+  const serverOf = (id: number) => cluster.servers[id - 1] as ServerNode;
   const server = serverOf(home);
-  const client = await stage.rawSession(server, null, TIMEOUT_MS);
+  const client = await cluster.rawSession(server, null, TIMEOUT_MS);
   const pingFor = async (ms: number, pinging = client): Promise<void> => {
     for (let passedMs = 0; passedMs < ms; passedMs += PING_MS) {
       pinging.send(ping);
-      await stage.pass(PING_MS);
+      await cluster.pass(PING_MS);
     }
   };
   const stall = async (meanwhile: () => Promise<void>): Promise<void> => {
@@ -64,9 +64,9 @@ async function open({ options, settings = [], home, stalled }: Omit<Case, "who">
     await meanwhile();
     for (const id of stalled) serverOf(id).machine.thaw();
   };
-  const expired = () => stage.servers.reduce((sum, one) => sum + stage.said(one, "session expired"), 0);
+  const expired = () => cluster.servers.reduce((sum, one) => sum + cluster.said(one, "session expired"), 0);
   await pingFor(2 * TIMEOUT_MS);
-  return { stage, server, client, pingFor, stall, expired };
+  return { cluster, server, client, pingFor, stall, expired };
 }
 
 for (const { who, ...given } of cases) {
@@ -77,39 +77,39 @@ for (const { who, ...given } of cases) {
     assert.deepEqual({ expired: expired(), isClosed: client.isClosed }, { expired: 0, isClosed: false });
   });
 
-  test(`a client that hangs up can resume its session after a stall of ${who}`, async () => {
-    const { stage, server, client, pingFor, stall, expired } = await open(given);
+  test(`a client that disconnects can resume its session after a stall of ${who}`, async () => {
+    const { cluster, server, client, pingFor, stall, expired } = await open(given);
     await pingFor(PING_MS);
     await stall(async () => {
       client.connection.destroy();
-      await stage.pass(STALL_MS);
+      await cluster.pass(STALL_MS);
     });
-    await stage.pass(20);
-    const again = await stage.rawSession(server, client.session, TIMEOUT_MS);
+    await cluster.pass(20);
+    const again = await cluster.rawSession(server, client.session, TIMEOUT_MS);
     await pingFor(2 * TIMEOUT_MS, again);
     assert.deepEqual({ expired: expired(), isClosed: again.isClosed }, { expired: 0, isClosed: false });
   });
 
-  test(`a dead session expires in spite of one stall after another of ${who}`, async () => {
-    const { stage, stall, expired } = await open(given);
+  test(`a dead session expires despite repeated stalls of ${who}`, async () => {
+    const { cluster, stall, expired } = await open(given);
     for (let stalls = 0; stalls < 20 && expired() === 0; stalls++) {
-      await stall(() => stage.pass(STALL_MS));
-      await stage.pass(5);
+      await stall(() => cluster.pass(STALL_MS));
+      await cluster.pass(5);
     }
     assert.equal(expired(), 1);
   });
 }
 
 test("the stall of one follower does not delay the expiry of another server's session", async () => {
-  const { stage, stall, expired } = await open({ home: 1, stalled: [2] });
-  await stall(() => stage.until("the session expires", () => expired() === 1, 2 * TIMEOUT_MS));
+  const { cluster, stall, expired } = await open({ home: 1, stalled: [2] });
+  await stall(() => cluster.until("the session expires", () => expired() === 1, 2 * TIMEOUT_MS));
 });
 
 test("the sessions of a follower that never answers again expire after the leader has dropped it", async () => {
-  const { stage, server, expired } = await open({ home: 1, stalled: [] });
+  const { cluster, server, expired } = await open({ home: 1, stalled: [] });
   server.machine.freeze();
-  await stage.until("the session expires", () => expired() === 1);
-  assert.equal(stage.said(stage.leader, "server 1 is silent"), 1);
+  await cluster.until("the session expires", () => expired() === 1);
+  assert.equal(cluster.said(cluster.leader, "server 1 is silent"), 1);
 });
 
 for (const settings of [
@@ -118,14 +118,14 @@ for (const settings of [
 ]) {
   test(`a stall does not count as the silence of a connection: ${settings}`, async () => {
     const given = { options: { servers: 1 }, settings, home: 1, stalled: [1] };
-    const { stage, server, stall } = await open(given);
-    const client = await stage.rawSession(server, null, 2 * TIMEOUT_MS);
+    const { cluster, server, stall } = await open(given);
+    const client = await cluster.rawSession(server, null, 2 * TIMEOUT_MS);
     for (let i = 0; i < 3; i++) {
-      await stage.pass(2 * PING_MS);
+      await cluster.pass(2 * PING_MS);
       await client.call(ping);
     }
-    await stall(() => stage.pass(STALL_MS));
-    await stage.pass(20);
+    await stall(() => cluster.pass(STALL_MS));
+    await cluster.pass(20);
     assert.equal(await client.outcome(ping), "OK");
   });
 }

@@ -27,16 +27,16 @@ function raisesEpoch({ path, content }: FileDamage, files: Files): boolean {
 }
 
 export class StorageFaults {
-  readonly #world: World;
-  readonly #dice: Dice;
+  readonly #sim: World;
+  readonly #rng: Dice;
   /** The damage done to each server that may be affected, oldest first. */
   readonly #injected = new Map<ServerNode, Injected[]>();
 
   /** @param voters how many of the servers vote; they come first */
-  constructor(world: World, servers: readonly ServerNode[], voters: number) {
-    this.#world = world;
-    this.#dice = world.dice("damage");
-    const first = this.#dice.int(voters);
+  constructor(sim: World, servers: readonly ServerNode[], voters: number) {
+    this.#sim = sim;
+    this.#rng = sim.rng("damage");
+    const first = this.#rng.int(voters);
     const minority = Math.max(1, (voters - 1) >> 1);
     for (const [at, server] of servers.entries()) {
       if (at < voters && (at + first) % voters >= minority) continue;
@@ -47,21 +47,22 @@ export class StorageFaults {
   }
 
   /**
-   * Damages one file of one server. Completes before the next event of the world.
+   * Damages one file of one server. Completes before the next simulated event.
+   *
    * @returns the server, or null if the chosen damage is one of the excluded cases
    */
   async strike(): Promise<{ server: ServerNode; isNewestLog: boolean } | null> {
-    const [server, injected] = this.#dice.pick([...this.#injected]);
+    const [server, injected] = this.#rng.pick([...this.#injected]);
     const { disk } = server.machine;
     const files = disk.contents();
-    const damage = drawDamage(this.#dice, files);
+    const damage = drawDamage(this.#rng, files);
     if (damage === null || (await isBeyondWatermark(damage, files))) return null;
     if (raisesEpoch(damage, files)) return null;
     const paths = [...injected, damage].map(({ path }) => basename(path));
     if (paths.length > 1 && paths.includes(WATERMARK_FILE)) return null;
     // The decision relied on this watermark, so a power failure must not bring an older one back.
     for (const [path, content] of files) if (basename(path) === WATERMARK_FILE) disk.setContent(path, content);
-    this.#world.trace.add(server.name, "fault", `now has ${damage.what}`);
+    this.#sim.trace.add(server.name, "fault", `now has ${damage.what}`);
     injected.push({ ...damage, original: files.get(damage.path) as Uint8Array });
     server.isDamaged = true;
     disk.setContent(damage.path, damage.content);
@@ -90,7 +91,7 @@ export class StorageFaults {
         : isDeepStrictEqual(usedPart(current), usedPart(content));
     });
     if (last === undefined) return false;
-    this.#world.trace.add(server.name, "fault", `the operator puts ${basename(last.path)} back`);
+    this.#sim.trace.add(server.name, "fault", `the operator puts ${basename(last.path)} back`);
     disk.setContent(last.path, last.original);
     injected.splice(injected.indexOf(last), 1);
     return !server.config.isDistributed || damage === Damage.epoch;

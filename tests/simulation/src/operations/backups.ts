@@ -1,11 +1,3 @@
-/**
- * Runs the real backup code during the chaos, in two ways:
- *
- * - One server archives continuously to its own disk, so the archive shares that server's crashes and disk faults.
- * - An operator takes backups from changing members into one folder on another machine: from the running server, or
- *   from its data directory.
- */
-
 import { isFault } from "@vivarium/core/base";
 import { type Zxid, zxidHex } from "@vivarium/core/protocol";
 import { type Clock, createLogger, type Disk } from "@vivarium/core/runtime";
@@ -31,8 +23,8 @@ const ARCHIVE = "/archive";
 const BACKUPS = "/backups";
 
 export interface BackupsOptions {
-  readonly world: World;
-  readonly truth: Truth;
+  readonly sim: World;
+  readonly committedHistory: Truth;
   readonly servers: readonly ServerNode[];
   readonly chaosMs: number;
 }
@@ -43,9 +35,16 @@ export interface BackupSet {
   readonly backups: readonly Backup[];
 }
 
+/**
+ * Runs the real backup code during the fault phase, in two ways:
+ *
+ * - One server archives continuously to its own disk, so the archive shares that server's crashes and disk faults.
+ * - An operator takes backups from varying members into one folder on another machine, either from the running server
+ *   or from its data directory.
+ */
 export class Backups {
   readonly #options: BackupsOptions;
-  readonly #dice: Dice;
+  readonly #rng: Dice;
   readonly #archiver: ServerNode;
   /** The disk of the operator's machine. */
   readonly #store = offlineDisk(new Map());
@@ -58,22 +57,22 @@ export class Backups {
 
   constructor(options: BackupsOptions) {
     this.#options = options;
-    this.#dice = options.world.dice("backup");
-    this.#archiver = this.#dice.pick(options.servers);
+    this.#rng = options.sim.rng("backup");
+    this.#archiver = this.#rng.pick(options.servers);
     this.#archiver.onUp = () => this.#openArchive();
   }
 
   #openArchive(): void {
     if (!this.#isArchiving) return;
-    const { world, chaosMs } = this.#options;
+    const { sim, chaosMs } = this.#options;
     const server = this.#archiver;
     const { disk, clock, process: life } = server.machine;
     const { running, config } = server;
     const archiveClock: Clock = {
-      monotonicMs: () => world.loop.nowMs,
+      monotonicMs: () => sim.loop.nowMs,
       wallMs: () => clock.wallMs(),
       defer: (callback) => clock.defer(callback),
-      setTimer: (delayMs, callback) => world.loop.after(delayMs, life, () => this.#isArchiving && callback()),
+      setTimer: (delayMs, callback) => sim.loop.after(delayMs, life, () => this.#isArchiving && callback()),
     };
     let safeAtStart: Zxid = -1;
     new Archive({
@@ -83,10 +82,10 @@ export class Backups {
         return originOfServer(disk, config, () => running.facts());
       },
       clock: archiveClock,
-      logger: createLogger({ now: () => 0, write: ({ message }) => world.trace.add(server.name, "backup", message) }),
-      intervalMs: chaosMs / this.#dice.between(3, 8),
-      renewalMs: this.#dice.pick([chaosMs / 2, 100 * chaosMs]),
-      retention: this.#dice.pick([undefined, { count: 1 }, { count: 2 }]),
+      logger: createLogger({ now: () => 0, write: ({ message }) => sim.trace.add(server.name, "backup", message) }),
+      intervalMs: chaosMs / this.#rng.between(3, 8),
+      renewalMs: this.#rng.pick([chaosMs / 2, 100 * chaosMs]),
+      retention: this.#rng.pick([undefined, { count: 1 }, { count: 2 }]),
       onArchived: () => {
         this.#archived = safeAtStart;
       },
@@ -95,8 +94,8 @@ export class Backups {
 
   /** Starts a backup from a random member. False: the member is down, or a backup is still running. */
   takeOne(): boolean {
-    const server = this.#dice.pick(this.#options.servers);
-    return this.#take(server, { isLive: this.#dice.chance(0.7), isFull: this.#dice.chance(0.2) });
+    const server = this.#rng.pick(this.#options.servers);
+    return this.#take(server, { isLive: this.#rng.chance(0.7), isFull: this.#rng.chance(0.2) });
   }
 
   /**
@@ -104,11 +103,13 @@ export class Backups {
    * @returns true once the operator's folder and the archive have both reported that they hold the whole history
    */
   catchUp(): boolean {
-    const { truth, servers } = this.#options;
-    const isBackedUp = this.#backedUp >= truth.lastZxid;
+    const { committedHistory, servers } = this.#options;
+    const isBackedUp = this.#backedUp >= committedHistory.lastZxid;
     const source = servers.find(({ isDamaged }) => !isDamaged);
     if (!isBackedUp && source !== undefined) this.#take(source, { isLive: true, isFull: false });
-    return (isBackedUp || source === undefined) && (this.#archived >= truth.lastZxid || this.#archiver.isDamaged);
+    return (
+      (isBackedUp || source === undefined) && (this.#archived >= committedHistory.lastZxid || this.#archiver.isDamaged)
+    );
   }
 
   #take(server: ServerNode, { isLive, isFull }: { isLive: boolean; isFull: boolean }): boolean {
@@ -121,21 +122,22 @@ export class Backups {
     // A backup whose server died never continues. Treat it as a power failure of the operator's machine.
     if (this.#reading !== null) this.#store.crash();
     this.#reading = machine.process;
-    const { world, truth } = this.#options;
-    const note = (what: string): void => world.trace.add(server.name, "backup", what);
+    const { sim, committedHistory } = this.#options;
+    const note = (what: string): void => sim.trace.add(server.name, "backup", what);
     note(`${isFull ? "full" : "incremental"} backup from ${isLive ? "the server" : "its data directory"}`);
-    const owed = isLive ? truth.last(running.facts().lastSafe) : 0;
+    const owed = isLive ? committedHistory.last(running.facts().lastSafe) : 0;
     this.#run(origin, { isFull, note, nowMs: () => machine.clock.wallMs() })
       .then((end) => {
         note(`backed up to 0x${zxidHex(end)}`);
         if (isLive) this.#backedUp = end;
         if (end >= owed) return;
         const what = `a backup from ${server.name} ends at 0x${zxidHex(end)}, but the server had 0x${zxidHex(owed)}`;
-        truth.report(violation("a successful backup is up to date", what, server.name));
+        committedHistory.report(violation("a successful backup is up to date", what, server.name));
       })
       .catch((error: Error) => {
         note(`failed: ${error.message}`);
-        if (isFault(error)) truth.report(violation("programs do not throw", `backup: ${error.message}`, server.name));
+        if (isFault(error))
+          committedHistory.report(violation("programs do not throw", `backup: ${error.message}`, server.name));
       })
       .finally(() => {
         this.#reading = null;
@@ -161,13 +163,13 @@ export class Backups {
 
   /** Copies of both folders, each with the zxid that it was reported to hold. The archiving server must be down. */
   async read(): Promise<(BackupSet & { readonly reported: Zxid })[]> {
-    const { truth } = this.#options;
+    const { committedHistory } = this.#options;
     const read = async (name: string, disk: Disk, reported: Zxid) => {
       await disk.makeDirectory(name);
       const backups = await folderOn(disk, name).backups((problem) =>
-        truth.report(violation("a backup can be restored", problem.message, "backup")),
+        committedHistory.report(violation("a backup can be restored", problem.message, "backup")),
       );
-      return { name, backups, reported: truth.last(reported) };
+      return { name, backups, reported: committedHistory.last(reported) };
     };
     return [
       await read(BACKUPS, offlineDisk(this.#store.contents()), this.#backedUp),

@@ -1,7 +1,7 @@
 /**
- * Ends a run with a disaster and the operator's answer to it, using the code of `vivarium restore` and `vivarium recover`.
+ * Ends a run with a disaster and the operator's response, using the code of `vivarium restore` and `vivarium recover`.
  * Both start a new history from a prefix of the old one. The servers must then serve exactly that prefix without its
- * sessions, accept writes, and keep out members that still have the old history.
+ * sessions, accept writes, and reject members that still have the old history.
  */
 
 import { Role, type Txn, zxidEpoch, zxidHex } from "@vivarium/core/protocol";
@@ -23,12 +23,12 @@ import type { BackupSet } from "./backups.ts";
 import { ProbeClient } from "./probe-client.ts";
 
 export interface DisasterOptions {
-  readonly world: World;
+  readonly sim: World;
   readonly time: Timeline;
-  /** All of them serve. */
+  /** All of them are serving. */
   readonly servers: readonly ServerNode[];
   /** The old history. */
-  readonly truth: Truth;
+  readonly committedHistory: Truth;
   /** After this time, every session without a client has expired and every server has logged that. */
   readonly quietMs: number;
 }
@@ -36,7 +36,7 @@ export interface DisasterOptions {
 /** The servers that hold the new history. They serve, and have logged all of it. */
 export interface Survivors {
   readonly servers: readonly ServerNode[];
-  readonly truth: Truth;
+  readonly committedHistory: Truth;
 }
 
 const LIMIT_MS = 180_000;
@@ -45,23 +45,23 @@ const KEEP_SESSIONS_SHARE = 1 / 4;
 
 /** All data directories are replaced by a backup at a random transaction. One member may be forgotten at first. */
 export async function restoreFromBackup(options: DisasterOptions, sets: readonly BackupSet[]): Promise<Survivors> {
-  const { world, time, servers, truth } = options;
-  const dice = world.dice("disaster");
-  const { backups } = dice.pick(sets);
-  const points = truth.history.filter(({ zxid }) =>
+  const { sim, time, servers, committedHistory } = options;
+  const rng = sim.rng("disaster");
+  const { backups } = rng.pick(sets);
+  const points = committedHistory.history.filter(({ zxid }) =>
     backups.some(
       ({ manifest }) =>
         manifest.snapshot.wholeFrom <= zxid && zxid <= Math.min(endOf(manifest), manifest.committed ?? -1),
     ),
   );
   if (points.length === 0) return options;
-  const { backup, through } = await findMoment(backups, { zxid: dice.pick(points).zxid });
+  const { backup, through } = await findMoment(backups, { zxid: rng.pick(points).zxid });
   const lastEpoch = Math.max(...backups.map(({ manifest }) => zxidEpoch(endOf(manifest))));
-  const keepSessions = dice.chance(KEEP_SESSIONS_SHARE);
-  const forgotten = servers.length > 1 && dice.chance(0.5) ? [dice.pick(servers)] : [];
+  const keepSessions = rng.chance(KEEP_SESSIONS_SHARE);
+  const forgotten = servers.length > 1 && rng.chance(0.5) ? [rng.pick(servers)] : [];
   const restored = servers.filter((server) => !forgotten.includes(server));
   const names = restored.map(({ name }) => name).join(", ");
-  world.trace.add("-", "phase", `${names} are restored to 0x${zxidHex(through)} from ${backup.path}`);
+  sim.trace.add("-", "phase", `${names} are restored to 0x${zxidHex(through)} from ${backup.path}`);
   for (const server of servers) server.kill();
   for (const server of restored) {
     const { disk, clock } = server.machine;
@@ -72,29 +72,29 @@ export async function restoreFromBackup(options: DisasterOptions, sets: readonly
     await time.finish(`${server.name} is restored`, server.atDisk(restore));
     server.powerOff();
   }
-  const next = truth.forked({ base: through, keepSessions });
-  await serveNewHistory(options, { servers: restored, truth: next }, forgotten);
-  return { servers: restored, truth: next };
+  const next = committedHistory.forked({ base: through, keepSessions });
+  await serveNewHistory(options, { servers: restored, committedHistory: next }, forgotten);
+  return { servers: restored, committedHistory: next };
 }
 
 /** All servers die during writes, and one of them becomes a cluster of its own. Then some of the others come back. */
 export async function recoverFromOne(options: DisasterOptions): Promise<Survivors> {
-  const { world, time, servers, truth } = options;
-  const dice = world.dice("disaster");
+  const { sim, time, servers, committedHistory } = options;
+  const rng = sim.rng("disaster");
   const listed = servers.filter(({ id, membership }) => membership.includes(`server.${id}=`));
-  const survivor = dice.pick(listed);
-  const probe = new ProbeClient(world, 1, servers);
+  const survivor = rng.pick(listed);
+  const probe = new ProbeClient(sim, 1, servers);
   probe.write(4 * WRITES);
   await time.until("a client writes", LIMIT_MS, () => probe.created.length > 0);
-  await time.pass(dice.ms(0, 50));
-  const owed = truth.last(survivor.running.facts().lastSafe);
+  await time.pass(rng.ms(0, 50));
+  const owed = committedHistory.last(survivor.running.facts().lastSafe);
   survivor.powerOff();
-  await time.pass(dice.ms(0, 100));
+  await time.pass(rng.ms(0, 100));
   probe.kill();
   for (const server of servers) server.kill();
-  world.trace.add("-", "phase", `all servers are lost, and ${survivor.name} is recovered`);
+  sim.trace.add("-", "phase", `all servers are lost, and ${survivor.name} is recovered`);
 
-  const keepSessions = dice.chance(KEEP_SESSIONS_SHARE);
+  const keepSessions = rng.chance(KEEP_SESSIONS_SHARE);
   const { disk, clock } = survivor.machine;
   const replayed = new Map<number, Committed>();
   // Closing the old sessions reuses the last zxid, and is not part of the log.
@@ -102,8 +102,8 @@ export async function recoverFromOne(options: DisasterOptions): Promise<Survivor
     if (!replayed.has(txn.header.zxid) && txn.header.time > 0)
       replayed.set(txn.header.zxid, committedFrom(txn, null, 0));
   };
-  const ports = { disk, clock, random: world.stream("programs").fork("recover"), onApplied };
-  const logger = createLogger({ now: () => 0, write: ({ message }) => world.trace.add(survivor.name, "log", message) });
+  const ports = { disk, clock, random: sim.stream("programs").fork("recover"), onApplied };
+  const logger = createLogger({ now: () => 0, write: ({ message }) => sim.trace.add(survivor.name, "log", message) });
   const recover = async () => {
     const config = await survivor.readConfig();
     const self = config.membership.members.find(({ id }) => id === survivor.id);
@@ -117,13 +117,18 @@ export async function recoverFromOne(options: DisasterOptions): Promise<Survivor
   survivor.powerOff();
   if (baseZxid < owed) {
     const what = `${survivor.name} is recovered at 0x${zxidHex(baseZxid)}, but it had 0x${zxidHex(owed)}`;
-    truth.report(violation("what is committed survives", what, survivor.name));
+    committedHistory.report(violation("committed transactions survive", what, survivor.name));
   }
   // No snapshot leads to an exact state, and the command warns of that. There is nothing to compare the result with.
-  if (isFuzzy) return { servers: [], truth };
-  const proposed = [...replayed.values()].filter(({ zxid }) => zxid > truth.lastZxid).sort((a, b) => a.zxid - b.zxid);
-  const survivors = { servers: [survivor], truth: truth.forked({ base: baseZxid, keepSessions, proposed }) };
-  const returning = servers.filter((server) => server !== survivor && dice.chance(0.5));
+  if (isFuzzy) return { servers: [], committedHistory };
+  const proposed = [...replayed.values()]
+    .filter(({ zxid }) => zxid > committedHistory.lastZxid)
+    .sort((a, b) => a.zxid - b.zxid);
+  const survivors = {
+    servers: [survivor],
+    committedHistory: committedHistory.forked({ base: baseZxid, keepSessions, proposed }),
+  };
+  const returning = servers.filter((server) => server !== survivor && rng.chance(0.5));
   await serveNewHistory(options, survivors, returning);
   return survivors;
 }
@@ -133,36 +138,39 @@ export async function recoverFromOne(options: DisasterOptions): Promise<Survivor
  * violation; a quorum of them may continue the old one.
  */
 async function serveNewHistory(
-  { world, time, quietMs }: DisasterOptions,
-  { servers, truth }: Survivors,
+  { sim, time, quietMs }: DisasterOptions,
+  { servers, committedHistory }: Survivors,
   old: readonly ServerNode[],
 ): Promise<void> {
-  const leaders = new Leaders(truth.report);
+  const leaders = new Leaders(committedHistory.report);
   const areServing = (): boolean => servers.every(({ isServing }) => isServing);
-  const closed = [...truth.model.sessions.values()].filter(({ closedAt }) => closedAt !== null);
+  const closed = [...committedHistory.model.sessions.values()].filter(({ closedAt }) => closedAt !== null);
   for (const server of servers) {
-    server.promises = { truth, leaders, onMembership: () => {} };
+    server.promises = { committedHistory, leaders, onMembership: () => {} };
     server.start();
   }
   await time.until("the new history is served", LIMIT_MS, areServing);
   for (const { name, running } of servers) {
     const kept = closed.find(({ id }) => running.server.tree.sessions.has(id));
     if (kept === undefined) continue;
-    truth.report(violation("a new history expires the old sessions", `${name} has session 0x${hex(kept.id)}`, name));
+    committedHistory.report(
+      violation("a new history expires the old sessions", `${name} has session 0x${hex(kept.id)}`, name),
+    );
   }
   for (const server of old) server.start();
   // Both sides log errors about each other.
   if (old.length > 0) for (const server of [...servers, ...old]) server.excuse();
-  const probe = new ProbeClient(world, 2, servers);
+  const probe = new ProbeClient(sim, 2, servers);
   probe.write(WRITES);
   await time.until("the new history accepts writes", LIMIT_MS, () => probe.created.length === WRITES);
   probe.kill();
   await time.pass(quietMs);
   for (const server of old) server.kill();
   await time.until("the new history is still served", LIMIT_MS, areServing);
-  const lost = probe.created.find((path) => !truth.model.nodes.has(path));
-  if (lost !== undefined) truth.report(violation("acknowledged writes are committed", `${lost} does not exist`, lost));
-  checkNothingLeft(truth);
-  for (const { name, running } of servers) checkTree(name, running.server.tree, truth);
+  const lost = probe.created.find((path) => !committedHistory.model.nodes.has(path));
+  if (lost !== undefined)
+    committedHistory.report(violation("acknowledged writes are committed", `${lost} does not exist`, lost));
+  checkNothingLeft(committedHistory);
+  for (const { name, running } of servers) checkTree(name, running.server.tree, committedHistory);
   time.stopIfBroken();
 }

@@ -13,16 +13,16 @@ export class ProbeClient {
   readonly #machine: Machine;
   readonly #zk: ZooKeeper;
 
-  /** @param number distinguishes the probes of one world */
-  constructor(world: World, number: number, servers: readonly ServerNode[]) {
-    this.#machine = new Machine(world, { name: `probe${number}`, address: `10.0.5.${number}`, clockRate: 1 });
+  /** @param number distinguishes the probes of one run */
+  constructor(sim: World, number: number, servers: readonly ServerNode[]) {
+    this.#machine = new Machine(sim, { name: `probe${number}`, address: `10.0.5.${number}`, clockRate: 1 });
     this.#machine.boot();
     this.#zk = new ZooKeeper(servers.map(({ machine }) => `${machine.address}:${CLIENT_PORT}`).join(), {
       sessionTimeoutMs: SESSION_TIMEOUT_MS,
       backoff: { maxMs: 100 },
       clock: this.#machine.clock,
       network: this.#machine.network,
-      random: world.stream("programs").fork(this.#machine.name),
+      random: sim.stream("programs").fork(this.#machine.name),
     });
   }
 

@@ -1,31 +1,31 @@
-/** Barriers: nobody passes early. */
+/** Barrier workloads: no client passes a barrier early. */
 import { Barrier, CountdownLatch, DoubleBarrier } from "@vivarium/recipes";
 import type { Truth } from "../checkers/truth.ts";
 import { violation } from "../checkers/violation.ts";
 import { someTimeout } from "./holders.ts";
 import type { Play, Player } from "./play.ts";
 
-/** Of those who may wait for others who never come. */
-const patienceOf = ({ dice }: Player): number => dice.ms(0, dice.pick([50, 500, 3000]));
+/** Draws a finite timeout, because the other participants may never arrive. */
+const patienceOf = ({ rng }: Player): number => rng.ms(0, rng.pick([50, 500, 3000]));
 
 const GATE = "/play/gate";
 const STAMP = "/play/gate-stamp";
 
 export const barrier: Play = {
-  stage: [STAMP],
-  play: async (player) => {
-    const { zk, dice, note } = player;
+  setupPaths: [STAMP],
+  play: async (context) => {
+    const { zk, rng, note } = context;
     const gate = new Barrier(zk, GATE);
-    if (dice.chance(0.3)) return gate.set();
-    if (dice.chance(0.4)) return gate.remove();
+    if (rng.chance(0.3)) return gate.set();
+    if (rng.chance(0.4)) return gate.remove();
     const { mzxid } = await zk.setData(STAMP, "");
-    await gate.wait({ timeoutMs: patienceOf(player) });
+    await gate.wait({ timeoutMs: patienceOf(context) });
     note(`gate ${mzxid} ${zk.session.lastZxid}`);
   },
-  /** While somebody waited, from one zxid to the other, there must have been a moment without the node. */
-  check: (truth, notes) => {
+  /** The barrier node must have been absent at some point in the zxid range of each successful wait. */
+  check: (committedHistory, notes) => {
     const standing: { from: number; to: number }[] = [];
-    for (const { zxid, effects } of truth.history) {
+    for (const { zxid, effects } of committedHistory.history) {
       for (const effect of effects) {
         if (effect.path !== GATE) continue;
         if (effect.kind === "create") standing.push({ from: zxid, to: Number.POSITIVE_INFINITY });
@@ -36,7 +36,7 @@ export const barrier: Play = {
     for (const promise of notes) {
       const [what, from, to] = promise.split(" ");
       const held = standing.some((each) => each.from <= Number(from) && Number(to) < each.to);
-      if (what === "gate" && held) truth.report(violation("no barrier is passed early", promise, GATE));
+      if (what === "gate" && held) committedHistory.report(violation("no barrier is passed early", promise, GATE));
     }
   },
 };
@@ -45,28 +45,34 @@ const ROUNDS = "/play/rounds";
 const MEMBERS = 2;
 
 export const doubleBarrier: Play = {
-  play: async (player) => {
-    const rounds = new DoubleBarrier(player.zk, ROUNDS, { members: MEMBERS, holder: player.name });
-    const inside = await rounds.enter({ timeoutMs: patienceOf(player) });
-    player.note(`inside ${inside.path}`);
-    await player.sleep(player.dice.ms(0, 20));
-    await inside.leave({ timeoutMs: someTimeout(player) });
+  play: async (context) => {
+    const rounds = new DoubleBarrier(context.zk, ROUNDS, { members: MEMBERS, holder: context.name });
+    const inside = await rounds.enter({ timeoutMs: patienceOf(context) });
+    context.note(`inside ${inside.path}`);
+    await context.sleep(context.rng.ms(0, 20));
+    await inside.leave({ timeoutMs: someTimeout(context) });
   },
-  check: (truth, notes) => {
-    const begun = beginnings(truth);
+  check: (committedHistory, notes) => {
+    const begun = beginnings(committedHistory);
     for (const promise of notes) {
       const [what, path = ""] = promise.split(" ");
       if (what !== "inside" || begun.has(path)) continue;
-      truth.report(violation("no barrier is passed early", `${path} is inside, and has not begun with others`, ROUNDS));
+      committedHistory.report(
+        violation(
+          "no barrier is passed early",
+          `${path} entered the barrier without being part of a complete group`,
+          ROUNDS,
+        ),
+      );
     }
   },
 };
 
-/** All who have ever begun; whenever some begin, enough of them must be there. */
-function beginnings(truth: Truth): Set<string> {
+/** Returns all members that were admitted, and checks that each admitted group was large enough. */
+function beginnings(committedHistory: Truth): Set<string> {
   const begun = new Set<string>();
   const waiting = new Set<string>();
-  for (const effect of truth.history.flatMap(({ effects }) => effects)) {
+  for (const effect of committedHistory.history.flatMap(({ effects }) => effects)) {
     const { kind, path } = effect;
     if (kind === "delete") waiting.delete(path);
     else if (kind === "create" && path.startsWith(`${ROUNDS}/`)) waiting.add(path);
@@ -74,7 +80,9 @@ function beginnings(truth: Truth): Set<string> {
       const all = [...waiting];
       const begins = all.slice(0, all.indexOf(`${ROUNDS}/${effect.data}`) + 1);
       if (begins.length < MEMBERS) {
-        truth.report(violation("no barrier is passed early", `${begins.length} of ${MEMBERS} begin`, ROUNDS));
+        committedHistory.report(
+          violation("no barrier is passed early", `only ${begins.length} of ${MEMBERS} members were admitted`, ROUNDS),
+        );
       }
       for (const each of begins) {
         begun.add(each);
@@ -89,26 +97,26 @@ const LATCH = "/play/latch";
 const COUNT = 10;
 
 export const countdownLatch: Play = {
-  play: async (player) => {
-    const latch = new CountdownLatch(player.zk, LATCH, { count: COUNT });
-    if (player.dice.chance(0.3)) {
-      await latch.countDown({ timeoutMs: someTimeout(player) });
+  play: async (context) => {
+    const latch = new CountdownLatch(context.zk, LATCH, { count: COUNT });
+    if (context.rng.chance(0.3)) {
+      await latch.countDown({ timeoutMs: someTimeout(context) });
       return;
     }
-    await latch.wait({ timeoutMs: patienceOf(player) });
-    player.note("open latch");
+    await latch.wait({ timeoutMs: patienceOf(context) });
+    context.note("open latch");
   },
-  check: (truth, notes) => {
-    const counted = truth.history.flatMap(({ effects }) =>
-      // An empty one is made and deleted in one transaction, to see that there was none.
+  check: (committedHistory, notes) => {
+    const counted = committedHistory.history.flatMap(({ effects }) =>
+      // Skip empty nodes: the recipe creates and deletes one in a single transaction to assert that the node is absent.
       effects.flatMap((effect) =>
         effect.path === LATCH && effect.kind !== "delete" && effect.data !== "" ? [Number(effect.data)] : [],
       ),
     );
     const isInSteps = counted.every((left, at) => left === Math.max(0, (counted[at - 1] ?? COUNT) - 1));
-    if (!isInSteps) truth.report(violation("no count is lost", counted.join(" "), LATCH));
+    if (!isInSteps) committedHistory.report(violation("no count is lost", counted.join(" "), LATCH));
     if (notes.has("open latch") && !counted.includes(0)) {
-      truth.report(violation("no barrier is passed early", `open after ${counted.join(" ")}`, LATCH));
+      committedHistory.report(violation("no barrier is passed early", `open after ${counted.join(" ")}`, LATCH));
     }
   },
 };

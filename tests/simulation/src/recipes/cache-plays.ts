@@ -1,4 +1,4 @@
-/** Caches: whatever they show was the tree at the zxid that they tell, with every node and its data. */
+/** Cache workload: the nodes and data in a cache must equal the tree at the zxid that the cache reports. */
 import { NodeExistsError, NoNodeError, text } from "@vivarium/client";
 import { zxidHex } from "@vivarium/core/protocol";
 import { TreeCache } from "@vivarium/recipes";
@@ -12,14 +12,14 @@ const VIEW = "cached ";
 const LONGEST_MS = 3000;
 
 /** One write, or two in one transaction. */
-async function write({ zk, dice }: Player): Promise<void> {
+async function write({ zk, rng }: Player): Promise<void> {
   const tx = zk.multi();
-  for (let left = dice.between(1, 2); left > 0; left--) {
-    const path = dice.pick(NODES);
-    dice.pick([
-      () => tx.create(path, `${dice.int(1000)}`),
+  for (let left = rng.between(1, 2); left > 0; left--) {
+    const path = rng.pick(NODES);
+    rng.pick([
+      () => tx.create(path, `${rng.int(1000)}`),
       () => tx.delete(path),
-      () => tx.setData(path, `${dice.int(1000)}`),
+      () => tx.setData(path, `${rng.int(1000)}`),
     ])();
   }
   try {
@@ -29,8 +29,8 @@ async function write({ zk, dice }: Player): Promise<void> {
   }
 }
 
-async function follow({ zk, dice, sleep, note }: Player): Promise<void> {
-  const cache = new TreeCache(zk, PATH, { codec: text, maxReads: dice.between(1, 3) });
+async function follow({ zk, rng, sleep, note }: Player): Promise<void> {
+  const cache = new TreeCache(zk, PATH, { codec: text, maxReads: rng.between(1, 3) });
   const tell = (): void => {
     const nodes = Array.from(cache.nodes(), ({ path, data }) => `${path}=${data}`);
     note(`${VIEW}${cache.zxid} ${nodes.sort().join(" ")}`);
@@ -39,7 +39,7 @@ async function follow({ zk, dice, sleep, note }: Player): Promise<void> {
   try {
     await cache.ready({ timeoutMs: LONGEST_MS });
     tell();
-    await Promise.race([sleep(dice.ms(0, LONGEST_MS)), cache.ended]);
+    await Promise.race([sleep(rng.ms(0, LONGEST_MS)), cache.ended]);
   } finally {
     void cache.close();
   }
@@ -54,16 +54,16 @@ function treeAt({ model }: Truth, zxid: number): string {
 }
 
 export const treeCache: Play = {
-  stage: [PATH],
-  play: (player) => (player.dice.chance(0.2) ? follow(player) : write(player)),
-  check: (truth, notes) => {
+  setupPaths: [PATH],
+  play: (context) => (context.rng.chance(0.2) ? follow(context) : write(context)),
+  check: (committedHistory, notes) => {
     for (const promise of notes) {
       if (!promise.startsWith(VIEW)) continue;
       const [zxid = "", ...nodes] = promise.slice(VIEW.length).split(" ");
-      const there = treeAt(truth, Number(zxid));
+      const there = treeAt(committedHistory, Number(zxid));
       if (there === nodes.join(" ")) continue;
-      const what = `at 0x${zxidHex(Number(zxid))} there is ${there}, and a cache showed ${nodes.join(" ")}`;
-      truth.report(violation("a cache is the tree at its zxid", what, PATH));
+      const what = `at 0x${zxidHex(Number(zxid))} the tree has ${there}, but a cache had ${nodes.join(" ")}`;
+      committedHistory.report(violation("a cache matches the tree at its zxid", what, PATH));
     }
   },
 };

@@ -1,4 +1,4 @@
-/** What processes say of themselves, and what they are told: nothing old comes back. */
+/** Service discovery and configuration workloads: an old value never replaces a newer one. */
 import { json } from "@vivarium/client";
 import { zxidHex } from "@vivarium/core/protocol";
 import { Configuration, ServiceDiscovery } from "@vivarium/recipes";
@@ -11,45 +11,46 @@ const SERVICES = "/play/services";
 const GONE = "gone ";
 
 export const discovery: Play = {
-  play: async (player) => {
-    const { zk, dice, name, note, sleep } = player;
-    const id = `${name}-${dice.int(2 ** 31)}`;
-    const options = { timeoutMs: someTimeout(player) };
+  play: async (context) => {
+    const { zk, rng, name, note, sleep } = context;
+    const id = `${name}-${rng.int(2 ** 31)}`;
+    const options = { timeoutMs: someTimeout(context) };
     const registration = await new ServiceDiscovery<number>(zk, SERVICES).register(
       { name: "api", id, payload: 0 },
       options,
     );
     try {
-      for (let payload = dice.between(0, 3); payload > 0; payload--) {
-        await sleep(dice.ms(0, 200));
+      for (let payload = rng.between(0, 3); payload > 0; payload--) {
+        await sleep(rng.ms(0, 200));
         await registration.update({ payload: (registration.instance.payload ?? 0) + 1 }, options);
       }
-      if (dice.chance(0.2)) {
-        // It comes back, once a second at most.
+      if (rng.chance(0.2)) {
+        // The registration recreates its node, at most once per second.
         await zk.delete(`${SERVICES}/api/${id}`);
-        await sleep(dice.ms(0, 1500));
+        await sleep(rng.ms(0, 1500));
       }
     } finally {
       await registration.close();
       if (zk.state === "connected") note(`${GONE}${SERVICES}/api/${id}`);
     }
   },
-  check: (truth, notes) => {
+  check: (committedHistory, notes) => {
     const last = new Map<string, number>();
-    for (const { zxid, effects } of truth.history) {
+    for (const { zxid, effects } of committedHistory.history) {
       for (const effect of effects) {
         if (!effect.path.startsWith(`${SERVICES}/api/`) || effect.kind === "delete") continue;
         const { payload } = JSON.parse(effect.data) as { payload: number };
         const before = last.get(effect.path) ?? 0;
-        const what = `0x${zxidHex(zxid)} says ${payload} of ${effect.path}, after ${before}`;
-        if (payload < before) truth.report(violation("nothing old is said again", what, effect.path));
+        const what = `0x${zxidHex(zxid)} writes ${payload} to ${effect.path}, after ${before}`;
+        if (payload < before)
+          committedHistory.report(violation("old data never replaces newer data", what, effect.path));
         last.set(effect.path, payload);
       }
     }
     for (const promise of notes) {
       const path = promise.slice(GONE.length);
-      if (!promise.startsWith(GONE) || !truth.model.nodes.has(path)) continue;
-      truth.report(violation("what was closed stays gone", `${path} is there again`, path));
+      if (!promise.startsWith(GONE) || !committedHistory.model.nodes.has(path)) continue;
+      committedHistory.report(violation("a closed node stays deleted", `${path} exists again`, path));
     }
   },
 };
@@ -59,19 +60,19 @@ const TOLD = "configured ";
 const MADE = "made ";
 const LONGEST_MS = 2000;
 
-async function follow({ zk, dice, sleep, note }: Player, config: Configuration<number>): Promise<void> {
+async function follow({ zk, rng, sleep, note }: Player, config: Configuration<number>): Promise<void> {
   const tell = (): void => note(`${TOLD}${config.zxid} ${config.value}`);
   config.onChange(tell);
   try {
     await config.ready({ timeoutMs: LONGEST_MS });
     tell();
-    if (zk.state === "connected") await sleep(dice.ms(0, LONGEST_MS));
+    if (zk.state === "connected") await sleep(rng.ms(0, LONGEST_MS));
   } finally {
     void config.close();
   }
 }
 
-/** With rollouts to all or to nobody everybody must have the same value. */
+/** The expected value at a zxid. Rollouts are to 0% or 100% of the clients, so all clients must have the same value. */
 function configuredAt({ model }: Truth, zxid: number): number {
   const dataOf = (path: string) => model.states(path).findLast(({ from }) => from <= zxid)?.node?.data;
   const [percent, value] = dataOf(`${CONFIG}/rollout`)?.split(" ") ?? [];
@@ -79,30 +80,33 @@ function configuredAt({ model }: Truth, zxid: number): number {
 }
 
 export const configuration: Play = {
-  play: async (player) => {
-    const { zk, dice, note } = player;
+  play: async (context) => {
+    const { zk, rng, note } = context;
     const config = new Configuration<number>(zk, CONFIG, { codec: json<number>(), initial: 0, unit: "any" });
-    if (dice.chance(0.4)) return follow(player, config);
-    const timeoutMs = someTimeout(player);
-    // No other is the same.
-    const value = 1 + dice.int(2 ** 31);
-    const percent = dice.pick([0, 100]);
-    const isForAll = dice.chance(0.5);
+    if (rng.chance(0.4)) return follow(context, config);
+    const timeoutMs = someTimeout(context);
+    // A unique value.
+    const value = 1 + rng.int(2 ** 31);
+    const percent = rng.pick([0, 100]);
+    const isForAll = rng.chance(0.5);
     await (isForAll ? config.set(value, { timeoutMs }) : config.rollOut(value, { percent, timeoutMs }));
     if (isForAll || percent === 100) note(`${MADE}${value}`);
   },
-  check: (truth, notes) => {
-    const ever = new Set(truth.history.map(({ zxid }) => configuredAt(truth, zxid)));
+  check: (committedHistory, notes) => {
+    const ever = new Set(committedHistory.history.map(({ zxid }) => configuredAt(committedHistory, zxid)));
     for (const promise of notes) {
       if (!promise.startsWith(MADE) || ever.has(Number(promise.slice(MADE.length)))) continue;
-      truth.report(violation("what was set counts", `${promise}, and nobody ever had it`, CONFIG));
+      committedHistory.report(
+        violation("a value that was set takes effect", `${promise}, but that value was never in effect`, CONFIG),
+      );
     }
     for (const promise of notes) {
       if (!promise.startsWith(TOLD)) continue;
       const [zxid = 0, value = 0] = promise.slice(TOLD.length).split(" ").map(Number);
-      const expected = configuredAt(truth, zxid);
-      const what = `at 0x${zxidHex(zxid)} it is ${expected}, and somebody was told ${value}`;
-      if (value !== expected) truth.report(violation("everybody has the value of the configuration", what, CONFIG));
+      const expected = configuredAt(committedHistory, zxid);
+      const what = `at 0x${zxidHex(zxid)} the value is ${expected}, but a client received ${value}`;
+      if (value !== expected)
+        committedHistory.report(violation("all clients see the current configuration", what, CONFIG));
     }
   },
 };

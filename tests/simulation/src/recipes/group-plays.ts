@@ -1,4 +1,4 @@
-/** Members come and go: what was closed never comes back, and no item has two who write for it. */
+/** Group membership workloads: a closed node is never recreated, and no item has two writers at once. */
 import { PersistentNode, SetPartitioner } from "@vivarium/recipes";
 import { violation } from "../checkers/violation.ts";
 import { checkHolders, someTimeout, writeAsHolder } from "./holders.ts";
@@ -9,25 +9,25 @@ const CLOSED = "closed ";
 const LONGEST_MS = 2000;
 
 export const persistentNode: Play = {
-  play: async (player) => {
-    const { zk, dice, name, note } = player;
-    const path = `${MEMBERS}/${name}-${dice.int(2 ** 31)}`;
+  play: async (context) => {
+    const { zk, rng, name, note } = context;
+    const path = `${MEMBERS}/${name}-${rng.int(2 ** 31)}`;
     const node = new PersistentNode(zk, path, "1");
     try {
-      await node.ready({ timeoutMs: someTimeout(player) });
-      if (dice.chance(0.5)) await node.set("2", { timeoutMs: someTimeout(player) });
-      if (dice.chance(0.3)) await zk.delete(path);
+      await node.ready({ timeoutMs: someTimeout(context) });
+      if (rng.chance(0.5)) await node.set("2", { timeoutMs: someTimeout(context) });
+      if (rng.chance(0.3)) await zk.delete(path);
     } finally {
       await node.close();
       if (zk.state === "connected") note(`${CLOSED}${path}`);
     }
   },
-  check: (truth, notes) => {
+  check: (committedHistory, notes) => {
     for (const promise of notes) {
       if (!promise.startsWith(CLOSED)) continue;
       const path = promise.slice(CLOSED.length);
-      if (!truth.model.nodes.has(path)) continue;
-      truth.report(violation("what was closed stays gone", `${path} is there again`, path));
+      if (!committedHistory.model.nodes.has(path)) continue;
+      committedHistory.report(violation("a closed node stays deleted", `${path} exists again`, path));
     }
   },
 };
@@ -36,17 +36,17 @@ const ITEMS = ["a", "b", "c"];
 const written = (item: string): string => `/play/written-${item}`;
 
 export const setPartitioner: Play = {
-  stage: ITEMS.map(written),
-  play: async (player) => {
-    const { zk, dice, sleep, name } = player;
-    const partitioner = new SetPartitioner(zk, "/play/partitioned", ITEMS, { name: `${name}-${dice.int(2 ** 31)}` });
+  setupPaths: ITEMS.map(written),
+  play: async (context) => {
+    const { zk, rng, sleep, name } = context;
+    const partitioner = new SetPartitioner(zk, "/play/partitioned", ITEMS, { name: `${name}-${rng.int(2 ** 31)}` });
     const controller = new AbortController();
-    const running = partitioner.run((item, lock) => writeAsHolder(lock, [written(item)], player), controller);
-    await Promise.race([running, sleep(dice.ms(0, LONGEST_MS))]);
+    const running = partitioner.run((item, lock) => writeAsHolder(lock, [written(item)], context), controller);
+    await Promise.race([running, sleep(rng.ms(0, LONGEST_MS))]);
     controller.abort();
     return running;
   },
-  check: (truth) => {
-    for (const item of ITEMS) checkHolders(truth, written(item));
+  check: (committedHistory) => {
+    for (const item of ITEMS) checkHolders(committedHistory, written(item));
   },
 };

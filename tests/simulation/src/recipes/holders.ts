@@ -1,6 +1,6 @@
 /**
- * What holders write through their guards, each its token and what it holds, and what the committed history must show of it:
- * a holder writes nothing any more once somebody has written who could not have got it before.
+ * Helpers for lock workloads. Each holder writes its fencing token and lock mode through its guard. The committed
+ * history must show no write by a holder after a write by a later, conflicting holder.
  */
 import type { ZooKeeper } from "@vivarium/client";
 import { zxidHex } from "@vivarium/core/protocol";
@@ -9,30 +9,30 @@ import type { Truth } from "../checkers/truth.ts";
 import { violation } from "../checkers/violation.ts";
 import type { Player } from "./play.ts";
 
-/** Writes a few times, so that another holder's write would lie between. */
+/** Writes several times, so that a concurrent holder's writes would interleave. */
 export async function writeAsHolder(
   handle: Pick<Handle, "guard" | "token">,
   paths: readonly string[],
-  { dice, sleep }: Player,
+  { rng, sleep }: Player,
   mark = "alone",
 ): Promise<void> {
-  for (let left = dice.between(1, 5); left > 0; left--) {
+  for (let left = rng.between(1, 5); left > 0; left--) {
     await handle.guard((tx) => {
       for (const path of paths) tx.setData(path, `${handle.token} ${mark}`);
       return tx;
     });
-    await sleep(dice.ms(0, 20));
+    await sleep(rng.ms(0, 20));
   }
 }
 
-/** Somebody loses patience with whoever is first. */
+/** Forcibly deletes the node of the first contender. */
 export async function evict(zk: ZooKeeper, [first]: readonly Contender[]): Promise<void> {
   if (first !== undefined) await zk.delete(first.path);
 }
 
-/** How long to wait for something: mostly not long enough, and now and then for as long as it takes. */
-export function someTimeout({ dice }: Player): number {
-  return dice.chance(0.3) ? Number.POSITIVE_INFINITY : dice.ms(0, dice.pick([5, 50, 2000]));
+/** Draws a timeout: usually short enough to expire, and sometimes infinite. */
+export function someTimeout({ rng }: Player): number {
+  return rng.chance(0.3) ? Number.POSITIVE_INFINITY : rng.ms(0, rng.pick([5, 50, 2000]));
 }
 
 interface Written {
@@ -41,8 +41,8 @@ interface Written {
   readonly at: string;
 }
 
-function writtenTo(truth: Truth, path: string): Written[] {
-  return truth.history.flatMap(({ zxid, effects }) =>
+function writtenTo(committedHistory: Truth, path: string): Written[] {
+  return committedHistory.history.flatMap(({ zxid, effects }) =>
     effects.flatMap((effect) => {
       if (effect.kind !== "setData" || effect.path !== path || effect.data === "") return [];
       const [token = "", mark = ""] = effect.data.split(" ");
@@ -51,30 +51,30 @@ function writtenTo(truth: Truth, path: string): Written[] {
   );
 }
 
-/** Nobody writes after one with a higher token, but for readers among themselves. */
-export function checkHolders(truth: Truth, path: string): void {
+/** Checks that no write follows one with a higher fencing token, unless both are by readers. */
+export function checkHolders(committedHistory: Truth, path: string): void {
   const highest = { alone: 0, reader: 0 };
-  for (const { token, mark, at } of writtenTo(truth, path)) {
+  for (const { token, mark, at } of writtenTo(committedHistory, path)) {
     const limit = mark === "reader" ? highest.alone : Math.max(highest.alone, highest.reader);
     if (token < limit) {
       const what = `${at} writes ${path} for the holder ${token}, after one for ${limit}`;
-      truth.report(violation("no two holders write", what, path));
+      committedHistory.report(violation("no two holders write", what, path));
     }
     const kind = mark === "reader" ? "reader" : "alone";
     highest[kind] = Math.max(highest[kind], token);
   }
 }
 
-/** At no time more than `limit` are between their first write and their last. */
-export function checkLimit(truth: Truth, path: string, limit: number): void {
-  const written = writtenTo(truth, path);
+/** Checks that at most `limit` holders are between their first and last write at any time. */
+export function checkLimit(committedHistory: Truth, path: string, limit: number): void {
+  const written = writtenTo(committedHistory, path);
   const last = new Map(written.map(({ token }, at) => [token, at]));
   const inside = new Set<number>();
   for (const [at, { token, at: zxid }] of written.entries()) {
     inside.add(token);
     if (inside.size > limit) {
       const what = `at ${zxid} there are ${inside.size} holders of ${limit} leases: ${[...inside].join(" ")}`;
-      truth.report(violation("no more holders than leases", what, path));
+      committedHistory.report(violation("no more holders than leases", what, path));
     }
     if (last.get(token) === at) inside.delete(token);
   }

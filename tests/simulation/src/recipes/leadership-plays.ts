@@ -1,4 +1,4 @@
-/** Leaders: whatever happens, no two of them write. */
+/** Leader election workloads: two leaders never write concurrently. */
 import { LeaderLatch, LeaderSelector } from "@vivarium/recipes";
 import { checkHolders, evict, someTimeout, writeAsHolder } from "./holders.ts";
 import type { Play } from "./play.ts";
@@ -7,35 +7,35 @@ const WRITTEN = "/play/leader-written";
 const LONGEST_MS = 2000;
 
 export const leaderSelector: Play = {
-  stage: [WRITTEN],
-  play: async (player) => {
-    const { zk, name, dice, sleep } = player;
+  setupPaths: [WRITTEN],
+  play: async (context) => {
+    const { zk, name, rng, sleep } = context;
     const selector = new LeaderSelector(zk, "/play/leader", { holder: name });
-    if (dice.chance(0.2)) return selector.requestHandOver();
+    if (rng.chance(0.2)) return selector.requestHandOver();
     const controller = new AbortController();
-    const running = selector.run((leadership) => writeAsHolder(leadership, [WRITTEN], player), controller);
-    await Promise.race([running, sleep(dice.ms(0, LONGEST_MS))]);
+    const running = selector.run((leadership) => writeAsHolder(leadership, [WRITTEN], context), controller);
+    await Promise.race([running, sleep(rng.ms(0, LONGEST_MS))]);
     controller.abort();
     return running;
   },
-  check: (truth) => checkHolders(truth, WRITTEN),
+  check: (committedHistory) => checkHolders(committedHistory, WRITTEN),
 };
 
 const LATCH_WRITTEN = "/play/latch-written";
 
 export const leaderLatch: Play = {
-  stage: [LATCH_WRITTEN],
-  play: async (player) => {
-    const { zk, name, sleep, dice } = player;
+  setupPaths: [LATCH_WRITTEN],
+  play: async (context) => {
+    const { zk, name, sleep, rng } = context;
     const latch = new LeaderLatch(zk, "/play/latch", { holder: name });
-    if (dice.chance(0.15)) return evict(zk, await latch.election.candidates());
+    if (rng.chance(0.15)) return evict(zk, await latch.election.candidates());
     try {
-      await writeAsHolder(await latch.waitForLeadership({ timeoutMs: someTimeout(player) }), [LATCH_WRITTEN], player);
-      // Whoever has lost it stands as a candidate again, in the background.
-      if (dice.chance(0.2)) await sleep(dice.ms(0, LONGEST_MS));
+      await writeAsHolder(await latch.waitForLeadership({ timeoutMs: someTimeout(context) }), [LATCH_WRITTEN], context);
+      // Leave time for a latch that has lost leadership to rejoin the election in the background.
+      if (rng.chance(0.2)) await sleep(rng.ms(0, LONGEST_MS));
     } finally {
       await latch.close();
     }
   },
-  check: (truth) => checkHolders(truth, LATCH_WRITTEN),
+  check: (committedHistory) => checkHolders(committedHistory, LATCH_WRITTEN),
 };

@@ -1,40 +1,40 @@
-/** Locks of all kinds: however sessions end, no two write who exclude each other. */
+/** Lock workloads: conflicting holders never write concurrently, however their sessions end. */
 import { MultiLock, Mutex, ReadWriteLock, Semaphore } from "@vivarium/recipes";
 import { checkHolders, checkLimit, evict, someTimeout, writeAsHolder } from "./holders.ts";
 import type { Play, Player } from "./play.ts";
 
-const optionsOf = ({ name, dice }: Player) => ({ holder: name, stopAt: dice.pick(["loss", "suspicion"] as const) });
+const optionsOf = ({ name, rng }: Player) => ({ holder: name, stopAt: rng.pick(["loss", "suspicion"] as const) });
 
 const MUTEX = "/play/mutex-written";
 
 export const mutex: Play = {
-  stage: [MUTEX],
-  play: async (player) => {
-    const { zk, dice } = player;
-    const mutex = new Mutex(zk, "/play/mutex", optionsOf(player));
-    if (dice.chance(0.15)) return evict(zk, await mutex.contenders());
-    const work = (lock: Parameters<typeof writeAsHolder>[0]) => writeAsHolder(lock, [MUTEX], player);
-    return mutex.run(work, { timeoutMs: someTimeout(player) });
+  setupPaths: [MUTEX],
+  play: async (context) => {
+    const { zk, rng } = context;
+    const mutex = new Mutex(zk, "/play/mutex", optionsOf(context));
+    if (rng.chance(0.15)) return evict(zk, await mutex.contenders());
+    const work = (lock: Parameters<typeof writeAsHolder>[0]) => writeAsHolder(lock, [MUTEX], context);
+    return mutex.run(work, { timeoutMs: someTimeout(context) });
   },
-  check: (truth) => checkHolders(truth, MUTEX),
+  check: (committedHistory) => checkHolders(committedHistory, MUTEX),
 };
 
 const TABLE = "/play/table-written";
 
 export const readWriteLock: Play = {
-  stage: [TABLE],
-  play: async (player) => {
-    const { zk, dice } = player;
-    const lock = new ReadWriteLock(zk, "/play/table", optionsOf(player));
-    const timeoutMs = someTimeout(player);
-    if (dice.chance(0.6)) return lock.read.run((held) => writeAsHolder(held, [TABLE], player, "reader"), { timeoutMs });
+  setupPaths: [TABLE],
+  play: async (context) => {
+    const { zk, rng } = context;
+    const lock = new ReadWriteLock(zk, "/play/table", optionsOf(context));
+    const timeoutMs = someTimeout(context);
+    if (rng.chance(0.6)) return lock.read.run((held) => writeAsHolder(held, [TABLE], context, "reader"), { timeoutMs });
     return lock.write.run(
       async (writer) => {
-        await writeAsHolder(writer, [TABLE], player);
-        if (dice.chance(0.5)) return;
+        await writeAsHolder(writer, [TABLE], context);
+        if (rng.chance(0.5)) return;
         const reader = await lock.downgrade(writer);
         try {
-          await writeAsHolder(reader, [TABLE], player, "reader");
+          await writeAsHolder(reader, [TABLE], context, "reader");
         } finally {
           await reader.release();
         }
@@ -42,36 +42,36 @@ export const readWriteLock: Play = {
       { timeoutMs },
     );
   },
-  check: (truth) => checkHolders(truth, TABLE),
+  check: (committedHistory) => checkHolders(committedHistory, TABLE),
 };
 
 const SHELVES = ["a", "b", "c"];
 const shelf = (name: string): string => `/play/shelf-${name}-written`;
 
 export const multiLock: Play = {
-  stage: SHELVES.map(shelf),
-  play: async (player) => {
-    const { zk, dice } = player;
-    const left = dice.pick(SHELVES);
+  setupPaths: SHELVES.map(shelf),
+  play: async (context) => {
+    const { zk, rng } = context;
+    const left = rng.pick(SHELVES);
     const names = SHELVES.filter((name) => name !== left);
-    if (dice.chance(0.5)) names.reverse();
+    if (rng.chance(0.5)) names.reverse();
     const lock = new MultiLock(
       zk,
       names.map((name) => `/play/shelf-${name}`),
-      optionsOf(player),
+      optionsOf(context),
     );
     return lock.run(
       async (all) => {
         for (const [at, name] of [...names].sort().entries()) {
           const token = all.handles[at]?.token ?? 0;
-          await writeAsHolder({ token, guard: (build) => all.guard(build) }, [shelf(name)], player);
+          await writeAsHolder({ token, guard: (build) => all.guard(build) }, [shelf(name)], context);
         }
       },
-      { timeoutMs: someTimeout(player) },
+      { timeoutMs: someTimeout(context) },
     );
   },
-  check: (truth) => {
-    for (const name of SHELVES) checkHolders(truth, shelf(name));
+  check: (committedHistory) => {
+    for (const name of SHELVES) checkHolders(committedHistory, shelf(name));
   },
 };
 
@@ -79,10 +79,10 @@ const POOL = "/play/pool-written";
 const LEASES = 2;
 
 export const semaphore: Play = {
-  stage: [POOL],
-  play: (player) => {
-    const pool = new Semaphore(player.zk, "/play/pool", { ...optionsOf(player), limit: LEASES });
-    return pool.run((lease) => writeAsHolder(lease, [POOL], player), { timeoutMs: someTimeout(player) });
+  setupPaths: [POOL],
+  play: (context) => {
+    const pool = new Semaphore(context.zk, "/play/pool", { ...optionsOf(context), limit: LEASES });
+    return pool.run((lease) => writeAsHolder(lease, [POOL], context), { timeoutMs: someTimeout(context) });
   },
-  check: (truth) => checkLimit(truth, POOL, LEASES),
+  check: (committedHistory) => checkLimit(committedHistory, POOL, LEASES),
 };

@@ -1,16 +1,19 @@
 /**
- * Recipes in whole worlds full of faults: as they are they keep every promise, and with one of their safeguards broken they
- * are found out. Each safeguard answers a bug that others had (Curator and kazoo mostly).
+ * Mutation tests of the recipes in full simulation runs. The unmodified recipes keep their guarantees, and removing one
+ * safeguard causes a violation. Most safeguards prevent a bug that Curator or kazoo had.
  */
 import { runSeed } from "../run-seed.ts";
 import type { Scenario } from "../scenarios/scenario.ts";
 import { story } from "../story.ts";
 import type { WorkloadChoice } from "../workload/workload.ts";
 
-/** Changes to the server give seeds another course, so a mutant is sought in more seeds than the correct code is run with. */
+/** Changes to the server alter the course of a seed, so mutants run with more seeds than the correct code. */
 const SEARCH_SEEDS = 400;
 
-/** A play that throws at the first violation in `count` seeds, or, for a mutant, at the first that is the sought one. */
+/**
+ * Returns a scenario that throws at the first violation in `count` seeds or, for a mutant, at the first expected
+ * violation.
+ */
 function playSeeds(workload: WorkloadChoice, count: number): Scenario["play"] {
   return async (_rules, sought) => {
     for (let seed = 1; seed <= (sought === undefined ? count : SEARCH_SEEDS); seed++) {
@@ -20,10 +23,10 @@ function playSeeds(workload: WorkloadChoice, count: number): Scenario["play"] {
   };
 }
 
-/** A node that nobody releases is found as such, or by those who wait for it in vain. */
-const LEFT_BEHIND = /recipes leave nothing behind|every client has its answers/;
+/** A leaked node is detected either directly or because other clients wait for it forever. */
+const LEFT_BEHIND = /recipes leave nothing behind|every client gets its replies/;
 
-/** Whoever has lost what it held writes on, as everybody's holders do who only lock. */
+/** Disables fencing: a holder that has lost its lock keeps writing. */
 const UNGUARDED = {
   file: "recipes/core/guarded.ts",
   from: "prefix.check(path)",
@@ -40,18 +43,18 @@ const UNGUARDED = {
 export const scenarios: readonly Scenario[] = [
   {
     about: ["CURATOR-79", "CURATOR-206", "kazoo#760"],
-    title: "locks keep their promises under faults",
+    title: "locks keep their guarantees under faults",
     play: playSeeds("recipes:mutex", 30),
     mutants: [
       {
-        broken: "nobody looks for a node whose create was not answered",
+        broken: "the client does not look for its node after losing the reply to a create",
         file: "recipes/core/line.ts",
         from: "const found = await this.#find(marker);",
         to: "const found = undefined;",
         fails: LEFT_BEHIND,
       },
       {
-        broken: "whoever is cancelled while the node is made forgets it",
+        broken: "an acquire that is canceled during the create leaks its node",
         file: "recipes/core/turn.ts",
         from: "joining.then(({ ownNode }) => queue.leave(ownNode.path))",
         to: "joining",
@@ -70,7 +73,7 @@ export const scenarios: readonly Scenario[] = [
     play: playSeeds("recipes:readWriteLock", 30),
     mutants: [
       {
-        broken: "a reader looks only at who is right ahead",
+        broken: "a reader checks only its immediate predecessor",
         file: "recipes/core/turn.ts",
         from: "|| !blocks(member)) continue;",
         to: ") continue;",
@@ -87,18 +90,18 @@ export const scenarios: readonly Scenario[] = [
   },
   {
     about: ["InterProcessMultiLock"],
-    title: "several locks are taken all or none under faults",
+    title: "a multi-lock acquires all locks or none under faults",
     play: playSeeds("recipes:multiLock", 30),
     mutants: [
       {
-        broken: "they are taken in the order of each caller",
+        broken: "locks are acquired in the caller's order",
         file: "recipes/locks/multi-lock.ts",
         from: "[...new Set(paths)].sort()",
         to: "[...new Set(paths)]",
-        fails: /every client has its answers/,
+        fails: /every client gets its replies/,
       },
       {
-        broken: "who does not get all keeps what he has",
+        broken: "a failed acquire keeps the locks that it already has",
         file: "recipes/locks/multi-lock.ts",
         from: "if (all === null) await",
         to: "if (all === undefined) await",
@@ -108,18 +111,18 @@ export const scenarios: readonly Scenario[] = [
   },
   {
     about: ["CURATOR-315", "CURATOR-335", "CURATOR-462", "CURATOR-595"],
-    title: "leases are never too many, and none is lost, under faults",
+    title: "a semaphore neither exceeds its limit nor leaks leases under faults",
     play: playSeeds("recipes:semaphore", 30),
     mutants: [
       {
-        broken: "who gives up waiting for a lease stays in line for it",
+        broken: "a waiter that gives up stays in the queue",
         file: "recipes/core/turn.ts",
         from: "void queue.leave(ownNode.path).catch(() => undefined);",
         to: "undefined;",
         fails: LEFT_BEHIND,
       },
       {
-        broken: "who asks for a lease does not count himself",
+        broken: "a waiter does not count its own lease",
         file: "recipes/locks/semaphore.ts",
         from: ".length < this.limit",
         to: ".length <= this.limit",
@@ -142,7 +145,7 @@ export const scenarios: readonly Scenario[] = [
     play: playSeeds("recipes:leaderLatch", 30),
     mutants: [
       {
-        broken: "one who has led goes on",
+        broken: "a former leader keeps writing",
         ...UNGUARDED,
         also: [
           ...UNGUARDED.also,
@@ -158,11 +161,11 @@ export const scenarios: readonly Scenario[] = [
   },
   {
     about: ["LeaderSelector"],
-    title: "whoever is told to stop leading is no candidate any more under faults",
+    title: "a stopped leader selector leaves the election under faults",
     play: playSeeds("recipes:leaderSelector", 30),
     mutants: [
       {
-        broken: "the work ends, and the candidacy does not",
+        broken: "the candidate node remains after the leader's task ends",
         file: "recipes/leadership/leader-selector.ts",
         from: "await leadership.release();",
         to: "",
@@ -172,11 +175,11 @@ export const scenarios: readonly Scenario[] = [
   },
   {
     about: ["DistributedAtomicValue", "kazoo-counter"],
-    title: "transactions are made exactly once under faults",
+    title: "transactions are applied exactly once under faults",
     play: playSeeds("recipes:transact", 30),
     mutants: [
       {
-        broken: "one without an answer is taken for one that was not made",
+        broken: "a transaction whose reply was lost is assumed to have failed",
         file: "recipes/core/journal.ts",
         from: "if (error.mayHaveHappened) return this.#determineOutcome(marker, error);",
         to: 'if (error.mayHaveHappened) return "markGone";',
@@ -186,60 +189,60 @@ export const scenarios: readonly Scenario[] = [
   },
   {
     about: ["CURATOR-164"],
-    title: "a node that is not kept any more stays gone under faults",
+    title: "a closed persistent node stays deleted under faults",
     play: playSeeds("recipes:persistentNode", 30),
     mutants: [
       {
-        broken: "it is deleted once, whatever the answer",
+        broken: "a failed delete is not retried",
         file: "recipes/groups/persistent-node.ts",
         from: "await this.#remove();",
         to: "await zk.delete(this.path).catch(() => undefined);",
-        fails: /recipes leave nothing behind|what was closed stays gone/,
+        fails: /recipes leave nothing behind|a closed node stays deleted/,
       },
     ],
   },
   {
     about: ["CURATOR-391", "ZOOKEEPER-4698", "CuratorCache"],
-    title: "a cache is the tree at its zxid under faults",
+    title: "a cache matches the tree at its zxid under faults",
     play: playSeeds("recipes:treeCache", 30),
     mutants: [
       {
-        broken: "nothing is read again after a gap",
+        broken: "the cache does not reload after a gap",
         file: "caches/mirror.ts",
         from: 'else if (event.type === "gap") this.#hasGap = true;',
         to: 'else if (event.type === "gap") return;',
-        fails: /a cache is the tree at its zxid/,
+        fails: /a cache matches the tree at its zxid/,
       },
       {
-        broken: "what is read late is taken for what was there at the event",
+        broken: "a late read is treated as the state at the time of the event",
         file: "caches/timeline.ts",
         from: "const step = exact ?? (isDeletedLater ? undefined : before);",
         to: "const step = before;",
-        fails: /a cache is the tree at its zxid/,
+        fails: /a cache matches the tree at its zxid/,
       },
     ],
   },
   {
     about: ["DistributedQueue", "kazoo#175", "kazoo#501"],
-    title: "queues lose nothing, and give nothing twice, under faults",
+    title: "queues neither lose nor duplicate items under faults",
     play: playSeeds("recipes:queue", 30),
     mutants: [
       {
-        broken: "an item is deleted before it is done",
+        broken: "an item is deleted before it is processed",
         file: "recipes/queues/entry-store.ts",
         from: "return new QueueItem(",
         to: "await persistIfThere(() => zk.delete(path, FOREVER)); return new QueueItem(",
-        fails: /nothing is lost by a queue/,
+        fails: /a queue loses no item/,
       },
       {
-        broken: "what was put without an answer is put again",
+        broken: "a put whose reply was lost is repeated",
         file: "recipes/core/journal.ts",
         from: "if (error.mayHaveHappened) return this.#determineOutcome(marker, error);",
         to: 'if (error.mayHaveHappened) return "markGone";',
-        fails: /nothing is (put|done) twice/,
+        fails: /no item is (enqueued|processed) twice/,
       },
       {
-        broken: "what was taken and not done stays taken",
+        broken: "a failed take keeps the item's lock",
         file: "recipes/queues/entry-store.ts",
         from: "if (item === null) await lock.release();",
         to: "",
@@ -249,18 +252,18 @@ export const scenarios: readonly Scenario[] = [
   },
   {
     about: ["curator#1290", "CURATOR-80"],
-    title: "nobody passes a barrier early under faults",
+    title: "no client passes a barrier early under faults",
     play: playSeeds("recipes:doubleBarrier", 30),
     mutants: [
       {
-        broken: "those who begin need not be there any more",
+        broken: "a group is admitted without checking that its members still exist",
         file: "recipes/barriers/double-barrier.ts",
         from: "tx.check(this.#queue.pathOf(member));",
         to: "void member;",
         fails: /no barrier is passed early/,
       },
       {
-        broken: "who gives up waiting stays inside",
+        broken: "a waiter that gives up stays registered",
         file: "recipes/barriers/double-barrier.ts",
         from: "queue.leave(ownNode.path).catch(() => undefined); throw error;",
         to: "throw error;",
@@ -270,7 +273,7 @@ export const scenarios: readonly Scenario[] = [
   },
   {
     about: ["ZooKeeper's recipe for two-phase commit"],
-    title: "sites commit together or not at all, and a tick has one job, under faults",
+    title: "two-phase commit is atomic, and a job runs once per tick, under faults",
     play: playSeeds("recipes:twoPhaseCommit,clusterJob", 20),
     mutants: [
       {
@@ -281,7 +284,7 @@ export const scenarios: readonly Scenario[] = [
         fails: /all commit or none/,
       },
       {
-        broken: "who comes second runs the job, too",
+        broken: "a second client also runs the job",
         file: "recipes/leadership/cluster-job.ts",
         from: "isClaimed = lastClaimed < tickMs",
         to: "isClaimed = lastClaimed <= tickMs",
@@ -291,11 +294,11 @@ export const scenarios: readonly Scenario[] = [
   },
   {
     about: ["kazoo#283", "kazoo#392"],
-    title: "no item of a set has two who write for it under faults",
+    title: "no item of a partitioned set has two writers under faults",
     play: playSeeds("recipes:setPartitioner", 30),
     mutants: [
       {
-        broken: "members trust what they see of each other, and each locks for itself",
+        broken: "members use separate locks for the same item",
         file: "recipes/groups/set-partitioner.ts",
         from: "encodeURIComponent(item)",
         to: "encodeURIComponent(this.name + item)",
@@ -305,35 +308,35 @@ export const scenarios: readonly Scenario[] = [
   },
   {
     about: ["CURATOR-181", "CURATOR-320"],
-    title: "services say nothing old again under faults",
+    title: "service registrations never revert to old data under faults",
     play: playSeeds("recipes:discovery", 30),
     mutants: [
       {
-        broken: "what is said later is written into the node, and forgotten with the session",
+        broken: "an update is written to the node but forgotten when the session expires",
         file: "recipes/groups/persistent-node.ts",
         from: "this.#data = data; this.#desiredRevision++;",
         to: "if (this.#token > 0) return void (await this.#zk.setData(this.path, data)); this.#desiredRevision++;",
-        fails: /nothing old is said again/,
+        fails: /old data never replaces newer data/,
       },
     ],
   },
   {
     about: ["a rollout and a value for all, in two nodes"],
-    title: "everybody has the value of the configuration under faults",
+    title: "all clients see the same configuration value under faults",
     play: playSeeds("recipes:configuration", 30),
     mutants: [
       {
-        broken: "a value for all leaves an older rollout standing",
+        broken: "setting a value for all clients leaves an older rollout in place",
         file: "recipes/configuration/configuration.ts",
         from: "tx.delete(rollout)",
         to: "void rollout",
-        fails: /what was set counts/,
+        fails: /a value that was set takes effect/,
       },
     ],
   },
   {
     about: ["CURATOR-688"],
-    title: "values change on when their versions have gone round to -1",
+    title: "values can still be updated when their version wraps around to -1",
     given: [
       {
         file: "tree/write-judge.ts",
@@ -349,7 +352,7 @@ export const scenarios: readonly Scenario[] = [
     play: playSeeds("recipes:atomicValue", 10),
     mutants: [
       {
-        broken: "-1 is a version like others",
+        broken: "-1 is treated as an ordinary version",
         file: "recipes/transactions/transact.ts",
         from: "?.version === -2",
         to: "?.version === -9",

@@ -1,33 +1,35 @@
-/**
- * A recipe under faults: what a client does with it, over and over, and what the committed history must show afterwards.
- * A new recipe is one more row of PLAYS in `plays.ts`.
- */
 import type { ZooKeeper } from "@vivarium/client";
 import type { Truth } from "../checkers/truth.ts";
 import type { Dice } from "../world/dice.ts";
 
-/** Who plays: one client, on the session that it has now. */
+/** The client that runs an exercise, with its current session. */
 export interface Player {
   readonly zk: ZooKeeper;
-  /** "c2"; also what to call oneself in nodes, because the host's name and process id are no part of the seed. */
+  /**
+   * For example "c2". Use it as the holder name in nodes, because the host name and process id are not deterministic.
+   */
   readonly name: string;
-  readonly dice: Dice;
-  /** By the client's own clock. */
+  readonly rng: Dice;
+  /** Sleeps on the client's clock. */
   readonly sleep: (ms: number) => Promise<void>;
-  /** Notes what a recipe has promised, for `check`: "put 17", say. */
+  /** Records a result that a recipe returned, such as "put 17", for `check` to verify. */
   readonly note: (promise: string) => void;
-  /** Something that no recipe may do was seen: it ends the run. */
+  /** Reports a violation, which ends the run. */
   readonly broken: (what: string) => void;
 }
 
+/**
+ * Tests one recipe under faults: an operation that clients repeat, and a check of the committed history afterwards. To
+ * add a recipe, add an entry to `EXERCISES` in `exercises.ts`.
+ */
 export interface Play {
-  /** Nodes that must be there before anybody plays, and stay. */
-  readonly stage?: readonly string[];
+  /** Nodes that are created before the exercise starts and are never deleted. */
+  readonly setupPaths?: readonly string[];
   /**
-   * One use of the recipe, within a bound of a few seconds. What a recipe may refuse with needs no catch; nothing of this
-   * use may be left when it is over, on whatever way.
+   * Uses the recipe once, for at most a few seconds. Request and recipe errors need not be caught. The function must
+   * release everything that it acquired, even when it fails.
    */
-  readonly play: (player: Player) => Promise<unknown>;
-  /** Looks at all that was ever committed, and at what was noted. */
-  readonly check: (truth: Truth, notes: ReadonlySet<string>) => void;
+  readonly play: (context: Player) => Promise<unknown>;
+  /** Checks the committed history against the recorded results. */
+  readonly check: (committedHistory: Truth, notes: ReadonlySet<string>) => void;
 }

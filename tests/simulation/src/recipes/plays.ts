@@ -1,4 +1,4 @@
-/** Every recipe that the simulator plays. */
+/** The exercise for each recipe, by name. */
 import { barrier, countdownLatch, doubleBarrier } from "./barrier-plays.ts";
 import { treeCache } from "./cache-plays.ts";
 import { changes } from "./changes-play.ts";

@@ -1,4 +1,4 @@
-/** Queues: whatever happens, each value that was put is done exactly once, or is still there. */
+/** Queue workloads: each value that was put is either processed exactly once or still in the queue. */
 import { text } from "@vivarium/client";
 import { zxidHex } from "@vivarium/core/protocol";
 import { Queue, ShardedQueue } from "@vivarium/recipes";
@@ -7,62 +7,68 @@ import type { Play, Player } from "./play.ts";
 
 interface Played {
   readonly path: string;
-  readonly make: (player: Player) => Pick<Queue<string>, "put" | "take">;
+  readonly make: (context: Player) => Pick<Queue<string>, "put" | "take">;
 }
 
-/** Who takes a value writes that into another node, in the transaction that takes it out. */
+/** A consumer writes each value to another node, in the same transaction that removes it from the queue. */
 function playOf({ path, make }: Played): Play {
   const done = `${path}-done`;
   return {
-    stage: [done],
-    play: async (player) => {
-      const { dice, name, note, sleep } = player;
-      const queue = make(player);
-      if (dice.chance(0.5)) {
+    setupPaths: [done],
+    play: async (context) => {
+      const { rng, name, note, sleep } = context;
+      const queue = make(context);
+      if (rng.chance(0.5)) {
         const put = async (): Promise<void> => {
-          const value = `${name}-${dice.int(2 ** 31)}`;
-          // Nobody may ever make room in a full one.
-          await queue.put(value, { timeoutMs: dice.ms(0, dice.pick([50, 5000])) });
+          const value = `${name}-${rng.int(2 ** 31)}`;
+          // Use a finite timeout, because a full queue may never drain.
+          await queue.put(value, { timeoutMs: rng.ms(0, rng.pick([50, 5000])) });
           note(`${path} ${value}`);
         };
-        await Promise.all(Array.from({ length: dice.between(1, 3) }, put));
+        await Promise.all(Array.from({ length: rng.between(1, 3) }, put));
         return;
       }
-      const item = await queue.take({ timeoutMs: dice.ms(0, dice.pick([50, 2000])) });
+      const item = await queue.take({ timeoutMs: rng.ms(0, rng.pick([50, 2000])) });
       try {
-        await sleep(dice.ms(0, 20));
-        if (dice.chance(0.2)) await item.requeue();
-        else if (dice.chance(0.8)) await item.done((tx) => tx.setData(done, item.value));
+        await sleep(rng.ms(0, 20));
+        if (rng.chance(0.2)) await item.requeue();
+        else if (rng.chance(0.8)) await item.done((tx) => tx.setData(done, item.value));
       } finally {
         await item.release();
       }
     },
-    check: (truth, notes) => {
+    check: (committedHistory, notes) => {
       const there = new Map<string, string>();
       const finished = new Set<string>();
-      for (const { zxid, effects } of truth.history) {
+      for (const { zxid, effects } of committedHistory.history) {
         for (const effect of effects) {
           const isEntry = effect.path.startsWith(`${path}/`) && /-\d{10}$/.test(effect.path);
-          // Locks have the names of their entries, and who made them inside.
+          // Skip lock nodes, which are named like their entries and contain the holder's name.
           if (effect.kind === "create" && isEntry && effect.owner === 0n && effect.data !== "") {
             there.set(effect.path, /c\d+-\d+/.exec(effect.data)?.[0] ?? effect.data);
           } else if (effect.kind === "delete") there.delete(effect.path);
           else if (effect.kind === "setData" && effect.path === done && effect.data !== "") {
-            const what = `0x${zxidHex(zxid)} does ${effect.data} again`;
-            if (finished.has(effect.data)) truth.report(violation("nothing is done twice", what, path));
+            const what = `0x${zxidHex(zxid)} processes ${effect.data} again`;
+            if (finished.has(effect.data)) committedHistory.report(violation("no item is processed twice", what, path));
             finished.add(effect.data);
           }
         }
       }
       const left = new Set(there.values());
-      if (left.size < there.size) truth.report(violation("nothing is put twice", [...there.values()].join(" "), path));
+      if (left.size < there.size)
+        committedHistory.report(violation("no item is enqueued twice", [...there.values()].join(" "), path));
       for (const promise of notes) {
         const [where, value = ""] = promise.split(" ");
         if (where !== path || left.has(value) || finished.has(value)) continue;
-        truth.report(violation("nothing is lost by a queue", `${value} is neither done nor there`, path));
+        committedHistory.report(
+          violation("a queue loses no item", `${value} was neither processed nor left in the queue`, path),
+        );
       }
       for (const value of left) {
-        if (finished.has(value)) truth.report(violation("nothing is put twice", `${value} is done, and there`, path));
+        if (finished.has(value))
+          committedHistory.report(
+            violation("no item is enqueued twice", `${value} was processed but is still in the queue`, path),
+          );
       }
     },
   };

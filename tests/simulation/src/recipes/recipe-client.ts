@@ -1,9 +1,3 @@
-/**
- * A client machine whose program uses recipes, one after the other:
- *
- *   a session ─► plays, up to three at a time ─► (expired) ─► the next session
- *                   └─ finish ─► the last one is over ─► finished
- */
 import { RequestError, ZooKeeper } from "@vivarium/client";
 import { RecipeError } from "@vivarium/recipes";
 import type { ClientPlace, WorkloadOptions, WorldClient } from "../workload/workload.ts";
@@ -12,7 +6,7 @@ import type { Play, Player } from "./play.ts";
 
 export interface RecipeClientOptions extends ClientPlace, WorkloadOptions {
   readonly plays: readonly Play[];
-  /** Told how a play ended. */
+  /** Called when an exercise ends. */
   readonly played: (wentWell: boolean) => void;
   readonly note: Player["note"];
   readonly broken: Player["broken"];
@@ -21,6 +15,10 @@ export interface RecipeClientOptions extends ClientPlace, WorkloadOptions {
 const OPEN_AGAIN_MS = 200;
 const SYNC_AGAIN_MS = 100;
 
+/**
+ * A client machine that runs recipe exercises, up to three at a time. It opens a new session when the current one
+ * expires. After `finish`, it completes the running exercises and stops.
+ */
 export class RecipeClient implements WorldClient {
   readonly machine: Machine;
   readonly #options: RecipeClientOptions;
@@ -33,21 +31,21 @@ export class RecipeClient implements WorldClient {
 
   constructor(options: RecipeClientOptions) {
     this.#options = options;
-    this.machine = new Machine(options.world, options);
+    this.machine = new Machine(options.sim, options);
   }
 
   get name(): string {
     return this.machine.name;
   }
 
-  /** 0n while there is none. */
+  /** 0n while there is no session. */
   get sessionId(): bigint {
     return this.#zk?.session.id ?? 0n;
   }
 
   start(): void {
     this.machine.boot();
-    this.#options.world.trace.add(this.name, "session", "the client starts");
+    this.#options.sim.trace.add(this.name, "session", "the client starts");
     this.#drive().catch((error) => this.#options.threw(error, this.name));
   }
 
@@ -75,12 +73,13 @@ export class RecipeClient implements WorldClient {
         await zk.connected();
         if (this.#isPreparing) await this.#prepare(zk);
         const { thinkMs } = this.#options.swarm;
-        const atOnce = this.#options.world.dice("workload").between(1, 3);
+        const atOnce = this.#options.sim.rng("workload").between(1, 3);
         await Promise.all(Array.from({ length: atOnce }, () => this.#playOn(zk, thinkMs)));
         if (this.#isFinishing) this.finished = await this.#lookAround(zk);
       } catch (error) {
         if (!isExpected(error)) throw error;
-        // A new one may be opened only when this one is over: otherwise its line would be ours, and nobody's.
+        // Close the session before opening another, or its nodes would stay in the wait queues with no client to delete
+        // them.
         await zk.close();
       }
       if (!this.finished) await this.#sleep(OPEN_AGAIN_MS);
@@ -88,20 +87,20 @@ export class RecipeClient implements WorldClient {
   }
 
   #open(): ZooKeeper {
-    const { world, connectString, swarm } = this.#options;
+    const { sim, connectString, swarm } = this.#options;
     const name = `${this.name}.${++this.#sessions}`;
     const zk = new ZooKeeper(connectString, {
       sessionTimeoutMs: swarm.sessionTimeoutMs,
       connectTimeoutMs: swarm.sessionTimeoutMs * 2,
       ...this.#options.detectors.ofClient(this.name),
       backoff: { maxMs: 2000 },
-      renewSession: world.dice("workload").chance(0.5),
+      renewSession: sim.rng("workload").chance(0.5),
       clock: this.machine.clock,
       network: this.machine.network,
-      random: world.stream("programs").fork(name),
+      random: sim.stream("programs").fork(name),
       onSessionEvent: (event) => {
         const id = "sessionId" in event ? ` 0x${event.sessionId.toString(16)}` : "";
-        world.trace.add(name, "session", `${event.type}${id}`);
+        sim.trace.add(name, "session", `${event.type}${id}`);
       },
     });
     this.#zk = zk;
@@ -109,31 +108,31 @@ export class RecipeClient implements WorldClient {
   }
 
   async #prepare(zk: ZooKeeper): Promise<void> {
-    for (const { stage = [] } of this.#options.plays) {
-      for (const path of stage) await zk.ensurePath(path);
+    for (const { setupPaths = [] } of this.#options.plays) {
+      for (const path of setupPaths) await zk.ensurePath(path);
     }
     this.prepared = true;
     this.#isPreparing = false;
   }
 
   async #playOn(zk: ZooKeeper, thinkMs: number): Promise<void> {
-    const { world, plays, played, note, broken } = this.#options;
-    const dice = world.dice("workload");
-    const player: Player = { zk, name: this.name, dice, sleep: (ms) => this.#sleep(ms), note, broken };
+    const { sim, plays, played, note, broken } = this.#options;
+    const rng = sim.rng("workload");
+    const context: Player = { zk, name: this.name, rng, sleep: (ms) => this.#sleep(ms), note, broken };
     while (!this.#isFinishing && !isOver(zk)) {
       try {
-        await dice.pick(plays).play(player);
+        await rng.pick(plays).play(context);
         played(true);
       } catch (error) {
         if (!isExpected(error)) throw error;
-        world.trace.add(this.name, "reply", `${(error as Error).message}`);
+        sim.trace.add(this.name, "reply", `${(error as Error).message}`);
         played(false);
       }
-      await this.#sleep(dice.waitMs(thinkMs));
+      await this.#sleep(rng.waitMs(thinkMs));
     }
   }
 
-  /** True once the servers have answered all that was asked before. */
+  /** Waits until the servers have replied to all earlier requests. Returns false if the session ends first. */
   async #lookAround(zk: ZooKeeper): Promise<boolean> {
     while (!isOver(zk)) {
       try {

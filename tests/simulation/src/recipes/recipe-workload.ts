@@ -1,4 +1,3 @@
-/** Clients that use recipes, and what must be true of each recipe and of all: nothing is left behind. */
 import { violation } from "../checkers/violation.ts";
 import type { ClientPlace, Workload, WorkloadChoice, WorkloadOptions, WorldClient } from "../workload/workload.ts";
 import type { Dice } from "../world/dice.ts";
@@ -7,16 +6,16 @@ import { PLAYS } from "./plays.ts";
 import { RecipeClient } from "./recipe-client.ts";
 
 const MOST_PLAYS = 3;
-/** Marks of transactions stay as long as their session. */
+/** Transaction markers in the journal remain until their session ends. */
 const JOURNAL = "/vivarium/journal/";
 
-/** The recipes that are asked for by name; undefined when the seed is to choose. */
+/** Returns the recipes that `choice` names, or undefined if the seed chooses them. */
 function namesIn(choice: WorkloadChoice): string[] | undefined {
   return choice.split(":")[1]?.split(",");
 }
 
-function drawNames(dice: Dice): string[] {
-  return Array.from({ length: dice.between(1, MOST_PLAYS) }, () => dice.pick(Object.keys(PLAYS)));
+function drawNames(rng: Dice): string[] {
+  return Array.from({ length: rng.between(1, MOST_PLAYS) }, () => rng.pick(Object.keys(PLAYS)));
 }
 
 export function isWorkload(text: string): text is WorkloadChoice {
@@ -24,9 +23,10 @@ export function isWorkload(text: string): text is WorkloadChoice {
   return text.startsWith("recipes:") && namesIn(text as WorkloadChoice)?.every((name) => name in PLAYS) === true;
 }
 
+/** A workload of clients that use recipes. It checks each recipe's guarantees, and that no recipe leaks nodes. */
 export class RecipeWorkload implements Workload {
   readonly #options: WorkloadOptions;
-  /** Only a few in each world, so that clients meet. */
+  /** Only a few per run, so that clients contend with each other. */
   readonly #plays: readonly Play[];
   readonly #clients: RecipeClient[] = [];
   readonly #notes = new Set<string>();
@@ -35,8 +35,8 @@ export class RecipeWorkload implements Workload {
 
   constructor(options: WorkloadOptions, choice: WorkloadChoice) {
     this.#options = options;
-    const chosen = new Set(namesIn(choice) ?? drawNames(options.world.dice("workload")));
-    options.world.trace.add("-", "seed", `recipes: ${[...chosen].join(" ")}`);
+    const chosen = new Set(namesIn(choice) ?? drawNames(options.sim.rng("workload")));
+    options.sim.trace.add("-", "seed", `recipes: ${[...chosen].join(" ")}`);
     this.#plays = [...chosen].map((name) => PLAYS[name] as Play);
   }
 
@@ -50,7 +50,8 @@ export class RecipeWorkload implements Workload {
         if (wentWell) this.#wentWell++;
       },
       note: (promise) => this.#notes.add(promise),
-      broken: (what) => this.#options.truth.report(violation("recipes keep their promise", what, place.name)),
+      broken: (what) =>
+        this.#options.committedHistory.report(violation("recipes keep their guarantees", what, place.name)),
     });
     this.#clients.push(client);
     return client;
@@ -58,9 +59,9 @@ export class RecipeWorkload implements Workload {
 
   expired(): void {}
 
-  /** What was cancelled is cleaned up behind the caller's back: for a while there may be something. */
+  /** Canceled operations clean up in the background, so nodes may remain for a short time. */
   leftovers(): string | null {
-    const { model } = this.#options.truth;
+    const { model } = this.#options.committedHistory;
     const left = this.#clients
       .flatMap(({ sessionId }) => model.ephemeralsOf(sessionId))
       .filter((path) => !path.startsWith(JOURNAL));
@@ -68,7 +69,7 @@ export class RecipeWorkload implements Workload {
   }
 
   judge(): void {
-    for (const { check } of this.#plays) check(this.#options.truth, this.#notes);
+    for (const { check } of this.#plays) check(this.#options.committedHistory, this.#notes);
   }
 
   counts(): { operations: number; acknowledged: number } {

@@ -1,4 +1,4 @@
-/** Section E: transactions in order, and what may go wrong around that. S3 leads at first. */
+/** Scenarios for transaction ordering in the broadcast phase. S3 is the first leader. */
 import assert from "node:assert/strict";
 import { OpCode, zxidCounter } from "@vivarium/core/protocol";
 import { check, create, exists, raw, setData, sync } from "@vivarium/test-support";
@@ -7,14 +7,14 @@ import { Stage } from "./stage.ts";
 
 const LAST_COUNTER = 40;
 
-/** An epoch has so few zxids. */
+/** Limits an epoch to a few zxids. */
 const shortEpochs: Edit = {
   file: "protocol/zxid.ts",
   from: "export const MAX_COUNTER = 0xffffffff;",
   to: `export const MAX_COUNTER = ${LAST_COUNTER};`,
 };
 
-/** A leader applies one transaction in a turn, and waits a while for the next turn. */
+/** Makes a leader apply one transaction per event-loop turn, with a delay between turns. */
 const slowToApply: readonly Edit[] = [
   {
     file: "requests/leader-path.ts",
@@ -34,23 +34,27 @@ export const scenarios: readonly Scenario[] = [
     title: "the zxids of an epoch are used up under pipelined writes",
     given: [shortEpochs],
     async play(rules) {
-      const stage = await Stage.open({ rules });
-      const [s1, s2, s3] = stage.three;
-      for (const server of [s1, s2, s3]) await stage.write(server, `/first-of-${server.name}`);
-      for (const server of [s1, s2, s3]) await stage.writeUnheard(server, ...names(`/${server.name}-`, 20));
-      await stage.until("a new epoch", () => stage.servers.some((server) => stage.said(server, "epoch=2") > 0), 5000);
-      await stage.serving();
-      await stage.write(s1, "/after");
-      const counters = stage.truth.history.map(({ zxid }) => zxidCounter(zxid));
+      const cluster = await Stage.open({ rules });
+      const [s1, s2, s3] = cluster.three;
+      for (const server of [s1, s2, s3]) await cluster.write(server, `/first-of-${server.name}`);
+      for (const server of [s1, s2, s3]) await cluster.writeUnheard(server, ...names(`/${server.name}-`, 20));
+      await cluster.until(
+        "a new epoch",
+        () => cluster.servers.some((server) => cluster.said(server, "epoch=2") > 0),
+        5000,
+      );
+      await cluster.serving();
+      await cluster.write(s1, "/after");
+      const counters = cluster.committedHistory.history.map(({ zxid }) => zxidCounter(zxid));
       assert.ok(
         counters.every((counter) => counter > 0 && counter <= LAST_COUNTER),
-        "every zxid is of its epoch",
+        "every zxid counter is within its epoch's range",
       );
-      await stage.agree();
+      await cluster.agree();
     },
     mutants: [
       {
-        broken: "the leader goes on counting",
+        broken: "the leader lets the zxid counter overflow",
         file: "zab/leader.ts",
         from: "if (zxidCounter(zxid) === MAX_COUNTER)",
         to: "if (false)",
@@ -60,13 +64,13 @@ export const scenarios: readonly Scenario[] = [
   },
   {
     about: ["ZOOKEEPER-1863", "ZOOKEEPER-2684", "ZOOKEEPER-4537"],
-    title: "one session reads and writes without waiting while others write",
+    title: "one session pipelines reads and writes while others write",
     async play(rules) {
-      const stage = await Stage.open({ rules });
-      const [s1, , s3] = stage.three;
-      await pipeline(stage, s1);
-      await pipeline(stage, s3);
-      await stage.agree();
+      const cluster = await Stage.open({ rules });
+      const [s1, , s3] = cluster.three;
+      await pipeline(cluster, s1);
+      await pipeline(cluster, s3);
+      await cluster.agree();
     },
     mutants: [
       {
@@ -74,28 +78,28 @@ export const scenarios: readonly Scenario[] = [
         file: "requests/request-dispatcher.ts",
         from: 'const isImmediate = route === "read" && type !== OpCode.sync && connection.intake.pending.length === 0;',
         to: 'const isImmediate = route === "read" && type !== OpCode.sync;',
-        fails: /in the order in which they were asked/,
+        fails: /replies arrive in request order/,
       },
       {
         broken: "writes do not wait for a sync before them",
         file: "requests/request-dispatcher.ts",
         from: "if (connection.intake.syncs > 0)",
         to: "if (false)",
-        fails: /in the order in which they were asked/,
+        fails: /replies arrive in request order/,
       },
     ],
   },
   {
     about: ["ZOOKEEPER-3472"],
-    title: "a check comes alone, outside of a multi",
+    title: "a check request arrives outside a multi",
     async play(rules) {
-      const stage = await Stage.open({ rules });
-      const [s1] = stage.three;
-      const client = await stage.rawSession(s1);
+      const cluster = await Stage.open({ rules });
+      const [s1] = cluster.three;
+      const client = await cluster.rawSession(s1);
       const xid = client.send(check("/"));
-      await stage.until("an answer", () => client.replyTo(xid) !== undefined || client.isClosed);
-      assert.notEqual(client.replyTo(xid)?.err, 0, "nobody is told what no quorum has agreed to");
-      await stage.agree();
+      await cluster.until("a reply", () => client.replyTo(xid) !== undefined || client.isClosed);
+      assert.notEqual(client.replyTo(xid)?.err, 0, "a check does not succeed without a quorum");
+      await cluster.agree();
     },
     mutants: [
       {
@@ -110,33 +114,33 @@ export const scenarios: readonly Scenario[] = [
             to: "const isEmpty = request.type === OpCode.ping || request.type === OpCode.check ||",
           },
         ],
-        fails: /nobody is told what no quorum has agreed to/,
+        fails: /a check does not succeed without a quorum/,
       },
     ],
   },
   {
     about: ["ZOOKEEPER-3598"],
-    title: "a leader's role ends while it still has much to apply",
+    title: "a leader steps down with many transactions still to apply",
     given: slowToApply,
     async play(rules) {
-      const stage = await Stage.open({ rules });
-      const [s1, s2, s3] = stage.three;
-      await stage.write(s3, "/before");
-      await stage.writeUnheard(s3, ...names("/n", 60));
-      const before = stage.truth.lastZxid;
-      await stage.until("it has begun to apply", () => stage.truth.lastZxid > before);
-      stage.reset(s1, s3);
-      stage.reset(s2, s3);
-      stage.isolate(s3);
-      await stage.givesUp(s3);
-      stage.heal();
-      await stage.serving(s1, s2, s3);
-      await stage.pass(500);
-      await stage.agree();
+      const cluster = await Stage.open({ rules });
+      const [s1, s2, s3] = cluster.three;
+      await cluster.write(s3, "/before");
+      await cluster.writeUnheard(s3, ...names("/n", 60));
+      const before = cluster.committedHistory.lastZxid;
+      await cluster.until("the leader starts applying", () => cluster.committedHistory.lastZxid > before);
+      cluster.reset(s1, s3);
+      cluster.reset(s2, s3);
+      cluster.isolate(s3);
+      await cluster.givesUp(s3);
+      cluster.heal();
+      await cluster.serving(s1, s2, s3);
+      await cluster.pass(500);
+      await cluster.agree();
     },
     mutants: [
       {
-        broken: "it goes on applying in the next role's time",
+        broken: "it keeps applying transactions in its next role",
         file: "requests/leader-path.ts",
         from: "this.#isStopped = true;",
         to: "",
@@ -146,25 +150,25 @@ export const scenarios: readonly Scenario[] = [
   },
   {
     about: ["duplicate-zxid-on-malformed-write"],
-    title: "creates that cannot be read come between others",
+    title: "malformed creates are interleaved with valid ones",
     async play(rules) {
-      const stage = await Stage.open({ rules });
-      const [s1] = stage.three;
-      const good = await stage.rawSession(s1);
-      const bad = await stage.rawSession(s1);
+      const cluster = await Stage.open({ rules });
+      const [s1] = cluster.three;
+      const good = await cluster.rawSession(s1);
+      const bad = await cluster.rawSession(s1);
       const xids: number[] = [];
       for (let round = 0; round < 10; round++) {
         xids.push(good.send(create(`/n${round}`)));
         bad.send(raw(OpCode.create, new Uint8Array(3)));
       }
-      await stage.until("all are answered", () => good.replies.length + bad.replies.length === 20);
+      await cluster.until("all are answered", () => good.replies.length + bad.replies.length === 20);
       assert.ok(xids.every((xid) => good.replyTo(xid)?.err === 0));
       assert.ok(bad.replies.every(({ err }) => err === MARSHALLINGERROR));
-      await stage.agree();
+      await cluster.agree();
     },
     mutants: [
       {
-        broken: "the refusal gets the zxid of the last transaction",
+        broken: "the error reuses the zxid of the last transaction",
         file: "tree/prepare.ts",
         from: "const header = { clientId, cxid, zxid: this.#nextZxid(), time: timeMs, type }; this.#records.refresh(); this.#draft.begin(header, 0);",
         to: "const header = { clientId, cxid, zxid: this.#tree.lastProcessedZxid, time: timeMs, type }; this.#records.refresh(); this.#draft.begin(header, 0);",
@@ -174,54 +178,54 @@ export const scenarios: readonly Scenario[] = [
   },
   {
     about: ["leader-sync-is-a-local-read"],
-    title: "a leader that stood still answers sync and read before it knows that another leads",
+    title: "a paused leader receives a sync and a read before it learns of its successor",
     async play(rules) {
-      const stage = await Stage.open({ rules });
-      const [s1, s2, s3] = stage.three;
-      await stage.write(s3, "/n", "old");
-      const { zk } = await stage.connect(s3);
+      const cluster = await Stage.open({ rules });
+      const [s1, s2, s3] = cluster.three;
+      await cluster.write(s3, "/n", "old");
+      const { zk } = await cluster.connect(s3);
       s3.machine.freeze();
       const synced = zk.sync("/n").then(() => zk.getData("/n"));
-      await stage.until("another leads", () => [s1, s2].some(({ role }) => role === "leader"));
-      await stage.serving(s1, s2);
-      await stage.write(s2, "/n", "new");
+      await cluster.until("another server leads", () => [s1, s2].some(({ role }) => role === "leader"));
+      await cluster.serving(s1, s2);
+      await cluster.write(s2, "/n", "new");
       s3.machine.thaw();
-      const data = await stage.answer(
+      const data = await cluster.answer(
         synced.then(
           ({ data }) => Buffer.from(data ?? []).toString(),
           () => "no answer",
         ),
       );
-      assert.notEqual(data, "old", "what is read after sync is fresh");
-      await stage.agree();
+      assert.notEqual(data, "old", "a read after sync is up to date");
+      await cluster.agree();
     },
-    mutants: [{ without: "syncAsksQuorum", fails: /what is read after sync is fresh/ }],
+    mutants: [{ without: "syncAsksQuorum", fails: /a read after sync is up to date/ }],
   },
   {
     about: ["ZOOKEEPER-710"],
-    title: "a session moves while a write of its old connection is under way",
+    title: "a session moves while a write on its old connection is in flight",
     async play(rules) {
-      const stage = await Stage.open({ rules });
-      const [s1, s2, s3] = stage.three;
-      const { zk } = await stage.connect(s2);
-      await stage.answer(zk.create("/n", "0"));
-      const old = await stage.rawSession(s1);
-      stage.cutOneWay(s1, s3);
+      const cluster = await Stage.open({ rules });
+      const [s1, s2, s3] = cluster.three;
+      const { zk } = await cluster.connect(s2);
+      await cluster.answer(zk.create("/n", "0"));
+      const old = await cluster.rawSession(s1);
+      cluster.cutOneWay(s1, s3);
       old.send(setData("/n", "old"));
-      await stage.pass(20);
-      const moved = await stage.rawSession(s2, old.session);
+      await cluster.pass(20);
+      const moved = await cluster.rawSession(s2, old.session);
       const xid = moved.send(setData("/n", "new"), 100);
-      await stage.until("the new write is done", () => moved.replyTo(xid) !== undefined);
-      stage.heal();
-      await stage.until("the old connection is closed", () => old.isClosed, 2000);
-      assert.equal(old.replies.length, 0, "the old write is answered nowhere");
-      assert.equal(await stage.read(s2, "/n"), "new");
-      assert.ok(!moved.isClosed, "the session lives on where it is");
-      await stage.agree();
+      await cluster.until("the new write is done", () => moved.replyTo(xid) !== undefined);
+      cluster.heal();
+      await cluster.until("the old connection is closed", () => old.isClosed, 2000);
+      assert.equal(old.replies.length, 0, "the old write gets no reply");
+      assert.equal(await cluster.read(s2, "/n"), "new");
+      assert.ok(!moved.isClosed, "the session stays connected");
+      await cluster.agree();
     },
     mutants: [
       {
-        broken: "whoever asks speaks for the session",
+        broken: "any server may submit requests for the session",
         file: "sessions/session-tracker.ts",
         from: "return session.owner === owner ? ErrorCode.OK : ErrorCode.SESSIONMOVED;",
         to: "return ErrorCode.OK;",
@@ -233,14 +237,14 @@ export const scenarios: readonly Scenario[] = [
     about: ["ZOOKEEPER-3240"],
     title: "a follower leaves its leader",
     async play(rules) {
-      // S1 is less patient than its leader.
-      const stage = await Stage.open({ rules, config: (id) => [`syncLimit=${id === 1 ? 2 : 10}`] });
-      const [s1, s2, s3] = stage.three;
-      stage.kill(s2);
-      stage.cutOneWay(s3, s1);
-      await stage.givesUp(s1);
-      await stage.until("the leader knows that it is alone", () => !s3.isServing, 450);
-      await stage.agree();
+      // S1 times out before its leader does.
+      const cluster = await Stage.open({ rules, config: (id) => [`syncLimit=${id === 1 ? 2 : 10}`] });
+      const [s1, s2, s3] = cluster.three;
+      cluster.kill(s2);
+      cluster.cutOneWay(s3, s1);
+      await cluster.givesUp(s1);
+      await cluster.until("the leader detects the loss of its quorum", () => !s3.isServing, 450);
+      await cluster.agree();
     },
     mutants: [
       {
@@ -248,27 +252,27 @@ export const scenarios: readonly Scenario[] = [
         file: "ensemble/learner-term.ts",
         from: 'this.#stream?.close("this server is starting a new election");',
         to: "",
-        fails: /the leader knows that it is alone: not within/,
+        fails: /the leader detects the loss of its quorum: not within/,
       },
     ],
   },
 ];
 
-/** Ten rounds of what must be answered in order, at a follower or at the leader, while another client writes. */
-async function pipeline(stage: Stage, server: Stage["leader"]): Promise<void> {
-  const client = await stage.rawSession(server);
+/** Pipelines ten rounds of requests on one session while another client writes, and checks the order of the replies. */
+async function pipeline(cluster: Stage, server: Stage["leader"]): Promise<void> {
+  const client = await cluster.rawSession(server);
   const xids: number[] = [];
   for (let round = 0; round < 10; round++) {
     const path = `/${server.name}-${round}`;
-    await stage.writeUnheard(stage.three[1], `${path}-other`);
+    await cluster.writeUnheard(cluster.three[1], `${path}-other`);
     xids.push(client.send(create(path)));
     xids.push(client.send(exists(path)));
     xids.push(client.send(sync("/")));
     xids.push(client.send(exists(path)));
   }
-  await stage.until("all are answered", () => client.replies.length >= xids.length || client.isClosed);
+  await cluster.until("all are answered", () => client.replies.length >= xids.length || client.isClosed);
   const answered = client.replies.map(({ xid }) => xid);
-  assert.deepEqual(answered, xids, "in the order in which they were asked");
+  assert.deepEqual(answered, xids, "replies arrive in request order");
   assert.ok(
     client.replies.every(({ err }) => err === 0),
     "each read sees the writes before it",

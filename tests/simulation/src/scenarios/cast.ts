@@ -1,4 +1,4 @@
-/** The servers of a play, and what stands in their zoo.cfg. */
+/** The servers of a scenario and their configuration. */
 import { Leaders } from "../checkers/leaders.ts";
 import type { Truth } from "../checkers/truth.ts";
 import { ServerNode } from "../ensemble/server-node.ts";
@@ -8,30 +8,30 @@ import type { Rules } from "./scenario.ts";
 
 export interface StageOptions {
   readonly rules: Rules;
-  /** Those that vote. Default 3. */
+  /** The number of voters. Default 3. */
   readonly servers?: number;
   /** Default 0. */
   readonly observers?: number;
   /** More lines for the zoo.cfg of a server. */
   readonly config?: (id: number) => readonly string[];
-  /** How a server's address is written in the zoo.cfg of another, or in its own. */
+  /** The host name of server `id` in the zoo.cfg of server `inConfigOf`. */
   readonly hostOf?: (id: number, inConfigOf: number) => string;
 }
 
-/** How long somebody needs to start a server again that has ended by itself. */
+/** How long the supervisor waits before it restarts a server that has exited. */
 const RESTART_MS = 1000;
 
-/** All of them are down. */
-export function castServers(world: World, truth: Truth, options: StageOptions): ServerNode[] {
+/** Creates the servers without starting them. */
+export function castServers(sim: World, committedHistory: Truth, options: StageOptions): ServerNode[] {
   const { rules, servers = 3, observers = 0, config = () => [], hostOf = serverAddress } = options;
-  const leaders = new Leaders(truth.report);
+  const leaders = new Leaders(committedHistory.report);
   const ids = Array.from({ length: servers + observers }, (_, index) => index + 1);
   const isObserver = (id: number): boolean => id > servers;
   return ids.map(
     (id) =>
       new ServerNode({
-        world,
-        truth,
+        sim,
+        committedHistory,
         leaders,
         id,
         address: serverAddress(id),

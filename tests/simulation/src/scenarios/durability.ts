@@ -1,4 +1,4 @@
-/** Section A: what is acknowledged, and which epoch is spoken of, before the disk has it. S3 leads at first. */
+/** Scenarios in which a transaction or an epoch could be acknowledged before it is durable. S3 is the first leader. */
 import assert from "node:assert/strict";
 import { QuorumPacketType, zxidCounter } from "@vivarium/core/protocol";
 import type { Scenario } from "./scenario.ts";
@@ -9,148 +9,149 @@ const LOG = /log\./;
 export const scenarios: readonly Scenario[] = [
   {
     about: ["ZOOKEEPER-4643", "ZOOKEEPER-4785"],
-    title: "a follower loses its power between the epoch of its sync and the transactions",
+    title: "a follower loses power between storing the epoch and the transactions of its sync",
     async play(rules) {
-      const stage = await Stage.open({ rules });
-      const [s1, s2, s3] = stage.three;
-      await stage.write(s3, "/before");
-      stage.kill(s1);
-      await stage.write(s3, "/committed");
-      stage.kill(s2);
-      await stage.givesUp(s3);
-      stage.disks.crashWhenStored(s1, /currentEpoch/);
-      stage.disks.slow(s1, 300, LOG);
-      stage.start(s1);
-      await stage.until("it dies", () => s1.isDown);
-      stage.disks.slow(s1, 0);
-      stage.kill(s3);
-      stage.start(s1, s2);
-      await stage.serving(s1, s2);
-      await stage.write(s2, "/after");
-      await stage.agree();
+      const cluster = await Stage.open({ rules });
+      const [s1, s2, s3] = cluster.three;
+      await cluster.write(s3, "/before");
+      cluster.kill(s1);
+      await cluster.write(s3, "/committed");
+      cluster.kill(s2);
+      await cluster.givesUp(s3);
+      cluster.disks.crashWhenStored(s1, /currentEpoch/);
+      cluster.disks.slow(s1, 300, LOG);
+      cluster.start(s1);
+      await cluster.until("the server crashes", () => s1.isDown);
+      cluster.disks.slow(s1, 0);
+      cluster.kill(s3);
+      cluster.start(s1, s2);
+      await cluster.serving(s1, s2);
+      await cluster.write(s2, "/after");
+      await cluster.agree();
     },
-    mutants: [{ without: "epochAfterData", fails: /what is committed survives/ }],
+    mutants: [{ without: "epochAfterData", fails: /committed transactions survive/ }],
   },
   {
     about: ["ZOOKEEPER-3911", "ZOOKEEPER-2678", "ZOOKEEPER-3023", "ZOOKEEPER-4646"],
-    title: "a follower loses its power when its leader has begun to serve what that logged alone",
+    title: "a follower loses power after its leader starts serving a transaction that only the leader had logged",
     async play(rules) {
-      const stage = await Stage.open({ rules });
-      const [s1, s2, s3] = stage.three;
-      await stage.write(s3, "/before");
-      await stage.logAlone(s3, "/logged-alone");
-      await stage.givesUp(s3);
-      stage.kill(s1, s2);
-      stage.heal();
-      stage.disks.slow(s1, 500, LOG);
-      stage.start(s1);
-      await stage.serving(s3);
-      assert.equal(await stage.read(s3, "/logged-alone"), "");
-      stage.powerOff(s1, s3);
-      stage.start(s1, s2);
-      await stage.serving(s1, s2);
-      assert.equal(await stage.read(s2, "/logged-alone"), "", "what a client has read survives");
-      await stage.agree();
+      const cluster = await Stage.open({ rules });
+      const [s1, s2, s3] = cluster.three;
+      await cluster.write(s3, "/before");
+      await cluster.logAlone(s3, "/logged-alone");
+      await cluster.givesUp(s3);
+      cluster.kill(s1, s2);
+      cluster.heal();
+      cluster.disks.slow(s1, 500, LOG);
+      cluster.start(s1);
+      await cluster.serving(s3);
+      assert.equal(await cluster.read(s3, "/logged-alone"), "");
+      cluster.powerOff(s1, s3);
+      cluster.start(s1, s2);
+      await cluster.serving(s1, s2);
+      assert.equal(await cluster.read(s2, "/logged-alone"), "", "what a client has read survives");
+      await cluster.agree();
     },
-    mutants: [{ without: "newLeaderAckAfterFlush", fails: /what is committed survives/ }],
+    mutants: [{ without: "newLeaderAckAfterFlush", fails: /committed transactions survive/ }],
   },
   {
     about: ["ZOOKEEPER-4646"],
-    title: "a follower loses its power before a proposal is on its disk",
+    title: "a follower loses power before a proposal is on its disk",
     async play(rules) {
-      const stage = await Stage.open({ rules });
-      const [s1, s2, s3] = stage.three;
-      stage.kill(s2);
-      stage.disks.slow(s1, 300, LOG);
-      await stage.write(s3, "/acknowledged");
-      stage.powerOff(s1, s3);
-      stage.start(s1, s2);
-      await stage.serving(s1, s2);
-      await stage.agree();
+      const cluster = await Stage.open({ rules });
+      const [s1, s2, s3] = cluster.three;
+      cluster.kill(s2);
+      cluster.disks.slow(s1, 300, LOG);
+      await cluster.write(s3, "/acknowledged");
+      cluster.powerOff(s1, s3);
+      cluster.start(s1, s2);
+      await cluster.serving(s1, s2);
+      await cluster.agree();
     },
-    mutants: [{ without: "ackAfterFlush", fails: /what is committed survives/ }],
+    mutants: [{ without: "ackAfterFlush", fails: /committed transactions survive/ }],
   },
   {
     about: ["ZOOKEEPER-4685"],
-    title: "a proposal is under way while a follower joins, and needs its acknowledgement",
+    title: "a proposal in flight needs the acknowledgement of a follower that is joining",
     async play(rules) {
-      const stage = await Stage.open({ rules });
-      const [s1, s2, s3] = stage.three;
-      stage.kill(s1);
-      await stage.write(s3, "/before");
-      stage.cutOneWay(s2, s3);
-      const before = stage.truth.lastZxid;
-      await stage.writeUnheard(s3, "/under-way");
-      stage.start(s1);
-      await stage.until("the proposal is committed", () => stage.truth.lastZxid > before, 600);
-      await stage.agree();
+      const cluster = await Stage.open({ rules });
+      const [s1, s2, s3] = cluster.three;
+      cluster.kill(s1);
+      await cluster.write(s3, "/before");
+      cluster.cutOneWay(s2, s3);
+      const before = cluster.committedHistory.lastZxid;
+      await cluster.writeUnheard(s3, "/under-way");
+      cluster.start(s1);
+      await cluster.until("the proposal is committed", () => cluster.committedHistory.lastZxid > before, 600);
+      await cluster.agree();
     },
     mutants: [{ without: "noAckBeforeNewLeader", fails: /the proposal is committed: not within/ }],
   },
   {
     about: ["ZOOKEEPER-4394"],
-    title: "a proposal of before NEWLEADER is committed between NEWLEADER and UPTODATE",
+    title: "a proposal sent before NEWLEADER is committed between NEWLEADER and UPTODATE",
     async play(rules) {
-      const stage = await Stage.open({ rules });
-      const [s1, s2, s3] = stage.three;
-      stage.kill(s1);
-      await stage.write(s3, "/before");
+      const cluster = await Stage.open({ rules });
+      const [s1, s2, s3] = cluster.three;
+      cluster.kill(s1);
+      await cluster.write(s3, "/before");
       const isAckOfProposal = ({ type, zxid }: { type: number; zxid: number }): boolean =>
         type === QuorumPacketType.ACK && zxidCounter(zxid) > 0;
-      const proposal = stage.holdingBefore(s2, s3, isAckOfProposal);
-      await stage.writeUnheard(s3, "/under-way");
-      await stage.until("only the leader's own acknowledgement is there", () => proposal() !== null);
-      stage.start(s1);
-      await stage.holdBefore(s1, s3, ({ type }) => type === QuorumPacketType.ACK);
-      stage.world.network.heal(s2.machine, s3.machine);
-      await stage.pass(20);
-      stage.heal();
-      await stage.serving(s1);
-      assert.equal(stage.said(s1, "looking for a leader again"), 0, "the sync succeeds at the first try");
-      await stage.agree();
+      const proposal = cluster.holdingBefore(s2, s3, isAckOfProposal);
+      await cluster.writeUnheard(s3, "/under-way");
+      await cluster.until("only the leader has acknowledged the proposal", () => proposal() !== null);
+      cluster.start(s1);
+      await cluster.holdBefore(s1, s3, ({ type }) => type === QuorumPacketType.ACK);
+      cluster.sim.network.heal(s2.machine, s3.machine);
+      await cluster.pass(20);
+      cluster.heal();
+      await cluster.serving(s1);
+      assert.equal(cluster.said(s1, "looking for a leader again"), 0, "the sync succeeds at the first try");
+      await cluster.agree();
     },
     mutants: [{ without: "keepUncommittedAtNewLeader", fails: /the sync succeeds at the first try/ }],
   },
   {
     about: ["ZOOKEEPER-4925"],
-    title: "who got transactions by a sync brings another up to date with them",
+    title: "a server that received transactions in a sync later sends them to another server",
     async play(rules) {
-      const stage = await Stage.open({ rules, servers: 5 });
-      const [s1, s2, s3, s4, s5] = stage.servers as [Server, Server, Server, Server, Server];
-      await stage.write(s5, "/before");
-      stage.kill(s1);
-      await stage.writeMany(s5, "/first", 5);
-      stage.kill(s4);
-      await stage.writeMany(s5, "/second", 5);
-      stage.start(s4);
-      await stage.serving(s4);
-      // S4 goes on by live proposals, so that its memory has the ends but for the rule not the middle.
-      await stage.writeMany(s5, "/third", 5);
-      stage.kill(s5);
-      await stage.serving(s2, s3, s4);
-      assert.equal(stage.leader, s4);
-      stage.start(s1);
-      await stage.serving(s1);
-      await stage.agree();
+      const cluster = await Stage.open({ rules, servers: 5 });
+      const [s1, s2, s3, s4, s5] = cluster.servers as [Server, Server, Server, Server, Server];
+      await cluster.write(s5, "/before");
+      cluster.kill(s1);
+      await cluster.writeMany(s5, "/first", 5);
+      cluster.kill(s4);
+      await cluster.writeMany(s5, "/second", 5);
+      cluster.start(s4);
+      await cluster.serving(s4);
+      // S4 now receives live proposals. Without the rule, its committed log would have a gap where the synced
+      // transactions belong.
+      await cluster.writeMany(s5, "/third", 5);
+      cluster.kill(s5);
+      await cluster.serving(s2, s3, s4);
+      assert.equal(cluster.leader, s4);
+      cluster.start(s1);
+      await cluster.serving(s1);
+      await cluster.agree();
     },
     mutants: [{ without: "syncJoinsCommittedLog", fails: /committed prefixes agree|serve: not within/ }],
   },
   {
     about: ["ZOOKEEPER-1653", "ZOOKEEPER-2354", "ZOOKEEPER-4269"],
-    title: "a follower loses its power between the transactions of a new epoch and that epoch",
+    title: "a follower loses power between storing a new epoch's transactions and the epoch itself",
     async play(rules) {
-      const stage = await Stage.open({ rules });
-      const [s1, , s3] = stage.three;
-      stage.kill(s1);
-      stage.kill(s3);
-      stage.start(s3);
-      await stage.serving(s3);
-      await stage.write(s3, "/of-epoch-2");
-      stage.disks.crashAt(s1, "before", (operation, path) => operation === "rename" && /currentEpoch/.test(path));
-      stage.start(s1);
-      await stage.until("it dies", () => s1.isDown);
-      stage.start(s1);
-      await stage.agree();
+      const cluster = await Stage.open({ rules });
+      const [s1, , s3] = cluster.three;
+      cluster.kill(s1);
+      cluster.kill(s3);
+      cluster.start(s3);
+      await cluster.serving(s3);
+      await cluster.write(s3, "/of-epoch-2");
+      cluster.disks.crashAt(s1, "before", (operation, path) => operation === "rename" && /currentEpoch/.test(path));
+      cluster.start(s1);
+      await cluster.until("the server crashes", () => s1.isDown);
+      cluster.start(s1);
+      await cluster.agree();
     },
     mutants: [
       {
@@ -164,25 +165,25 @@ export const scenarios: readonly Scenario[] = [
   },
   {
     about: ["ZOOKEEPER-1282", "ZOOKEEPER-1291"],
-    title: "a follower loses its power before the epoch in which it acknowledges is on its disk",
+    title: "a follower loses power before the epoch that it acknowledges is on its disk",
     async play(rules) {
-      const stage = await Stage.open({ rules });
-      const [s1, s2, s3] = stage.three;
-      await stage.write(s3, "/before");
-      stage.kill(s1, s2, s3);
-      stage.start(s2, s3);
-      await stage.serving(s2, s3);
-      await stage.write(s3, "/of-both");
-      stage.cutOneWay(s3, s2);
-      stage.disks.slow(s1, 500, /currentEpoch/);
-      stage.start(s1);
-      await stage.write(s3, "/of-epoch-2");
-      stage.powerOff(s1, s3);
-      await stage.givesUp(s2);
-      stage.heal();
-      stage.start(s1);
-      await stage.serving(s1, s2);
-      await stage.agree();
+      const cluster = await Stage.open({ rules });
+      const [s1, s2, s3] = cluster.three;
+      await cluster.write(s3, "/before");
+      cluster.kill(s1, s2, s3);
+      cluster.start(s2, s3);
+      await cluster.serving(s2, s3);
+      await cluster.write(s3, "/of-both");
+      cluster.cutOneWay(s3, s2);
+      cluster.disks.slow(s1, 500, /currentEpoch/);
+      cluster.start(s1);
+      await cluster.write(s3, "/of-epoch-2");
+      cluster.powerOff(s1, s3);
+      await cluster.givesUp(s2);
+      cluster.heal();
+      cluster.start(s1);
+      await cluster.serving(s1, s2);
+      await cluster.agree();
     },
     mutants: [
       {
@@ -197,22 +198,22 @@ export const scenarios: readonly Scenario[] = [
   },
   {
     about: ["ZOOKEEPER-2845"],
-    title: "a leader that logged alone goes on in the same process under another",
+    title: "a former leader with an uncommitted transaction rejoins without restarting",
     async play(rules) {
-      const stage = await Stage.open({ rules });
-      const [, , s3] = stage.three;
-      await stage.write(s3, "/before");
-      await stage.logAlone(s3, "/alone");
-      await stage.givesUp(s3);
-      await stage.goOnWithout(s3);
-      await stage.serving(s3);
-      assert.equal(await stage.read(s3, "/alone"), null);
-      assert.deepEqual(await stage.disks.filesWith(s3, "/alone"), []);
-      stage.kill(s3);
-      stage.start(s3);
-      await stage.serving(s3);
-      assert.equal(await stage.read(s3, "/alone"), null);
-      await stage.agree();
+      const cluster = await Stage.open({ rules });
+      const [, , s3] = cluster.three;
+      await cluster.write(s3, "/before");
+      await cluster.logAlone(s3, "/alone");
+      await cluster.givesUp(s3);
+      await cluster.goOnWithout(s3);
+      await cluster.serving(s3);
+      assert.equal(await cluster.read(s3, "/alone"), null);
+      assert.deepEqual(await cluster.disks.filesWith(s3, "/alone"), []);
+      cluster.kill(s3);
+      cluster.start(s3);
+      await cluster.serving(s3);
+      assert.equal(await cluster.read(s3, "/alone"), null);
+      await cluster.agree();
     },
     mutants: [
       {
@@ -228,27 +229,27 @@ export const scenarios: readonly Scenario[] = [
     about: ["ZOOKEEPER-4882", "ZOOKEEPER-4712", "ZOOKEEPER-4541"],
     title: "a sync of a follower's log hangs and then fails, once",
     async play(rules) {
-      const stage = await Stage.open({ rules });
-      const [s1, , s3] = stage.three;
-      await stage.write(s3, "/before");
-      stage.disks.slow(s1, 300, LOG);
-      await stage.writeMany(s3, "/meanwhile", 10);
+      const cluster = await Stage.open({ rules });
+      const [s1, , s3] = cluster.three;
+      await cluster.write(s3, "/before");
+      cluster.disks.slow(s1, 300, LOG);
+      await cluster.writeMany(s3, "/meanwhile", 10);
       let failures = 1;
-      stage.disks.fail(s1, (operation, path) => {
+      cluster.disks.fail(s1, (operation, path) => {
         return operation === "datasync" && LOG.test(path) && failures-- > 0 ? "EIO" : null;
       });
-      await stage.pass(1000);
-      stage.disks.slow(s1, 0);
-      await stage.serving();
-      assert.equal(await stage.read(s1, "/meanwhile9"), "");
-      await stage.writeMany(s3, "/after", 10);
-      stage.kill(s1);
-      stage.start(s1);
-      await stage.agree();
+      await cluster.pass(1000);
+      cluster.disks.slow(s1, 0);
+      await cluster.serving();
+      assert.equal(await cluster.read(s1, "/meanwhile9"), "");
+      await cluster.writeMany(s3, "/after", 10);
+      cluster.kill(s1);
+      cluster.start(s1);
+      await cluster.agree();
     },
     mutants: [
       {
-        broken: "a group that could not be written is forgotten",
+        broken: "a batch that could not be written is ignored",
         file: "storage/txn-log-writer.ts",
         from: "if (this.#failed) return; this.#failed = true; this.#waiting.length = 0;",
         to: "return;",
@@ -258,25 +259,25 @@ export const scenarios: readonly Scenario[] = [
   },
   {
     about: ["ZOOKEEPER-2247"],
-    title: "a leader's log cannot be written: another leads",
+    title: "another server takes over when the leader cannot write its log",
     async play(rules) {
-      const stage = await Stage.open({ rules });
-      const [s1, s2, s3] = stage.three;
-      await stage.write(s2, "/before");
-      await stage.write(s3, "/before-too");
-      stage.disks.fail(s3, (operation, path) => (operation === "write" && LOG.test(path) ? "ENOSPC" : null));
-      await stage.writeUnheard(s3, "/refused");
-      await stage.until("another leads", () => [s1, s2].some(({ role }) => role === "leader"), 10_000);
-      await stage.write(s2, "/after");
-      await stage.agree();
+      const cluster = await Stage.open({ rules });
+      const [s1, s2, s3] = cluster.three;
+      await cluster.write(s2, "/before");
+      await cluster.write(s3, "/before-too");
+      cluster.disks.fail(s3, (operation, path) => (operation === "write" && LOG.test(path) ? "ENOSPC" : null));
+      await cluster.writeUnheard(s3, "/refused");
+      await cluster.until("another server leads", () => [s1, s2].some(({ role }) => role === "leader"), 10_000);
+      await cluster.write(s2, "/after");
+      await cluster.agree();
     },
     mutants: [
       {
-        broken: "the server lives on without its log",
+        broken: "the server keeps running without its log",
         file: "service/database.ts",
         from: 'onFatal: (error) => options.onFatal("the transaction log cannot be written", error)',
         to: "onFatal: () => {}",
-        fails: /another leads: not within/,
+        fails: /another server leads: not within/,
       },
     ],
   },
@@ -284,23 +285,23 @@ export const scenarios: readonly Scenario[] = [
     about: ["ZOOKEEPER-3701"],
     title: "a log cannot be truncated",
     async play(rules) {
-      const stage = await Stage.open({ rules });
-      const [s1, s2, s3] = stage.three;
-      await stage.write(s3, "/before");
-      await stage.logAlone(s3, "/alone");
-      await stage.givesUp(s3);
-      await stage.serving(s1, s2);
-      await stage.write(s2, "/of-epoch-2");
-      stage.disks.fail(s3, (operation) => (operation === "truncate" ? "ENOSPC" : null));
-      stage.heal();
-      await stage.pass(5000);
-      assert.ok(!s3.isServing, "what it could not cut off it does not serve");
-      await stage.agree();
-      assert.equal(await stage.read(s3, "/alone"), null);
+      const cluster = await Stage.open({ rules });
+      const [s1, s2, s3] = cluster.three;
+      await cluster.write(s3, "/before");
+      await cluster.logAlone(s3, "/alone");
+      await cluster.givesUp(s3);
+      await cluster.serving(s1, s2);
+      await cluster.write(s2, "/of-epoch-2");
+      cluster.disks.fail(s3, (operation) => (operation === "truncate" ? "ENOSPC" : null));
+      cluster.heal();
+      await cluster.pass(5000);
+      assert.ok(!s3.isServing, "a server that could not truncate its log does not serve");
+      await cluster.agree();
+      assert.equal(await cluster.read(s3, "/alone"), null);
     },
     mutants: [
       {
-        broken: "the failure is not heard",
+        broken: "the failure is ignored",
         file: "storage/truncation.ts",
         from: 'throw storageErrorFrom(error, directories.logs, "truncating the log");',
         to: "",

@@ -1,4 +1,4 @@
-/** Sections A and B, as far as they are about the files of one server. */
+/** Durability and recovery scenarios that involve only the files of one server. */
 import assert from "node:assert/strict";
 import { makeZxid } from "@vivarium/core/protocol";
 import { LoneStorage } from "./lone-storage.ts";
@@ -7,7 +7,7 @@ import type { Scenario } from "./scenario.ts";
 export const scenarios: readonly Scenario[] = [
   {
     about: ["ZOOKEEPER-2307"],
-    title: "an epoch that cannot be written is not believed",
+    title: "an epoch that cannot be written does not take effect",
     async play() {
       const lone = new LoneStorage();
       await lone.open();
@@ -16,7 +16,7 @@ export const scenarios: readonly Scenario[] = [
       lone.disk.fault = (operation) => (operation === "rename" ? "EIO" : null);
       await assert.rejects(lone.wait(epochs.setAcceptedEpoch(2)), /EIO/);
       await assert.rejects(lone.wait(epochs.setCurrentEpoch(2)), /EIO/);
-      assert.deepEqual([epochs.acceptedEpoch, epochs.currentEpoch], [0, 0], "memory says what the disk says");
+      assert.deepEqual([epochs.acceptedEpoch, epochs.currentEpoch], [0, 0], "the epochs in memory match the disk");
     },
     mutants: [
       {
@@ -24,13 +24,13 @@ export const scenarios: readonly Scenario[] = [
         file: "storage/epoch-files.ts",
         from: 'this.#acceptedEpoch = await this.#write("acceptedEpoch", epoch);',
         to: 'this.#acceptedEpoch = epoch; await this.#write("acceptedEpoch", epoch);',
-        fails: /memory says what the disk says/,
+        fails: /the epochs in memory match the disk/,
       },
     ],
   },
   {
     about: ["ZOOKEEPER-1653"],
-    title: "Apache's server stopped before currentEpoch.tmp got its name",
+    title: "an Apache server stopped before renaming currentEpoch.tmp",
     async play() {
       const lone = new LoneStorage();
       await lone.open();
@@ -50,7 +50,7 @@ export const scenarios: readonly Scenario[] = [
     },
     mutants: [
       {
-        broken: "the unfinished file is not looked at",
+        broken: "the temporary file is ignored",
         file: "storage/epoch-files.ts",
         from: "if (unfinished?.trimEnd() === String(lastEpoch))",
         to: "if (false)",
@@ -60,7 +60,7 @@ export const scenarios: readonly Scenario[] = [
   },
   {
     about: ["truncate-to-missing-zxid"],
-    title: "a log is cut to a zxid that it does not have",
+    title: "a log is truncated to a zxid that it does not contain",
     async play() {
       const lone = new LoneStorage();
       await lone.open();
@@ -72,7 +72,7 @@ export const scenarios: readonly Scenario[] = [
     },
     mutants: [
       {
-        broken: "the first record that is not before it is kept",
+        broken: "the first record after that zxid is kept",
         file: "storage/truncation.ts",
         from: "const isKept = found <= zxid;",
         to: "const isKept = last < zxid;",
@@ -82,7 +82,7 @@ export const scenarios: readonly Scenario[] = [
   },
   {
     about: ["ZOOKEEPER-2325", "ZOOKEEPER-3056", "ZOOKEEPER-3644"],
-    title: "the snapshots are gone and the log is not",
+    title: "the snapshots are missing but the log exists",
     async play() {
       const lone = new LoneStorage();
       await lone.open();
@@ -91,7 +91,7 @@ export const scenarios: readonly Scenario[] = [
       await lone.close();
       await lone.remove("snapshot.2");
       await assert.rejects(lone.open(), /there is a log, but no snapshot/);
-      // A server of before 3.5 never had one: its operator says so, and nothing of the log is left out.
+      // A server older than 3.5 may have no snapshot. With trustEmptySnapshot, the entire log is replayed.
       lone.disk.kill();
       await lone.open({ trustEmptySnapshot: true });
       assert.ok(lone.has(1) && lone.has(2), "the log is replayed");
@@ -115,7 +115,7 @@ export const scenarios: readonly Scenario[] = [
   },
   {
     about: ["ZOOKEEPER-3231"],
-    title: "the newest snapshots are not whole when old files are purged",
+    title: "the newest snapshots are incomplete when old files are purged",
     async play() {
       const lone = new LoneStorage();
       await lone.open();
@@ -128,11 +128,11 @@ export const scenarios: readonly Scenario[] = [
       await lone.wait(lone.storage.purge());
       await lone.close();
       await lone.open();
-      for (let zxid = 1; zxid <= 6; zxid++) assert.ok(lone.has(zxid), `transaction ${zxid} is there`);
+      for (let zxid = 1; zxid <= 6; zxid++) assert.ok(lone.has(zxid), `transaction ${zxid} is recovered`);
     },
     mutants: [
       {
-        broken: "they count",
+        broken: "incomplete snapshots count toward the retained ones",
         file: "storage/purge.ts",
         from: "retained.length < snapRetainCount && (await isUsable(disk, snapshot))",
         to: "retained.length < snapRetainCount",
@@ -142,7 +142,7 @@ export const scenarios: readonly Scenario[] = [
   },
   {
     about: ["ZOOKEEPER-2332", "ZOOKEEPER-1621"],
-    title: "a log file was made and nothing was written to it",
+    title: "a log file was created but never written",
     async play() {
       const lone = new LoneStorage();
       await lone.open();
@@ -166,7 +166,7 @@ export const scenarios: readonly Scenario[] = [
         fails: /the file is empty/,
       },
       {
-        broken: "such a file is passed over wherever it is",
+        broken: "an empty file is skipped even in the middle of the log",
         file: "storage/txn-log-reader.ts",
         from: "this.#checkSuccession(zxid, path, offset);",
         to: "this.#tails = [];",
@@ -176,7 +176,7 @@ export const scenarios: readonly Scenario[] = [
   },
   {
     about: ["failed-snapshot-candidate"],
-    title: "the newest snapshot turns out to be bad when most of it is read",
+    title: "corruption is found near the end of the newest snapshot",
     async play() {
       const lone = new LoneStorage();
       await lone.open();
@@ -192,7 +192,7 @@ export const scenarios: readonly Scenario[] = [
     },
     mutants: [
       {
-        broken: "what it has left behind is gone on with",
+        broken: "the partially loaded state is reused",
         file: "storage/snapshot-reader.ts",
         from: "const sink = createSink(file.zxid);",
         to: "const sink = (options.theOne ??= createSink(file.zxid));",
@@ -202,7 +202,7 @@ export const scenarios: readonly Scenario[] = [
   },
   {
     about: ["digest-off-lastProcessedZxid-on"],
-    title: "a snapshot without a digest that says which zxid it ends with",
+    title: "a snapshot has a last processed zxid but no digest",
     async play() {
       const lone = new LoneStorage();
       await lone.open({ serializeLastProcessedZxid: true });
@@ -214,7 +214,7 @@ export const scenarios: readonly Scenario[] = [
     },
     mutants: [
       {
-        broken: "what comes first behind the nodes is taken for the digest",
+        broken: "the first section after the nodes is always parsed as the digest",
         file: "storage/snapshot-parser.ts",
         from: "if (reader.remaining > ZXID_SECTION_BYTES) this.#digestSection();",
         to: "if (reader.remaining > 0) this.#digestSection();",

@@ -1,4 +1,7 @@
-/** A disk is full when a follower wants to write: it ends or waits, and never serves what it could not keep. */
+/**
+ * Scenarios in which a follower's disk is full. The follower must exit or wait, and never serve data that it could not
+ * store.
+ */
 import type { DiskOperation } from "@vivarium/core/runtime";
 import type { ServerNode } from "../ensemble/server-node.ts";
 import type { Edit, Scenario } from "./scenario.ts";
@@ -8,9 +11,9 @@ import { Stage } from "./stage.ts";
 interface Point {
   readonly operation: DiskOperation;
   readonly file: RegExp;
-  /** What makes the server want to write there. */
-  readonly provoke: (stage: Stage, victim: ServerNode) => Promise<void>;
-  /** How the failure would not be heard, and what comes of that. */
+  /** Makes the server attempt the write. */
+  readonly provoke: (cluster: Stage, victim: ServerNode) => Promise<void>;
+  /** A mutation that ignores the failure, and the error that it must cause. */
   readonly deaf: Edit & { readonly fails: RegExp };
 }
 
@@ -20,35 +23,35 @@ const LOG_GOES_ON = {
   to: "return;",
 };
 
-const restart = async (stage: Stage, victim: ServerNode): Promise<void> => {
-  stage.kill(victim);
-  await stage.write(stage.leader, "/while-it-was-away");
-  stage.start(victim);
+const restart = async (cluster: Stage, victim: ServerNode): Promise<void> => {
+  cluster.kill(victim);
+  await cluster.write(cluster.leader, "/while-it-was-away");
+  cluster.start(victim);
 };
 
 const POINTS: Readonly<Record<string, Point>> = {
   "at an append to the log": {
     operation: "write",
     file: /log\./,
-    provoke: (stage) => stage.writeMany(stage.leader, "/append", 5),
+    provoke: (cluster) => cluster.writeMany(cluster.leader, "/append", 5),
     deaf: { ...LOG_GOES_ON, fails: /transactions 0x[0-9a-f]+ to 0x[0-9a-f]+ are missing/ },
   },
   "when space is reserved for the log": {
     operation: "truncate",
     file: /log\./,
-    provoke: async (stage) => {
-      await stage.write(stage.leader, "/large", "x".repeat(10_000));
-      await stage.write(stage.leader, "/next");
+    provoke: async (cluster) => {
+      await cluster.write(cluster.leader, "/large", "x".repeat(10_000));
+      await cluster.write(cluster.leader, "/next");
     },
     deaf: { ...LOG_GOES_ON, fails: /transactions 0x[0-9a-f]+ to 0x[0-9a-f]+ are missing/ },
   },
   "at the leader's snapshot": {
     operation: "write",
     file: /snapshot\.[1-9]/,
-    provoke: async (stage, victim) => {
-      stage.kill(victim);
-      await stage.disks.wipe(victim);
-      stage.start(victim);
+    provoke: async (cluster, victim) => {
+      cluster.kill(victim);
+      await cluster.disks.wipe(victim);
+      cluster.start(victim);
     },
     deaf: {
       file: "storage/snapshot-writer.ts",
@@ -60,12 +63,12 @@ const POINTS: Readonly<Record<string, Point>> = {
   "at the file of an epoch": {
     operation: "write",
     file: /Epoch/,
-    provoke: async (stage, victim) => {
-      const { leader } = stage;
-      stage.kill(leader);
-      await stage.until("another leads", () => stage.servers.some(({ role }) => role === "leader"));
-      stage.start(leader);
-      await restart(stage, victim);
+    provoke: async (cluster, victim) => {
+      const { leader } = cluster;
+      cluster.kill(leader);
+      await cluster.until("another server leads", () => cluster.servers.some(({ role }) => role === "leader"));
+      cluster.start(leader);
+      await restart(cluster, victim);
     },
     deaf: {
       file: "storage/atomic-file.ts",
@@ -82,21 +85,21 @@ export const scenarios: readonly Scenario[] = Object.entries(POINTS).map(
     title: `the disk of a follower is full ${where}`,
     given: [shortMemory],
     async play(rules) {
-      const stage = await Stage.open({ rules, servers: 5, config: () => ["preAllocSize=4", NOT_FROM_DISK] });
-      const [victim] = stage.three;
-      await stage.writeMany(stage.leader, "/before", 5);
+      const cluster = await Stage.open({ rules, servers: 5, config: () => ["preAllocSize=4", NOT_FROM_DISK] });
+      const [victim] = cluster.three;
+      await cluster.writeMany(cluster.leader, "/before", 5);
       let failures = 0;
-      stage.disks.fail(victim, (what, path) =>
+      cluster.disks.fail(victim, (what, path) =>
         what === operation && file.test(path) && ++failures > 0 ? "ENOSPC" : null,
       );
-      await provoke(stage, victim);
-      await stage.until("it wants to write there", () => failures > 0, 5000);
-      await stage.pass(1500);
-      stage.disks.fail(victim, null);
-      await stage.serving(...stage.servers);
-      await stage.writeMany(stage.leader, "/after", 3);
-      await stage.agree();
+      await provoke(cluster, victim);
+      await cluster.until("the follower attempts the write", () => failures > 0, 5000);
+      await cluster.pass(1500);
+      cluster.disks.fail(victim, null);
+      await cluster.serving(...cluster.servers);
+      await cluster.writeMany(cluster.leader, "/after", 3);
+      await cluster.agree();
     },
-    mutants: [{ broken: "the failure is not heard", ...deaf }],
+    mutants: [{ broken: "the failure is ignored", ...deaf }],
   }),
 );

@@ -1,11 +1,3 @@
-/**
- * A tree, the transactions that it has applied, and a snapshot that is written in the midst of them, a node at a time.
- *
- *   write … begin ─► take("/p") ─► write … ─► reload: the rest of the nodes, a new tree from them, all transactions since
- *
- * Our own walk leaves out every node that is younger than itself. Apache's does, and we start
- * from its snapshots: `take` writes a node when the play says so.
- */
 import assert from "node:assert/strict";
 import { Reader, Writer } from "@vivarium/core/jute";
 import {
@@ -23,6 +15,15 @@ const OPTIONS = { extendedTypes: true, emulate353Ttl: false, digest: true };
 
 export type CreateType = typeof OpCode.create | typeof OpCode.createContainer | typeof OpCode.createTTL;
 
+/**
+ * A tree, its transactions, and a snapshot that is written node by node while the tree changes.
+ *
+ * Call `begin`, interleave writes with `take`, then call `reload` to finish the snapshot, load it and replay the later
+ * transactions.
+ *
+ * Vivarium's snapshots omit nodes created after the snapshot started. Apache's may include them, and Vivarium must load
+ * those too, so `take` lets a scenario write any node at any point.
+ */
 export class FuzzySnapshot {
   readonly tree = new DataTree(OPTIONS);
   readonly #txns: { zxid: number; sessionId: bigint; body: TxnBody }[] = [];
@@ -41,7 +42,7 @@ export class FuzzySnapshot {
     this.write(this.creation(path, { acl, type, ephemeral: owner !== 0n }), owner === 0n ? 1n : owner);
   }
 
-  /** As the leader makes it: it says how many creates the parent has seen with this one. */
+  /** Builds a create transaction as the leader does, including the parent's new cversion. */
   creation(
     path: string,
     { acl = OPEN_ACL_UNSAFE as ACL[], type = OpCode.create as CreateType, ephemeral = false } = {},
@@ -61,7 +62,7 @@ export class FuzzySnapshot {
     this.#source = this.tree.snapshotSource();
   }
 
-  /** The walk comes to this node now. */
+  /** Writes the node's current state to the snapshot. */
   take(path: string): void {
     const source = this.tree.snapshotSource();
     const nodes = new Writer();
@@ -96,7 +97,7 @@ export class FuzzySnapshot {
     return tree;
   }
 
-  /** The reloaded tree is the one that has lived on, each Stat, ACL and session included. */
+  /** Asserts that the reloaded tree equals the live tree, including every Stat, ACL and session. */
   mustReload(): DataTree {
     const reloaded = this.reload();
     assert.deepEqual(contentOf(reloaded), contentOf(this.tree), "the same tree after a restart");

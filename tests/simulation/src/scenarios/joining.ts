@@ -1,4 +1,4 @@
-/** Section B: what a learner is sent to have its leader's history, and what it cuts off. S3 leads at first. */
+/** Scenarios for learner sync: what the leader sends and what the learner truncates. S3 is the first leader. */
 import assert from "node:assert/strict";
 import { CreateMode } from "@vivarium/client";
 import { QuorumPacketType } from "@vivarium/core/protocol";
@@ -12,21 +12,21 @@ const SYNC_DECISION = "zab/sync-decision.ts";
 export const scenarios: readonly Scenario[] = [
   {
     about: ["ZOOKEEPER-1154", "ZOOKEEPER-1156", "testEarlyLeaderAbandonment"],
-    title: "who logged alone joins late, with the highest zxid of its epoch",
+    title: "a former leader with uncommitted transactions joins late, with the highest zxid of its epoch",
     async play(rules) {
-      const stage = await Stage.open({ rules });
-      const [, , s3] = stage.three;
-      await stage.writeMany(s3, "/before", 3);
-      await stage.logAlone(s3, "/alone1", "/alone2", "/alone3");
-      await stage.pass(50);
-      stage.kill(s3);
-      await stage.goOnWithout(s3);
-      stage.start(s3);
-      await stage.serving(s3);
-      assert.equal(stage.said(s3, "this server's log then ends at"), 0, "the cut is exact");
-      assert.equal(await stage.read(s3, "/alone1"), null);
-      assert.deepEqual(await stage.disks.filesWith(s3, "/alone"), []);
-      await stage.agree();
+      const cluster = await Stage.open({ rules });
+      const [, , s3] = cluster.three;
+      await cluster.writeMany(s3, "/before", 3);
+      await cluster.logAlone(s3, "/alone1", "/alone2", "/alone3");
+      await cluster.pass(50);
+      cluster.kill(s3);
+      await cluster.goOnWithout(s3);
+      cluster.start(s3);
+      await cluster.serving(s3);
+      assert.equal(cluster.said(s3, "this server's log then ends at"), 0, "the truncation is exact");
+      assert.equal(await cluster.read(s3, "/alone1"), null);
+      assert.deepEqual(await cluster.disks.filesWith(s3, "/alone"), []);
+      await cluster.agree();
     },
     mutants: [
       {
@@ -37,32 +37,32 @@ export const scenarios: readonly Scenario[] = [
         fails: /committed prefixes agree|the tree differs/,
       },
       {
-        broken: "one transaction too many is cut off",
+        broken: "one transaction too many is truncated",
         file: "storage/truncation.ts",
         from: "const isKept = found <= zxid;",
         to: "const isKept = found < zxid;",
-        fails: /the cut is exact/,
+        fails: /the truncation is exact/,
       },
     ],
   },
   {
     about: ["ZOOKEEPER-1489"],
-    title: "a process goes on with its log after it was truncated",
+    title: "a process keeps appending to its log after a truncation",
     async play(rules) {
-      const stage = await Stage.open({ rules });
-      const [s1, s2, s3] = stage.three;
-      await stage.write(s3, "/before");
-      await stage.logAlone(s3, "/alone1", "/alone2", "/alone3");
-      await stage.givesUp(s3);
-      await stage.serving(s1, s2);
-      stage.heal();
-      await stage.serving(s3);
-      stage.kill(s1);
-      await stage.writeMany(s3, "/after", 3);
-      stage.powerOff(s2, s3);
-      stage.start(s1, s3);
-      await stage.serving(s1, s3);
-      await stage.agree();
+      const cluster = await Stage.open({ rules });
+      const [s1, s2, s3] = cluster.three;
+      await cluster.write(s3, "/before");
+      await cluster.logAlone(s3, "/alone1", "/alone2", "/alone3");
+      await cluster.givesUp(s3);
+      await cluster.serving(s1, s2);
+      cluster.heal();
+      await cluster.serving(s3);
+      cluster.kill(s1);
+      await cluster.writeMany(s3, "/after", 3);
+      cluster.powerOff(s2, s3);
+      cluster.start(s1, s3);
+      await cluster.serving(s1, s3);
+      await cluster.agree();
     },
     mutants: [
       {
@@ -79,19 +79,19 @@ export const scenarios: readonly Scenario[] = [
     about: ["ZOOKEEPER-962", "ZOOKEEPER-882", "ZOOKEEPER-1319", "zab-paper-1", "zab-paper-2"],
     title: "a write is proposed and committed while a follower is between its sync and its acknowledgement",
     async play(rules) {
-      const stage = await Stage.open({ rules });
-      const [s1, s2, s3] = stage.three;
-      stage.kill(s1);
-      await stage.writeMany(s3, "/before", 3);
-      stage.start(s1);
-      await stage.holdBefore(s1, s3, ({ type }) => type === QuorumPacketType.ACK);
-      await stage.write(s2, "/between");
-      stage.heal();
-      await stage.serving(s1);
-      await stage.write(s2, "/after");
-      assert.equal(await stage.read(s1, "/between"), "");
-      assert.equal(stage.said(s1, "looking for a leader again"), 0, "the sync succeeds at the first try");
-      await stage.agree();
+      const cluster = await Stage.open({ rules });
+      const [s1, s2, s3] = cluster.three;
+      cluster.kill(s1);
+      await cluster.writeMany(s3, "/before", 3);
+      cluster.start(s1);
+      await cluster.holdBefore(s1, s3, ({ type }) => type === QuorumPacketType.ACK);
+      await cluster.write(s2, "/between");
+      cluster.heal();
+      await cluster.serving(s1);
+      await cluster.write(s2, "/after");
+      assert.equal(await cluster.read(s1, "/between"), "");
+      assert.equal(cluster.said(s1, "looking for a leader again"), 0, "the sync succeeds at the first try");
+      await cluster.agree();
     },
     mutants: [{ without: "forwardFromDecision", fails: /the sync succeeds at the first try/ }],
   },
@@ -99,22 +99,22 @@ export const scenarios: readonly Scenario[] = [
     about: ["ZOOKEEPER-2033", "ZOOKEEPER-4903", "zab-paper-3"],
     title: "a follower that lags joins a leader whose epoch has no transactions yet",
     async play(rules) {
-      const stage = await Stage.open({ rules });
-      const [s1, s2, s3] = stage.three;
-      await stage.write(s3, "/before");
-      stage.kill(s1);
-      await stage.writeMany(s3, "/missed", 3);
-      stage.kill(s2, s3);
-      stage.start(s2, s3);
-      await stage.serving(s2, s3);
-      stage.start(s1);
-      await stage.serving(s1);
-      assert.equal(await stage.read(s1, "/missed2"), "");
-      await stage.agree();
+      const cluster = await Stage.open({ rules });
+      const [s1, s2, s3] = cluster.three;
+      await cluster.write(s3, "/before");
+      cluster.kill(s1);
+      await cluster.writeMany(s3, "/missed", 3);
+      cluster.kill(s2, s3);
+      cluster.start(s2, s3);
+      await cluster.serving(s2, s3);
+      cluster.start(s1);
+      await cluster.serving(s1);
+      assert.equal(await cluster.read(s1, "/missed2"), "");
+      await cluster.agree();
     },
     mutants: [
       {
-        broken: "the beginning of the epoch is taken for what the learner has",
+        broken: "a lagging learner is treated as up to date",
         file: SYNC_DECISION,
         from: "if (learner === log.last)",
         to: "if (learner <= log.last)",
@@ -124,24 +124,24 @@ export const scenarios: readonly Scenario[] = [
   },
   {
     about: ["ZOOKEEPER-2418"],
-    title: "a leader whose disk is behind its memory brings a follower up to date from both",
+    title: "a leader whose disk is behind its memory syncs a follower from both",
     given: [shortMemory],
     async play(rules) {
-      const stage = await Stage.open({ rules, servers: 5 });
-      const [s1, s2, , , s5] = stage.servers as [Server, Server, Server, Server, Server];
-      await stage.writeMany(s2, "/before", 3);
-      stage.kill(s1);
-      await stage.writeMany(s2, "/on-disk", 10);
-      stage.disks.slow(s5, 900, LOG);
-      await stage.writeMany(s2, "/in-memory", 20);
-      stage.start(s1);
-      await stage.serving(s1);
-      assert.equal(stage.said(s1, "looking for a leader again"), 0, "the sync succeeds at the first try");
-      await stage.agree();
+      const cluster = await Stage.open({ rules, servers: 5 });
+      const [s1, s2, , , s5] = cluster.servers as [Server, Server, Server, Server, Server];
+      await cluster.writeMany(s2, "/before", 3);
+      cluster.kill(s1);
+      await cluster.writeMany(s2, "/on-disk", 10);
+      cluster.disks.slow(s5, 900, LOG);
+      await cluster.writeMany(s2, "/in-memory", 20);
+      cluster.start(s1);
+      await cluster.serving(s1);
+      assert.equal(cluster.said(s1, "looking for a leader again"), 0, "the sync succeeds at the first try");
+      await cluster.agree();
     },
     mutants: [
       {
-        broken: "nobody looks at the junction of log and memory",
+        broken: "the leader does not check for a gap between its log and its memory",
         file: SYNC_DECISION,
         from: "last.zxid < log.before",
         to: "false",
@@ -152,25 +152,25 @@ export const scenarios: readonly Scenario[] = [
   },
   {
     about: ["getProposalsFromTxnLog"],
-    title: "a leader whose log does not reach back to a follower gives it a snapshot",
+    title: "a leader whose log starts after a follower's last zxid sends a snapshot",
     given: [shortMemory],
     async play(rules) {
-      const stage = await Stage.open({ rules });
-      const [s1, s2, s3] = stage.three;
-      await stage.write(s2, "/before");
-      stage.kill(s1);
-      await stage.writeMany(s2, "/in-the-snapshot", 5);
-      stage.kill(s3);
-      await stage.disks.wipe(s3);
-      stage.start(s3);
-      await stage.serving(s2, s3);
-      await stage.writeMany(s2, "/in-the-log", 5);
-      stage.kill(s2, s3);
-      stage.start(s1, s3);
-      await stage.serving(s1, s3);
-      assert.equal(stage.leader, s3);
-      assert.equal(await stage.read(s1, "/in-the-snapshot0"), "");
-      await stage.agree();
+      const cluster = await Stage.open({ rules });
+      const [s1, s2, s3] = cluster.three;
+      await cluster.write(s2, "/before");
+      cluster.kill(s1);
+      await cluster.writeMany(s2, "/in-the-snapshot", 5);
+      cluster.kill(s3);
+      await cluster.disks.wipe(s3);
+      cluster.start(s3);
+      await cluster.serving(s2, s3);
+      await cluster.writeMany(s2, "/in-the-log", 5);
+      cluster.kill(s2, s3);
+      cluster.start(s1, s3);
+      await cluster.serving(s1, s3);
+      assert.equal(cluster.leader, s3);
+      assert.equal(await cluster.read(s1, "/in-the-snapshot0"), "");
+      await cluster.agree();
     },
     mutants: [
       {
@@ -192,29 +192,29 @@ export const scenarios: readonly Scenario[] = [
   },
   {
     about: ["ZOOKEEPER-2355"],
-    title: "the connection breaks between DIFF and the session's end that it brings",
+    title: "the connection breaks between DIFF and the closeSession that follows it",
     async play(rules) {
-      const stage = await Stage.open({ rules });
-      const [s1, s2, s3] = stage.three;
-      const owner = await stage.connect(s2);
-      await stage.answer(owner.zk.create("/ephemeral", "", { mode: CreateMode.EPHEMERAL }));
-      await stage.pass(20);
-      stage.isolate(s1);
-      await stage.givesUp(s1);
-      await stage.answer(owner.zk.close());
-      stage.heal();
-      await stage.holdBefore(s3, s1, ({ type }) => type === QuorumPacketType.PROPOSAL);
-      await stage.pass(5);
-      stage.reset(s1, s3);
-      await stage.pass(20);
-      stage.heal();
-      await stage.serving(s1);
-      assert.equal(await stage.read(s1, "/ephemeral"), null);
-      await stage.agree();
+      const cluster = await Stage.open({ rules });
+      const [s1, s2, s3] = cluster.three;
+      const owner = await cluster.connect(s2);
+      await cluster.answer(owner.zk.create("/ephemeral", "", { mode: CreateMode.EPHEMERAL }));
+      await cluster.pass(20);
+      cluster.isolate(s1);
+      await cluster.givesUp(s1);
+      await cluster.answer(owner.zk.close());
+      cluster.heal();
+      await cluster.holdBefore(s3, s1, ({ type }) => type === QuorumPacketType.PROPOSAL);
+      await cluster.pass(5);
+      cluster.reset(s1, s3);
+      await cluster.pass(20);
+      cluster.heal();
+      await cluster.serving(s1);
+      assert.equal(await cluster.read(s1, "/ephemeral"), null);
+      await cluster.agree();
     },
     mutants: [
       {
-        broken: "DIFF's zxid is believed before its transactions are there",
+        broken: "the learner adopts DIFF's zxid before it receives the transactions",
         file: "zab/learner.ts",
         from: "if (type === QuorumPacketType.DIFF) return;",
         to: "if (type === QuorumPacketType.DIFF) return this.#history.reset(zxid);",
@@ -231,25 +231,25 @@ export const scenarios: readonly Scenario[] = [
   },
   {
     about: ["ZOOKEEPER-4352"],
-    title: "a server without anything joins a leader that does not remember the beginning",
+    title: "an empty server joins a leader that no longer has the first transactions in memory",
     given: [shortMemory],
     async play(rules) {
-      const stage = await Stage.open({ rules });
-      const [s1, s2, s3] = stage.three;
-      await stage.writeMany(s2, "/before", 3);
-      stage.kill(s1, s2, s3);
-      await stage.disks.wipe(s1);
-      stage.start(s2, s3);
-      await stage.serving(s2, s3);
-      await stage.write(s2, "/after");
-      stage.start(s1);
-      await stage.serving(s1);
-      assert.equal(await stage.read(s1, "/before0"), "");
-      await stage.agree();
+      const cluster = await Stage.open({ rules });
+      const [s1, s2, s3] = cluster.three;
+      await cluster.writeMany(s2, "/before", 3);
+      cluster.kill(s1, s2, s3);
+      await cluster.disks.wipe(s1);
+      cluster.start(s2, s3);
+      await cluster.serving(s2, s3);
+      await cluster.write(s2, "/after");
+      cluster.start(s1);
+      await cluster.serving(s1);
+      assert.equal(await cluster.read(s1, "/before0"), "");
+      await cluster.agree();
     },
     mutants: [
       {
-        broken: "whoever is behind gets what is remembered",
+        broken: "a lagging learner always gets a DIFF from memory",
         file: SYNC_DECISION,
         from: 'return learner > 0 && entries.length > 0 ? { mode: "diff", entries } : snap;',
         to: 'return { mode: "diff", entries };',
@@ -266,26 +266,26 @@ export const scenarios: readonly Scenario[] = [
   },
   {
     about: ["ack-minus-one"],
-    title: "who has accepted the epoch already and logged alone is cut back all the same",
+    title: "a learner that has already accepted the epoch still has its uncommitted transactions truncated",
     async play(rules) {
-      const stage = await Stage.open({ rules });
-      const [, , s3] = stage.three;
-      await stage.write(s3, "/before");
-      await stage.logAlone(s3, "/alone");
-      await stage.pass(50);
-      stage.kill(s3);
-      await stage.goOnWithout(s3);
-      stage.disks.crashWhenStored(s3, /acceptedEpoch/);
-      stage.start(s3);
-      await stage.until("it has accepted the epoch", () => s3.isDown);
-      stage.start(s3);
-      await stage.serving(s3);
-      assert.equal(await stage.read(s3, "/alone"), null);
-      await stage.agree();
+      const cluster = await Stage.open({ rules });
+      const [, , s3] = cluster.three;
+      await cluster.write(s3, "/before");
+      await cluster.logAlone(s3, "/alone");
+      await cluster.pass(50);
+      cluster.kill(s3);
+      await cluster.goOnWithout(s3);
+      cluster.disks.crashWhenStored(s3, /acceptedEpoch/);
+      cluster.start(s3);
+      await cluster.until("it has accepted the epoch", () => s3.isDown);
+      cluster.start(s3);
+      await cluster.serving(s3);
+      assert.equal(await cluster.read(s3, "/alone"), null);
+      await cluster.agree();
     },
     mutants: [
       {
-        broken: "whoever accepted the epoch before is taken to be in step",
+        broken: "a learner that has already accepted the epoch is assumed to be synced",
         file: "zab/learner-links.ts",
         from: "learner.zxid = packet.zxid;",
         to: "learner.zxid = packetData(int, packet) === -1 ? this.#options.committedLog.last : packet.zxid;",

@@ -1,4 +1,4 @@
-/** docs/known-bugs.md keeps its word: every bug of its list has a row, and every row a scenario that finds mutants out. */
+/** Checks docs/known-bugs.md: every listed bug has a row, and every row links to a scenario with a mutant. */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
@@ -21,7 +21,7 @@ const rows: Row[] = page
     return { bugs: (cells[0] ?? "").split(", "), shownBy: cells[3] ?? "", line };
   });
 
-/** Of the lists of known bugs that we go by, and four of ours. */
+/** The bugs collected from other projects, plus four found in Vivarium. */
 const EXPECTED = 167;
 
 test("every bug is named once", () => {
@@ -31,7 +31,7 @@ test("every bug is named once", () => {
 });
 
 for (const { bugs, shownBy, line } of rows) {
-  test(`${bugs.join(", ")}: what the page links to is there, and tries a mutant`, async () => {
+  test(`${bugs.join(", ")}: the linked test exists and has a mutant`, async () => {
     if (shownBy === "—") return assert.match(line, /\| not ours: [^|]+ \|/, "a reason");
     const links = [...shownBy.matchAll(/\]\((\S+) "([^"]+)"\)/g)];
     assert.ok(links.length > 0, "a link");
@@ -47,15 +47,15 @@ for (const { bugs, shownBy, line } of rows) {
 }
 
 async function assertIsPlay(path: string, title: string, bugs: readonly string[]): Promise<void> {
-  const file = path.replace(/^.*\/simulator\/src\//, "").replace(/\.ts$/, "");
+  const file = path.replace(/^.*\/simulation\/src\//, "").replace(/\.ts$/, "");
   const { scenarios } = (await import(new URL(`../${file}.js`, import.meta.url).href)) as {
     scenarios: readonly Scenario[];
   };
   const scenario = scenarios.find((scenario) => scenario.title === title);
-  assert.ok(scenario !== undefined, `${file} has no play "${title}"`);
+  assert.ok(scenario !== undefined, `${file} has no scenario "${title}"`);
   assert.ok(
     bugs.some((bug) => scenario.about.includes(bug)),
-    `"${title}" says nothing of ${bugs.join(" or ")}`,
+    `"${title}" does not list ${bugs.join(" or ")}`,
   );
   assert.ok(scenario.mutants.length > 0);
 }

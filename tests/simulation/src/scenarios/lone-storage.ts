@@ -1,4 +1,3 @@
-/** Storage on a disk of its own, with a tree: for plays about files that need no ensemble. */
 import { Writer } from "@vivarium/core/jute";
 import { OPEN_ACL_UNSAFE, OpCode, type Txn, writeTxn, type Zxid } from "@vivarium/core/protocol";
 import { MemoryDisk, SeededRandom, VirtualClock } from "@vivarium/core/runtime";
@@ -8,10 +7,11 @@ import { DataTree, NONE, SnapshotLoader } from "@vivarium/server/internal/tree";
 const TREE = { extendedTypes: true, emulate353Ttl: false, digest: true };
 const FOLDER = "/data/version-2";
 
+/** Storage and a tree on an in-memory disk, for file scenarios that need no ensemble. */
 export class LoneStorage {
   readonly clock = new VirtualClock();
   readonly disk = new MemoryDisk({ clock: this.clock, random: new SeededRandom(1) });
-  /** Digests that were not as the log or a snapshot says. */
+  /** The number of digests that differed from those in the log or a snapshot. */
   mismatches = 0;
   tree = new DataTree(TREE);
   #storage: Storage | null = null;
@@ -21,7 +21,7 @@ export class LoneStorage {
     return this.#storage;
   }
 
-  /** Another life: what is on the disk becomes the tree. */
+  /** Opens the storage and recovers the tree from disk, as after a restart. */
   async open(config: Partial<StorageConfig> = {}): Promise<void> {
     this.#storage = await this.wait(
       Storage.open({
@@ -29,7 +29,7 @@ export class LoneStorage {
         clock: this.clock,
         random: new SeededRandom(2),
         dataDir: "/data",
-        holder: "the play",
+        holder: "the test",
         config: { preAllocSizeKb: 0, ...config },
         onFlushed: () => {},
         onFatal: (error) => {
@@ -83,7 +83,7 @@ export class LoneStorage {
     return this.tree.nodes.findPath(pathOf(zxid)) !== NONE;
   }
 
-  /** Gives a file other bytes. */
+  /** Rewrites the contents of a file. */
   async spoil(name: string, spoilt: (bytes: Uint8Array) => Uint8Array): Promise<void> {
     const path = `${FOLDER}/${name}`;
     const before = await this.wait(this.disk.open(path, "read"));

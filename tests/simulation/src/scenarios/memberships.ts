@@ -1,4 +1,4 @@
-/** Section G: memberships that are read at the start, and those that change while servers come, go and die. */
+/** Scenarios for static membership changes, and for dynamic reconfiguration while servers join, leave and crash. */
 import assert from "node:assert/strict";
 import { QuorumPacketType } from "@vivarium/core/protocol";
 import { readSmallFile } from "@vivarium/server/internal/storage";
@@ -10,59 +10,59 @@ import { Stage } from "./stage.ts";
 export const scenarios: readonly Scenario[] = [
   {
     about: ["observer-promoted-to-participant"],
-    title: "an observer loses its power just when it has stored the epoch of its sync",
+    title: "an observer loses power right after storing the epoch of its sync",
     async play(rules) {
-      const stage = await Stage.open({ rules, observers: 1 });
-      const [s1, s2, s3] = stage.three;
-      const observer = stage.servers[3] as typeof s1;
-      await stage.write(s3, "/before");
-      stage.kill(observer);
-      await stage.write(s3, "/missed");
-      stage.kill(s1, s2, s3);
-      stage.start(s1, s2, s3);
-      await stage.serving(s1, s2, s3);
-      stage.disks.crashWhenStored(observer, /currentEpoch/);
-      stage.disks.slow(observer, 200, /log\./);
-      stage.start(observer);
-      await stage.until("it dies", () => observer.isDown);
-      // Whoever makes it a voter now gives it the vote of an epoch whose beginning it must have.
+      const cluster = await Stage.open({ rules, observers: 1 });
+      const [s1, s2, s3] = cluster.three;
+      const observer = cluster.servers[3] as typeof s1;
+      await cluster.write(s3, "/before");
+      cluster.kill(observer);
+      await cluster.write(s3, "/missed");
+      cluster.kill(s1, s2, s3);
+      cluster.start(s1, s2, s3);
+      await cluster.serving(s1, s2, s3);
+      cluster.disks.crashWhenStored(observer, /currentEpoch/);
+      cluster.disks.slow(observer, 200, /log\./);
+      cluster.start(observer);
+      await cluster.until("the server crashes", () => observer.isDown);
+      // If it is promoted to a voter now, it votes with this epoch, so it must have the epoch's initial history.
       assert.notDeepEqual(
-        await stage.disks.filesWith(observer, "/missed"),
+        await cluster.disks.filesWith(observer, "/missed"),
         [],
-        "its files have what its epoch began with",
+        "its files contain the initial history of its epoch",
       );
-      await stage.agree();
+      await cluster.agree();
     },
-    mutants: [{ without: "epochAfterData", fails: /its files have what its epoch began with/ }],
+    mutants: [{ without: "epochAfterData", fails: /its files contain the initial history of its epoch/ }],
   },
   {
     about: ["ZOOKEEPER-3829", "ZOOKEEPER-3830", "ZOOKEEPER-3814", "ZOOKEEPER-3842", "ZOOKEEPER-2819"],
-    title: "a fourth server comes, and one after the other gets the membership that it has",
+    title: "a fourth server is added by a rolling restart",
     async play(rules) {
-      const stage = new Stage({ rules, servers: 4 });
-      const [s1, s2, s3, s4] = stage.servers as [Server, Server, Server, Server];
+      const cluster = new Stage({ rules, servers: 4 });
+      const [s1, s2, s3, s4] = cluster.servers as [Server, Server, Server, Server];
       for (const server of [s1, s2, s3]) server.configText = zooCfg(server, [1, 2, 3]);
-      stage.start(s1, s2, s3);
-      await stage.serving(s1, s2, s3);
-      await stage.write(s3, "/of-three");
-      stage.start(s4);
-      await stage.serving(s4);
+      cluster.start(s1, s2, s3);
+      await cluster.serving(s1, s2, s3);
+      await cluster.write(s3, "/of-three");
+      cluster.start(s4);
+      await cluster.serving(s4);
       for (const server of [s1, s2, s3]) {
-        stage.kill(server);
+        cluster.kill(server);
         server.configText = zooCfg(server, [1, 2, 3, 4]);
-        stage.start(server);
-        await stage.serving(server);
-        await stage.write(server, `/through-${server.name}`);
+        cluster.start(server);
+        await cluster.serving(server);
+        await cluster.write(server, `/through-${server.name}`);
       }
-      await stage.write(s4, "/of-four");
-      stage.kill(s3, s4);
-      await stage.pass(3000);
+      await cluster.write(s4, "/of-four");
+      cluster.kill(s3, s4);
+      await cluster.pass(3000);
       assert.ok(!s1.isServing && !s2.isServing, "two of four are no quorum");
-      await stage.agree();
+      await cluster.agree();
     },
     mutants: [
       {
-        broken: "the membership of a server's first start goes on to count",
+        broken: "a server keeps using the membership of its first start",
         file: "ensemble/configured-membership.ts",
         from: "const { id, joiner, membership: inForce } = config;",
         to: `const { id, joiner, membership } = config;
@@ -75,67 +75,69 @@ export const scenarios: readonly Scenario[] = [
   },
   {
     about: ["ZOOKEEPER-2172"],
-    title: "the members change while a follower is being brought into step",
+    title: "the membership changes while a follower is syncing",
     async play(rules) {
-      const stage = await Stage.open({ rules, config: changing });
-      const [s1, s2, s3] = stage.three;
-      stage.kill(s1);
-      await stage.write(s3, "/missed");
-      stage.disks.slow(s1, 500, /currentEpoch/);
-      stage.start(s1);
+      const cluster = await Stage.open({ rules, config: changing });
+      const [s1, s2, s3] = cluster.three;
+      cluster.kill(s1);
+      await cluster.write(s3, "/missed");
+      cluster.disks.slow(s1, 500, /currentEpoch/);
+      cluster.start(s1);
       // NEWLEADER has come; its acknowledgement waits for the disk.
-      await stage.pass(100);
-      await change(stage, s2, "");
+      await cluster.pass(100);
+      await change(cluster, s2, "");
       assert.ok(!s1.isServing);
-      await stage.serving();
-      await stage.pass(100);
-      assert.deepEqual(await namedFile(stage, s1), await namedFile(stage, s3), "it goes by the new membership");
-      await stage.agree();
+      await cluster.serving();
+      await cluster.pass(100);
+      assert.deepEqual(await namedFile(cluster, s1), await namedFile(cluster, s3), "it uses the new membership");
+      await cluster.agree();
     },
-    mutants: [{ without: "changeDuringSync", fails: /it goes by the new membership/ }],
+    mutants: [{ without: "changeDuringSync", fails: /it uses the new membership/ }],
   },
   {
     about: ["ZOOKEEPER-1324"],
-    title: "a leader dies when a change of the members is in all logs, and only it knows that it is committed",
+    title: "a leader dies when a reconfiguration is in all logs, but only the leader knows that it is committed",
     async play(rules) {
-      const stage = await Stage.open({ rules, config: changing });
-      const [s1, s2, s3] = stage.three;
+      const cluster = await Stage.open({ rules, config: changing });
+      const [s1, s2, s3] = cluster.three;
       const held = [s1, s2].map((to) =>
-        stage.holdingBefore(s3, to, ({ type }) => type === QuorumPacketType.COMMITANDACTIVATE),
+        cluster.holdingBefore(s3, to, ({ type }) => type === QuorumPacketType.COMMITANDACTIVATE),
       );
-      change(stage, s3, lineOf(s3, "observer")).catch(() => {});
-      await stage.until("it is committed", () => held.every((packet) => packet() !== null));
-      for (const other of [s1, s2]) stage.reset(s3, other);
-      stage.kill(s3);
-      stage.heal();
-      await stage.serving(s1, s2);
-      await stage.pass(100);
+      change(cluster, s3, lineOf(s3, "observer")).catch(() => {});
+      await cluster.until("it is committed", () => held.every((packet) => packet() !== null));
+      for (const other of [s1, s2]) cluster.reset(s3, other);
+      cluster.kill(s3);
+      cluster.heal();
+      await cluster.serving(s1, s2);
+      await cluster.pass(100);
       assert.match(
-        (await namedFile(stage, s1))[1] ?? "",
+        (await namedFile(cluster, s1))[1] ?? "",
         /^server\.3=.*:observer/m,
         "the next leader completes the change",
       );
-      await stage.agree();
+      await cluster.agree();
       assert.equal(s3.role, "observer");
     },
     mutants: [{ without: "newLeaderCompletesChange", fails: /the next leader completes the change/ }],
   },
   {
     about: ["discovery-quorums-ignore-pending-config"],
-    title: "three of five are cut off as two of them lose their votes, and only one of the three has heard of it",
+    title:
+      "three of five servers are partitioned while two of them become observers, and only one of the three has the proposal",
     async play(rules) {
-      const stage = await Stage.open({ rules, servers: 5, config: changing });
-      const [s1, s2, s3, s4, s5] = stage.servers as [Server, Server, Server, Server, Server];
+      const cluster = await Stage.open({ rules, servers: 5, config: changing });
+      const [s1, s2, s3, s4, s5] = cluster.servers as [Server, Server, Server, Server, Server];
       const { PROPOSAL, COMMITANDACTIVATE } = QuorumPacketType;
-      for (const other of [s2, s3]) stage.holdingBefore(s5, other, ({ type }) => type === PROPOSAL);
-      stage.holdingBefore(s5, s1, ({ type }) => type === COMMITANDACTIVATE);
-      await change(stage, s5, `${lineOf(s1, "observer")},${lineOf(s2, "observer")}`);
-      for (const old of [s1, s2, s3]) for (const other of [s4, s5]) stage.cut(old, other);
-      await stage.write(s4, "/of-two-of-three");
-      // They were a quorum once: an epoch of theirs would count more than what is written without them.
-      await stage.pass(20_000);
-      stage.kill(s4, s5);
-      await stage.agree();
+      for (const other of [s2, s3]) cluster.holdingBefore(s5, other, ({ type }) => type === PROPOSAL);
+      cluster.holdingBefore(s5, s1, ({ type }) => type === COMMITANDACTIVATE);
+      await change(cluster, s5, `${lineOf(s1, "observer")},${lineOf(s2, "observer")}`);
+      for (const old of [s1, s2, s3]) for (const other of [s4, s5]) cluster.cut(old, other);
+      await cluster.write(s4, "/of-two-of-three");
+      // The three were a quorum of the old membership. If they started an epoch, it would override the other side's
+      // writes.
+      await cluster.pass(20_000);
+      cluster.kill(s4, s5);
+      await cluster.agree();
     },
     mutants: [
       {
@@ -156,24 +158,24 @@ export const scenarios: readonly Scenario[] = [
   },
   {
     about: ["ZOOKEEPER-2778", "ZOOKEEPER-2080"],
-    title: "a follower is to be reached for elections where another program listens, and the members change again",
+    title: "a follower's new election port is in use, and the membership changes again",
     async play(rules) {
-      const stage = await Stage.open({ rules, config: changing });
-      const [s1, s2, s3] = stage.three;
-      const other = await stage.answer(s1.machine.network.listen({ port: 3999 }, () => {}));
-      await change(stage, s3, lineOf(s1, "participant").replace("3888", "3999"));
-      await change(stage, s3, lineOf(s2, "observer"));
-      await stage.write(s3, "/with-it");
-      await stage.answer(other.close());
-      await stage.agree();
+      const cluster = await Stage.open({ rules, config: changing });
+      const [s1, s2, s3] = cluster.three;
+      const other = await cluster.answer(s1.machine.network.listen({ port: 3999 }, () => {}));
+      await change(cluster, s3, lineOf(s1, "participant").replace("3888", "3999"));
+      await change(cluster, s3, lineOf(s2, "observer"));
+      await cluster.write(s3, "/with-it");
+      await cluster.answer(other.close());
+      await cluster.agree();
     },
     mutants: [
       {
-        broken: "whoever changes the membership waits for who has the election port",
+        broken: "a reconfiguration waits until the election port is free",
         file: "ensemble/membership-keeper.ts",
         from: "this.#movePorts();",
         to: "this.#write(() => this.#options.moveElectionPort());",
-        fails: /answer/,
+        fails: /a reply|answer/,
       },
     ],
   },
@@ -181,18 +183,18 @@ export const scenarios: readonly Scenario[] = [
     about: ["ZOOKEEPER-2865"],
     title: "members become observers and voters again, and all servers keep the same files",
     async play(rules) {
-      const stage = await Stage.open({ rules, config: changing });
-      const { servers } = stage;
+      const cluster = await Stage.open({ rules, config: changing });
+      const { servers } = cluster;
       for (const server of servers) {
         for (const role of ["observer", "participant"]) {
-          await change(stage, stage.leader, lineOf(server, role));
-          await stage.serving();
-          await stage.pass(100);
-          const [first, ...others] = await Promise.all(servers.map((each) => namedFile(stage, each)));
+          await change(cluster, cluster.leader, lineOf(server, role));
+          await cluster.serving();
+          await cluster.pass(100);
+          const [first, ...others] = await Promise.all(servers.map((each) => namedFile(cluster, each)));
           for (const other of others) assert.deepEqual(other, first, "the same file on all servers");
         }
       }
-      await stage.agree();
+      await cluster.agree();
     },
     mutants: [
       {
@@ -206,29 +208,29 @@ export const scenarios: readonly Scenario[] = [
   },
   {
     about: ["reconfiguration-on-full-disks"],
-    title: "the disks of two servers are full as the third becomes an observer, and they start again",
+    title: "the disks of two servers are full while the third becomes an observer, and they restart",
     async play(rules) {
-      const stage = await Stage.open({ rules, config: changing });
-      const [s1, s2, s3] = stage.three;
+      const cluster = await Stage.open({ rules, config: changing });
+      const [s1, s2, s3] = cluster.three;
       let failures = 0;
       const isFull = (operation: string, path: string) => operation === "write" && path.startsWith("/conf/");
       for (const server of [s2, s3]) {
-        stage.disks.fail(server, (operation, path) => (isFull(operation, path) && ++failures > 0 ? "ENOSPC" : null));
+        cluster.disks.fail(server, (operation, path) => (isFull(operation, path) && ++failures > 0 ? "ENOSPC" : null));
       }
-      change(stage, s1, lineOf(s1, "observer")).catch(() => {});
-      await stage.until("both want to write it down", () => failures > 1);
-      await stage.pass(100);
-      stage.disks.mend();
-      stage.isolate(s1);
-      await stage.givesUp(s1);
-      stage.kill(s2, s3);
-      stage.start(s2, s3);
-      await stage.serving(s2, s3);
-      await stage.agree();
+      change(cluster, s1, lineOf(s1, "observer")).catch(() => {});
+      await cluster.until("both servers try to write the membership", () => failures > 1);
+      await cluster.pass(100);
+      cluster.disks.mend();
+      cluster.isolate(s1);
+      await cluster.givesUp(s1);
+      cluster.kill(s2, s3);
+      cluster.start(s2, s3);
+      await cluster.serving(s2, s3);
+      await cluster.agree();
     },
     mutants: [
       {
-        broken: "they go on without having it on disk",
+        broken: "they continue without the membership on disk",
         file: "ensemble/membership-keeper.ts",
         from: "if (!FORBIDDEN.includes(code)) throw error;",
         to: "if (!FORBIDDEN.includes(code)) return;",
@@ -238,21 +240,21 @@ export const scenarios: readonly Scenario[] = [
   },
   {
     about: ["removed-server-is-the-only-witness"],
-    title: "the power fails everywhere when only the server that has left knows that it has",
+    title: "all servers lose power when only the removed server knows that its removal is committed",
     async play(rules) {
-      const stage = await Stage.open({ rules, servers: 2, config: () => [...changing(), "standaloneEnabled=false"] });
-      const [s1, s2] = stage.servers as [Server, Server];
-      stage.holdingBefore(s2, s1, ({ type }) => type === QuorumPacketType.COMMITANDACTIVATE);
-      await change(stage, s2, "", "2");
-      await stage.pass(100);
-      assert.doesNotMatch((await namedFile(stage, s2))[1] ?? "", /server\.2/);
-      stage.kill(s1, s2);
-      // Server 1 still needs a quorum of both, and so the word of the other one.
-      await stage.agree();
+      const cluster = await Stage.open({ rules, servers: 2, config: () => [...changing(), "standaloneEnabled=false"] });
+      const [s1, s2] = cluster.servers as [Server, Server];
+      cluster.holdingBefore(s2, s1, ({ type }) => type === QuorumPacketType.COMMITANDACTIVATE);
+      await change(cluster, s2, "", "2");
+      await cluster.pass(100);
+      assert.doesNotMatch((await namedFile(cluster, s2))[1] ?? "", /server\.2/);
+      cluster.kill(s1, s2);
+      // Server 1 still uses the old membership, so it needs the vote of server 2.
+      await cluster.agree();
     },
     mutants: [
       {
-        broken: "a server that is no member cannot start",
+        broken: "a server that is not a member cannot start",
         file: "ensemble/membership-files.ts",
         from: "if (listed === undefined) {",
         to: "if (false) {",
@@ -270,19 +272,21 @@ const changing = (): string[] => [
 const lineOf = ({ id, machine: { address } }: Server, role: string): string =>
   `server.${id}=${address}:2888:3888:${role};${address}:${CLIENT_PORT}`;
 
-async function change(stage: Stage, by: Server, joining: string, leaving = ""): Promise<void> {
-  const { zk } = await stage.connect(by);
-  await stage.answer(zk.addAuth("digest", OPERATOR.password));
-  // Whoever changes the leader may lose the answer with it.
-  await stage.answer(zk.reconfig({ joining, leaving }).catch((error) => assert.match(String(error), /CONNECTIONLOSS/)));
+async function change(cluster: Stage, by: Server, joining: string, leaving = ""): Promise<void> {
+  const { zk } = await cluster.connect(by);
+  await cluster.answer(zk.addAuth("digest", OPERATOR.password));
+  // The reply may be lost if the change replaces the leader.
+  await cluster.answer(
+    zk.reconfig({ joining, leaving }).catch((error) => assert.match(String(error), /CONNECTIONLOSS/)),
+  );
 }
 
-/** The file that a server's zoo.cfg names, and what is in it. */
-async function namedFile(stage: Stage, server: Server): Promise<[name: string | undefined, text: string | null]> {
+/** Returns the name and contents of the dynamic configuration file that a server's zoo.cfg refers to. */
+async function namedFile(cluster: Stage, server: Server): Promise<[name: string | undefined, text: string | null]> {
   const { disk } = server.machine;
-  const config = await stage.answer(readSmallFile(disk, "/conf/zoo.cfg"));
+  const config = await cluster.answer(readSmallFile(disk, "/conf/zoo.cfg"));
   const name = /^dynamicConfigFile=(.*)$/m.exec(config ?? "")?.[1];
-  return [name, name === undefined ? null : await stage.answer(readSmallFile(disk, name))];
+  return [name, name === undefined ? null : await cluster.answer(readSmallFile(disk, name))];
 }
 
 type Server = Stage["leader"];

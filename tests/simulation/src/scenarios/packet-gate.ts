@@ -1,4 +1,3 @@
-/** Looks at what servers say to each other as leader and learner, and lets nothing pass from a certain packet on. */
 import { ProtocolError, Reader } from "@vivarium/core/jute";
 import { QuorumPacket } from "@vivarium/core/protocol";
 import type { Machine } from "../world/machine.ts";
@@ -14,6 +13,7 @@ interface Gate {
   readonly onHeld: (packet: QuorumPacket) => void;
 }
 
+/** Inspects the traffic between leader and learners, and holds it back starting at a chosen packet. */
 export class PacketGate {
   readonly #network: SimNetwork;
   #gates: readonly Gate[] = [];
@@ -22,13 +22,13 @@ export class PacketGate {
     this.#network = network;
   }
 
-  /** Once; `onHeld` is to cut the way on which the packet came. */
+  /** Holds the next matching packet. `onHeld` must partition the network in that direction. */
   closeBefore(way: { from: Machine; to: Machine }, isWanted: Gate["isWanted"], onHeld: Gate["onHeld"]): void {
     this.#gates = [...this.#gates, { from: way.from.address, to: way.to.address, isWanted, onHeld }];
     this.#network.passes = (to, bytes) => this.#passes(to, bytes);
   }
 
-  /** Nothing is looked at any more. */
+  /** Stops inspecting traffic. */
   open(): void {
     this.#gates = [];
     this.#network.passes = null;
@@ -49,7 +49,7 @@ export class PacketGate {
   }
 }
 
-/** As far as they are packets: a snapshot's bytes are none. */
+/** Parses packets up to the first bytes that are not one, such as snapshot data. */
 function* packetsIn(bytes: Uint8Array): Generator<{ packet: QuorumPacket; start: number }> {
   const reader = new Reader(bytes);
   while (reader.remaining > 0) {

@@ -1,4 +1,6 @@
-/** Section C: a snapshot is written while the tree changes; replay must make of it what it would have become. */
+/**
+ * Scenarios for fuzzy snapshots. The tree changes while the snapshot is written, and replay must produce the same tree.
+ */
 import assert from "node:assert/strict";
 import { type ACL, OpCode } from "@vivarium/core/protocol";
 import { NONE } from "@vivarium/server/internal/tree";
@@ -11,13 +13,13 @@ const SAME_TREE = /the same (tree|digest) after a restart/;
 const PRIVATE: ACL[] = [{ perms: 31, id: { scheme: "digest", id: "me:secret" } }];
 const OTHER: ACL[] = [{ perms: 1, id: { scheme: "ip", id: "10.0.0.1" } }];
 
-/** Of kinds that a fuzzy snapshot may hold before their create is replayed. */
+/** The kinds of node that a fuzzy snapshot may contain before their create is replayed. */
 const KINDS: readonly CreateType[] = [OpCode.create, OpCode.createContainer, OpCode.createTTL];
 
 export const scenarios: readonly Scenario[] = [
   {
     about: ["ZOOKEEPER-1046", "create2-container-ttl-fix-up"],
-    title: "children are in the snapshot, and their creates not in their parent",
+    title: "the snapshot has children whose creation is not reflected in their parent",
     play() {
       for (const type of KINDS) {
         const it = new FuzzySnapshot();
@@ -34,14 +36,14 @@ export const scenarios: readonly Scenario[] = [
     },
     mutants: [
       {
-        broken: "the parent of what is there already stays as it is",
+        broken: "replaying the create of an existing node does not update its parent",
         file: ZNODES,
         from: "this.#childCreated(parent, body.parentCVersion, zxid); return { type, err: ErrorCode.NODEEXISTS, path, node: existing };",
         to: "return { type, err: ErrorCode.NODEEXISTS, path, node: existing };",
         fails: SAME_TREE,
       },
       {
-        broken: "only plain creates are given that care",
+        broken: "only plain creates update the parent",
         file: ZNODES,
         from: "this.#childCreated(parent, body.parentCVersion, zxid); return { type, err: ErrorCode.NODEEXISTS, path, node: existing };",
         to: `if (type === 1) this.#childCreated(parent, body.parentCVersion, zxid);
@@ -64,7 +66,7 @@ export const scenarios: readonly Scenario[] = [
     },
     mutants: [
       {
-        broken: "that ends the loading",
+        broken: "a missing parent aborts the replay",
         file: ZNODES,
         from: "if (parent === NONE) return { type, err: ErrorCode.NONODE, path, node: NONE };",
         to: 'if (parent === NONE) throw new Error("no parent");',
@@ -74,7 +76,7 @@ export const scenarios: readonly Scenario[] = [
   },
   {
     about: ["ZOOKEEPER-3125"],
-    title: "a parent in the snapshot knows of later creates than those that are replayed",
+    title: "a parent in the snapshot reflects later creates than the one being replayed",
     play() {
       const it = new FuzzySnapshot();
       it.create("/p");
@@ -86,7 +88,7 @@ export const scenarios: readonly Scenario[] = [
     },
     mutants: [
       {
-        broken: "its pzxid goes back, and a delete of what is gone does not bring it forward",
+        broken: "its pzxid decreases, and deleting a missing child does not advance it",
         file: ZNODES,
         from: "if (cversion > before) this.#changes.setChildrenChanged(parent, cversion, zxid, digest);",
         to: "this.#changes.setChildrenChanged(parent, cversion, zxid, digest);",
@@ -103,7 +105,7 @@ export const scenarios: readonly Scenario[] = [
   },
   {
     about: ["ZOOKEEPER-3249"],
-    title: "a delete is replayed of a child that the snapshot does not have, below a parent that it has from before",
+    title: "a delete is replayed when the snapshot lacks the child but has the parent's earlier state",
     play() {
       const it = new FuzzySnapshot();
       it.create("/p");
@@ -125,7 +127,7 @@ export const scenarios: readonly Scenario[] = [
   },
   {
     about: ["ZOOKEEPER-3145"],
-    title: "a session's end is replayed whose ephemerals the snapshot does not have",
+    title: "a closeSession is replayed whose ephemerals are not in the snapshot",
     play() {
       const it = new FuzzySnapshot();
       it.create("/p");
@@ -137,7 +139,7 @@ export const scenarios: readonly Scenario[] = [
     },
     mutants: [
       {
-        broken: "only what the session is found to own is deleted",
+        broken: "only the ephemerals found in the tree are deleted",
         file: "tree/data-tree.ts",
         from: "this.#znodes.delete(path, zxid, owned.first);",
         to: "",
@@ -147,7 +149,7 @@ export const scenarios: readonly Scenario[] = [
   },
   {
     about: ["ZOOKEEPER-3127", "ZOOKEEPER-3144"],
-    title: "a snapshot is begun by who is told of the first part of a multi",
+    title: "a watcher starts a snapshot after the first part of a multi",
     play() {
       const it = new FuzzySnapshot();
       const begin = (): void => {
@@ -160,7 +162,7 @@ export const scenarios: readonly Scenario[] = [
     },
     mutants: [
       {
-        broken: "the tree stands at a transaction before all of it is done",
+        broken: "the tree's zxid advances before the transaction is fully applied",
         file: "tree/data-tree.ts",
         from: "const result = this.#applyBody(txn.body, header, hints);",
         to: `if (header.zxid > this.lastProcessedZxid) this.lastProcessedZxid = header.zxid;
@@ -171,7 +173,7 @@ export const scenarios: readonly Scenario[] = [
   },
   {
     about: ["ZOOKEEPER-3306", "ZOOKEEPER-4846", "ZOOKEEPER-4689"],
-    title: "nodes with new ACLs come and go while a snapshot is written",
+    title: "nodes with new ACLs are created and deleted while a snapshot is written",
     play() {
       const it = new FuzzySnapshot();
       it.create("/old", { acl: PRIVATE });
@@ -185,7 +187,7 @@ export const scenarios: readonly Scenario[] = [
     },
     mutants: [
       {
-        broken: "a number that nodes of the snapshot have already is given to another ACL",
+        broken: "an ACL id that nodes in the snapshot use is assigned to another ACL",
         file: "tree/acl-table.ts",
         from: "use(id) { if (id > this.#lastId) this.#lastId = id;",
         to: "use(id) {",

@@ -1,34 +1,30 @@
-/**
- * A known bug as a play: steps that once led real servers into it, and what must be true at the end. Each play is given
- * twice: to the servers as they are, which must keep every promise, and to each of its mutants, which must be found out.
- */
 import type { Rules as AllRules } from "@vivarium/server/internal/ensemble";
 
-/** Rules of agreement that are switched off. */
+/** Protocol rules to switch off. */
 export type Rules = Partial<AllRules>;
 
-/** The servers with one rule broken. */
+/** A variant of the server with one deliberate bug. */
 export type Mutant = SwitchedOff | Rewritten;
 
 interface Broken {
-  /** What must be found wrong: a mutant that fails for another reason proves nothing. */
+  /** The expected error. A mutant that fails for another reason proves nothing. */
   readonly fails: RegExp;
 }
 
-/** One of zab's rules does not hold. */
+/** A mutant with one ZAB rule switched off. */
 interface SwitchedOff extends Broken {
   readonly without: keyof Rules;
 }
 
-/** The code says something else in one place. */
+/** A mutant with edited source code. */
 interface Rewritten extends Broken, Edit {
-  /** What the servers do wrong, in words. */
+  /** A description of the bug. */
   readonly broken: string;
-  /** Where other rules would save the day, they are broken too. */
+  /** Further edits, to disable safeguards that would mask the bug. */
   readonly also?: readonly Edit[];
 }
 
-/** What stands in a file once, however it is wrapped, reads otherwise. */
+/** A source replacement. `from` must occur exactly once in the file, ignoring differences in whitespace. */
 export interface Edit {
   /** As in "storage/truncation.ts". */
   readonly file: string;
@@ -36,15 +32,19 @@ export interface Edit {
   readonly to: string;
 }
 
+/**
+ * A regression test for a known bug: the steps that once triggered it, and the assertions at the end. The unmodified
+ * servers must pass the scenario, and each of its mutants must fail it.
+ */
 export interface Scenario {
-  /** As the bugs are called in docs/known-bugs.md. */
+  /** The names of the bugs in docs/known-bugs.md. */
   readonly about: readonly string[];
   readonly title: string;
-  /** What is otherwise for this play than in the world, for everyone: a limit that would take too long to reach. */
+  /** Edits applied both with and without a mutant, for example to lower a limit that would take too long to reach. */
   readonly given?: readonly Edit[];
   /**
-   * @param sought for a mutant, the failure that must be found; a play over random seeds searches for it
-   * @throws Error when a promise is broken
+   * @param expected for a mutant, the expected failure; a scenario that runs random seeds searches for it
+   * @throws Error if a guarantee is violated
    */
   readonly play: (rules: Rules, sought?: RegExp) => void | Promise<void>;
   readonly mutants: readonly [Mutant, ...Mutant[]];

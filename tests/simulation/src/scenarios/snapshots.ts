@@ -1,4 +1,4 @@
-/** Snapshots that a learner gets and that it keeps: sections B and C, as far as whole ensembles show it. S3 leads first. */
+/** Ensemble scenarios for snapshots that a learner receives or keeps. S3 is the first leader. */
 import assert from "node:assert/strict";
 import { QuorumPacketType, type Txn, type Zxid } from "@vivarium/core/protocol";
 import { Storage } from "@vivarium/server/internal/storage";
@@ -10,7 +10,7 @@ import { Stage } from "./stage.ts";
 
 const APPLY_MS = 20;
 
-/** A leader applies what is committed a while later. */
+/** Makes a leader apply committed transactions after a delay. */
 const slowToApply: Edit = {
   file: "ensemble/leader-term.ts",
   from: "if (zxid !== -1) this.#path?.committed(zxid);",
@@ -22,21 +22,21 @@ export const scenarios: readonly Scenario[] = [
     about: ["election-waits-for-a-snapshot"],
     title: "a leader dies while the others write snapshots to slow disks",
     async play(rules) {
-      const stage = await Stage.open({ rules, config: () => ["snapCount=10"] });
-      const [s1, s2, s3] = stage.three;
-      const written = () => stage.said(s1, "snapshot written") + stage.said(s2, "snapshot written");
-      for (const server of stage.three) stage.disks.slow(server, 60_000, /snapshot/);
+      const cluster = await Stage.open({ rules, config: () => ["snapCount=10"] });
+      const [s1, s2, s3] = cluster.three;
+      const written = () => cluster.said(s1, "snapshot written") + cluster.said(s2, "snapshot written");
+      for (const server of cluster.three) cluster.disks.slow(server, 60_000, /snapshot/);
       const before = written();
-      await stage.writeMany(s3, "/n", 12);
-      stage.kill(s3);
-      await stage.until("the others serve", () => s1.isServing && s2.role === "leader", 3000);
-      assert.equal(written(), before, "they were still at it");
-      await stage.write(s1, "/next");
-      await stage.agree();
+      await cluster.writeMany(s3, "/n", 12);
+      cluster.kill(s3);
+      await cluster.until("the others serve", () => s1.isServing && s2.role === "leader", 3000);
+      assert.equal(written(), before, "the snapshots were still being written");
+      await cluster.write(s1, "/next");
+      await cluster.agree();
     },
     mutants: [
       {
-        broken: "what is on the way to the disk is waited for",
+        broken: "the election waits for the running snapshot",
         file: "service/database.ts",
         from: "this.storage.abandonSnapshot(); await this.storage.drained();",
         to: "while (this.storage.snapshotRunning) await new Promise((resolve) => this.#options.ports.clock.setTimer(10, () => resolve(null)));",
@@ -46,21 +46,21 @@ export const scenarios: readonly Scenario[] = [
   },
   {
     about: ["ZOOKEEPER-1549", "ZOOKEEPER-4837"],
-    title: "a server has a snapshot of what was never committed",
+    title: "a server has a snapshot of an uncommitted transaction",
     async play(rules) {
-      const stage = await Stage.open({ rules });
-      const [, , s3] = stage.three;
-      await stage.write(s3, "/before");
-      await stage.logAlone(s3, "/alone");
-      await stage.pass(50);
-      stage.kill(s3);
-      await stage.disks.at(s3, () => snapshotOfAll(stage, s3));
-      assert.equal((await stage.disks.filesWith(s3, "/alone")).length, 2);
-      await stage.goOnWithout(s3);
-      stage.start(s3);
-      await stage.serving(s3);
-      assert.deepEqual(await stage.disks.filesWith(s3, "/alone"), []);
-      await stage.agree();
+      const cluster = await Stage.open({ rules });
+      const [, , s3] = cluster.three;
+      await cluster.write(s3, "/before");
+      await cluster.logAlone(s3, "/alone");
+      await cluster.pass(50);
+      cluster.kill(s3);
+      await cluster.disks.at(s3, () => snapshotOfAll(cluster, s3));
+      assert.equal((await cluster.disks.filesWith(s3, "/alone")).length, 2);
+      await cluster.goOnWithout(s3);
+      cluster.start(s3);
+      await cluster.serving(s3);
+      assert.deepEqual(await cluster.disks.filesWith(s3, "/alone"), []);
+      await cluster.agree();
     },
     mutants: [
       {
@@ -74,26 +74,26 @@ export const scenarios: readonly Scenario[] = [
   },
   {
     about: ["ZOOKEEPER-3104", "ZOOKEEPER-3589"],
-    title: "a write is committed and not yet applied when a snapshot is begun for a follower",
+    title: "a write is committed but not yet applied when a snapshot for a follower starts",
     given: [shortMemory, slowToApply],
     async play(rules) {
-      const stage = await Stage.open({ rules, config: () => [NOT_FROM_DISK] });
-      const [s1, , s3] = stage.three;
-      stage.kill(s1);
-      await stage.disks.wipe(s1);
-      await stage.writeMany(s3, "/before", 3);
-      stage.start(s1);
-      await stage.holdBefore(s1, s3, ({ type }) => type === QuorumPacketType.ACKEPOCH);
-      await stage.writeUnheard(s3, "/committed");
-      await stage.pass(APPLY_MS / 2);
-      stage.heal();
-      await stage.serving(s1);
-      assert.equal(await stage.read(s1, "/committed"), "");
-      await stage.agree();
+      const cluster = await Stage.open({ rules, config: () => [NOT_FROM_DISK] });
+      const [s1, , s3] = cluster.three;
+      cluster.kill(s1);
+      await cluster.disks.wipe(s1);
+      await cluster.writeMany(s3, "/before", 3);
+      cluster.start(s1);
+      await cluster.holdBefore(s1, s3, ({ type }) => type === QuorumPacketType.ACKEPOCH);
+      await cluster.writeUnheard(s3, "/committed");
+      await cluster.pass(APPLY_MS / 2);
+      cluster.heal();
+      await cluster.serving(s1);
+      assert.equal(await cluster.read(s1, "/committed"), "");
+      await cluster.agree();
     },
     mutants: [
       {
-        broken: "the snapshot is named after what is committed",
+        broken: "the snapshot is labeled with the last committed zxid",
         file: "zab/learner-sync.ts",
         from: "const zxid = committedLog.keepAfter;",
         to: "const zxid = committedLog.last;",
@@ -106,44 +106,44 @@ export const scenarios: readonly Scenario[] = [
     title: "the connection breaks between a snapshot and NEWLEADER",
     given: [shortMemory],
     async play(rules) {
-      const stage = await Stage.open({ rules, config: () => [NOT_FROM_DISK] });
-      const [s1, s2, s3] = stage.three;
-      stage.kill(s1);
-      await stage.disks.wipe(s1);
-      await stage.writeMany(s3, "/before", 3);
-      stage.start(s1);
-      await stage.holdBefore(s3, s1, ({ type }) => type === QuorumPacketType.NEWLEADER);
-      await stage.pass(5);
-      stage.reset(s1, s3);
-      await stage.pass(20);
-      stage.heal();
-      await stage.serving(s1);
-      stage.kill(s2);
-      await stage.write(s3, "/after");
-      stage.powerOff(s1, s3);
-      stage.start(s1, s2);
-      await stage.serving(s1, s2);
-      await stage.agree();
+      const cluster = await Stage.open({ rules, config: () => [NOT_FROM_DISK] });
+      const [s1, s2, s3] = cluster.three;
+      cluster.kill(s1);
+      await cluster.disks.wipe(s1);
+      await cluster.writeMany(s3, "/before", 3);
+      cluster.start(s1);
+      await cluster.holdBefore(s3, s1, ({ type }) => type === QuorumPacketType.NEWLEADER);
+      await cluster.pass(5);
+      cluster.reset(s1, s3);
+      await cluster.pass(20);
+      cluster.heal();
+      await cluster.serving(s1);
+      cluster.kill(s2);
+      await cluster.write(s3, "/after");
+      cluster.powerOff(s1, s3);
+      cluster.start(s1, s2);
+      await cluster.serving(s1, s2);
+      await cluster.agree();
     },
     mutants: [{ without: "discardUnstoredSnapshot", fails: /a transaction follows the one before it/ }],
   },
   {
     about: ["ZOOKEEPER-2872"],
-    title: "the power fails after transactions that follow on a leader's snapshot",
+    title: "the power fails after transactions that follow a leader's snapshot",
     given: [shortMemory],
     async play(rules) {
-      const stage = await Stage.open({ rules, config: () => [NOT_FROM_DISK] });
-      const [s1, s2, s3] = stage.three;
-      stage.kill(s1);
-      await stage.writeMany(s3, "/in-the-snapshot", 5);
-      stage.start(s1);
-      await stage.serving(s1);
-      stage.kill(s2);
-      await stage.write(s3, "/in-the-log");
-      stage.powerOff(s1, s3);
-      stage.start(s1, s2);
-      await stage.serving(s1, s2);
-      await stage.agree();
+      const cluster = await Stage.open({ rules, config: () => [NOT_FROM_DISK] });
+      const [s1, s2, s3] = cluster.three;
+      cluster.kill(s1);
+      await cluster.writeMany(s3, "/in-the-snapshot", 5);
+      cluster.start(s1);
+      await cluster.serving(s1);
+      cluster.kill(s2);
+      await cluster.write(s3, "/in-the-log");
+      cluster.powerOff(s1, s3);
+      cluster.start(s1, s2);
+      await cluster.serving(s1, s2);
+      await cluster.agree();
     },
     mutants: [
       {
@@ -157,17 +157,17 @@ export const scenarios: readonly Scenario[] = [
   },
   {
     about: ["ZOOKEEPER-3781"],
-    title: "a new ensemble, which has written no snapshot on its own account, starts again",
+    title: "a new ensemble restarts before its first periodic snapshot",
     async play(rules) {
-      const stage = await Stage.open({ rules });
-      const [s1, s2, s3] = stage.three;
-      await stage.write(s3, "/n");
-      stage.kill(s1, s2, s3);
-      await stage.agree();
+      const cluster = await Stage.open({ rules });
+      const [s1, s2, s3] = cluster.three;
+      await cluster.write(s3, "/n");
+      cluster.kill(s1, s2, s3);
+      await cluster.agree();
     },
     mutants: [
       {
-        broken: "the empty beginning is not written down",
+        broken: "the initial empty snapshot is not written",
         file: "ensemble/quorum-peer.ts",
         from: "if (needsSnapshot && !this.#isBlank) await database.takeSnapshot();",
         to: "",
@@ -177,15 +177,15 @@ export const scenarios: readonly Scenario[] = [
   },
 ];
 
-/** What Apache's server did when it began to lead: a snapshot of all that it had replayed. */
-async function snapshotOfAll(stage: Stage, { machine }: ServerNode): Promise<void> {
-  const storage = await stage.answer(
+/** Snapshots everything in the log, committed or not, as Apache's server used to do when it became leader. */
+async function snapshotOfAll(cluster: Stage, { machine }: ServerNode): Promise<void> {
+  const storage = await cluster.answer(
     Storage.open({
       disk: machine.disk,
       clock: machine.clock,
-      random: stage.world.stream("programs"),
+      random: cluster.sim.stream("programs"),
       dataDir: "/data",
-      holder: "the play",
+      holder: "the test",
       onFlushed: () => {},
       onFatal: (error) => assert.fail(error),
       onSnapshotDue: () => {},
@@ -193,13 +193,13 @@ async function snapshotOfAll(stage: Stage, { machine }: ServerNode): Promise<voi
     }),
   );
   const options = { extendedTypes: false, emulate353Ttl: false, digest: true };
-  const { state } = await stage.answer(
+  const { state } = await cluster.answer(
     storage.recover({
       createEmpty: () => new DataTree(options),
       createSink: (zxid: Zxid) => new SnapshotLoader(options, zxid),
       apply: (tree: DataTree, txn: Txn) => void tree.apply(txn),
     }),
   );
-  await stage.answer(storage.takeSnapshot(state.snapshotSource()));
-  await stage.answer(storage.close());
+  await cluster.answer(storage.takeSnapshot(state.snapshotSource()));
+  await cluster.answer(storage.close());
 }

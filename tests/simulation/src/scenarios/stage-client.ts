@@ -1,4 +1,3 @@
-/** A client machine with one session, which does what the play says. */
 import { ZooKeeper } from "@vivarium/client";
 import { Machine } from "../world/machine.ts";
 import type { World } from "../world/world.ts";
@@ -7,27 +6,28 @@ export interface StageClientOptions {
   readonly name: string;
   readonly address: string;
   readonly connectString: string;
-  /** One to be resumed. */
+  /** A session to resume. */
   readonly session?: ZooKeeper["session"];
 }
 
-/** Long enough to outlast every play. */
+/** Longer than any scenario. */
 const SESSION_TIMEOUT_MS = 600_000;
 
+/** A client machine with one session, controlled by a scenario. */
 export class StageClient {
   readonly machine: Machine;
   readonly zk: ZooKeeper;
 
-  constructor(world: World, { name, address, connectString, session }: StageClientOptions) {
-    this.machine = new Machine(world, { name, address, clockRate: 1 });
+  constructor(sim: World, { name, address, connectString, session }: StageClientOptions) {
+    this.machine = new Machine(sim, { name, address, clockRate: 1 });
     this.machine.boot();
     this.zk = new ZooKeeper(connectString, {
       sessionTimeoutMs: SESSION_TIMEOUT_MS,
       backoff: { maxMs: 20 },
       clock: this.machine.clock,
       network: this.machine.network,
-      random: world.stream("programs").fork(name),
-      onSessionEvent: (event) => world.trace.add(name, "session", event.type),
+      random: sim.stream("programs").fork(name),
+      onSessionEvent: (event) => sim.trace.add(name, "session", event.type),
       ...(session === undefined ? {} : { session }),
     });
   }

@@ -1,19 +1,19 @@
-/** The disks of a play: where the power fails, what fails and what is slow, and what is on them. */
 import type { DiskOperation } from "@vivarium/core/runtime";
 import type { DataFiles, ServerNode } from "../ensemble/server-node.ts";
 
-/** What disks need of their stage. */
+/** The part of the test cluster that the disk helpers need. */
 interface Stagehand {
   readonly servers: readonly ServerNode[];
   answer<T>(promise: Promise<T>): Promise<T>;
   powerOff(server: ServerNode): void;
 }
 
+/** Injects disk faults into a test cluster and inspects its files. */
 export class StageDisks {
-  readonly #stage: Stagehand;
+  readonly #cluster: Stagehand;
 
-  constructor(stage: Stagehand) {
-    this.#stage = stage;
+  constructor(cluster: Stagehand) {
+    this.#cluster = cluster;
   }
 
   /** The power fails just before the next such operation of the disk, or just after it. */
@@ -23,11 +23,11 @@ export class StageDisks {
     isIt: (operation: DiskOperation, path: string) => boolean,
   ): void {
     const { disk } = server.machine;
-    const crash = (): void => this.#stage.powerOff(server);
+    const crash = (): void => this.#cluster.powerOff(server);
     disk.crashPoint = { operationsLeft: 0, after: when === "after", crash, counts: isIt };
   }
 
-  /** The power fails just after this file has its new name for good. */
+  /** Cuts the power right after the rename of this file has become durable. */
   crashWhenStored(server: ServerNode, file: RegExp): void {
     let isRenamed = false;
     this.crashAt(server, "after", (operation, path) => {
@@ -36,7 +36,7 @@ export class StageDisks {
     });
   }
 
-  /** Operations for which `fails` gives a code fail with it; null: none does any more. */
+  /** Fails each operation for which `fails` returns an error code. Pass null to stop. */
   fail(server: ServerNode, fails: ((operation: DiskOperation, path: string) => string | null) | null): void {
     const { disk } = server.machine;
     disk.fault = (operation, path) => {
@@ -46,18 +46,18 @@ export class StageDisks {
     };
   }
 
-  /** Syncs of such files take so long from now on. */
+  /** Sets the sync latency of matching files. */
   slow(server: ServerNode, ms: number, file = /./): void {
     server.machine.disk.latencyMs = (operation, path) => (operation === "datasync" && file.test(path) ? ms : 0);
   }
 
-  /** The files of a server in which these bytes are to be found. */
+  /** Returns the names of a server's files that contain `text`. */
   async filesWith(server: ServerNode, text: string): Promise<string[]> {
     const files = await this.filesOf(server);
     return [...files].filter(([, content]) => Buffer.from(content).includes(text)).map(([name]) => name);
   }
 
-  /** A disk answers only who runs on its machine. */
+  /** Runs `act` on the machine. A disk responds only to a running process, so one is started if needed. */
   async at<T>({ machine }: ServerNode, act: () => Promise<T>): Promise<T> {
     if (machine.runs) return act();
     machine.boot();
@@ -68,22 +68,22 @@ export class StageDisks {
 
   /** A copy of a server's data directory. */
   filesOf(server: ServerNode): Promise<DataFiles> {
-    return this.#stage.answer(server.files());
+    return this.#cluster.answer(server.files());
   }
 
-  /** Somebody puts these files where a server that is down will look for its own. */
+  /** Replaces the data directory of a server that is down. */
   putFiles(server: ServerNode, files: DataFiles): Promise<void> {
-    return this.#stage.answer(server.putFiles(files));
+    return this.#cluster.answer(server.putFiles(files));
   }
 
-  /** A machine's disk is new and empty. */
+  /** Empties the data directory. */
   wipe(server: ServerNode): Promise<void> {
-    return this.#stage.answer(server.wipe());
+    return this.#cluster.answer(server.wipe());
   }
 
-  /** All disks work again as they should. */
+  /** Removes all disk faults. */
   mend(): void {
-    for (const { machine } of this.#stage.servers) {
+    for (const { machine } of this.#cluster.servers) {
       machine.disk.fault = () => null;
       machine.disk.latencyMs = () => 0;
       machine.disk.capacityBytes = Number.POSITIVE_INFINITY;

@@ -1,16 +1,8 @@
-/**
- * Where whole ensembles play known bugs: real servers on simulated machines, real clients, and the checkers of the
- * simulator, all driven by steps. Power failures take everything that was not synced.
- *
- *   Stage.open ─► steps: kill, powerOff, start, write, cut, holdBefore, crashAt … ─► agree: the end must be good
- *
- * Whatever breaks a promise on the way ends the play: `pass`, `until` and all that waits throw it.
- */
-
 import assert from "node:assert/strict";
 import type { ZooKeeper } from "@vivarium/client";
 import { errorStack } from "@vivarium/core/base";
 import { type QuorumPacket, zxidHex } from "@vivarium/core/protocol";
+import { SeededRandom } from "@vivarium/core/runtime";
 import { RawClient } from "@vivarium/test-support";
 import { checkTree } from "../checkers/check-tree.ts";
 import { Truth } from "../checkers/truth.ts";
@@ -19,56 +11,63 @@ import type { ServerNode } from "../ensemble/server-node.ts";
 import { CLIENT_PORT, clientAddress } from "../ensemble/zoo-cfg.ts";
 import { Machine } from "../world/machine.ts";
 import { Timeline } from "../world/timeline.ts";
+import { type StreamName, World } from "../world/world.ts";
 import { castServers, type StageOptions } from "./cast.ts";
-import { ForgetfulWorld } from "./forgetful-world.ts";
 import { PacketGate } from "./packet-gate.ts";
 import { StageClient } from "./stage-client.ts";
 import { StageDisks } from "./stage-disks.ts";
 
-/** Until all have heard of a write that somebody was told of. */
+/** The time for an acknowledged write to reach all servers. */
 const SPREADING_MS = 5;
-/** Longer than servers that look for each other in vain may stay silent. */
+/** Longer than the maximum interval between election notifications. */
 const PATIENCE_MS = 130_000;
 
+/**
+ * A cluster that scenarios control step by step: real servers and clients on simulated machines, with the simulator's
+ * checkers. A power failure loses all unsynced data.
+ *
+ * A scenario calls `open`, then steps such as `kill`, `write` and `partition`, and ends with `assertConverges`. After a
+ * violation, every method that waits throws it.
+ */
 export class Stage {
-  readonly world = new ForgetfulWorld(1, debugPrint);
-  readonly #time = new Timeline(this.world);
-  readonly truth = new Truth((found) => this.#time.report(found));
+  readonly sim = new ForgetfulWorld(1, debugPrint);
+  readonly #time = new Timeline(this.sim);
+  readonly committedHistory = new Truth((found) => this.#time.report(found));
   readonly servers: readonly ServerNode[];
   readonly disks = new StageDisks(this);
-  readonly #gate = new PacketGate(this.world.network);
+  readonly #gate = new PacketGate(this.sim.network);
   readonly #cuts: [Machine, Machine][] = [];
-  /** The client that writes through a server for as long as that lives. */
+  /** The client for each server, valid until that server restarts. */
   readonly #clients = new Map<ServerNode, { client: StageClient; life: number }>();
-  /** What clients were told to be written: data by path. */
+  /** The acknowledged writes: data by path. */
   readonly #acknowledged = new Map<string, string>();
   #clientCount = 0;
 
-  /** All servers are down. */
+  /** Creates the cluster with all servers down. */
   constructor(options: StageOptions) {
-    this.world.loop.onError = (error) => this.#time.report(violation("programs do not throw", textOf(error)));
-    this.servers = castServers(this.world, this.truth, options);
+    this.sim.loop.onError = (error) => this.#time.report(violation("programs do not throw", textOf(error)));
+    this.servers = castServers(this.sim, this.committedHistory, options);
   }
 
-  /** The ensemble is up and in service. */
+  /** Creates a cluster and waits until all servers are serving. */
   static async open(options: StageOptions): Promise<Stage> {
-    const stage = new Stage(options);
-    stage.start(...stage.servers);
-    await stage.serving();
-    return stage;
+    const cluster = new Stage(options);
+    cluster.start(...cluster.servers);
+    await cluster.serving();
+    return cluster;
   }
 
-  // --- who
+  // --- Servers
 
-  /** The first three, the leader last: of equal servers the one with the highest id wins. */
+  /** The first three servers. The last is the initial leader, because the highest id wins a tie. */
   get three(): [ServerNode, ServerNode, ServerNode] {
     return this.servers.slice(0, 3) as [ServerNode, ServerNode, ServerNode];
   }
 
-  /** The one that leads now. */
+  /** The current leader. */
   get leader(): ServerNode {
     const leader = this.servers.find(({ role }) => role === "leader");
-    assert.ok(leader !== undefined, "nobody leads");
+    assert.ok(leader !== undefined, "there is no leader");
     return leader;
   }
 
@@ -76,7 +75,7 @@ export class Stage {
     return this.servers.filter(({ role }) => role === "follower");
   }
 
-  // --- time
+  // --- Time
 
   pass(ms: number): Promise<void> {
     return this.#time.pass(ms);
@@ -87,18 +86,18 @@ export class Stage {
     assert.ok(isSo(), `${what}: not within ${patienceMs} ms`);
   }
 
-  /** The answer, when it is there. */
+  /** Advances time until the promise settles, and returns its result. */
   async answer<T>(promise: Promise<T>): Promise<T> {
     let isThere = false;
     const there = (): void => {
       isThere = true;
     };
     promise.then(there, there);
-    await this.until("an answer", () => isThere);
+    await this.until("a reply", () => isThere);
     return promise;
   }
 
-  /** These serve clients, one of all servers as leader. Default: all that are not down. */
+  /** Waits until there is a leader and these servers are serving. Default: all servers that are not down. */
   serving(...servers: readonly ServerNode[]): Promise<void> {
     const wanted = servers.length > 0 ? servers : this.servers.filter(({ isDown }) => !isDown);
     const names = wanted.map(({ name }) => name).join(" and ");
@@ -106,63 +105,63 @@ export class Stage {
     return this.until(`${names} serve`, () => leads() && wanted.every(({ isServing }) => isServing));
   }
 
-  // --- lives and deaths
+  // --- Starting and stopping
 
   start(...servers: readonly ServerNode[]): void {
     for (const server of servers) server.start();
   }
 
-  /** The processes die; their machines go on. */
+  /** Kills the processes. Their machines keep running. */
   kill(...servers: readonly ServerNode[]): void {
     for (const server of servers) this.#lose(server, () => server.kill());
   }
 
-  /** All that they have not synced is gone. */
+  /** Cuts the power. All unsynced data is lost. */
   powerOff(...servers: readonly ServerNode[]): void {
     for (const server of servers) this.#lose(server, () => server.powerOff());
   }
 
   #lose(server: ServerNode, how: () => void): void {
-    this.world.trace.add(server.name, "fault", "goes down");
+    this.sim.trace.add(server.name, "fault", "goes down");
     server.machine.disk.crashPoint = null;
     how();
   }
 
-  /** How often a server has said this. */
+  /** Counts the server's trace lines that contain `text`. */
   said(server: ServerNode, text: string): number {
-    return this.world.trace.lines.filter(({ who, what }) => who === server.name && what.includes(text)).length;
+    return this.sim.trace.lines.filter(({ who, what }) => who === server.name && what.includes(text)).length;
   }
 
-  // --- the network
+  // --- Network
 
-  /** Nothing passes between them, in either direction. */
+  /** Creates a two-way network partition between two servers. */
   cut(a: ServerNode, b: ServerNode): void {
     this.cutOneWay(a, b);
     this.cutOneWay(b, a);
   }
 
   cutOneWay(from: ServerNode, to: ServerNode): void {
-    this.world.network.cut(from.machine, to.machine);
+    this.sim.network.cut(from.machine, to.machine);
     this.#cuts.push([from.machine, to.machine]);
   }
 
-  /** Nothing passes between this server and all others; its clients reach it. */
+  /** Partitions a server from all other servers. Its clients can still reach it. */
   isolate(server: ServerNode): void {
     for (const other of this.servers) if (other !== server) this.cut(server, other);
   }
 
-  /** Until a server that is cut off has noticed it. */
+  /** Waits until a partitioned server stops serving. */
   givesUp(server: ServerNode): Promise<void> {
-    return this.until(`${server.name} gives up`, () => !server.isServing);
+    return this.until(`${server.name} stops serving`, () => !server.isServing);
   }
 
-  /** Cut off from all others, this server logs what its clients write; none of them is answered. */
+  /** Isolates a server and sends it writes, which it logs but cannot commit. */
   async logAlone(server: ServerNode, ...paths: string[]): Promise<void> {
     this.isolate(server);
     await this.writeUnheard(server, ...paths);
   }
 
-  /** The others serve and write in a later epoch; then this server can reach them again. */
+  /** Waits until the other servers commit a write in a later epoch, then heals the network. */
   async goOnWithout(server: ServerNode): Promise<void> {
     const others = this.servers.filter((other) => other !== server);
     await this.serving(...others);
@@ -172,17 +171,18 @@ export class Stage {
 
   heal(): void {
     this.#gate.open();
-    for (const [from, to] of this.#cuts.splice(0)) this.world.network.heal(from, to);
+    for (const [from, to] of this.#cuts.splice(0)) this.sim.network.heal(from, to);
   }
 
-  /** The connections between the two break; what was on its way is lost. */
+  /** Resets the connections between two servers. Data in flight is lost. */
   reset(a: ServerNode, b: ServerNode): void {
-    this.world.network.reset(a.machine, b.machine);
+    this.sim.network.reset(a.machine, b.machine);
   }
 
   /**
-   * From the next such packet between two servers on nothing passes in that direction, until `heal`.
-   * @returns when that packet has arrived
+   * Holds back all traffic from one server to another, starting at the next matching packet, until `heal`.
+   *
+   * @returns the packet, once it is held
    */
   async holdBefore(
     from: ServerNode,
@@ -190,11 +190,11 @@ export class Stage {
     isWanted: (packet: QuorumPacket) => boolean,
   ): Promise<QuorumPacket> {
     const held = this.holdingBefore(from, to, isWanted);
-    await this.until(`the packet that is waited for goes from ${from.name} to ${to.name}`, () => held() !== null);
+    await this.until(`${from.name} sends the expected packet to ${to.name}`, () => held() !== null);
     return held() as QuorumPacket;
   }
 
-  /** The same without waiting: what is returned tells the packet once it is held. */
+  /** Like `holdBefore`, but does not wait. The returned function gives the packet once it is held. */
   holdingBefore(
     from: ServerNode,
     to: ServerNode,
@@ -208,12 +208,12 @@ export class Stage {
     return () => held;
   }
 
-  // --- clients
+  // --- Clients
 
-  /** A session of a client of this server alone. */
+  /** Connects a client that knows only this server. */
   async connect(server: ServerNode, session?: ZooKeeper["session"]): Promise<StageClient> {
     const number = ++this.#clientCount;
-    const client = new StageClient(this.world, {
+    const client = new StageClient(this.sim, {
       name: `c${number}`,
       address: clientAddress(number),
       connectString: `${server.machine.address}:${CLIENT_PORT}`,
@@ -223,16 +223,16 @@ export class Stage {
     return client;
   }
 
-  /** A connection on which nothing has been said. */
+  /** Opens a raw connection without a handshake. */
   rawClient(server: ServerNode, port = CLIENT_PORT): RawClient {
     const number = ++this.#clientCount;
-    const machine = new Machine(this.world, { name: `c${number}`, address: clientAddress(number), clockRate: 1 });
+    const machine = new Machine(this.sim, { name: `c${number}`, address: clientAddress(number), clockRate: 1 });
     machine.boot();
     const connection = machine.network.connect({ host: server.machine.address, port });
     return new RawClient(connection, () => this.pass(SPREADING_MS));
   }
 
-  /** One with a session. */
+  /** Opens a raw connection and establishes or resumes a session. */
   async rawSession(
     server: ServerNode,
     session: RawClient["session"] | null = null,
@@ -244,7 +244,7 @@ export class Stage {
     return client;
   }
 
-  /** The one that keeps its session as long as the server lives. */
+  /** Returns the server's client, creating a new one after each restart of the server. */
   async #clientOf(server: ServerNode): Promise<StageClient> {
     const known = this.#clients.get(server);
     const client = known?.life === server.starts ? known.client : await this.connect(server);
@@ -253,7 +253,7 @@ export class Stage {
     return client;
   }
 
-  /** Creates or changes a node through a server, and is told that it is done. */
+  /** Creates or updates a node through a server, and waits for the acknowledgement. */
   async write(server: ServerNode, path: string, data = ""): Promise<void> {
     const { zk } = await this.#clientOf(server);
     await this.answer(this.#written(zk, path, data));
@@ -272,24 +272,24 @@ export class Stage {
     for (let i = 0; i < count; i++) await this.write(server, `${prefix}${i}`);
   }
 
-  /** Asks for writes and leaves it at that; those that are ever acknowledged count. */
+  /** Sends writes without waiting. Any that are acknowledged later must survive. */
   async writeUnheard(server: ServerNode, ...paths: string[]): Promise<void> {
     const { zk } = await this.#clientOf(server);
     for (const path of paths) this.#written(zk, path, "").catch(() => {});
   }
 
-  /** What a client of this server reads; null: there is no such node. */
+  /** Reads a node through a server. Returns null if the node does not exist. */
   async read(server: ServerNode, path: string): Promise<string | null> {
     const { zk } = await this.#clientOf(server);
     if ((await this.answer(zk.exists(path))) === null) return null;
     return Buffer.from((await this.answer(zk.getData(path))).data ?? []).toString();
   }
 
-  // --- the end
+  // --- Final checks
 
   /**
-   * All is well again and everybody up. All servers must come to serve the one history, with all that was acknowledged,
-   * and have it still when the power has failed everywhere.
+   * Removes all faults and starts all servers. They must converge on one history that contains every acknowledged
+   * write, and still have it after a power failure of all servers.
    */
   async agree(): Promise<void> {
     this.heal();
@@ -303,13 +303,14 @@ export class Stage {
 
   async #serveTheSame(): Promise<void> {
     await this.serving(...this.servers);
-    const positions = (): Set<number> => new Set(this.servers.map((server) => positionOf(server, this.truth)));
+    const positions = (): Set<number> =>
+      new Set(this.servers.map((server) => positionOf(server, this.committedHistory)));
     await this.until(
-      "all stand at one zxid",
+      "all servers reach the same zxid",
       () => this.servers.every(({ isServing }) => isServing) && positions().size === 1,
     );
     for (const { name, running } of this.servers) {
-      checkTree(name, running.server.tree, this.truth);
+      checkTree(name, running.server.tree, this.committedHistory);
       for (const [path, data] of this.#acknowledged) this.#mustHave(name, running.server.tree, path, data);
     }
     this.#time.stopIfBroken();
@@ -319,21 +320,38 @@ export class Stage {
     const node = tree.nodes.findPath(path);
     if (node !== NONE && Buffer.from(tree.nodes.data(node) ?? []).toString() === data) return;
     this.#time.report(
-      violation("what is acknowledged survives", `${name} lacks ${path} at 0x${zxidHex(tree.lastProcessedZxid)}`),
+      violation("acknowledged writes survive", `${name} lacks ${path} at 0x${zxidHex(tree.lastProcessedZxid)}`),
     );
   }
 }
 
 const NONE = -1;
 
-/** A leader of a new epoch stands at no transaction. */
-function positionOf({ running }: ServerNode, truth: Truth): number {
-  return truth.last(running.server.tree.lastProcessedZxid);
+/** The server's last transaction. A new leader's zxid is the start of its epoch, which is not a transaction. */
+function positionOf({ running }: ServerNode, committedHistory: Truth): number {
+  return committedHistory.last(running.server.tree.lastProcessedZxid);
 }
 
 function textOf(error: unknown): string {
   return errorStack(error);
 }
 
-/** STAGE_TRACE=1 shows every line of what happens. */
-const debugPrint = process.env["STAGE_TRACE"] === "1" ? (line: string): void => console.log(line) : undefined;
+/** SCENARIO_TRACE=1 prints the trace. */
+const debugPrint = process.env["SCENARIO_TRACE"] === "1" ? (line: string): void => console.log(line) : undefined;
+
+/** A simulation whose disks lose all unsynced data in a power failure. */
+class ForgetfulWorld extends World {
+  override stream(name: StreamName): SeededRandom {
+    return name === "disk" ? new Forgetful(0) : super.stream(name);
+  }
+}
+
+/**
+ * Always picks the outcome that loses data. MemoryFile and MemoryDirectory draw from two outcomes (kept or lost) or
+ * from three (all, some or nothing).
+ */
+class Forgetful extends SeededRandom {
+  override int(below: number): number {
+    return below === 2 ? 1 : 0;
+  }
+}

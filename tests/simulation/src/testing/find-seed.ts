@@ -10,7 +10,7 @@ export interface Search {
   /** How many suitable seeds are tried. */
   readonly limit: number;
   readonly optionsOf: (seed: number) => SeedOptions;
-  /** Skips worlds that lack the faults that the bug needs. */
+  /** Skips seeds that lack the faults that the bug needs. */
   readonly suits?: ((swarm: SwarmOptions) => boolean) | undefined;
   readonly run: (options: SeedOptions) => Promise<SeedReport>;
   /** The violation to look for, as "rule: description". Default: any. */
@@ -18,14 +18,14 @@ export interface Search {
 }
 
 /**
- * Finds a seed that shows a planted bug. Any change to the server or the simulator gives a seed another course, so the
- * search continues after the kept seed, and prints the one to keep instead.
+ * Finds a seed that exposes an injected bug. Any change to the server or the simulator alters the course of a seed, so
+ * the search continues past the recorded seed and prints the new one to record.
  */
 export async function findSeed(t: TestContext, search: Search): Promise<SeedOptions> {
   const { from, limit, optionsOf, suits = () => true, run, fails = /./ } = search;
   for (let seed = from, tried = 0; tried < limit; seed++) {
     const options = optionsOf(seed);
-    if (!suits(drawSwarm(new World(seed), { servers: 1, worlds: "mixed", ...options }))) continue;
+    if (!suits(drawSwarm(new World(seed), { servers: 1, runSize: "mixed", ...options }))) continue;
     tried++;
     const { violation } = await run(options);
     if (violation === null || !fails.test(`${violation.rule}: ${violation.what}`)) continue;

@@ -1,6 +1,6 @@
 /**
- * Loads the program once more with a place of a file changed: `import("…/play.js?mutant=3")` gives that module, and all
- * that it imports in rooms that feel the change, in copies of their own. Everybody else's stay as they are.
+ * Module loader hooks for mutants. `import("…/scenario.js?mutant=3")` loads separate copies of that file and of the
+ * modules affected by mutant 3, with its edits applied. Other imports are unchanged.
  */
 import { readFile } from "node:fs/promises";
 import { fileURLToPath } from "node:url";
@@ -76,7 +76,7 @@ export async function load(url: string, context: Context, next: Next<unknown>) {
   return { format: "module", source: here.reduce(edited, await sourceOf(path)), shortCircuit: true };
 }
 
-/** Without its map, which would take longer to read than all else. */
+/** Reads a file and drops its source map reference, because loading source maps would dominate the run time. */
 function sourceOf(path: string): Promise<string> {
   const known = sources.get(path);
   if (known !== undefined) return known;
@@ -85,11 +85,16 @@ function sourceOf(path: string): Promise<string> {
   return source;
 }
 
-/** The text of a file with the edit in it. @throws Error unless it has exactly one place for it */
+/**
+ * Applies an edit to the text of a file.
+ *
+ * @throws Error unless the pattern matches exactly once
+ */
 export function edited(text: string, { file, from, to }: Edit): string {
   const words = from.trim().split(/\s+/);
   const pattern = new RegExp(words.map((word) => word.replace(/[$()*+.?[\\\]^{|}]/g, "\\$&")).join("\\s+"), "g");
   const count = [...text.matchAll(pattern)].length;
-  if (count !== 1) throw new Error(`${file} has ${count} places that read ${JSON.stringify(from)}: adapt the mutant`);
+  if (count !== 1)
+    throw new Error(`${file} has ${count} matches for ${JSON.stringify(from)}, expected 1: update the mutant`);
   return text.replace(pattern, () => to);
 }

@@ -1,4 +1,3 @@
-/** Small histories written by hand, good ones and ones in which a promise is broken: what the checkers are tested on. */
 import { OpCode, type Stat, type Zxid } from "@vivarium/core/protocol";
 import { checkReads } from "../checkers/check-reads.ts";
 import { checkSafeWrites } from "../checkers/check-safe-writes.ts";
@@ -12,9 +11,10 @@ import { Truth } from "../checkers/truth.ts";
 import type { Violation } from "../checkers/violation.ts";
 import { History, type Operation, type SessionRecord } from "../workload/history.ts";
 
+/** Builds small histories by hand, valid or invalid, to test the checkers. */
 export class Planted {
   readonly found: Violation[] = [];
-  readonly truth = new Truth((found) => this.found.push(found));
+  readonly committedHistory = new Truth((found) => this.found.push(found));
   readonly history = new History();
   #nowMs = 0;
   #index = 0;
@@ -51,10 +51,10 @@ export class Planted {
       atMs: this.#nowMs,
       ...given,
     };
-    this.truth.applied("s1", txn, this.truth.before(zxid));
+    this.committedHistory.applied("s1", txn, this.committedHistory.before(zxid));
   }
 
-  /** A call that was made and, unless `outcome` says otherwise, answered with success, all before the next one. */
+  /** Records a completed call that overlaps no other call. It succeeds unless `outcome` is given. */
   call(session: SessionRecord, given: Partial<Operation>): Operation {
     const operation: Operation = {
       kind: "sync",
@@ -75,7 +75,7 @@ export class Planted {
       returnedMs: ++this.#nowMs,
       order: this.history.nextOrder(),
       connection: session.connections,
-      seen: this.truth.lastZxid,
+      seen: this.committedHistory.lastZxid,
       stat: null,
       found: "",
       children: [],
@@ -91,7 +91,7 @@ export class Planted {
 
   /** A write that is committed and acknowledged. */
   write(session: SessionRecord, effect: Effect, given: Partial<Operation> = {}): Operation {
-    const zxid = this.truth.lastZxid + 1;
+    const zxid = this.committedHistory.lastZxid + 1;
     const type = { create: OpCode.create2, setData: OpCode.setData, delete: OpCode.delete }[effect.kind];
     const toldBefore = this.history.told;
     this.commit(zxid, { sessionId: session.id, type, effects: [effect] });
@@ -110,14 +110,14 @@ export class Planted {
   }
 
   setData(session: SessionRecord, path: string, data: string, given: Partial<Operation> = {}): Operation {
-    const version = (this.truth.model.nodes.get(path)?.version ?? 0) + 1;
+    const version = (this.committedHistory.model.nodes.get(path)?.version ?? 0) + 1;
     return this.write(session, { kind: "setData", path, data, version }, given);
   }
 
-  /** What getData is to find now. */
+  /** The node's current Stat. */
   stat(path: string): Stat {
-    const node = this.truth.model.nodes.get(path);
-    if (node === undefined) throw new Error(`no ${path} in this planted history`);
+    const node = this.committedHistory.model.nodes.get(path);
+    if (node === undefined) throw new Error(`${path} does not exist in this history`);
     const { czxid, mzxid, pzxid, version, cversion, owner, childCount, data } = node;
     const counts = { dataLength: data.length, numChildren: childCount };
     return {
@@ -135,25 +135,25 @@ export class Planted {
   }
 
   getData(session: SessionRecord, path: string, given: Partial<Operation> = {}): Operation {
-    const found = this.truth.model.nodes.get(path)?.data ?? "";
+    const found = this.committedHistory.model.nodes.get(path)?.data ?? "";
     return this.call(session, { kind: "getData", path, stat: this.stat(path), found, ...given });
   }
 
-  /** The rules that were broken, once each. */
+  /** Runs the checkers and returns the distinct rules that were violated. */
   judge({ linearizable = false }: { linearizable?: boolean } = {}): string[] {
-    const { history, truth } = this;
-    const placement = checkWrites(history, truth);
-    const states = checkReads({ history, truth, placement }, { linearizable });
-    checkWatches({ history, truth, placement, states });
-    checkSubtrees({ history, truth, placement, states });
-    checkValues(history, truth);
-    checkSafeWrites(history, truth);
-    checkHoldings(history.holdings, truth);
+    const { history, committedHistory } = this;
+    const placement = checkWrites(history, committedHistory);
+    const states = checkReads({ history, committedHistory, placement }, { linearizable });
+    checkWatches({ history, committedHistory, placement, states });
+    checkSubtrees({ history, committedHistory, placement, states });
+    checkValues(history, committedHistory);
+    checkSafeWrites(history, committedHistory);
+    checkHoldings(history.holdings, committedHistory);
     return this.rules();
   }
 
   judgeLeftovers(): string[] {
-    checkNothingLeft(this.truth);
+    checkNothingLeft(this.committedHistory);
     return this.rules();
   }
 

@@ -1,4 +1,3 @@
-/** Gives the plays of one file, as tests: each to the servers as they are, and to each of its mutants. */
 import assert from "node:assert/strict";
 import { register } from "node:module";
 import { test } from "node:test";
@@ -8,7 +7,11 @@ interface Plays {
   readonly scenarios: readonly Scenario[];
 }
 
-/** @param testUrl of "x.test.js", beside "x.js" which has the scenarios */
+/**
+ * Registers the scenarios of one file as tests, each against the unmodified servers and against each of its mutants.
+ *
+ * @param testUrl the URL of "x.test.js"; the scenarios are imported from "x.js"
+ */
 export async function tryScenarios(testUrl: string): Promise<void> {
   const url = testUrl.replace(/\.test\.js$/, ".js");
   const { scenarios } = (await import(url)) as Plays;
@@ -17,7 +20,7 @@ export async function tryScenarios(testUrl: string): Promise<void> {
     add(scenario, scenario.title, null, ({ play }) => play({}));
     for (const mutant of scenario.mutants) {
       const rules = "without" in mutant ? { [mutant.without]: false } : {};
-      const title = `${scenario.title}: found out when ${sinOf(mutant)}`;
+      const title = `${scenario.title}: fails when ${sinOf(mutant)}`;
       add(scenario, title, mutant, ({ play }) => assert.rejects(async () => play(rules, mutant.fails), mutant.fails));
     }
   }

@@ -1,6 +1,6 @@
 /**
- * What clients do, as small programs on one session: registers, counters, transfers, sequence numbers, ephemerals, locks.
- * Each awaits its calls within a bound, and none of them minds a failed call: the checkers judge afterwards.
+ * Client actions: small programs on one session that use registers, counters, transfers, sequence numbers, ephemerals
+ * and locks. Each takes bounded time and tolerates failed calls. The checkers verify the results afterwards.
  */
 import { CreateMode } from "@vivarium/client";
 import type { Action, Actor } from "./actor.ts";
@@ -17,7 +17,7 @@ const SEQUENCES = "/seq/n-";
 const EPHEMERALS = "/eph";
 const LOCKS = "/lock";
 
-/** Makes what the actions work on, so many nodes at once; true once all of it is there. */
+/** Creates the nodes that the actions use, `atOnce` at a time. Returns true once all of them exist. */
 export async function prepare({ caller }: Actor, atOnce: number): Promise<boolean> {
   const wanted = [
     ...DIRECTORIES.map((path) => ({ path, value: "" })),
@@ -35,48 +35,48 @@ export async function prepare({ caller }: Actor, atOnce: number): Promise<boolea
   return true;
 }
 
-const writeKey: Action = async ({ caller, dice }) => {
-  const path = dice.pick(KEYS);
-  const value = dice.chance(0.1) ? "x".repeat(dice.between(500, 3000)) : "";
-  const choice = dice.int(10);
+const writeKey: Action = async ({ caller, rng }) => {
+  const path = rng.pick(KEYS);
+  const value = rng.chance(0.1) ? "x".repeat(rng.between(500, 3000)) : "";
+  const choice = rng.int(10);
   if (choice < 2) return caller.create(path, { value });
   if (choice < 3) return caller.delete(path);
-  if (choice < 4) return caller.delete(path, { version: dice.int(4) });
+  if (choice < 4) return caller.delete(path, { version: rng.int(4) });
   return caller.setData(path, { value });
 };
 
-const readKey: Action = async ({ caller, dice }) => {
-  const path = dice.pick(KEYS);
-  const watch = dice.chance(0.3);
-  return dice.chance(0.7) ? caller.getData(path, { watch }) : caller.exists(path, { watch });
+const readKey: Action = async ({ caller, rng }) => {
+  const path = rng.pick(KEYS);
+  const watch = rng.chance(0.3);
+  return rng.chance(0.7) ? caller.getData(path, { watch }) : caller.exists(path, { watch });
 };
 
-const compareAndSet: Action = async ({ caller, dice }) => {
-  const path = dice.pick(KEYS);
+const compareAndSet: Action = async ({ caller, rng }) => {
+  const path = rng.pick(KEYS);
   const read = await caller.getData(path);
   if (read.stat !== null) await caller.setData(path, { version: read.stat.version });
 };
 
-const readAfterSync: Action = async ({ caller, dice }) => {
-  const [, read] = await Promise.all([caller.sync(), caller.getData(dice.pick(KEYS))]);
+const readAfterSync: Action = async ({ caller, rng }) => {
+  const [, read] = await Promise.all([caller.sync(), caller.getData(rng.pick(KEYS))]);
   return read;
 };
 
-/** Many calls at once: they must be done, and answered, in this order. */
+/** Pipelines several calls, which must be executed and answered in order. */
 const pipeline: Action = async (actor) => {
   const calls: Promise<unknown>[] = [];
-  for (let left = actor.dice.between(2, 12); left > 0; left--) {
-    calls.push(actor.dice.pick([writeKey, readKey, addToSequence, listSequence])(actor));
+  for (let left = actor.rng.between(2, 12); left > 0; left--) {
+    calls.push(actor.rng.pick([writeKey, readKey, addToSequence, listSequence])(actor));
   }
   await Promise.all(calls);
 };
 
 /** Pipelines more writes than a small committed log or a small chunk of pooled memory holds. */
-export const burst: Action = async ({ caller, dice }) => {
-  const path = dice.pick(KEYS);
-  const value = "x".repeat(dice.pick([0, 200]));
+export const burst: Action = async ({ caller, rng }) => {
+  const path = rng.pick(KEYS);
+  const value = "x".repeat(rng.pick([0, 200]));
   const calls = [caller.create(path)];
-  for (let left = dice.between(10, 40); left > 0; left--) calls.push(caller.setData(path, { value }));
+  for (let left = rng.between(10, 40); left > 0; left--) calls.push(caller.setData(path, { value }));
   await Promise.all(calls);
 };
 
@@ -84,19 +84,19 @@ export function numberIn(data: string): number {
   return Number.parseInt(data, 10);
 }
 
-const count: Action = async ({ caller, dice }) => {
-  const path = dice.pick(COUNTERS);
+const count: Action = async ({ caller, rng }) => {
+  const path = rng.pick(COUNTERS);
   const read = await caller.getData(path);
   if (read.stat === null) return;
   await caller.setData(path, { value: String(numberIn(read.found) + 1), version: read.stat.version });
 };
 
-const transfer: Action = async ({ caller, dice }) => {
-  const from = dice.pick(ACCOUNTS);
-  const to = dice.pick(ACCOUNTS.filter((path) => path !== from));
+const transfer: Action = async ({ caller, rng }) => {
+  const from = rng.pick(ACCOUNTS);
+  const to = rng.pick(ACCOUNTS.filter((path) => path !== from));
   const [source, target] = await Promise.all([caller.getData(from), caller.getData(to)]);
   if (source.stat === null || target.stat === null) return;
-  const amount = dice.between(1, 10);
+  const amount = rng.between(1, 10);
   const part = (read: Operation, change: number) => ({
     kind: "setData" as const,
     path: read.path,
@@ -104,8 +104,8 @@ const transfer: Action = async ({ caller, dice }) => {
     version: read.stat?.version ?? -1,
   });
   const parts = [part(source, -amount), part(target, amount)];
-  // Now and then one that must fail as a whole.
-  if (dice.chance(0.1)) parts.push({ ...part(source, 0), version: 1_000_000 });
+  // Sometimes add a part that makes the entire multi fail.
+  if (rng.chance(0.1)) parts.push({ ...part(source, 0), version: 1_000_000 });
   await caller.multi(parts);
 };
 
@@ -113,33 +113,35 @@ const audit: Action = ({ caller }) => caller.multiRead(ACCOUNTS);
 
 const addToSequence: Action = ({ caller }) => caller.create(SEQUENCES, { mode: CreateMode.PERSISTENT_SEQUENTIAL });
 
-const listSequence: Action = ({ caller, dice }) => caller.getChildren("/seq", { watch: dice.chance(0.2) });
+const listSequence: Action = ({ caller, rng }) => caller.getChildren("/seq", { watch: rng.chance(0.2) });
 
-const trimSequence: Action = async ({ caller, dice }) => {
+const trimSequence: Action = async ({ caller, rng }) => {
   const { children } = await caller.getChildren("/seq");
   const oldest = children.slice(0, 3);
-  if (children.length > 10 && oldest.length > 0) await caller.delete(`/seq/${dice.pick(oldest)}`);
+  if (children.length > 10 && oldest.length > 0) await caller.delete(`/seq/${rng.pick(oldest)}`);
 };
 
-const ephemeral: Action = async ({ caller, dice }) => {
-  const path = `${EPHEMERALS}/e${dice.int(6)}`;
-  if (dice.chance(0.6)) return caller.create(path, { mode: CreateMode.EPHEMERAL });
-  if (dice.chance(0.5)) return caller.exists(path, { watch: true });
+const ephemeral: Action = async ({ caller, rng }) => {
+  const path = `${EPHEMERALS}/e${rng.int(6)}`;
+  if (rng.chance(0.6)) return caller.create(path, { mode: CreateMode.EPHEMERAL });
+  if (rng.chance(0.5)) return caller.exists(path, { watch: true });
   return caller.delete(path);
 };
 
-const listEphemerals: Action = ({ caller, dice }) => caller.getChildren(EPHEMERALS, { watch: dice.chance(0.3) });
+const listEphemerals: Action = ({ caller, rng }) => caller.getChildren(EPHEMERALS, { watch: rng.chance(0.3) });
 
 const LOCK_ROUNDS = 4;
 const LOCK_WAIT_MS = 1500;
-/** Clocks of clients and servers may differ by so much of a time. */
+/** The maximum relative difference between client and server clock rates. */
 const CLOCK_TOLERANCE = 0.01;
 
-/** The lock recipe: the lowest ephemeral sequential node holds it, everybody else watches the one before. */
+/**
+ * The lock recipe: the lowest ephemeral sequential node holds the lock, and each other client watches its predecessor.
+ */
 const lock: Action = async (actor) => {
-  const { caller, dice } = actor;
+  const { caller, rng } = actor;
   const made = await caller.create(`${LOCKS}/l-`, { mode: CreateMode.EPHEMERAL_SEQUENTIAL });
-  // Perhaps there is a node of ours now that nobody would ever release.
+  // The node may have been created, and would never be released.
   if (made.outcome === "unknown") return actor.abandonSession();
   if (made.outcome !== "ok") return;
   const own = made.createdPath.slice(LOCKS.length + 1);
@@ -153,33 +155,33 @@ const lock: Action = async (actor) => {
       break;
     }
     const watched = await caller.exists(`${LOCKS}/${before}`, { watch: true });
-    if (watched.stat !== null) await actor.watchOrSleep(dice.ms(LOCK_WAIT_MS / 2, LOCK_WAIT_MS));
+    if (watched.stat !== null) await actor.watchOrSleep(rng.ms(LOCK_WAIT_MS / 2, LOCK_WAIT_MS));
   }
   const released = await caller.delete(made.createdPath);
   if (released.outcome === "unknown" || released.outcome === "unsent") await actor.abandonSession();
 };
 
-/** `remainingMs`: for how long the session was safe when the lock was looked for. */
+/** @param remainingMs how long the session was guaranteed to last when the client listed the lock nodes */
 async function hold(actor: Actor, path: string, remainingMs: number): Promise<void> {
-  const { caller, dice, nowMs } = actor;
+  const { caller, rng, nowMs } = actor;
   const fromMs = nowMs();
   const safeUntilMs =
     fromMs + Math.min(remainingMs, caller.session.remainingMs()) * (1 - CLOCK_TOLERANCE) - actor.leaderLagMs;
-  await actor.sleep(dice.ms(0, 30));
+  await actor.sleep(rng.ms(0, 30));
   actor.held({ session: caller.session.name, path, fromMs, toMs: Math.min(nowMs(), safeUntilMs) });
 }
 
-/** Watches the registers for a while, reading and writing meanwhile. */
+/** Watches the registers while performing a few reads and writes. */
 const watchSubtree: Action = async (actor) => {
   const watch = await actor.caller.watchSubtree(REGISTERS);
   if (watch === null) return;
-  for (let left = actor.dice.between(1, 6); left > 0; left--) await actor.dice.pick([writeKey, readKey])(actor);
+  for (let left = actor.rng.between(1, 6); left > 0; left--) await actor.rng.pick([writeKey, readKey])(actor);
   await watch.close();
 };
 
 const leave: Action = ({ abandonSession }) => abandonSession();
 
-/** Every action, and how often it is done where all are. */
+/** All actions with their relative frequencies. */
 export const ACTIONS: Readonly<Record<string, { readonly action: Action; readonly weight: number }>> = {
   writeKey: { action: writeKey, weight: 20 },
   readKey: { action: readKey, weight: 20 },
@@ -201,7 +203,7 @@ export const ACTIONS: Readonly<Record<string, { readonly action: Action; readonl
   burst: { action: burst, weight: 2 },
 };
 
-/** Reads everything once more, after a sync: what a client must be able to do when the world is whole again. */
+/** Syncs and reads every node once more. This must succeed after the faults have ended. */
 export async function lookAround(actor: Actor): Promise<boolean> {
   const { caller } = actor;
   const calls = [caller.sync()];

@@ -1,7 +1,3 @@
-/**
- * One session of the real client, with a record of every call. No call throws for what ZooKeeper may answer or for a lost
- * connection: the returned record says what became of it.
- */
 import {
   ConnectionLossError,
   CreateMode,
@@ -34,28 +30,32 @@ const PLAIN: Request = {
 };
 
 export interface CallerOptions {
-  world: World;
+  sim: World;
   history: History;
   session: SessionRecord;
   zk: ZooKeeper;
 }
 
+/**
+ * Wraps one session of the real client and records every call. Calls do not throw on ZooKeeper errors or connection
+ * loss: the returned record holds the outcome.
+ */
 export class Caller {
   readonly zk: ZooKeeper;
   readonly session: SessionRecord;
-  readonly #world: World;
+  readonly #sim: World;
   readonly #history: History;
   /** Called at each watch event. */
   onWatch: () => void = () => {};
 
-  constructor({ world, history, session, zk }: CallerOptions) {
-    this.#world = world;
+  constructor({ sim, history, session, zk }: CallerOptions) {
+    this.#sim = sim;
     this.#history = history;
     this.session = session;
     this.zk = zk;
   }
 
-  // --- writes
+  // --- Writes
 
   create(path: string, options: { value?: string; mode?: CreateMode } = {}): Promise<Operation> {
     const { value = "", mode = CreateMode.PERSISTENT } = options;
@@ -90,7 +90,7 @@ export class Caller {
     );
   }
 
-  /** `data` of the parts is what comes before the unique end. */
+  /** A unique suffix is appended to the `data` of each part. */
   multi(given: readonly Part[]): Promise<Operation> {
     const parts = given.map((part) => ({ ...part, data: part.kind === "check" ? "" : this.#unique(part.data) }));
     const send = (): Promise<unknown> => {
@@ -105,7 +105,7 @@ export class Caller {
     );
   }
 
-  // --- reads
+  // --- Reads
 
   getData(path: string, { watch = false }: { watch?: boolean } = {}): Promise<Operation> {
     const { record, listener } = this.#watch(watch, "data", path);
@@ -140,7 +140,7 @@ export class Caller {
     );
   }
 
-  /** All of one moment. */
+  /** Reads several nodes atomically. */
   multiRead(paths: readonly string[]): Promise<Operation> {
     const send = () => {
       const transaction = this.zk.multiRead();
@@ -184,7 +184,7 @@ export class Caller {
       if (record.closedOrder === 0) record.closedOrder = history.nextOrder();
     };
     const listener: WatchListener = (event) => {
-      this.#world.trace.add(session.name, "watch", `subtree ${event.type} ${event.path}`);
+      this.#sim.trace.add(session.name, "watch", `subtree ${event.type} ${event.path}`);
       if (event.type === "gap" || event.type === "lost" || session.connections !== record.connection) return stop();
       const { type, zxid } = event;
       if (record.closedOrder === 0) record.events.push({ type, path: event.path, zxid, order: history.nextOrder() });
@@ -206,7 +206,7 @@ export class Caller {
     }
   }
 
-  // --- the record
+  // --- Recording
 
   #unique(value: string): string {
     return `${value}|${this.session.name}#${this.#history.operations.length}`;
@@ -221,7 +221,7 @@ export class Caller {
     const { session } = this;
     const record: WatchRecord = { kind, path, connection: session.connections, event: null, extra: 0 };
     const watch: WatchListener = ({ type, zxid }) => {
-      this.#world.trace.add(session.name, "watch", `${type} ${path}${zxid === null ? "" : ` 0x${zxidHex(zxid)}`}`);
+      this.#sim.trace.add(session.name, "watch", `${type} ${path}${zxid === null ? "" : ` 0x${zxidHex(zxid)}`}`);
       if (record.event !== null) record.extra++;
       record.event ??= { type, zxid, order: this.#history.nextOrder(), connection: session.connections };
       this.onWatch();
@@ -255,7 +255,7 @@ export class Caller {
       ...request,
       index: history.operations.length,
       session,
-      invokedMs: this.#world.loop.nowMs,
+      invokedMs: this.#sim.loop.nowMs,
       toldBefore: history.told,
       outcome: "pending",
       code: 0,
@@ -272,12 +272,12 @@ export class Caller {
     history.operations.push(operation);
     session.operations.push(operation);
     const more = `${version === -1 ? "" : ` version ${version}`}${request.watch === null ? "" : " watch"}`;
-    this.#world.trace.add(session.name, "call", `#${operation.index} ${kind} ${path}${more}`);
+    this.#sim.trace.add(session.name, "call", `#${operation.index} ${kind} ${path}${more}`);
     return operation;
   }
 
   #end(operation: Operation): void {
-    const { trace, loop } = this.#world;
+    const { trace, loop } = this.#sim;
     operation.returnedMs = loop.nowMs;
     operation.order = this.#history.nextOrder();
     operation.connection = this.session.connections;

@@ -1,4 +1,3 @@
-/** Clients that make plain calls, each of them recorded, and the checkers that read the record. */
 import { checkReads } from "../checkers/check-reads.ts";
 import { checkSafeWrites } from "../checkers/check-safe-writes.ts";
 import { checkExpiry, checkHoldings } from "../checkers/check-sessions.ts";
@@ -10,6 +9,7 @@ import { History } from "./history.ts";
 import { SimClient } from "./sim-client.ts";
 import type { ClientPlace, Workload, WorkloadOptions, WorldClient } from "./workload.ts";
 
+/** A workload of clients that make plain API calls. Every call is recorded for the checkers. */
 export class CallsWorkload implements Workload {
   readonly #options: WorkloadOptions;
   readonly #history = new History();
@@ -19,11 +19,11 @@ export class CallsWorkload implements Workload {
   }
 
   makeClient(place: ClientPlace): WorldClient {
-    const { world, swarm, connectString, detectors, leaderLagMs, threw } = this.#options;
+    const { sim, swarm, connectString, detectors, leaderLagMs, threw } = this.#options;
     const { sessionTimeoutMs, thinkMs, preparedAtOnce, actions } = swarm;
     return new SimClient({
       ...place,
-      world,
+      sim,
       history: this.#history,
       connectString,
       detectors,
@@ -38,25 +38,26 @@ export class CallsWorkload implements Workload {
 
   expired(sessionId: bigint, { isLocal }: { readonly isLocal: boolean }): void {
     const session = this.#history.sessions.find(({ id }) => id === sessionId);
-    const { truth, leaderLagMs } = this.#options;
-    if (session !== undefined) checkExpiry({ sessionId, session, truth, leaderLagMs: isLocal ? 0 : leaderLagMs });
+    const { committedHistory, leaderLagMs } = this.#options;
+    if (session !== undefined)
+      checkExpiry({ sessionId, session, committedHistory, leaderLagMs: isLocal ? 0 : leaderLagMs });
   }
 
-  /** What these clients make is there to stay. */
+  /** These clients leave their nodes in place on purpose. */
   leftovers(): null {
     return null;
   }
 
   judge(): void {
-    const { truth, swarm } = this.#options;
+    const { committedHistory, swarm } = this.#options;
     const history = this.#history;
-    const placement = checkWrites(history, truth);
-    const states = checkReads({ history, truth, placement }, { linearizable: swarm.servers === 1 });
-    checkWatches({ history, truth, placement, states });
-    checkSubtrees({ history, truth, placement, states });
-    checkValues(history, truth);
-    checkSafeWrites(history, truth);
-    checkHoldings(history.holdings, truth);
+    const placement = checkWrites(history, committedHistory);
+    const states = checkReads({ history, committedHistory, placement }, { linearizable: swarm.servers === 1 });
+    checkWatches({ history, committedHistory, placement, states });
+    checkSubtrees({ history, committedHistory, placement, states });
+    checkValues(history, committedHistory);
+    checkSafeWrites(history, committedHistory);
+    checkHoldings(history.holdings, committedHistory);
   }
 
   counts(): { operations: number; acknowledged: number } {

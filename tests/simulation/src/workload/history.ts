@@ -1,4 +1,3 @@
-/** What clients asked for and what they were told, call by call: what the checkers read after the run. */
 import type { Stat, Zxid } from "@vivarium/core/protocol";
 
 export type OperationKind =
@@ -20,21 +19,21 @@ export interface Part {
   readonly version: number;
 }
 
-/** What is asked for. */
+/** The arguments of a call. */
 export interface Request {
   readonly kind: OperationKind;
   readonly path: string;
-  /** What is written; different in every call of the run. */
+  /** The data to write, unique within the run. */
   readonly data: string;
   /** Expected version, -1 for any. */
   readonly version: number;
   readonly sequential: boolean;
   readonly ephemeral: boolean;
-  /** Of a multi. */
+  /** The parts of a multi. */
   readonly parts: readonly Part[];
-  /** Of a multiRead. */
+  /** The paths of a multiRead. */
   readonly paths: readonly string[];
-  /** The watch to leave with a read. */
+  /** The watch that a read sets. */
   readonly watch: WatchRecord | null;
 }
 
@@ -43,40 +42,40 @@ export interface FoundNode {
   readonly stat: Stat;
 }
 
-/** What became of a call: `unknown` may have happened, `unsent` has not, `refused` was answered with an error. */
+/** The outcome of a call: `unknown` may have been applied, `unsent` was not, and `refused` got an error reply. */
 export type Outcome = "pending" | "ok" | "refused" | "unknown" | "unsent";
 
 export interface Operation extends Request {
-  /** Counts all calls of the run. */
+  /** The position among all calls of the run. */
   readonly index: number;
   readonly session: SessionRecord;
   readonly invokedMs: number;
-  /** The highest zxid that any client had been told of when this was asked. */
+  /** The highest zxid that any client had seen when the call started. */
   readonly toldBefore: Zxid;
   outcome: Outcome;
-  /** Of a refusal: the protocol's error code. */
+  /** The protocol error code, if the call failed. */
   code: number;
   returnedMs: number;
-  /** Place among all returns and watch events of the run. */
+  /** The position among all returns and watch events of the run. */
   order: number;
-  /** Connections that the session had had on return. */
+  /** The session's connection count when the call returned. */
   connection: number;
-  /** The highest zxid that the session had been told of on return. */
+  /** The highest zxid that the session had seen when the call returned. */
   seen: Zxid;
-  /** What an exists found (null: no node), and what a write or getChildren was told of the node. */
+  /** The Stat that the call returned. Null if there is none, as for exists on a missing node. */
   stat: Stat | null;
-  /** What getData found. */
+  /** The data that getData returned. */
   found: string;
   children: readonly string[];
   createdPath: string;
-  /** What a multiRead found at each of `paths`; null where there is no node. */
+  /** The multiRead result for each of `paths`. Null for a missing node. */
   reads: readonly (FoundNode | null)[];
 }
 
 export interface WatchRecord {
   readonly kind: "data" | "child" | "exist";
   readonly path: string;
-  /** How many connections the session had had when the watch was asked for. */
+  /** The session's connection count when the watch was requested. */
   readonly connection: number;
   event: WatchEventRecord | null;
   /** Events after the first: there must be none. */
@@ -93,11 +92,11 @@ export interface WatchEventRecord {
 /** A persistent recursive watch, until its session's connection is replaced or the watch is closed. */
 export interface SubtreeWatch {
   readonly path: string;
-  /** What the session had certainly been told when it asked, and at most when it had its answer. */
+  /** The session's last zxid when it requested the watch. `setAt` is its last zxid when it got the reply. */
   readonly askedAt: Zxid;
   setAt: Zxid;
   readonly connection: number;
-  /** Place among all returns and events at which it stopped counting; 0 while it counts. */
+  /** The position among all returns and events at which the watch ended. 0 while it is active. */
   closedOrder: number;
   readonly events: {
     readonly type: string;
@@ -107,12 +106,12 @@ export interface SubtreeWatch {
   }[];
 }
 
-/** A call that the client repeats by itself; see `workload/safe-writes.ts`. */
+/** A call that the client retries automatically. See `workload/safe-writes.ts`. */
 export interface SafeWrite {
   readonly index: number;
   readonly kind: "protectedCreate" | "idempotentCreate" | "idempotentSetData";
   readonly session: SessionRecord;
-  /** What is written; different in every call of the run. */
+  /** The data to write, unique within the run. */
   readonly data: string;
   /** The node that was written, when the call succeeded. */
   path: string | null;
@@ -127,18 +126,18 @@ export interface SessionRecord {
   connections: number;
   readonly operations: Operation[];
   readonly subtreeWatches: SubtreeWatch[];
-  /** Nodes that its safe creates have made, and those that it was guaranteed to delete. */
+  /** The nodes created by its safe creates, and the nodes passed to its guaranteed deletes. */
   readonly safeNodes: string[];
   readonly guaranteedDeletes: string[];
-  /** The client asked for its end. */
+  /** True once the client has called close. */
   closing: boolean;
   /** False once its client's process has died. */
   alive: boolean;
-  /** For how long the client believes its session to be safe, now. */
+  /** How much longer the client considers its session guaranteed to last. */
   remainingMs: () => number;
 }
 
-/** A time in which a client held a lock, as far as it could know. World time. */
+/** An interval of simulated time in which a client believed that it held a lock. */
 export interface Holding {
   readonly session: string;
   readonly path: string;
@@ -146,12 +145,13 @@ export interface Holding {
   readonly toMs: number;
 }
 
+/** The requests and results of all clients. The checkers read it after the run. */
 export class History {
   readonly operations: Operation[] = [];
   readonly safeWrites: SafeWrite[] = [];
   readonly sessions: SessionRecord[] = [];
   readonly holdings: Holding[] = [];
-  /** The highest zxid that any client has been told of. */
+  /** The highest zxid that any client has seen. */
   told: Zxid = 0;
   #order = 0;
 

@@ -1,8 +1,3 @@
-/**
- * A client that is content to read, also from a server without a quorum. What it is told there may be old, and may never
- * be committed, so the other checkers cannot judge it; but it must have been written, and nothing can be written there.
- * When all is well again it is at a server with a quorum without having been told to.
- */
 import { NoNodeError, NotReadOnlyError, type Stat, ZooKeeper } from "@vivarium/client";
 import { text } from "../checkers/committed.ts";
 import { violation } from "../checkers/violation.ts";
@@ -10,28 +5,33 @@ import type { Dice } from "../world/dice.ts";
 import { Machine } from "../world/machine.ts";
 import type { ClientPlace, WorkloadOptions, WorldClient } from "./workload.ts";
 
-/** Nobody makes it. */
-const NOBODY = "/nobody";
+/** A node that is never created. */
+const NOBODY = "/absent";
 
+/**
+ * A read-only client, which also accepts a server without a quorum. Such a server may return stale or uncommitted data,
+ * so the other checkers do not apply. This client checks that the data was written at some point and that writes are
+ * rejected. After the faults end, it must return to a server with a quorum automatically.
+ */
 export class ReaderClient implements WorldClient {
   readonly machine: Machine;
   readonly prepared = false;
-  /** Nobody speaks for its sessions but itself. */
+  /** Always 0, so that its sessions are never duplicated. */
   readonly sessionId = 0n;
   finished = false;
   readonly #options: ClientPlace & WorkloadOptions;
-  readonly #dice: Dice;
+  readonly #rng: Dice;
   #zk: ZooKeeper | null = null;
   #isFinishing = false;
   #lives = 0;
-  /** Of its sessions. */
+  /** The number of session events so far. */
   #events = 0;
 
   constructor(options: ClientPlace & WorkloadOptions) {
-    const { world, name, address, clockRate } = options;
+    const { sim, name, address, clockRate } = options;
     this.#options = options;
-    this.#dice = world.dice("modes");
-    this.machine = new Machine(world, { name, address, clockRate });
+    this.#rng = sim.rng("modes");
+    this.machine = new Machine(sim, { name, address, clockRate });
   }
 
   get name(): string {
@@ -39,7 +39,7 @@ export class ReaderClient implements WorldClient {
   }
 
   start(): void {
-    const { world, connectString, threw } = this.#options;
+    const { sim, connectString, threw } = this.#options;
     const { sessionTimeoutMs } = this.#options.swarm;
     this.machine.boot();
     const zk = new ZooKeeper(connectString, {
@@ -51,10 +51,10 @@ export class ReaderClient implements WorldClient {
       backoff: { maxMs: 2000 },
       clock: this.machine.clock,
       network: this.machine.network,
-      random: world.stream("programs").fork(`${this.name}.${++this.#lives}`),
+      random: sim.stream("programs").fork(`${this.name}.${++this.#lives}`),
       onSessionEvent: ({ type }) => {
         this.#events++;
-        world.trace.add(this.name, "session", type);
+        sim.trace.add(this.name, "session", type);
       },
     });
     this.#zk = zk;
@@ -82,7 +82,7 @@ export class ReaderClient implements WorldClient {
       await this.#writeNothing(zk);
       if (this.#isFinishing && zk.state === "connected")
         this.finished = (await answerOf(zk.sync("/").then(() => true))) ?? false;
-      await this.#sleep(this.#dice.waitMs(this.#options.swarm.thinkMs));
+      await this.#sleep(this.#rng.waitMs(this.#options.swarm.thinkMs));
     }
   }
 
@@ -93,22 +93,22 @@ export class ReaderClient implements WorldClient {
   async #readOne(zk: ZooKeeper): Promise<void> {
     const names = (await answerOf(zk.getChildren("/")))?.children ?? [];
     if (names.length === 0) return;
-    const path = `/${this.#dice.pick(names)}`;
+    const path = `/${this.#rng.pick(names)}`;
     const found = await answerOf(zk.getData(path));
     if (found !== undefined) this.#judge(path, found);
   }
 
   #judge(path: string, { data, stat }: { data: Uint8Array | null; stat: Stat }): void {
-    const { truth } = this.#options;
+    const { committedHistory } = this.#options;
     if (stat.mzxid === 0) return;
     const value = text(data);
-    const effects = truth.seen(stat.mzxid)?.effects ?? [];
+    const effects = committedHistory.seen(stat.mzxid)?.effects ?? [];
     if (effects.some((effect) => effect.kind !== "delete" && effect.path === path && effect.data === value)) return;
-    const what = `${this.name} reads "${value.slice(0, 60)}" at ${path}, which nobody wrote at 0x${stat.mzxid.toString(16)}`;
-    truth.report(violation("readers are told what was written", what, this.name, path));
+    const what = `${this.name} read "${value.slice(0, 60)}" at ${path}, which was not written at 0x${stat.mzxid.toString(16)}`;
+    committedHistory.report(violation("read-only clients read data that was written", what, this.name, path));
   }
 
-  /** With a quorum there is no such node; without one nobody even looks. */
+  /** Writes to a missing node. A server with a quorum must return NoNode, and one without must return NotReadOnly. */
   async #writeNothing(zk: ZooKeeper): Promise<void> {
     const { state } = zk;
     const events = this.#events;
@@ -120,11 +120,11 @@ export class ReaderClient implements WorldClient {
     const isWrong = state === "readOnly" ? error instanceof NoNodeError : error instanceof NotReadOnlyError;
     if (error !== null && !isWrong) return;
     const what = `${this.name} is ${state}, and a write of ${NOBODY} is answered with ${error ?? "success"}`;
-    this.#options.truth.report(violation("a server writes if it has a quorum", what, this.name));
+    this.#options.committedHistory.report(violation("a server accepts writes only with a quorum", what, this.name));
   }
 }
 
-/** Undefined when there is none, or a refusal. */
+/** Returns undefined if the call fails. */
 function answerOf<T>(answer: Promise<T>): Promise<T | undefined> {
   return answer.catch(() => undefined);
 }

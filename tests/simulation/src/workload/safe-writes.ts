@@ -1,8 +1,8 @@
 /**
- * The client's own safe writes, which repeat themselves until they know: what was done for each is judged by its data, which
- * no other call has. They may ask several times, so they are no Operations; everything they touch lies below /safe.
+ * Actions for the client's safe writes, which retry until their outcome is known. Each is identified by its unique
+ * data. One call may send several requests, so they are not recorded as Operations. All their nodes are under /safe.
  *
- * A guaranteed delete must be done at the latest when its client looks around in the end.
+ * A guaranteed delete must have completed by the time of the client's final read.
  */
 import { CreateMode, NoNodeError, RequestError } from "@vivarium/client";
 import type { Action, Actor } from "./actor.ts";
@@ -13,10 +13,10 @@ const REGISTER = `${SAFE}/register`;
 
 type Send = (actor: Actor, write: SafeWrite, timeoutMs: number) => Promise<string>;
 
-/** Each gives the path of the node that was written. */
+/** Each function returns the path of the node that it wrote. */
 const SENDS: Readonly<Record<SafeWrite["kind"], Send>> = {
-  protectedCreate: async ({ caller, dice }, { data }, timeoutMs) => {
-    const mode = dice.pick([CreateMode.EPHEMERAL_SEQUENTIAL, CreateMode.PERSISTENT, CreateMode.PERSISTENT_SEQUENTIAL]);
+  protectedCreate: async ({ caller, rng }, { data }, timeoutMs) => {
+    const mode = rng.pick([CreateMode.EPHEMERAL_SEQUENTIAL, CreateMode.PERSISTENT, CreateMode.PERSISTENT_SEQUENTIAL]);
     const { path } = await caller.zk.create(`${SAFE}/p-`, data, { mode, protected: true, timeoutMs });
     return path;
   },
@@ -35,32 +35,32 @@ const SENDS: Readonly<Record<SafeWrite["kind"], Send>> = {
 };
 
 const write: Action = async (actor) => {
-  const { caller, dice, history } = actor;
+  const { caller, rng, history } = actor;
   const index = history.safeWrites.length;
-  const kind = dice.pick(Object.keys(SENDS) as SafeWrite["kind"][]);
+  const kind = rng.pick(Object.keys(SENDS) as SafeWrite["kind"][]);
   const safeWrite: SafeWrite = { index, kind, session: caller.session, data: `safe#${index}`, path: null };
   history.safeWrites.push(safeWrite);
   try {
-    safeWrite.path = await SENDS[kind](actor, safeWrite, dice.pick([200, 1000, 5000]));
+    safeWrite.path = await SENDS[kind](actor, safeWrite, rng.pick([200, 1000, 5000]));
   } catch (error) {
     if (!(error instanceof RequestError)) throw error;
   }
 };
 
-const remove: Action = async ({ caller, dice }) => {
+const remove: Action = async ({ caller, rng }) => {
   const path = caller.session.safeNodes.pop();
   if (path === undefined) return;
   caller.session.guaranteedDeletes.push(path);
   try {
-    await caller.zk.delete(path, { guaranteed: true, timeoutMs: dice.pick([200, 1000, 5000]) });
+    await caller.zk.delete(path, { guaranteed: true, timeoutMs: rng.pick([200, 1000, 5000]) });
   } catch (error) {
     if (!(error instanceof RequestError) || error instanceof NoNodeError) throw error;
   }
 };
 
-export const safeWrite: Action = (actor) => (actor.dice.chance(0.7) ? write(actor) : remove(actor));
+export const safeWrite: Action = (actor) => (actor.rng.chance(0.7) ? write(actor) : remove(actor));
 
-/** Whether the nodes are gone that this session was guaranteed to delete. */
+/** Whether all guaranteed deletes of this session have completed. */
 export async function guaranteedAreGone({ caller }: Actor): Promise<boolean> {
   const found = await Promise.all(caller.session.guaranteedDeletes.map((path) => caller.exists(path)));
   return found.every(({ outcome, stat }) => outcome === "ok" && stat === null);

@@ -1,8 +1,3 @@
-/**
- * Somebody else who speaks for a client's session on another server, and counts xids from 1 as the client once did: kazoo
- * does the same when its connection breaks. What it asks for is like nothing that anybody else asks for, so that each
- * reply shows whose it is. @see checkDoubles
- */
 import { encode } from "@vivarium/core/jute";
 import { CreateRequest, ErrorCode, OPEN_ACL_UNSAFE, OpCode, sessionPassword } from "@vivarium/core/protocol";
 import { RawClient, type Reply, type Request, raw, remove, setData } from "@vivarium/test-support";
@@ -11,18 +6,25 @@ import type { Dice } from "../world/dice.ts";
 import { Machine } from "../world/machine.ts";
 import type { World } from "../world/world.ts";
 
-/** What doubles create, and nobody else. */
+/** The prefix of the nodes that only duplicate sessions create. */
 export const DOUBLE_PREFIX = "/double-";
 
 interface Ask {
   readonly request: Request;
-  /** The path of the node that this makes; null for what must be refused. */
+  /** The path of the node that the request creates. Null if the request must fail. */
   readonly creates: string | null;
   readonly err: number;
 }
 
 const BURST = 12;
 
+/**
+ * A second client that uses an existing session on another server, with xids that the original client has also used.
+ * kazoo does the same when it reconnects. Its requests differ from all others, so each reply can be matched to its
+ * request.
+ *
+ * @see checkDuplicateSessions
+ */
 export class SessionDouble {
   readonly name: string;
   readonly #machine: Machine;
@@ -30,24 +32,24 @@ export class SessionDouble {
   readonly #asked = new Map<number, Ask>();
 
   constructor(options: {
-    world: World;
-    dice: Dice;
+    sim: World;
+    rng: Dice;
     number: number;
     host: string;
     sessionId: bigint;
     timeoutMs: number;
-    /** What it calls its first request. */
+    /** The xid of the first request. */
     firstXid: number;
   }) {
-    const { world, dice, number, host, sessionId, timeoutMs, firstXid } = options;
+    const { sim, rng, number, host, sessionId, timeoutMs, firstXid } = options;
     this.name = `d${number}`;
     const address = `10.1.${number >> 8}.${number & 0xff}`;
-    this.#machine = new Machine(world, { name: this.name, address, clockRate: 1 });
+    this.#machine = new Machine(sim, { name: this.name, address, clockRate: 1 });
     this.#machine.boot();
     this.#client = new RawClient(this.#machine.network.connect({ host, port: CLIENT_PORT }));
     this.#client.sendHello({ sessionId, passwd: sessionPassword(sessionId), timeOut: timeoutMs });
     for (let xid = firstXid; xid < firstXid + BURST; xid++) {
-      const ask = drawAsk(dice, `${DOUBLE_PREFIX}${number}-${xid}`);
+      const ask = drawAsk(rng, `${DOUBLE_PREFIX}${number}-${xid}`);
       this.#asked.set(xid, ask);
       this.#client.send(ask.request, xid);
     }
@@ -60,13 +62,13 @@ export class SessionDouble {
     });
   }
 
-  /** Its process ends, and its connection with it. */
+  /** Kills the process, which closes its connection. */
   end(): void {
     this.#machine.kill();
   }
 }
 
-function drawAsk(dice: Dice, path: string): Ask {
+function drawAsk(rng: Dice, path: string): Ask {
   const choices: readonly Ask[] = [
     {
       request: raw(OpCode.create2, encode(CreateRequest, { path, data: null, acl: OPEN_ACL_UNSAFE, flags: 0 })),
@@ -79,10 +81,10 @@ function drawAsk(dice: Dice, path: string): Ask {
       err: ErrorCode.BADVERSION,
     },
     {
-      request: remove("/nobody"),
+      request: remove("/absent"),
       creates: null,
       err: ErrorCode.NONODE,
     },
   ];
-  return dice.pick(choices);
+  return rng.pick(choices);
 }

@@ -1,10 +1,3 @@
-/**
- * A client machine and the program on it: one session after the other, each doing what the dice say until the run ends.
- *
- *   open a session ─► actions, one after the other ─► (abandoned, expired) ─► open the next
- *                                └─ finish ─► looks around once more ─► finished
- */
-
 import { type SessionEvent, ZooKeeper } from "@vivarium/client";
 import type { Detectors } from "../faults/detectors.ts";
 import type { Dice } from "../world/dice.ts";
@@ -17,7 +10,7 @@ import type { History, SessionRecord } from "./history.ts";
 import type { WorldClient } from "./workload.ts";
 
 export interface SimClientOptions {
-  world: World;
+  sim: World;
   history: History;
   name: string;
   address: string;
@@ -29,35 +22,39 @@ export interface SimClientOptions {
   /** Mean pause between two actions. */
   thinkMs: number;
   leaderLagMs: number;
-  /** Nodes that are made at once when the tree is prepared. */
+  /** How many nodes are created concurrently during setup. */
   preparedAtOnce: number;
-  /** Names of ACTIONS that this run has. */
+  /** The names of the ACTIONS that are enabled in this run. */
   actions: readonly string[];
-  /** The program failed in a way that no program should. */
+  /** Called on an unexpected error. */
   onError: (error: unknown) => void;
 }
 
 const REQUEST_TIMEOUT_MS = 15_000;
 const OPEN_AGAIN_MS = 200;
 
+/**
+ * A client machine that runs random actions one after another. It opens a new session when the current one is abandoned
+ * or expires. After `finish`, it reads all nodes once more and stops.
+ */
 export class SimClient implements WorldClient {
   readonly machine: Machine;
   readonly #options: SimClientOptions;
-  readonly #dice: Dice;
-  /** As often as it is done. */
+  readonly #rng: Dice;
+  /** Each action appears as many times as its weight. */
   readonly #actions: readonly Action[];
   #caller: Caller | null = null;
   #sessions = 0;
   #phase: "prepare" | "work" | "finish" = "work";
-  /** It has looked around after `finish` was asked for. */
+  /** True once the final read after `finish` has succeeded. */
   finished = false;
   prepared = false;
 
   constructor(options: SimClientOptions) {
-    const { world, name, address, clockRate } = options;
+    const { sim, name, address, clockRate } = options;
     this.#options = options;
-    this.machine = new Machine(world, { name, address, clockRate });
-    this.#dice = world.dice("workload");
+    this.machine = new Machine(sim, { name, address, clockRate });
+    this.#rng = sim.rng("workload");
     this.#actions = options.actions.flatMap((name) => {
       const { action, weight } = ACTIONS[name] as { action: Action; weight: number };
       return new Array<Action>(weight).fill(action);
@@ -74,11 +71,11 @@ export class SimClient implements WorldClient {
 
   start(): void {
     this.machine.boot();
-    this.#options.world.trace.add(this.name, "session", "the client starts");
+    this.#options.sim.trace.add(this.name, "session", "the client starts");
     this.#drive().catch(this.#options.onError);
   }
 
-  /** The process dies without a word; its session goes on until it expires. */
+  /** Kills the process without closing its session, which later expires. */
   kill(): void {
     if (this.#caller !== null) this.#caller.session.alive = false;
     this.#caller = null;
@@ -103,7 +100,7 @@ export class SimClient implements WorldClient {
       burst(this.#actorOf(caller)).catch(this.#options.onError);
   }
 
-  /** Ends the session as a good client does. */
+  /** Closes the session gracefully. */
   close(): Promise<void> {
     const caller = this.#caller;
     if (caller === null) return Promise.resolve();
@@ -131,8 +128,8 @@ export class SimClient implements WorldClient {
     while (this.#isOpen(caller) && !this.finished) {
       if (this.#phase === "finish") this.finished = await lookAround(actor);
       else if (this.#phase === "prepare") await this.#prepare(actor);
-      else await this.#dice.pick(this.#actions)(actor);
-      await this.#sleep(this.#dice.waitMs(this.#options.thinkMs));
+      else await this.#rng.pick(this.#actions)(actor);
+      await this.#sleep(this.#rng.waitMs(this.#options.thinkMs));
     }
     if (!this.finished) caller.session.alive = false;
   }
@@ -147,7 +144,7 @@ export class SimClient implements WorldClient {
   }
 
   #open(): Caller {
-    const { world, history, connectString, sessionTimeoutMs } = this.#options;
+    const { sim, history, connectString, sessionTimeoutMs } = this.#options;
     const name = `${this.name}.${++this.#sessions}`;
     const zk = new ZooKeeper(connectString, {
       sessionTimeoutMs,
@@ -157,7 +154,7 @@ export class SimClient implements WorldClient {
       backoff: { maxMs: 2000 },
       clock: this.machine.clock,
       network: this.machine.network,
-      random: world.stream("programs").fork(name),
+      random: sim.stream("programs").fork(name),
       onSessionEvent: (event) => this.#heard(session, zk, event),
     });
     const session: SessionRecord = {
@@ -173,7 +170,7 @@ export class SimClient implements WorldClient {
       remainingMs: () => zk.sessionRemainingMs,
     };
     history.sessions.push(session);
-    this.#caller = new Caller({ world, history, session, zk });
+    this.#caller = new Caller({ sim, history, session, zk });
     return this.#caller;
   }
 
@@ -183,19 +180,19 @@ export class SimClient implements WorldClient {
       session.connections++;
     }
     if (event.type === "expired" || event.type === "closed") session.alive = false;
-    const { trace } = this.#options.world;
+    const { trace } = this.#options.sim;
     const id = zk.session.id === 0n ? "" : ` 0x${zk.session.id.toString(16)}`;
     const why = "error" in event ? `: ${event.error.message}` : "";
     trace.add(session.name, "session", `${event.type}${id}${why}`);
   }
 
   #actorOf(caller: Caller): Actor {
-    const { world, history } = this.#options;
+    const { sim, history } = this.#options;
     return {
       caller,
       history,
-      dice: this.#dice,
-      nowMs: () => world.loop.nowMs,
+      rng: this.#rng,
+      nowMs: () => sim.loop.nowMs,
       sleep: (ms) => this.#sleep(ms),
       watchOrSleep: (ms) =>
         new Promise((resolve) => {

@@ -1,12 +1,10 @@
-/** What a run knows of its clients, whatever they do: plain calls (`calls.ts`) or recipes (`../recipes`). */
-
 import type { Truth } from "../checkers/truth.ts";
 import type { Detectors } from "../faults/detectors.ts";
 import type { SwarmOptions } from "../faults/swarm.ts";
 import type { Machine } from "../world/machine.ts";
 import type { World } from "../world/world.ts";
 
-/** Plain calls, a few recipes that the seed chooses, or certain ones: "recipes:mutex,semaphore". */
+/** Plain calls, recipes chosen by the seed, or named recipes such as "recipes:mutex,semaphore". */
 export type WorkloadChoice = "calls" | "recipes" | `recipes:${string}`;
 
 /** A client machine and its program. */
@@ -15,22 +13,22 @@ export interface WorldClient {
   readonly machine: Machine;
   /** 0 for none. */
   readonly sessionId: bigint;
-  /** The tree is prepared, after `prepare` was asked for. */
+  /** True once the setup requested by `prepare` is complete. */
   readonly prepared: boolean;
-  /** It has ended its work in order, after `finish` was asked for. */
+  /** True once the client has completed its work after `finish`. */
   readonly finished: boolean;
   start(): void;
-  /** The process dies without a word; its session goes on until it expires. */
+  /** Kills the process without closing its session, which later expires. */
   kill(): void;
   prepare(): void;
   finish(): void;
   /** Sends a burst of writes now, beside its other work. Only clients that make plain calls can. */
   burst?(): void;
-  /** Ends the session as a good client does. */
+  /** Closes the session gracefully. */
   close(): Promise<void>;
 }
 
-/** What makes one client differ from the next. */
+/** The properties that distinguish one client from another. */
 export interface ClientPlace {
   readonly name: string;
   readonly address: string;
@@ -38,26 +36,29 @@ export interface ClientPlace {
 }
 
 export interface WorkloadOptions {
-  readonly world: World;
-  readonly truth: Truth;
+  readonly sim: World;
+  readonly committedHistory: Truth;
   readonly swarm: SwarmOptions;
   readonly detectors: Detectors;
   /** "10.0.0.1:2181,…" */
   readonly connectString: string;
-  /** A follower that has lost its leader answers clients for so long, in milliseconds, while their sessions may expire. */
+  /**
+   * How long a follower that has lost its leader keeps replying to clients whose sessions may expire, in milliseconds.
+   */
   readonly leaderLagMs: number;
-  /** The program of a client failed in a way that no program should. */
+  /** Called when a client throws an unexpected error. */
   readonly threw: (error: unknown, who: string) => void;
 }
 
+/** The interface between a run and its clients, which use either plain calls (`calls.ts`) or recipes (`../recipes`). */
 export interface Workload {
   makeClient(place: ClientPlace): WorldClient;
-  /** Servers have ended a session on their own account; `isLocal`: one alone, which knew it alone. */
+  /** Called when a server expires a session. `isLocal` is true for a local session. */
   expired(sessionId: bigint, how: { readonly isLocal: boolean }): void;
-  /** What clients that have finished, and are still there, have left in the tree though it was to go: null for nothing. */
+  /** The paths that finished but still connected clients should have deleted, or null if there are none. */
   leftovers(): string | null;
-  /** Everything is over: reads the history. */
+  /** Checks the history at the end of the run. */
   judge(): void;
-  /** How much was asked for, and how much of it went well. */
+  /** The number of operations attempted, and how many succeeded. */
   counts(): { readonly operations: number; readonly acknowledged: number };
 }

@@ -1,4 +1,4 @@
-/** What a machine's clock, disk and network know of the machine that they belong to. */
+/** The view that a clock, disk or network has of its machine. */
 import type { Clock } from "@vivarium/core/runtime";
 import type { Process } from "./event-loop.ts";
 
@@ -6,7 +6,7 @@ export interface Computer {
   readonly name: string;
   readonly address: string;
   readonly clock: Clock;
-  /** What runs now; tasks belong to it. */
+  /** The current process, which owns newly scheduled tasks. */
   readonly process: Process;
   readonly runs: boolean;
   readonly hasPower: boolean;

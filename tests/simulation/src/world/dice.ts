@@ -1,10 +1,10 @@
-/** Draws from one stream of the seed, in the units that faults and workloads are made of. */
 import type { Random, SeededRandom } from "@vivarium/core/runtime";
 
-/** Durations are multiples of this many milliseconds: sums of them stay exact, whatever their order. */
+/** Durations are multiples of this value, so their floating-point sums are exact in any order. */
 const QUANTUM_MS = 1 / 16;
 const STEPS = 2 ** 30;
 
+/** Random choices and durations for faults and workloads, drawn from one stream of the seed. */
 export class Dice {
   readonly random: Random;
 
@@ -29,12 +29,12 @@ export class Dice {
     return choices[this.random.int(choices.length)] as T;
   }
 
-  /** Milliseconds, evenly between two limits. */
+  /** A uniformly distributed duration in milliseconds. */
   ms(from: number, to: number): number {
     return quantize(from + ((to - from) * this.random.int(STEPS)) / STEPS);
   }
 
-  /** Milliseconds until something that happens on average every `meanMs`. */
+  /** An exponentially distributed duration with the mean `meanMs`. */
   waitMs(meanMs: number): number {
     const even = (this.random.int(STEPS) + 1) / STEPS;
     return quantize(-meanMs * Math.log(even));

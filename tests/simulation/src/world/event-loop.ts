@@ -1,20 +1,12 @@
-/**
- * The one event heap of a simulation. Everything that happens is a task, due at a time of the world's own clock; tasks run
- * in the order of (time due, time of asking), and after each one all promise continuations that it caused run to their end
- * before the next. So one program and one seed have one history.
- *
- * A task may belong to a process: it is how anything from outside (a timer, bytes, the disk's answer) enters a program. The
- * tasks of a dead process vanish; those of a frozen one wait until it thaws. No other place knows of death and freezing.
- */
 import process from "node:process";
 import type { Timer } from "@vivarium/core/runtime";
 
-/** A program that runs on a machine, from its start to its death. */
+/** A process on a simulated machine. */
 export class Process {
   readonly name: string;
   alive = true;
   frozen = false;
-  /** What came while it was frozen, in order. */
+  /** The tasks that became due while the process was frozen, in order. */
   readonly held: Task[] = [];
 
   constructor(name: string) {
@@ -25,7 +17,7 @@ export class Process {
 export class Task implements Timer {
   dueMs: number;
   sequence: number;
-  /** Null for the world's own. */
+  /** Null for the simulator's own tasks. */
   readonly process: Process | null;
   callback: (() => void) | null;
 
@@ -41,21 +33,30 @@ export class Task implements Timer {
   }
 }
 
-/** Not 0, so that a time that was never set is not taken for one. */
+/** Not 0, so that an uninitialized timestamp is not mistaken for a valid one. */
 const START_MS = 1_000_000;
 
+/**
+ * The event queue of a simulation. Every event is a task that is due at a simulated time. Tasks run in order of due
+ * time, then of scheduling, and all promise continuations of a task finish before the next task starts. This makes a
+ * run deterministic for a given seed.
+ *
+ * A task may belong to a process. All input to a process (timers, network data, disk results) arrives as tasks. The
+ * tasks of a dead process are dropped and those of a frozen process wait until it thaws, so no other code has to handle
+ * either state.
+ */
 export class EventLoop {
   nowMs = START_MS;
   /** Tasks run so far. */
   count = 0;
-  /** A program threw: its bug, or ours. */
+  /** Called when a task throws, which is a bug in the simulated code or in the simulator. */
   onError: (error: unknown, owner: Process | null) => void = (error) => {
     throw error;
   };
   #sequence = 0;
-  /** A binary heap: no parent runs after its children. */
+  /** A binary min-heap. */
   readonly #heap: Task[] = [];
-  /** Tasks that were due at once when asked for: in order already, so they need no heap. */
+  /** Tasks that were due immediately when scheduled. They are already in order and bypass the heap. */
   #soon: Task[] = [];
   #soonAt = 0;
 
@@ -88,8 +89,9 @@ export class EventLoop {
   }
 
   /**
-   * Runs until `done`, asked before every task.
-   * @returns false if nothing is left to do before that.
+   * Runs tasks until `done` returns true. It is checked before every task.
+   *
+   * @returns false if the tasks run out first
    */
   run(done: () => boolean): Promise<boolean> {
     return new Promise((resolve, reject) => {
@@ -102,7 +104,8 @@ export class EventLoop {
           reject(error);
         }
       };
-      // What a microtask asks of nextTick comes after all microtasks, and costs no turn of the real event loop.
+      // A nextTick callback scheduled from a microtask runs after all microtasks, without costing a real event-loop
+      // turn.
       const later = (): void => process.nextTick(step);
       void settled.then(later);
     });
@@ -144,7 +147,7 @@ export class EventLoop {
   }
 }
 
-/** A cheaper way to a microtask than queueMicrotask, which keeps account of who asked. */
+/** Used to schedule microtasks. Cheaper than queueMicrotask, which tracks the async context. */
 const settled = Promise.resolve();
 
 function isBefore(a: Task, b: Task): boolean {
@@ -164,7 +167,7 @@ function push(heap: Task[], task: Task): void {
   heap[at] = task;
 }
 
-/** Takes the first one out. */
+/** Removes and returns the earliest task. */
 function pop(heap: Task[]): Task | undefined {
   const first = heap[0];
   const last = heap.pop() as Task;

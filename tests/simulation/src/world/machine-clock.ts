@@ -1,19 +1,19 @@
-/** The clock of one machine: it may run a little fast or slow, and the time on its wall may jump. */
 import { broken } from "@vivarium/core/base";
 import type { Clock, Timer } from "@vivarium/core/runtime";
 import type { Computer } from "./computer.ts";
 import type { EventLoop, Process } from "./event-loop.ts";
 
-/** Some moment in 2024: traces and Stats show times that look like times. */
+/** A time in 2024, so that traces and Stats show realistic timestamps. */
 export const WALL_START_MS = 1_720_000_000_000;
 
+/** The clock of one machine. It may drift, and its wall time may jump. */
 export class MachineClock implements Clock {
   readonly #machine: Computer;
   readonly #loop: EventLoop;
   readonly rate: number;
   #wallOffsetMs = WALL_START_MS;
   #fault: { looks: number; readonly thrown: () => void; readonly process: Process } | null = null;
-  /** What the clock has shown at least: no timer runs before its time, however sums are rounded. */
+  /** A lower bound for the clock, so that rounding never makes a timer appear to fire early. */
   #shownMs = 0;
 
   constructor(machine: Computer, loop: EventLoop, rate: number) {
@@ -22,12 +22,12 @@ export class MachineClock implements Clock {
     this.rate = rate;
   }
 
-  /** Once, after so many looks, the program that looks finds a mistake of its own; `thrown` is told just before. */
+  /** Makes the `clockReads`-th read of the monotonic clock throw, once. `onThrow` is called just before. */
   plantFault(looks: number, thrown: () => void): void {
     this.#fault = { looks, thrown, process: this.#machine.process };
   }
 
-  /** What was planted and has not shown is gone. */
+  /** Cancels an injected error that has not been thrown yet. */
   mend(): void {
     this.#fault = null;
   }
@@ -38,7 +38,7 @@ export class MachineClock implements Clock {
     this.#fault = null;
     if (fault.process !== this.#machine.process) return;
     fault.thrown();
-    broken("a planted fault");
+    broken("an injected error");
   }
 
   monotonicMs(): number {

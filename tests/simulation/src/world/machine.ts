@@ -1,10 +1,3 @@
-/**
- * A computer: an address, a clock of its own, a disk, and at most one program. The program sees the world only through
- * the machine's ports; whatever the world does to it arrives as tasks of its process.
- *
- *   off ─boot─► a process runs ─exit, kill─► none runs (the disk is as the program left it) ─boot─► …
- *                     └──────powerOff──────► off (the disk has forgotten some of what was not synced)
- */
 import type { Network } from "@vivarium/core/runtime";
 import { type EventLoop, Process } from "./event-loop.ts";
 import { MachineClock } from "./machine-clock.ts";
@@ -16,10 +9,17 @@ export interface MachineOptions {
   /** As traces show it: "s1", "c2". */
   name: string;
   address: string;
-  /** How fast its clock runs; 1 is right. */
+  /** The speed of its clock. 1 means no drift. */
   clockRate: number;
 }
 
+/**
+ * A simulated machine: an address, a clock, a disk, and at most one process. The process does all I/O through the
+ * machine's clock, disk and network, and receives all input as tasks.
+ *
+ * `boot` starts a process. `kill` ends it and leaves the disk unchanged. `powerOff` also loses some of the unsynced
+ * data.
+ */
 export class Machine {
   readonly name: string;
   readonly address: string;
@@ -28,20 +28,20 @@ export class Machine {
   readonly network: Network;
   readonly #loop: EventLoop;
   readonly #net: SimNetwork;
-  /** Belongs to tasks while nothing runs here, so that they vanish. */
+  /** While no process runs, this is a dead process, so that tasks are dropped. */
   process = new Process("nothing");
-  /** Without power nothing answers, not even with a refusal. */
+  /** A machine without power does not respond at all, not even to refuse a connection. */
   hasPower = false;
   #lives = 0;
 
-  constructor(world: World, { name, address, clockRate }: MachineOptions) {
+  constructor(sim: World, { name, address, clockRate }: MachineOptions) {
     this.name = name;
     this.address = address;
     this.process.alive = false;
-    this.#loop = world.loop;
-    this.#net = world.network;
-    this.clock = new MachineClock(this, world.loop, clockRate);
-    this.disk = new SimDisk(this, world);
+    this.#loop = sim.loop;
+    this.#net = sim.network;
+    this.clock = new MachineClock(this, sim.loop, clockRate);
+    this.disk = new SimDisk(this, sim);
     this.network = this.#net.attach(this);
   }
 
@@ -49,23 +49,23 @@ export class Machine {
     return this.process.alive;
   }
 
-  /** Starts a program's process, to which everything belongs that is asked of the ports from now on. */
+  /** Starts a process, which owns all I/O on this machine from now on. */
   boot(): Process {
-    if (this.runs) throw new Error(`${this.name} runs already`);
+    if (this.runs) throw new Error(`${this.name} is already running`);
     this.#lives++;
     this.hasPower = true;
     this.process = new Process(`${this.name}#${this.#lives}`);
     return this.process;
   }
 
-  /** The program ends, by itself or killed; its machine closes its connections and says so. */
+  /** Ends the process. The operating system resets its connections. */
   kill(): void {
     this.#end();
     this.disk.kill();
     this.#net.closeAll(this);
   }
 
-  /** The power fails: nobody is told anything, and what was not synced may be lost. */
+  /** Cuts the power. Peers are not notified, and unsynced data may be lost. */
   powerOff(): void {
     this.#end();
     this.hasPower = false;

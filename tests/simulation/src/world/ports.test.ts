@@ -1,37 +1,37 @@
-/** What servers and clients get of a machine keeps the contracts that the ports of Node.js keep. */
+/** A simulated machine's clock, network and disk satisfy the same contracts as the Node.js implementations. */
 import { clockContract, diskContract, networkContract } from "@vivarium/test-support";
 import { Machine } from "./machine.ts";
 import { World } from "./world.ts";
 
 function start() {
-  const world = new World(1);
-  const machine = new Machine(world, { name: "m", address: "10.0.0.1", clockRate: 1 });
+  const sim = new World(1);
+  const machine = new Machine(sim, { name: "m", address: "10.0.0.1", clockRate: 1 });
   machine.boot();
-  /** Lets the world go on until the promise settles. */
+  /** Runs the simulation until the promise settles. */
   const settle = async <T>(promise: Promise<T>): Promise<T> => {
     let isSettled = false;
     const tell = (): void => {
       isSettled = true;
     };
     promise.then(tell, tell);
-    await world.loop.run(() => isSettled);
+    await sim.loop.run(() => isSettled);
     return promise;
   };
-  return { world, machine, settle };
+  return { sim, machine, settle };
 }
 
 clockContract("a machine's clock", () => {
-  const { world, machine } = start();
+  const { sim, machine } = start();
   const pass = async (ms: number): Promise<void> => {
-    const untilMs = world.loop.nowMs + ms;
-    world.loop.schedule(untilMs, null, () => undefined);
-    await world.loop.run(() => world.loop.nowMs >= untilMs);
+    const untilMs = sim.loop.nowMs + ms;
+    sim.loop.schedule(untilMs, null, () => undefined);
+    await sim.loop.run(() => sim.loop.nowMs >= untilMs);
   };
   return { clock: machine.clock, pass };
 });
 
 for (const lendsInput of [false, true]) {
-  networkContract(`a machine's network${lendsInput ? " that lends its input" : ""}`, () => {
+  networkContract(`a machine's network${lendsInput ? " with zero-copy input" : ""}`, () => {
     const { machine, settle } = start();
     return { network: machine.network, host: machine.address, lendsInput, settle };
   });

@@ -1,7 +1,3 @@
-/**
- * One end of a connection between two machines. What is written travels as parcels, each in its time but never before
- * the one in front of it; the far end's operating system keeps what its program does not take yet.
- */
 import { type Connection, takeBack } from "@vivarium/core/runtime";
 import type { EventLoop, Process } from "./event-loop.ts";
 import type { Trace } from "./trace.ts";
@@ -10,7 +6,7 @@ import type { Trace } from "./trace.ts";
 export interface Link {
   readonly loop: EventLoop;
   readonly trace: Trace;
-  readonly dice: { int(below: number): number };
+  readonly rng: { int(below: number): number };
   delivered: number;
   readonly passes: ((to: SimConnection, bytes: Uint8Array) => number) | null;
   latencyMs(): number;
@@ -21,17 +17,21 @@ export interface Link {
 
 type Parcel =
   | { readonly kind: "data"; readonly bytes: Uint8Array }
-  /** No more follows. */
+  /** The sender has closed its side (FIN). */
   | { readonly kind: "end" }
-  /** The connection is established: the first parcel to the end that asked for it. */
+  /** The connection is established. This is the first segment that the connecting end receives. */
   | { readonly kind: "established" }
   /** The connection does not exist any more. */
   | { readonly kind: "reset"; readonly error: Error };
 
-/** What the operating systems of both ends take before `write` returns false. */
+/** The combined kernel buffer size of both ends. Beyond it, `write` returns false. */
 const KERNEL_BYTES = 256 * 1024;
 const nothing = (): void => {};
 
+/**
+ * One end of a connection between two machines. Written data travels as segments, each with its own latency but always
+ * in order. The receiving operating system buffers data that its process has not read yet.
+ */
 export class SimConnection implements Connection {
   remoteAddress = "";
   remotePort = 0;
@@ -48,16 +48,16 @@ export class SimConnection implements Connection {
   readonly #process: Process;
   readonly #lendsInput: boolean;
   #peer: SimConnection | null = null;
-  /** Its program is gone; what arrives is answered with a reset, if anything answers. */
+  /** True once the process is gone. Incoming data is answered with a reset if the machine has power. */
   #orphaned = false;
   #lastArrivalMs = 0;
   /** Written before the connection was established. */
   readonly #early: Parcel[] = [];
-  /** What has arrived and was not handed over. */
+  /** Segments that have arrived but have not been passed to the process. */
   readonly #inbox: Parcel[] = [];
-  /** What would have arrived but for a cut. */
+  /** Segments held back by a network partition. */
   readonly #cutOff: Parcel[] = [];
-  /** Bytes written here that the far program has not been handed. */
+  /** Bytes written here that the remote process has not received yet. */
   #unread = 0;
   #wantsDrain = false;
   #paused = false;
@@ -74,7 +74,10 @@ export class SimConnection implements Connection {
     this.localPort = local.port;
   }
 
-  /** Before anything is sent. The end that was asked for waits until its program has `accepted`. */
+  /**
+   * Pairs this end with its peer, before anything is sent. The listening end delivers nothing until `accepted` is
+   * called.
+   */
   join(peer: SimConnection): void {
     this.#peer = peer;
     this.remoteAddress = peer.localAddress;
@@ -90,7 +93,7 @@ export class SimConnection implements Connection {
     this.#takeSoon();
   }
 
-  /** Tells the end that asked that it is connected. */
+  /** Notifies the connecting end that the connection is established. */
   establish(): void {
     const peer = this.#peer;
     if (peer !== null) peer.#transmit({ kind: "established" });
@@ -103,7 +106,7 @@ export class SimConnection implements Connection {
   write(bytes: Uint8Array): boolean {
     if (this.#ended || this.isClosed) return false;
     this.#unread += bytes.length;
-    // A copy, for the program writes on; in a pool, as real sockets have it.
+    // Copy, because the caller reuses its buffer. The copy comes from Node's buffer pool, as with real sockets.
     this.#send({ kind: "data", bytes: Buffer.from(bytes) });
     if (this.#unread <= KERNEL_BYTES) return true;
     this.#wantsDrain = true;
@@ -132,7 +135,7 @@ export class SimConnection implements Connection {
     this.#close(reason);
   }
 
-  // --- the way there
+  // --- Transmission
 
   #send(parcel: Parcel): void {
     if (this.isConnected) this.#transmit(parcel);
@@ -150,7 +153,7 @@ export class SimConnection implements Connection {
 
   /** A reset may overtake what was sent before it. */
   #sendReset(message: string): void {
-    if (this.#link.dice.int(2) === 0) this.#lastArrivalMs = 0;
+    if (this.#link.rng.int(2) === 0) this.#lastArrivalMs = 0;
     this.#transmit({ kind: "reset", error: failure("ECONNRESET", message) });
   }
 
@@ -173,13 +176,13 @@ export class SimConnection implements Connection {
 
   #deliver(parcel: Parcel): void {
     if (this.#orphaned) return this.#answerForTheDead(parcel);
-    // What the program has not read by then is lost to it.
+    // A reset discards unread data.
     if (parcel.kind === "reset") this.#inbox.length = 0;
     this.#inbox.push(parcel);
     this.#takeSoon();
   }
 
-  /** The cable works again: what it held back arrives. */
+  /** Delivers the segments held back by a partition that has healed. */
   release(from: string, to: string): void {
     if (this.remoteAddress !== from || this.localAddress !== to) return;
     for (const parcel of this.#cutOff.splice(0)) this.#arrive(parcel);
@@ -194,7 +197,7 @@ export class SimConnection implements Connection {
     loop.after(this.#link.latencyMs(), null, () => peer.#arrive({ kind: "reset", error }));
   }
 
-  /** Hands over what has arrived, each parcel as an event of its own. */
+  /** Passes received segments to the process, one event per segment. */
   #takeSoon(): void {
     if (this.#takes || this.#inbox.length === 0 || this.#paused || !this.#isAccepted) return;
     this.#takes = true;
@@ -234,7 +237,7 @@ export class SimConnection implements Connection {
     }
   }
 
-  /** The far program has taken bytes. */
+  /** Called when the remote process has received bytes. */
   #read(count: number): void {
     this.#unread -= count;
     if (!this.#wantsDrain || this.bufferedBytes > 0) return;
@@ -248,14 +251,14 @@ export class SimConnection implements Connection {
     if (this.#ended && this.#peerEnded) this.#close(null);
   }
 
-  // --- the end
+  // --- Closing
 
-  /** The connection could not be made. */
+  /** Fails a connection attempt. */
   fail(code: string, message: string): void {
     this.#close(failure(code, message));
   }
 
-  /** It breaks on the way: each end hears of it in its time, and what was under way is lost. */
+  /** Resets the connection. Each end notices after its own delay, and data in flight is lost. */
   break(): void {
     const peer = this.#peer;
     const { loop } = this.#link;
@@ -272,7 +275,7 @@ export class SimConnection implements Connection {
     this.#cutOff.length = 0;
   }
 
-  /** Its process is gone. `told`: its machine still runs and tells the other end. */
+  /** Called when the process is gone. If `notifyPeer` is true, the machine is still running and sends a reset. */
   orphan(told: boolean): void {
     if (this.isClosed) return;
     if (told) {

@@ -1,13 +1,9 @@
-/**
- * A machine's disk: a MemoryDisk whose answers take time, belong to the process that asked, and may be the moment at
- * which the power fails. What the faults are is decided elsewhere (faults/); this is where they take effect.
- */
 import { type DiskOperation, MemoryDisk } from "@vivarium/core/runtime";
 import type { Computer } from "./computer.ts";
 import type { Process } from "./event-loop.ts";
 import type { World } from "./world.ts";
 
-/** The power fails at the disk operation after so many others, before or after it was carried out. */
+/** A power failure just before or after the disk operation that follows `operationsLeft` others. */
 export interface CrashPoint {
   operationsLeft: number;
   after: boolean;
@@ -16,29 +12,33 @@ export interface CrashPoint {
   counts?: (operation: DiskOperation, path: string) => boolean;
 }
 
+/**
+ * A machine's disk: a MemoryDisk whose operations take time, belong to the calling process, and can trigger a power
+ * failure. The code in faults/ decides which faults occur.
+ */
 export class SimDisk extends MemoryDisk {
   readonly #machine: Computer;
-  readonly #world: World;
+  readonly #sim: World;
   /** How long an operation takes, in milliseconds. */
   latencyMs: (operation: DiskOperation, path: string) => number = () => 0;
-  /** Added to that: the delay of single operations that stall while the rest of the disk works. */
+  /** Extra latency for individual operations that stall while the rest of the disk works. */
   stallMs: (operation: DiskOperation, path: string) => number = () => 0;
   crashPoint: CrashPoint | null = null;
-  /** Operations carried out. */
+  /** The number of operations performed. */
   operations = 0;
   syncs = 0;
 
-  constructor(machine: Computer, world: World) {
-    super({ clock: machine.clock, random: world.stream("disk") });
+  constructor(machine: Computer, sim: World) {
+    super({ clock: machine.clock, random: sim.stream("disk") });
     this.#machine = machine;
-    this.#world = world;
+    this.#sim = sim;
   }
 
   override perform<T>(operation: DiskOperation, path: string, act: () => T): Promise<T> {
     const { process } = this.#machine;
-    const { loop } = this.#world;
+    const { loop } = this.#sim;
     return new Promise((resolve, reject) => {
-      // An answer of 0 ms still comes later than the call.
+      // Even with zero latency, the result arrives asynchronously.
       loop.after(this.latencyMs(operation, path) + this.stallMs(operation, path), process, () => {
         this.operations++;
         if (operation === "datasync") this.syncs++;
@@ -54,7 +54,7 @@ export class SimDisk extends MemoryDisk {
     });
   }
 
-  /** True: the machine is off now, and nobody waits for this answer any more. */
+  /** Triggers the crash point if it is due. Returns true if the calling process is now dead. */
   #crashesHere(process: Process, at: { operation: DiskOperation; path: string; act: () => unknown }): boolean {
     const point = this.crashPoint;
     if (point === null || point.counts?.(at.operation, at.path) === false) return false;
@@ -70,7 +70,7 @@ function tryTo(act: () => unknown): void {
   try {
     act();
   } catch {
-    // The operation would have failed; now nobody hears of it.
+    // The process is about to die, so the error has no recipient.
   }
 }
 

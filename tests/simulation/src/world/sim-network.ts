@@ -1,12 +1,3 @@
-/**
- * The cables between machines: byte streams in order, as TCP gives them, with latency, stalls, one-way cuts and resets.
- *
- * A cut holds back what travels in its direction, as a router that drops packets does: TCP sends again, and all arrives
- * when the cut has healed, unless somebody lost patience meanwhile. Nobody is told of a cut.
- *
- * `MemoryNetwork` of `runtime` has cables too, but nobody at their ends: here machines take bytes for programs that are frozen, refuse
- * for those that are dead, and say nothing without power.
- */
 import type { Connection, ConnectOptions, Listener, ListenOptions, Network } from "@vivarium/core/runtime";
 import type { Computer } from "./computer.ts";
 import type { Dice } from "./dice.ts";
@@ -20,15 +11,24 @@ interface Endpoint {
   readonly onConnection: (connection: Connection) => void;
 }
 
-/** How often a connection that gets no answer is asked for again. */
+/** The retry interval of an unanswered connection attempt. */
 const CONNECT_AGAIN_MS = 1000;
 const FIRST_EPHEMERAL_PORT = 32768;
 const LAST_PORT = 65535;
 
+/**
+ * The network between machines: ordered byte streams like TCP, with latency, stalls, one-way partitions and resets.
+ *
+ * A partition silently holds back the data in its direction. As with TCP retransmission, the data arrives once the
+ * partition heals, unless one end has closed the connection by then.
+ *
+ * Unlike `MemoryNetwork`, this models the machines too: they buffer data for frozen processes, refuse connections for
+ * dead ones, and do not respond without power.
+ */
 export class SimNetwork implements Link {
   readonly loop: EventLoop;
   readonly trace: Trace;
-  readonly dice: Dice;
+  readonly rng: Dice;
   readonly #machines = new Map<string, Computer>();
   readonly #endpoints = new Map<string, Endpoint>();
   readonly #connections = new Set<SimConnection>();
@@ -37,12 +37,15 @@ export class SimNetwork implements Link {
   /** Shortest and longest time for bytes from one machine to another, in milliseconds. */
   latency = { fromMs: 0.25, toMs: 1 };
   delivered = 0;
-  /** How many of the bytes that arrive pass; the rest stays on the cable until it is healed. Null: all, without asking. */
+  /**
+   * Returns how many of the arriving bytes to deliver. The rest is held until the partition heals. Null delivers
+   * everything.
+   */
   passes: ((to: SimConnection, bytes: Uint8Array) => number) | null = null;
 
-  constructor(loop: EventLoop, dice: Dice, trace: Trace) {
+  constructor(loop: EventLoop, rng: Dice, trace: Trace) {
     this.loop = loop;
-    this.dice = dice;
+    this.rng = rng;
     this.trace = trace;
   }
 
@@ -56,12 +59,12 @@ export class SimNetwork implements Link {
   }
 
   latencyMs(): number {
-    return this.dice.ms(this.latency.fromMs, this.latency.toMs);
+    return this.rng.ms(this.latency.fromMs, this.latency.toMs);
   }
 
-  // --- faults
+  // --- Faults
 
-  /** Nothing from one machine reaches another any more. */
+  /** Creates a one-way network partition. */
   cut(from: Computer, to: Computer): void {
     this.#cuts.add(`${from.address} ${to.address}`);
   }
@@ -75,7 +78,7 @@ export class SimNetwork implements Link {
     return this.#cuts.size > 0 && this.#cuts.has(`${from} ${to}`);
   }
 
-  /** Breaks the connections between two machines; what was on its way is lost. */
+  /** Resets the connections between two machines. Data in flight is lost. */
   reset(a: Computer, b: Computer): number {
     let count = 0;
     for (const connection of [...this.#connections]) {
@@ -87,7 +90,7 @@ export class SimNetwork implements Link {
     return count;
   }
 
-  /** A process has ended: the operating system closes what it had open. */
+  /** Closes the listeners and connections of a process that has exited. */
   closeAll(machine: Computer): void {
     this.#forgetListeners(machine);
     for (const connection of [...this.#connections]) {
@@ -95,7 +98,7 @@ export class SimNetwork implements Link {
     }
   }
 
-  /** A machine has lost its power: the other ends are told nothing. */
+  /** Drops the listeners and connections of a machine that has lost power, without notifying the peers. */
   silence(machine: Computer): void {
     this.#forgetListeners(machine);
     for (const connection of [...this.#connections]) {
@@ -109,7 +112,7 @@ export class SimNetwork implements Link {
     }
   }
 
-  // --- what connections need
+  // --- The Link interface
 
   hasPower(address: string): boolean {
     return this.#machines.get(address)?.hasPower ?? false;
@@ -119,7 +122,7 @@ export class SimNetwork implements Link {
     this.#connections.delete(connection);
   }
 
-  // --- the programs' side
+  // --- The Network interface
 
   async #listen(
     machine: Computer,
@@ -157,7 +160,7 @@ export class SimNetwork implements Link {
     return near;
   }
 
-  /** A request for a connection arrives, or does not. */
+  /** Handles a connection attempt, and retries it while the host is unreachable. */
   #knock(near: SimConnection, host: string, port: number): void {
     if (near.isClosed) return;
     if (this.isCut(near.localAddress, host) || this.isCut(host, near.localAddress) || !this.hasPower(host)) {
@@ -173,7 +176,7 @@ export class SimNetwork implements Link {
     this.#connections.add(far);
     far.join(near);
     near.join(far);
-    // The operating system accepts; a frozen program finds out later.
+    // The operating system accepts the connection even if the process is frozen.
     this.loop.after(0, endpoint.process, () => {
       endpoint.onConnection(far);
       far.accepted();

@@ -1,41 +1,41 @@
-/** Time as a seed or a play lets it pass: the world runs until something is so, and no further than the first broken promise. */
 import { type Violation, violation } from "../checkers/violation.ts";
 import type { World } from "./world.ts";
 
-/** Thrown by all that waits, once there is a violation. */
+/** Thrown by every waiting method once there is a violation. */
 export class Broken extends Error {}
 
 /** No operation on a disk without faults takes this long. */
 const WORK_LIMIT_MS = 60_000;
 
+/** Advances simulated time for a seed or scenario, until a condition holds or the first violation is reported. */
 export class Timeline {
-  readonly #world: World;
+  readonly #sim: World;
   readonly #maxEvents: number;
   #violation: Violation | null = null;
 
   /** @param maxEvents more events than this in the whole run are a violation: the programs are in a loop */
-  constructor(world: World, maxEvents = Number.POSITIVE_INFINITY) {
-    this.#world = world;
+  constructor(sim: World, maxEvents = Number.POSITIVE_INFINITY) {
+    this.#sim = sim;
     this.#maxEvents = maxEvents;
   }
 
-  /** The first one; null while nothing wrong was seen. */
+  /** The first violation, or null if there is none. */
   get violation(): Violation | null {
     return this.#violation;
   }
 
   report(found: Violation): void {
     this.#violation ??= found;
-    this.#world.trace.add("-", "check", `${found.rule}: ${found.what}`);
+    this.#sim.trace.add("-", "check", `${found.rule}: ${found.what}`);
   }
 
   stopIfBroken(): void {
     if (this.#violation !== null) throw new Broken(`${this.#violation.rule}: ${this.#violation.what}`);
   }
 
-  /** Lets so many milliseconds pass, or fewer if `done` before. */
+  /** Advances time by `ms`, or until `done` returns true. */
   async pass(ms: number, done = (): boolean => false): Promise<void> {
-    const { loop } = this.#world;
+    const { loop } = this.#sim;
     const endMs = loop.nowMs + ms;
     loop.schedule(endMs, null, () => {});
     const isLooping = (): boolean => loop.count > this.#maxEvents;
@@ -47,7 +47,7 @@ export class Timeline {
   /** Lets time pass until `done`. Reports a violation if that takes longer than `limitMs`. */
   async until(what: string, limitMs: number, done: () => boolean): Promise<void> {
     await this.pass(limitMs, done);
-    if (!done()) this.report(violation("a whole world works", `${what}: not within ${limitMs} ms`));
+    if (!done()) this.report(violation("the system makes progress", `${what}: not within ${limitMs} ms`));
     this.stopIfBroken();
   }
 

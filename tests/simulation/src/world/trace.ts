@@ -1,14 +1,3 @@
-/**
- * What happened, as lines in fixed columns:
- *
- *   t=012.0625 s1  crash   power fails, 3 names and 5 sectors were not synced
- *   │          │   │       └ what, in words
- *   │          │   └ kind of event
- *   │          └ who: s = server, c = client, - = the world
- *   └ seconds of simulated time
- *
- * Every line and every number that `mix` is given goes into one hash: two runs with equal hashes did the same.
- */
 import type { EventLoop } from "./event-loop.ts";
 
 export type EventKind =
@@ -38,6 +27,12 @@ export interface TraceLine {
 const FNV_OFFSET = 0x811c9dc5;
 const FNV_PRIME = 0x01000193;
 
+/**
+ * The event log of a run. Each line has the simulated time in seconds, the source (s1 for a server, c1 for a client, -
+ * for the simulator), the kind of event and a description.
+ *
+ * All lines and all numbers passed to `mix` feed one hash, so two runs with equal hashes behaved identically.
+ */
 export class Trace {
   readonly lines: TraceLine[] = [];
   readonly #loop: EventLoop;
@@ -58,7 +53,7 @@ export class Trace {
     this.#print?.(formatLine(line));
   }
 
-  /** A number that two equal runs must agree on, without a line of its own. */
+  /** Adds a number to the hash without adding a line. */
   mix(value: number): void {
     this.#mixInt(value * 16);
     this.#mixInt(value / 0x1000_0000);

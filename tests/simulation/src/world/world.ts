@@ -1,4 +1,3 @@
-/** What a simulation consists of beside its programs: time, cables, randomness, the record of it all. */
 import { poisonFreedMemory } from "@vivarium/core/base";
 import { SeededRandom } from "@vivarium/core/runtime";
 import { Dice } from "./dice.ts";
@@ -6,7 +5,10 @@ import { EventLoop } from "./event-loop.ts";
 import { SimNetwork } from "./sim-network.ts";
 import { Trace } from "./trace.ts";
 
-/** What is drawn for one purpose leaves the draws for the others as they were. */
+/**
+ * Each purpose has an independent random stream, so extra draws in one do not change the others. The names seed the
+ * streams: renaming one changes every run.
+ */
 export type StreamName =
   | "size"
   | "swarm"
@@ -29,6 +31,7 @@ export type StreamName =
   | "disaster"
   | "shutdown";
 
+/** The environment of a simulation: time, network, randomness and the trace. */
 export class World {
   readonly loop = new EventLoop();
   readonly trace: Trace;
@@ -37,7 +40,7 @@ export class World {
   readonly #streams = new Map<StreamName, SeededRandom>();
 
   constructor(seed: number, print?: (line: string) => void) {
-    // In every world, who reads memory that is free again finds nonsense.
+    // Poison freed buffers so that use-after-free fails the tests.
     poisonFreedMemory(true);
     this.#seed = new SeededRandom(seed);
     this.trace = new Trace(this.loop, print);
@@ -53,7 +56,7 @@ export class World {
     return stream;
   }
 
-  dice(name: StreamName): Dice {
+  rng(name: StreamName): Dice {
     return new Dice(this.stream(name));
   }
 }
