@@ -78,8 +78,8 @@ test("the selected workloads run under the chroot, and the results are printed a
     assert.equal(await benchCommand({ args, terminal }), 0, terminal.errors);
     const lines = terminal.printed.trimEnd().split("\n");
     assert.match(lines[0] ?? "", /^multis of 10 setData +[\d,]+ +ops\/s$/);
-    assert.equal(lines.filter((line) => line.includes("percentile of a read")).length, 0);
-    assert.equal(lines.filter((line) => line.includes("percentile of a write")).length, 1);
+    assert.equal(lines.filter((line) => line.includes("percentile read latency")).length, 0);
+    assert.equal(lines.filter((line) => line.includes("percentile write latency")).length, 1);
     assert.match(terminal.errors, /^multi: multis of 10 setData\nmixed: reads and writes\n/);
     assert.deepEqual(await childrenOf(hostPort, "/team"), []);
   });
@@ -132,10 +132,10 @@ test("a server that stops or is unreachable is reported", async () => {
       void server.stop();
     };
     assert.equal(await benchCommand({ args: [hostPort, "--only", "writes", ...small, "--seconds", "5"], terminal }), 1);
-    assert.match(terminal.errors, /\/vivarium-bench-\w+ could not be removed: delete it, and all below it, by hand/);
+    assert.match(terminal.errors, /could not delete \/vivarium-bench-\w+; remove it manually/);
     const late = new FakeTerminal();
     assert.equal(await benchCommand({ args: [hostPort, ...small], terminal: late }), 1);
-    assert.match(late.errors, /no server gives a session \(127\.0\.0\.1:\d+: /);
+    assert.match(late.errors, /could not open a session with any server \(127\.0\.0\.1:\d+: /);
   });
 });
 

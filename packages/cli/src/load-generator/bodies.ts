@@ -1,4 +1,4 @@
-/** Bodies of requests, encoded once and sent many times. */
+/** Returns a function that encodes a request body, so that it can be encoded once and sent many times. */
 import { type Codec, encode } from "@vivarium/core/jute";
 import {
   CreateMode,
@@ -30,12 +30,12 @@ export const bodies = {
   multi: of(MultiRequest, (ops: Parameters<typeof MultiRequest.write>[1]) => ops),
 };
 
-/** `size` bytes that nobody looks at. */
+/** Returns `size` bytes of filler data. */
 export function dataOf(size: number): Uint8Array {
   return new Uint8Array(size).fill(120);
 }
 
-/** `count` children of `parent`, with names as long as each other. */
+/** Returns the paths of `count` children of `parent`. All names have the same length. */
 export function childPaths(parent: string, count: number): string[] {
   return Array.from({ length: count }, (_, index) => `${parent}/n${String(index).padStart(7, "0")}`);
 }

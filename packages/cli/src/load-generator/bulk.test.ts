@@ -9,7 +9,7 @@ import { reply, startScripted } from "./testing/scripted-server.ts";
 const COUNT = 2500;
 const pathOf = (index: number) => `/n${index}`;
 
-/** A server that refuses the requests for which `errOf` has an error; counts what it was asked. */
+/** Opens a session with a server that replies with the error code from `errOf` and records each xid. */
 async function session(errOf: (xid: number) => number) {
   const asked: number[] = [];
   const { network, address } = await startScripted(6000, (xid, connection) => {
@@ -19,7 +19,7 @@ async function session(errOf: (xid: number) => number) {
   return { asked, session: await LoadSession.open(network, address) };
 }
 
-test("every node is asked for once; one that exists is as good as made", async () => {
+test("createMany sends one request per node and accepts nodes that already exist", async () => {
   const { asked, session: one } = await session((xid) => (xid === 7 ? ErrorCode.NODEEXISTS : 0));
   const seen: number[] = [];
   await createMany(one, COUNT, pathOf, { data: dataOf(1), onProgress: (done) => seen.push(done) });
@@ -29,7 +29,7 @@ test("every node is asked for once; one that exists is as good as made", async (
   one.drop();
 });
 
-test("a refusal ends it early, when nothing is in flight any more, so that the session can go on", async () => {
+test("createMany stops at an error and waits for requests in flight, so the session stays usable", async () => {
   const { asked, session: one } = await session((xid) => (xid >= 7 && xid < 50 ? ErrorCode.NONODE : 0));
   await assert.rejects(createMany(one, COUNT, pathOf, { data: dataOf(1) }), /request 7 of 2500: .*NONODE/);
   assert.equal(one.inFlight, 0);
@@ -38,7 +38,7 @@ test("a refusal ends it early, when nothing is in flight any more, so that the s
   one.drop();
 });
 
-test("large values are few at a time", async () => {
+test("createMany limits the number of large requests in flight", async () => {
   let most = 0;
   let open = 0;
   const { network, address } = await startScripted(6000, (xid, connection) => {
@@ -50,6 +50,6 @@ test("large values are few at a time", async () => {
   });
   const one = await LoadSession.open(network, address);
   await createMany(one, 20, pathOf, { data: dataOf(1_000_000) });
-  assert.ok(most <= 4, `${most} at once`);
+  assert.ok(most <= 4, `${most} requests were in flight`);
   one.drop();
 });

@@ -1,4 +1,4 @@
-/** Many requests that only have to be done, a thousand in flight: making trees, taking them away, opening sessions. */
+/** Maximum number of requests in flight during setup and cleanup, which are not measured. */
 import type { Writer } from "@vivarium/core/jute";
 import {
   CreateRequest,
@@ -13,7 +13,7 @@ import { createValue, dataOf } from "./bodies.ts";
 import { type Address, LoadSession, ServerError, type SessionOptions } from "./session.ts";
 
 const WINDOW = 1000;
-/** A hundred values of 1 MB must not be in flight at once. */
+/** Maximum number of data bytes in flight. */
 const WINDOW_BYTES = 4_000_000;
 const OPENING = 200;
 
@@ -21,13 +21,17 @@ interface Bulk {
   readonly count: number;
   readonly type: number;
   readonly write: (writer: Writer, index: number) => void;
-  /** Further error codes that are as good as success. */
+  /** Error codes that count as success. */
   readonly accepts?: readonly number[];
   readonly onProgress?: (done: number) => void;
   readonly bytesEach?: number;
 }
 
-/** Sends `count` requests of one type over one session. @throws ServerError of the first refusal, once nothing is in flight */
+/**
+ * Sends `count` pipelined requests of one type over one session.
+ *
+ * @throws ServerError for the first failed request, after all requests in flight have completed
+ */
 function inBulk(session: LoadSession, bulk: Bulk): Promise<void> {
   const { count, type, write, accepts = [], onProgress = () => {}, bytesEach = 0 } = bulk;
   const window = Math.max(1, Math.min(WINDOW, Math.floor(WINDOW_BYTES / (bytesEach + 1))));
@@ -72,7 +76,7 @@ export interface CreateManyOptions {
   readonly onProgress?: (done: number) => void;
 }
 
-/** Creates `count` nodes of the same data, parents before children; those that exist stay as they are. */
+/** Creates `count` nodes with the same data. `pathOf` must list parents first. Existing nodes are left unchanged. */
 export function createMany(
   session: LoadSession,
   count: number,
@@ -89,7 +93,7 @@ export function createMany(
   });
 }
 
-/** Creates an empty node and gives back its path. */
+/** Creates an empty node and returns its path. */
 export async function makeNode(session: LoadSession, path: string): Promise<string> {
   await createMany(session, 1, () => path, { data: dataOf(0) });
   return path;
@@ -104,7 +108,7 @@ async function childrenOf(session: LoadSession, path: string): Promise<string[]>
 const REMOVE_ATTEMPTS = 10;
 const REMOVE_PAUSE_MS = 200;
 
-/** Deletes a node and all below it, the deepest first. Others may delete at the same time, and create for a while. */
+/** Deletes a subtree, deepest nodes first. Tolerates concurrent deletes, and retries after concurrent creates. */
 export async function removeTree(session: LoadSession, root: string): Promise<void> {
   for (let attempt = 1; ; attempt++) {
     try {
@@ -135,7 +139,7 @@ async function removeOnce(session: LoadSession, root: string): Promise<void> {
   });
 }
 
-/** Opens `count` sessions, spread evenly over the servers, `atOnce` connections being opened at any time. */
+/** Opens `count` sessions, spread evenly over the servers, with at most `concurrency` connection attempts at a time. */
 export async function openSessions(
   network: Network,
   hosts: readonly Address[],
@@ -160,7 +164,7 @@ export async function openSessions(
   return sessions;
 }
 
-/** Sessions for a piece of work: closed after it, or dropped when it failed. */
+/** Opens sessions and runs `work` with them. Closes them afterwards, or drops their connections if `work` fails. */
 export async function withSessions<T>(
   network: Network,
   hosts: readonly Address[],

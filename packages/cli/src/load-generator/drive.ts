@@ -1,16 +1,12 @@
-/**
- * Keeps a window of requests in flight on every session and measures: the closed loop behind all throughput and latency
- * figures. A reply makes room for the next request; requests that are due together leave in one write.
- */
 import { elapse, within } from "./elapse.ts";
 import { Histogram } from "./histogram.ts";
 import type { LoadSession } from "./session.ts";
 
-/** What the sessions send. */
+/** The mix of requests that the sessions send. */
 export interface Traffic {
-  /** What its requests are called, for one histogram each. */
+  /** Names of the request kinds. Each kind gets a latency histogram. */
   readonly kinds: readonly string[];
-  /** Gives the sender of one connection: it writes one request, and tells which kind it was. */
+  /** Returns the sender for one connection. The sender writes one request and returns its index in `kinds`. */
   connection(index: number): (session: LoadSession) => number;
 }
 
@@ -18,10 +14,10 @@ export interface DriveOptions {
   /** Requests in flight per session. */
   readonly window: number;
   readonly seconds: number;
-  /** Seconds before that, which do not count; one unless the load is shorter. */
+  /** Duration of the unmeasured warm-up. The default is one second, or `seconds` if that is shorter. */
   readonly warmUpSeconds?: number;
   readonly signal?: AbortSignal;
-  /** Called about ten times a second with the share of the time that is over. */
+  /** Called about ten times per second with the elapsed fraction of the run, from 0 to 1. */
   readonly onProgress?: (share: number) => void;
 }
 
@@ -29,17 +25,21 @@ export interface DriveResult {
   readonly perSecond: number;
   readonly all: Histogram;
   readonly byKind: ReadonlyMap<string, Histogram>;
-  /** Requests answered in each tenth of a second. */
+  /** Number of requests completed in each 100 ms interval. */
   readonly timeline: readonly number[];
-  /** Refusals by error code. */
+  /** Number of failed requests by error code. */
   readonly errors: ReadonlyMap<number, number>;
-  /** How busy this process was, 1 for one core: near 1 means that the generator may have been the limit. */
+  /** CPU utilization of this process, where 1 is one core. Near 1, the load generator may have been the bottleneck. */
   readonly generatorBusy: number;
 }
 
 export const TIMELINE_MS = 100;
 const DRAIN_DEADLINE_MS = 30_000;
 
+/**
+ * Runs a closed-loop load and measures its throughput and latency. Each session keeps a fixed number of requests in
+ * flight: every reply triggers the next request. Requests that are ready together are sent in one socket write.
+ */
 export async function drive(
   sessions: readonly LoadSession[],
   traffic: Traffic,
@@ -60,7 +60,7 @@ export async function drive(
     const measuredMs = meter.stop();
     const { user, system } = process.cpuUsage(cpu);
     const drained = Promise.all(lanes.map((lane) => lane.drained()));
-    await within(DRAIN_DEADLINE_MS, "answering the last requests", stopped, drained);
+    await within(DRAIN_DEADLINE_MS, "waiting for the last replies", stopped, drained);
     return meter.result(measuredMs, (user + system) / 1000 / measuredMs);
   } finally {
     for (const lane of lanes) lane.end();
@@ -85,7 +85,7 @@ class Meter {
     this.isOn = true;
   }
 
-  /** @returns milliseconds measured */
+  /** Stops measuring and returns the measured duration in milliseconds. */
   stop(): number {
     this.isOn = false;
     return performance.now() - this.#startMs;
@@ -113,7 +113,7 @@ class Meter {
   }
 }
 
-/** One session's requests in flight: when each was sent and what it was, in a ring. */
+/** Keeps one session's window full. A ring buffer holds the send time and kind of each request in flight. */
 class Lane {
   readonly #session: LoadSession;
   readonly #write: (session: LoadSession) => number;
@@ -163,7 +163,7 @@ class Lane {
     this.#session.flush();
   }
 
-  /** Sends no more; resolves when every request is answered. */
+  /** Stops sending, and resolves when all replies have arrived. */
   drained(): Promise<void> {
     this.#isEnding = true;
     return new Promise((resolve) => {

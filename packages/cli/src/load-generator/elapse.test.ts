@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { elapse, within } from "./elapse.ts";
 
-test("waiting ends at once when somebody wants to stop", async () => {
+test("a delay rejects as soon as its signal is aborted", async () => {
   const stop = new AbortController();
   const waiting = elapse(60_000, stop.signal);
   stop.abort(new Error("enough"));
@@ -10,7 +10,7 @@ test("waiting ends at once when somebody wants to stop", async () => {
   await assert.rejects(elapse(60_000, stop.signal), /enough/);
 });
 
-test("a promise is waited for so long and no longer", async () => {
+test("a promise that does not settle in time is rejected with a timeout error", async () => {
   const { signal } = new AbortController();
   assert.equal(await within(60_000, "this", signal, Promise.resolve(7)), 7);
   await assert.rejects(within(20, "this", signal, new Promise(() => {})), /this took more than 0.02 s/);

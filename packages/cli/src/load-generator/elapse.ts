@@ -1,7 +1,11 @@
-/** Waiting that can be watched and stopped. */
+/** Interval between progress callbacks. */
 const TICK_MS = 100;
 
-/** Resolves after `ms`, telling on the way which share of it is over. @throws the signal's reason as soon as it is aborted */
+/**
+ * Resolves after `ms`, and periodically reports the elapsed fraction to `onProgress`.
+ *
+ * @throws the signal's reason as soon as the signal is aborted
+ */
 export function elapse(ms: number, signal: AbortSignal, onProgress: (share: number) => void = () => {}): Promise<void> {
   return new Promise((resolve, reject) => {
     if (signal.aborted) return reject(signal.reason);
@@ -19,7 +23,7 @@ export function elapse(ms: number, signal: AbortSignal, onProgress: (share: numb
   });
 }
 
-/** The promise, or an error once `ms` are over or somebody wants to stop. */
+/** Waits for `promise`. Rejects after `ms`, or when `signal` is aborted. */
 export function within<T>(ms: number, what: string, signal: AbortSignal, promise: Promise<T>): Promise<T> {
   const abort = new AbortController();
   const late = elapse(ms, AbortSignal.any([signal, abort.signal])).then(() => {

@@ -5,7 +5,7 @@ import { Histogram } from "./histogram.ts";
 
 const WIDTH = 1 / 64;
 
-test("percentiles are those of the sorted values, at most a bucket above", () => {
+test("a percentile exceeds the exact value by at most one bucket width", () => {
   const latencies = fc.array(fc.nat({ max: 100_000_000 }), { minLength: 1, maxLength: 200 });
   fc.assert(
     fc.property(latencies, fc.double({ min: 0, max: 1, noNaN: true }), (values, share) => {
@@ -14,13 +14,13 @@ test("percentiles are those of the sorted values, at most a bucket above", () =>
       const sorted = [...values].sort((a, b) => a - b);
       const exact = sorted[Math.max(1, Math.ceil(share * sorted.length)) - 1] ?? Number.NaN;
       const found = histogram.percentileUs(share);
-      assert.ok(found >= exact && found <= exact * (1 + WIDTH) + 1, `${found} for ${exact}`);
+      assert.ok(found >= exact && found <= exact * (1 + WIDTH) + 1, `got ${found}, exact value is ${exact}`);
       assert.equal(histogram.mostUs, sorted.at(-1));
     }),
   );
 });
 
-test("two histograms together are the histogram of all", () => {
+test("merging two histograms equals recording all values in one", () => {
   const [one, two, both] = [new Histogram(), new Histogram(), new Histogram()];
   for (const value of [1, 70, 5000]) for (const histogram of [one, both]) histogram.add(value);
   for (const value of [2, 1e9]) for (const histogram of [two, both]) histogram.add(value);
@@ -28,7 +28,7 @@ test("two histograms together are the histogram of all", () => {
   assert.deepEqual(one, both);
 });
 
-test("nothing and more than can be counted", () => {
+test("an empty histogram reports 0, and out-of-range values are clamped", () => {
   const histogram = new Histogram();
   assert.equal(histogram.percentileUs(0.99), 0);
   histogram.add(-1);

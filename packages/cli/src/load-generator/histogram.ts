@@ -1,7 +1,3 @@
-/**
- * How long requests took, in microseconds: counts in buckets that are exact to 63 µs and at most 1/64 wide above, so
- * that adding costs a few instructions and a histogram has the same small size after any number of requests.
- */
 const SUB_BITS = 6;
 const SUB_BUCKETS = 1 << SUB_BITS;
 const MAX_US = 0x7fff_ffff;
@@ -21,9 +17,13 @@ function topOf(bucket: number): number {
   return (SUB_BUCKETS + (bucket & (SUB_BUCKETS - 1)) + 1) * width - 1;
 }
 
+/**
+ * A log-linear histogram of latencies in microseconds. Values up to 63 µs are exact; larger values have a relative
+ * error of at most 1/64. Recording takes a few instructions, and memory use is constant.
+ */
 export class Histogram {
   count = 0;
-  /** The longest, exact. */
+  /** The exact maximum. */
   mostUs = 0;
   readonly #counts = new Uint32Array(BUCKETS);
 
@@ -43,7 +43,7 @@ export class Histogram {
     this.mostUs = Math.max(this.mostUs, other.mostUs);
   }
 
-  /** The time within which `share` (0 to 1) of the requests were answered; 0 when there were none. */
+  /** Returns the latency at `quantile` (0 to 1), or 0 if the histogram is empty. */
   percentileUs(share: number): number {
     const wanted = Math.max(1, Math.ceil(share * this.count));
     let seen = 0;

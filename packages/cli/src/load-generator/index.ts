@@ -1,4 +1,4 @@
-/** A load generator for any ZooKeeper: sessions on raw frames, traffic, workloads and their figures. */
+/** A load generator for any ZooKeeper server: a minimal client, request mixes, workloads and their results. */
 export { childPaths, dataOf } from "./bodies.ts";
 export { closeSessions, createMany, makeNode, openSessions, removeTree, withSessions } from "./bulk.ts";
 export { type DriveOptions, type DriveResult, drive, TIMELINE_MS, type Traffic } from "./drive.ts";

@@ -1,4 +1,4 @@
-/** The thread of a prober. */
+/** Entry point of the worker thread that `Prober` starts. */
 import { parentPort, workerData } from "node:worker_threads";
 import { OpCode } from "@vivarium/core/protocol";
 import { NodeNetwork } from "@vivarium/core/runtime";
@@ -11,7 +11,7 @@ const PAUSE_MS = 1;
 
 const { address, path } = workerData as ProberTask;
 const port = parentPort;
-if (port === null) throw new Error("prober-main.ts is a thread of prober.ts");
+if (port === null) throw new Error("prober-main.ts must run as a worker thread; use Prober.start()");
 const session = await LoadSession.open(new NodeNetwork(), address);
 const body = bodies.read(path);
 let pings = new Histogram();
@@ -44,7 +44,7 @@ session.onLost = (error) => {
   throw error;
 };
 port.on("message", () => {
-  // What is still waiting counts with what it has waited so far.
+  // Include the request that is still in flight, with its latency so far.
   const most = (kind: "ping" | "read", { mostUs }: Histogram) => Math.max(mostUs, waitsFor === kind ? waited() : 0);
   const probe: Probe = {
     pings: pings.count,

@@ -1,7 +1,3 @@
-/**
- * Somebody else on the server while it is busy: one session, in a thread of its own, that sends a ping, then a read, then
- * a ping, each when the one before is answered. What it waits is what other clients wait.
- */
 import { once } from "node:events";
 import { Worker } from "node:worker_threads";
 import type { Address } from "./session.ts";
@@ -14,10 +10,14 @@ export interface Probe {
 
 export interface ProberTask {
   readonly address: Address;
-  /** A node to read. */
+  /** The node to read. */
   readonly path: string;
 }
 
+/**
+ * Measures the latency that an unrelated client sees while the server is under load. A session in a worker thread
+ * alternates between a ping and a read, with one request in flight.
+ */
 export class Prober {
   readonly #worker: Worker;
 
@@ -25,7 +25,7 @@ export class Prober {
     this.#worker = worker;
   }
 
-  /** Resolves when it is at work. */
+  /** Starts the worker thread, and resolves when it is sending requests. */
   static async start(task: ProberTask): Promise<Prober> {
     const worker = new Worker(new URL("./prober-main.js", import.meta.url), { workerData: task });
     const prober = new Prober(worker);
@@ -33,13 +33,13 @@ export class Prober {
     return prober;
   }
 
-  /** The next message of the thread. @throws what ended it */
+  /** Waits for the next message from the worker. Rejects if the worker fails. */
   async #message(): Promise<Probe> {
     const [probe] = await once(this.#worker, "message");
     return probe as Probe;
   }
 
-  /** What it has seen since the last time it was asked. */
+  /** Returns the measurements since the previous call. */
   report(): Promise<Probe> {
     const answer = this.#message();
     this.#worker.postMessage("report");

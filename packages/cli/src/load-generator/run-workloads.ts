@@ -1,4 +1,3 @@
-/** Runs workloads one after the other, each below a node of its own, and takes away what they made whatever happens. */
 import { errorMessage } from "@vivarium/core/base";
 import type { Network } from "@vivarium/core/runtime";
 import { makeNode, removeTree } from "./bulk.ts";
@@ -7,15 +6,19 @@ import type { Arena, Figure, Workload } from "./workload.ts";
 
 export interface RunOptions extends Pick<Arena, "network" | "hosts" | "settings" | "signal" | "onRemark"> {
   readonly process?: Arena["process"];
-  /** A node that is made for all of it and removed at the end. */
+  /** The parent of all nodes that the workloads create. It is created at the start and deleted at the end. */
   readonly root: string;
   readonly workloads: readonly Workload[];
-  /** The workload, what it does, and which share of all workloads is over. */
+  /** Reports the current workload, its current activity, and the completed fraction of the entire run. */
   readonly onProgress: (workload: Workload, doing: string, share: number) => void;
   readonly onFigures?: (workload: Workload, figures: readonly Figure[]) => void;
 }
 
-/** @throws the first error of a workload, the signal's reason among them, after everything has been removed */
+/**
+ * Runs workloads in sequence, each under a separate node. Deletes all created nodes afterwards, even after a failure.
+ *
+ * @throws the first error of a workload, or the signal's reason, after the cleanup
+ */
 export async function runWorkloads(options: RunOptions): Promise<Figure[]> {
   const { network, hosts, root, workloads, onProgress, onFigures = () => {} } = options;
   const figures: Figure[] = [];
@@ -48,16 +51,16 @@ export async function runWorkloads(options: RunOptions): Promise<Figure[]> {
   return figures;
 }
 
-/** Over a new session: the one at hand may be what broke. */
+/** Deletes the root node. Uses a new session, because the previous one may have been lost. */
 async function remove({ network, hosts, root }: RunOptions): Promise<void> {
   try {
     await withSession(network, hosts, (session) => removeTree(session, root));
   } catch (cause) {
-    throw new Error(`${root} could not be removed: delete it, and all below it, by hand`, { cause });
+    throw new Error(`could not delete ${root}; remove it manually with: vivarium shell deleteall ${root}`, { cause });
   }
 }
 
-/** The first server that gives a session. */
+/** Opens a session with the first server that accepts one. */
 async function openAny(network: Network, hosts: readonly Address[]): Promise<LoadSession> {
   const problems: string[] = [];
   for (const address of hosts) {
@@ -67,7 +70,7 @@ async function openAny(network: Network, hosts: readonly Address[]): Promise<Loa
       problems.push(`${address.host}:${address.port}: ${errorMessage(error)}`);
     }
   }
-  throw new Error(`no server gives a session (${problems.join("; ")})`);
+  throw new Error(`could not open a session with any server (${problems.join("; ")})`);
 }
 
 async function withSession<T>(

@@ -4,7 +4,7 @@ import { OpCode } from "@vivarium/core/protocol";
 import { LoadSession } from "./session.ts";
 import { reply, startScripted } from "./testing/scripted-server.ts";
 
-test("replies belong to their requests, refusals are errors", async () => {
+test("replies are matched to requests, and an error code rejects the call", async () => {
   const { network, address } = await startScripted(6000, (xid, connection) =>
     connection.write(reply(xid, xid === 2 ? -101 : 0)),
   );
@@ -12,30 +12,30 @@ test("replies belong to their requests, refusals are errors", async () => {
   assert.deepEqual([session.id, session.timeoutMs, session.password[0]], [0x1234n, 6000, 7]);
   const calls = [1, 2, 3].map(() => session.call(OpCode.sync, () => {}, "sync"));
   await calls[0];
-  await assert.rejects(calls[1] ?? Promise.resolve(), /sync: the server answered NONODE/);
+  await assert.rejects(calls[1] ?? Promise.resolve(), /sync: the server returned NONODE/);
   await calls[2];
   assert.equal(session.inFlight, 0);
   session.drop();
 });
 
-test("a reply out of order ends the session", async () => {
+test("an out-of-order reply closes the connection", async () => {
   const { network, address } = await startScripted(6000, (xid, connection) => connection.write(reply(xid + 1, 0)));
   const session = await LoadSession.open(network, address);
-  await assert.rejects(session.call(OpCode.sync), /reply 2 came where reply 1 was due/);
+  await assert.rejects(session.call(OpCode.sync), /expected a reply with xid 1, got xid 2/);
   assert.match(session.lost?.message ?? "", /reply 2 came/);
 });
 
-test("a session that has expired is an error", async () => {
+test("opening an expired session fails", async () => {
   const { network, address } = await startScripted(0, () => {});
-  await assert.rejects(LoadSession.open(network, address), /server:2181 says that the session has expired/);
+  await assert.rejects(LoadSession.open(network, address), /server:2181 reports that the session has expired/);
 });
 
-test("a connection that is lost fails what waits for it, and tells", async () => {
+test("a lost connection rejects pending calls and invokes onLost", async () => {
   const { network, address } = await startScripted(6000, (_, connection) => connection.destroy());
   const session = await LoadSession.open(network, address);
   const told = new Promise<Error>((resolve) => (session.onLost = resolve));
   await assert.rejects(session.call(OpCode.sync));
   assert.match((await told).message, /closed the connection|reset/i);
-  await assert.rejects(session.call(OpCode.sync), /server:2181 is lost/);
+  await assert.rejects(session.call(OpCode.sync), /lost the connection to server:2181/);
   await session.close();
 });

@@ -1,24 +1,15 @@
-/**
- * One session on raw frames, for a generator that must never be what limits a server: a request is bytes copied into
- * one output buffer, a reply is looked at where it arrived, and replies come in the order of the requests.
- *
- *   begin(type) … writer … finish()   or   send(type, body)       then flush(), once for as many as there are
- *   onReply(err, reader) for each, onBatch() after all that came together
- *
- * It pings when its timeout asks for it. A connection that is lost stays lost: `onLost` says why.
- */
 import { FrameBuffer, Reader, SpareMemory, Writer } from "@vivarium/core/jute";
 import { ConnectRequest, ConnectResponse, errorName, OpCode, SpecialXid } from "@vivarium/core/protocol";
 import type { Connection, Network } from "@vivarium/core/runtime";
 
-/** Long enough for the names of ten million children. */
+/** Large enough for the names of ten million children. */
 const MAX_REPLY_BYTES = 1 << 28;
 const PASSWORD_BYTES = 16;
 const OPEN_DEADLINE_MS = 30_000;
 const FIRST_OUTPUT_BYTES = 1 << 12;
-/** An output that has grown beyond this leaves its memory to others once it is sent. */
+/** An output buffer that has grown beyond this size is returned to the pool after it is sent. */
 const KEPT_OUTPUT_BYTES = 64 << 10;
-/** For replies that come in pieces and for large requests, of all sessions. */
+/** Buffers for fragmented replies and large requests, shared by all sessions. */
 const spareMemory = new SpareMemory(32 << 20);
 
 export interface Address {
@@ -27,11 +18,11 @@ export interface Address {
 }
 
 export interface SessionOptions {
-  /** Asked for; the server may grant another. */
+  /** The requested session timeout. The server may negotiate a different value. */
   readonly timeoutMs?: number;
-  /** Comes back to this session, instead of a new one. */
+  /** Resumes this session instead of creating a new one. */
   readonly resume?: { readonly id: bigint; readonly password: Uint8Array };
-  /** Gives up when there is no session after this time. */
+  /** Time limit for establishing the session. */
   readonly deadlineMs?: number;
 }
 
@@ -40,24 +31,33 @@ export class ServerError extends Error {
   readonly code: number;
 
   constructor(what: string, code: number) {
-    super(`${what}: the server answered ${errorName(code)}`);
+    super(`${what}: the server returned ${errorName(code)}`);
     this.code = code;
   }
 }
 
 type OnReply = (err: number, reader: Reader) => void;
 
+/**
+ * A minimal ZooKeeper session, built so that the load generator is not the bottleneck. Requests are copied into one
+ * output buffer, and replies are parsed in place (zero-copy). Replies arrive in request order.
+ *
+ * To send a request, call `begin`, write the body to `writer` and call `finish`; or call `send` with an encoded body.
+ * Call `flush` once per batch. `onReply` runs for each reply, and `onBatch` after all replies from one socket read.
+ *
+ * The session sends pings to stay alive. It never reconnects; `onLost` reports why the connection ended.
+ */
 export class LoadSession {
   readonly address: Address;
-  /** Why there is no connection any more. */
+  /** The reason why the connection ended, or undefined while it is open. */
   lost: Error | undefined;
   onReply: OnReply;
   onBatch: () => void = () => {};
-  /** A watch event; the reader stands at its WatcherEvent. */
+  /** Called for each watch event, with the reader positioned at the WatcherEvent. */
   onEvent: (reader: Reader) => void = () => {};
   onPing: () => void = () => {};
   onLost: (error: Error) => void = () => {};
-  /** Where the body of a request goes, between `begin` and `finish`. */
+  /** Receives the request body between `begin` and `finish`. */
   writer = newOutput();
 
   readonly #connection: Connection;
@@ -74,7 +74,11 @@ export class LoadSession {
   #start = 0;
   #closing: (() => void) | undefined;
 
-  /** @throws Error when there is no server, it refuses, or it does not know the session to resume */
+  /**
+   * Connects and performs the session handshake.
+   *
+   * @throws Error if the server is unreachable, rejects the connection, or has expired the session to resume
+   */
   static open(network: Network, address: Address, options: SessionOptions = {}): Promise<LoadSession> {
     return new Promise((resolve, reject) => {
       const connection = network.connect({ ...address, lendsInput: true });
@@ -96,17 +100,17 @@ export class LoadSession {
     return this.#password;
   }
 
-  /** As granted. */
+  /** The negotiated session timeout. */
   get timeoutMs(): number {
     return this.#timeoutMs;
   }
 
-  /** The time at which the replies at hand arrived, on the clock of `performance.now()`. */
+  /** The `performance.now()` time at which the current batch of replies arrived. */
   get arrivedMs(): number {
     return this.#arrivedMs;
   }
 
-  /** Requests that have no reply yet. */
+  /** The number of requests that are waiting for a reply. */
   get inFlight(): number {
     return this.#inFlight;
   }
@@ -118,16 +122,19 @@ export class LoadSession {
     const fail = (error: Error | null) => {
       clearTimeout(timer);
       connection.destroy();
-      reject(error ?? new Error(`${where} closed the connection instead of giving a session`));
+      reject(error ?? new Error(`${where} closed the connection during the session handshake`));
     };
-    const timer = setTimeout(() => fail(new Error(`${where} gave no session in ${deadlineMs} ms`)), deadlineMs);
+    const timer = setTimeout(
+      () => fail(new Error(`${where} did not establish a session within ${deadlineMs} ms`)),
+      deadlineMs,
+    );
     connection.onConnect = () => connection.write(connectFrame(timeoutMs, resume));
     connection.onClose = fail;
     connection.onData = (chunk) => {
       this.#frames.append(chunk);
       if (!this.#frames.next()) return this.#frames.keep();
       const response = ConnectResponse.read(new Reader(this.#frames.bytes, this.#frames.start, this.#frames.end));
-      if (response.timeOut <= 0) return fail(new Error(`${where} says that the session has expired`));
+      if (response.timeOut <= 0) return fail(new Error(`${where} reports that the session has expired`));
       clearTimeout(timer);
       this.#id = response.sessionId;
       this.#password = response.passwd ?? this.#password;
@@ -160,14 +167,14 @@ export class LoadSession {
     if (xid === SpecialXid.ping) return this.onPing();
     if (xid === SpecialXid.notification) return this.onEvent(reader);
     const expected = this.#xid - this.#inFlight + 1;
-    if (xid !== expected) return this.#lose(new Error(`reply ${xid} came where reply ${expected} was due`));
+    if (xid !== expected) return this.#lose(new Error(`expected a reply with xid ${expected}, got xid ${xid}`));
     this.#inFlight--;
     this.onReply(err, reader);
   }
 
   #lose(error: Error): void {
     if (this.lost !== undefined) return;
-    this.lost = new Error(`the session of ${this.address.host}:${this.address.port} is lost: ${error.message}`);
+    this.lost = new Error(`lost the connection to ${this.address.host}:${this.address.port}: ${error.message}`);
     clearInterval(this.#pings);
     this.#connection.destroy();
     if (this.#closing !== undefined) return this.#closing();
@@ -175,7 +182,7 @@ export class LoadSession {
     this.onLost(this.lost);
   }
 
-  /** Starts a request; its body goes into `writer`, then comes `finish`. */
+  /** Starts a request. Write its body to `writer`, then call `finish`. */
   begin(type: number): void {
     const { writer } = this;
     this.#start = writer.length;
@@ -190,7 +197,7 @@ export class LoadSession {
     writer.view.setInt32(this.#start, writer.length - this.#start - 4);
   }
 
-  /** A request whose body has been written before. */
+  /** Buffers a request whose body is already encoded. */
   send(type: number, body: Uint8Array): void {
     this.begin(type);
     this.writer.raw(body);
@@ -205,19 +212,23 @@ export class LoadSession {
     this.flush();
   }
 
-  /** Sends what has been written since the last time. */
+  /** Sends all buffered requests. */
   flush(): void {
     const { writer } = this;
     if (writer.length === 0) return;
     this.#connection.write(writer.written());
     const isTaken = this.#connection.bufferedBytes === 0;
     if (isTaken && writer.bytes.length <= KEPT_OUTPUT_BYTES) return writer.reset();
-    // What the connection has not taken it still reads from there.
+    // Reuse the buffer only if the connection has written all of it. Otherwise the connection still references it.
     if (isTaken) spareMemory.give(writer.bytes);
     this.writer = newOutput();
   }
 
-  /** One request and its reply, whose reader is good until the next turn of the event loop. @throws ServerError */
+  /**
+   * Sends one request and returns a reader for the body of its reply.
+   *
+   * @throws ServerError if the reply has an error code
+   */
   call(type: number, write: (writer: Writer) => void = () => {}, what = `op ${type}`): Promise<Reader> {
     const answered = new Promise<Reader>((resolve, reject) => {
       if (this.lost !== undefined) return reject(this.lost);
@@ -230,7 +241,7 @@ export class LoadSession {
     return answered;
   }
 
-  /** What `onReply` is while nobody has set another. */
+  /** The default `onReply` handler. It settles the promises that `call` returns. */
   readonly answerCall: OnReply = (err, reader) => {
     const call = this.#calls.shift();
     if (call === undefined) return;
@@ -238,7 +249,7 @@ export class LoadSession {
     call.resolve(new Reader(reader.bytes.slice(reader.offset, reader.end)));
   };
 
-  /** Ends the session, and with it its ephemeral nodes. */
+  /** Closes the session, which deletes its ephemeral nodes. */
   close(): Promise<void> {
     return new Promise((resolve) => {
       if (this.lost !== undefined) return resolve();
@@ -249,7 +260,7 @@ export class LoadSession {
     });
   }
 
-  /** Drops the connection and leaves the session to the server, which expires it in time. */
+  /** Closes the connection without closing the session. The server expires the session after its timeout. */
   drop(): void {
     this.lost ??= new Error("the connection was dropped");
     clearInterval(this.#pings);

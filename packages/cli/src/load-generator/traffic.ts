@@ -1,10 +1,9 @@
-/** The kinds of requests that `drive` keeps in flight. */
 import { CreateMode, CreateRequest, DeleteRequest, type MultiOp, MultiRequest, OpCode } from "@vivarium/core/protocol";
 import { bodies, createValue, dataOf } from "./bodies.ts";
 import type { Traffic } from "./drive.ts";
 import type { LoadSession } from "./session.ts";
 
-/** Numbers from 0 to `below`, quickly and the same in every run. */
+/** Returns a fast, deterministic xorshift generator of integers from 0 to `bound - 1`. */
 function numbers(seed: number): (below: number) => number {
   let state = Math.imul(seed + 1, 0x9e37_79b1);
   return (below) => {
@@ -17,7 +16,7 @@ function numbers(seed: number): (below: number) => number {
 
 const pick = (list: readonly Uint8Array[], next: (below: number) => number) => list[next(list.length)] as Uint8Array;
 
-/** getData and setData of random nodes of `paths`. */
+/** Sends getData and setData for random nodes from `paths`. */
 export function readsAndWrites(
   paths: readonly string[],
   { readPercent, sizeBytes }: { readPercent: number; sizeBytes: number },
@@ -39,7 +38,9 @@ export function readsAndWrites(
   };
 }
 
-/** The same among so many nodes that their requests are not kept. */
+/**
+ * Like `readsAndWrites`, but encodes each request on demand. Use it when there are too many nodes to encode in advance.
+ */
 export function readsAndWritesAmong(
   count: number,
   pathOf: (index: number) => string,
@@ -66,7 +67,7 @@ export function readsAndWritesAmong(
   };
 }
 
-/** One request over and over. */
+/** Sends the same request repeatedly. */
 export function repeated(kind: string, type: number, body: Uint8Array): Traffic {
   return {
     kinds: [kind],
@@ -77,7 +78,7 @@ export function repeated(kind: string, type: number, body: Uint8Array): Traffic 
   };
 }
 
-/** Creates of nodes that stay, below `parent`. */
+/** Creates persistent nodes under `parent`. */
 export function creates(parent: string, sizeBytes: number): Traffic {
   const data = dataOf(sizeBytes);
   return {
@@ -94,7 +95,7 @@ export function creates(parent: string, sizeBytes: number): Traffic {
   };
 }
 
-/** Each connection creates an ephemeral node and deletes it, in turns. */
+/** Each connection alternately creates and deletes an ephemeral node. */
 export function ephemerals(parent: string): Traffic {
   const data = dataOf(0);
   return {
@@ -114,7 +115,7 @@ export function ephemerals(parent: string): Traffic {
   };
 }
 
-/** setData of ten nodes of `paths` in one multi. */
+/** Sends multis that each update ten nodes from `paths`. */
 export function multis(paths: readonly string[], sizeBytes: number): Traffic {
   const data = dataOf(sizeBytes);
   const groups = Array.from({ length: Math.floor(paths.length / 10) }, (_, group) =>
@@ -140,9 +141,9 @@ const PARTS_KEPT = 50;
 const PART_BYTES = 200;
 
 /**
- * What a replicated table of ClickHouse asks of its keeper, one replica per connection: of a hundred requests seventy are
- * multis (a part is written: check the replica, create the part and its log entry, move the pointer, drop the oldest),
- * fifteen getData, ten exists, five getChildren. `clickHouseNodes` must be there before.
+ * Imitates the requests of a replicated ClickHouse table, with one replica per connection: 70% multi, 15% getData, 10%
+ * exists and 5% getChildren. Each multi writes a part: it checks the replica, creates the part and its log entry,
+ * advances the log pointer and deletes the oldest part. The nodes from `clickHouseNodes` must already exist.
  */
 export function clickHouse(parent: string): Traffic {
   return {

@@ -1,13 +1,12 @@
-/** What a workload is given, and what it tells. */
 import type { Network } from "@vivarium/core/runtime";
 import type { Histogram } from "./histogram.ts";
 import type { Address, LoadSession } from "./session.ts";
 
 export type Unit = "ops/s" | "frames/s" | "µs" | "ms" | "s" | "MB" | "KB" | "%" | "×";
 
-/** One number. */
+/** One measured value. */
 export interface Figure {
-  /** Short and unique: "reads", "sizes.1024.write". */
+  /** A short unique identifier, such as "reads" or "sizes.1024.write". */
   readonly key: string;
   readonly title: string;
   readonly unit: Unit;
@@ -19,50 +18,51 @@ export interface Settings {
   readonly connections: number;
   /** Requests in flight per connection. */
   readonly window: number;
-  /** Seconds of each load, after one that does not count. */
+  /** Measured duration of each load, excluding the warm-up. */
   readonly seconds: number;
   readonly sizeBytes: number;
-  /** Of the mixed load. */
+  /** Percentage of reads in the mixed workload. */
   readonly readPercent: number;
-  /** How many sessions are held, come back or expire, and how many watches one node has. */
+  /** Number of sessions in the session, reconnect, expiry and watch workloads. */
   readonly sessions: number;
-  /** How many children the longest list has. */
+  /** Maximum number of children in the getChildren workload. */
   readonly children: number;
 }
 
-/** What can be seen of a server's process from outside, when it is on this machine. */
+/** Resource usage of a server process that runs on this machine. */
 export interface ServerProcessView {
   residentMegabytes(): number;
   cpuSeconds(): number;
 }
 
+/** The servers, settings and callbacks that a workload runs with. */
 export interface Arena {
   readonly network: Network;
   readonly hosts: readonly Address[];
-  /** A node for this workload alone, removed afterwards with all below it. */
+  /** The workload's private parent node. Its subtree is deleted afterwards. */
   readonly root: string;
   readonly settings: Settings;
-  /** Aborted when somebody wants to stop; what is under way then throws. */
+  /** Aborted when the run is cancelled. Pending operations then reject. */
   readonly signal: AbortSignal;
-  /** A session for making what the workload needs. */
+  /** A session for creating the nodes that the workload needs. */
   readonly control: LoadSession;
   readonly process?: ServerProcessView;
-  /** Takes part in the progress of the whole: what is being done, and how much of it is over. */
+  /** Reports the current activity and the completed fraction of this workload, from 0 to 1. */
   readonly onProgress: (doing: string, share: number) => void;
-  /** Something that the reader of the figures must know. */
+  /** Reports a caveat that affects how the results should be read. */
   readonly onRemark: (remark: string) => void;
 }
 
 export interface Workload {
   readonly name: string;
-  /** What it does, for a list. */
+  /** A one-line description for the list of workloads. */
   readonly about: string;
   run(arena: Arena): Promise<Figure[]>;
 }
 
-/** The first server, for what speaks with one only. */
+/** Returns the first server, for operations that use only one. */
 export function addressOf([address]: readonly Address[]): Address {
-  if (address === undefined) throw new RangeError("no server");
+  if (address === undefined) throw new RangeError("at least one server address is required");
   return address;
 }
 

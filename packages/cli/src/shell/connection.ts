@@ -1,7 +1,3 @@
-/**
- * The shell's connection: made when a command first needs it, replaced by `connect`, gone after `close`. The session comes
- * back by itself; after an expiry a new one takes its place, with the watches of the old.
- */
 import { type ClientOptions, type SessionEvent, type SessionState, ZooKeeper } from "@vivarium/client";
 import { UsageError } from "./language/usage-error.ts";
 
@@ -11,6 +7,10 @@ export interface ConnectionOptions {
   readonly onSessionEvent?: (event: SessionEvent) => void;
 }
 
+/**
+ * The shell's ZooKeeper client. It is created on first use, replaced by `connect`, and removed by `close`. The client
+ * reconnects automatically. If the session expires, the client opens a new one and restores its watches.
+ */
 export class Connection {
   #hosts: string;
   readonly #options: ConnectionOptions;
@@ -22,31 +22,36 @@ export class Connection {
     this.#hosts = options.hosts;
   }
 
-  /** "host:port,host:port/chroot" */
+  /** The connect string: "host:port,host:port/chroot". */
   get hosts(): string {
     return this.#hosts;
   }
 
-  /** Who we are and how long we wait, for whoever connects beside this session. */
+  /** The credentials and timeouts, for commands that open additional connections. */
   get client(): ClientOptions {
     return this.#options.client;
   }
 
-  /** Undefined before anything needed it. */
+  /** Undefined until the client is first used. */
   get state(): SessionState | undefined {
     return this.#isClosed ? "closed" : this.#zk?.state;
   }
 
-  /** Calls on it wait for the session. @throws UsageError after `close` */
+  /**
+   * The client. Its calls wait until the session is established.
+   *
+   * @throws UsageError after `close`
+   */
   get zk(): ZooKeeper {
-    if (this.#isClosed) throw new UsageError("Not connected: connect HOSTS makes a new session.");
+    if (this.#isClosed) throw new UsageError("Not connected. Use connect HOSTS to open a new session.");
     this.#zk ??= this.#connect(this.#hosts);
     return this.#zk;
   }
 
   /**
-   * Ends the session and begins another one, with other servers if some are named.
-   * @throws ClientOptionError for hosts that make no sense; then all stays as it is
+   * Closes the session and opens a new one, by default with the same servers.
+   *
+   * @throws ClientOptionError if `hosts` is invalid; the current session then stays open
    */
   async open(hosts = this.#hosts): Promise<void> {
     const before = this.#zk;

@@ -1,4 +1,6 @@
-/** docs/shell.md keeps its word: what its transcripts show is what happens; docs/shell-commands.md has every command. */
+/**
+ * Checks that the transcripts in docs/shell.md match the real output, and that docs/shell-commands.md is up to date.
+ */
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
@@ -20,7 +22,7 @@ for (const transcript of transcripts) {
       .split(/^> /m)
       .slice(1)
       .map((step) => step.split("\n"));
-    // All in one session, so that cd has its effect; what is not told of is how long something took.
+    // Run all steps in one session so that cd takes effect. The transcripts omit lines that report elapsed time.
     const { out, err } = await typed(
       server,
       steps.map(([line = ""]) => line),
@@ -38,6 +40,6 @@ for (const transcript of transcripts) {
   });
 }
 
-test("docs/shell-commands.md is current (else run: node scripts/shell-page.mjs)", () => {
+test("docs/shell-commands.md is up to date (to regenerate it: node scripts/shell-page.mjs)", () => {
   assert.equal(page("shell-commands.md"), commandsPage(commands));
 });

@@ -1,4 +1,4 @@
-/** The example of every command, as its help and docs/shell-commands.md show it, is run in a world that has what it names. */
+/** Runs the help example of every command, with the nodes, files and programs that the examples refer to. */
 import assert from "node:assert/strict";
 import { copyFile, mkdtemp, readdir, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
@@ -20,7 +20,7 @@ const TREE = [
 ];
 const PROGRAMS = ["backup.sh", "report.sh", "systemctl", "nginx", "editor"];
 
-/** What has to be typed before an example. */
+/** Commands to run before an example. */
 const FIRST: Readonly<Record<string, string>> = {
   create: "delete /app/config",
   setAcl: "addauth digest user:password",
@@ -29,9 +29,12 @@ const FIRST: Readonly<Record<string, string>> = {
   delquota: "setquota -N 1 /app",
   redo: "pwd\npwd\npwd\npwd",
 };
-/** These go on until Ctrl-C, which comes once they have printed this or run such a program. */
+/**
+ * These examples run until Ctrl-C. The test interrupts each one when this text appears in its output or a program's
+ * arguments.
+ */
 const ENDLESS: Readonly<Record<string, string>> = { top: "standalone", watch: "reload web", template: "-s reload" };
-/** One server has no members to remove: vivarium/src/shell.test.ts runs that example on three. */
+/** A standalone server rejects reconfig. src/commands/shell.test.ts runs that example on three servers. */
 const REFUSED: Readonly<Record<string, RegExp>> = { reconfig: /reconfig/i };
 
 let folder: string;
@@ -85,7 +88,7 @@ for (const { name, example } of commands) {
       else await zk.setData("/app/config", CONFIG);
     }
     await running;
-    assert.doesNotMatch(output.text, /has no use for|usage:/);
+    assert.doesNotMatch(output.text, /unexpected arguments|usage:/i);
     if (sign !== undefined) assert.ok(await hasWorked(), output.text);
     else if (REFUSED[name] !== undefined) assert.match(output.text, REFUSED[name]);
     else assert.equal(code, 0, output.text);

@@ -10,7 +10,7 @@ import { readInvocation } from "./invocation.ts";
 const identity = (words: string, environment: NodeJS.ProcessEnv = {}) =>
   clientIdentity(readInvocation(words.split(" "), commands).identity, environment);
 
-test("TLS and SASL are what the options say; a password never stands on the command line", async () => {
+test("TLS and SASL options become client options, with passwords from a file or the environment", async () => {
   const folder = await mkdtemp(join(tmpdir(), "vivarium-identity-"));
   const [secret, properties, java] = ["secret", "client.properties", "java.properties"].map((name) =>
     join(folder, name),
@@ -53,9 +53,9 @@ test("TLS and SASL are what the options say; a password never stands on the comm
   for (const [words, options] of accepted)
     assert.deepEqual(await identity(words, { VIVARIUM_PASSWORD: "given" }), options, words);
   const refused: [words: string, message: RegExp][] = [
-    ["--cert b.pem host:1", /--cert and --key go together/],
-    ["--user bob host:1", /The password of bob is missing/],
-    ["--password-file x host:1", /--user is missing/],
+    ["--cert b.pem host:1", /--cert and --key must be used together/],
+    ["--user bob host:1", /No password for bob/],
+    ["--password-file x host:1", /require --user/],
     ["--user bob --password-file /no/such host:1", /ENOENT/],
     ["--token-file /no/such host:1", /ENOENT/],
     [`-client-configuration ${java} host:1`, /me\.jks is not PEM/],

@@ -1,27 +1,23 @@
-/**
- * How the shell proves who it is and whom it trusts: TLS, SASL and tokens, by its own options or by zkCli's file of client
- * properties. Passwords come from a file or the environment, because everybody on a machine can read command lines.
- */
 import type { ClientOptions, SaslOptions, TlsOptions } from "@vivarium/client";
 import { file, on, oneOf, taking, text } from "./commands/parameters.ts";
 import { UsageError } from "./language/usage-error.ts";
 import { readText } from "./read-text.ts";
 
-/** How it is said, to the shell and to every other command that speaks with servers. */
+/** The TLS and authentication flags of the shell. */
 export const identityFlags = {
-  tls: on("", "Connect by TLS, to the servers' secureClientPort; so do --ca and --cert"),
-  ca: taking("", file, "Whom to trust: certificates in a PEM file (default: those that Node.js trusts)"),
-  cert: taking("", file, "Who we are: our certificate, PEM"),
-  key: taking("", file, "Its key, PEM"),
-  user: taking("", { ...text, label: "name" }, "Log in by SASL; the password is in VIVARIUM_PASSWORD or a file"),
-  passwordFile: taking("", file, "A file with the password on its first line"),
+  tls: on("", "Connect to the secureClientPort with TLS; implied by --ca and --cert"),
+  ca: taking("", file, "Trusted CA certificates in PEM format (default: those of Node.js)"),
+  cert: taking("", file, "Client certificate in PEM format"),
+  key: taking("", file, "Private key of the client certificate in PEM format"),
+  user: taking("", { ...text, label: "name" }, "Authenticate as this user with SASL"),
+  passwordFile: taking("", file, "File with the SASL password (default: $VIVARIUM_PASSWORD)"),
   mechanism: taking(
     "",
     { ...oneOf(["DIGEST-MD5", "SCRAM-SHA-256", "GSSAPI"]), label: "name" },
-    "Of SASL: DIGEST-MD5 (default), SCRAM-SHA-256 or GSSAPI",
+    "SASL mechanism: DIGEST-MD5 (default), SCRAM-SHA-256 or GSSAPI",
   ),
-  tokenFile: taking("", file, "A file with a bearer token (scheme token), which is read again when the token ends"),
-  clientConfiguration: taking("", file, "zkCli's file of client properties: TLS with PEM files, and time limits"),
+  tokenFile: taking("", file, "File with a bearer token; read again when the token expires"),
+  clientConfiguration: taking("", file, "zkCli client properties file with TLS settings and timeouts"),
 };
 
 export interface IdentityOptions {
@@ -36,7 +32,12 @@ export interface IdentityOptions {
   readonly clientConfiguration: string | undefined;
 }
 
-/** @throws UsageError for files that cannot be read, and for what is missing or does not go together */
+/**
+ * Builds the client's TLS, SASL and token options from command-line flags or from zkCli's client properties file.
+ * Passwords come from a file or the environment, because other local users can read a process's command line.
+ *
+ * @throws UsageError if a file cannot be read, or if options are missing or conflict
+ */
 export async function clientIdentity(
   options: IdentityOptions,
   environment: NodeJS.ProcessEnv = process.env,
@@ -53,7 +54,7 @@ export async function clientIdentity(
   };
 }
 
-/** Who renews a token writes it into the same file, as Kubernetes does. */
+/** Reads the file on every use, because systems such as Kubernetes rotate a token by rewriting its file. */
 async function tokenOf({ tokenFile }: IdentityOptions): Promise<ClientOptions> {
   if (tokenFile === undefined) return {};
   const read = async () => (await readText(tokenFile)).trim();
@@ -62,7 +63,7 @@ async function tokenOf({ tokenFile }: IdentityOptions): Promise<ClientOptions> {
 }
 
 function tlsOf({ tls, ca, cert, key }: IdentityOptions): TlsOptions | undefined {
-  if ((cert === undefined) !== (key === undefined)) throw new UsageError("--cert and --key go together.");
+  if ((cert === undefined) !== (key === undefined)) throw new UsageError("--cert and --key must be used together.");
   if (!tls && ca === undefined && cert === undefined) return undefined;
   return {
     ...(ca === undefined ? {} : { caFile: ca }),
@@ -77,16 +78,16 @@ async function saslOf(
   if (mechanism === "GSSAPI") return { mechanism, ...(user === undefined ? {} : { user }) };
   if (user === undefined) {
     if (passwordFile === undefined && mechanism === undefined) return undefined;
-    throw new UsageError("--user is missing: whose password is it?");
+    throw new UsageError("--password-file and --mechanism require --user.");
   }
   const text = passwordFile === undefined ? environment["VIVARIUM_PASSWORD"] : await readText(passwordFile);
   if (text === undefined)
-    throw new UsageError(`The password of ${user} is missing: VIVARIUM_PASSWORD or --password-file.`);
+    throw new UsageError(`No password for ${user}. Set VIVARIUM_PASSWORD or use --password-file.`);
   const password = text.split(/\r?\n/, 1)[0] ?? "";
   return { user, password, ...(mechanism === undefined ? {} : { mechanism }) };
 }
 
-/** The properties of Apache's clients that have a meaning here. */
+/** Reads the supported settings from an Apache ZooKeeper client properties file. */
 async function configuredIn(file: string): Promise<ClientOptions> {
   const { parseProperties } = await import("@vivarium/server/internal/config");
   const entries = new Map(parseProperties(await readText(file)).map(({ key, value }) => [key, value]));
@@ -98,18 +99,22 @@ async function configuredIn(file: string): Promise<ClientOptions> {
   const passphrase = entries.get("zookeeper.ssl.keyStore.password");
   const tls: TlsOptions = {
     ...(trusted === undefined ? {} : { caFile: trusted }),
-    // Key and certificates are in one file.
+    // A PEM key store contains both the key and the certificates.
     ...(own === undefined ? {} : { certFile: own, keyFile: own }),
     ...(passphrase === undefined || passphrase === "" ? {} : { passphrase }),
   };
   return { ...limits, tls };
 }
 
-/** @throws UsageError for the kinds of stores that only Java reads */
+/**
+ * Returns the location of a key store or trust store.
+ *
+ * @throws UsageError if the store is not in PEM format
+ */
 function pemFile(entries: ReadonlyMap<string, string>, store: string, file: string): string | undefined {
   const location = entries.get(`zookeeper.ssl.${store}.location`);
   if (location === undefined) return undefined;
   const type = entries.get(`zookeeper.ssl.${store}.type`) ?? location.slice(location.lastIndexOf(".") + 1);
   if (/^pem$/i.test(type)) return location;
-  throw new UsageError(`${file}: the ${store} ${location} is not PEM. keytool and openssl pkcs12 make PEM of it.`);
+  throw new UsageError(`${file}: the ${store} ${location} is not PEM. Convert it with keytool and openssl pkcs12.`);
 }

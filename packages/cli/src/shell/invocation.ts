@@ -1,4 +1,6 @@
-/** What the words after `vivarium shell` ask for. They are read as those of any command, zkCli's own options included. */
+/**
+ * The parsed arguments of `vivarium shell`. They use the same grammar as shell commands, and include zkCli's options.
+ */
 
 import type { ClientOptions } from "@vivarium/client";
 import { type Command, command } from "./commands/command.ts";
@@ -10,11 +12,11 @@ import { wordsOf } from "./language/words.ts";
 
 export interface Invocation {
   readonly hosts: string;
-  /** Empty: commands are read from standard input. */
+  /** The command to run. If it is empty, commands are read from standard input. */
   readonly command: readonly string[];
-  /** True: they are read so at a terminal, too, without a prompt. */
+  /** Whether to read commands without a prompt, even from a terminal. */
   readonly isScript: boolean;
-  /** The machine through which ssh reaches the servers. */
+  /** The SSH jump host through which to reach the servers. */
   readonly tunnel: string | undefined;
   readonly client: ClientOptions;
   readonly identity: IdentityOptions;
@@ -26,53 +28,58 @@ export interface Invocation {
 }
 
 const DEFAULT_HOSTS = "127.0.0.1:2181";
-/** As zkCli's. */
+/** The same default as in zkCli. */
 const DEFAULT_TIMEOUT_MS = 30_000;
 
 const invocation = command({
   name: "vivarium shell",
   topic: "shell",
-  does: "Commands for any ZooKeeper, typed one by one, given here, or read from standard input.",
+  does: "A shell for any ZooKeeper server. Runs commands interactively, from the command line, or from standard input.",
   args: { hosts: verbatim("command") },
   flags: {
     server: taking(
       "",
       { ...text, label: "hosts" },
-      `"host:port,host:port/chroot"; so does the first word (default ${DEFAULT_HOSTS})`,
+      `Servers to connect to: host:port,host:port/chroot; can also be the first argument (default ${DEFAULT_HOSTS})`,
     ),
-    timeout: taking("", integer("ms", 1), "Of the session, and how long a command waits for an answer (default 30000)"),
-    json: on("", "Results as JSON, one value a line"),
-    yes: on("", "Every question is answered with yes"),
-    readOnly: on("", "Nothing that changes nodes is run"),
-    stopAtFailure: on("", "A script ends with its first command that fails"),
-    anyServer: on("r", "A server without a quorum will do, for reads"),
-    waitforconnection: on("", "For zkCli's scripts: here commands always wait for the session"),
-    tunnel: taking("", { ...text, label: "user@host" }, "Reach the servers through this machine, by ssh with a key"),
-    runOnce: taking("", { ...text, label: "line" }, "As in zk-shell: the command, as one word"),
-    runFromStdin: on("", "As in zk-shell: no prompt, even at a terminal"),
-    connectTimeout: taking("", seconds, "As in zk-shell: --timeout, in seconds"),
-    readonly: on("", "As in zk-shell: --read-only and -r"),
-    syncConnect: on("", "For zk-shell's scripts: here commands always wait for the session"),
+    timeout: taking("", integer("ms", 1), "Session timeout and request timeout (default 30000)"),
+    json: on("", "Print results as JSON, one value per line"),
+    yes: on("", "Answer yes to all confirmation prompts"),
+    readOnly: on("", "Reject commands that modify nodes"),
+    stopAtFailure: on("", "Stop a script at the first failed command"),
+    anyServer: on("r", "Allow connecting to a read-only server that has no quorum"),
+    waitforconnection: on("", "Ignored; accepted for compatibility with zkCli"),
+    tunnel: taking("", { ...text, label: "user@host" }, "Connect through this SSH jump host, using key authentication"),
+    runOnce: taking("", { ...text, label: "line" }, "Run this command line and exit (as in zk-shell)"),
+    runFromStdin: on("", "Read commands without a prompt, even from a terminal (as in zk-shell)"),
+    connectTimeout: taking("", seconds, "Like --timeout, but in seconds (as in zk-shell)"),
+    readonly: on("", "Same as --read-only -r (as in zk-shell)"),
+    syncConnect: on("", "Ignored; accepted for compatibility with zk-shell"),
     ...identityFlags,
-    help: on("h", "This text"),
+    help: on("h", "Show this help"),
   },
-  example: "vivarium shell 127.0.0.1:2181 get /app/config",
+  example: "vivarium shell --server 127.0.0.1:2181 get /app/config",
   async run() {},
 });
 
 export const shellHelp = `${helpOf(invocation).replace(/^.*$/m, "vivarium shell [options] [hosts] [command ...]")}
 
-help lists the commands. Without one, and at a terminal, there are a prompt, completion with Tab and a history.
+Run "vivarium shell help" to list the commands. If no command is given and standard input is a terminal, the shell
+starts an interactive prompt with Tab completion and history.
 `;
 
-/** @throws UsageError */
+/**
+ * Parses the arguments of `vivarium shell`.
+ *
+ * @throws UsageError if they are invalid
+ */
 export function readInvocation(words: readonly string[], commands: readonly Command[]): Invocation {
   const names = new Set(commands.flatMap(({ name, aliases = [] }) => [name, ...aliases]));
   const place = { resolve: (word: string) => word };
   const first = readInput(invocation, words, place).values;
   const [hosts, ...rest] = first["hosts"] as string[];
   const isHosts = hosts !== undefined && !names.has(hosts) && looksLikeHosts(hosts, rest);
-  // Options may also stand between the hosts and the command.
+  // Options can also appear between the hosts and the command.
   const second = isHosts ? readInput(invocation, rest, place).values : first;
   const has = (name: string): boolean => first[name] === true || second[name] === true;
   const given = <T>(name: string): T | undefined => (second[name] ?? first[name]) as T | undefined;
@@ -103,7 +110,10 @@ export function readInvocation(words: readonly string[], commands: readonly Comm
   };
 }
 
-/** `host`, `host ls /` and `host:port/chroot` are; `lss /app` is a misspelt command. */
+/**
+ * The first argument is a host list in `host`, `host ls /` and `host:port/chroot`, but a misspelled command in `lss
+ * /app`.
+ */
 function looksLikeHosts(word: string, [next]: readonly string[]): boolean {
   return /[:,.]/.test(word) || next === undefined || !next.startsWith("/");
 }

@@ -1,19 +1,23 @@
-/** What somebody may have meant by a path that is not there. */
 import { childPath, type ZooKeeper } from "@vivarium/client";
 import { nearestName } from "@vivarium/core/base";
 import { quoted } from "./language/words.ts";
 
-/** A hint is not worth a longer wait, nor a look at more names. */
+/** Limits on the time and the number of names spent on a suggestion. */
 const PATIENCE = { timeoutMs: 1000 };
 const MOST_NAMES = 10_000;
 
-/** A sentence, with an example; undefined if there is nothing to say. @throws RequestError */
+/**
+ * Returns a "Did you mean" hint for a path that does not exist, or undefined if the path exists after all.
+ *
+ * @throws RequestError
+ */
 export async function meantPath(zk: ZooKeeper, path: string): Promise<string | undefined> {
   let found = "/";
   for (const name of path.split("/").slice(1)) {
     const isThere = (await zk.exists(childPath(found, name), PATIENCE)) !== null;
     const meant = isThere ? name : await nearestChild(zk, found, name);
-    if (meant === undefined) return `${quoted(found)} has no ${quoted(name)}. To see what it has: ls ${quoted(found)}`;
+    if (meant === undefined)
+      return `${quoted(found)} has no child ${quoted(name)}. To list its children: ls ${quoted(found)}`;
     found = childPath(found, meant);
   }
   return found === path ? undefined : `Did you mean ${quoted(found)}?`;

@@ -1,4 +1,8 @@
-/** The text of a file that somebody has named. @throws UsageError when it cannot be read */
+/**
+ * Reads a text file that the user specified.
+ *
+ * @throws UsageError if it cannot be read
+ */
 import { readFile } from "node:fs/promises";
 import { UsageError } from "./language/usage-error.ts";
 

@@ -1,5 +1,3 @@
-/** Runs one command to its end and shows what it does; a refusal is told and becomes the exit code. */
-
 import { ClientOptionError, NoAuthError, NoNodeError } from "@vivarium/client";
 import { isFault } from "@vivarium/core/base";
 import { UsageError } from "./language/usage-error.ts";
@@ -9,13 +7,17 @@ import { notice } from "./results/result.ts";
 import type { Screen } from "./results/screen.ts";
 import type { CommandShell } from "./shell.ts";
 
-/** As a shell says it of a command that was ended with Ctrl-C. */
+/** The conventional exit code after Ctrl-C: 128 + SIGINT. */
 export const INTERRUPTED = 130;
 
-/** These two may stand anywhere in a command; after -- they are words like others. */
+/** Flags that every command accepts anywhere before `--`. */
 const COMMON = { "--json": "asJson", "--yes": "saysYes" } as const;
 
-/** Returns the exit code: 0 or what the command says, 1 for what was refused or failed, 127 for a command that does not exist. */
+/**
+ * Runs one command and prints its results or its error.
+ *
+ * @returns the command's exit code: normally 0, 1 after a failure, or 127 if the command does not exist
+ */
 export async function runWords(shell: CommandShell, words: readonly string[], screen: Screen): Promise<number> {
   const end = words.includes("--") ? words.indexOf("--") : words.length;
   const isCommon = (word: string, at: number): word is keyof typeof COMMON => at < end && Object.hasOwn(COMMON, word);
@@ -33,13 +35,14 @@ export async function runWords(shell: CommandShell, words: readonly string[], sc
     }
     return shell.exitCode;
   } catch (error) {
-    // Hosts, for instance, that somebody has typed wrong: a TypeError, but no fault of the shell.
+    // ClientOptionError is a TypeError, but it means invalid input, such as a mistyped host, and not a bug in the
+    // shell.
     const isMistake = error instanceof ClientOptionError;
     if (!(error instanceof Error) || (isFault(error) && !isMistake)) throw error;
-    // What was interrupted may have to say how far it came.
+    // An interrupted command can throw a UsageError to report its progress.
     if (!shell.signal.aborted || error instanceof UsageError) screen.complain(failureText(error));
     if (shell.signal.aborted) return INTERRUPTED;
-    // Only for a person: scripts get zkCli's one line.
+    // Show hints only on a terminal. Scripts get exactly zkCli's message.
     const hint = screen.progress.isVisible ? await hintFor(error, shell) : undefined;
     if (hint !== undefined) await screen.show(notice(hint));
     return error instanceof UsageError ? error.exitCode : 1;
@@ -50,7 +53,7 @@ export async function runWords(shell: CommandShell, words: readonly string[], sc
   }
 }
 
-/** What zkCli's line leaves people to guess. */
+/** Returns an explanation to print after zkCli's short error message. */
 async function hintFor(error: Error, shell: CommandShell): Promise<string | undefined> {
   if (error instanceof NoAuthError) return error.message;
   if (!(error instanceof NoNodeError) || error.path === undefined || shell.connection.state !== "connected")

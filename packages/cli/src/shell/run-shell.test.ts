@@ -9,7 +9,7 @@ before(async () => {
 });
 after(() => server.stop());
 
-test("a script runs line by line, in zkCli's forms, on with what follows a failure", async () => {
+test("a script runs line by line, prints zkCli's output, and continues after a failure", async () => {
   const { code, out, err } = await typed(server, [
     "create /script 'two words'",
     "# a comment",
@@ -32,14 +32,14 @@ test("a script runs line by line, in zkCli's forms, on with what follows a failu
   );
 });
 
-test("the exit code is the last command's, also after quit; --stop-at-failure ends with the first that fails", async () => {
+test("a script returns the exit code of its last command before quit, or of the first failure with --stop-at-failure", async () => {
   assert.equal((await typed(server, ["ls /", "get /missing"])).code, 1);
-  assert.equal((await typed(server, ["nonsense", "quit", "ls /"])).code, 127);
+  assert.equal((await typed(server, ["no-such-command", "quit", "ls /"])).code, 127);
   const stopped = await typed(server, ["get /missing", "create /not-made"], ["--stop-at-failure"]);
   assert.deepEqual([stopped.code, stopped.err], [1, "Node does not exist: /missing\n"]);
 });
 
-test("one command: with hosts before it or -server, and zkCli's other options", async () => {
+test("a single command accepts positional hosts, -server and zkCli's other options", async () => {
   const hosts = server.connectString;
   const ways = [
     [hosts, "ls", "/zookeeper"],
@@ -50,7 +50,7 @@ test("one command: with hosts before it or -server, and zkCli's other options", 
   for (const words of ways) assert.deepEqual(await runWith(words), { code: 0, out: "[config, quota]\n", err: "" });
 });
 
-test("--json is one value a line, and says which data is not text", async () => {
+test("--json prints one value per line and marks binary data as base64", async () => {
   await typed(server, ["create /json text", "create -b /json/bytes /wA="]);
   const { out } = await typed(
     server,
@@ -73,25 +73,25 @@ test("--json is one value a line, and says which data is not text", async () => 
   );
 });
 
-test("a session that is read only changes nothing", async () => {
+test("--read-only rejects writes", async () => {
   const { code, err } = await typed(server, ["create /refused"], ["--read-only"]);
   assert.equal(code, 1);
-  assert.match(err, /create changes nodes, and this shell was started with --read-only/);
+  assert.match(err, /create modifies nodes, but this shell was started with --read-only/);
 });
 
-test("a quote that is not closed changes nothing", async () => {
+test("a line with an unterminated quote is not run", async () => {
   const { code, err } = await typed(server, ["create /half 'one", "stat /half"]);
   assert.equal(code, 1);
-  assert.match(err, /A quote is not closed, so nothing was done: create \/half 'one/);
+  assert.match(err, /Unterminated quote; the command was not run: create \/half 'one/);
 });
 
-test("a misspelt command is not taken for hosts", async () => {
+test("a misspelled command is not treated as a host name", async () => {
   const { code, err } = await runWith(["gte", "/a"]);
   assert.equal(code, 127);
   assert.match(err, /Command not found: gte\. Did you mean get\?/);
 });
 
-test("hosts that make no sense are a mistake like others: a script goes on, with the servers that it had", async () => {
+test("invalid hosts fail the command, and the script continues with its current session", async () => {
   const { code, out, err } = await typed(server, [
     "connect host:x",
     "srvr host:x",
@@ -103,7 +103,7 @@ test("hosts that make no sense are a mistake like others: a script goes on, with
   assert.equal((await runWith(["host:x", "ls", "/"])).code, 1);
 });
 
-test("a subtree of many nodes is listed parents first, and deleted", async () => {
+test("ls -R lists a large subtree parents first, and deleteall removes it", async () => {
   const paths = Array.from({ length: 300 }, (_, at) => `/many/${at % 3}/${at}`);
   await typed(
     server,

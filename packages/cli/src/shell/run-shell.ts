@@ -1,8 +1,3 @@
-/**
- * `vivarium shell [HOSTS] [command]`: one command, the lines of standard input, or a person at a terminal. What only a
- * person needs is loaded for a person only.
- */
-
 import type { Readable } from "node:stream";
 import { ClientOptionError } from "@vivarium/client";
 import { commands } from "./commands/index.ts";
@@ -18,10 +13,15 @@ import { INTERRUPTED, runWords } from "./run-line.ts";
 import type { RunShellOptions } from "./run-shell-options.ts";
 import { CommandShell } from "./shell.ts";
 
-/** As other commands of Vivarium end when they were called wrongly. */
+/** The exit code for invalid arguments, as in the other vivarium commands. */
 const INVALID_INVOCATION = 2;
 
-/** Returns the exit code of the process: that of the last command. */
+/**
+ * Runs `vivarium shell [HOSTS] [command]`: a single command, a script from standard input, or an interactive session.
+ * The interactive modules are loaded only when needed.
+ *
+ * @returns the exit code of the last command
+ */
 export async function runShell(options: RunShellOptions): Promise<number> {
   const { words, input, output, errors } = options;
   try {
@@ -50,10 +50,10 @@ export async function runShell(options: RunShellOptions): Promise<number> {
       show: (result) => void screen.show(result),
     });
     shell.saysYes = invocation.yes;
-    // What is held, a lock or an ephemeral node, is given back also when somebody ends this.
+    // On a signal, shut down cleanly so that locks and ephemeral nodes are released.
     const forget = options.onStopSignal?.((signal) => {
       shell.interrupt(signal);
-      // The next one ends the process at once, whatever it is waiting for.
+      // Remove the handler, so that a second signal terminates the process immediately.
       if (shell.signal.aborted) forget?.();
     });
     try {
@@ -76,7 +76,7 @@ async function reachable({ hosts, tunnel }: Invocation, { errors, environment }:
   return tunnelTo(hosts, { gateway: tunnel, environment, complain: (text) => errors.write(text) });
 }
 
-/** What a node holds must not reach a terminal as it is, and a pipe must get nothing else. */
+/** Selects the TTY printer, which escapes node data, for a terminal, and the plain printer for a pipe or file. */
 async function printerFor({ output, environment = process.env }: RunShellOptions): Promise<Printer> {
   if (output.isTTY !== true) return plain;
   const { personPrinter } = await import("./results/person.ts");
@@ -84,7 +84,7 @@ async function printerFor({ output, environment = process.env }: RunShellOptions
   return personPrinter({ hasColours, width: () => output.columns ?? 80 });
 }
 
-/** Runs line after line, as zkCli does also after a failure, unless told otherwise. */
+/** Runs commands line by line. Like zkCli, it continues after a failure unless `stopAtFailure` is set. */
 async function runScript(
   shell: CommandShell,
   input: Readable,
@@ -98,7 +98,7 @@ async function runScript(
     if (words.length === 0 || line.trimStart().startsWith("#")) continue;
     shell.history.push(line);
     if (words.some(({ isOpen }) => isOpen)) {
-      screen.complain(`A quote is not closed, so nothing was done: ${line}`);
+      screen.complain(`Unterminated quote; the command was not run: ${line}`);
       exitCode = 1;
     } else {
       const code = await runWords(

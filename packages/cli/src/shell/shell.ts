@@ -1,8 +1,3 @@
-/**
- * Runs commands, one at a time, and is what they see of each other and of the connection (`Shell`). What a command yields is shown by
- * whoever asked for it; what comes unasked, such as a watch's event, goes to `show`.
- */
-
 import type { ZooKeeper } from "@vivarium/client";
 import { nearestName } from "@vivarium/core/base";
 import type { ProgressLine } from "../progress-line.ts";
@@ -16,16 +11,20 @@ import { Watches } from "./watches.ts";
 export interface ShellOptions {
   readonly connection: Connection;
   readonly commands: readonly Command[];
-  /** True: nothing that changes nodes is run. */
+  /** Whether to reject commands that modify nodes. */
   readonly readOnly: boolean;
-  /** Asks a person; undefined where there is none. */
+  /** Asks the user a yes/no question. Undefined in non-interactive mode. */
   readonly ask?: (question: string) => Promise<boolean>;
   readonly show: (result: Result) => void;
   readonly progress: ProgressLine;
-  /** See `Shell`. */
+  /** See `Shell.releaseTerminal`. */
   readonly lendTerminal?: () => () => void;
 }
 
+/**
+ * Runs commands one at a time, and implements the `Shell` interface that they use. The caller prints the results that a
+ * command yields. Asynchronous output, such as watch events, goes to `show`.
+ */
 export class CommandShell implements Shell {
   readonly commands: ReadonlyMap<string, Command>;
   readonly connection: Connection;
@@ -35,7 +34,7 @@ export class CommandShell implements Shell {
   readonly progress: ProgressLine;
   isOver = false;
   exitCode = 0;
-  /** True: questions are answered with yes. */
+  /** Whether confirmation prompts are skipped, as with --yes. */
   saysYes = false;
   program: ((signal: NodeJS.Signals) => void) | undefined;
   #cwd = "/";
@@ -57,12 +56,15 @@ export class CommandShell implements Shell {
     return this.#running.signal;
   }
 
-  /** Before each command. */
+  /** Resets the abort signal. Call it before each command. */
   begin(): void {
     this.#running = new AbortController();
   }
 
-  /** Ctrl-C, or a signal: ends the command under way, or is for the program that it runs. */
+  /**
+   * Handles Ctrl-C or a signal: forwards it to the running child process if there is one, and otherwise aborts the
+   * command.
+   */
   interrupt(signal: NodeJS.Signals): void {
     if (this.program === undefined) this.#running.abort();
     else this.program(signal);
@@ -113,7 +115,7 @@ export class CommandShell implements Shell {
     const nearest = nearestName(name, this.commands.keys());
     const hint =
       nearest === undefined
-        ? "help lists all there are."
+        ? "Type help for a list of commands."
         : `Did you mean ${nearest}? For example: ${this.commands.get(nearest)?.example}`;
     throw new UsageError(`Command not found: ${name}. ${hint}`, 127);
   }
@@ -122,12 +124,12 @@ export class CommandShell implements Shell {
     const command = this.find(name);
     const { values, unused } = readInput(command, words, this);
     if (unused.length > 0) {
-      const hint = `${unused.join(" ")}: ${command.name} has no use for this. Data with spaces in it needs quotes.`;
+      const hint = `Unexpected arguments for ${command.name}: ${unused.join(" ")}. Put data that contains spaces in quotes.`;
       if (this.isInteractive) throw new UsageError(hint);
       yield notice(hint);
     }
     if (command.writes === true && this.#options.readOnly) {
-      throw new UsageError(`${command.name} changes nodes, and this shell was started with --read-only.`);
+      throw new UsageError(`${command.name} modifies nodes, but this shell was started with --read-only.`);
     }
     if (!this.saysYes && command.question !== undefined) await this.#ask(command, values);
     const outcome = command.run(values, this);
@@ -136,7 +138,7 @@ export class CommandShell implements Shell {
   }
 
   async #ask(command: Command, values: Readonly<Record<string, unknown>>): Promise<void> {
-    if (!this.isInteractive && command.unasked === "go on") return;
+    if (!this.isInteractive && command.unasked === "proceed") return;
     const question = await command.question?.(values, this);
     if (question !== undefined) await this.confirm(question);
   }
@@ -145,7 +147,8 @@ export class CommandShell implements Shell {
     if (this.saysYes) return;
     const { ask } = this.#options;
     this.progress.clear();
-    if (ask === undefined) throw new UsageError(`${question} Nobody can be asked here: say it with --yes.`);
+    if (ask === undefined)
+      throw new UsageError(`${question} Cannot ask for confirmation in non-interactive mode; use --yes.`);
     if (!(await ask(question))) throw new UsageError("Nothing was changed.");
   }
 }

@@ -1,18 +1,18 @@
-/**
- * The watches that were set by commands. ZooKeeper's shell has one listener for all of them: a path that is watched twice
- * tells once, and so it does here.
- */
 import type { LostEvent, Watch, WatchEvent, ZooKeeper } from "@vivarium/client";
 import type { RemovedEvent } from "./results/result.ts";
 
 type Event = WatchEvent | LostEvent | RemovedEvent;
 
+/**
+ * Tracks the watches that commands have set. As in zkCli, they share one listener, so a path that is watched twice
+ * reports each event once.
+ */
 export class Watches {
   /** Whether events are shown: `printwatches`. */
   areShown = true;
-  /** How many events each path had. */
+  /** The number of events per path. */
   readonly counts = new Map<string, number>();
-  /** Those of `child_watch`, by path: what ends each. */
+  /** The controllers that stop each `child_watch`, by path. */
   readonly families = new Map<string, AbortController>();
   readonly #show: (event: Event) => void;
   readonly #persistent = new Map<string, Watch>();
@@ -23,19 +23,19 @@ export class Watches {
     this.#show = show;
   }
 
-  /** The listener for a read that watches its node. */
+  /** The listener for data watches. */
   readonly data = (event: WatchEvent | LostEvent): void => {
     this.#data.delete(event.path);
     this.#tell(event);
   };
 
-  /** The listener for a read that watches a node's children. */
+  /** The listener for child watches. */
   readonly children = (event: WatchEvent | LostEvent): void => {
     this.#children.delete(event.path);
     this.#tell(event);
   };
 
-  /** Options of a read: with the listener when it is to watch. */
+  /** Returns the read options that set a data watch if `isWanted` is true. */
   forData(path: string, isWanted: boolean): { watch?: (event: WatchEvent | LostEvent) => void } {
     if (!isWanted) return {};
     this.#data.add(path);
@@ -53,7 +53,11 @@ export class Watches {
     this.#persistent.set(path, await zk.addWatch(path, { recursive, listener: (event) => this.#tell(event) }));
   }
 
-  /** @throws NoWatcherError */
+  /**
+   * Removes watches and reports each removal as an event.
+   *
+   * @throws NoWatcherError if the path has no such watch
+   */
   async remove(zk: ZooKeeper, path: string, kind: "data" | "children" | "any"): Promise<void> {
     await zk.removeWatches(path, kind);
     const removed: RemovedEvent["type"][] = [];

@@ -175,8 +175,8 @@ test("invalid arguments exit with code 2 and an explanation", async () => {
     [["add", "4=zk4"], /is not host:quorumPort:electionPort/],
     [["remove", "3", "--auth-file", "/no/such"], /--auth-file: ENOENT/],
     [["move-leader", "zk2"], /expected a numeric server ID, but got "zk2"/],
-    [["list", "--cert", "own.pem"], /--cert and --key go together/],
-    [["list", "--user", "bob"], /The password of bob is missing: VIVARIUM_PASSWORD or --password-file/],
+    [["list", "--cert", "own.pem"], /--cert and --key must be used together/],
+    [["list", "--user", "bob"], /No password for bob\. Set VIVARIUM_PASSWORD or use --password-file/],
     [["list", "--timeout", "soon"], /'--timeout <ms>' argument 'soon' is invalid\. Expected an integer/],
     [["list", "--server", "host:x"], /host:x/],
   ];

@@ -1,10 +1,11 @@
-/** A server that says what a test wants, on a network in memory. */
 import { FrameBuffer, Writer } from "@vivarium/core/jute";
 import { type Connection, MemoryNetwork, NodeClock } from "@vivarium/core/runtime";
 
 const PORT = 2181;
 
-/** A server that answers with what `answer` gives for each frame after the first, which gets a session. */
+/**
+ * Starts a fake server on an in-memory network. It completes the handshake, then calls `onRequest` for each request.
+ */
 export async function startScripted(timeOut: number, answer: (xid: number, connection: Connection) => void) {
   const network = new MemoryNetwork({ clock: new NodeClock() });
   await network.host("server").listen({ host: "server", port: PORT }, (connection) => {

@@ -1,4 +1,4 @@
-/** Listing the children of nodes that have few and many: what one list costs, and whether the cost grows in step. */
+/** Measures how getChildren latency scales with the number of children. */
 import { OpCode } from "@vivarium/core/protocol";
 import { bodies, childPaths, dataOf } from "../bodies.ts";
 import { createMany, makeNode } from "../bulk.ts";
@@ -8,7 +8,7 @@ import { driveOnce } from "./traffic.ts";
 
 export const children: Workload = {
   name: "children",
-  about: "getChildren of 10 children and more, one list at a time",
+  about: "getChildren latency for 10 or more children, with one request in flight",
   async run(arena) {
     const figures: Figure[] = [];
     for (let count = 10; count <= arena.settings.children; count *= 10) {

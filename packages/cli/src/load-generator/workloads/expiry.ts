@@ -1,7 +1,3 @@
-/**
- * Sessions that each own an ephemeral node go silent in the same moment and expire: how long it takes from the first
- * node's going to the last one's, and what each costs the server, for a number of them and for eight times as many.
- */
 import { AddWatchMode, AddWatchRequest, CreateMode, EventType, OpCode, WatcherEvent } from "@vivarium/core/protocol";
 import { bodies, dataOf } from "../bodies.ts";
 import { makeNode, withSessions } from "../bulk.ts";
@@ -9,14 +5,19 @@ import { within } from "../elapse.ts";
 import type { LoadSession } from "../session.ts";
 import { type Arena, type Figure, microseconds, milliseconds, type Workload } from "../workload.ts";
 
-/** The server raises it to the least it grants, twice its tickTime by default. */
+/** The requested session timeout. A server with a higher minSessionTimeout (by default 2 × tickTime) raises it. */
 const TIMEOUT_MS = 6000;
 const DEADLINE_MS = 120_000;
 const STEP = 8;
 
+/**
+ * Measures mass session expiry. Sessions that each own an ephemeral node disconnect at the same time. The workload
+ * reports the time from the first deletion to the last, and the server's CPU time per session. It runs twice: with one
+ * eighth of the sessions, then with all of them.
+ */
 export const expiry: Workload = {
   name: "expiry",
-  about: "sessions with an ephemeral node each go silent at once and expire",
+  about: "simultaneous expiry of many sessions, each with an ephemeral node",
   async run(arena) {
     const most = arena.settings.sessions;
     const figures: Figure[] = [];
@@ -43,9 +44,9 @@ async function expire(arena: Arena, count: number): Promise<Figure[]> {
     const tookMs = await within(DEADLINE_MS, name, signal, gone);
     return { tookMs, usedUs: cpuUs() - beforeUs };
   });
-  const figures = [milliseconds(`expiry.${count}`, `${name}: from the first to the last`, tookMs)];
+  const figures = [milliseconds(`expiry.${count}`, `${name}: first to last expiry`, tookMs)];
   if (process !== undefined) {
-    figures.push(microseconds(`expiry.${count}.cpu`, `${name}: CPU time of each`, usedUs / count));
+    figures.push(microseconds(`expiry.${count}.cpu`, `${name}: CPU time per session`, usedUs / count));
   }
   return figures;
 }
@@ -55,7 +56,7 @@ function ownNode(session: LoadSession, path: string): Promise<unknown> {
   return session.call(OpCode.create, (writer) => writer.raw(body));
 }
 
-/** @returns milliseconds from the first of `count` nodes seen to go to the last */
+/** Resolves with the milliseconds between the first and the last of `count` NodeDeleted events. */
 function deletions({ control }: Arena, count: number): Promise<number> {
   let left = count;
   let firstMs = 0;

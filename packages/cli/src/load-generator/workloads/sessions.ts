@@ -1,4 +1,3 @@
-/** Many sessions that do nothing but ping: what each costs the server in memory, and what all of them cost it in CPU time. */
 import { closeSessions, openSessions } from "../bulk.ts";
 import { elapse } from "../elapse.ts";
 import type { LoadSession } from "../session.ts";
@@ -6,12 +5,13 @@ import { type Arena, type Figure, kilobytes, opsPerSecond, percent, type Workloa
 
 const SETTLE_MS = 3000;
 const TIMEOUT_MS = 30_000;
-/** A whole third of the timeout, in which every session pings once. */
+/** One third of the session timeout, so that every session pings once. */
 const IDLE_MS = TIMEOUT_MS / 3;
 
+/** Measures the server's memory per idle session, and its CPU usage while the sessions only send pings. */
 export const sessions: Workload = {
   name: "sessions",
-  about: "many connected sessions: opening them, memory of each, CPU time while they only ping",
+  about: "many idle sessions: connection rate, memory per session and CPU usage",
   async run(arena) {
     const { network, hosts, settings, process, onProgress } = arena;
     const count = settings.sessions;
@@ -35,7 +35,7 @@ export const sessions: Workload = {
   },
 };
 
-/** What the server's process shows while nothing but pings arrives. */
+/** Measures the server process while it receives only pings. */
 async function idle({ process, settings, signal, onProgress }: Arena, name: string, before: number): Promise<Figure[]> {
   if (process === undefined) return [];
   await elapse(SETTLE_MS, signal);
@@ -44,7 +44,7 @@ async function idle({ process, settings, signal, onProgress }: Arena, name: stri
   await elapse(IDLE_MS, signal, (share) => onProgress(`${name}, idle`, share));
   const busy = ((process.cpuSeconds() - cpu) / (IDLE_MS / 1000)) * 100;
   return [
-    kilobytes("sessions.memory", `${name}: memory of each`, eachKilobytes),
-    percent("sessions.idle", `${name}: CPU time while they only ping`, busy),
+    kilobytes("sessions.memory", `${name}: memory per session`, eachKilobytes),
+    percent("sessions.idle", `${name}: idle CPU usage`, busy),
   ];
 }

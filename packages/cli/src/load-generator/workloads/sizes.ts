@@ -1,4 +1,3 @@
-/** Reads and writes of values from nothing to nearly as much as a request may hold. */
 import { makeNode } from "../bulk.ts";
 import { readsAndWrites } from "../traffic.ts";
 import { type Figure, opsPerSecond, type Settings, type Workload } from "../workload.ts";
@@ -6,15 +5,16 @@ import { driveOnce, makeKeys } from "./traffic.ts";
 
 const SIZES = [0, 100, 1024, 10_240, 102_400, 1_000_000];
 const KEYS = 20;
-/** All that may be in flight at once, both ways. */
+/** Maximum number of data bytes in flight, in either direction. */
 const IN_FLIGHT_BYTES = 8_000_000;
 
 const sizeText = (bytes: number) =>
   bytes < 1000 ? `${bytes} B` : bytes < 1e6 ? `${Math.round(bytes / 1024)} KiB` : "1 MB";
 
+/** Measures read and write throughput for data sizes from zero to just under the default request size limit. */
 export const sizes: Workload = {
   name: "sizes",
-  about: "reads and writes of values of 0 B to 1 MB",
+  about: "read and write throughput for data sizes from 0 B to 1 MB",
   async run(arena) {
     const figures: Figure[] = [];
     for (const sizeBytes of SIZES) {
@@ -34,7 +34,7 @@ export const sizes: Workload = {
   },
 };
 
-/** As many requests in flight as the values allow: first fewer per connection, then fewer connections. */
+/** Reduces the load to stay within IN_FLIGHT_BYTES: first the window per connection, then the number of connections. */
 function fitting({ connections, window }: Settings, sizeBytes: number): { connections: number; window: number } {
   const requests = Math.max(1, Math.floor(IN_FLIGHT_BYTES / Math.max(1, sizeBytes)));
   const used = Math.min(connections, requests);

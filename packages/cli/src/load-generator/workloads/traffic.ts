@@ -1,4 +1,4 @@
-/** Throughput and latency of reads, writes and both, with many requests in flight and with one. */
+/** Number of nodes that the read and write workloads use. */
 import { errorName } from "@vivarium/core/protocol";
 import { childPaths, dataOf } from "../bodies.ts";
 import { createMany, withSessions } from "../bulk.ts";
@@ -7,10 +7,14 @@ import { readsAndWrites } from "../traffic.ts";
 import { type Arena, type Figure, microseconds, opsPerSecond, p50, p99, type Workload } from "../workload.ts";
 
 const KEYS = 1000;
-/** From here on the generator may be what is measured. */
+/** Above this CPU utilization, the load generator may be the bottleneck. */
 const BUSY = 0.95;
 
-/** Drives over sessions that are opened for it. Refusals make the figures worthless, so that they are an error. */
+/**
+ * Opens sessions and runs one load over them.
+ *
+ * @throws Error if any request fails, because the results would be invalid
+ */
 export async function driveOnce(
   arena: Arena,
   doing: string,
@@ -24,13 +28,14 @@ export async function driveOnce(
   );
   if (result.errors.size > 0) {
     const list = [...result.errors].map(([code, count]) => `${count} × ${errorName(code)}`).join(", ");
-    throw new Error(`${doing}: requests were refused (${list})`);
+    throw new Error(`${doing}: some requests failed (${list})`);
   }
-  if (result.generatorBusy > BUSY) onRemark(`${doing}: the generator was busy all the time, the server can do more`);
+  if (result.generatorBusy > BUSY)
+    onRemark(`${doing}: the load generator was CPU-bound, so the server may be faster than reported`);
   return result;
 }
 
-/** Makes the nodes that reads and writes go to. */
+/** Creates the nodes that the load reads and writes. */
 export async function makeKeys(arena: Arena, count: number, sizeBytes: number): Promise<string[]> {
   const paths = childPaths(arena.root, count);
   await createMany(arena.control, count, (index) => paths[index] as string, { data: dataOf(sizeBytes) });
@@ -59,13 +64,13 @@ function percentiles(name: string, title: string, { byKind }: DriveResult): Figu
   return [...byKind]
     .filter(([, { count }]) => count > 0)
     .map(([kind, histogram]) =>
-      microseconds(`${name}.${kind}.p99`, `${title}: 99th percentile of a ${kind}`, p99(histogram)),
+      microseconds(`${name}.${kind}.p99`, `${title}: 99th percentile ${kind} latency`, p99(histogram)),
     );
 }
 
 export const sequential: Workload = {
   name: "sequential",
-  about: "one connection with one request at a time: median of a read and of a write",
+  about: "median read and write latency with one connection and one request in flight",
   async run(arena) {
     const { sizeBytes } = arena.settings;
     const paths = await makeKeys(arena, KEYS, sizeBytes);

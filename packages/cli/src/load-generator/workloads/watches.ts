@@ -1,7 +1,3 @@
-/**
- * One node that many sessions watch is changed: how long until the last of them knows, and what others wait meanwhile.
- * Then all come for their watch again, as clients do.
- */
 import { OpCode } from "@vivarium/core/protocol";
 import { bodies, dataOf } from "../bodies.ts";
 import { makeNode, withSessions } from "../bulk.ts";
@@ -16,9 +12,13 @@ const DEADLINE_MS = 60_000;
 
 const median = (values: number[]) => values.sort((a, b) => a - b)[Math.floor(values.length / 2)] ?? 0;
 
+/**
+ * Measures watch fan-out. Many sessions watch one node, which is then changed. The workload reports the time until the
+ * last session receives the event, and the latency that another client sees during that time.
+ */
 export const watches: Workload = {
   name: "watches",
-  about: "many watches on one node: time until all have the event, and what pings and reads of others wait",
+  about: "many watches on one node: time to deliver all events, and the latency of another client",
   async run(arena) {
     const { network, hosts, settings, root, control, onProgress } = arena;
     const count = settings.sessions;
@@ -33,17 +33,17 @@ export const watches: Workload = {
     return [
       milliseconds(
         "watches.fan-out",
-        `${name}: until all have the event`,
+        `${name}: time to deliver all events`,
         of(({ fanOutMs }) => fanOutMs),
       ),
       milliseconds(
         "watches.ping",
-        `${name}: longest ping of another client meanwhile`,
+        `${name}: maximum ping latency of another client`,
         of(({ pingMs }) => pingMs),
       ),
       milliseconds(
         "watches.read",
-        `${name}: longest read of another client meanwhile`,
+        `${name}: maximum read latency of another client`,
         of(({ readMs }) => readMs),
       ),
     ];
@@ -56,7 +56,7 @@ interface Round {
   readonly readMs: number;
 }
 
-/** Changes the node a few times, each time when all watch it again and the server is calm. */
+/** Runs several rounds. Each round sets the watches, waits for the server to become idle, and changes the node. */
 async function tell(
   { control, signal, onProgress }: Arena,
   { path, watchers, prober }: { path: string; watchers: readonly LoadSession[]; prober: Prober },
@@ -72,7 +72,7 @@ async function tell(
     const startMs = performance.now();
     control.send(OpCode.setData, change);
     control.flush();
-    await within(DEADLINE_MS, "telling the watchers", signal, told);
+    await within(DEADLINE_MS, "delivering the watch events", signal, told);
     const fanOutMs = performance.now() - startMs;
     const { pingMostUs, readMostUs } = await prober.report();
     rounds.push({ fanOutMs, pingMs: pingMostUs / 1000, readMs: readMostUs / 1000 });

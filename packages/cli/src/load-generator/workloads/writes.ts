@@ -1,4 +1,4 @@
-/** Writes of other kinds: multis, ephemeral nodes, and what a replicated database makes of them. */
+/** Number of nodes that the multi workload updates. */
 import { dataOf } from "../bodies.ts";
 import { createMany } from "../bulk.ts";
 import { clickHouse, clickHouseNodes, ephemerals, multis } from "../traffic.ts";
@@ -10,7 +10,7 @@ const VALUE_BYTES = 100;
 
 export const multi: Workload = {
   name: "multi",
-  about: "multis of ten setData of 100 B",
+  about: "multis of ten setData operations with 100 B each",
   async run(arena) {
     const paths = await makeKeys(arena, KEYS, VALUE_BYTES);
     const title = "multis of 10 setData";
@@ -21,7 +21,7 @@ export const multi: Workload = {
 
 export const ephemeral: Workload = {
   name: "ephemerals",
-  about: "creating ephemeral nodes and deleting them",
+  about: "creating and deleting ephemeral nodes",
   async run(arena) {
     const title = "creates and deletes of ephemerals";
     const { perSecond, all } = await driveOnce(arena, title, ephemerals(arena.root));
@@ -34,7 +34,7 @@ export const ephemeral: Workload = {
 
 export const replicas: Workload = {
   name: "clickhouse",
-  about: "what the replicas of a ClickHouse table ask for, 70 % multis",
+  about: "the request mix of a replicated ClickHouse table, 70% multis",
   async run(arena) {
     const nodes = clickHouseNodes(arena.root, arena.settings.connections);
     await createMany(arena.control, nodes.length, (index) => nodes[index] as string, { data: dataOf(10) });

@@ -1,4 +1,4 @@
-/** Commands about who may do what, and who we are. */
+/** Commands for ACLs and authentication. */
 
 import { aclEntry } from "../results/json.ts";
 import { value } from "../results/result.ts";
@@ -9,9 +9,9 @@ import { inOrder, walk } from "./walk.ts";
 const getAcl = command({
   name: "getAcl",
   topic: "access",
-  does: "Shows who may do what with a node.",
+  does: "Shows the ACL of a node.",
   args: { path: one(path) },
-  flags: { stat: on("s", "And the node's Stat"), recursive: on("R", "And with all below it") },
+  flags: { stat: on("s", "Also show the node's Stat"), recursive: on("R", "Include all descendants") },
   example: "getAcl /app",
   async *run({ path, stat: withStat, recursive }, { zk, signal, progress }) {
     const read = async (path: string) => ({ path, ...(await zk.getACL(path, { signal })) });
@@ -32,9 +32,9 @@ const getAcl = command({
 const getAcls = command({
   name: "get_acls",
   topic: "access",
-  does: "Shows who may do what, a node a line: of one node, of so many levels, or with the depth 0 of all below it.",
+  does: "Shows ACLs, one node per line. A depth includes that many levels of descendants; 0 includes all levels.",
   args: { path: one(path), depth: optional(integer("levels")) },
-  flags: { ephemerals: on("e", "Ephemeral nodes below it, too") },
+  flags: { ephemerals: on("e", "Include ephemeral descendants") },
   switches: ["ephemerals"],
   example: "get_acls /app 0",
   async *run({ path, depth = -1, ephemerals }, { zk, signal, progress }) {
@@ -59,12 +59,12 @@ const setAcl = command({
   name: "setAcl",
   aliases: ["set_acls"],
   topic: "access",
-  does: "Says who may do what with a node.",
+  does: "Sets the ACL of a node.",
   args: { path: one(path), acl: one(accessList) },
   flags: {
-    stat: on("s", "Show its new Stat"),
-    version: taking("v", integer("version"), "Only if its ACL has this version"),
-    recursive: on("R", "And with all below it"),
+    stat: on("s", "Show the new Stat"),
+    version: taking("v", integer("version"), "Fail unless the ACL has this version"),
+    recursive: on("R", "Also set it on all descendants"),
   },
   switches: ["recursive"],
   example: "setAcl -R /app world:anyone:r,auth::cdrwa",
@@ -84,7 +84,7 @@ const addauth = command({
   name: "addauth",
   aliases: ["add_auth"],
   topic: "access",
-  does: "Proves an identity, for this session.",
+  does: "Authenticates this session with a credential.",
   args: { scheme: one(text), credential: optional(text) },
   flags: {},
   example: "addauth digest user:password",
@@ -97,7 +97,7 @@ const addauth = command({
 const whoami = command({
   name: "whoami",
   topic: "access",
-  does: "Lists the identities that this session has proven.",
+  does: "Lists the authenticated identities of this session.",
   args: {},
   flags: {},
   example: "whoami",

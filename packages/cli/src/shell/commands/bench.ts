@@ -1,22 +1,26 @@
-/** A quick measure of the servers through this very session, and so over its TLS and with its identity. */
 import { CreateMode, childPath } from "@vivarium/client";
 import { command } from "./command.ts";
 import { integer, optional, path, seconds, taking } from "./parameters.ts";
 import type { Work } from "./walk.ts";
 
-/** As many as a client sends without an answer; more would only wait here. */
+/** The client's limit for requests in flight. Further requests would only queue in the client. */
 const MOST_IN_FLIGHT = 1000;
 const MOST_BYTES = 1_000_000;
 
+/** A quick benchmark that uses the shell's session, including its TLS settings and credentials. */
 export const bench = command({
   name: "bench",
   topic: "ensemble",
-  does: "Measures reads and writes of one ephemeral node, which it makes below the path. vivarium bench does much more.",
+  does: "Measures read and write performance on a temporary ephemeral node under the path. For a full benchmark, use vivarium bench.",
   args: { path: optional(path) },
   flags: {
-    seconds: taking("s", seconds, "Of each load (default 1)"),
-    window: taking("w", integer("requests", 1, MOST_IN_FLIGHT), "In flight at once, after one at a time (default 100)"),
-    size: taking("", integer("bytes", 0, MOST_BYTES), "Of the data (default 100)"),
+    seconds: taking("s", seconds, "Duration of each measurement (default 1)"),
+    window: taking(
+      "w",
+      integer("requests", 1, MOST_IN_FLIGHT),
+      "Requests in flight; a window of 1 is always measured first (default 100)",
+    ),
+    size: taking("", integer("bytes", 0, MOST_BYTES), "Data size (default 100)"),
   },
   example: "bench /app -s 0.1",
   writes: true,
@@ -37,10 +41,10 @@ export const bench = command({
         }
       }
     } finally {
-      // Without a server it goes with the session.
+      // If the client is disconnected, the ephemeral node is deleted when the session ends.
       if (zk.state === "connected") await zk.delete(node.path, { ifExists: true });
     }
-    yield { kind: "table", columns: ["load", "in flight", "per second", "average ms", "longest ms"], rows };
+    yield { kind: "table", columns: ["load", "in flight", "per second", "average ms", "max ms"], rows };
   },
 });
 

@@ -3,7 +3,7 @@ import type { Cell, Result } from "../results/result.ts";
 import type { Shell } from "./command.ts";
 import { inOrder } from "./walk.ts";
 
-/** Rows that are laid out together: the time for that grows faster than their number. */
+/** Rows per table. Long listings are split so that output starts early and memory use stays bounded. */
 const PAGE = 200;
 
 interface Children {
@@ -13,7 +13,7 @@ interface Children {
   readonly row: (name: string, stat: Stat) => Cell[];
 }
 
-/** A row for each child that is still there, page by page, however many they are. */
+/** Yields tables with one row per child. Children that were deleted in the meantime are skipped. */
 export async function* childrenTable(
   { zk, signal, progress }: Shell,
   { parent, names, columns, row }: Children,

@@ -1,8 +1,3 @@
-/**
- * What a command is: data, from which the reader of lines, the help and the completion work, and a function that yields
- * results. It prints nothing and asks nobody: that is done by whoever runs it.
- */
-
 import type { Transaction, ZooKeeper } from "@vivarium/client";
 import type { ProgressLine } from "../../progress-line.ts";
 import type { Connection } from "../connection.ts";
@@ -10,102 +5,119 @@ import type { Result } from "../results/result.ts";
 import type { Watches } from "../watches.ts";
 import type { Argument, Flag, Place } from "./parameters.ts";
 
-/** What a command sees: the connection, where it is, and the other commands, which it may run. */
+/** The shell state and services that a command can use. */
 export interface Shell extends Place {
-  /** By their names and aliases. */
+  /** All commands, by name and by alias. */
   readonly commands: ReadonlyMap<string, Command>;
   readonly connection: Connection;
   readonly zk: ZooKeeper;
   readonly watches: Watches;
-  /** Aborted when the command under way is to end. */
+  /** Aborted when the running command is interrupted. */
   readonly signal: AbortSignal;
   readonly progress: ProgressLine;
-  /** Those that `conf` has set. */
+  /** Variables set with `conf`. */
   readonly variables: Map<string, number>;
-  /** An absolute path. */
+  /** The current node, as an absolute path. */
   readonly cwd: string;
-  /** The lines so far, the one that runs among them. */
+  /** The lines entered so far, including the current one. */
   readonly history: string[];
-  /** True: nothing that changes nodes is run. */
+  /** Whether commands that modify nodes are rejected. */
   readonly isReadOnly: boolean;
-  /** True where a person reads and can be asked. */
+  /** Whether the shell can prompt the user. */
   readonly isInteractive: boolean;
-  /** True once `quit` was said. */
+  /** Set by `quit` to make the shell exit. */
   isOver: boolean;
-  /** Of the command under way, when it ends well: a program's own, or 1 for "they differ". */
+  /** The exit code of the running command if it does not throw. For example, `diff --exit-code` sets it to 1. */
   exitCode: number;
-  /** Gets the signals that this process is sent, while another program runs at its terminal. */
+  /** While a child process runs, forwards the signals that this process receives to the child. */
   program: ((signal: NodeJS.Signals) => void) | undefined;
-  /** From now on paths that do not begin with / begin there. */
+  /** Changes the current node, against which relative paths are resolved. */
   goTo(path: string): void;
-  /** Leaves the terminal to another program; the returned function takes it back. */
+  /** Releases the terminal for a child process. Call the returned function to reclaim it. */
   lendTerminal(): () => void;
-  /** Shows something beside what the command under way yields. */
+  /** Prints a result immediately, separately from the results that the running command yields. */
   show(result: Result): void;
-  /** Goes on after a yes, or with --yes. @throws UsageError otherwise */
+  /**
+   * Asks the user for confirmation, unless --yes was given.
+   *
+   * @throws UsageError if the user declines or the shell is not interactive
+   */
   confirm(question: string): Promise<void>;
-  /** @throws UsageError */
+  /**
+   * Looks up a command by name or alias.
+   *
+   * @throws UsageError if the command does not exist
+   */
   find(name: string): Command;
-  /** Runs one command and yields what it does. @throws UsageError, RequestError, and whatever the command throws */
+  /**
+   * Runs one command and yields its results.
+   *
+   * @throws UsageError, RequestError, or any other error of the command
+   */
   perform(words: readonly string[]): AsyncGenerator<Result, void, undefined>;
 }
 
-/** The headings of the help. */
+/** The section headings of the help. */
 export const topics = {
   nodes: "Nodes",
   trees: "Subtrees",
-  json: "Nodes that hold JSON",
+  json: "JSON data",
   watches: "Watches",
-  access: "Who may do what",
+  access: "ACLs and authentication",
   quotas: "Quotas",
-  ensemble: "The ensemble and its sessions",
+  ensemble: "Servers and sessions",
   programs: "Running programs",
-  files: "Files of servers",
-  shell: "The shell itself",
+  files: "Server data files",
+  shell: "Shell",
 } as const;
 
 export type Arguments = Readonly<Record<string, Argument>>;
 export type Flags = Readonly<Record<string, Flag>>;
 
 type ValueOf<Spec> = Spec extends Argument<infer Value> ? Value : Spec extends Flag<infer Value> ? Value : never;
-/** What the function gets: a value for each argument and each flag, under its name. */
+/** The parsed input of a command: one property per argument and flag. */
 export type Input<A extends Arguments, F extends Flags> = { readonly [Name in keyof A]: ValueOf<A[Name]> } & {
   readonly [Name in keyof F]: ValueOf<F[Name]>;
 };
 
+/**
+ * Defines a shell command. The argument parser, the help and Tab completion are all driven by this definition. `run`
+ * yields results instead of printing them; the shell handles output and confirmation prompts.
+ */
 export interface Definition<A extends Arguments, F extends Flags> {
   readonly name: string;
   readonly aliases?: readonly string[];
   readonly topic: keyof typeof topics;
-  /** One sentence. */
+  /** A short description for the help. */
   readonly does: string;
   readonly args: A;
   readonly flags: F;
   /**
-   * The order in which words behind the arguments turn flags on and off, as in zk-shell: `create /a b true false`, or
-   * `create /a b ephemeral=true`. A flag that takes a value takes such a word as it.
+   * Flags that can also be given as trailing positional arguments, in this order, as in zk-shell: `create /a b true
+   * false` or `create /a b ephemeral=true`. For a flag that takes a value, the argument is that value.
    */
   readonly switches?: readonly (keyof F & string)[];
   readonly example: string;
-  /** True: it changes nodes, which --read-only refuses. */
+  /** Whether the command modifies nodes. --read-only rejects such commands. */
   readonly writes?: boolean;
-  /** True: its words hold a secret, and are not kept in the history. */
+  /** Whether the arguments contain a secret. Such lines are not saved in the history. */
   readonly secret?: boolean;
-  /** What is asked before something is destroyed; undefined when there is nothing to ask. */
+  /** Returns the confirmation prompt for a destructive operation, or undefined if no confirmation is needed. */
   question?(input: Input<A, F>, shell: Shell): Promise<string | undefined>;
   /**
-   * Where nobody can be asked: "go on" is for verbs of zkCli, whose scripts have no yes in them; the others need --yes.
+   * Set to "proceed" to skip the confirmation in scripts. zkCli's commands need this, because existing scripts do not
+   * pass --yes.
    */
-  readonly unasked?: "go on";
-  /** Of a command that can be part of a `txn`: adds what it does. */
+  readonly unasked?: "proceed";
+  /** Adds the command's operation to a transaction. Only commands that define this can be used in `txn`. */
   join?(input: Input<A, F>, together: Transaction): void;
-  /** A command that has nothing to show returns a promise. */
+  /** Runs the command. It yields results, or returns a promise if it has no output. */
   run(input: Input<A, F>, shell: Shell): AsyncIterable<Result> | Promise<void>;
 }
 
 export type Command = Definition<Arguments, Flags>;
 
-/** Says what a command is; the types of its input follow from its arguments and flags. */
+/** Defines a command, and infers the type of its input from its arguments and flags. */
 export function command<const A extends Arguments, const F extends Flags>(definition: Definition<A, F>): Command {
   return definition as unknown as Command;
 }

@@ -19,7 +19,7 @@ before(async () => {
 });
 after(() => server.stop());
 
-test("every command's example is one that it understands, and every name is there once", () => {
+test("command names are unique, and every example parses", () => {
   const names = commands.flatMap(({ name, aliases = [] }) => [name, ...aliases]);
   assert.deepEqual(
     names.filter((name, at) => names.indexOf(name) !== at),
@@ -32,7 +32,7 @@ test("every command's example is one that it understands, and every name is ther
   }
 });
 
-test("what goes through subtrees prints what zk-shell prints", async () => {
+test("subtree commands print the same output as zk-shell", async () => {
   const lines: [line: string, out: string][] = [
     ["tree /z", ".\n├── a\n├── b\n│   ├── Deep\n│   │   ├── member_01\n"],
     ["tree /z 1", ".\n├── a\n├── b\n"],
@@ -50,7 +50,7 @@ test("what goes through subtrees prints what zk-shell prints", async () => {
   for (const [line, out] of lines) assert.deepEqual(await typed(server, [line]), { code: 0, out, err: "" }, line);
 });
 
-test("JSON is read and changed by its keys, and nothing else in it changes", async () => {
+test("JSON commands read and change values by key, and leave other values unchanged", async () => {
   const { out, err } = await typed(server, [
     "json_get /z/a n.k",
     "json_get /z/a l.1",
@@ -70,14 +70,14 @@ test("JSON is read and changed by its keys, and nothing else in it changes", asy
   const changed = '{"n":{"k":"v3","z":true},"l":[1,2],"new":{"deep":5}}';
   assert.deepEqual(out.split("\n"), ["v1", "2", "no.", changed, "v3 = 1", "v1 = 1", ""]);
   assert.deepEqual(err.trim().split("\n"), [
-    "Path /z/a has no nothing.there.",
+    "Path /z/a has no key nothing.there.",
     "Path /z/b/Deep has bad JSON.",
-    "n.k.deeper: k holds a value that has no keys.",
+    "Cannot set n.k.deeper: k is not an object or array.",
   ]);
   assert.equal(({} as { x?: number }).x, undefined);
 });
 
-test("a transaction does all or nothing", async () => {
+test("txn is atomic", async () => {
   const { out, err } = await typed(server, [
     `txn 'create /t "x"' 'set /t "y z"' 'check /t 1'`,
     "get /t",
@@ -86,10 +86,13 @@ test("a transaction does all or nothing", async () => {
     "get /t",
   ]);
   assert.equal(out, "y z\ny z\n");
-  assert.equal(err, "version No is not valid : /t\ntxn: get is none of create, set, delete and check.\n");
+  assert.equal(
+    err,
+    "version No is not valid : /t\ntxn: get is not allowed in a transaction; use create, set, delete or check.\n",
+  );
 });
 
-test("commands are made of others", async () => {
+test("loop, echo and time run other commands; fill and zero set data", async () => {
   const { out } = await typed(server, [
     "loop 2 0 get /z",
     "loop 2 0 'get /z' 'du /z/b/Deep'",
@@ -101,6 +104,6 @@ test("commands are made of others", async () => {
     "get /f",
     "time get /z",
   ]);
-  assert.match((await typed(server, ["fill /f ab 9999999999"])).err, /No node can hold so much/);
+  assert.match((await typed(server, ["fill /f ab 9999999999"])).err, /too large for a node/);
   assert.match(out, /^top\ntop\ntop\n11\ntop\n11\nit is top, 11\nababab\nnull\ntop\nTook 0\.\d+ seconds\n$/);
 });

@@ -1,4 +1,3 @@
-/** Commands made of others: several at once, again and again, with the time they take. */
 import { readInput } from "../language/read-input.ts";
 import { UsageError } from "../language/usage-error.ts";
 import { wordsOf } from "../language/words.ts";
@@ -10,7 +9,7 @@ import { any, integer, one, optional, path, seconds, some, text, verbatim } from
 
 const textsOf = (line: string): string[] => wordsOf(line).map(({ text }) => text);
 
-/** One command in words, `time get /a`, or several in quotes, `time 'get /a' 'get /b'`. */
+/** Accepts either one unquoted command (`time get /a`) or several quoted commands (`time 'get /a' 'get /b'`). */
 function commandsOf(shell: Shell, words: readonly string[]): string[][] {
   const [first = ""] = words;
   const isOne =
@@ -24,7 +23,7 @@ async function* performAll(shell: Shell, words: readonly string[]): AsyncGenerat
   for (const each of commandsOf(shell, words)) yield* shell.perform(each);
 }
 
-/** Milliseconds that also end when the command is to end. */
+/** Waits for `ms`. Rejects if the command is interrupted. */
 async function pause(ms: number, { signal }: Shell): Promise<void> {
   const { setTimeout: wait } = await import("node:timers/promises");
   await wait(ms, undefined, { signal });
@@ -33,7 +32,7 @@ async function pause(ms: number, { signal }: Shell): Promise<void> {
 const check = command({
   name: "check",
   topic: "nodes",
-  does: "Fails unless a node has a version.",
+  does: "Fails unless a node has the given version.",
   args: { path: one(path), version: one(integer("version")) },
   flags: {},
   example: "check /app/config 3",
@@ -46,7 +45,7 @@ const check = command({
 const txn = command({
   name: "txn",
   topic: "nodes",
-  does: "Does several writes, or none of them: create, set, delete and check, each in quotes.",
+  does: "Runs create, set, delete and check commands as one atomic transaction. Put each command in quotes.",
   args: { commands: some(text) },
   flags: {},
   example: `txn 'check /app 3' 'set /app "new"' 'create /app/done'`,
@@ -56,10 +55,13 @@ const txn = command({
     for (const line of commands) {
       const [name = "", ...words] = textsOf(line);
       const part = shell.commands.get(name);
-      if (part?.join === undefined) throw new UsageError(`txn: ${name} is none of create, set, delete and check.`);
+      if (part?.join === undefined)
+        throw new UsageError(`txn: ${name} is not allowed in a transaction; use create, set, delete or check.`);
       const { values, unused } = readInput(part, words, shell);
       if (unused.length > 0)
-        throw new UsageError(`txn: ${name} has no use for ${unused.join(" ")}. Data with spaces in it needs quotes.`);
+        throw new UsageError(
+          `txn: unexpected arguments for ${name}: ${unused.join(" ")}. Put data that contains spaces in quotes.`,
+        );
       part.join(values, transaction);
     }
     await transaction.commit({ signal: shell.signal });
@@ -69,7 +71,7 @@ const txn = command({
 const loop = command({
   name: "loop",
   topic: "shell",
-  does: "Runs commands again and again; 0 times means until Ctrl-C.",
+  does: "Repeats commands, with a pause in seconds between runs. A repeat count of 0 runs until Ctrl-C.",
   args: { repeat: one(integer("times", 0)), pause: one(seconds), command: verbatim("command") },
   flags: {},
   example: "loop 3 0.1 get /app",
@@ -84,7 +86,7 @@ const loop = command({
 const time = command({
   name: "time",
   topic: "shell",
-  does: "Runs commands and says how long they took.",
+  does: "Runs commands and shows the elapsed time.",
   args: { command: verbatim("command") },
   flags: {},
   example: "time get /app",
@@ -109,7 +111,7 @@ const sleep = command({
 const echo = command({
   name: "echo",
   topic: "shell",
-  does: "Prints a text, with what commands print in the place of each %s.",
+  does: "Prints text, replacing each %s with the output of the corresponding command.",
   args: { text: one(text), commands: any(text) },
   flags: {},
   example: "echo 'the port is %s' 'json_get /app/config server.port'",
@@ -120,7 +122,7 @@ const echo = command({
   },
 });
 
-/** What a command would print into a pipe; `listed` says how the names of children are written. */
+/** Runs a command and returns its plain-text output. `formatChildren` formats lists of children. */
 async function printed(shell: Shell, words: readonly string[], listed = plain.children): Promise<string> {
   const printer = { ...plain, children: listed };
   let all = "";
@@ -135,7 +137,7 @@ async function printed(shell: Shell, words: readonly string[], listed = plain.ch
 const pipe = command({
   name: "pipe",
   topic: "shell",
-  does: "Runs a command, and the next one for each line that it prints, with that line as its last word.",
+  does: "Runs the first command, then runs the next command once per output line, with that line as its last argument.",
   args: { first: one(text), next: some(text) },
   flags: {},
   example: "pipe 'find /app config' get",
@@ -154,7 +156,7 @@ const pipe = command({
 const zero = command({
   name: "zero",
   topic: "nodes",
-  does: "Takes a node's data away.",
+  does: "Sets a node's data to null.",
   args: { path: one(path), version: optional(integer("version")) },
   flags: {},
   example: "zero /app/config",
@@ -164,19 +166,20 @@ const zero = command({
   },
 });
 
-/** More than any server takes for one node, and less than what no string can hold. */
+/** Far above any practical node size, but below the maximum length of a JavaScript string. */
 const MOST_LETTERS = 2 ** 28;
 
 const fill = command({
   name: "fill",
   topic: "nodes",
-  does: "Sets a node's data to a text, repeated.",
+  does: "Sets a node's data to a string repeated the given number of times.",
   args: { path: one(path), text: one(text), repeat: one(integer("times", 0)) },
   flags: {},
   example: "fill /app/test x 1000",
   writes: true,
   async run({ path, text, repeat }, { zk, signal }) {
-    if (text.length * repeat > MOST_LETTERS) throw new UsageError("No node can hold so much.");
+    if (text.length * repeat > MOST_LETTERS)
+      throw new UsageError("The data would be too large for a node. Use a smaller repeat count.");
     await zk.setData(path, text.repeat(repeat), { signal });
   },
 });

@@ -1,5 +1,3 @@
-/** Commands that make one subtree like another, wherever the two are. */
-
 import { type Change, carryOut, changesBetween } from "../declared/changes.ts";
 import { type ServerFiles, serverFileFlags } from "../declared/lifetimes.ts";
 import { openPlace, type Place } from "../declared/place.ts";
@@ -10,8 +8,8 @@ import { type Command, command, type Shell } from "./command.ts";
 import { idle, integer, type Kind, on, one, path, taking } from "./parameters.ts";
 import { isInside } from "./walk.ts";
 
-/** A node, or another place; see declared/place.ts. */
-const place: Kind<string> = { label: "place", completes: "node", read: (word) => word };
+/** A node path, a URL of another ensemble, or a file. `Location` describes the syntax. */
+const place: Kind<string> = { label: "location", completes: "node", read: (word) => word };
 
 async function withPlaces<T>(
   shell: Shell,
@@ -33,7 +31,7 @@ async function withPlaces<T>(
 
 function refuseInside(shell: Shell, src: string, dst: string): void {
   if (/:\/\//.test(src + dst) || !isInside(shell.resolve(dst), shell.resolve(src))) return;
-  throw new UsageError(`${dst} is inside of ${src}: it would be copied into itself.`);
+  throw new UsageError(`${dst} is inside ${src}; a subtree cannot be copied into itself.`);
 }
 
 async function readSource(from: Place, recursive: boolean, files: ServerFiles) {
@@ -45,16 +43,16 @@ async function readSource(from: Place, recursive: boolean, files: ServerFiles) {
 const cp = command({
   name: "cp",
   topic: "trees",
-  does: "Copies a node, with -R all below it, too: also from and to files and other ensembles.",
+  does: "Copies a node or subtree. The source and destination can also be files or other ensembles.",
   args: { src: one(place), dst: one(place) },
   flags: {
-    recursive: on("R", "And all below it"),
-    overwrite: on("o", "Also over nodes that are there"),
+    recursive: on("R", "Include all descendants"),
+    overwrite: on("o", "Overwrite existing nodes"),
     ...serverFileFlags,
     maxSequenceSteps,
     asynchronous: idle,
     verbose: idle,
-    maxItems: taking("", integer("nodes", 0), "No more than so many below it; 0: all"),
+    maxItems: taking("", integer("nodes", 0), "Copy at most this many descendants; 0 means no limit"),
   },
   switches: ["recursive", "overwrite", "asynchronous", "verbose", "maxItems"],
   example: "cp -R /app zk://other:2181/app",
@@ -66,7 +64,7 @@ const cp = command({
       const all = await readSource(from, recursive, files);
       const entries = maxItems === 0 ? all : new Map([...all].slice(0, maxItems + 1));
       if (!overwrite && (await to.read(false)).size > 0 && !dst.startsWith("json:")) {
-        throw new UsageError(`Node already exists: ${to.name}. -o copies over it.`);
+        throw new UsageError(`Node already exists: ${to.name}. Use -o to overwrite it.`);
       }
       return to.write(entries, { prune: false, maxSequenceSteps });
     });
@@ -82,14 +80,14 @@ const copied = (changes: readonly Change[], startedMs: number, what: string) => 
 const mirror = command({
   name: "mirror",
   topic: "trees",
-  does: "Makes a subtree the same as another one: what only the second has is deleted.",
+  does: "Makes the destination subtree identical to the source. Nodes that exist only in the destination are deleted.",
   args: { src: one(place), dst: one(place) },
   flags: {
     ...serverFileFlags,
     maxSequenceSteps,
     async: idle,
     verbose: idle,
-    skipPrompt: on("", "Without a question"),
+    skipPrompt: on("", "Do not ask for confirmation"),
   },
   switches: ["async", "verbose", "skipPrompt"],
   example: "mirror /app zk://other:2181/app",
@@ -110,7 +108,7 @@ const mirror = command({
 const mv = command({
   name: "mv",
   topic: "trees",
-  does: "Moves a subtree. It is deleted where it was only when all of it has been copied, and nobody has changed it meanwhile.",
+  does: "Moves a subtree. The source is deleted after the copy completes; nodes modified in the meantime are not deleted.",
   args: { src: one(path), dst: one(path) },
   flags: { ...serverFileFlags, maxSequenceSteps },
   example: "mv /app/old /app/new",
@@ -133,14 +131,14 @@ const MARKS = { create: "++", set: "-+", acl: "-+", delete: "--" } as const;
 const diff = command({
   name: "diff",
   topic: "trees",
-  does: "Shows how a subtree differs from another: ++ only the second has it, -- only the first, -+ it differs.",
+  does: "Compares two subtrees: ++ means only in the second, -- only in the first, -+ different data or ACL.",
   args: { first: one(place), second: one(place) },
-  flags: { exitCode: on("", "End with 1 when they differ") },
+  flags: { exitCode: on("", "Exit with code 1 if the subtrees differ") },
   example: "diff /app zk://other:2181/app",
   async *run({ first, second, exitCode }, shell) {
     const changes = await withPlaces(shell, [first, second], async (from, to) => {
       const [a, b] = [await from.read(true), await to.read(true)];
-      // A counter cannot be lowered, so even a mirror can have a higher one.
+      // Ignore sequence counters. They cannot be lowered, so even an exact mirror can have a higher one.
       return changesBetween(b, a, { prune: true }).filter((change) => change.what !== "sequence");
     });
     const marks = new Map(changes.map(({ path, what }) => [path.replace(/^\//, "") || ".", MARKS[what]]));

@@ -1,4 +1,4 @@
-/** Commands for a tree that is declared in a file: written out, compared with what there is, and made so. */
+/** Commands that export a subtree to a JSON or YAML file, compare it with such a file, or apply the file. */
 
 import { writeFile } from "node:fs/promises";
 import { FileMode } from "@vivarium/core/runtime";
@@ -16,11 +16,11 @@ import { file, on, one, oneOf, optional, path, taking } from "./parameters.ts";
 const exportTree = command({
   name: "export",
   topic: "trees",
-  does: "Writes a subtree as JSON or YAML, with who may do what. import and apply read it.",
+  does: "Exports a subtree with its ACLs as JSON or YAML, in the format that import and apply read.",
   args: { path: optional(path) },
   flags: {
-    yaml: on("y", "YAML; so are files whose names end so"),
-    file: taking("f", file, "To this file"),
+    yaml: on("y", "Write YAML (the default for .yaml and .yml files)"),
+    file: taking("f", file, "Write to this file instead of standard output"),
     ...serverFileFlags,
   },
   example: "export /app -f app.yaml",
@@ -36,12 +36,12 @@ const exportTree = command({
     }
     if (file === undefined) return;
     await writeFile(file, pieces.join(""), { mode: FileMode.file });
-    yield notice(`${top} is in ${file}`);
+    yield notice(`Exported ${top} to ${file}`);
   },
 });
 
-const under = taking("u", path, "Where the file's / is here (default the node where the shell is)");
-const prune = on("", "Nodes that the file does not have are deleted");
+const under = taking("u", path, "The node that / in the file maps to (default: the current node)");
+const prune = on("", "Delete nodes that are not in the file");
 
 async function planOf(shell: Shell, from: string, { top, prune }: { top: string; prune: boolean }): Promise<Change[]> {
   const wanted = await readEntries(await readText(from), from);
@@ -51,29 +51,29 @@ async function planOf(shell: Shell, from: string, { top, prune }: { top: string;
 const plan = command({
   name: "plan",
   topic: "trees",
-  does: "Shows what apply would change: + made, ~ changed, - deleted. Ends with 1 when there is something, with --exit-code.",
+  does: "Shows the changes that apply would make: + create, ~ update, - delete.",
   args: { file: one(file) },
-  flags: { under, prune, exitCode: on("", "End with 1 when there is something to change") },
+  flags: { under, prune, exitCode: on("", "Exit with code 1 if there are changes") },
   example: "plan app.yaml --under /app",
   async *run({ file, under = ".", prune, exitCode }, shell) {
     const top = shell.resolve(under);
     const changes = await planOf(shell, file, { top, prune });
     for (const change of changes) yield showChange(top, change);
-    if (changes.length === 0) yield notice(`${top} is as ${file} says.`);
+    if (changes.length === 0) yield notice(`No changes: ${top} matches ${file}.`);
     else if (exitCode) shell.exitCode = 1;
   },
 });
 
 /**
- * What was shown before a question, by the input of the command that asked it. Exactly that is done after a yes: what others
- * change while somebody thinks is not overwritten.
+ * The plan that was shown at the confirmation prompt, keyed by the command's input. `apply` executes exactly this plan,
+ * so it does not overwrite changes that other clients make while the prompt is open.
  */
 const agreed = new WeakMap<object, Change[]>();
 
 const apply = command({
   name: "apply",
   topic: "trees",
-  does: "Makes a subtree what a file says. Shows the changes, and asks first.",
+  does: "Updates a subtree to match a file. Shows the changes and asks for confirmation first.",
   args: { file: one(file) },
   flags: { under, prune, maxSequenceSteps },
   example: "apply app.yaml --under /app",
@@ -102,16 +102,16 @@ const overwrites = ({ what }: Change): boolean => what !== "create" && what !== 
 const importTree = command({
   name: "import",
   topic: "trees",
-  does: "Brings the nodes of a file. Nothing is deleted, and by default nothing is overwritten.",
+  does: "Imports nodes from a file. Never deletes nodes, and by default does not overwrite them.",
   args: { file: one(file) },
   flags: {
     under,
     conflict: taking(
       "c",
       oneOf(["fail", "skip", "overwrite"]),
-      "What happens to nodes that are there and differ (default fail)",
+      "How to handle existing nodes that differ from the file (default fail)",
     ),
-    dryRun: on("n", "Only show what would be done"),
+    dryRun: on("n", "Show the changes without making them"),
     maxSequenceSteps,
   },
   example: "import app.yaml --under /copy --conflict skip",
@@ -123,7 +123,7 @@ const importTree = command({
     if (conflict === "fail" && differing.length > 0) {
       for (const change of differing) yield showChange(top, change);
       throw new UsageError(
-        "These are there and differ, so nothing was imported: --conflict skip or overwrite says what is meant.",
+        "Nothing was imported, because these nodes already exist and differ from the file. Use --conflict skip or --conflict overwrite.",
       );
     }
     const changes = conflict === "overwrite" ? all : all.filter((change) => !overwrites(change));

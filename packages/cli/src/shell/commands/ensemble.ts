@@ -1,4 +1,4 @@
-/** Commands about the ensemble's membership. */
+/** Commands for dynamic reconfiguration. */
 import { UsageError } from "../language/usage-error.ts";
 import { readText } from "../read-text.ts";
 import { value } from "../results/result.ts";
@@ -11,9 +11,9 @@ const config = command({
   does: "Shows the ensemble's membership.",
   args: {},
   flags: {
-    client: on("c", "Only its version and where clients connect"),
-    watch: on("w", "Tell of its next change"),
-    stat: on("s", "And the Stat of the node that holds it"),
+    client: on("c", "Show only the configuration version and the client addresses"),
+    watch: on("w", "Set a watch for the next change"),
+    stat: on("s", "Also show the Stat of the configuration node"),
   },
   example: "config -c",
   async *run({ client, watch, stat: withStat }, { zk, watches, signal }) {
@@ -23,7 +23,7 @@ const config = command({
   },
 });
 
-/** "100000000 host:2181,host:2182" */
+/** Formats the version and client addresses as `config -c` does in zkCli: "100000000 host:2181,host:2182". */
 function clientText(config: string): string {
   const version = /^version=(.*)$/m.exec(config)?.[1] ?? "";
   const servers = [...config.matchAll(/^server\.\d+=[^;\n]*;(.*)$/gm)].map(([, address = ""]) => address.trim());
@@ -34,22 +34,22 @@ const version: Kind<number> = {
   label: "version",
   read: (word) => {
     if (/^[0-9a-f]+$/i.test(word)) return Number.parseInt(word, 16);
-    throw new UsageError(`"${word}" is not a version: config shows it, in hexadecimal.`);
+    throw new UsageError(`Invalid version "${word}": expected a hexadecimal number, as shown by config.`);
   },
 };
 
 const reconfig = command({
   name: "reconfig",
   topic: "ensemble",
-  does: "Changes the ensemble's membership: some servers come and go, or all are named anew. Without dashes as in zk-shell: reconfig remove 3.",
+  does: "Adds or removes servers, or replaces the entire membership. Also accepts zk-shell's syntax: reconfig remove 3.",
   args: { change: optional(oneOf(["add", "remove"])), servers: optional(text), from: optional(integer("version")) },
   flags: {
-    add: taking("", { ...text, label: "servers" }, "server.4=host:2888:3888;2181, separated by commas"),
-    remove: taking("", { ...text, label: "ids" }, "Ids of servers that leave, separated by commas"),
-    members: taking("", { ...text, label: "servers" }, "All servers that there are to be"),
-    file: taking("", file, "The same, from a file in the form of zoo.cfg"),
-    version: taking("v", version, "Only if the membership has this version"),
-    stat: on("s", "And the Stat of the node that holds it"),
+    add: taking("", { ...text, label: "servers" }, "Servers to add, separated by commas: server.4=host:2888:3888;2181"),
+    remove: taking("", { ...text, label: "ids" }, "IDs of the servers to remove, separated by commas"),
+    members: taking("", { ...text, label: "servers" }, "The complete new list of servers"),
+    file: taking("", file, "Read the complete new list of servers from a file in zoo.cfg format"),
+    version: taking("v", version, "Fail unless the configuration has this version"),
+    stat: on("s", "Also show the Stat of the configuration node"),
   },
   example: "reconfig -remove 3",
   writes: true,
@@ -58,7 +58,9 @@ const reconfig = command({
     const { add, remove, members, file, version = from, stat: withStat } = asked;
     const isWhole = members !== undefined || file !== undefined;
     if (isWhole === (add !== undefined || remove !== undefined) || (members !== undefined && file !== undefined)) {
-      throw new UsageError("reconfig: either -add and -remove, or -members, or -file. For example: reconfig -remove 3");
+      throw new UsageError(
+        "reconfig: use exactly one of -members, -file, or -add and/or -remove. For example: reconfig -remove 3",
+      );
     }
     const newMembers = members ?? (file === undefined ? "" : membersOf(await readText(file)));
     const { config, stat } = await zk.reconfig({

@@ -7,11 +7,11 @@ import { fileURLToPath } from "node:url";
 import { TestServer } from "@vivarium/testkit";
 import { runWith, typed } from "../testing/typed.ts";
 
-// Written by Apache's server; what its own tools say of them lies beside.
+// Files written by Apache ZooKeeper, together with the output of Apache's tools for them.
 const apache = fileURLToPath(new URL("../../../../server/src/storage/testdata/apache-3.9.5/", import.meta.url));
 const log = join(apache, "ensemble", "version-2", "log.100000001");
 
-test("a log of Apache's server is listed with what Apache's tool says of it", async () => {
+test("txnlog lists the same transactions as Apache's tool", async () => {
   const { code, out, err } = await runWith(["txnlog", log]);
   const tool = await readFile(join(apache, "ensemble", "apache-tools.txt"), "utf8");
   const said = (text: string): string[] =>
@@ -22,13 +22,13 @@ test("a log of Apache's server is listed with what Apache's tool says of it", as
   assert.deepEqual([code, err], [0, `${log}: complete\n`]);
 });
 
-test("transactions of one subtree alone, as JSON", async () => {
+test("txnlog filters by subtree and prints JSON", async () => {
   const { out } = await runWith(["txnlog", log, "-p", "/eph", "--json"]);
   const { op, path, zxid } = JSON.parse(out);
   assert.deepEqual({ op, path, zxid }, { op: "create", path: "/eph", zxid: "0x100000004" });
 });
 
-test("a spoiled log is told by the exit code, and with where it is spoiled", async () => {
+test("txnlog reports a corrupt or missing file and exits with 1", async () => {
   const folder = await mkdtemp(join(tmpdir(), "vivarium-files-"));
   const file = join(folder, "log.1");
   await writeFile(file, "this is a text, and no log of transactions");
@@ -39,7 +39,7 @@ test("a spoiled log is told by the exit code, and with where it is spoiled", asy
   await rm(folder, { recursive: true });
 });
 
-test("a snapshot, however it is compressed, is written as import reads it", async () => {
+test("snapshot prints a snapshot in import format, for every compression type", async () => {
   for (const [folder, name] of [
     ["snapshot-none", "snapshot.2d"],
     ["snapshot-gz", "snapshot.2d.gz"],
@@ -56,7 +56,7 @@ test("a snapshot, however it is compressed, is written as import reads it", asyn
   assert.match(err, /cannot be read as a snapshot/);
 });
 
-test("containers and TTL nodes of a snapshot are imported as what they are", async () => {
+test("containers and TTL nodes from a snapshot keep their types when imported", async () => {
   const folder = await mkdtemp(join(tmpdir(), "vivarium-files-"));
   const server = await TestServer.start({ dataDir: join(folder, "data"), settings: { extendedTypesEnabled: true } });
   const { out } = await runWith([
@@ -69,7 +69,7 @@ test("containers and TTL nodes of a snapshot are imported as what they are", asy
   await writeFile(file, out);
   assert.deepEqual(JSON.parse(out)["/container"], { data: "", container: true });
   const plan = await typed(server, [`plan ${file} --under /copy`]);
-  assert.match(plan.out, /\+ \/copy\/container {2}.*\(container\)\n[\s\S]*\+ \/copy\/ttl {2}.*\(goes after \d+ ms\)\n/);
+  assert.match(plan.out, /\+ \/copy\/container {2}.*\(container\)\n[\s\S]*\+ \/copy\/ttl {2}.*\(TTL \d+ ms\)\n/);
   assert.equal((await typed(server, [`import ${file} --under /copy`])).code, 0);
   await server.stop();
   const version2 = join(folder, "data", "version-2");

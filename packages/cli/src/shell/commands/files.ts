@@ -1,4 +1,4 @@
-/** Commands for the files of a server, Apache's or ours, also of one that does not run. They only read. */
+/** Read-only commands for the data files of a Vivarium or Apache ZooKeeper server. The server need not be running. */
 import { NodeDisk } from "@vivarium/core/runtime";
 import { UsageError } from "../language/usage-error.ts";
 import { notice, value } from "../results/result.ts";
@@ -8,9 +8,9 @@ import { file, on, one, taking, text } from "./parameters.ts";
 const txnlog = command({
   name: "txnlog",
   topic: "files",
-  does: "Lists the transactions in a log file, and says how the file ends. Ends with 1 when it is spoiled.",
+  does: "Lists the transactions in a log file and checks its integrity. Exits with code 1 if the file is corrupt.",
   args: { file: one(file) },
-  flags: { path: taking("p", { ...text, label: "path" }, "Only those of this node and what is below it") },
+  flags: { path: taking("p", { ...text, label: "path" }, "Show only transactions for this subtree") },
   example: "txnlog data/version-2/log.100000001 -p /app",
   async *run({ file, path }, shell) {
     const { endText, isDamaged, isSelected, readLogFile, recordOf, txnFields, txnText } = await import(
@@ -19,7 +19,7 @@ const txnlog = command({
     const reading = readLogFile({
       disk: new NodeDisk(),
       path: file,
-      // The data lies in memory that the reader uses again: its text is made here.
+      // Format the entry now, because the reader reuses the buffer that holds its data.
       keep(entry, zxid, offset) {
         const { txn, problem } = recordOf(entry, zxid, offset);
         if (txn === undefined) return notice(`The record at byte ${offset}: ${problem}`);
@@ -36,11 +36,11 @@ const txnlog = command({
 const snapshot = command({
   name: "snapshot",
   topic: "files",
-  does: "Writes the tree that a snapshot holds, in the form that import and plan read.",
+  does: "Prints the tree in a snapshot file, in the format that import and plan read.",
   args: { file: one(file) },
   flags: {
     yaml: on("y", "YAML"),
-    path: taking("p", { ...text, label: "path" }, "Only what is below this node, which becomes /"),
+    path: taking("p", { ...text, label: "path" }, "Print only this subtree, with paths relative to it"),
   },
   example: "snapshot data/version-2/snapshot.100000001 -p /app",
   async *run({ file, yaml, path: top = "/" }) {

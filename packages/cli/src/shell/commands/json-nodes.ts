@@ -1,6 +1,6 @@
 /**
- * Commands for nodes that hold JSON. Keys are written "a.b.0.c". What is changed is written back only if nobody else has
- * changed the node meanwhile.
+ * Commands for nodes that contain JSON. Key paths have the form "a.b.0.c". Updates are conditional on the node's
+ * version, so they never overwrite a concurrent change.
  */
 import type { ZooKeeper } from "@vivarium/client";
 import { UsageError } from "../language/usage-error.ts";
@@ -13,7 +13,11 @@ type Json = null | boolean | number | string | Json[] | { [key: string]: Json };
 
 const types = ["str", "int", "float", "bool", "json"] as const;
 
-/** @throws UsageError */
+/**
+ * Converts an argument to a JSON value of the given type.
+ *
+ * @throws UsageError if the text is not valid for that type
+ */
 function typedValue(text: string, type: string): Json {
   if (type === "str") return text;
   refuseLongNumbers(text);
@@ -23,19 +27,25 @@ function typedValue(text: string, type: string): Json {
   if (number) return Number(text);
   const parsed = type === "json" ? parse(text) : undefined;
   if (parsed === undefined)
-    throw new UsageError(`"${text}" is not of the type ${type}. The types are ${types.join(", ")}.`);
+    throw new UsageError(`"${text}" is not a valid ${type} value. Supported types: ${types.join(", ")}.`);
   return parsed;
 }
 
-/** An id of 64 bits would be written back as another one. @throws UsageError */
+/**
+ * Rejects integers that would lose precision as JavaScript numbers, such as 64-bit IDs.
+ *
+ * @throws UsageError
+ */
 function refuseLongNumbers(json: string): void {
   for (const [token] of json.matchAll(/"[^"\\]*(?:\\.[^"\\]*)*"|[\d.eE]+/g)) {
     if (!/^\d{16,}$/.test(token) || String(Number(token)) === token) continue;
-    throw new UsageError(`${token} would lose digits here, so nothing was changed. Use edit or set for this node.`);
+    throw new UsageError(
+      `The number ${token} would lose precision, so nothing was changed. Use edit or set for this node.`,
+    );
   }
 }
 
-/** Undefined for what is not JSON. */
+/** Returns undefined for invalid JSON. */
 function parse(text: string): Json | undefined {
   try {
     return JSON.parse(text) as Json;
@@ -52,7 +62,7 @@ const own = (json: Json | undefined, key: string): Json | undefined =>
 const at = (json: Json, keys: string): Json | undefined =>
   keys === "" ? json : keys.split(".").reduce<Json | undefined>((inside, key) => own(inside, key), json);
 
-/** Changes what `keys` lead to; objects on the way are made when they are missing. */
+/** Replaces the value at the key path `keys`, and creates missing intermediate objects. */
 function change(json: Json, keys: string, make: (before: Json | undefined) => Json | undefined): void {
   const names = keys.split(".");
   const last = names.pop() ?? "";
@@ -60,8 +70,8 @@ function change(json: Json, keys: string, make: (before: Json | undefined) => Js
   for (const name of names) {
     const next = own(inside, name) ?? {};
     if (typeof next !== "object" || next === null)
-      throw new UsageError(`${keys}: ${name} holds a value that has no keys.`);
-    // An own property, whatever it is called.
+      throw new UsageError(`Cannot set ${keys}: ${name} is not an object or array.`);
+    // defineProperty prevents prototype pollution through keys such as "__proto__".
     if (own(inside, name) === undefined)
       Object.defineProperty(inside, name, { value: next, enumerable: true, writable: true, configurable: true });
     inside = next as { [key: string]: Json };
@@ -86,7 +96,7 @@ async function edit(
 ): Promise<void> {
   const { zk, signal } = shell;
   const { json, version } = await readJson(zk, path, signal);
-  if (typeof json !== "object" || json === null) throw new UsageError(`${path} holds a single value, without keys.`);
+  if (typeof json !== "object" || json === null) throw new UsageError(`The JSON in ${path} is not an object or array.`);
   const before = JSON.stringify(json);
   act(json);
   if (confirm === true) {
@@ -98,7 +108,7 @@ async function edit(
 
 interface Found {
   readonly path: string;
-  /** Undefined when the node holds no JSON. */
+  /** Undefined if the node's data is not valid JSON. */
   readonly json: Json | undefined;
 }
 
@@ -112,12 +122,12 @@ export async function* nodesOf(
   }
 }
 
-const recursiveFlag = { recursive: on("R", "All nodes below, each with its path") };
+const recursiveFlag = { recursive: on("R", "Process all descendants and show their paths") };
 
 const valid = command({
   name: "json_valid",
   topic: "json",
-  does: "Says whether a node holds JSON.",
+  does: "Checks whether a node contains valid JSON.",
   args: { path: one(path) },
   flags: recursiveFlag,
   switches: ["recursive"],
@@ -133,7 +143,7 @@ const valid = command({
 const cat = command({
   name: "json_cat",
   topic: "json",
-  does: "Shows a node's JSON, laid out.",
+  does: "Pretty-prints a node's JSON.",
   args: { path: one(path) },
   flags: recursiveFlag,
   switches: ["recursive"],
@@ -148,7 +158,10 @@ const cat = command({
 
 export const shown = (json: Json): string => (typeof json === "string" ? json : JSON.stringify(json));
 
-/** What keys lead to, or a text with several in it: "#{host}:#{port}". Undefined when one of them is missing. */
+/**
+ * Returns the value at a key path, or expands a template such as "#{host}:#{port}". Returns undefined if a key is
+ * missing.
+ */
 export function valueAt(json: Json, keys: string): Json | undefined {
   const parts = keys.split(/#\{\s*(.*?)\s*\}/);
   if (parts.length === 1) return at(json, keys);
@@ -167,7 +180,7 @@ const get = command({
   async *run({ path, keys, recursive }, shell) {
     for await (const { path: each, json } of nodesOf(shell, path, recursive)) {
       const found = json === undefined ? undefined : valueAt(json, keys);
-      const problem = json === undefined ? `Path ${each} has bad JSON.` : `Path ${each} has no ${keys}.`;
+      const problem = json === undefined ? `Path ${each} has bad JSON.` : `Path ${each} has no key ${keys}.`;
       if (found === undefined && !recursive) throw new UsageError(problem);
       if (found === undefined) yield notice(problem);
       else
@@ -176,13 +189,13 @@ const get = command({
   },
 });
 
-const confirm = on("", "Show the change, and ask first");
+const confirm = on("", "Show the change and ask for confirmation");
 const changing = { path: one(path), keys: one(text), value: one(text), type: optional(oneOf(types)) };
 
 const set = command({
   name: "json_set",
   topic: "json",
-  does: "Changes one value of a node's JSON.",
+  does: "Sets one value in a node's JSON.",
   args: changing,
   flags: { confirm },
   switches: ["confirm"],
@@ -195,13 +208,14 @@ const set = command({
 const setMany = command({
   name: "json_set_many",
   topic: "json",
-  does: "Changes several values of a node's JSON at once: keys, value and type of each.",
+  does: "Sets several values in a node's JSON atomically. Give a key, a value and a type for each.",
   args: { path: one(path), changes: some(text) },
   flags: {},
   example: "json_set_many /app/config server.port 8080 int server.host web str",
   writes: true,
   async run({ path, changes }, shell) {
-    if (changes.length % 3 !== 0) throw new UsageError("json_set_many: keys, value and type, for each value.");
+    if (changes.length % 3 !== 0)
+      throw new UsageError("json_set_many: expected groups of three arguments: key, value and type.");
     await edit(shell, { path }, (json) => {
       for (let from = 0; from < changes.length; from += 3) {
         const [keys = "", value = "", type = ""] = changes.slice(from, from + 3);
@@ -213,13 +227,13 @@ const setMany = command({
 
 function listOf(json: Json | undefined, keys: string): Json[] {
   if (Array.isArray(json)) return json;
-  throw new UsageError(`${keys} is not a list.`);
+  throw new UsageError(`${keys} is not an array.`);
 }
 
 const append = command({
   name: "json_append",
   topic: "json",
-  does: "Puts a value at the end of a list in a node's JSON.",
+  does: "Appends a value to an array in a node's JSON.",
   args: changing,
   flags: { confirm },
   switches: ["confirm"],
@@ -234,9 +248,9 @@ const append = command({
 const remove = command({
   name: "json_remove",
   topic: "json",
-  does: "Takes a value out of a list in a node's JSON.",
+  does: "Removes a value from an array in a node's JSON.",
   args: changing,
-  flags: { removeAll: on("a", "Every time that it is there, not only the first"), confirm },
+  flags: { removeAll: on("a", "Remove all occurrences instead of only the first"), confirm },
   switches: ["removeAll", "confirm"],
   example: "json_remove /app/config hosts web-3",
   writes: true,

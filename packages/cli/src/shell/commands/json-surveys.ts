@@ -1,30 +1,30 @@
-/** Commands that compare what the JSON of many nodes has under the same keys. */
+/** Commands that compare the value of one JSON key across many nodes. */
 import { notice, value } from "../results/result.ts";
 import { type Command, command, type Shell } from "./command.ts";
 import { nodesOf, shown, valueAt } from "./json-nodes.ts";
 import { integer, on, one, optional, path, taking, text, truth, unlabelled } from "./parameters.ts";
 import { topOf } from "./trees.ts";
 
-const reportErrors = on("", "Tell of nodes that have no JSON, or not these keys");
+const reportErrors = on("", "Report nodes with invalid JSON or without the key");
 
 async function* valuesOf(shell: Shell, asked: { path: string; keys: string; reportErrors: boolean }) {
   for await (const { path, json } of nodesOf(shell, asked.path, true)) {
     const found = json === undefined ? undefined : valueAt(json, asked.keys);
     if (found !== undefined) yield { path, text: shown(found) };
     else if (asked.reportErrors)
-      shell.show(notice(`Path ${path} has ${json === undefined ? "bad JSON" : `no ${asked.keys}`}.`));
+      shell.show(notice(`Path ${path} has ${json === undefined ? "bad JSON" : `no key ${asked.keys}`}.`));
   }
 }
 
 const countValues = command({
   name: "json_count_values",
   topic: "json",
-  does: "Counts how often each value stands under some keys in the JSON of the nodes below a node.",
+  does: "Counts how often each value of a JSON key occurs among a node's descendants.",
   args: { path: one(path), keys: one(text), top: optional(integer("number")), least: optional(integer("times", 0)) },
   flags: {
-    reverse: taking("", truth, "The most frequent first (default true)"),
+    reverse: taking("", truth, "Sort by descending count (default true)"),
     reportErrors,
-    printPath: on("", "Begin with the path"),
+    printPath: on("", "Print the path before the counts"),
   },
   switches: ["reverse", "reportErrors", "printPath"],
   example: "json_count_values /services version",
@@ -40,9 +40,9 @@ const countValues = command({
 const dupes = command({
   name: "json_dupes_for_keys",
   topic: "json",
-  does: "Lists the nodes below a node whose JSON has a value that an earlier one of the same parent has, too.",
+  does: "Lists descendants that have the same value for a JSON key as an earlier sibling.",
   args: { path: one(path), keys: one(text), prefix: optional(unlabelled) },
-  flags: { reportErrors, first: on("f", "The first one with each such value, too") },
+  flags: { reportErrors, first: on("f", "Also list the first node with each duplicated value") },
   switches: ["reportErrors", "first"],
   example: "json_dupes_for_keys /services host",
   async *run({ prefix = "", first, ...asked }, shell) {

@@ -1,60 +1,61 @@
-/**
- * What a command's words and flags can be. Each kind reads one word; the type of what the command's function gets follows
- * from them.
- */
 import { type ACL, acl, digestAcl } from "@vivarium/client";
 import { UsageError } from "../language/usage-error.ts";
 
-/** Where words are read: relative paths mean something only there. */
+/** Resolves relative node paths while arguments are parsed. */
 export interface Place {
-  /** The path that a word means. */
+  /** Returns the absolute path for an argument. */
   resolve(word: string): string;
 }
 
+/** Parses one argument into a value of type `T`. */
 export interface Kind<T> {
-  /** What help texts call it. */
+  /** The placeholder shown in the help. */
   readonly label: string;
-  /** What Tab offers: nodes, commands, files, or these words. */
+  /** The source of Tab completions: nodes, commands, files, or a fixed list. */
   readonly completes?: "node" | "command" | "file" | readonly string[];
-  /** False: an optional word that is something else, and is left for what follows. */
+  /** Whether an optional argument of this type should consume the token. If not, the next argument receives it. */
   readonly fits?: (word: string) => boolean;
-  /** @throws UsageError */
+  /**
+   * Parses the token.
+   *
+   * @throws UsageError if it is invalid
+   */
   readonly read: (word: string, place: Place) => T;
 }
 
 export type Count = "one" | "optional" | "any" | "some" | "verbatim";
 
-/** A word after the command's name, or several. */
+/** A positional argument, which may consume several tokens. */
 export interface Argument<Value = unknown> {
   readonly kind: Kind<unknown>;
   readonly count: Count;
-  /** For the compiler only. */
+  /** Carries the value type for type inference. Never set at run time. */
   readonly value?: Value;
 }
 
-/** Something that begins with a dash. */
+/** An option that starts with a dash. */
 export interface Flag<Value = unknown> {
   readonly short: string;
   readonly doc: string;
-  /** What its value is; undefined when it takes none. */
+  /** The type of the flag's value, or undefined for a boolean flag. */
   readonly kind?: Kind<unknown>;
-  /** For the compiler only. */
+  /** Carries the value type for type inference. Never set at run time. */
   readonly value?: Value;
 }
 
 export const one = <T>(kind: Kind<T>): Argument<T> => ({ kind, count: "one" });
 export const optional = <T>(kind: Kind<T>): Argument<T | undefined> => ({ kind, count: "optional" });
-/** None or more. */
+/** Zero or more values. */
 export const any = <T>(kind: Kind<T>): Argument<T[]> => ({ kind, count: "any" });
-/** One or more. */
+/** One or more values. */
 export const some = <T>(kind: Kind<T>): Argument<T[]> => ({ kind, count: "some" });
-/** All words from here on, flags too: another command. */
+/** All remaining tokens, including flags. Used for a nested command. */
 export const verbatim = (completes: "command" | "file"): Argument<string[]> => ({
   kind: { ...text, label: "command", completes },
   count: "verbatim",
 });
 
-/** A flag that is there or not. `short` is a letter, or "" for one that has only its long name. */
+/** A boolean flag. `short` is its letter, or "" if it has only a long name. */
 export const on = (short: string, doc: string): Flag<boolean> => ({ short, doc });
 export const taking = <T>(short: string, kind: Kind<T>, doc: string): Flag<T | undefined> => ({ short, kind, doc });
 
@@ -67,7 +68,7 @@ export const oneOf = <T extends string>(words: readonly T[]): Kind<T> => ({
   completes: words,
   read: (word) => {
     const found = words.find((each) => each.toLowerCase() === word.toLowerCase());
-    if (found === undefined) throw new UsageError(`"${word}" is none of ${words.join(", ")}.`);
+    if (found === undefined) throw new UsageError(`Invalid value "${word}": expected one of ${words.join(", ")}.`);
     return found;
   },
 });
@@ -81,10 +82,10 @@ export const integer = (
   fits: (word) => /^-?\d+$/.test(word),
   read: (word) => {
     const value = /^[-+]?\d+$/.test(word) ? Number(word) : Number.NaN;
-    if (value > to) throw new UsageError(`${label}: ${word} is too much, ${to} at most.`);
+    if (value > to) throw new UsageError(`${label}: ${word} exceeds the maximum of ${to}.`);
     if (Number.isSafeInteger(value) && value >= from) return value;
     throw new UsageError(
-      `${label}: "${word}" is not a whole number${from === Number.MIN_SAFE_INTEGER ? "" : ` from ${from} on`}.`,
+      `${label}: "${word}" is not an integer${from === Number.MIN_SAFE_INTEGER ? "" : ` of at least ${from}`}.`,
     );
   },
 });
@@ -94,11 +95,11 @@ export const seconds: Kind<number> = {
   read: (word) => {
     const value = Number(word);
     if (word.trim() !== "" && value >= 0 && value <= 2_000_000) return value;
-    throw new UsageError(`"${word}" is not a number of seconds.`);
+    throw new UsageError(`Invalid duration "${word}": expected a number of seconds from 0 to 2000000.`);
   },
 };
 
-/** A word that turns a flag on or off: "true", "ephemeral=false". */
+/** A positional boolean in zk-shell's syntax, such as "true" or "ephemeral=false". */
 const SWITCH = /^(?:\w+=)?(?:(true|yes|y|on|1|watch)|false|no|n|off|0)$/i;
 
 export const truth: Kind<boolean> = {
@@ -106,18 +107,20 @@ export const truth: Kind<boolean> = {
   fits: (word) => SWITCH.test(word),
   read: (word) => {
     const match = SWITCH.exec(word);
-    if (match === null) throw new UsageError(`"${word}" is neither true nor false.`);
+    if (match === null) throw new UsageError(`Invalid value "${word}": expected true or false.`);
     return match[1] !== undefined;
   },
 };
 
-/** A text that may be left out before a switch with its name: "first=true". */
+/** Optional text that does not consume a named switch such as "first=true". */
 export const unlabelled: Kind<string> = { ...text, fits: (word) => !(word.includes("=") && SWITCH.test(word)) };
 
-/** Of zk-shell's switches, one that has nothing to switch here. */
-export const idle: Flag<boolean> = on("", "For zk-shell's scripts; here it changes nothing");
+/** A zk-shell switch that is accepted but has no effect. */
+export const idle: Flag<boolean> = on("", "Ignored; accepted for compatibility with zk-shell");
 
-/** "scheme:id:perms,…", or with spaces between them as in zk-shell; the id may have colons of its own. */
+/**
+ * An ACL in the form "scheme:id:perms,…". As in zk-shell, spaces can also separate entries. An id may contain colons.
+ */
 export const accessList: Kind<ACL[]> = {
   label: "acl",
   fits: (word) => !SWITCH.test(word),
@@ -128,7 +131,7 @@ function readEntry(entry: string): ACL {
   const match = /^([^:]*):(.*):([cdrwa]*)$/s.exec(entry);
   if (match === null) {
     throw new UsageError(
-      `"${entry}" is not an ACL entry. It is written scheme:id:permissions, the permissions as letters of cdrwa: world:anyone:r`,
+      `"${entry}" is not an ACL entry. Expected scheme:id:permissions, with permissions from cdrwa, such as world:anyone:r`,
     );
   }
   const [, scheme = "", id = "", perms = ""] = match;

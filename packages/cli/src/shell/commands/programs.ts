@@ -1,4 +1,3 @@
-/** Commands that run other programs: under a lock, as the leader, at each change, with a file made from nodes. */
 import type { Handle } from "@vivarium/recipes";
 import { UsageError } from "../language/usage-error.ts";
 import { runProgram } from "../programs/run-program.ts";
@@ -6,7 +5,7 @@ import { notice, type Result, value } from "../results/result.ts";
 import { type Command, command, type Shell } from "./command.ts";
 import { on, one, path, seconds, taking, text, verbatim } from "./parameters.ts";
 
-/** Until the program ends, or without one until Ctrl-C. What is held is given back whatever happens. */
+/** Holds a lock or leadership until the program exits, or until Ctrl-C if no program is given. Always releases it. */
 async function* whileHeld(
   handle: Handle,
   shell: Shell,
@@ -22,7 +21,7 @@ async function* whileHeld(
       shell.exitCode = await runProgram(shell, words, { environment, stop: handle.signal });
     }
     if (handle.signal.aborted)
-      throw new UsageError(`The ${what} was lost, so the program was ended: others may have it by now.`);
+      throw new UsageError(`The ${what} was lost, so the program was terminated. Another client may now hold it.`);
   } finally {
     await handle.release();
   }
@@ -40,9 +39,9 @@ function aborted(signals: readonly AbortSignal[]): Promise<void> {
 const lock = command({
   name: "lock",
   topic: "programs",
-  does: "Runs a program while it holds a lock; without one, holds the lock until Ctrl-C. VIVARIUM_TOKEN rises with each holder.",
+  does: "Runs a program while holding a lock, or holds the lock until Ctrl-C. The program gets a fencing token in VIVARIUM_TOKEN.",
   args: { path: one(path), command: verbatim("file") },
-  flags: { timeout: taking("t", seconds, "Give up when it is not free by then") },
+  flags: { timeout: taking("t", seconds, "Fail if the lock is not acquired within this time") },
   example: "lock /locks/backup -- ./backup.sh --all",
   writes: true,
   async *run({ path, command, timeout }, shell) {
@@ -56,20 +55,23 @@ const lock = command({
 const elect = command({
   name: "elect",
   topic: "programs",
-  does: "Runs a program when this shell is elected, or tells who leads.",
+  does: "Joins a leader election and runs a program while this shell is the leader.",
   args: { path: one(path), command: verbatim("file") },
-  flags: { listen: on("l", "Only tell who leads, and each one after that") },
+  flags: { listen: on("l", "Do not join; print the current leader and each change of leader") },
   example: "elect /leader/report -- ./report.sh",
   async *run({ path, command, listen }, shell) {
     const { LeaderSelector } = await import("@vivarium/recipes");
     const election = new LeaderSelector(shell.zk, path);
     if (listen) {
       for await (const leader of election.leaders({ signal: shell.signal })) {
-        yield value(leader === null ? null : { holder: leader.holder, path: leader.path }, leader?.holder ?? "nobody");
+        yield value(
+          leader === null ? null : { holder: leader.holder, path: leader.path },
+          leader?.holder ?? "(no leader)",
+        );
       }
       return;
     }
-    if (shell.isReadOnly) throw new UsageError("elect changes nodes, and this shell was started with --read-only.");
+    if (shell.isReadOnly) throw new UsageError("elect modifies nodes, but this shell was started with --read-only.");
     yield* whileHeld(await election.campaign({ signal: shell.signal }), shell, command, "leadership");
   },
 });
@@ -77,13 +79,13 @@ const elect = command({
 const watch = command({
   name: "watch",
   topic: "programs",
-  does: "Runs a program at each change of a node and all below it; without one, tells of them until Ctrl-C.",
+  does: "Runs a program on each change in a subtree. Without a program, prints the events until Ctrl-C.",
   args: { path: one(text), command: verbatim("file") },
-  flags: { node: on("n", "Only the node itself and the names of its children") },
+  flags: { node: on("n", "Watch only the node and its list of children") },
   example: "watch /app/config -- systemctl reload web",
   async *run({ path, command, node }, shell) {
     const { zk, signal, watches } = shell;
-    // As in zk-shell: in the background, with a count for each path.
+    // zk-shell's `watch start|stop|stats PATH` runs in the background and counts events per path.
     const [target] = command;
     if (/^(start|stop|stats)$/.test(path) && target?.startsWith("/") === true) {
       if (path === "start") await watches.add(zk, target, true);
@@ -108,7 +110,7 @@ const watch = command({
 const edit = command({
   name: "edit",
   topic: "programs",
-  does: "Opens a node's data in $EDITOR, and writes it back if nobody else has changed it meanwhile.",
+  does: "Opens a node's data in $EDITOR and saves the result, unless the node was modified in the meantime.",
   args: { path: one(path) },
   flags: {},
   example: "edit /app/config",
@@ -124,7 +126,7 @@ const edit = command({
     try {
       await shell.zk.setData(path, edited.data, { version: stat.version, signal: shell.signal });
     } catch (error) {
-      yield notice(`What you have written is still in ${edited.file}`);
+      yield notice(`Your edits are saved in ${edited.file}`);
       throw error;
     }
     await edited.forget();
@@ -134,11 +136,11 @@ const edit = command({
 const template = command({
   name: "template",
   topic: "programs",
-  does: "Makes a text from a template and nodes: <%= await get('/app/port') %>, and json(path), children(path), exists(path).",
+  does: "Renders a template with node data, such as <%= await get('/app/port') %>. Also provides json(path), children(path) and exists(path).",
   args: { file: one({ ...text, completes: "file" }), command: verbatim("file") },
   flags: {
-    out: taking("o", { ...text, label: "file", completes: "file" }, "To this file, which is replaced as a whole"),
-    watch: on("w", "Again at each change of a node that it reads"),
+    out: taking("o", { ...text, label: "file", completes: "file" }, "Write to this file, replacing it atomically"),
+    watch: on("w", "Render again whenever a node that the template reads changes"),
   },
   example: "template nginx.conf.eta -o nginx.conf -w -- nginx -s reload",
   async *run({ file, command, out, watch }, shell) {

@@ -1,6 +1,6 @@
 /**
- * Quotas: two nodes below /zookeeper/quota hold what a subtree may have and what it has. A client writes them; the servers
- * count and, when told to, refuse. There is one quota at most on the way from the root to any node.
+ * Quota commands. Two nodes under /zookeeper/quota hold the limits and the current usage of a subtree. The client
+ * creates both; the servers update the usage and enforce hard limits if configured to. Quotas cannot be nested.
  */
 import { CreateMode, NoNodeError, type ZooKeeper } from "@vivarium/client";
 import { QUOTA_PATH, quotaLimitsPath, quotaStatsPath, StatsTrack, UNLIMITED } from "@vivarium/core/protocol";
@@ -10,26 +10,26 @@ import { type Command, command } from "./command.ts";
 import { integer, on, one, path, taking } from "./parameters.ts";
 import { type Work, walk } from "./walk.ts";
 
-/** The flags' names are what the quota's text calls the limits. */
+/** The flag names match the field names in the limits node. */
 const LIMITS = ["count", "bytes", "countHardLimit", "byteHardLimit"] as const;
 
 const setquota = command({
   name: "setquota",
   topic: "quotas",
-  does: "Limits how many nodes or bytes a subtree may have. Soft limits are only logged by the servers.",
+  does: "Limits the number of nodes or bytes in a subtree. Exceeding a soft limit only logs a warning on the servers.",
   args: { path: one(path) },
   flags: {
-    count: taking("n", integer("nodes", 1), "Nodes, soft"),
-    bytes: taking("b", integer("bytes", 0), "Bytes of data, soft"),
-    countHardLimit: taking("N", integer("nodes", 1), "Nodes, hard"),
-    byteHardLimit: taking("B", integer("bytes", 0), "Bytes of data, hard"),
+    count: taking("n", integer("nodes", 1), "Soft limit on the number of nodes"),
+    bytes: taking("b", integer("bytes", 0), "Soft limit on the data size"),
+    countHardLimit: taking("N", integer("nodes", 1), "Hard limit on the number of nodes"),
+    byteHardLimit: taking("B", integer("bytes", 0), "Hard limit on the data size"),
   },
   example: "setquota -N 1000 /app",
   writes: true,
   async *run(input, { zk, signal, progress }) {
     const { path } = input;
     if (LIMITS.every((name) => input[name] === undefined))
-      throw new UsageError("setquota: say which: -n, -b, -N or -B.");
+      throw new UsageError("setquota: specify at least one of -n, -b, -N and -B.");
     if (path === "/" || path.startsWith(QUOTA_PATH)) throw new UsageError(`${path} cannot have a quota.`);
     if ((await zk.exists(path, { signal })) === null) throw new UsageError(`${path} does not exist.`);
     await refuseSecond(zk, path, { signal, progress });
@@ -47,7 +47,7 @@ function noLimits(): StatsTrack {
   return limits;
 }
 
-/** The servers count when the node appears; what they found is returned. */
+/** Creates the stats node, which makes the servers compute the subtree's usage, and returns that usage. */
 async function startCounting(zk: ZooKeeper, path: string, signal: AbortSignal): Promise<StatsTrack> {
   const zero = new StatsTrack();
   zero.count = 0;
@@ -66,7 +66,11 @@ function warnings(limits: StatsTrack, stats: StatsTrack): string[] {
   ];
 }
 
-/** @throws UsageError when a node above or below has a quota */
+/**
+ * Checks that the new quota would not be nested.
+ *
+ * @throws UsageError if an ancestor or descendant has a quota
+ */
 async function refuseSecond(zk: ZooKeeper, path: string, { signal, progress }: Work): Promise<void> {
   const names = path.split("/").slice(1, -1);
   const above = names.map((_, at) => `/${names.slice(0, at + 1).join("/")}`);
@@ -97,7 +101,7 @@ async function read(zk: ZooKeeper, path: string, signal: AbortSignal): Promise<S
 const listquota = command({
   name: "listquota",
   topic: "quotas",
-  does: "Shows a subtree's quota, and what it has.",
+  does: "Shows a subtree's quota and current usage.",
   args: { path: one(path) },
   flags: {},
   example: "listquota /app",
@@ -118,13 +122,13 @@ const listquota = command({
 const delquota = command({
   name: "delquota",
   topic: "quotas",
-  does: "Takes a subtree's quota away, or one limit of it.",
+  does: "Removes a subtree's quota, or only the selected limits.",
   args: { path: one(path) },
   flags: {
-    count: on("n", "The soft limit of nodes"),
-    bytes: on("b", "The soft limit of bytes"),
-    countHardLimit: on("N", "The hard limit of nodes"),
-    byteHardLimit: on("B", "The hard limit of bytes"),
+    count: on("n", "Remove the soft node limit"),
+    bytes: on("b", "Remove the soft byte limit"),
+    countHardLimit: on("N", "Remove the hard node limit"),
+    byteHardLimit: on("B", "Remove the hard byte limit"),
   },
   example: "delquota /app",
   writes: true,
@@ -147,7 +151,7 @@ const delquota = command({
   },
 });
 
-/** Nodes below /zookeeper/quota that led to a quota only. */
+/** Deletes the intermediate nodes under /zookeeper/quota that no longer have children. */
 async function deleteEmpty(zk: ZooKeeper, path: string, signal: AbortSignal): Promise<void> {
   for (let each = path; each !== ""; each = each.slice(0, each.lastIndexOf("/"))) {
     const stat = await zk.exists(`${QUOTA_PATH}${each}`, { signal });

@@ -1,5 +1,3 @@
-/** Commands that read nodes. */
-
 import { ErrorCode, NoNodeError } from "@vivarium/client";
 import { value } from "../results/result.ts";
 import { childrenTable } from "./children-table.ts";
@@ -13,11 +11,11 @@ const get = command({
   does: "Shows a node's data.",
   args: { path: one(path) },
   flags: {
-    stat: on("s", "And its Stat"),
-    watch: on("w", "Tell of its next change"),
-    base64: on("b", "The data in base64"),
-    hex: on("x", "The data as a hex dump"),
-    raw: on("", "The data's bytes and nothing else, not even a line break"),
+    stat: on("s", "Also show the node's Stat"),
+    watch: on("w", "Set a watch for the next change"),
+    base64: on("b", "Show the data in base64"),
+    hex: on("x", "Show the data as a hex dump"),
+    raw: on("", "Write the exact bytes, without a trailing newline"),
   },
   switches: ["watch"],
   example: "get -s /app/config",
@@ -31,14 +29,14 @@ const get = command({
 const ls = command({
   name: "ls",
   topic: "nodes",
-  does: "Lists the nodes below a node.",
+  does: "Lists the children of a node.",
   args: { path: optional(path) },
   flags: {
-    stat: on("s", "And the node's Stat"),
-    watch: on("w", "Tell of the next change among them"),
-    recursive: on("R", "All below, each with its whole path"),
-    long: on("l", "A table with their sizes, versions and ages"),
-    sep: taking("", text, "Only the names, with this between them"),
+    stat: on("s", "Also show the node's Stat"),
+    watch: on("w", "Set a watch for the next change to the list of children"),
+    recursive: on("R", "List all descendants with their full paths"),
+    long: on("l", "Show a table with sizes, versions and modification times"),
+    sep: taking("", text, "Print only the names, joined by this separator"),
   },
   switches: ["watch", "sep"],
   example: "ls -R /app",
@@ -80,7 +78,7 @@ const stat = command({
   topic: "nodes",
   does: "Shows a node's Stat: versions, times, sizes, owner.",
   args: { path: one(path) },
-  flags: { watch: on("w", "Tell of its next change, or of its creation"), prettyDate: idle },
+  flags: { watch: on("w", "Set a watch for the node's next change or creation"), prettyDate: idle },
   switches: ["watch", "prettyDate"],
   example: "stat /app",
   async *run({ path, watch }, { zk, watches, signal }) {
@@ -93,7 +91,7 @@ const stat = command({
 const getAllChildrenNumber = command({
   name: "getAllChildrenNumber",
   topic: "trees",
-  does: "Counts the nodes below a node, at all depths.",
+  does: "Counts all descendants of a node.",
   args: { path: one(path) },
   flags: {},
   example: "getAllChildrenNumber /app",
@@ -117,7 +115,7 @@ const getEphemerals = command({
 const sync = command({
   name: "sync",
   topic: "nodes",
-  does: "Waits until this server has all that the leader had committed: what is read after it is not older.",
+  does: "Waits until the connected server has caught up with the leader, so that later reads see all earlier writes.",
   args: { path: optional(path) },
   flags: {},
   example: "sync /",

@@ -1,17 +1,16 @@
-/** docs/shell-commands.md, made from the commands' own data. */
 import { helpOf } from "../language/usage.ts";
 import { type Command, topics } from "./command.ts";
 
 const introduction = `<!-- Generated from packages/cli/src/shell/commands by \`npm run build && node scripts/shell-page.mjs\`. Edit the commands there. -->
 
-# Commands of the shell
+# Shell command reference
 
-What \`help\` and \`help COMMAND\` print, in one page. [shell.md](shell.md) tells how to use them.
+This page lists the output of \`help COMMAND\` for every command. See [shell.md](shell.md) for an introduction.
 
-Every command also takes \`--json\`, for results as one JSON value a line, and \`--yes\`, which answers its question.
+Every command also accepts \`--json\`, which prints one JSON value per line, and \`--yes\`, which skips confirmation prompts.
 `;
 
-/** The whole page. */
+/** Generates docs/shell-commands.md from the command definitions. */
 export function commandsPage(commands: readonly Command[]): string {
   const sections = Object.entries(topics).map(([topic, title]) => {
     const texts = commands

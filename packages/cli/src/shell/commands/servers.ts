@@ -1,4 +1,4 @@
-/** Commands that ask the servers themselves, outside any session. */
+/** Commands that query servers with four-letter words, which do not need a session. */
 import { fourLetterWord, parseConnectString } from "@vivarium/client";
 import { formatHostAndPort } from "@vivarium/core/protocol";
 import { type Cell, notice, value } from "../results/result.ts";
@@ -6,12 +6,12 @@ import { type Command, command, type Shell } from "./command.ts";
 import { TOLERANCES } from "./conf.ts";
 import { idle, integer, on, one, optional, seconds, taking, text } from "./parameters.ts";
 
-/** "host:port" of each: those that are named, or all that the shell knows. */
+/** Returns "host:port" for each server in `hosts`, or for each of the shell's servers if `hosts` is undefined. */
 export function serversOf(shell: Shell, hosts: string | undefined): string[] {
   return parseConnectString(hosts ?? shell.connection.hosts).hosts.map(formatHostAndPort);
 }
 
-/** Over TLS if the session is. */
+/** Sends a four-letter word, over TLS if the shell's session uses TLS. */
 export function askWord({ connection }: Shell, server: string, word: string): Promise<string> {
   return fourLetterWord(server, word, { tls: connection.client.tls });
 }
@@ -19,14 +19,14 @@ export function askWord({ connection }: Shell, server: string, word: string): Pr
 const anyWord = command({
   name: "flwc",
   topic: "ensemble",
-  does: "Asks the servers any four-letter word.",
+  does: "Sends a four-letter word to the servers.",
   args: { word: one(text), hosts: optional(text) },
   flags: {},
   example: "flwc ruok",
   async *run({ word, hosts }, shell) {
     for (const server of serversOf(shell, hosts)) {
-      const answer = await askWord(shell, server, word);
-      yield value({ server, answer }, answer.trimEnd());
+      const response = await askWord(shell, server, word);
+      yield value({ server, response }, response.trimEnd());
     }
   },
 });
@@ -41,29 +41,29 @@ const word = (name: string, does: string): Command =>
     example: `${name} 127.0.0.1:2181`,
     async *run({ hosts, match = "" }, shell) {
       for (const server of serversOf(shell, hosts)) {
-        const answer = await askWord(shell, server, name);
-        const lines = answer.split("\n").filter((line) => line.includes(match));
-        yield value({ server, answer }, lines.join("\n").trimEnd());
+        const response = await askWord(shell, server, name);
+        const lines = response.split("\n").filter((line) => line.includes(match));
+        yield value({ server, response }, lines.join("\n").trimEnd());
       }
     },
   });
 
 interface Look {
   readonly server: string;
-  /** The lines of `srvr`, and of `mntr` if that was asked, by their names; empty when the server did not answer. */
+  /** The values from `srvr`, and from `mntr` if requested, by name. Empty if the server did not respond. */
   readonly said: Readonly<Record<string, string>>;
   readonly problem: string;
 }
 
 async function look(shell: Shell, server: string, more?: "mntr"): Promise<Look> {
   try {
-    const answer = await askWord(shell, server, "srvr");
-    // A server that does not allow the word says so, and that is no figure.
-    const all = more === undefined ? answer : `${answer}\n${await askWord(shell, server, more)}`;
+    const response = await askWord(shell, server, "srvr");
+    // If `mntr` is not allowed, the server's error text does not match the pattern below and is ignored.
+    const all = more === undefined ? response : `${response}\n${await askWord(shell, server, more)}`;
     const said = Object.fromEntries(
       [...all.matchAll(/^([^:\t\n]+)(?:: |\t)(.*)$/gm)].map(([, name = "", text = ""]) => [name, text]),
     );
-    return { server, said, problem: said["Mode"] === undefined ? answer.trim() : "" };
+    return { server, said, problem: said["Mode"] === undefined ? response.trim() : "" };
   } catch (error) {
     return { server, said: {}, problem: (error as Error).message };
   }
@@ -74,9 +74,9 @@ const number = (text: string | undefined): Cell => (text === undefined ? "" : Nu
 const chkzk = command({
   name: "chkzk",
   topic: "ensemble",
-  does: "Checks that all servers serve, with one leader, and differ no more than conf allows. Ends with 1 otherwise.",
+  does: "Checks that all servers are serving, have one leader, and differ by no more than the conf limits. Exits with code 1 otherwise.",
   args: { hosts: optional(text) },
-  flags: { verbose: on("v", "What each server says"), reverseLookup: idle },
+  flags: { verbose: on("v", "Show the status of each server"), reverseLookup: idle },
   switches: ["verbose", "reverseLookup"],
   example: "chkzk host-1:2181,host-2:2181 -v",
   async *run({ hosts, verbose }, shell) {
@@ -84,7 +84,7 @@ const chkzk = command({
     if (verbose) {
       const rows = looks.map(({ server, said }) => [
         server,
-        said["Mode"] ?? "does not serve",
+        said["Mode"] ?? "not serving",
         said["Zxid"] ?? "",
         number(said["Node count"]),
         number(said["Connections"]),
@@ -96,8 +96,9 @@ const chkzk = command({
       .map(({ server, problem }) => `${server}: ${problem}`);
     const modes = looks.map(({ said }) => said["Mode"]);
     const leaders = modes.filter((mode) => mode === "leader").length;
-    if (leaders > 1) problems.push(`${leaders} servers say that they lead.`);
-    if (leaders === 0 && modes.includes("follower") && looks.length > 2) problems.push("None of these servers leads.");
+    if (leaders > 1) problems.push(`${leaders} servers claim to be the leader.`);
+    if (leaders === 0 && modes.includes("follower") && looks.length > 2)
+      problems.push("None of these servers is the leader.");
     problems.push(...differences(looks, shell.variables));
     for (const problem of problems) yield notice(problem);
     yield value({ passed: problems.length === 0 }, problems.length === 0 ? "passed" : "failed");
@@ -107,22 +108,22 @@ const chkzk = command({
 
 function differences(looks: readonly Look[], variables: Shell["variables"]): string[] {
   return TOLERANCES.flatMap(({ name, line, what, usual }) => {
-    // Until the first write of an epoch its leader tells a zxid that is no transaction's.
+    // Until the first write of an epoch, the leader reports a zxid with counter 0, which belongs to no transaction.
     const texts = looks.flatMap(({ said }) => said[line] ?? []).filter((text) => !/^0x\w+0{8}$/.test(text));
     const spread = Math.max(...texts.map(Number)) - Math.min(...texts.map(Number));
     if (spread <= (variables.get(name) ?? usual)) return [];
-    return `They have different ${what}: ${[...new Set(texts)].join(", ")}. Under load that passes.`;
+    return `The servers have different ${what}: ${[...new Set(texts)].join(", ")}. Under load, this can be temporary.`;
   });
 }
 
 const top = command({
   name: "top",
   topic: "ensemble",
-  does: "Shows again and again what each server does, until Ctrl-C.",
+  does: "Shows live statistics for each server until Ctrl-C.",
   args: { hosts: optional(text) },
   flags: {
-    times: taking("n", integer("times", 1), "So often, and then end"),
-    interval: taking("i", seconds, "Between two looks (default 2)"),
+    times: taking("n", integer("times", 1), "Exit after this many updates"),
+    interval: taking("i", seconds, "Time between updates (default 2)"),
   },
   example: "top host-1:2181,host-2:2181",
   async *run({ hosts, times = Number.POSITIVE_INFINITY, interval = 2 }, shell) {
@@ -144,7 +145,7 @@ const top = command({
         const load = [number(said["Connections"]), number(said["Outstanding"]), number(said["Node count"])];
         return [
           server,
-          said["Mode"] ?? (problem || "does not serve"),
+          said["Mode"] ?? (problem || "not serving"),
           rate,
           average,
           longest,
@@ -157,7 +158,7 @@ const top = command({
         "mode",
         "requests/s",
         "average ms",
-        "longest ms",
+        "max ms",
         "connections",
         "outstanding",
         "nodes",
@@ -171,9 +172,9 @@ const top = command({
 export const servers: readonly Command[] = [
   chkzk,
   top,
-  word("srvr", "Shows what the servers say of themselves."),
-  word("mntr", "Shows the servers' figures."),
-  word("cons", "Lists the servers' connections."),
+  word("srvr", "Shows each server's version, mode and statistics."),
+  word("mntr", "Shows each server's metrics."),
+  word("cons", "Lists each server's client connections."),
   word("dump", "Lists sessions and their ephemeral nodes."),
   anyWord,
 ];

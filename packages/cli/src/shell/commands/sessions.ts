@@ -1,4 +1,3 @@
-/** Commands about sessions: this one, and where the clients of others are. */
 import { UsageError } from "../language/usage-error.ts";
 import { value } from "../results/result.ts";
 import { hex, sessionText } from "../results/stat-text.ts";
@@ -10,7 +9,7 @@ import { readNodes } from "./walk.ts";
 const sessionInfo = command({
   name: "session_info",
   topic: "ensemble",
-  does: "Tells about this session.",
+  does: "Shows the state, ID and timeout of this session.",
   args: { match: optional(text) },
   flags: {},
   example: "session_info",
@@ -29,20 +28,20 @@ const sessionInfo = command({
   },
 });
 
-/** Where the clients are, by session. Servers tell only when `cons` is in their 4lw.commands.whitelist. */
+/** Returns client addresses by session ID. Requires `cons` in the servers' 4lw.commands.whitelist. */
 async function endpoints(shell: Shell, hosts: string | undefined): Promise<Map<string, string>> {
   const found = new Map<string, string>();
   for (const server of serversOf(shell, hosts)) {
     const answer = await askWord(shell, server, "cons");
     if (/whitelist/.test(answer))
-      throw new UsageError(`${server} does not answer cons: put it into 4lw.commands.whitelist.`);
+      throw new UsageError(`${server} does not allow cons. Add it to 4lw.commands.whitelist.`);
     if (answer.startsWith("cons is not executed")) throw new UsageError(`${server}: ${answer.trim()}`);
     for (const [, address = "", id = ""] of answer.matchAll(/^\s*\/(.+?)\[.*\bsid=(\w+)/gm)) found.set(id, address);
   }
   return found;
 }
 
-/** "10.0.0.1:4711" with the name of its host, if that has one. */
+/** Replaces the IP address in "10.0.0.1:4711" with its host name, if a reverse DNS lookup finds one. */
 async function named(address: string): Promise<string> {
   const { lookupService } = await import("node:dns/promises");
   const [, host = "", port] = /^\[?(.*?)\]?:(\d+)$/.exec(address) ?? [];
@@ -53,18 +52,19 @@ async function named(address: string): Promise<string> {
   }
 }
 
-const reverse = on("", "With the name of its host");
+const reverse = on("", "Resolve the address to a host name");
 
 const sessionEndpoint = command({
   name: "session_endpoint",
   topic: "ensemble",
-  does: "Says where the client of a session is.",
+  does: "Shows the client address of a session.",
   args: { session: one(text), hosts: optional(unlabelled) },
   flags: { reverse },
   switches: ["reverse"],
   example: "session_endpoint 0x1000a3c5f2b0000",
   async *run({ session, hosts, reverse }, shell) {
-    if (!/^(0x)?[0-9a-f]+$/i.test(session)) throw new UsageError(`"${session}" is not a session's id, in hexadecimal.`);
+    if (!/^(0x)?[0-9a-f]+$/i.test(session))
+      throw new UsageError(`Invalid session ID "${session}": expected a hexadecimal number.`);
     const address = (await endpoints(shell, hosts)).get(sessionText(BigInt(`0x${session.replace(/^0x/i, "")}`)));
     if (address === undefined) throw new UsageError(`No session info for ${session}.`);
     yield value(reverse ? await named(address) : address);
@@ -74,9 +74,9 @@ const sessionEndpoint = command({
 const ephemeralEndpoint = command({
   name: "ephemeral_endpoint",
   topic: "ensemble",
-  does: "Says whose an ephemeral node is, and where that client is.",
+  does: "Shows the session that owns an ephemeral node, and its client address.",
   args: { path: one(path), hosts: optional(unlabelled) },
-  flags: { recursive: on("R", "Of all ephemeral nodes below it"), reverse },
+  flags: { recursive: on("R", "Include all ephemeral descendants"), reverse },
   switches: ["recursive", "reverse"],
   example: "ephemeral_endpoint /services/web/web-1",
   async *run({ path: top, hosts, recursive, reverse }, shell) {

@@ -1,4 +1,4 @@
-/** Commands about the shell: where it is, what was typed, how it ends. */
+/** Commands that control the shell: help, current node, connection and history. */
 
 import { ErrorCode, NoNodeError } from "@vivarium/client";
 import { helpOf, usageOf } from "../language/usage.ts";
@@ -12,7 +12,7 @@ const help = command({
   name: "help",
   aliases: ["man", "?"],
   topic: "shell",
-  does: "Lists the commands, or tells about one.",
+  does: "Lists all commands, or shows the help for one command.",
   args: { command: optional({ ...text, completes: "command" }) },
   flags: {},
   example: "help create",
@@ -26,7 +26,7 @@ const help = command({
       const rows = all.filter((each) => each.topic === topic).map((each) => [usageOf(each), each.does] as const);
       if (rows.length === 0) continue;
       yield value(title, `\n${title}`);
-      for (const [usage, does] of rows) yield value({ usage, does }, `  ${usage}\n      ${does}`);
+      for (const [usage, description] of rows) yield value({ usage, description }, `  ${usage}\n      ${description}`);
     }
   },
 });
@@ -34,7 +34,7 @@ const help = command({
 const cd = command({
   name: "cd",
   topic: "shell",
-  does: "Goes to a node: paths that do not begin with / begin there.",
+  does: "Changes the current node, against which relative paths are resolved.",
   args: { path: optional(path) },
   flags: {},
   example: "cd /app",
@@ -49,7 +49,7 @@ const cd = command({
 const pwd = command({
   name: "pwd",
   topic: "shell",
-  does: "Says at which node the shell is.",
+  does: "Prints the path of the current node.",
   args: {},
   flags: {},
   example: "pwd",
@@ -61,7 +61,7 @@ const pwd = command({
 const connect = command({
   name: "connect",
   topic: "shell",
-  does: "Ends the session and begins one with other servers.",
+  does: "Closes the session and opens a new one with the given servers.",
   args: { hosts: optional(text) },
   flags: {},
   example: "connect host-1:2181,host-2:2181/app",
@@ -73,7 +73,7 @@ const connect = command({
 const reconnect = command({
   name: "reconnect",
   topic: "shell",
-  does: "Ends the session and begins another one with the same servers.",
+  does: "Closes the session and opens a new one with the same servers.",
   args: {},
   flags: {},
   example: "reconnect",
@@ -86,7 +86,7 @@ const close = command({
   name: "close",
   aliases: ["disconnect"],
   topic: "shell",
-  does: "Ends the session, and stays in the shell.",
+  does: "Closes the session without exiting the shell.",
   args: {},
   flags: {},
   example: "close",
@@ -99,7 +99,7 @@ const quit = command({
   name: "quit",
   aliases: ["exit"],
   topic: "shell",
-  does: "Ends the session and the shell.",
+  does: "Closes the session and exits the shell.",
   args: {},
   flags: {},
   example: "quit",
@@ -111,7 +111,7 @@ const quit = command({
 const version = command({
   name: "version",
   topic: "shell",
-  does: "Says which zkCli this shell is like. srvr tells the servers' version.",
+  does: "Shows the zkCli version that this shell is compatible with. Use srvr for the server version.",
   args: {},
   flags: {},
   example: "version",
@@ -120,13 +120,13 @@ const version = command({
   },
 });
 
-/** As many lines as zkCli shows, beside the one that asks. */
+/** The number of earlier lines that zkCli's `history` shows. */
 const SHOWN_LINES = 10;
 
 const history = command({
   name: "history",
   topic: "shell",
-  does: "Shows the last lines, or all that have a text in them, with the numbers that redo takes.",
+  does: "Shows recent commands, or all commands that contain the given text. Pass a line's number to redo to run it again.",
   args: { match: optional(text) },
   flags: {},
   example: "history",
@@ -141,7 +141,7 @@ const history = command({
 const redo = command({
   name: "redo",
   topic: "shell",
-  does: "Runs a line of the history again.",
+  does: "Runs a command from the history again.",
   args: { number: one(integer("number", 0)) },
   flags: {},
   example: "redo 3",

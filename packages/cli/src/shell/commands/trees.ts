@@ -1,4 +1,4 @@
-/** Commands that go through a subtree. They yield as they go, so that a tree of any size needs little memory. */
+/** Commands that traverse a subtree. They stream their results, so large trees need little memory. */
 
 import { childPath, NoNodeError } from "@vivarium/client";
 import { UsageError } from "../language/usage-error.ts";
@@ -12,7 +12,7 @@ import { inOrder, readNodes, walk } from "./walk.ts";
 const tree = command({
   name: "tree",
   topic: "trees",
-  does: "Draws a subtree; to the depth 0 means all of it.",
+  does: "Prints a subtree as a diagram. A depth of 0 means no limit.",
   args: { path: optional(path), depth: optional(integer("levels", 0)) },
   flags: {},
   example: "tree /app 2",
@@ -28,7 +28,7 @@ const tree = command({
   },
 });
 
-/** Each node is followed by what is below it. Nodes that go meanwhile are left out. */
+/** Yields nodes in depth-first pre-order. Nodes that are deleted during the traversal are skipped. */
 async function* branches(
   shell: Shell,
   { parent, children, level, depth }: { parent: string; children: string[]; level: number; depth: number },
@@ -52,7 +52,7 @@ async function* branches(
 const childCount = command({
   name: "child_count",
   topic: "trees",
-  does: "Counts, for each node below a node, the nodes below that.",
+  does: "Counts the descendants of each child of a node.",
   args: { path: optional(path), depth: optional(integer("levels", 0)) },
   flags: {},
   example: "child_count /app",
@@ -72,7 +72,7 @@ const childCount = command({
 const du = command({
   name: "du",
   topic: "trees",
-  does: "Sums up the bytes of data in a subtree.",
+  does: "Shows the total data size of a subtree in bytes.",
   args: { path: optional(path) },
   flags: {},
   example: "du /app",
@@ -89,7 +89,7 @@ const finder = (name: string, isLoose: boolean): Command =>
   command({
     name,
     topic: "trees",
-    does: `Lists the paths below a node that match a regular expression${isLoose ? ", whatever its case" : ""}.`,
+    does: `Lists the descendants whose paths match a regular expression${isLoose ? ", ignoring case" : ""}.`,
     args: { path: optional(path), match: one(text) },
     flags: {},
     example: `${name} /app config`,
@@ -106,9 +106,9 @@ const searcher = (name: string, isLoose: boolean): Command =>
   command({
     name,
     topic: "trees",
-    does: `Lists the nodes whose data matches a regular expression${isLoose ? ", whatever its case" : ""}.`,
+    does: `Lists the nodes whose data matches a regular expression${isLoose ? ", ignoring case" : ""}.`,
     args: { path: optional(path), content: one(text) },
-    flags: { showMatches: on("m", "And the lines that match") },
+    flags: { showMatches: on("m", "Also show the matching lines") },
     switches: ["showMatches"],
     example: `${name} /app 'port: \\d+' -m`,
     async *run({ path = ".", content, showMatches }, shell) {
@@ -124,23 +124,25 @@ const searcher = (name: string, isLoose: boolean): Command =>
     },
   });
 
-/** @throws UsageError */
+/**
+ * Compiles a regular expression.
+ *
+ * @throws UsageError if it is invalid
+ */
 export function patternOf(text: string, flags = ""): RegExp {
   try {
     return new RegExp(text, flags);
   } catch (error) {
-    throw new UsageError(
-      `${(error as Error).message}. A text with signs in it that mean something needs \\ before them.`,
-    );
+    throw new UsageError(`${(error as Error).message}. To match a special character literally, escape it with \\.`);
   }
 }
 
 const childMatches = command({
   name: "child_matches",
   topic: "trees",
-  does: "Lists the nodes that have a child whose name begins with a text, or with -v those that have none.",
+  does: "Lists the nodes that have a child whose name starts with the given prefix.",
   args: { path: one(path), pattern: one(text) },
-  flags: { inverse: on("v", "Those without such a child") },
+  flags: { inverse: on("v", "List the nodes that have no such child instead") },
   switches: ["inverse"],
   example: "child_matches /services member_",
   async *run({ path, pattern, inverse }, { zk, signal, progress }) {
@@ -157,7 +159,7 @@ const childMatches = command({
 const summary = command({
   name: "summary",
   topic: "trees",
-  does: "Shows the nodes below a node with their times and owners.",
+  does: "Lists a node's children with their creation time, modification time and owner.",
   args: { path: optional(path), top: optional(integer("number")) },
   flags: {},
   example: "summary /app",
@@ -174,10 +176,10 @@ const summary = command({
   },
 });
 
-/** As zk-shell counts: the first so many, below 0 the last, and with 0 all. */
+/** Applies zk-shell's `top` argument: the first `top` items, the last `-top` if it is negative, or all if it is 0. */
 export const topOf = <T>(all: readonly T[], top: number): T[] => (top > 0 ? all.slice(0, top) : all.slice(top));
 
-/** Nodes of a server's own limits: names of one node's children must fit one answer of jute.maxbuffer bytes. */
+/** Default thresholds of `big`. A node's data, and its list of children, must each fit in jute.maxbuffer bytes. */
 const BIG_BYTES = 100_000;
 const BIG_FAMILY = 10_000;
 
@@ -185,11 +187,15 @@ const big = command({
   name: "big",
   aliases: ["find_big_family", "find_super_nodes"],
   topic: "trees",
-  does: "Finds nodes with much data or many children: the largest first.",
+  does: "Finds nodes with large data or many children, largest first.",
   args: { path: optional(path), number: optional(integer("number", 1)) },
   flags: {
-    bytes: taking("b", integer("bytes", 0), `From how many bytes on (default ${BIG_BYTES})`),
-    children: taking("c", integer("children", 0), `Or from how many children on (default ${BIG_FAMILY})`),
+    bytes: taking("b", integer("bytes", 0), `Report nodes with at least this much data (default ${BIG_BYTES})`),
+    children: taking(
+      "c",
+      integer("children", 0),
+      `Report nodes with at least this many children (default ${BIG_FAMILY})`,
+    ),
   },
   example: "big / 10 -b 1000 -c 100",
   async *run({ path = ".", number = 20, bytes = BIG_BYTES, children = BIG_FAMILY }, shell) {
@@ -201,7 +207,7 @@ const big = command({
     for await (const { path: each, stat } of inOrder(walk(zk, shell.resolve(path), shell), read)) {
       if (stat === null || (stat.dataLength < bytes && stat.numChildren < children)) continue;
       rows.push([each, stat.dataLength, stat.numChildren]);
-      // Only the largest are kept, however many there are.
+      // Periodically discard all but the largest rows, to bound memory use.
       if (rows.length >= 2 * number + 1000) rows = rows.sort((a, b) => weight(b) - weight(a)).slice(0, number);
     }
     rows = rows.sort((a, b) => weight(b) - weight(a)).slice(0, number);

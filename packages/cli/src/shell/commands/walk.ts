@@ -1,42 +1,45 @@
-/**
- * Going through a subtree of any size: each node's children together, sorted, then what is below each of them, as zkCli
- * lists them. Many nodes are asked ahead, so that the way to the server costs little; no more than that is kept beside the
- * names that are still to be visited.
- */
-
 import { childPath, type Data, NoNodeError, type ReadOptions, type Stat, type ZooKeeper } from "@vivarium/client";
 import type { ProgressLine } from "../../progress-line.ts";
 
-/** What long work needs of the shell: when to end, and whom to tell how far it is. */
+/** Cancellation and progress reporting for a long-running operation. */
 export interface Work {
   readonly signal: AbortSignal;
   readonly progress: ProgressLine;
 }
 
 export interface WalkOptions extends Work {
-  /** How many levels below the top; default all. */
+  /** The maximum number of levels below the root. The default is unlimited. */
   readonly depth?: number | undefined;
-  /** More options for the read of a node's children. */
+  /** Returns extra options for the getChildren call of each node. */
   readonly options?: (path: string) => ReadOptions;
 }
 
 export interface Visited {
   readonly path: string;
-  /** 0 for the top. */
+  /** 0 for the root. */
   readonly depth: number;
 }
 
-/** Reads that are under way at once. */
+/** Maximum number of reads in flight. */
 const AHEAD = 256;
 
-/** Names that are at hand wait for nothing: after so many, Ctrl-C and the pings of the session get their turn. */
+/**
+ * Iterating over fetched names does no I/O. Yield to the event loop after this many, so that Ctrl-C and session pings
+ * are handled.
+ */
 const NAMES_AT_ONCE = 5000;
 
 interface Family extends Visited {
   readonly names: readonly string[];
 }
 
-/** Nodes that go while it is on its way are left out. @throws NoNodeError when the top is missing */
+/**
+ * Traverses a subtree in the order of zkCli's `ls -R`: all children of a node, sorted, and then the descendants of each
+ * child. Reads are pipelined to hide network latency. Only the prefetched replies and the unvisited names are held in
+ * memory. The traversal tolerates concurrent deletes.
+ *
+ * @throws NoNodeError if the root does not exist
+ */
 export async function* walk(
   zk: ZooKeeper,
   top: string,
@@ -53,7 +56,7 @@ export async function* walk(
   };
   const first = await open(top, 0);
   yield { path: top, depth: 0 };
-  /** For each level down to where the walk is, the families that are still to come. */
+  /** A stack with one iterator per level, over the child lists that are not visited yet. */
   const levels: (Iterator<Family, unknown> | AsyncIterator<Family, unknown>)[] = deepest > 0 ? [[first].values()] : [];
   let [opened, listed] = [0, 0];
   for (let level = levels.at(-1); level !== undefined; level = levels.at(-1)) {
@@ -76,7 +79,7 @@ export async function* walk(
   }
 }
 
-/** Whether the path is `top` or below it. */
+/** Whether `path` is `root` or one of its descendants. */
 export const isInside = (path: string, top: string): boolean =>
   path === top || path.startsWith(top === "/" ? "/" : `${top}/`);
 
@@ -85,7 +88,7 @@ export interface ReadNode extends Visited {
   readonly stat: Stat;
 }
 
-/** The nodes of a walk with their data, in its order. Those that are gone by then are left out. */
+/** Like `walk`, but also reads each node's data. Nodes that were deleted in the meantime are skipped. */
 export async function* readNodes(
   zk: ZooKeeper,
   top: string,
@@ -103,7 +106,7 @@ export async function* readNodes(
   for await (const node of inOrder(walk(zk, top, options), read)) if (node !== undefined) yield node;
 }
 
-/** What `read` makes of each item, in their order, with many under way at once. */
+/** Maps items through `read` with many calls in flight, and yields the results in input order. */
 export async function* inOrder<T, R>(
   items: AsyncIterable<T> | Iterable<T>,
   read: (item: T) => Promise<R>,

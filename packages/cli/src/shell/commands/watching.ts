@@ -1,4 +1,4 @@
-/** Commands about watches: their events are shown when they come, whatever is being typed. */
+/** Watch commands. Events are printed as they arrive, even while the user is typing. */
 import { ClosedError } from "@vivarium/client";
 import { failureText } from "../results/failure-text.ts";
 import { notice, type Result, value } from "../results/result.ts";
@@ -8,13 +8,13 @@ import { on, one, oneOf, optional, path, taking } from "./parameters.ts";
 const addWatch = command({
   name: "addWatch",
   topic: "watches",
-  does: "Tells of every change of a node and of all below it, until it is removed.",
+  does: "Sets a persistent watch on a node and, by default, on all its descendants.",
   args: { path: one(path) },
   flags: {
     mode: taking(
       "m",
       oneOf(["PERSISTENT", "PERSISTENT_RECURSIVE"]),
-      "PERSISTENT is for the node and its children's names",
+      "PERSISTENT watches only the node and its list of children",
     ),
   },
   example: "addWatch /app",
@@ -29,12 +29,12 @@ const removewatches = command({
   does: "Removes the watches of a node.",
   args: { path: one(path) },
   flags: {
-    children: on("c", "Only those for its children"),
-    data: on("d", "Only those for its data"),
-    persistent: on("p", "The persistent one"),
-    recursive: on("r", "The persistent recursive one"),
-    any: on("a", "All of them; so it is without a flag"),
-    local: on("l", "For zkCli's scripts; here it changes nothing"),
+    children: on("c", "Remove only child watches"),
+    data: on("d", "Remove only data watches"),
+    persistent: on("p", "Accepted for compatibility with zkCli; same as -a"),
+    recursive: on("r", "Accepted for compatibility with zkCli; same as -a"),
+    any: on("a", "Remove all watches (default)"),
+    local: on("l", "Ignored; accepted for compatibility with zkCli"),
   },
   example: "removewatches /app",
   async run({ path, children, data }, { zk, watches }) {
@@ -45,7 +45,7 @@ const removewatches = command({
 const printwatches = command({
   name: "printwatches",
   topic: "watches",
-  does: "Says whether events of watches are shown, or turns that on or off.",
+  does: "Turns the printing of watch events on or off, or shows the current setting.",
   args: { mode: optional(oneOf(["on", "off"])) },
   flags: {},
   example: "printwatches off",
@@ -58,9 +58,9 @@ const printwatches = command({
 const childWatch = command({
   name: "child_watch",
   topic: "watches",
-  does: "Tells how many children a node has, now and whenever they change. The same command again ends that.",
+  does: "Prints a node's number of children now and after each change. Run the command again to stop.",
   args: { path: one(path) },
-  flags: { verbose: on("v", "Their names: + has come, - has gone") },
+  flags: { verbose: on("v", "Print the names instead: + added, - removed") },
   switches: ["verbose"],
   example: "child_watch /services -v",
   async run({ path, verbose }, shell) {
@@ -78,7 +78,7 @@ const childWatch = command({
     const watch = (): void => {
       look(stop.signal).catch((error: Error) => {
         if (!stop.signal.aborted && !(error instanceof ClosedError))
-          shell.show(notice(`child_watch ends: ${failureText(error)}`));
+          shell.show(notice(`child_watch stopped: ${failureText(error)}`));
         stop.abort();
       });
     };

@@ -1,4 +1,3 @@
-/** Commands that make, change and delete nodes. */
 import { type ACL, CreateMode, ErrorCode, NoNodeError } from "@vivarium/client";
 import { UsageError } from "../language/usage-error.ts";
 import { type Command, command, type Shell } from "./command.ts";
@@ -7,22 +6,23 @@ import { accessList, idle, integer, on, one, optional, path, some, taking, text 
 const create = command({
   name: "create",
   topic: "nodes",
-  does: "Makes a node.",
+  does: "Creates a node.",
   args: { path: one(path), data: optional(text), acl: optional(accessList) },
   flags: {
-    ephemeral: on("e", "It goes when this session ends"),
-    sequence: on("s", "A number that grows is put behind its name"),
-    container: on("c", "It goes when its last child has gone"),
-    ttl: taking("t", integer("ms", 1), "It goes when nothing has changed it for so long"),
-    recursive: on("p", "Nodes that are missing above it are made, too"),
-    base64: on("b", "The data is given in base64"),
+    ephemeral: on("e", "Ephemeral: deleted when this session ends"),
+    sequence: on("s", "Sequential: append an increasing number to the name"),
+    container: on("c", "Container: deleted after its last child is deleted"),
+    ttl: taking("t", integer("ms", 1), "TTL: deleted if it has no children and is not modified for this long"),
+    recursive: on("p", "Create missing parent nodes"),
+    base64: on("b", "The data is base64-encoded"),
     async: idle,
   },
   switches: ["ephemeral", "sequence", "recursive", "async"],
   example: "create /app/config 'port: 80'",
   writes: true,
   join(input, together) {
-    if (input.recursive) throw new UsageError("txn: no parents are made on the way. Give each a create of its own.");
+    if (input.recursive)
+      throw new UsageError("txn: create -p is not supported in a transaction. Add a create command for each parent.");
     together.create(input.path, dataOf(input), creationOf(input));
   },
   async *run(input, { zk, signal }) {
@@ -70,9 +70,9 @@ const set = command({
   does: "Replaces a node's data.",
   args: { path: one(path), data: one(text), expected: optional(integer("version")) },
   flags: {
-    stat: on("s", "Show its new Stat"),
-    version: taking("v", integer("version"), "Only if it has this version"),
-    base64: on("b", "The data is given in base64"),
+    stat: on("s", "Show the new Stat"),
+    version: taking("v", integer("version"), "Fail unless the node has this version"),
+    base64: on("b", "The data is base64-encoded"),
   },
   example: "set -v 3 /app/config 'port: 81'",
   writes: true,
@@ -89,7 +89,7 @@ const remove = command({
   topic: "nodes",
   does: "Deletes a node that has no children.",
   args: { path: one(path), expected: optional(integer("version")) },
-  flags: { version: taking("v", integer("version"), "Only if it has this version") },
+  flags: { version: taking("v", integer("version"), "Fail unless the node has this version") },
   example: "delete /app/old",
   writes: true,
   join: ({ path, expected, version = expected ?? -1 }, together) => together.delete(path, { version }),
@@ -118,22 +118,24 @@ const deleteall = command({
   name: "deleteall",
   aliases: ["rmr"],
   topic: "trees",
-  does: "Deletes nodes and all below them.",
+  does: "Deletes nodes and all their descendants.",
   args: { paths: some(path) },
-  flags: { batch: taking("b", integer("size", 1), "For zkCli's scripts; here it changes nothing") },
+  flags: { batch: taking("b", integer("size", 1), "Ignored; accepted for compatibility with zkCli") },
   example: "deleteall /app/old",
   writes: true,
-  unasked: "go on",
+  unasked: "proceed",
   async question({ paths }, { zk, signal }) {
     const counts = await Promise.all(paths.map((path) => zk.getAllChildrenNumber(path, { signal })));
     const below = counts.reduce((sum, count) => sum + count, 0);
-    return below === 0 ? undefined : `Delete ${paths.join(" ")} and ${below.toLocaleString("en")} nodes below?`;
+    return below === 0
+      ? undefined
+      : `Delete ${paths.join(" ")} and ${below.toLocaleString("en")} ${below === 1 ? "descendant" : "descendants"}?`;
   },
   async run({ paths }, shell) {
     const { zk, signal } = shell;
     for (const path of paths) {
       if ((await zk.exists(path, { signal })) === null) throw new NoNodeError(ErrorCode.NONODE, { op: "delete", path });
-      // What ZooKeeper keeps for itself stays, and so does the root.
+      // The root and the reserved /zookeeper subtree are never deleted.
       const { children } = path === "/" ? await zk.getChildren(path, { signal }) : { children: [] };
       const tops = path === "/" ? children.filter((name) => name !== "zookeeper").map((name) => `/${name}`) : [path];
       for (const top of tops) await deleteWithProgress(shell, top);
@@ -141,12 +143,12 @@ const deleteall = command({
   },
 });
 
-/** Apache's servers go through all their nodes to count some. */
+/** Poll rarely, because Apache ZooKeeper scans all its nodes to count the descendants of one. */
 const COUNT_EVERY_MS = 1000;
 
 async function deleteWithProgress({ zk, signal, progress }: Shell, top: string): Promise<void> {
   const over = new AbortController();
-  // What goes wrong with counting goes wrong with deleting, too, and is told there.
+  // Ignore errors here. The delete fails for the same reason and reports it.
   const count = () =>
     zk.getAllChildrenNumber(top, { signal: over.signal }).then(
       (left) => progress.count(left, "nodes left"),

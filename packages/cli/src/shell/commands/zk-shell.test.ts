@@ -1,4 +1,4 @@
-/** What people bring from zk-shell: its options, and the words behind its verbs. interop compares with the program itself. */
+/** Tests for zk-shell's options and argument syntax. The interop suite compares the output with zk-shell itself. */
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { TestServer } from "@vivarium/testkit";
@@ -24,10 +24,14 @@ const rows: [lines: string[], out: string | RegExp, err?: RegExp][] = [
   [["json_get /z/a/x '#{h}:#{n}'"], "web:1\n"],
   [["json_count_values /z n 1 1 reverse=false"], "2 = 1\n"],
   [["json_dupes_for_keys /z n first=true"], "/z/a/x\n/z/a/y\n"],
-  [["json_set /z/a/x n 5 int true", "json_get /z/a/x n"], "1\n", /\+ \{"n":5.*\nApply update\? Nobody can be asked/],
-  [[`create /id '{"id":9007199254740993}'`, "json_set /id a b", "get /id"], /993\}/, /would lose digits/],
+  [
+    ["json_set /z/a/x n 5 int true", "json_get /z/a/x n"],
+    "1\n",
+    /\+ \{"n":5.*\nApply update\? Cannot ask for confirmation/,
+  ],
+  [[`create /id '{"id":9007199254740993}'`, "json_set /id a b", "get /id"], /993\}/, /would lose precision/],
   [["txn 'create /t x true' 'create -e /u'", "getEphemerals /"], /^\[\/[tu], \/[tu]\]/],
-  [["txn 'delete /z/a/x one'"], "", /delete has no use for one/],
+  [["txn 'delete /z/a/x one'"], "", /unexpected arguments for delete: one/],
   [["zero /z/a/x 7"], "", /version No is not valid/],
   [["cp /z /few true false false false 1", "ls -R /few"], /\n\/few\n\/few\/a\n$/],
   [
@@ -50,13 +54,13 @@ for (const [lines, out, err = /^(Created .*\n)*$/] of rows) {
   });
 }
 
-test("its options are taken", async () => {
+test("zk-shell's command-line options are accepted", async () => {
   const options = [server.connectString, "--readonly", "--sync-connect", "--connect-timeout", "20", "--run-once"];
   assert.equal((await runWith([...options, "ls '/z'"])).out, "[a, b]\n");
   assert.match((await runWith([...options, "rmr /z"])).err, /--read-only/);
 });
 
-test("conf says how far servers may differ", async () => {
+test("conf sets the differences that chkzk tolerates", async () => {
   const other = await TestServer.start();
   const check = `chkzk ${server.connectString},${other.connectString}`;
   const { out } = await typed(server, [check, "conf set chkzk_znode_delta 100", check]);

@@ -1,6 +1,7 @@
 /**
- * What makes one subtree the same as another: found by comparing, shown before it is done, and done in an order in which it
- * can stop anywhere and be begun again. A node that somebody else has changed since it was compared is not overwritten.
+ * One step of a plan that makes a subtree match another. The steps are ordered so that an interrupted run can be
+ * repeated safely. Data updates and deletes are conditional on the node's version, so they never overwrite a concurrent
+ * change.
  */
 
 import {
@@ -38,7 +39,7 @@ type NodeChange =
   | { readonly what: "delete"; readonly path: string; readonly before: LiveEntry };
 
 export interface CompareOptions {
-  /** True: what only the live tree has is deleted. */
+  /** Whether to delete nodes that exist only in the live tree. */
   readonly prune: boolean;
 }
 
@@ -48,7 +49,10 @@ const NOTHING = new Uint8Array();
 const aclText = (acl: readonly ACL[] | undefined): string =>
   acl === undefined ? "" : acl.map(aclEntry).sort().join(",");
 
-/** Parents are made before their children, and deleted after them. */
+/**
+ * Returns the changes that turn `live` into `desired`. Parents are created before their children and deleted after
+ * them.
+ */
 export function changesBetween(
   wanted: ReadonlyMap<string, Entry>,
   live: ReadonlyMap<string, LiveEntry>,
@@ -74,7 +78,10 @@ export function changesBetween(
 
 const parentOf = (path: string): string => path.slice(0, path.lastIndexOf("/"));
 
-/** The counters that are still too low after the missing children are created. Where an entry has none, its children's names decide. */
+/**
+ * Yields a change for each counter that is still too low after the missing children are created. If an entry has no
+ * counter, it is inferred from the names of the children.
+ */
 function* sequenceChanges(wanted: ReadonlyMap<string, Entry>, live: ReadonlyMap<string, LiveEntry>): Iterable<Change> {
   const created = new Map<string, number>();
   const implied = new Map<string, number>();
@@ -92,8 +99,8 @@ function* sequenceChanges(wanted: ReadonlyMap<string, Entry>, live: ReadonlyMap<
 }
 
 /**
- * Parents that neither tree has are made by a change of their own. Were they made on the way to a child, they would be there,
- * and empty, before their own data comes. Those that only the live tree has stay as they are.
+ * Adds an entry for each ancestor that `desired` only implies, so that every node is created by exactly one change.
+ * Creating ancestors implicitly could leave a node empty until its data is written. Existing ancestors stay unchanged.
  */
 function withParents(wanted: ReadonlyMap<string, Entry>, live: ReadonlyMap<string, Entry>): Map<string, Entry> {
   const all = new Map(wanted);
@@ -110,12 +117,12 @@ function withParents(wanted: ReadonlyMap<string, Entry>, live: ReadonlyMap<strin
 
 const byPath = ([a]: readonly [string, unknown], [b]: readonly [string, unknown]): number => (a < b ? -1 : 1);
 
-/** The path of an entry below `top`. */
+/** Converts an entry's path, which is relative to `root`, to an absolute path. */
 export const below = (top: string, path: string): string => (top === "/" ? path || "/" : `${top}${path}`);
 
 const SHOWN_LETTERS = 60;
 
-/** "+ /app/port  8080" */
+/** Formats a change for display, such as "+ /app/port  8080". */
 export function showChange(top: string, change: Change): Result {
   const path = below(top, change.path);
   return value({ change: change.what, path }, changeText(change, quoted(path)));
@@ -128,7 +135,7 @@ function changeText(change: Change, path: string): string {
     case "set":
       return `~ ${path}  ${dataText(change.before)} → ${dataText(change.after)}`;
     case "acl":
-      return `~ ${path}  who may: ${aclText(change.after.acl) || "anybody"}`;
+      return `~ ${path}  ACL: ${aclText(change.after.acl) || "world:anyone:cdrwa"}`;
     case "sequence":
       return `~ ${path}  next sequence number: ${change.sequence}`;
     case "delete":
@@ -145,13 +152,14 @@ function dataText(entry: Entry): string {
 
 function lifetimeText({ lifetime }: Entry): string {
   if (lifetime === undefined) return "";
-  return lifetime === "container" ? "  (container)" : `  (goes after ${lifetime.ttlMs} ms)`;
+  return lifetime === "container" ? "  (container)" : `  (TTL ${lifetime.ttlMs} ms)`;
 }
 
 /**
- * Makes the changes below `top`. A counter that cannot be raised does not stop the other changes; it is reported at the end.
+ * Applies the changes under `root`. A counter that cannot be raised does not stop the other changes; it is reported at
+ * the end.
  *
- * @throws UsageError that says how many changes were made, and how to continue
+ * @throws UsageError with the number of applied changes and how to continue
  */
 export async function carryOut(
   zk: ZooKeeper,
@@ -183,7 +191,7 @@ export async function carryOut(
     await makeAll(opening);
     // After the creates: a container with a raised counter and no children may be deleted at any time.
     for await (const _ of inOrder(sequences, ({ path, sequence }) => raise(below(top, path), sequence))) done++;
-    // The top of the subtree, and the parents created for it, may have sequence numbers themselves.
+    // The root of the subtree, and the parents created for it, may have sequence numbers themselves.
     const isNew = planned.some(({ what, path }) => what === "create" && path === "");
     for (let path = top; isNew && path !== ""; path = parentOf(path)) {
       if (impliedSequence(path) > 0) await raise(parentOf(path) || "/", impliedSequence(path));
@@ -191,9 +199,9 @@ export async function carryOut(
     await makeAll(closing);
   } catch (error) {
     if (total === 1 || !(error instanceof Error)) throw error;
-    const hint = "The same command again finds what is left, and goes on.";
+    const hint = "Run the same command again to apply the remaining changes.";
     throw new UsageError(
-      `${signal.aborted ? "Interrupted." : failureText(error)}\n${done} of ${total} changes were made before it, and perhaps some behind it. ${hint}`,
+      `${signal.aborted ? "Interrupted." : failureText(error)}\nAt least ${done} of ${total} changes were applied. ${hint}`,
     );
   }
   if (problems.length === 0) return;
@@ -203,8 +211,9 @@ export async function carryOut(
 }
 
 /**
- * Creating children needs CREATE permission on the parent, and raising its counter also needs DELETE. If a node's ACL grants
- * these to no identity, the identities that it names get them until the `closing` changes set the final ACL.
+ * Splits the changes into two phases. Creating children needs CREATE permission on the parent, and raising its counter
+ * also needs DELETE. If a node's ACL grants these to no identity, the `initial` changes grant them temporarily to the
+ * identities in that ACL, and the `finalAcls` changes set the real ACL.
  */
 function closingLast(changes: readonly Change[]): { opening: NodeChange[]; closing: NodeChange[] } {
   const needs = new Map(changes.flatMap(({ path }) => (path === "" ? [] : [[parentOf(path), Perms.CREATE as number]])));
@@ -224,21 +233,24 @@ function closingLast(changes: readonly Change[]): { opening: NodeChange[]; closi
   return { opening, closing };
 }
 
-/** Of one multi: a server does nothing else while it applies it. */
+/** Size limits for one multi, which blocks the server while it is applied. */
 const TOGETHER: BatchLimits<NodeChange> = {
   maxItems: 500,
   maxBytes: 256 * 1024,
   bytesOf: (change) => Buffer.byteLength(change.path) + ("after" in change ? (change.after.data?.length ?? 0) : 0),
 };
 
-/** All of them, or none and false: then they go one by one, which makes those that can be made and finds the one at fault. */
+/**
+ * Applies the changes in one multi. Returns false if none was applied. The caller then applies them individually, which
+ * identifies the change that fails.
+ */
 async function changeTogether(
   zk: ZooKeeper,
   top: string,
   changes: readonly NodeChange[],
   signal: AbortSignal,
 ): Promise<boolean> {
-  // No multi can change who may do what.
+  // A multi cannot contain setACL.
   if (changes.length === 1 || changes.some(({ what }) => what === "acl")) return false;
   try {
     const together = zk.multi();

@@ -30,16 +30,16 @@ after(async () => {
 
 const dump = async (path: string): Promise<string> => (await typed(server, [`export ${path}`])).out;
 
-test("what is exported comes back the same, as JSON and as YAML, below nodes that are not there yet", async () => {
+test("export and import round-trip as JSON and YAML, and import creates missing parents", async () => {
   for (const ending of ["json", "yaml"]) {
     const file = join(folder, `app.${ending}`);
     const { err } = await typed(server, [`export /app -f ${file}`, `import ${file} --under /deep/${ending}/copy`]);
-    assert.equal(err, `/app is in ${file}\n`);
+    assert.equal(err, `Exported /app to ${file}\n`);
     assert.equal(await dump(`/deep/${ending}/copy`), await dump("/app"));
   }
 });
 
-test("whatever nodes hold, their file has it", async () => {
+test("arbitrary node data round-trips through a tree file", async () => {
   const text = fc.string({
     unit: fc.constantFrom(..."ab:#-{}[]&*!|>%@`'\" \n\t\r\\0123.~,?=\0\x01\x85\u2028\ufeff世"),
   });
@@ -58,7 +58,7 @@ test("whatever nodes hold, their file has it", async () => {
   );
 });
 
-test("a node is never made empty on the way to its child", async () => {
+test("a parent listed after its children is created with its data", async () => {
   const file = join(folder, "many.json");
   const entries = Array.from({ length: 500 }, (_, at) => `/${at % 10}${at < 10 ? "" : `/${at}`}`);
   await writeFile(file, JSON.stringify(Object.fromEntries(entries.reverse().map((path) => [path, `data of ${path}`]))));
@@ -66,7 +66,7 @@ test("a node is never made empty on the way to its child", async () => {
   assert.equal(out, "501 imported\n");
 });
 
-test("plan shows the drift, apply takes it away, and nothing is deleted unless that is said", async () => {
+test("plan shows drift, apply removes it, and only --prune deletes nodes", async () => {
   const file = join(folder, "plan.yaml");
   await writeFile(file, "/kept: same\n/changed: new\n/made/below: 80\n");
   await typed(server, ["create /plan", "create /plan/kept same", "create /plan/changed old", "create /plan/extra x"]);
@@ -74,7 +74,7 @@ test("plan shows the drift, apply takes it away, and nothing is deleted unless t
   const lines = ["~ /plan/changed  old → new", "+ /plan/made  null", "+ /plan/made/below  80", "- /plan/extra", ""];
   assert.deepEqual([plan.code, plan.out], [1, lines.join("\n")]);
   const unasked = await typed(server, [`apply ${file} --under /plan`]);
-  assert.match(unasked.err, /Make 3 changes\? Nobody can be asked here: say it with --yes/);
+  assert.match(unasked.err, /Make 3 changes\? Cannot ask for confirmation in non-interactive mode; use --yes/);
   await typed(server, [`apply ${file} --under /plan --yes`]);
   assert.equal(
     (await typed(server, ["ls /plan", `plan ${file} --under /plan --exit-code`])).out,
@@ -84,7 +84,7 @@ test("plan shows the drift, apply takes it away, and nothing is deleted unless t
   assert.equal((await typed(server, ["ls /plan"])).out, "[changed, kept, made]\n");
 });
 
-test("an import overwrites nothing that it was not told to", async () => {
+test("import overwrites nodes only with --conflict overwrite", async () => {
   const file = join(folder, "conflict.json");
   await writeFile(file, '{"/x":"theirs","/y":"new"}');
   await typed(server, ["create /conflict", "create /conflict/x ours"]);
@@ -97,16 +97,16 @@ test("an import overwrites nothing that it was not told to", async () => {
   assert.equal(await state(), "theirs\n[x, y]\n");
 });
 
-test("a file that makes no sense changes nothing, and says where", async () => {
+test("an invalid file is rejected with the location of the error", async () => {
   const file = join(folder, "bad.json");
   const bad: [text: string, message: RegExp][] = [
-    ["{", /cannot be read/],
-    ["[]", /holds no entries/],
+    ["{", /Cannot parse/],
+    ["[]", /must contain a map from paths to data/],
     ['{"a":"b"}', /"a" is not a path/],
-    ['{"/a":{"port":1}}', /\/a: port is none of data, encoding, acl, container and ttl/],
-    ['{"/a":{"ttl":0}}', /\/a: ttl is a number of milliseconds from 1 to/],
-    ['{"/a":{"ttl":5,"container":true}}', /\/a: a container has no ttl/],
-    ['{"/a":{"data":"x","acl":["nobody"]}}', /is not an ACL entry/],
+    ['{"/a":{"port":1}}', /\/a: unknown field port/],
+    ['{"/a":{"ttl":0}}', /\/a: ttl must be an integer number of milliseconds from 1 to/],
+    ['{"/a":{"ttl":5,"container":true}}', /\/a: a container cannot have a ttl/],
+    ['{"/a":{"data":"x","acl":["invalid"]}}', /is not an ACL entry/],
   ];
   for (const [text, message] of bad) {
     await writeFile(file, text);
@@ -116,7 +116,7 @@ test("a file that makes no sense changes nothing, and says where", async () => {
   }
 });
 
-test("copies, mirrors and moves are whole, and go to files and other ensembles as well", async () => {
+test("cp, mirror and mv copy complete subtrees, also to files and other ensembles", async () => {
   const other = await TestServer.start();
   const file = join(folder, "copy.yaml");
   const far = `zk://${other.connectString}/far/app`;
@@ -139,7 +139,7 @@ test("copies, mirrors and moves are whole, and go to files and other ensembles a
   await other.stop();
 });
 
-test("what goes into one part of a tree's file leaves the rest of it as it is", async () => {
+test("mirroring into part of a tree file leaves the rest of the file unchanged", async () => {
   const file = join(folder, "parts.json");
   await writeFile(file, '{"/web":"kept","/app":"old","/app/gone":"old"}');
   const place = `json://${file.replaceAll("/", "!")}/app`;
@@ -147,28 +147,28 @@ test("what goes into one part of a tree's file leaves the rest of it as it is", 
   assert.deepEqual(JSON.parse(await readFile(file, "utf8")), { "/web": "kept", "/app": "new", "/app/a": "1" });
 });
 
-test("an import that a server refuses half way names the node at fault, and goes on when that is mended", async () => {
+test("a failed import names the rejected node, and a second run completes it", async () => {
   const file = join(folder, "refused.json");
   const nodes = Object.fromEntries(Array.from({ length: 1200 }, (_, at) => [`/n${1000 + at}`, "x"]));
-  // Nobody has proven who they are, so the server knows no identity that could be meant.
+  // The session is not authenticated, so the server rejects an ACL with the auth scheme.
   await writeFile(file, JSON.stringify({ ...nodes, "/n1700": { data: "x", acl: ["auth::cdrwa"] } }));
   const { code, err } = await typed(server, [`import ${file} --under /refused`]);
   assert.equal(code, 1);
-  assert.match(err, /\/refused\/n1700[\s\S]*\n701 of 1201 changes were made before it/);
+  assert.match(err, /\/refused\/n1700[\s\S]*\nAt least 701 of 1201 changes were applied/);
   await writeFile(file, JSON.stringify(nodes));
   const again = await typed(server, [`import ${file} --under /refused`, "getAllChildrenNumber /refused"]);
   assert.match(again.out, /^\d+ imported\n1200\n$/);
 });
 
-test("a parent that a file only implies is not pruned, and its numbers stay as they are written", async () => {
+test("implied parents are not pruned, and YAML numbers keep their exact text", async () => {
   const file = join(folder, "implied.yaml");
   await writeFile(file, "/a/version: 1.10\n/a/id: { data: 9007199254740993 }\n");
   const lines = [`import ${file} -u /implied`, `plan ${file} -u /implied --prune`, "cd /implied/a", "pipe ls get"];
   assert.equal((await typed(server, lines)).out, "4 imported\n9007199254740993\n1.10\n");
-  await assert.rejects(readEntries("/a: 1\n/a: 2\n", file), /\/a is there twice/);
+  await assert.rejects(readEntries("/a: 1\n/a: 2\n", file), /duplicate key \/a/);
 });
 
-test("with a running server's files, containers and TTL nodes are copied as what they are", async (t) => {
+test("with --data-dir, containers and TTL nodes keep their types when copied", async (t) => {
   const dataDir = join(folder, "data");
   const live = await TestServer.start({ dataDir, settings: { extendedTypesEnabled: true, preAllocSize: 0 } });
   t.after(() => live.stop());
@@ -186,11 +186,11 @@ test("with a running server's files, containers and TTL nodes are copied as what
     "/": { data: null, container: true },
     "/t": { data: "x", ttl: 600_000 },
   });
-  assert.match((await typed(server, [`export /app --data-dir ${dataDir}`])).err, /knows no \/app/);
+  assert.match((await typed(server, [`export /app --data-dir ${dataDir}`])).err, /do not contain \/app/);
   assert.match((await typed(server, [`export /app --data-dir ${folder}`])).err, /there is no transaction/);
 });
 
-test("another ensemble is told who we are by its address", async () => {
+test("credentials in a zk:// URL authenticate with the other ensemble", async () => {
   await typed(server, ["create /mine secret username_password:me:pw:cdrwa"]);
   const copy = (who: string) => `cp zk://${who}${server.connectString}/mine file://${join(folder, "mine")}`;
   assert.match((await typed(server, [copy("")])).err, /Insufficient permission/);
@@ -198,7 +198,7 @@ test("another ensemble is told who we are by its address", async () => {
   assert.equal(await readFile(join(folder, "mine"), "utf8"), "secret");
 });
 
-test("a tree that may only be read is copied whole", async () => {
+test("a subtree with a read-only ACL is copied completely", async () => {
   await typed(server, ["create -p /sealed/a/b x", "setAcl -R /sealed world:anyone:r", "cp -R /sealed /sealed-too"]);
   assert.match(await dump("/sealed"), /world:anyone:r/);
   assert.equal(await dump("/sealed-too"), await dump("/sealed"));

@@ -1,7 +1,3 @@
-/**
- * Which nodes are containers or have a time to live. No server tells its clients, Apache's or ours, but each has it in its files,
- * which can be read while it runs.
- */
 import { parseConnectString } from "@vivarium/client";
 import { NodeDisk } from "@vivarium/core/runtime";
 import { file, taking } from "../commands/parameters.ts";
@@ -12,8 +8,8 @@ import { lifetimeOf } from "./stored-tree.ts";
 const directory = { ...file, label: "dir" };
 
 export const serverFileFlags = {
-  dataDir: taking("", directory, "A source server's dataDir: with it containers and TTL nodes stay what they are"),
-  logDir: taking("", directory, "And its dataLogDir, if it has one"),
+  dataDir: taking("", directory, "The dataDir of a source server; needed to preserve container and TTL nodes"),
+  logDir: taking("", directory, "The dataLogDir of that server, if it has one"),
 };
 
 export interface ServerFiles {
@@ -21,7 +17,13 @@ export interface ServerFiles {
   readonly logDir?: string | undefined;
 }
 
-/** By paths from `top` on, which is "". Empty without a directory. @throws UsageError when the files do not know `top` */
+/**
+ * Finds the container and TTL nodes of a subtree. The client protocol does not expose these node types, so this reads a
+ * server's data files, which is safe while the server runs.
+ *
+ * @returns lifetimes by path relative to `root`; empty if no data directory is given
+ * @throws UsageError if the files do not contain `root`
+ */
 export async function readLifetimes(
   { dataDir, logDir }: ServerFiles,
   { hosts, top }: { hosts: string; top: string },
@@ -31,12 +33,14 @@ export async function readLifetimes(
   const { PastTree, versionDirectory, zxidAt } = await import("@vivarium/server/internal/data-files");
   const disk = new NodeDisk();
   const [snapshots, logs] = await Promise.all([dataDir, logDir ?? dataDir].map((each) => versionDirectory(disk, each)));
-  if (snapshots === undefined || logs === undefined) throw new UsageError("Name the data directory, not a file in it.");
+  if (snapshots === undefined || logs === undefined) throw new UsageError("Expected a data directory, but got a file.");
   const files = { disk, snapshots, logs };
   const prefix = `${parseConnectString(hosts).chroot}${top}`.replace(/\/$/, "");
   const nodes = (await PastTree.load(files, await zxidAt(files, Number.POSITIVE_INFINITY))).subtree(prefix || "/");
   if (nodes.size === 0)
-    throw new UsageError(`${dataDir} knows no ${prefix}. Name the dataDir of a server of ${hosts}.`);
+    throw new UsageError(
+      `The files in ${dataDir} do not contain ${prefix}. Use the dataDir of one of these servers: ${hosts}.`,
+    );
   for (const node of nodes.values()) {
     const lifetime = lifetimeOf(node);
     if (lifetime !== undefined) lifetimes.set(node.path.slice(prefix.length), lifetime);

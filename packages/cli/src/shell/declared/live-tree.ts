@@ -1,6 +1,6 @@
 /**
- * A subtree of a ZooKeeper as a value, to be compared and carried elsewhere. Paths are relative to its top, which is "".
- * Ephemeral nodes are left out: they belong to a session, and go with it.
+ * One node of a subtree that is compared, copied or exported. Entries are keyed by their path relative to the subtree's
+ * root, whose path is "". Ephemeral nodes are excluded because they belong to a session.
  */
 import { type ACL, NoNodeError, type Stat, type ZooKeeper } from "@vivarium/client";
 import { PROC_PATH } from "@vivarium/core/protocol";
@@ -10,32 +10,36 @@ import { mayBeSequential, nextSequenceOf } from "./sequences.ts";
 
 export interface Entry {
   readonly data: Uint8Array | null;
-  /** Undefined: anybody may do anything. */
+  /** Undefined means the open ACL, world:anyone:cdrwa. */
   readonly acl?: readonly ACL[] | undefined;
-  /** Undefined: a plain node, or one read from a server, which does not tell its clients. */
+  /** Undefined for a persistent node, or if the type is unknown because the client protocol does not expose it. */
   readonly lifetime?: Lifetime | undefined;
-  /** The number of the next sequential child. Undefined: no child was ever deleted or has a sequence number. */
+  /** The number of the next sequential child. Undefined if no child was ever deleted and none has a sequence number. */
   readonly sequence?: number | undefined;
 }
 
-/** When a node goes by itself: when its last child has gone, or when nothing has changed it for so long. */
+/** How the server deletes a node automatically: as a container, or after a time to live (TTL). */
 export type Lifetime = "container" | { readonly ttlMs: number };
 
 /** An entry that was read from a server. */
 export interface LiveEntry extends Entry {
   readonly version: number;
-  /** The sequence counter on the server, also where `sequence` is left out. Undefined for an entry of a file. */
+  /** The sequence counter on the server, even if `sequence` is omitted. Undefined for an entry from a file. */
   readonly liveSequence?: number;
 }
 
 export interface TreeOptions extends Work {
-  /** What is known from elsewhere, by the paths of the entries. */
+  /** Lifetimes from the server's data files, by entry path. */
   readonly lifetimes?: ReadonlyMap<string, Lifetime>;
-  /** False: only the top. Default true. */
+  /** Whether to include the descendants of the root. The default is true. */
   readonly recursive?: boolean;
 }
 
-/** Parents come before their children. @throws NoNodeError when the top is missing */
+/**
+ * Reads a subtree from the server, parents first.
+ *
+ * @throws NoNodeError if the root does not exist
+ */
 export async function* readTree(
   zk: ZooKeeper,
   top: string,
@@ -70,11 +74,11 @@ export async function* readTree(
   }
 }
 
-/** Whether anybody may do anything. */
+/** Whether the ACL is the open ACL, world:anyone:cdrwa. */
 export const isOpen = (acl: readonly ACL[]): boolean =>
   acl.length === 1 && acl.every((each) => aclEntry(each) === "world:anyone:cdrwa");
 
-/** All of it at once; empty when the top is missing. */
+/** Reads a subtree into a map. The map is empty if the root does not exist. */
 export async function collectTree(zk: ZooKeeper, top: string, options: TreeOptions): Promise<Map<string, LiveEntry>> {
   const found = new Map<string, LiveEntry>();
   try {

@@ -1,7 +1,7 @@
 /**
- * Where a subtree is copied from or to: a node here, a node of another ensemble, or a file.
- *
- *   /app   zk://host:2181/app   file:///etc/hosts   backup.yaml   json://!tmp!backup.json/app   (the last as in zk-shell)
+ * The source or destination of a copy: a node of this ensemble (`/app`), a node of another ensemble
+ * (`zk://host:2181/app`), a file with one node's data (`file:///etc/hosts`), or a tree file (`backup.yaml`, or
+ * `json://!tmp!backup.json/app` in zk-shell's syntax).
  */
 
 import { readFile, writeFile } from "node:fs/promises";
@@ -16,11 +16,11 @@ import { collectTree, type Entry, type LiveEntry } from "./live-tree.ts";
 import { isYaml, readEntries, writeEntries } from "./tree-file.ts";
 
 export interface Place {
-  /** For people. */
+  /** The name to show in messages. */
   readonly name: string;
-  /** Empty when there is nothing. */
+  /** Reads the entries. The map is empty if the location does not exist. */
   read(recursive: boolean, files?: ServerFiles): Promise<Map<string, LiveEntry>>;
-  /** Makes it what is wanted; returns what had to be changed. */
+  /** Updates the location to match `desired`, and returns the changes that were made. */
   write(
     wanted: ReadonlyMap<string, Entry>,
     options: { prune: boolean; maxSequenceSteps?: number | undefined },
@@ -40,9 +40,10 @@ export async function openPlace(word: string, shell: Shell): Promise<Place> {
   if (scheme === "json")
     return treeFile(rest.slice(0, slash).replaceAll("!", "/"), rest.slice(slash).replace(/\/$/, ""));
   if (scheme !== "zk" && scheme !== "zks")
-    throw new UsageError(`${word}: there is no ${scheme}://, only zk://, zks:// for TLS, json:// and file://.`);
+    throw new UsageError(`Unsupported scheme in ${word}: expected zk://, zks:// (TLS), json:// or file://.`);
   const [, authScheme, auth = "", hosts = ""] = /^(?:(\w+):(.*)@)?(.*)$/s.exec(rest.slice(0, slash)) ?? [];
-  // Passwords and tokens are for the shell's own servers; a certificate gives nothing away.
+  // Never send the shell's passwords or tokens to another ensemble. Presenting the client certificate reveals no
+  // secret.
   const { auth: _, sasl: __, tls = {}, ...open } = shell.connection.client;
   const identity = authScheme === undefined ? {} : identityOf(authScheme, auth);
   const zk = await connect(hosts, { ...open, ...(scheme === "zks" ? { tls } : {}), ...identity, signal: shell.signal });
@@ -50,7 +51,7 @@ export async function openPlace(word: string, shell: Shell): Promise<Place> {
   return { ...nodePlace({ zk, hosts, top }, shell), name: `${scheme}://${hosts}${top}`, close: () => zk.close() };
 }
 
-/** Of zk://digest:user:password@host, as in zk-shell, and zk://sasl:user:password@host. */
+/** Parses the credentials of zk://digest:user:password@host (as in zk-shell) or zk://sasl:user:password@host. */
 function identityOf(scheme: string, auth: string): ClientOptions {
   const [user = "", ...password] = auth.split(":");
   return scheme === "sasl" ? { sasl: { user, password: password.join(":") } } : { auth: [{ scheme, auth }] };
@@ -74,7 +75,7 @@ function nodePlace(
   };
 }
 
-/** A file that is one node's data. */
+/** A file that contains the data of one node. */
 function dataFile(file: string): Place {
   const read = async (): Promise<Map<string, LiveEntry>> => {
     const data = await bytesOf(file);
@@ -92,7 +93,7 @@ function dataFile(file: string): Place {
   };
 }
 
-/** A file that holds a tree; `top` is where in it, "" for all. What is elsewhere in it stays. */
+/** The subtree at `root` in a JSON or YAML tree file; "" selects the entire file. Writes preserve the other entries. */
 function treeFile(file: string, top: string): Place {
   const readAll = async (): Promise<Map<string, Entry>> => {
     const bytes = await bytesOf(file);
@@ -122,7 +123,11 @@ function treeFile(file: string, top: string): Place {
   };
 }
 
-/** Undefined when there is no such file. @throws UsageError when it cannot be read */
+/**
+ * Returns undefined if the file does not exist.
+ *
+ * @throws UsageError if it cannot be read
+ */
 function bytesOf(file: string): Promise<Buffer | undefined> {
   return readFile(file).catch((error: NodeJS.ErrnoException) => {
     if (error.code === "ENOENT") return undefined;

@@ -19,7 +19,7 @@ const MAX_PATH_BYTES_PER_MULTI = 256 * 1024;
 export const maxSequenceSteps = taking(
   "",
   integer("steps", 0),
-  `On Apache ZooKeeper: the most creates and deletes to spend on raising one sequence counter (default ${DEFAULT_MAX_STEPS})`,
+  `On Apache ZooKeeper, the maximum number of temporary nodes to create to advance one sequence counter (default ${DEFAULT_MAX_STEPS})`,
 );
 
 export interface SequenceWork extends Work {
@@ -36,8 +36,8 @@ export function nextSequenceOf({ cversion, numChildren }: Stat): number {
 export const mayBeSequential = (name: string): boolean => /\d{10}$/.test(name);
 
 /**
- * The least counter that the parent of this node must have, judged by the name alone. Timestamps also end in ten digits,
- * so only a suffix of exactly ten digits with a leading zero counts.
+ * The minimum counter of this node's parent, inferred from the name alone. Timestamps also end in ten digits, so only a
+ * suffix of exactly ten digits with a leading zero counts.
  */
 export function impliedSequence(path: string): number {
   const suffix = /(?<!\d)0\d{9}$/.exec(path)?.[0];

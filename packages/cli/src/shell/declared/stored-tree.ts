@@ -1,5 +1,3 @@
-/** The nodes that a server's files hold, as the text that import, plan and apply read. */
-
 import { PROC_PATH } from "@vivarium/core/protocol";
 import type { NodeEntry } from "@vivarium/server/internal/data-files";
 import { isInside } from "../commands/walk.ts";
@@ -9,7 +7,7 @@ import { impliedSequence, mayBeSequential } from "./sequences.ts";
 import { writeEntries } from "./tree-file.ts";
 
 export interface StoredTreeOptions {
-  /** Its node becomes "/". */
+  /** The subtree to write. Its path becomes "/" in the output. */
   readonly top: string;
   readonly yaml?: boolean;
 }
@@ -17,7 +15,8 @@ export interface StoredTreeOptions {
 type NodeBatches = AsyncIterable<readonly NodeEntry[]> | Iterable<readonly NodeEntry[]>;
 
 /**
- * Writes stored nodes as a tree file, without ephemeral nodes and ZooKeeper's own.
+ * Formats nodes from a server's data files as a tree file for import, plan and apply. Omits ephemeral nodes and
+ * /zookeeper.
  *
  * @param readNodes called twice, because a parent's entry depends on its children; parents come first
  * @throws UsageError if there is no node to write

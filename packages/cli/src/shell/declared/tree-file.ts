@@ -1,5 +1,5 @@
 /**
- * A subtree as text, in JSON or YAML: one entry for each node, under its path.
+ * Reads and writes tree files. A tree file is a JSON or YAML map from paths to nodes:
  *
  *   /app: null
  *   /app/port: "8080"
@@ -8,7 +8,7 @@
  *   /app/lease: { data: "mine", ttl: 60000 }
  *   /app/queue: { data: null, sequence: 42 }
  *
- * The files of zk-shell's `cp … json://` are read, too: `content` in base64, and `acls`.
+ * The reader also accepts the output of zk-shell's `cp … json://`, which has the fields `content` (base64) and `acls`.
  */
 import type { ACL } from "@vivarium/client";
 import { escapeControlsInLines } from "@vivarium/core/base";
@@ -23,7 +23,7 @@ type Written = string | number | boolean | null | { readonly [field: string]: un
 /** Whether the file is YAML, by its name. */
 export const isYaml = (file: string): boolean => /\.ya?ml$/.test(file);
 
-/** The text, piece by piece, with its line breaks: the whole of a large tree is never held as one. */
+/** Serializes entries as a stream of text chunks, so that a large tree is never held in one string. */
 export async function* writeEntries(
   entries: AsyncIterable<readonly [path: string, entry: Entry]> | Iterable<readonly [path: string, entry: Entry]>,
   asYaml: boolean,
@@ -32,7 +32,7 @@ export async function* writeEntries(
   let isFirst = true;
   for await (const [path, entry] of entries) {
     const written = plainest(entry);
-    // In a block the library loses spaces that nothing follows, so what is only white space is written in quotes.
+    // The yaml package drops trailing spaces in block scalars, so whitespace-only data is quoted instead.
     const blockQuote = /\S/.test(entry.data?.toString() ?? "");
     if (yaml !== undefined) yield yamlText(yaml, { [path || "/"]: written }, blockQuote);
     else yield `${isFirst ? "{" : ","}\n  ${JSON.stringify(path || "/")}: ${JSON.stringify(written)}`;
@@ -59,7 +59,7 @@ function yamlText(yaml: Pick<typeof import("yaml"), "stringify">, value: object,
   );
 }
 
-/** Only what there is to say: most nodes are a text that anybody may change. */
+/** Returns the shortest form of an entry. Text data with default settings is written as a plain string. */
 function plainest({ data, acl, lifetime, sequence }: Entry): Written {
   const fields = dataFields(data);
   if ([acl, lifetime, sequence, fields.encoding].every((field) => field === undefined)) return fields.data;
@@ -74,7 +74,8 @@ function plainest({ data, acl, lifetime, sequence }: Entry): Written {
 
 async function parseYaml(text: string): Promise<unknown> {
   const yaml = (await import("yaml")).default;
-  // The library compares each key with all before it, which for a large tree takes minutes.
+  // The yaml package's duplicate key check is quadratic and takes minutes for a large tree, so check with a Set
+  // instead.
   const document = yaml.parseDocument(text, { uniqueKeys: false });
   if (document.errors.length > 0) throw document.errors[0];
   yaml.visit(document, {
@@ -82,9 +83,9 @@ async function parseYaml(text: string): Promise<unknown> {
       const names = new Set<string>();
       for (const { key, value } of items) {
         const name = String(key);
-        if (names.has(name)) throw new Error(`${name} is there twice`);
+        if (names.has(name)) throw new Error(`duplicate key ${name}`);
         names.add(name);
-        // Data is what was written: 1.10 is not 1.1.
+        // Keep the source text of the data, so that 1.10 does not become 1.1.
         const isData = name.startsWith("/") || name === "data";
         if (isData && yaml.isScalar(value) && value.value !== null) value.value = value.source;
       }
@@ -93,19 +94,23 @@ async function parseYaml(text: string): Promise<unknown> {
   return document.toJS();
 }
 
-/** By their paths, as they are in the file. @throws UsageError that says what is wrong with which entry */
+/**
+ * Parses a tree file into entries by path.
+ *
+ * @throws UsageError that names the invalid entry
+ */
 export async function readEntries(text: string, file: string): Promise<Map<string, Entry>> {
   let all: unknown;
   try {
     all = isYaml(file) ? await parseYaml(text) : JSON.parse(text);
   } catch (error) {
-    throw new UsageError(`${file} cannot be read: ${(error as Error).message}`);
+    throw new UsageError(`Cannot parse ${file}: ${(error as Error).message}`);
   }
   if (typeof all !== "object" || all === null || Array.isArray(all))
-    throw new UsageError(`${file} holds no entries. They are written path: data.`);
+    throw new UsageError(`${file} must contain a map from paths to data.`);
   const entries = new Map<string, Entry>();
   for (const [path, written] of Object.entries(all)) {
-    if (!path.startsWith("/")) throw new UsageError(`${file}: "${path}" is not a path: it does not begin with /.`);
+    if (!path.startsWith("/")) throw new UsageError(`${file}: "${path}" is not a path; paths must start with /.`);
     entries.set(path === "/" ? "" : path, entryOf(written as Written, `${file}: ${path}`));
   }
   return entries;
@@ -119,7 +124,7 @@ function entryOf(written: Written, where: string): Entry {
   const unknown = Object.keys(written).find((field) => !FIELDS.has(field));
   if (unknown !== undefined || Array.isArray(written)) {
     throw new UsageError(
-      `${where}: ${unknown} is none of data, encoding, acl, container and ttl, nor sequence. Data that is JSON is written as a text.`,
+      `${where}: unknown field ${unknown}; expected data, encoding, acl, container, ttl or sequence. To store JSON in a node, write it as a string.`,
     );
   }
   const { data, encoding, acl, content, acls } = written;
@@ -140,7 +145,7 @@ function readSequence(sequence: unknown, where: string): number | undefined {
     return sequence;
   }
   throw new UsageError(
-    `${where}: sequence must be a whole number from 0 to ${MAX_SEQUENCE}, not ${JSON.stringify(sequence)}.`,
+    `${where}: sequence must be an integer from 0 to ${MAX_SEQUENCE}, not ${JSON.stringify(sequence)}.`,
   );
 }
 
@@ -148,17 +153,17 @@ function readLifetime(
   { container = false, ttl }: { readonly [field: string]: unknown },
   where: string,
 ): Lifetime | undefined {
-  if (typeof container !== "boolean") throw new UsageError(`${where}: container is true or false.`);
+  if (typeof container !== "boolean") throw new UsageError(`${where}: container must be true or false.`);
   if (ttl === undefined) return container ? "container" : undefined;
-  if (container) throw new UsageError(`${where}: a container has no ttl.`);
+  if (container) throw new UsageError(`${where}: a container cannot have a ttl.`);
   if (typeof ttl !== "number" || !Number.isInteger(ttl) || ttl < 1 || ttl > MAX_TTL_MS) {
-    throw new UsageError(`${where}: ttl is a number of milliseconds from 1 to ${MAX_TTL_MS}.`);
+    throw new UsageError(`${where}: ttl must be an integer number of milliseconds from 1 to ${MAX_TTL_MS}.`);
   }
   return { ttlMs: ttl };
 }
 
 function readAcl(acl: unknown, where: string): ACL[] | undefined {
   if (acl === undefined) return undefined;
-  if (!Array.isArray(acl)) throw new UsageError(`${where}: acl is a list, such as ["world:anyone:r"].`);
+  if (!Array.isArray(acl)) throw new UsageError(`${where}: acl must be a list, such as ["world:anyone:r"].`);
   return acl.flatMap((entry) => accessList.read(String(entry), { resolve: (word) => word }));
 }

@@ -30,7 +30,7 @@ const plain = {
   add: undefined,
 };
 
-test("flags are taken as zkCli, zk-shell and people write them", () => {
+test("flags are accepted in zkCli, zk-shell and GNU style", () => {
   const lines: [words: string, values: object][] = [
     ["/a", {}],
     ["-e -s /a", { ephemeral: true, sequence: true }],
@@ -53,15 +53,15 @@ test("flags are taken as zkCli, zk-shell and people write them", () => {
   }
 });
 
-test("what makes no sense is told with the usage and an example", () => {
+test("invalid arguments are reported with the usage and an example", () => {
   const lines: [words: string, message: RegExp][] = [
-    ["", /the path is missing\.\nusage: make .*\nfor example: make \/a$/],
-    ["/a -q", /there is no -q/],
+    ["", /missing argument: path\.\nusage: make .*\nexample: make \/a$/],
+    ["/a -q", /unknown option -q/],
     ["/a --tl 3", /did you mean --ttl\?/],
     ["/a -t", /-t needs a value/],
-    ["/a -t soon", /"soon" is not a whole number/],
+    ["/a -t soon", /"soon" is not an integer/],
     ["/a --ephemeral=yes", /--ephemeral takes no value/],
-    ["/a b nonsense", /"nonsense" is not an ACL entry.*world:anyone:r/],
+    ["/a b invalid", /"invalid" is not an ACL entry.*world:anyone:r/],
   ];
   for (const [words, message] of lines) {
     assert.throws(
@@ -72,17 +72,17 @@ test("what makes no sense is told with the usage and an example", () => {
   }
 });
 
-test("words that nobody can use are given back, never dropped", () => {
+test("extra arguments are returned to the caller", () => {
   assert.deepEqual(readInput(make, ["/a", "b", "world:anyone:r", "more", "words"], place).unused, ["more", "words"]);
 });
 
-test("where another command begins, flags are its own", () => {
+test("flags after the start of a nested command belong to that command", () => {
   const time = command({
     name: "time",
     topic: "shell",
     does: "Times.",
     example: "time ls",
-    flags: { quiet: on("q", "Says less.") },
+    flags: { quiet: on("q", "Print less output") },
     args: { command: verbatim("command") },
     async run() {},
   });
@@ -92,7 +92,7 @@ test("where another command begins, flags are its own", () => {
   });
 });
 
-test("an optional word before one that is needed is left out first", () => {
+test("a required argument takes precedence over an earlier optional one", () => {
   const find = command({
     name: "find",
     topic: "trees",

@@ -1,8 +1,3 @@
-/**
- * The words of a command become its input, as the command's own data says. Flags may stand anywhere and are written as zkCli
- * takes them, -s -w or -sw, -t 300 or -t300, -add x, and as people expect them, --ttl 300 or --ttl=300. After -- nothing is
- * a flag.
- */
 import { nearestName } from "@vivarium/core/base";
 import type { Command } from "../commands/command.ts";
 import { type Argument, type Flag, type Place, truth } from "../commands/parameters.ts";
@@ -11,11 +6,16 @@ import { UsageError } from "./usage-error.ts";
 
 export interface ReadInput {
   readonly values: Readonly<Record<string, unknown>>;
-  /** Words for which the command has no use. */
+  /** Extra arguments that the command does not accept. */
   readonly unused: readonly string[];
 }
 
-/** @throws UsageError */
+/**
+ * Parses a command's arguments according to its definition. Flags can appear anywhere before `--`, in zkCli style (`-s
+ * -w`, `-sw`, `-t 300`, `-t300`, `-add x`) or GNU style (`--ttl 300`, `--ttl=300`).
+ *
+ * @throws UsageError if the arguments are invalid
+ */
 export function readInput(command: Command, words: readonly string[], place: Place): ReadInput {
   const { values, rest } = readFlags(command, words, place);
   return { values, unused: readArguments(command, { values, rest, place }) };
@@ -25,7 +25,7 @@ function readFlags(command: Command, words: readonly string[], place: Place) {
   const values: Record<string, unknown> = {};
   for (const [name, { kind }] of Object.entries(command.flags)) values[name] = kind === undefined ? false : undefined;
   const rest: string[] = [];
-  // Where another command begins, what looks like a flag is its own.
+  // Flags after the start of a nested command belong to that command.
   const ownWords = Object.values(command.args).findIndex(({ count }) => count === "verbatim");
   const left = [...words];
   for (let word = left.shift(); word !== undefined; word = left.shift()) {
@@ -55,7 +55,7 @@ function readFlags(command: Command, words: readonly string[], place: Place) {
 interface Found {
   readonly name: string;
   readonly flag: Flag;
-  /** The value that is part of the same word. */
+  /** A value attached to the flag, as in `-t300` or `--ttl=300`. */
   readonly inline?: string | undefined;
 }
 
@@ -83,7 +83,7 @@ function flagsOf(command: Command, word: string): Found[] {
     written,
     flags.map(([name]) => flagName(name)),
   );
-  throw wrong(command, `there is no ${word}${nearest === undefined ? "" : `, did you mean --${nearest}?`}`);
+  throw wrong(command, `unknown option ${word}${nearest === undefined ? "" : `, did you mean --${nearest}?`}`);
 }
 
 interface Reading {
@@ -92,7 +92,7 @@ interface Reading {
   readonly place: Place;
 }
 
-/** Gives words to the arguments in their order, then to the switches; returns those that are left. */
+/** Assigns tokens to the positional arguments and then to the switches. Returns the remaining tokens. */
 function readArguments(command: Command, { values, rest, place }: Reading): string[] {
   const left = [...rest];
   const args = Object.entries(command.args);
@@ -101,13 +101,13 @@ function readArguments(command: Command, { values, rest, place }: Reading): stri
     const taken = left.splice(0, left.length > owed || argument.count === "one" ? wordsFor(argument, left) : 0);
     const read = taken.map((word) => (argument.count === "verbatim" ? word : argument.kind.read(word, place)));
     const isMissing = read.length === 0 && (argument.count === "one" || argument.count === "some");
-    if (isMissing) throw wrong(command, `the ${name} is missing`);
+    if (isMissing) throw wrong(command, `missing argument: ${name}`);
     values[name] = argument.count === "one" || argument.count === "optional" ? read[0] : read;
   }
   const switches = [...(command.switches ?? [])];
   for (let word = left[0]; word !== undefined; word = left[0]) {
     const next = switches.shift();
-    // zk-shell writes show_matches=true.
+    // zk-shell names switches in snake case: show_matches=true.
     const [, label, text = word] = /^(\w+)=(.*)$/s.exec(word) ?? [];
     const name = label?.replace(/_(\w)/g, (_, letter: string) => letter.toUpperCase()) ?? next;
     if (name === undefined || !Object.hasOwn(command.flags, name)) break;
@@ -128,6 +128,6 @@ function wordsFor({ count, kind }: Argument, left: readonly string[]): number {
 
 function wrong(command: Command, problem: string): UsageError {
   return new UsageError(
-    `${command.name}: ${problem}${problem.endsWith("?") ? "" : "."}\nusage: ${usageOf(command)}\nfor example: ${command.example}`,
+    `${command.name}: ${problem}${problem.endsWith("?") ? "" : "."}\nusage: ${usageOf(command)}\nexample: ${command.example}`,
   );
 }

@@ -1,7 +1,7 @@
-/** Somebody typed what makes no sense: the message says what was meant, or how it is written. */
+/** An error that the user can correct, such as invalid input. The shell prints its message without a stack trace. */
 export class UsageError extends Error {
   override readonly name = "UsageError";
-  /** As the process ends after it; 127 is a shell's code for a command that does not exist. */
+  /** The exit code of the command. As in POSIX shells, 127 means that the command was not found. */
   readonly exitCode: number;
 
   constructor(message: string, exitCode = 1) {

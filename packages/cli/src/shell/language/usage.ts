@@ -1,11 +1,10 @@
-/** How a command is written, made from its data: one line, and the whole help. */
 import type { Command } from "../commands/command.ts";
 import type { Argument, Flag } from "../commands/parameters.ts";
 
-/** "dryRun" is written --dry-run. */
+/** Converts a property name such as "dryRun" to its flag name, "dry-run". */
 export const flagName = (name: string): string => name.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`);
 
-/** "get [-s] [-w] path" */
+/** Returns a one-line synopsis, such as "get [-s] [-w] path". */
 export function usageOf({ name, flags, args }: Command): string {
   const options = Object.entries(flags).map(([long, flag]) => `[${flagText(long, flag)}]`);
   return [name, ...options, ...Object.entries(args).map(argumentText)].join(" ");
@@ -27,7 +26,7 @@ function argumentText([name, { count }]: [string, Argument]): string {
   }
 }
 
-/** Everything about one command. */
+/** Returns the full help for one command. */
 export function helpOf(command: Command): string {
   const { does, flags, example, aliases = [] } = command;
   const rows = Object.entries(flags).map(([long, flag]) => {
@@ -38,7 +37,7 @@ export function helpOf(command: Command): string {
   const width = Math.max(0, ...rows.map(([left = ""]) => left.length));
   const lines = [usageOf(command), "", does];
   if (rows.length > 0) lines.push("", ...rows.map(([left = "", doc]) => `  ${left.padEnd(width)}  ${doc}`));
-  lines.push("", `for example: ${example}`);
-  if (aliases.length > 0) lines.push(`the same as: ${aliases.join(", ")}`);
+  lines.push("", `example: ${example}`);
+  if (aliases.length > 0) lines.push(`aliases: ${aliases.join(", ")}`);
   return lines.join("\n");
 }

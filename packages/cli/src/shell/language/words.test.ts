@@ -5,7 +5,7 @@ import { quoted, visible, wordsOf } from "./words.ts";
 
 const textsOf = (line: string): string[] => wordsOf(line).map(({ text }) => text);
 
-test("a line is cut as zkCli cuts it", () => {
+test("a line is split into the same tokens as in zkCli", () => {
   const lines: [line: string, words: string[]][] = [
     ["get /a", ["get", "/a"]],
     ["  get   /a ", ["get", "/a"]],
@@ -19,11 +19,11 @@ test("a line is cut as zkCli cuts it", () => {
   for (const [line, words] of lines) assert.deepEqual(textsOf(line), words, line);
 });
 
-test("escapes are for words that begin with $', and only for those", () => {
+test("escape sequences are interpreted only in $'…' tokens", () => {
   assert.deepEqual(textsOf(String.raw`$'a\x01\t\'b\\' $HOME 'a\n'`), ["a\x01\t'b\\", "$HOME", String.raw`a\n`]);
 });
 
-test("a quote that is not closed is told", () => {
+test("an unterminated quote is flagged", () => {
   assert.deepEqual(wordsOf("set /a 'one two"), [
     { text: "set", start: 0, isOpen: false },
     { text: "/a", start: 4, isOpen: false },
@@ -31,7 +31,7 @@ test("a quote that is not closed is told", () => {
   ]);
 });
 
-test("whatever a word holds, it can be typed in the form in which it is shown", () => {
+test("any string round-trips through quoting and tokenizing", () => {
   fc.assert(
     fc.property(fc.string({ unit: fc.constantFrom(..."a/ '\"\\$-{\n\t\x01\x1b\x9fé\u202e\ufeff世") }), (text) =>
       assert.deepEqual(textsOf(`get ${quoted(text)} -s`), ["get", text, "-s"]),
@@ -39,6 +39,6 @@ test("whatever a word holds, it can be typed in the form in which it is shown", 
   );
 });
 
-test("nothing that a terminal obeys is left in what is visible", () => {
+test("terminal control characters are escaped", () => {
   assert.equal(visible("\x1b[2J\x07ok\u202e\n"), `${String.raw`\x1b[2J\x07ok\u202e`}\n`);
 });

@@ -1,14 +1,8 @@
-/**
- * A line as words, cut as zkCli cuts it: a word ends at white space, and one that begins with a quote at the next such quote.
- * Nothing is special inside, so JSON can be typed as it is. Beyond zkCli, $'…' knows the escapes of bash: with them any byte
- * can be typed, and a name is shown in the form in which it can be typed again.
- */
-
 export interface Word {
   readonly text: string;
-  /** Where it begins in the line. */
+  /** The token's offset in the line. */
   readonly start: number;
-  /** True: it begins with a quote that the line does not close. */
+  /** Whether the token starts with a quote that is not closed. */
   readonly isOpen: boolean;
 }
 
@@ -17,6 +11,13 @@ const WORD = /\$'((?:[^'\\]|\\[\s\S])*)'(?=\s|$)|"([^"]*)"|'([^']*)'|([^\s"']\S*
 const ESCAPE = /\\(x[0-9a-fA-F]{1,2}|u[0-9a-fA-F]{1,4}|[\s\S])/g;
 const ESCAPED: Readonly<Record<string, string>> = { n: "\n", t: "\t", r: "\r", e: "\x1b", a: "\x07", b: "\b", 0: "\0" };
 
+/**
+ * Splits a line into tokens as zkCli does. A token ends at whitespace or, if it starts with a quote, at the matching
+ * quote. There are no escapes inside a token, so JSON can be typed unchanged.
+ *
+ * As an extension, `$'…'` supports bash-style escapes. This lets the user type any character, and lets the shell print
+ * any name in a form that can be typed back in.
+ */
 export function wordsOf(line: string): Word[] {
   return [...line.matchAll(WORD)].map(({ 1: escaped, 2: double, 3: single, 4: plain, 5: open, index }) => ({
     text: escaped === undefined ? (double ?? single ?? plain ?? open?.slice(1) ?? "") : unescaped(escaped),
@@ -35,7 +36,7 @@ function unescaped(text: string): string {
 // biome-ignore lint/suspicious/noControlCharactersInRegex: these are what must not reach a terminal
 const UNSEEN = /[\x00-\x1f\x7f-\x9f\u2028\u2029\u202a-\u202e\u2066-\u2069\ufeff]/;
 
-/** The word as it has to be typed: with quotes where it needs them. */
+/** Quotes and escapes `text` if necessary, so that it parses as one token. */
 export function quoted(text: string): string {
   if (/^[^\s"'$-]\S*$/.test(text) && !UNSEEN.test(text)) return text;
   if (UNSEEN.test(text) || text.includes("'")) {
@@ -45,14 +46,14 @@ export function quoted(text: string): string {
   return `'${text}'`;
 }
 
-/** The text with what a terminal would obey, or not show, written as escapes; line breaks and tabs stay. */
+/** Escapes control and invisible characters to prevent terminal escape injection. Keeps newlines and tabs. */
 export function visible(text: string): string {
   return UNSEEN.test(text)
     ? text.replace(new RegExp(UNSEEN, "g"), (unit) => (/[\n\t]/.test(unit) ? unit : escaped(unit)))
     : text;
 }
 
-/** The same with JSON's escapes, so that JSON stays what it is. */
+/** Like `escapeForTerminal`, but uses JSON escapes, so that valid JSON stays valid. */
 export const visibleJson = (text: string): string =>
   text.replace(new RegExp(UNSEEN, "g"), (unit) => visible(unit).replace("\\x", "\\u00"));
 

@@ -1,4 +1,3 @@
-/** A person's editor on some bytes, in a file that only they can read. */
 import { mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -10,11 +9,16 @@ import { runProgram } from "./run-program.ts";
 export interface Edited {
   readonly data: Uint8Array;
   readonly file: string;
-  /** Deletes the file, once its text is safe elsewhere. */
+  /** Deletes the temporary file. Call it after the data has been saved. */
   forget(): Promise<void>;
 }
 
-/** Undefined when nothing was changed. @throws UsageError when the editor fails */
+/**
+ * Opens `data` in the user's editor, in a temporary file that only the user can read.
+ *
+ * @returns the edited data, or undefined if it is unchanged
+ * @throws UsageError if the editor fails
+ */
 export async function editText(shell: Shell, path: string, data: Uint8Array): Promise<Edited | undefined> {
   const editor = process.env["VISUAL"] ?? process.env["EDITOR"] ?? "vi";
   const folder = await mkdtemp(join(tmpdir(), "vivarium-edit-"));
@@ -22,15 +26,15 @@ export async function editText(shell: Shell, path: string, data: Uint8Array): Pr
   const name = path.slice(path.lastIndexOf("/") + 1).replace(/[^\w.-]/g, "_") || "root";
   const file = join(folder, name);
   await writeFile(file, data, { mode: FileMode.secretFile });
-  // An editor may come with options: "code --wait".
+  // The editor command can include arguments, such as "code --wait".
   const code = await runProgram(shell, [...editor.split(/\s+/), file]);
   const written = await readFile(file);
-  // Editors end a text with a line break that it did not have.
+  // Remove the trailing newline that many editors add.
   const hadBreak = data.at(-1) === BREAK;
   const edited = !hadBreak && written.at(-1) === BREAK ? written.subarray(0, -1) : written;
   if (code === 0 && Buffer.compare(edited, data) !== 0) return { data: edited, file, forget };
   await forget();
-  if (code !== 0) throw new UsageError(`${editor} ended with ${code}, so nothing was changed.`);
+  if (code !== 0) throw new UsageError(`${editor} exited with code ${code}, so nothing was changed.`);
   return undefined;
 }
 

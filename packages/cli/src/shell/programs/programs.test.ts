@@ -20,7 +20,7 @@ after(async () => {
 const run = (...words: string[]) => runWith([server.connectString, ...words]);
 const nodeProgram = (code: string): string[] => [process.execPath, "-e", code];
 
-test("a program under a lock knows its token, its exit code is the shell's, and the lock is free afterwards", async () => {
+test("lock passes the fencing token to the program, returns its exit code and releases the lock", async () => {
   const file = join(folder, "token");
   const program = nodeProgram(
     `require("fs").writeFileSync(${JSON.stringify(file)}, process.env.VIVARIUM_TOKEN); process.exit(7)`,
@@ -31,7 +31,7 @@ test("a program under a lock knows its token, its exit code is the shell's, and 
   assert.equal((await run("ls", "/locks/a")).out, "[]\n");
 });
 
-test("a lock that somebody else has is not waited for longer than was said, and nothing runs", async () => {
+test("lock -t times out without running the program when another client holds the lock", async () => {
   const { Mutex } = await import("@vivarium/recipes");
   const zk = await server.connect();
   const held = await new Mutex(zk, "/locks/b").acquire();
@@ -44,7 +44,7 @@ test("a lock that somebody else has is not waited for longer than was said, and 
   await zk.close();
 });
 
-test("a program whose lock is lost is ended, and that is said", async () => {
+test("losing the lock terminates the program and reports an error", async () => {
   const ended = run("lock", "/locks/c", "--", ...nodeProgram("setInterval(() => {}, 1000)"));
   const zk = await server.connect();
   for (;;) {
@@ -60,17 +60,17 @@ test("a program whose lock is lost is ended, and that is said", async () => {
   }
   const { code, err } = await ended;
   assert.equal(code, 1);
-  assert.match(err, /The lock was lost, so the program was ended/);
+  assert.match(err, /The lock was lost, so the program was terminated/);
   await zk.close();
 });
 
-test("a program that does not exist is told, with a shell's exit code", async () => {
+test("a missing program is reported with exit code 127", async () => {
   const { code, err } = await run("elect", "/leader/a", "--", "no-such-program");
   assert.equal(code, 127);
-  assert.match(err, /no-such-program cannot be run/);
+  assert.match(err, /Cannot run no-such-program/);
 });
 
-test("an editor's text is written back, without the line break that it adds", async () => {
+test("edit saves the data without the editor's trailing newline", async () => {
   const editor = join(folder, "editor.cjs");
   await writeFile(editor, `const fs = require("fs"); fs.appendFileSync(process.argv[2], " and more\\n");`);
   const before = process.env["VISUAL"];
@@ -88,7 +88,7 @@ test("an editor's text is written back, without the line break that it adds", as
   assert.equal(out, `old and more\n${Buffer.from([0xc0, 0xff, ...Buffer.from(" and more")]).toString("base64")}\n`);
 });
 
-test("a template is filled from nodes; what is wrong with it is said", async () => {
+test("template renders node data and reports template errors", async () => {
   const [good, bad, out] = ["good.eta", "bad.eta", "out"].map((name) => join(folder, name)) as [string, string, string];
   await writeFile(
     good,
@@ -107,7 +107,7 @@ test("a template is filled from nodes; what is wrong with it is said", async () 
   assert.match(failed.err, /bad\.eta: missing is not defined/);
 });
 
-test("servers are checked: one that serves, and one that is not there", async () => {
+test("chkzk passes for a healthy server and fails for an unreachable one", async () => {
   assert.deepEqual(await run("chkzk"), { code: 0, out: "passed\n", err: "" });
   const { code, out, err } = await run("chkzk", `${server.connectString},127.0.0.1:1`);
   assert.deepEqual([code, out], [1, "failed\n"]);

@@ -1,22 +1,24 @@
-/**
- * Runs another program at the shell's terminal, to its end. While it runs, keys and signals are for it: Ctrl-C reaches it
- * from the terminal, and what only this process is told is passed on.
- */
 import { constants } from "node:os";
 import type { Shell } from "../commands/command.ts";
 import { UsageError } from "../language/usage-error.ts";
 
 export interface ProgramOptions {
-  /** Beside this process's own. */
+  /** Variables to add to this process's environment. */
   readonly environment?: Readonly<Record<string, string>>;
-  /** Ends the program, for instance when the lock under which it runs is lost. */
+  /** Terminates the program when aborted, for example when its lock is lost. */
   readonly stop?: AbortSignal;
 }
 
-/** From the polite request to end until the one that cannot be refused. */
+/** Time between SIGTERM and SIGKILL. */
 const GRACE_MS = 10_000;
 
-/** Returns its exit code, 128 and more when a signal ended it. @throws UsageError when there is no such program */
+/**
+ * Runs a program in the shell's terminal and waits for it to exit. While it runs, it receives the keyboard input, and
+ * signals sent to the shell are forwarded to it.
+ *
+ * @returns the exit code, or 128 plus the signal number if a signal terminated the program
+ * @throws UsageError if the program cannot be started
+ */
 export async function runProgram(
   shell: Shell,
   [file = "", ...args]: readonly string[],
@@ -33,11 +35,11 @@ export async function runProgram(
   };
   if (stop?.aborted === true) end();
   stop?.addEventListener("abort", end, { once: true });
-  // A terminal sends SIGINT to both of us.
+  // Do not forward SIGINT from a terminal, which already sends it to both processes.
   shell.program = (signal) => void (signal === "SIGINT" && process.stdin.isTTY ? false : child.kill(signal));
   try {
     return await new Promise<number>((resolve, reject) => {
-      child.on("error", (error) => reject(new UsageError(`${file} cannot be run: ${error.message}`, 127)));
+      child.on("error", (error) => reject(new UsageError(`Cannot run ${file}: ${error.message}`, 127)));
       child.on("close", (code, signal) => resolve(code ?? 128 + (signal === null ? 0 : constants.signals[signal])));
     });
   } finally {

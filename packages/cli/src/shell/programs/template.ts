@@ -1,4 +1,3 @@
-/** A text with holes that nodes fill. The template is a program, in JavaScript: use only those that you would run. */
 import { NoNodeError, type ReadOptions } from "@vivarium/client";
 import { replaceFile } from "@vivarium/core/runtime";
 import { Eta } from "eta";
@@ -8,10 +7,11 @@ import { readText } from "../read-text.ts";
 
 export interface Rendered {
   readonly text: string;
-  /** Resolves at the first change of what was read, if it was to be watched. */
+  /** Resolves when a node that the template read changes. Never resolves unless watching was requested. */
   readonly changed: Promise<void>;
 }
 
+/** An Eta template that can read nodes. Templates run arbitrary JavaScript, so only trusted files should be used. */
 export class Template {
   readonly #file: string;
   readonly #text: string;
@@ -21,12 +21,20 @@ export class Template {
     this.#text = text;
   }
 
-  /** @throws UsageError */
+  /**
+   * Loads a template file.
+   *
+   * @throws UsageError if the file cannot be read
+   */
   static async read(file: string): Promise<Template> {
     return new Template(file, await readText(file));
   }
 
-  /** @throws UsageError that says what is wrong with the template; RequestError of a node that cannot be read */
+  /**
+   * Renders the template, and optionally watches the nodes that it reads.
+   *
+   * @throws NoNodeError if a node does not exist; UsageError for any other failure
+   */
   async render({ zk, signal }: Shell, isWatched: boolean): Promise<Rendered> {
     let change = (): void => {};
     const changed = new Promise<void>((resolve) => {
@@ -40,7 +48,7 @@ export class Template {
       children: async (path: string): Promise<string[]> => (await zk.getChildren(path, options)).children.sort(),
       exists: async (path: string): Promise<boolean> => (await zk.exists(path, options)) !== null,
     };
-    // What comes out is no HTML.
+    // The output is not HTML, so disable escaping.
     const eta = new Eta({ useWith: true, autoEscape: false, autoTrim: false });
     try {
       return { text: await eta.renderStringAsync(this.#text, nodes), changed };
@@ -50,7 +58,7 @@ export class Template {
     }
   }
 
-  /** Replaces the file atomically. It keeps its mode. */
+  /** Replaces the file atomically and preserves its permissions. */
   write(file: string, text: string): Promise<void> {
     return replaceFile(file, text);
   }

@@ -1,4 +1,4 @@
-/** What a failed command says: in zkCli's words where it has them, because scripts look for them. */
+/** zkCli's error messages. They are reproduced exactly, because scripts match on them. */
 import { ErrorCode, RequestError } from "@vivarium/client";
 
 const said = new Map<number, string>([
@@ -17,7 +17,7 @@ const said = new Map<number, string>([
 export function failureText(error: Error): string {
   if (!(error instanceof RequestError)) return error.message;
   if (error.code === ErrorCode.RECONFIGDISABLED) {
-    return "KeeperErrorCode = Reconfig is disabled: the servers' setting reconfigEnabled is not true";
+    return "KeeperErrorCode = Reconfig is disabled: set reconfigEnabled=true on the servers";
   }
   const start = said.get(error.code);
   if (start === undefined || error.path === undefined) return error.message;

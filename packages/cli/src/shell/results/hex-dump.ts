@@ -1,11 +1,9 @@
-/** Bytes as zkCli's -x shows them: sixteen in a row, with their offset and what can be read of them. */
-
 const PER_ROW = 16;
 const HEAD = `${" ".repeat(9)}+${"-".repeat(49)}+`;
 const COLUMNS = `${" ".repeat(9)}|${Array.from({ length: PER_ROW }, (_, at) => `  ${at.toString(16)}`).join("")} |`;
 const EDGE = `+${"-".repeat(8)}+${"-".repeat(49)}+${"-".repeat(PER_ROW)}+`;
 
-/** Without a line break at the end; "" for no bytes. */
+/** Formats bytes like zkCli's `get -x`, without a trailing newline. Returns "" for empty data. */
 export function hexDump(data: Uint8Array): string {
   if (data.length === 0) return "";
   const rows: string[] = [];

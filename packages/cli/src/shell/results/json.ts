@@ -1,6 +1,6 @@
 /**
- * For programs: one JSON value a line for each result, nothing else. Fields are called as the protocol calls them; what does
- * not fit a JavaScript number, such as a session's id, is a string in hexadecimal.
+ * Prints one JSON value per line. Field names follow the ZooKeeper protocol. Values that do not fit in a JavaScript
+ * number, such as session IDs, are hexadecimal strings.
  */
 import type { ACL, Stat } from "@vivarium/client";
 import { permsText } from "@vivarium/core/protocol";
@@ -29,19 +29,19 @@ function line(value: unknown): Printed {
   return out(`${JSON.stringify(value, (_, each) => (typeof each === "bigint" ? hex(each) : each))}\n`);
 }
 
-/** Data as a string where it is UTF-8, else in base64; `encoding` says which. */
+/** Returns the data as a string if it is valid UTF-8, and otherwise as base64 with `encoding` set. */
 export function dataFields(data: Uint8Array | null): { data: string | null; encoding?: "base64" } {
   if (data === null) return { data: null };
   const text = utf8Text(data);
   return text === undefined ? { data: Buffer.from(data).toString("base64"), encoding: "base64" } : { data: text };
 }
 
-/** Loses nothing: a mark at the beginning stays, and bytes that are not UTF-8 are an error. */
+/** Creates a lossless UTF-8 decoder: it keeps a byte order mark and throws on invalid bytes. */
 export const textDecoder = () => new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
 const whole = textDecoder();
 
-/** Undefined for bytes that are not UTF-8. */
+/** Decodes UTF-8. Returns undefined if the bytes are invalid. */
 export function utf8Text(data: Uint8Array): string | undefined {
   try {
     return whole.decode(data);
@@ -50,7 +50,7 @@ export function utf8Text(data: Uint8Array): string | undefined {
   }
 }
 
-/** "world:anyone:cdrwa" */
+/** Formats an ACL entry, such as "world:anyone:cdrwa". */
 export const aclEntry = ({ id, perms }: ACL): string => `${id.scheme}:${id.id}:${permsText(perms)}`;
 
 function statFields(stat: Stat | undefined): { stat?: unknown } {

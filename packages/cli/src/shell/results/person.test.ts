@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { personPrinter } from "./person.ts";
 
-test("a long text is cut by its bytes, between two letters, and what is said to be left is not shown", () => {
+test("long text is truncated at a character boundary, and the number of omitted bytes is shown", () => {
   const { node } = personPrinter({ hasColours: false, width: () => 80 });
   const data = Buffer.from(`a${"é".repeat(40_000)}`);
   const shown = String(node({ kind: "node", path: "/a", data, form: "text" }).content);

@@ -1,7 +1,3 @@
-/**
- * For people at a terminal: colours, columns, tables. Nothing that a node holds reaches the terminal as it is, because
- * names and data can have in them what a terminal obeys; and what is long is cut, with a word on how to get all of it.
- */
 import { styleText } from "node:util";
 import { permsText } from "@vivarium/core/protocol";
 import { formatTable } from "../../table.ts";
@@ -14,18 +10,22 @@ import { statRows } from "./stat-text.ts";
 
 export interface PersonOptions {
   readonly hasColours: boolean;
-  /** Asked each time: terminals change their size. */
+  /** Returns the current terminal width, which can change. */
   readonly width: () => number;
 }
 
-/** Bytes of one node that are shown. */
+/** Maximum number of data bytes to show for one node. */
 const SHOWN_BYTES = 64 * 1024;
 const SHOWN_BINARY_BYTES = 1024;
-/** Names that are shown of one node's children. */
+/** Maximum number of children to show for one node. */
 const SHOWN_NAMES = 10_000;
 
 type Style = Parameters<typeof styleText>[0];
 
+/**
+ * Creates the printer for terminals, with colors, columns and tables. It escapes control characters in names and data
+ * to prevent terminal escape injection. It truncates long data and shows how to get the rest.
+ */
 export function personPrinter({ hasColours, width }: PersonOptions): Printer {
   const styled = (style: Style, text: string): string => (hasColours ? styleText(style, text) : text);
   const stat = (result: { stat?: Parameters<typeof statRows>[0] | undefined }): string =>
@@ -58,7 +58,7 @@ export function personPrinter({ hasColours, width }: PersonOptions): Printer {
     },
     table: ({ columns, rows, replaces = false }) => {
       const heads = columns.map((name) => styled("dim", name));
-      // Up over the last one, which had as many lines, and away with it.
+      // Move the cursor up and erase the previous table, which had the same number of rows.
       return out(`${replaces ? `\x1b[${rows.length + 1}A\x1b[J` : ""}${tableText(heads, rows)}`);
     },
     event: ({ event }) => {
@@ -77,7 +77,7 @@ const happened = {
   created: "was created",
   deleted: "was deleted",
   dataChanged: "has new data",
-  childrenChanged: "has other children",
+  childrenChanged: "has changed children",
   dataWatchRemoved: "is no longer watched",
   childWatchRemoved: "is no longer watched for its children",
   persistentWatchRemoved: "is no longer watched",
@@ -89,18 +89,18 @@ function dataText(
 ): string {
   if (data === null) return styled("dim", "null");
   if (form === "base64") return Buffer.from(data).toString("base64");
-  // The whole is looked at: a letter that is cut in two does not make a text binary.
+  // Decode all of the data, because truncating it in the middle of a character would make text look binary.
   const text = utf8Text(data);
   const isBinary = form === "hex" || text === undefined || text.includes("\0");
   const most = isBinary ? SHOWN_BINARY_BYTES : SHOWN_BYTES;
   const start = data.subarray(0, most);
   const shown = isBinary ? hexDump(start) : visible(textDecoder().decode(start, { stream: true }));
   const more = data.length - most;
-  const hint = `… ${more.toLocaleString("en")} more bytes; all of them: vivarium shell HOSTS get --raw ${quoted(path)} > file`;
+  const hint = `… ${more.toLocaleString("en")} more bytes; to get all data: vivarium shell HOSTS get --raw ${quoted(path)} > file`;
   return more <= 0 ? shown : `${shown}\n${styled("dim", hint)}`;
 }
 
-/** Down the columns, as `ls` does. */
+/** Arranges names in columns from top to bottom, like `ls`. */
 function inColumns(words: readonly string[], width: number): string {
   if (words.length === 0) return "";
   const widest = words.reduce((most, word) => Math.max(most, word.length), 0) + 2;

@@ -1,6 +1,6 @@
 /**
- * For pipes and scripts: what zkCli prints, in its forms and on its streams. What it has no form for is one fact a line,
- * columns with a tab between them.
+ * The printer for pipes and scripts. It uses the same formats and streams as zkCli. Results that zkCli does not have
+ * are printed one per line, with tab-separated columns.
  */
 import { permsText } from "@vivarium/core/protocol";
 import { hexDump } from "./hex-dump.ts";

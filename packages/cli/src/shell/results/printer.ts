@@ -1,10 +1,10 @@
-/** What printers have in common: a text or bytes for each kind of result, and the stream it belongs to. */
+/** A formatted result and the stream to write it to. */
 import type { Result } from "./result.ts";
 
 export interface Printed {
-  /** With its line breaks. */
+  /** The output, including any trailing newline. */
   readonly content: string | Uint8Array;
-  /** What was asked for goes to "out"; notices do not, so that a pipe gets nothing else. */
+  /** Results go to standard output. Notices go to standard error, so that they do not end up in a pipe. */
   readonly to: "out" | "err";
 }
 

@@ -1,11 +1,11 @@
-/** What commands yield. Every printer knows every kind, and none of them knows a command. */
 import type { ACL, LostEvent, Stat, WatchEvent } from "@vivarium/client";
 
 /** How the data of a node is shown. */
 export type DataForm = "text" | "base64" | "hex" | "raw";
 
+/** The output of a command. Every printer handles every kind of result, so printers do not depend on commands. */
 export type Result =
-  /** A fact: `value` for programs, `text` for people; without `text` the value is its own text. */
+  /** A generic result. The JSON printer uses `value`. The other printers use `text`, or `value` if there is no text. */
   | { readonly kind: "value"; readonly value: unknown; readonly text?: string }
   | {
       readonly kind: "node";
@@ -14,7 +14,7 @@ export type Result =
       readonly form: DataForm;
       readonly stat?: Stat | undefined;
     }
-  /** Names below a node, sorted. */
+  /** The sorted names of a node's children. */
   | {
       readonly kind: "children";
       readonly path: string;
@@ -22,7 +22,7 @@ export type Result =
       readonly stat?: Stat | undefined;
     }
   | { readonly kind: "paths"; readonly paths: readonly string[] }
-  /** One path of many, which come one after the other. */
+  /** One path in a streamed list. */
   | { readonly kind: "path"; readonly path: string }
   | { readonly kind: "created"; readonly path: string }
   | { readonly kind: "stat"; readonly path: string; readonly stat: Stat }
@@ -31,14 +31,14 @@ export type Result =
       readonly kind: "table";
       readonly columns: readonly string[];
       readonly rows: readonly (readonly Cell[])[];
-      /** True: it takes the place of the last one, on a screen that can do that. */
+      /** Whether this table replaces the previous one on a terminal. */
       readonly replaces?: boolean;
     }
-  /** Of a watch. `removed`: it will tell no more. */
+  /** A watch event, or a notification that a watch was lost or removed. */
   | { readonly kind: "event"; readonly event: WatchEvent | LostEvent | RemovedEvent }
-  /** A part of a text that is too long for one, with its own line breaks. */
+  /** A chunk of streamed text. It is printed without an added newline. */
   | { readonly kind: "piece"; readonly text: string }
-  /** Something to know that is not what was asked for. */
+  /** An informational message for standard error. */
   | { readonly kind: "notice"; readonly text: string };
 
 export type Cell = string | number;

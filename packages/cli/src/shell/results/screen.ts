@@ -1,5 +1,3 @@
-/** Where results go: through a printer to one of two streams, no faster than their readers read. */
-
 import type { Writable } from "node:stream";
 import { ProgressLine } from "../../progress-line.ts";
 import { visible, visibleJson } from "../language/words.ts";
@@ -15,8 +13,9 @@ export interface ScreenOptions {
   readonly errors: Stream;
 }
 
+/** Formats results with a printer and writes them to standard output or standard error, with backpressure. */
 export class Screen {
-  /** True: results are printed for programs, whatever the printer. */
+  /** Whether to print JSON instead of using the configured printer. */
   asJson = false;
   readonly progress: ProgressLine;
   readonly #options: ScreenOptions;
@@ -30,14 +29,15 @@ export class Screen {
     });
   }
 
-  /** Resolves when there is room for more, or nobody reads any longer. */
+  /** Prints a result. Resolves when the stream can accept more data or has closed. */
   async show(result: Result): Promise<void> {
     const { printer, output, errors } = this.#options;
     const { content, to } = print(this.asJson ? json : printer, result);
     const stream = to === "out" ? output : errors;
     const isSeen = stream.isTTY === true;
     if (isSeen) this.progress.clear({ isLineOpen: result.kind === "piece" });
-    // Printers for programs leave in what a terminal obeys, and their notices reach one even when the results go to a pipe.
+    // The plain and JSON printers do not escape control characters. Their output can still reach a terminal, for
+    // example a notice on standard error while standard output is piped, so escape it here.
     const isRaw = isSeen && (this.asJson || output.isTTY !== true);
     if (!stream.writable || stream.write(isRaw ? visibleJson(content.toString()) : content)) return;
     await new Promise<void>((resolve) => {
@@ -50,7 +50,7 @@ export class Screen {
     });
   }
 
-  /** False once the reader of what is asked for has gone, as in `ls -R / | head`. */
+  /** False once standard output is closed, as in `ls -R / | head`. */
   get isRead(): boolean {
     return this.#options.output.writable;
   }

@@ -1,7 +1,6 @@
-/** A node's Stat in the lines that zkCli writes and scripts read. */
 import type { Stat } from "@vivarium/client";
 
-/** Names and values in zkCli's order. */
+/** Returns the fields of a Stat with zkCli's names and order, which scripts rely on. */
 export function statRows(stat: Stat): [name: string, value: string][] {
   return [
     ["cZxid", hex(stat.czxid)],
@@ -25,17 +24,17 @@ export const statText = (stat: Stat): string =>
 
 export const hex = (value: number | bigint): string => `0x${value.toString(16)}`;
 
-/** A session's id as servers write it; in records it has a sign. */
+/** Formats a session ID as unsigned hexadecimal, as servers do. On the wire it is a signed integer. */
 export const sessionText = (id: bigint): string => hex(BigInt.asUintN(64, id));
 
-/** As Java writes a date: "Thu Dec 17 18:11:28 UTC 2026", in the time zone of this process. */
+/** Formats a date like Java's `Date.toString()`, in the local time zone: "Thu Dec 17 18:11:28 UTC 2026". */
 export function dateText(ms: number): string {
   const date = new Date(ms);
   const [weekday, month, day, year, time] = date.toString().split(" ");
   return `${weekday} ${month} ${day} ${time} ${zoneOf(date)} ${year}`;
 }
 
-/** "CET" where one language has a name for the zone, "GMT+01:00" where none has. */
+/** Returns the time zone's abbreviation, such as "CET", or a GMT offset if neither English locale has one. */
 function zoneOf(date: Date): string {
   const names = ["en-GB", "en-US"].map((language) => {
     const parts = new Intl.DateTimeFormat(language, { timeZoneName: "short" }).formatToParts(date);

@@ -1,4 +1,3 @@
-/** What Tab offers: commands, their flags, nodes, files, or the words that an argument can be. */
 import { readdir } from "node:fs/promises";
 import type { Command } from "../commands/command.ts";
 import type { Argument, Kind } from "../commands/parameters.ts";
@@ -6,12 +5,15 @@ import { flagName } from "../language/usage.ts";
 import { quoted, visible, type Word, wordsOf } from "../language/words.ts";
 import type { CommandShell } from "../shell.ts";
 
-/** More than these help nobody, and take long to draw. */
+/** Maximum number of completions to show. Longer lists are slow to draw and hard to use. */
 const MOST = 200;
-/** Nobody waits longer for a Tab. */
+/** Timeout for the requests that fetch node names. */
 const PATIENCE_MS = 2000;
 
-/** The candidates for the last word of the line, and that word as it was typed. */
+/**
+ * Completes the last token of a line with commands, flags, nodes, files or fixed values. Returns the candidates and the
+ * token as it was typed.
+ */
 export async function complete(shell: CommandShell, line: string): Promise<[candidates: string[], word: string]> {
   const words = wordsOf(line);
   const last = words.at(-1);
@@ -53,7 +55,7 @@ const namesOf = (shell: CommandShell, typed: string): string[] =>
 const flagsOf = ({ flags }: Command): string[] =>
   Object.entries(flags).flatMap(([name, { short }]) => [...(short === "" ? [] : [`-${short}`]), `--${flagName(name)}`]);
 
-/** What the next word after these would be: the value of a flag, or an argument. */
+/** Determines what the next token is: the value of a flag, or a positional argument. */
 function argumentAt({ args, flags }: Command, words: readonly string[]): Argument | undefined {
   const flagOf = (word: string | undefined) =>
     Object.entries(flags).find(([name, { short }]) => word === `--${flagName(name)}` || word === `-${short}`)?.[1];
@@ -84,7 +86,7 @@ async function nodesFrom(shell: CommandShell, typed: string, { text }: Word): Pr
   const start = text.slice(folder.length);
   const parent = shell.resolve(folder);
   const options = { timeoutMs: PATIENCE_MS };
-  // Without a connection, or below a node that is not there, there is nothing to offer.
+  // Offer nothing if the client is disconnected or the parent does not exist.
   const names = await shell.zk.getChildren(parent, options).then(
     ({ children }) => children.filter((name) => name.startsWith(start)).sort(),
     () => [],
@@ -97,7 +99,7 @@ async function nodesFrom(shell: CommandShell, typed: string, { text }: Word): Pr
   return names.map((name) => written(`${folder}${name}`, typed, ""));
 }
 
-/** In the quotes that the word began with, or in those that it needs. */
+/** Quotes a path with the quote character that the user typed, or as needed if the user typed none. */
 function written(path: string, typed: string, end: "/" | " " | ""): string {
   const quote = /^["']/.exec(typed)?.[0];
   if (quote !== undefined && visible(path) === path)

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { HistoryFile } from "./history-file.ts";
 
-test("lines come back newest first, in a file for its owner only", async () => {
+test("history is read newest first, from a file that only its owner can access", async () => {
   const home = await mkdtemp(join(tmpdir(), "vivarium-history-"));
   const environment = { XDG_STATE_HOME: home };
   const history = new HistoryFile(environment);

@@ -1,4 +1,3 @@
-/** The lines of earlier shells, in a file that only its owner can read. Without it the shell works all the same. */
 import { appendFile, mkdir, readFile, writeFile } from "node:fs/promises";
 import { homedir } from "node:os";
 import { dirname, join } from "node:path";
@@ -6,9 +5,10 @@ import { FileMode } from "@vivarium/core/runtime";
 
 const KEPT_LINES = 1000;
 
+/** Persists the command history in a file that only its owner can read. I/O errors are ignored. */
 export class HistoryFile {
   readonly #file: string;
-  /** One after the other, so that they keep their order. */
+  /** Serializes appends, so that lines stay in order. */
   #written = Promise.resolve();
 
   constructor(environment: NodeJS.ProcessEnv = process.env) {
@@ -16,7 +16,7 @@ export class HistoryFile {
     this.#file = join(state, "vivarium", "shell-history");
   }
 
-  /** Newest first; cuts the file when it has grown to twice what is kept. */
+  /** Returns the history, newest first. Trims the file when it exceeds twice the retained number of lines. */
   async read(): Promise<string[]> {
     const text = await readFile(this.#file, "utf8").catch(() => "");
     const lines = text.split("\n").filter((line) => line !== "");
@@ -30,7 +30,7 @@ export class HistoryFile {
     this.#written = this.#written.then(() => this.#append(line));
   }
 
-  /** Resolves when all lines are in the file: a shell does not end before. */
+  /** Resolves when all added lines are written. The shell waits for this before it exits. */
   get written(): Promise<void> {
     return this.#written;
   }
@@ -40,7 +40,7 @@ export class HistoryFile {
       await mkdir(dirname(this.#file), { recursive: true, mode: FileMode.secretDirectory });
       await appendFile(this.#file, `${line.replaceAll("\n", " ")}\n`, { mode: FileMode.secretFile });
     } catch {
-      // A home that cannot be written to: the history ends with the shell.
+      // The file is not writable, so the history lasts only until the shell exits.
     }
   }
 }

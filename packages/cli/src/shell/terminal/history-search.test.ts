@@ -4,7 +4,7 @@ import { HistorySearch } from "./history-search.ts";
 
 const lines = ["ls /", "get /app", "get /app", "get /web", "set /app x"];
 
-test("what is typed finds the newest line, Ctrl-R an older one, and the same line only once", () => {
+test("the search finds the newest match first, moves to older ones, and skips duplicates", () => {
   const search = new HistorySearch(lines);
   search.type("get");
   assert.equal(search.found, "get /app");
@@ -16,7 +16,7 @@ test("what is typed finds the newest line, Ctrl-R an older one, and the same lin
   assert.equal(search.found, "get /app");
 });
 
-test("a query that nothing has keeps the last line and says so, until it is taken back", () => {
+test("a failed search keeps the last match until the query is shortened", () => {
   const search = new HistorySearch(lines);
   search.type("set");
   search.type("q");

@@ -1,4 +1,4 @@
-/** Ctrl-R: what is typed is looked for in the lines before, the newest first. Pure: it knows neither keys nor a screen. */
+/** The state of a reverse incremental history search (Ctrl-R). It does no I/O. */
 
 export class HistorySearch {
   query = "";
@@ -11,7 +11,7 @@ export class HistorySearch {
     this.#lines = lines;
   }
 
-  /** The line that is shown; the last one found when nothing has the query in it. */
+  /** The current match, or the previous match if no line contains the query. */
   get found(): string {
     return this.#found;
   }
@@ -25,7 +25,7 @@ export class HistorySearch {
     this.#look(this.#at, 1);
   }
 
-  /** Takes the last letter back, and begins again with the newest line. */
+  /** Removes the last character of the query and restarts from the newest line. */
   erase(): void {
     this.query = [...this.query].slice(0, -1).join("");
     if (this.query === "") this.#found = "";
@@ -45,7 +45,7 @@ export class HistorySearch {
     if (this.query === "") return;
     for (let at = from; at >= 0 && at < this.#lines.length; at += step) {
       const line = this.#lines[at] ?? "";
-      // The same line twice in a row of findings tells nothing.
+      // Skip lines that are identical to the current match.
       if (!line.includes(this.query) || (at !== this.#at && line === this.#found)) continue;
       this.#at = at;
       this.#found = line;

@@ -33,7 +33,7 @@ test("Tab completes commands, nodes and flags, and quotes names that need it", (
     await person.types("getAllC\t", "getAllChildrenNumber ");
   }));
 
-test("Ctrl-C ends the line, the command that waits, and what was typed ahead, never the shell", () =>
+test("Ctrl-C cancels the current line, a waiting command and type-ahead, but does not exit the shell", () =>
   atTheTerminal(async (person) => {
     await person.types("get /app/o\x03", "^C");
     await server.stop();
@@ -46,13 +46,13 @@ test("Ctrl-C ends the line, the command that waits, and what was typed ahead, ne
     assert.doesNotMatch(shown, /one/);
   }));
 
-test("pasted lines run one after the other, and a quote that is open goes on in the next", () =>
+test("pasted lines run in order, and an open quote continues on the next line", () =>
   atTheTerminal(async (person) => {
     const shown = await person.types("get /app\nget /app/one\nset /app/one '{\n}'\nget /app/one\n", /\{\r?\n\}\r?\n/);
     assert.match(shown, /get \/app\s+hello[\s\S]*get \/app\/one\s+1[\s\S]*… \}'/);
   }));
 
-test("Ctrl-R finds what was typed before, but no secret", () =>
+test("Ctrl-R finds earlier commands, except those with secrets", () =>
   atTheTerminal(async (person) => {
     await person.types("addauth digest me:secret\r", /secret\s[\s\S]*> $/);
     await person.types("get /app\r", /hello\s[\s\S]*> $/);
@@ -63,7 +63,7 @@ test("Ctrl-R finds what was typed before, but no secret", () =>
     await person.types("\x03", "> ");
   }));
 
-test("an event is told above the line that is being typed", () =>
+test("a watch event is printed above the line that is being typed", () =>
   atTheTerminal(async (person) => {
     await person.types("get -w /app\r", /hello\s[\s\S]*> $/);
     await person.types("half a li", "half a li");
@@ -72,17 +72,17 @@ test("an event is told above the line that is being typed", () =>
     await typed(server, ["set /app hello"]);
   }));
 
-test("what destroys more than it names asks first", () =>
+test("deleteall asks for confirmation before it deletes descendants", () =>
   atTheTerminal(async (person) => {
     await typed(server, ["create -p /doomed/a", "create /doomed/b"]);
-    await person.types("deleteall /doomed\r", "Delete /doomed and 2 nodes below? [y/N]");
+    await person.types("deleteall /doomed\r", "Delete /doomed and 2 descendants? [y/N]");
     await person.types("n\r", "Nothing was changed.");
     await person.types("deleteall /doomed\r", "[y/N]");
     await person.types("y\r", /\/> $/);
     assert.match((await typed(server, ["stat /doomed"])).err, /does not exist/);
   }));
 
-test("apply does what it has shown, and overwrites nothing that came while it asked", () =>
+test("apply does not overwrite a change made while its prompt was open", () =>
   atTheTerminal(async (person) => {
     const folder = await mkdtemp(join(tmpdir(), "vivarium-apply-"));
     const file = join(folder, "tree.json");
@@ -95,20 +95,20 @@ test("apply does what it has shown, and overwrites nothing that came while it as
     await rm(folder, { recursive: true });
   }));
 
-test("hosts that make no sense are told before there is a prompt", async () => {
+test("invalid hosts are reported before the first prompt", async () => {
   const person = await Person.sitsDown(["host:x"]);
   await person.sees("vivarium shell: host:x: the port must be a number");
   assert.equal(await person.ended, 2);
   await person.leaves();
 });
 
-test("nothing that a node holds is obeyed by the terminal", () =>
+test("control characters in node data are escaped", () =>
   atTheTerminal(async (person) => {
     await typed(server, ["create -b /rude G1sySg=="]);
     assert.match(await person.types("get /rude\r", "\\x1b[2J"), /get \/rude/);
   }));
 
-test("a refusal is said in zkCli's words, and to a person with what is missing and what tells why", () =>
+test("a permission error uses zkCli's message, and adds an explanation on a terminal", () =>
   atTheTerminal(async (person) => {
     const { err } = await typed(server, ["create /closed x ip:10.9.8.7:r", "get /closed"]);
     assert.equal(err, "Created /closed\nInsufficient permission : /closed\n");

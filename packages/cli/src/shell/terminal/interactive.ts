@@ -1,4 +1,3 @@
-/** A person at a terminal: a prompt that says where one is and whether the servers are there, one command after the other. */
 import { styleText } from "node:util";
 import type { SessionEvent } from "@vivarium/client";
 import { commands } from "../commands/index.ts";
@@ -17,10 +16,14 @@ import { LineEditor } from "./line-editor.ts";
 
 export type InteractiveOptions = RunShellOptions & { readonly invocation: Invocation };
 
-/** In an ACL as zk-shell writes it, or in the address of another ensemble. */
+/** Matches a password in a zk-shell ACL or in the URL of another ensemble. */
 const PASSWORD = /username_password:|zks?:\/\/\S*@/;
 
-/** Returns the exit code of the last command. */
+/**
+ * Runs the interactive shell. Its prompt shows the servers, the connection state and the current node.
+ *
+ * @returns the exit code of the last command
+ */
 export async function runInteractive(options: InteractiveOptions): Promise<number> {
   const history = new HistoryFile(options.environment);
   return new TerminalSession(options, history, await history.read()).run();
@@ -35,7 +38,7 @@ class TerminalSession {
   readonly #hasColours: boolean;
   readonly #onStopSignal: RunShellOptions["onStopSignal"];
   #isRunning = false;
-  /** Why there is no connection, once it was said. */
+  /** The last connection error that was shown, to avoid repeating it. */
   #saidFailure = "";
 
   constructor(options: InteractiveOptions, history: HistoryFile, lines: readonly string[]) {
@@ -86,7 +89,7 @@ class TerminalSession {
       this.#editor.close();
     });
     try {
-      // The prompt does not wait for the servers; commands do.
+      // This does not wait for the session, so the prompt appears immediately. Commands wait instead.
       await this.#connection.open();
       while (!this.#shell.isOver) {
         const line = await this.#readCommand();
@@ -102,7 +105,7 @@ class TerminalSession {
     return exitCode;
   }
 
-  /** A quote that is open goes on in the next line. Undefined at the end of the input. */
+  /** Reads one command, continuing on the next line while a quote is open. Returns undefined at the end of input. */
   async #readCommand(): Promise<string | undefined> {
     let text = "";
     for (;;) {
@@ -116,7 +119,7 @@ class TerminalSession {
 
   async #runLine(line: string): Promise<number> {
     const words = wordsOf(line).map(({ text }) => text);
-    // Also inside another command: `time addauth …`.
+    // Check every token, to catch nested commands such as `time addauth …`.
     const isSecret =
       PASSWORD.test(line) || line.split(/[\s"']+/).some((word) => this.#shell.commands.get(word)?.secret);
     if (isSecret) this.#editor.forget(line);
@@ -151,23 +154,24 @@ class TerminalSession {
   #sessionChanged(event: SessionEvent): void {
     const said = this.#sentence(event);
     if (said !== undefined) this.#shell.show(notice(said));
-    // The event comes before the state that it leads to can be asked for.
+    // The event is emitted before the client's state changes, so defer the prompt update.
     queueMicrotask(() => {
       if (!this.#isRunning) this.#editor.setPrompt(this.#prompt());
     });
   }
 
-  /** Each reason is told once, not at each attempt. */
+  /** Returns the message for a session event. A connection error is reported once, not on every retry. */
   #sentence(event: SessionEvent): string | undefined {
     if (event.type === "connected" || event.type === "readOnly") this.#saidFailure = "";
-    if (event.type === "expired") return "The session has expired, and its ephemeral nodes are gone. A new one begins.";
+    if (event.type === "expired")
+      return "The session expired and its ephemeral nodes were deleted. Opening a new session.";
     if (event.type === "authFailed")
-      return `The servers refused the ${event.scheme} identity. connect begins a new session.`;
+      return `Authentication with the ${event.scheme} scheme failed. Use connect to open a new session.`;
     if (event.type !== "connectFailed") return undefined;
-    // How long was waited differs from one attempt to the next.
+    // Remove the duration, which differs between attempts.
     const reason = event.error.message.replace(/ within [\d.]+ ms.*/, " in time");
     if (reason === this.#saidFailure) return undefined;
     this.#saidFailure = reason;
-    return `${event.server} cannot be reached (${reason}). Commands wait until a server can.`;
+    return `Cannot reach ${event.server} (${reason}). Commands will wait until a server is available.`;
   }
 }

@@ -1,9 +1,3 @@
-/**
- * Reads lines from a person, and owns the keys. Node's readline edits the line; this decides who gets a key: the line, the
- * search of the history, or the command that runs. What is typed while a command runs waits for the next line, so that
- * several pasted lines run one after the other, and Ctrl-C forgets them.
- */
-
 import { createInterface, type Interface } from "node:readline";
 import { PassThrough, type Readable, type Writable } from "node:stream";
 import { StringDecoder } from "node:string_decoder";
@@ -14,34 +8,39 @@ export interface LineEditorOptions {
   readonly output: Writable;
   /** Newest first. */
   readonly history: readonly string[];
-  /** All ways in which the last word, as it was typed, can go on. */
+  /** Returns the completions for the last token of a line, and that token as it was typed. */
   readonly complete: (line: string) => Promise<[candidates: string[], word: string]>;
-  /** Ctrl-C while no line is read. */
+  /** Called for Ctrl-C while no line is being read. */
   readonly onInterrupt: () => void;
 }
 
-/** What was read: a line, or how it came to none. */
+/** A line, or the reason why none was read: Ctrl-C or the end of input. */
 export type Read = { readonly line: string } | "interrupted" | "ended";
 
 const CTRL_C = "\x03";
 const CTRL_G = "\x07";
 const CTRL_R = "\x12";
 const CTRL_S = "\x13";
-/** A key that changes who reads, or all before the next such key. */
+/** Matches one control key that can change where input goes, or the text up to the next such key. */
 // biome-ignore lint/suspicious/noControlCharactersInRegex: keys are control characters
 const PIECE = /^(?:[\x03\x04\x07\x12\x13\r\n]|[^\x03\x04\x07\x12\x13\r\n]+)/;
 const HISTORY_LINES = 1000;
 
+/**
+ * Reads lines from a terminal. Node's readline does the editing; this class routes each key to readline, the history
+ * search or the running command. Input typed while a command runs is buffered, so pasted lines run in order. Ctrl-C
+ * discards that buffer.
+ */
 export class LineEditor {
   readonly #options: LineEditorOptions;
-  /** What readline gets to see of the keys. */
+  /** The input that is passed on to readline. */
   readonly #keys = new PassThrough();
-  /** A long paste may be cut in the middle of a letter. */
+  /** A long paste can be split in the middle of a multi-byte character. */
   readonly #letters = new StringDecoder();
   readonly #readline: Interface;
   /** Newest first. */
   readonly #history: string[];
-  /** Typed ahead. */
+  /** Buffered input that has not been processed yet. */
   #pending = "";
   #prompt = "";
   #settle: ((read: Read) => void) | undefined;
@@ -79,7 +78,7 @@ export class LineEditor {
     this.resume();
   }
 
-  /** One at a time. `keep`: whether the line goes into the history. */
+  /** Reads one line. Calls must not overlap. `keep` controls whether the line is added to the history. */
   read(prompt: string, { keep = true }: { keep?: boolean } = {}): Promise<Read> {
     if (this.#hasEnded) return Promise.resolve("ended");
     this.#keepsLine = keep;
@@ -91,7 +90,7 @@ export class LineEditor {
     });
   }
 
-  /** Takes a line back that must not be found again. */
+  /** Removes a line from the history. */
   forget(line: string): void {
     const at = this.#history.indexOf(line);
     if (at !== -1) this.#history.splice(at, 1);
@@ -99,7 +98,7 @@ export class LineEditor {
     if (history[0] === line) history.shift();
   }
 
-  /** Changes the prompt, also while a line is being edited. */
+  /** Changes the prompt, even while a line is being edited. */
   setPrompt(prompt: string): void {
     const isShown = this.#settle !== undefined && this.#search === undefined && prompt !== this.#prompt;
     this.#prompt = prompt;
@@ -107,7 +106,7 @@ export class LineEditor {
     if (isShown) this.#readline.prompt(true);
   }
 
-  /** Writes whole lines above the one that is being edited. */
+  /** Calls `write` to print complete lines above the line that is being edited. */
   interject(write: () => void): void {
     if (this.#settle === undefined) {
       write();
@@ -124,7 +123,7 @@ export class LineEditor {
     this.#readline.prompt(true);
   }
 
-  /** Leaves the terminal to another program. */
+  /** Stops reading and leaves raw mode, so that another program can use the terminal. */
   release(): void {
     const { input } = this.#options;
     input.off("data", this.#onData).off("end", this.#onEnd);
@@ -132,7 +131,7 @@ export class LineEditor {
     input.setRawMode?.(false);
   }
 
-  /** Takes it back. */
+  /** Enters raw mode and starts reading. */
   resume(): void {
     const { input } = this.#options;
     input.setRawMode?.(true);
@@ -150,14 +149,14 @@ export class LineEditor {
   #received(text: string): void {
     this.#pending += text;
     if (this.#settle === undefined && text.includes(CTRL_C)) {
-      // What was typed behind it is for the next line, what was typed before it is forgotten.
+      // Ctrl-C discards the input before it. Input after it belongs to the next line.
       this.#pending = text.slice(text.lastIndexOf(CTRL_C) + 1);
       this.#options.onInterrupt();
     }
     this.#handOut();
   }
 
-  /** Keys go out piece by piece: each of those that end a line decides who gets the next. */
+  /** Dispatches buffered input in pieces, because a key such as Enter or Ctrl-R changes where the next piece goes. */
   #handOut(): void {
     while (this.#settle !== undefined && this.#pending !== "") {
       const piece = PIECE.exec(this.#pending)?.[0] ?? this.#pending;
@@ -176,11 +175,9 @@ export class LineEditor {
   }
 
   #setLine(line: string, cursor = line.length): void {
-    // Both are documented as writable together.
+    // Node.js documents that `line` and `cursor` can be set together.
     Object.assign(this.#readline, { line, cursor });
   }
-
-  // --- the search
 
   #beginSearch(): void {
     this.#search = { history: new HistorySearch(this.#history), before: this.#readline.line };
@@ -204,7 +201,7 @@ export class LineEditor {
     else if (text === CTRL_C || text === CTRL_G) return this.#endSearch(this.#search?.before ?? "");
     else if (/^[^\p{Cc}]+$/u.test(text)) search.type(text);
     else {
-      // Enter runs what was found; any other key goes on editing it.
+      // Enter runs the match. Any other control key ends the search and edits the match.
       this.#endSearch(search.found);
       if (text !== "\x1b") this.#pending = text + this.#pending;
       return;

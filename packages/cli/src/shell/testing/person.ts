@@ -1,4 +1,3 @@
-/** A person at a terminal, for tests: types keys and waits for what is to be seen. */
 import assert from "node:assert/strict";
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
@@ -8,7 +7,7 @@ import { stripVTControlCharacters } from "node:util";
 import { runShell } from "../run-shell.ts";
 import { Sink } from "./typed.ts";
 
-/** What is not to be seen by then never comes. */
+/** How long to wait for expected output. */
 const PATIENCE_MS = 10_000;
 
 class Screen extends Sink {
@@ -22,7 +21,7 @@ class Screen extends Sink {
     this.#changed();
   }
 
-  /** What was written since the last call, up to and with the text. */
+  /** Waits until `text` appears, and returns all output since the previous call. */
   async shows(text: string | RegExp): Promise<string> {
     for (;;) {
       const seen = stripVTControlCharacters(this.text);
@@ -32,7 +31,10 @@ class Screen extends Sink {
         return seen;
       }
       await new Promise<void>((resolve, reject) => {
-        const timer = setTimeout(() => reject(new Error(`no ${text} in ${JSON.stringify(seen)}`)), PATIENCE_MS);
+        const timer = setTimeout(
+          () => reject(new Error(`timed out waiting for ${text}; output so far: ${JSON.stringify(seen)}`)),
+          PATIENCE_MS,
+        );
         this.#changed = () => {
           clearTimeout(timer);
           resolve();
@@ -42,6 +44,7 @@ class Screen extends Sink {
   }
 }
 
+/** Runs the interactive shell on a fake terminal. Tests type keys and wait for the expected output. */
 export class Person {
   readonly #keys = Object.assign(new PassThrough(), { isTTY: true, isRaw: false });
   readonly #screen = new Screen();
@@ -58,7 +61,7 @@ export class Person {
     return new Person(await mkdtemp(join(tmpdir(), "vivarium-shell-")), words);
   }
 
-  /** Types, and waits for what has to be seen after it. */
+  /** Types `keys` and waits for the expected output. */
   async types(keys: string, expected: string | RegExp): Promise<string> {
     this.#keys.write(keys);
     return this.#screen.shows(expected);
@@ -68,7 +71,7 @@ export class Person {
     return this.#screen.shows(expected);
   }
 
-  /** Ends the shell, also one that a test has left in the middle of something. */
+  /** Exits the shell, even if a command or a line is unfinished. */
   async leaves(): Promise<void> {
     this.#keys.write("\x03quit\r");
     assert.equal(typeof (await this.ended), "number");

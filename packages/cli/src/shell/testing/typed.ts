@@ -1,4 +1,4 @@
-/** Runs the shell as a process would: words, what is typed, and what came out on each stream. */
+/** The exit code and the captured output of a shell run. */
 import { Readable, Writable } from "node:stream";
 import type { TestServer } from "@vivarium/testkit";
 import { runShell } from "../run-shell.ts";
@@ -17,7 +17,7 @@ export class Sink extends Writable {
   }
 }
 
-/** One command, or with `input` a script. */
+/** Runs the shell in this process with the given arguments and standard input. */
 export async function runWith(words: readonly string[], input = ""): Promise<Outcome> {
   const output = new Sink();
   const errors = new Sink();
@@ -25,7 +25,7 @@ export async function runWith(words: readonly string[], input = ""): Promise<Out
   return { code, out: output.text, err: errors.text };
 }
 
-/** The lines of a script, typed to a server. */
+/** Runs lines as a script against a test server. */
 export function typed(server: TestServer, lines: readonly string[], options: readonly string[] = []): Promise<Outcome> {
   return runWith([...options, server.connectString], `${lines.join("\n")}\n`);
 }
