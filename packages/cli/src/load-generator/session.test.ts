@@ -22,7 +22,7 @@ test("an out-of-order reply closes the connection", async () => {
   const { network, address } = await startScripted(6000, (xid, connection) => connection.write(reply(xid + 1, 0)));
   const session = await LoadSession.open(network, address);
   await assert.rejects(session.call(OpCode.sync), /expected a reply with xid 1, got xid 2/);
-  assert.match(session.lost?.message ?? "", /reply 2 came/);
+  assert.match(session.lost?.message ?? "", /got xid 2/);
 });
 
 test("opening an expired session fails", async () => {

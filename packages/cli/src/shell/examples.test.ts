@@ -66,7 +66,7 @@ for (const { name, example } of commands) {
     await zk.create("/services/web/web-1", "", { mode: CreateMode.EPHEMERAL });
     const line = example
       .replace("other:2181", `${server.connectString}/other`)
-      .replace(/(localhost|host-\d):2181/g, server.connectString)
+      .replace(/(127\.0\.0\.1|host-\d):2181/g, server.connectString)
       .replace(/0x\w+/, `0x${BigInt.asUintN(64, zk.session.id).toString(16)}`);
     const output = new Sink();
     let interrupt = (_: NodeJS.Signals): void => {};
