@@ -1,4 +1,5 @@
 /** Converts znode data to and from editable text. In every format, unedited data round-trips unchanged. */
+import { hexDumpRows } from "@vivarium/core/base";
 import { toBase64 } from "../gateway/nodes.ts";
 
 export const FORMS = ["text", "json", "yaml", "xml", "properties", "hex", "base64"] as const;
@@ -89,16 +90,9 @@ export async function problemIn(text: string, form: Form): Promise<string | unde
   }
 }
 
-const LINE = 16;
-
 /** Formats bytes like `hexdump -C`: "00000010  48 65 6c 6c 6f  |Hello|". */
 function hexText(bytes: Uint8Array): string {
-  const lines = Array.from({ length: Math.ceil(bytes.length / LINE) }, (_, nth) => {
-    const some = [...bytes.subarray(nth * LINE, (nth + 1) * LINE)];
-    const pairs = some.map((byte) => byte.toString(16).padStart(2, "0")).join(" ");
-    const letters = some.map((byte) => (byte > 31 && byte < 127 ? String.fromCharCode(byte) : ".")).join("");
-    return `${(nth * LINE).toString(16).padStart(8, "0")}  ${pairs.padEnd(LINE * 3 - 1)}  |${letters}|`;
-  });
+  const lines = hexDumpRows(bytes).map(({ offset, hex, ascii }) => `${offset}  ${hex}  |${ascii}|`);
   return lines.join("\n");
 }
 

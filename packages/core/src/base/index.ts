@@ -5,6 +5,7 @@
 export { type BatchLimits, batches } from "./batches.ts";
 export { errorMessage, errorStack, toError } from "./errors.ts";
 export { Fifo } from "./fifo.ts";
+export { hexDumpRows } from "./hex-dump.ts";
 export { type InternalSizes, internalSizes, setInternalSizes } from "./internal-sizes.ts";
 export { broken, InvariantError, invariant, isFault } from "./invariant.ts";
 export {
