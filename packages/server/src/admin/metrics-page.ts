@@ -4,7 +4,7 @@
  */
 
 import { escapeControls } from "@vivarium/core/runtime";
-import { collectDefaultMetrics, type Metric, Registry } from "prom-client";
+import { collectDefaultMetrics, type Metric as PrometheusMetric, Registry } from "prom-client";
 import { type Distribution, type Figure, figuresOf, Recent, type Sample, type ServerFacts } from "../service/index.ts";
 
 export interface MetricsPage {
@@ -40,12 +40,12 @@ interface Value {
 }
 
 /** Adapts a metric's current values for a `prom-client` registry. */
-function asMetric(figure: Figure, recent: Recent): Metric {
+function asMetric(figure: Figure, recent: Recent): PrometheusMetric {
   const { name, kind: type, unit } = figure;
   const help = unit === "ms" || unit === "bytes" ? `${figure.help} In ${unit}.` : figure.help;
   const values = figure.kind === "summary" ? summaryValues(figure, recent) : figure.samples.map(plainValue);
   // The metric classes of prom-client keep their own values. A registry needs only `name` and `get`.
-  return { name, get: async () => ({ name, type, help, values, aggregator: "sum" }) } as unknown as Metric;
+  return { name, get: async () => ({ name, type, help, values, aggregator: "sum" }) } as unknown as PrometheusMetric;
 }
 
 const labelsOf = ({ key }: Sample<unknown>) => (key === undefined ? {} : { key: escapeControls(key) });
