@@ -17,7 +17,7 @@ if (values.help) {
 
 setup();
 const { drawCurves, FAILOVER_MARGINS_MS, replaceBetweenMarks } = await import("../benchmarks/dist/comparison/index.js");
-const { makeDetector, Vigil } = await import("../packages/core/dist/failure-detector/index.js");
+const { createDetector, LivenessMonitor } = await import("../packages/core/dist/failure-detector/index.js");
 const { NETWORKS, trace } = await import("../packages/core/dist/failure-detector/testing/networks.js");
 const { qualityOf } = await import("../packages/core/dist/failure-detector/testing/quality.js");
 
@@ -35,7 +35,7 @@ const DETECTORS = [
   { choice: { kind: "histogram", quantile: 0.99 }, colour: "#8e44ad" },
 ];
 
-const measure = (choice, heartbeats) => qualityOf(makeDetector(choice, TRACE.intervalMs), heartbeats);
+const measure = (choice, heartbeats) => qualityOf(createDetector(choice, TRACE.intervalMs), heartbeats);
 
 /** Finds the smallest margin, in steps of 4 ms, that stays within the target false-positive rate. */
 function tuned(choice, heartbeats, evaluate = measure) {
@@ -49,17 +49,17 @@ function tuned(choice, heartbeats, evaluate = measure) {
 
 /** Measures a detector with its default parameters. */
 function withDefaults({ kind }, heartbeats) {
-  const monitor = new Vigil({ kind }, TRACE.intervalMs);
-  return qualityOf({ heartbeat: (atMs) => monitor.heard(atMs), deadline: () => monitor.deadlineMs }, heartbeats);
+  const monitor = new LivenessMonitor({ kind }, TRACE.intervalMs);
+  return qualityOf({ heartbeat: (atMs) => monitor.recordActivity(atMs), deadline: () => monitor.deadlineMs }, heartbeats);
 }
 
 /** Measures a detector as used on a connection: a false positive closes it, and the next one starts a new detector. */
 function onConnections(choice, heartbeats) {
-  let monitor = new Vigil(choice, TRACE.intervalMs);
+  let monitor = new LivenessMonitor(choice, TRACE.intervalMs);
   let deadlineMs = Number.POSITIVE_INFINITY;
   const heartbeat = (atMs) => {
-    if (atMs > deadlineMs) monitor = new Vigil(choice, TRACE.intervalMs);
-    monitor.heard(atMs);
+    if (atMs > deadlineMs) monitor = new LivenessMonitor(choice, TRACE.intervalMs);
+    monitor.recordActivity(atMs);
     deadlineMs = Math.min(monitor.deadlineMs, atMs + SYNC_LIMIT_MS);
   };
   return qualityOf({ heartbeat, deadline: () => deadlineMs }, heartbeats);

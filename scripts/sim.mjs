@@ -45,7 +45,7 @@ if (values.help) {
 }
 
 setup();
-const { DETECTORS, describeTally, FAULTS, isWorkload, MEMBERS, runBatch, runSeed, story, WORLD_SIZES } = await import(
+const { DETECTORS, describeTally, FAULTS, isWorkload, MEMBERS, runBatch, runSeed, failureReport, RUN_SIZES } = await import(
   "../tests/simulation/dist/index.js"
 );
 
@@ -57,7 +57,7 @@ const count = Number(values.count);
 const servers = values.servers.split(",").map(Number);
 const { "run-size": runSize, workload, members, detectors } = values;
 if (
-  !WORLD_SIZES.includes(runSize) ||
+  !RUN_SIZES.includes(runSize) ||
   !isWorkload(workload) ||
   !MEMBERS.includes(members) ||
   !DETECTORS.includes(detectors) ||
@@ -82,7 +82,7 @@ async function runOne() {
     `seed=${seed} hash=${hash} ${violation === null ? "ok" : "VIOLATION"}: ${(simulatedMs / 1000).toFixed(1)} s simulated, ` +
       `${events} events, ${operations} calls, ${acknowledged} succeeded`,
   );
-  if (violation !== null) console.error(`\n${story(report)}`);
+  if (violation !== null) console.error(`\n${failureReport(report)}`);
   return violation === null;
 }
 

@@ -4,7 +4,7 @@
 import assert from "node:assert/strict";
 import { connect } from "node:net";
 import { test } from "node:test";
-import { notHere } from "../../packages/server/dist/metrics/not-here.js";
+import { unsupportedMetrics } from "../../packages/server/dist/metrics/not-here.js";
 import { fourLetterWord, sleep } from "./lib/net.mjs";
 import { RawClient } from "./lib/raw-client.mjs";
 import { assertNoProblems, servers } from "./lib/suite.mjs";
@@ -52,7 +52,7 @@ const vivariumOnlyMetrics = [
 const isVivariumOnly = (name) => vivariumOnlyMetrics.includes(name) || name.startsWith("zk_op_count_");
 /** Matches the Apache metrics that Vivarium intentionally lacks (docs/metrics.md). */
 const unsupported = new RegExp(
-  `^zk_((avg|min|max|cnt|sum|p\\d+)_)?(\\w+_)??(${notHere.flatMap(({ names }) => names).join("|")})$`,
+  `^zk_((avg|min|max|cnt|sum|p\\d+)_)?(\\w+_)??(${unsupportedMetrics.flatMap(({ names }) => names).join("|")})$`,
 );
 
 /** Creates some nodes and watches. */

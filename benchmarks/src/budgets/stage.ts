@@ -1,7 +1,7 @@
 import { MemoryDisk, MemoryNetwork, type Network, SeededRandom, silentLogger } from "@vivarium/core/runtime";
 import { parseConfig } from "@vivarium/server/internal/config";
-import { loadMembership, startServer } from "@vivarium/server/internal/ensemble";
-import type { RunningServer, ServerPorts } from "@vivarium/server/internal/service";
+import { loadEnsembleModule, startServer } from "@vivarium/server/internal/ensemble";
+import type { RunningServer, ServerEnvironment } from "@vivarium/server/internal/service";
 import { FakeConnection } from "./client-wire.ts";
 import { CopyMeter } from "./copy-meter.ts";
 import { CountedClock, countedDisk, noCounts } from "./counts.ts";
@@ -9,7 +9,7 @@ import { connectFrame } from "./requests.ts";
 import { VirtualEventLoop } from "./turn-loop.ts";
 
 // Load this module up front: a dynamic import takes real time, which the virtual clock does not wait for.
-await loadMembership();
+await loadEnsembleModule();
 
 const CLIENT_PORT = 2181;
 const FIRST_REMOTE_PORT = 40_000;
@@ -18,7 +18,7 @@ const FIRST_REMOTE_PORT = 40_000;
 export type Round = readonly Uint8Array[];
 
 /** Modifies a server's environment. Tests use it to inject a performance regression. */
-export type Regression = (ports: Partial<ServerPorts>) => Partial<ServerPorts>;
+export type Regression = (ports: Partial<ServerEnvironment>) => Partial<ServerEnvironment>;
 
 export interface MeasuredClusterOptions {
   readonly servers: 1 | 3;
@@ -63,7 +63,7 @@ export class MeasuredCluster {
     const { loop, counts } = this;
     const random = new SeededRandom(index + 1);
     const disk = countedDisk({ disk: new MemoryDisk({ clock: loop, random }), clock: loop, counts });
-    const ports = regression({
+    const environment = regression({
       clock: new CountedClock(loop, counts),
       random,
       disk,
@@ -74,7 +74,7 @@ export class MeasuredCluster {
       text: zooCfg(host, servers),
       myid: { file: "/data/myid", text: String(index + 1) },
     });
-    return startServer({ config, logger: silentLogger, ports });
+    return startServer({ config, logger: silentLogger, environment });
   }
 
   /**

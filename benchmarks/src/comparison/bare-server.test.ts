@@ -7,7 +7,7 @@ import { MemoryDisk, NodeClock, NodeNetwork, OpenMode, SeededRandom } from "@viv
 import {
   closeSessions,
   createMany,
-  dataOf,
+  fillerData,
   drive,
   openSessions,
   readsAndWrites,
@@ -47,7 +47,7 @@ test("replies are in request order under mixed reads and writes", async () => {
     const sessions = await openSessions(network, [{ host: "127.0.0.1", port }], 3);
     const [session] = sessions;
     assert.ok(session !== undefined);
-    await createMany(session, 10, (index) => `/n${index}`, { data: dataOf(10) });
+    await createMany(session, 10, (index) => `/n${index}`, { data: fillerData(10) });
     const traffic = readsAndWrites(["/n0", "/n1"], { readPercent: 50, sizeBytes: 100 });
     // The session checks the order and fails if a reply is out of order.
     const { byKind, errors } = await drive(sessions, traffic, { window: 20, seconds: 0.1, warmUpSeconds: 0 });

@@ -64,7 +64,7 @@ export class BareServer {
   static async start({ network, disk, file, port, valueBytes }: BareServerOptions): Promise<BareServer> {
     const log = new Log(await disk.open(file, OpenMode.create));
     let server: BareServer | undefined;
-    const at = { host: "127.0.0.1", port, lendsInput: true };
+    const at = { host: "127.0.0.1", port, zeroCopyReads: true };
     const listener = await network.listen(at, (connection) => server?.accept(connection));
     server = new BareServer(log, listener, valueBytes);
     return server;

@@ -44,6 +44,6 @@ export async function driveServer(
   const result = await withSessions(network, hostsOf(server), { count: connections }, (sessions) =>
     drive(sessions, traffic, load),
   );
-  remarkIfSaturated(context, activity, result.generatorBusy);
+  remarkIfSaturated(context, activity, result.generatorCpuUtilization);
   return result;
 }

@@ -1,4 +1,4 @@
-import type { Figure } from "../../../packages/cli/dist/load-generator/index.js";
+import type { BenchmarkResult } from "../../../packages/cli/dist/load-generator/index.js";
 import type { Role, Target } from "./contender.ts";
 
 /** The size of a benchmark run. */
@@ -36,7 +36,7 @@ export interface RunContext {
   readonly scale: Scale;
   /** Path of the zkload executable. */
   readonly zkload: string;
-  record(result: Figure): void;
+  record(result: BenchmarkResult): void;
   draw(line: Series): void;
   remark(text: string): void;
   /** Sets the text of the progress line. */

@@ -1,4 +1,4 @@
-import type { Figure, Unit } from "../../../packages/cli/dist/load-generator/index.js";
+import type { BenchmarkResult, Unit } from "../../../packages/cli/dist/load-generator/index.js";
 import type { Role, Target } from "./contender.ts";
 import type { Scale, Series } from "./part.ts";
 
@@ -50,7 +50,7 @@ export class ResultsCollector {
     this.results = { ...about, names, metrics: {}, measurements: [], lines: [], remarks: [] };
   }
 
-  record(where: { suite: string; role: Role; round: number }, { key, title, unit, better, value }: Figure): void {
+  record(where: { suite: string; role: Role; round: number }, { key, title, unit, better, value }: BenchmarkResult): void {
     const { suite, role, round } = where;
     const { metrics, measurements } = this.results;
     metrics[key] ??= { title, unit, better, suite };

@@ -1,4 +1,4 @@
-import type { Figure } from "../../../packages/cli/dist/load-generator/index.js";
+import type { BenchmarkResult } from "../../../packages/cli/dist/load-generator/index.js";
 import type { Target } from "./contender.ts";
 import type { RunContext, Scale, Suite } from "./part.ts";
 import { Progress } from "./progress.ts";
@@ -14,7 +14,7 @@ export interface Plan {
   readonly collector: ResultsCollector;
   /** Receives a progress line that replaces the previous one. */
   readonly onProgress: (line: string) => void;
-  readonly onResult: (target: Target, round: number, result: Figure) => void;
+  readonly onResult: (target: Target, round: number, result: BenchmarkResult) => void;
   /** Called when a run fails. The other runs continue. */
   readonly onFailure: (where: string, error: unknown) => void;
 }

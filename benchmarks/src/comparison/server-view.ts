@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { type AddressInfo, createServer } from "node:net";
 import { NodeNetwork } from "@vivarium/core/runtime";
-import { LoadSession, makeNode, type ServerProcessView } from "../../../packages/cli/dist/load-generator/index.js";
+import { LoadSession, createEmptyNode, type ServerProcessView } from "../../../packages/cli/dist/load-generator/index.js";
 
 export const network = new NodeNetwork();
 export const HOST = "127.0.0.1";
@@ -63,7 +63,7 @@ export async function untilServing(port: number, znode?: string): Promise<void> 
   for (;;) {
     try {
       const session = await LoadSession.open(network, { host: HOST, port }, { deadlineMs: SESSION_DEADLINE_MS });
-      if (znode !== undefined) await makeNode(session, znode);
+      if (znode !== undefined) await createEmptyNode(session, znode);
       session.drop();
       return;
     } catch (error) {

@@ -122,7 +122,7 @@ export function parseCommandLine(
   const prepare = (command: LazyCommand): void => {
     command.exitOverride().configureOutput({
       writeOut: (text) => terminal.print(text),
-      writeErr: (text) => terminal.complain(text),
+      writeErr: (text) => terminal.printError(text),
       getOutHelpWidth: () => HELP_WIDTH,
       getErrHelpWidth: () => HELP_WIDTH,
       outputError(text, write) {

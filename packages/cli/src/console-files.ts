@@ -2,7 +2,7 @@
 
 import { fileURLToPath } from "node:url";
 import type { ConsoleOptions } from "@vivarium/gateway";
-import type { NamedPlace, ServerConfig } from "@vivarium/server/internal/config";
+import type { EnsembleLink, ServerConfig } from "@vivarium/server/internal/config";
 
 /** This path works from both dist/ and bundle/, because they are sibling folders. */
 const folder = fileURLToPath(new URL("../bundle/console/", import.meta.url));
@@ -10,7 +10,7 @@ const folder = fileURLToPath(new URL("../bundle/console/", import.meta.url));
 /** Returns the gateway's console options, or undefined if the console is off. */
 export function consoleOptionsFor(
   rights: ServerConfig["gatewayConsole"],
-  ensembles: readonly NamedPlace[],
+  ensembles: readonly EnsembleLink[],
 ): ConsoleOptions | undefined {
   return rights === "off" ? undefined : { folder, isWritable: rights === "write", ensembles };
 }

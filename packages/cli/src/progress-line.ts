@@ -33,7 +33,7 @@ export class ProgressLine {
 
   /** Like {@link bar}, but without a TTY it prints each new activity on a line of its own. */
   step(activity: string, fraction: number): void {
-    if (!this.isVisible && activity !== this.#lastLogged) this.#output.complain(`${activity}\n`);
+    if (!this.isVisible && activity !== this.#lastLogged) this.#output.printError(`${activity}\n`);
     this.#lastLogged = activity;
     this.bar(activity, fraction);
   }
@@ -49,18 +49,18 @@ export class ProgressLine {
   /** Replaces the progress line with a permanent message. */
   note(text: string): void {
     this.clear();
-    this.#output.complain(`${text}\n`);
+    this.#output.printError(`${text}\n`);
   }
 
   /** Erases the line before other output. If that output leaves its line open, counters pause until the next call. */
   clear({ isLineOpen = false } = {}): void {
-    if (this.#isDrawn) this.#output.complain(WIPE_LINE);
+    if (this.#isDrawn) this.#output.printError(WIPE_LINE);
     this.#isDrawn = false;
     this.#nextCounterMs = isLineOpen ? Number.POSITIVE_INFINITY : this.#output.nowMs() + COUNTER_INTERVAL_MS;
   }
 
   #draw(text: string): void {
-    this.#output.complain(`${WIPE_LINE}${text}`);
+    this.#output.printError(`${WIPE_LINE}${text}`);
     this.#isDrawn = true;
   }
 }

@@ -34,7 +34,7 @@ export async function run(options: RunOptions): Promise<number> {
     return await handler({ ...options, line, terminal, args: rest, run: (other) => run({ ...options, args: other }) });
   } catch (error) {
     if (!(error instanceof Error && (EXPECTED_ERRORS.has(error.name) || "syscall" in error))) throw error;
-    guarded.complain(`vivarium ${line.command.join(" ")}: ${error.message}\n`);
+    guarded.printError(`vivarium ${line.command.join(" ")}: ${error.message}\n`);
     return error.name === "UsageError" ? ExitCode.invalidInvocation : ExitCode.unexpected;
   }
 }
@@ -52,5 +52,5 @@ async function runShellCommand(args: readonly string[], terminal: Terminal): Pro
   const { runShell } = await import("./shell/index.ts");
   const { stdin, stdout, stderr } = process;
   const { onStopSignal } = terminal;
-  return runShell({ words: args, input: stdin, output: stdout, errors: stderr, onStopSignal });
+  return runShell({ args: args, input: stdin, output: stdout, errors: stderr, onStopSignal });
 }

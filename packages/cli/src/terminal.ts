@@ -5,9 +5,9 @@ export interface Terminal {
   /** Writes to standard output. */
   print(text: string): void;
   /** Writes bulk output with backpressure. Resolves to false once the reader has closed the pipe, as `| head` does. */
-  pour(text: string | Uint8Array): Promise<boolean>;
+  writeBulk(text: string | Uint8Array): Promise<boolean>;
   /** Writes log lines and error messages to standard error. */
-  complain(text: string): void;
+  printError(text: string): void;
   /** Whether standard error supports colours. */
   readonly colours: boolean;
   /** Whether standard error is a TTY, on which a line can be redrawn. */
@@ -33,10 +33,10 @@ export const WIPE_LINE = "\r\x1b[K";
 export function guardedTerminal(terminal: Terminal): Terminal {
   return {
     print: (text) => terminal.print(escapeControlsInLines(text)),
-    pour: (text) => terminal.pour(typeof text === "string" ? escapeControlsInLines(text) : text),
-    complain(text) {
+    writeBulk: (text) => terminal.writeBulk(typeof text === "string" ? escapeControlsInLines(text) : text),
+    printError(text) {
       const wipe = text.startsWith(WIPE_LINE) ? WIPE_LINE : "";
-      terminal.complain(wipe + escapeControlsInLines(redactUrlsIn(text.slice(wipe.length))));
+      terminal.printError(wipe + escapeControlsInLines(redactUrlsIn(text.slice(wipe.length))));
     },
     colours: false,
     isInteractive: terminal.isInteractive,
@@ -55,7 +55,7 @@ export function processTerminal(): Terminal {
   const { NO_COLOR } = process.env;
   return {
     print: (text) => void process.stdout.write(text),
-    async pour(text) {
+    async writeBulk(text) {
       const { stdout } = process;
       if (stdout.writable && !stdout.write(text)) {
         await new Promise<void>((resolve) => {
@@ -68,7 +68,7 @@ export function processTerminal(): Terminal {
       }
       return stdout.writable;
     },
-    complain: (text) => void process.stderr.write(text),
+    printError: (text) => void process.stderr.write(text),
     isInteractive: process.stderr.isTTY === true,
     colours: process.stderr.isTTY === true && NO_COLOR === undefined,
     onStopSignal(callback) {

@@ -22,13 +22,13 @@ export type MaybeCodec = { codec?: DataCodec<any> };
 
 const MAX_INT = 0x7fffffff;
 
-export function problemOf(path: unknown, sequential: boolean): string | undefined {
+export function pathArgumentProblem(path: unknown, sequential: boolean): string | undefined {
   if (typeof path !== "string") return `a path must be a string, not ${typeof path}`;
   // The server appends the sequence number, so "/a/" is a valid sequential path.
   return pathProblem(sequential ? `${path}0` : path);
 }
 
-export function refuse(request: Request, detail: string): void {
+export function failWithBadArguments(request: Request, detail: string): void {
   const { operation, callerPath } = request;
   request.fail(() => requestError(ErrorCode.BADARGUMENTS, { op: operation.name, path: callerPath, detail }));
 }
@@ -38,10 +38,10 @@ export function versionProblem(version: unknown): string | undefined {
   return `version is ${typeof version === "string" ? `the string "${version}"` : version}; it must be a 32-bit integer, as in a Stat`;
 }
 
-export function giveVersion(request: Request, version = -1): void {
+export function setRequestVersion(request: Request, version = -1): void {
   const problem = versionProblem(version);
   if (problem === undefined) request.number = version;
-  else refuse(request, problem);
+  else failWithBadArguments(request, problem);
 }
 
 /** The arguments of a create other than path and data. */
@@ -53,8 +53,8 @@ export interface CreateArguments {
 
 export function createProblem({ mode, acl, ttlMs }: CreateArguments): string | undefined {
   if (!isCreateMode(mode)) return `mode is ${mode}; expected a CreateMode value`;
-  const isGood = isTtl(mode) ? ttlMs !== undefined && ttlMs > 0 && ttlMs <= MAX_TTL_MS : ttlMs === undefined;
-  if (!isGood)
+  const isTtlValid = isTtl(mode) ? ttlMs !== undefined && ttlMs > 0 && ttlMs <= MAX_TTL_MS : ttlMs === undefined;
+  if (!isTtlValid)
     return `ttlMs must be set for TTL modes only, from 1 to ${MAX_TTL_MS}; got mode ${mode} and ttlMs ${ttlMs}`;
   return aclProblem(acl);
 }
@@ -84,7 +84,7 @@ export function limitsProblem({ timeoutMs, signal }: { timeoutMs?: unknown; sign
 }
 
 /** Validates the arguments of `addAuth`. */
-export function identityProblem({ scheme, auth }: { scheme: unknown; auth: unknown }): string | undefined {
+export function credentialProblem({ scheme, auth }: { scheme: unknown; auth: unknown }): string | undefined {
   if (typeof scheme !== "string" || scheme === "") return 'the scheme must be a name, such as "digest"';
   if (typeof auth === "string" || typeof auth === "function" || auth instanceof Uint8Array) return undefined;
   return `the credential must be a string or bytes, or a function that returns them, not ${typeof auth}`;
@@ -113,14 +113,14 @@ function encode(value: unknown, codec: MaybeCodec["codec"]): { data: Data } | { 
 }
 
 /** Encodes a value up front, for writes that need the bytes before they build a request. @throws BadArgumentsError */
-export function encoded(op: string, path: string, value: unknown, codec: MaybeCodec["codec"]): Data {
+export function encodeOrThrow(op: string, path: string, value: unknown, codec: MaybeCodec["codec"]): Data {
   const result = encode(value, codec);
   if ("data" in result) return result.data;
   throw requestError(ErrorCode.BADARGUMENTS, { op, path, detail: result.problem });
 }
 
-export function giveData(request: Request, value: unknown, codec: MaybeCodec["codec"]): void {
+export function setRequestData(request: Request, value: unknown, codec: MaybeCodec["codec"]): void {
   const result = encode(value, codec);
   if ("data" in result) request.data = result.data;
-  else refuse(request, result.problem);
+  else failWithBadArguments(request, result.problem);
 }

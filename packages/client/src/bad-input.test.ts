@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { BadArgumentsError, ClientOptionError, type DataCodec, ZooKeeper } from "./index.ts";
-import { startBench } from "./testing/bench.ts";
+import { startHarness } from "./testing/bench.ts";
 
 // biome-ignore lint/suspicious/noExplicitAny: these calls are deliberately ill-typed.
 type Untyped = any;
@@ -66,13 +66,13 @@ const calls: [string, (zk: Untyped) => unknown, RegExp][] = [
   ],
   ["a path that is not a string in a multi", (zk) => zk.multi().delete(5).commit(), /a path must be a string/],
 ];
-for (const [what, call, says] of calls) {
+for (const [what, call, expected] of calls) {
   test(`rejects ${what} without sending anything`, async () => {
-    const { zk, server, run } = await startBench();
+    const { zk, server, run } = await startHarness();
     const before = zk.counters.sentBytes;
     await assert.rejects(
       async () => call(zk),
-      (error) => error instanceof BadArgumentsError && says.test(error.message),
+      (error) => error instanceof BadArgumentsError && expected.test(error.message),
     );
     await run(1);
     assert.deepEqual([zk.counters.sentBytes, server.received.length], [before, 0]);
@@ -82,10 +82,10 @@ for (const [what, call, says] of calls) {
   });
 }
 
-const made: [string, () => unknown][] = [
+const invalidConstructions: [string, () => unknown][] = [
   ["a connect string that is not a string", () => new ZooKeeper(5 as Untyped)],
   ["a credential without a scheme", () => new ZooKeeper("a:1", { auth: [{ scheme: "", auth: "x" }] })],
   ["an option from another client library", () => new ZooKeeper("a:1", { sessionTimeout: 5 } as Untyped)],
   ["a chroot that is not a path", () => new ZooKeeper("a:1", { chroot: "x" })],
 ];
-for (const [what, make] of made) test(`the constructor rejects ${what}`, () => assert.throws(make, ClientOptionError));
+for (const [what, make] of invalidConstructions) test(`the constructor rejects ${what}`, () => assert.throws(make, ClientOptionError));

@@ -4,12 +4,12 @@ import { getEventListeners } from "node:events";
 import { test } from "node:test";
 import { Stat } from "@vivarium/core/protocol";
 import { AbortError, NoNodeError, RequestTimeoutError } from "./index.ts";
-import { startBench } from "./testing/bench.ts";
-import { type ScriptedServer, someStat } from "./testing/scripted-server.ts";
+import { startHarness } from "./testing/bench.ts";
+import { type ScriptedServer, sampleStat } from "./testing/scripted-server.ts";
 
 test("helpers and addAuth respect a timeout and an abort signal", async () => {
-  const { zk, server, run } = await startBench();
-  server.answers = false;
+  const { zk, server, run } = await startHarness();
+  server.responds = false;
   server.on("auth", () => undefined);
   const calls = (options: { timeoutMs?: number; signal?: AbortSignal }) => [
     zk.ensurePath("/a/b", options),
@@ -29,8 +29,8 @@ test("helpers and addAuth respect a timeout and an abort signal", async () => {
 });
 
 test("many calls share one abort listener and cause no MaxListeners warning", async () => {
-  const { zk, server, run } = await startBench();
-  server.answers = false;
+  const { zk, server, run } = await startHarness();
+  server.responds = false;
   const warnings: Error[] = [];
   const warned = (warning: Error): number => warnings.push(warning);
   process.on("warning", warned);
@@ -49,10 +49,10 @@ test("many calls share one abort listener and cause no MaxListeners warning", as
 
 test("drained() resolves when all queued calls are aborted or time out", async () => {
   const prepare = (server: ScriptedServer): void => {
-    server.greets = "hangs";
+    server.handshake = "hangs";
   };
   for (const how of ["signal", "deadline"] as const) {
-    const { zk, run } = await startBench({ prepare });
+    const { zk, run } = await startHarness({ prepare });
     const controller = new AbortController();
     const options = how === "signal" ? { signal: controller.signal } : { timeoutMs: 10 };
     const calls = Promise.allSettled(Array.from({ length: 3 }, () => zk.exists("/a", options)));
@@ -71,9 +71,9 @@ test("drained() resolves when all queued calls are aborted or time out", async (
 
 test("errors from addAuth and connected have the caller in their stack", async () => {
   const prepare = (server: ScriptedServer): void => {
-    server.greets = "closes";
+    server.handshake = "closes";
   };
-  const { zk, server, run } = await startBench({ prepare });
+  const { zk, server, run } = await startHarness({ prepare });
   server.on("auth", () => undefined);
   const controller = new AbortController();
   const callers = {
@@ -94,7 +94,7 @@ test("errors from addAuth and connected have the caller in their stack", async (
 });
 
 test("a call made right after a reconnect gets its full timeout, even after a long idle period", async () => {
-  const { zk, server, run } = await startBench({ auth: [{ scheme: "digest", auth: "a:b" }] });
+  const { zk, server, run } = await startHarness({ auth: [{ scheme: "digest", auth: "a:b" }] });
   server.on("auth", (_, connection) => connection.reply(-4));
   await run(120_000);
   let read: Promise<unknown> | undefined;
@@ -104,11 +104,11 @@ test("a call made right after a reconnect gets its full timeout, even after a lo
   });
   server.last.close();
   await run(1000);
-  assert.deepEqual(await read, someStat);
+  assert.deepEqual(await read, sampleStat);
 });
 
 test("a helper's timeout covers all of its steps together", async () => {
-  const { zk, server, run, clock } = await startBench();
+  const { zk, server, run, clock } = await startHarness();
   // Each step takes 80 ms, and no parent exists.
   server.on("create2", ({ xid }, connection) => void clock.setTimer(80, () => connection.reply(xid, -101)));
   const call = assert.rejects(zk.ensurePath("/a".repeat(50), { timeoutMs: 100 }), RequestTimeoutError);
@@ -118,7 +118,7 @@ test("a helper's timeout covers all of its steps together", async () => {
 });
 
 test("ensurePath fails without retrying when the chroot does not exist", async () => {
-  const { zk, server, run } = await startBench({ connectString: "10.0.0.1:2181/missing" });
+  const { zk, server, run } = await startHarness({ connectString: "10.0.0.1:2181/missing" });
   server.on("create2", ({ xid }, connection) => connection.reply(xid, -101));
   const call = assert.rejects(zk.ensurePath("/a/b"), NoNodeError);
   for (let turn = 0; turn < 10; turn++) await run(0);
@@ -128,7 +128,7 @@ test("ensurePath fails without retrying when the chroot does not exist", async (
 });
 
 test("a credential whose addAuth timed out is not sent on the next connection", async () => {
-  const { zk, server, run } = await startBench();
+  const { zk, server, run } = await startHarness();
   server.on("auth", () => undefined);
   const call = assert.rejects(zk.addAuth("digest", "a:b", { timeoutMs: 50 }), RequestTimeoutError);
   await run(60);
@@ -139,7 +139,7 @@ test("a credential whose addAuth timed out is not sent on the next connection", 
 });
 
 test("sessionEvents buffers events from the time it is called", async () => {
-  const { zk, server, run } = await startBench();
+  const { zk, server, run } = await startHarness();
   const events = zk.sessionEvents();
   server.last.close();
   await run(500);
@@ -150,7 +150,7 @@ test("sessionEvents buffers events from the time it is called", async () => {
 });
 
 test("await using closes the session and removes a watch from the server", async () => {
-  const { zk, server, run } = await startBench();
+  const { zk, server, run } = await startHarness();
   const set = zk.addWatch("/a");
   await run(1);
   const watch = await set;
@@ -163,9 +163,9 @@ test("await using closes the session and removes a watch from the server", async
 
 test("64-bit session ids and zxids keep their precision", async () => {
   const id = 0x8765432112345678n - (1n << 64n);
-  const { zk, server, run } = await startBench({ session: { id, password: new Uint8Array(16) } });
+  const { zk, server, run } = await startHarness({ session: { id, password: new Uint8Array(16) } });
   assert.deepEqual([server.connects[0]?.sessionId, zk.session.id], [id, id]);
-  const far = { ...someStat, czxid: 0x1f_ffff_ffff_ffff, mzxid: 0x1_0000_0001, ephemeralOwner: id };
+  const far = { ...sampleStat, czxid: 0x1f_ffff_ffff_ffff, mzxid: 0x1_0000_0001, ephemeralOwner: id };
   server.on("exists", ({ xid }, connection) => connection.reply(xid, 0, (writer) => Stat.write(writer, far)));
   const call = zk.exists("/a");
   await run(1);
@@ -173,7 +173,7 @@ test("64-bit session ids and zxids keep their precision", async () => {
 });
 
 test("getEphemerals under a chroot excludes paths that only share its prefix", async () => {
-  const { zk, server, run } = await startBench({ connectString: "10.0.0.1:2181/x" });
+  const { zk, server, run } = await startHarness({ connectString: "10.0.0.1:2181/x" });
   server.on("getEphemerals", ({ xid }, connection) => {
     connection.reply(xid, 0, (writer) => {
       writer.int(2);
@@ -192,7 +192,7 @@ test("the logger and the counters record session activity", async () => {
     lines.push(`${level} ${message} ${fields?.["server"] ?? ""}`.trim());
   };
   const logger = { debug: log("debug"), info: log("info"), warn: log("warn") };
-  const { zk, server, run } = await startBench({ logger });
+  const { zk, server, run } = await startHarness({ logger });
   server.last.close();
   await run(500);
   await Promise.all([zk.exists("/"), run(1)]);

@@ -87,22 +87,22 @@ export function schema<Output>(validator: StandardSchema<unknown, Output>): Data
       const encoded = encodeJson(value);
       const result = validator["~standard"].validate(JSON.parse(encoded));
       if (result instanceof Promise) result.catch(() => undefined);
-      else if (result.issues !== undefined) throw new TypeError(objection(result.issues));
+      else if (result.issues !== undefined) throw new TypeError(formatFirstIssue(result.issues));
       return encoded;
     },
     decode: async (data, path) => {
       const result = await validator["~standard"].validate(parseJson(data, path));
       if (result.issues === undefined) return result.value;
-      throw new CodecError(path, objection(result.issues), { issues: result.issues });
+      throw new CodecError(path, formatFirstIssue(result.issues), { issues: result.issues });
     },
   };
 }
 
 /** Formats the first issue with its location, such as `port: must be a number`. */
-function objection([first]: readonly SchemaIssue[]): string {
-  const place = (first?.path ?? []).map((part) => String(typeof part === "object" ? part.key : part)).join(".");
+function formatFirstIssue([first]: readonly SchemaIssue[]): string {
+  const location = (first?.path ?? []).map((part) => String(typeof part === "object" ? part.key : part)).join(".");
   const message = first?.message ?? "schema validation failed";
-  return place === "" ? message : `${place}: ${message}`;
+  return location === "" ? message : `${location}: ${message}`;
 }
 
 /**

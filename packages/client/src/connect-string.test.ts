@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { hostText, parseConnectString } from "./connect-string.ts";
+import { formatHost, parseConnectString } from "./connect-string.ts";
 import { clientHosts, mergeHosts } from "./ensemble-config.ts";
 import { ClientOptionError } from "./errors.ts";
 
@@ -14,7 +14,7 @@ const good: [text: string, hosts: string[], chroot: string][] = [
 for (const [text, hosts, chroot] of good) {
   test(`parses ${text}`, () => {
     const target = parseConnectString(text);
-    assert.deepEqual([target.hosts.map(hostText), target.chroot, target.srvName], [hosts, chroot, undefined]);
+    assert.deepEqual([target.hosts.map(formatHost), target.chroot, target.srvName], [hosts, chroot, undefined]);
   });
 }
 
@@ -41,11 +41,11 @@ const bad: [text: string, says: RegExp][] = [
   ["a:1 b:2/x", /separated by commas; write a:1,b:2/],
   ["a:1/x,b:2/x", /once, at the end; write a:1,b:2\/x/],
 ];
-for (const [text, says] of bad) {
+for (const [text, expected] of bad) {
   test(`rejects ${JSON.stringify(text)} and suggests a fix`, () => {
     assert.throws(
       () => parseConnectString(text),
-      (error) => error instanceof ClientOptionError && says.test(error.message),
+      (error) => error instanceof ClientOptionError && expected.test(error.message),
     );
   });
 }
@@ -58,7 +58,7 @@ server.4=[2001:db8::4]:2888:3888:participant;[::]:2184
 server.5=zk5:2888:3888:participant
 server.6=0.0.0.0:2888:3888;0.0.0.0:2181
 version=100000000`;
-  assert.deepEqual(clientHosts(config).map(hostText), [
+  assert.deepEqual(clientHosts(config).map(formatHost), [
     "zk1.example.org:2181",
     "10.1.0.2:2182",
     "zk3a:2183",
@@ -69,5 +69,5 @@ version=100000000`;
 test("keeps the user's servers when merging in the ensemble configuration", () => {
   const own = [{ host: "zk.example.org", port: 2181 }];
   const merged = mergeHosts(own, [{ host: "10.0.0.1", port: 2181 }, ...own]);
-  assert.deepEqual(merged.map(hostText), ["zk.example.org:2181", "10.0.0.1:2181"]);
+  assert.deepEqual(merged.map(formatHost), ["zk.example.org:2181", "10.0.0.1:2181"]);
 });

@@ -51,7 +51,7 @@ export function parseConnectString(text: string): ConnectTarget {
     const chroot = /^[^,;]*/.exec(path)?.[0];
     throw new ClientOptionError(`${text}: the chroot must appear once, at the end; write ${hosts.join(",")}${chroot}`);
   }
-  const chroot = chrootOf(path);
+  const chroot = normalizeChroot(path);
   if (srv) {
     if (servers === "") throw new ClientOptionError(`${text}: write dns-srv://name-of-the-srv-record`);
     return { hosts: [], srvName: servers, chroot };
@@ -75,7 +75,7 @@ export function parseHosts(text: string): Host[] {
 }
 
 /** Validates a chroot. Returns "" for the root, so that the result can be prepended to any path. */
-export function chrootOf(path: string): string {
+export function normalizeChroot(path: string): string {
   if (path === "/") return "";
   const problem = typeof path === "string" ? pathProblem(path) : "it must be a string";
   if (problem !== undefined) throw new ClientOptionError(`invalid chroot ${JSON.stringify(path)}: ${problem}`);
@@ -94,16 +94,16 @@ function parseHost(text: string): Host {
   return { host: text.slice(0, colon), port: parsePort(text.slice(colon + 1), text) };
 }
 
-function parsePort(text: string | undefined, whole: string): number {
+function parsePort(text: string | undefined, address: string): number {
   if (text === undefined) return DEFAULT_PORT;
   const port = Number(text);
   if (!/^\d+$/.test(text) || port < 1 || port > 65535) {
-    throw new ClientOptionError(`${whole}: the port must be a number from 1 to 65535`);
+    throw new ClientOptionError(`${address}: the port must be a number from 1 to 65535`);
   }
   return port;
 }
 
 /** Formats an address as "host:port", or "[::1]:2181" for IPv6. */
-export function hostText(host: Host): string {
+export function formatHost(host: Host): string {
   return host.host.includes(":") ? `[${host.host}]:${host.port}` : `${host.host}:${host.port}`;
 }

@@ -1,8 +1,8 @@
 import { CONFIG_PATH, ErrorCode } from "@vivarium/core/protocol";
-import { limitsProblem, refuse } from "./arguments.ts";
+import { limitsProblem, failWithBadArguments } from "./arguments.ts";
 import type { CallOptions } from "./call-options.ts";
-import { type ConnectTarget, type Host, hostText } from "./connect-string.ts";
-import { Credential, type IdentityProof } from "./credentials.ts";
+import { type ConnectTarget, type Host, formatHost } from "./connect-string.ts";
+import { Credential, type AuthCredential } from "./credentials.ts";
 import { traceRequest, tracing } from "./diagnostics.ts";
 import { Driver } from "./driver.ts";
 import { AbortError, type ErrorContext, RequestTimeoutError, requestError } from "./errors.ts";
@@ -17,7 +17,7 @@ import { beginSpan } from "./spans.ts";
 import type { Watcher } from "./watch-registry.ts";
 
 /** The state shared by a client and all its chroot views: the session, its driver and its listeners. */
-export class Core {
+export class ClientCore {
   readonly settings: Settings;
   readonly driver: Driver;
   readonly #servers: ServerList;
@@ -74,7 +74,7 @@ export class Core {
 
   submit(request: Request, options: CallOptions | undefined): Promise<unknown> {
     if (request.settled) return request.promise;
-    if (options !== undefined && !this.#obey(options, request)) return request.promise;
+    if (options !== undefined && !this.#applyOptions(options, request)) return request.promise;
     if (tracing()) traceRequest(request, this.machine);
     if (this.settings.tracer !== undefined) beginSpan(request, this.settings.tracer);
     this.driver.submit(request, options?.timeoutMs ?? this.settings.requestTimeoutMs);
@@ -82,10 +82,10 @@ export class Core {
   }
 
   /** Validates the options and attaches the signal. Returns false if that failed the request. */
-  #obey(options: CallOptions, request: Request): boolean {
+  #applyOptions(options: CallOptions, request: Request): boolean {
     const problem = limitsProblem(options) ?? callOptionsProblem(request.operation.name, options);
     if (problem !== undefined) {
-      refuse(request, problem);
+      failWithBadArguments(request, problem);
       return false;
     }
     const { signal } = options;
@@ -99,18 +99,18 @@ export class Core {
   }
 
   /** Adds a credential. If the call is aborted or times out, the credential is not sent on later connections. */
-  addAuth(scheme: string, proof: IdentityProof, options: CallOptions): Promise<void> {
-    const credential = new Credential(scheme, proof);
+  addAuth(scheme: string, source: AuthCredential, options: CallOptions): Promise<void> {
+    const credential = new Credential(scheme, source);
     // Send a static credential synchronously, so that calls made in the same event-loop turn are authenticated.
-    if (!credential.isRenewable) return this.#prove(credential, options);
-    return credential.renew().then(() => this.#prove(credential, options));
+    if (!credential.isRenewable) return this.#authenticate(credential, options);
+    return credential.renew().then(() => this.#authenticate(credential, options));
   }
 
-  #prove(credential: Credential, options: CallOptions): Promise<void> {
+  #authenticate(credential: Credential, options: CallOptions): Promise<void> {
     const { signal, timeoutMs = this.settings.requestTimeoutMs } = options;
-    const giveUp = (source: ErrorSource): void => this.machine.withdrawAuth(credential, source);
+    const withdraw = (source: ErrorSource): void => this.machine.withdrawAuth(credential, source);
     const context = { op: "addAuth", mayHaveHappened: true };
-    const onAbort = (): void => giveUp(() => abortError(context, signal?.reason));
+    const onAbort = (): void => withdraw(() => abortError(context, signal?.reason));
     if (signal?.aborted === true) onAbort();
     else this.driver.addAuth(credential);
     signal?.addEventListener("abort", onAbort, { once: true });
@@ -120,7 +120,7 @@ export class Core {
         ? undefined
         : this.settings.clock.setTimer(
             timeoutMs,
-            () => giveUp(() => new RequestTimeoutError(ErrorCode.REQUESTTIMEOUT, { ...context, detail })),
+            () => withdraw(() => new RequestTimeoutError(ErrorCode.REQUESTTIMEOUT, { ...context, detail })),
             { background: true },
           );
     return credential.promise.finally(() => {
@@ -141,7 +141,7 @@ export class Core {
     else if (event.type === "connected" || event.type === "readOnly") this.failures.clear();
     this.#log(event);
     this.#servers?.onSessionEvent(event);
-    if (this.driver?.machine.over) this.#servers.stop();
+    if (this.driver?.machine.isTerminated) this.#servers.stop();
     for (const listener of [...this.#listeners]) {
       try {
         listener(event);
@@ -157,8 +157,8 @@ export class Core {
     const { logger } = this.settings;
     if (logger === undefined) return;
     const { type, ...fields } = event;
-    const calm = type === "connected" || type === "readOnly" || type === "closed" || type === "serversChanged";
-    logger[calm ? "info" : "warn"](`session ${type}`, fields);
+    const isRoutine = type === "connected" || type === "readOnly" || type === "closed" || type === "serversChanged";
+    logger[isRoutine ? "info" : "warn"](`session ${type}`, fields);
   }
 
   // --- connecting and closing
@@ -171,9 +171,9 @@ export class Core {
     const problem = limitsProblem({ signal, timeoutMs });
     if (problem !== undefined) throw requestError(ErrorCode.BADARGUMENTS, { op: "connect", detail: problem });
     if (this.machine.state === "connected" || this.machine.state === "readOnly") return;
-    if (this.machine.over) throw this.machine.overError({ op: "connect" });
+    if (this.machine.isTerminated) throw this.machine.terminatedError({ op: "connect" });
     const { clock } = this.settings;
-    const stops: (() => void)[] = [];
+    const cleanups: (() => void)[] = [];
     try {
       await new Promise<unknown>((resolve) => {
         let isSettled = false;
@@ -186,27 +186,27 @@ export class Core {
           resolve(undefined);
         };
         const timer = clock.setTimer(timeoutMs, () => reject(() => this.#notConnected(timeoutMs)));
-        stops.push(() => timer.cancel());
-        stops.push(
+        cleanups.push(() => timer.cancel());
+        cleanups.push(
           this.onSessionEvent((event) => {
             if (event.type === "connected" || event.type === "readOnly") accept();
-            else if (this.machine.over) reject(() => this.machine.overError({ op: "connect" }));
+            else if (this.machine.isTerminated) reject(() => this.machine.terminatedError({ op: "connect" }));
           }),
         );
         if (signal === undefined) return;
         const onAbort = (): void => reject(() => abortError({ op: "connect" }, signal.reason));
         if (signal.aborted) onAbort();
         signal.addEventListener("abort", onAbort, { once: true });
-        stops.push(() => signal.removeEventListener("abort", onAbort));
+        cleanups.push(() => signal.removeEventListener("abort", onAbort));
       });
     } finally {
-      for (const stop of stops) stop();
+      for (const stop of cleanups) stop();
     }
   }
 
   #notConnected(afterMs: number): Error {
     const reasons = [...this.failures].map(([server, error]) => `${server}: ${error.message}`);
-    const trying = this.machine.hosts.hosts.map(hostText).join(", ");
+    const trying = this.machine.hosts.hosts.map(formatHost).join(", ");
     const why = reasons.length === 0 ? `no response from ${trying || "any server"}` : reasons.join("; ");
     return requestError(ErrorCode.CONNECTIONLOSS, {
       op: "connect",
@@ -217,10 +217,10 @@ export class Core {
 
   /** Resolves when the session has ended. */
   close(): Promise<void> {
-    if (this.machine.over) return Promise.resolve();
+    if (this.machine.isTerminated) return Promise.resolve();
     return new Promise((resolve) => {
       const stop = this.onSessionEvent(() => {
-        if (!this.machine.over) return;
+        if (!this.machine.isTerminated) return;
         stop();
         resolve();
       });

@@ -26,7 +26,7 @@ export interface Counters {
   connects: number;
 }
 
-export function noCounts(): Counters {
+export function createCounters(): Counters {
   return {
     requests: 0,
     succeeded: 0,

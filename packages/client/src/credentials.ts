@@ -5,22 +5,22 @@ import { AuthFailedError } from "./errors.ts";
 import { rejectInCallersStack } from "./request.ts";
 
 /** A credential for `addAuth`. For one that expires, such as a token, pass a function that fetches a fresh value. */
-export type IdentityProof = string | Uint8Array | (() => string | Uint8Array | Promise<string | Uint8Array>);
+export type AuthCredential = string | Uint8Array | (() => string | Uint8Array | Promise<string | Uint8Array>);
 
 export class Credential {
   readonly scheme: string;
   readonly isRenewable: boolean;
-  readonly #proof: IdentityProof;
+  readonly #source: AuthCredential;
   /** The bytes to send. For a renewable credential, empty until the first `renew`. */
   auth: Uint8Array;
   readonly promise: Promise<void>;
   #resolve: ((value: unknown) => void) | undefined;
 
-  constructor(scheme: string, proof: IdentityProof) {
+  constructor(scheme: string, value: AuthCredential) {
     this.scheme = scheme;
-    this.#proof = proof;
-    this.isRenewable = typeof proof === "function";
-    this.auth = typeof proof === "function" ? NOTHING : bytesOf(proof);
+    this.#source = value;
+    this.isRenewable = typeof value === "function";
+    this.auth = typeof value === "function" ? EMPTY : bytesOf(value);
     this.promise = new Promise((resolve) => {
       this.#resolve = resolve as (value: unknown) => void;
     });
@@ -28,14 +28,14 @@ export class Credential {
 
   /** Fetches a fresh value. Rejects if the function throws or returns the wrong type. */
   async renew(): Promise<void> {
-    if (typeof this.#proof !== "function") return;
-    const proof: unknown = await this.#proof();
-    if (typeof proof !== "string" && !(proof instanceof Uint8Array)) {
+    if (typeof this.#source !== "function") return;
+    const value: unknown = await this.#source();
+    if (typeof value !== "string" && !(value instanceof Uint8Array)) {
       throw new TypeError(
-        `the credential function for scheme ${this.scheme} returned ${typeof proof}; expected a string or bytes`,
+        `the credential function for scheme ${this.scheme} returned ${typeof value}; expected a string or bytes`,
       );
     }
-    this.auth = bytesOf(proof);
+    this.auth = bytesOf(value);
   }
 
   accepted(): void {
@@ -50,10 +50,10 @@ export class Credential {
   }
 }
 
-const NOTHING = new Uint8Array(0);
+const EMPTY = new Uint8Array(0);
 
-function bytesOf(proof: string | Uint8Array): Uint8Array {
-  return Buffer.from(proof as string);
+function bytesOf(value: string | Uint8Array): Uint8Array {
+  return Buffer.from(value as string);
 }
 
 /**
@@ -62,7 +62,7 @@ function bytesOf(proof: string | Uint8Array): Uint8Array {
  */
 export class Credentials {
   readonly #all: Credential[] = [];
-  readonly #unanswered = new Fifo<Credential>();
+  readonly #pending = new Fifo<Credential>();
 
   get renewable(): Credential[] {
     return this.#all.filter(({ isRenewable }) => isRenewable);
@@ -88,20 +88,20 @@ export class Credentials {
     writer.setSize(at);
     writer.setInt(at + 4, SpecialXid.auth);
     writer.setInt(at + 8, OpCode.auth);
-    this.#unanswered.push(credential);
+    this.#pending.push(credential);
   }
 
   /** Removes and returns the credential that the next auth response belongs to. */
-  answered(): Credential | undefined {
-    return this.#unanswered.shift();
+  takePending(): Credential | undefined {
+    return this.#pending.shift();
   }
 
   connectionLost(): void {
-    this.#unanswered.drain();
+    this.#pending.drain();
   }
 
   failAll(error: () => Error): void {
-    this.#unanswered.drain();
+    this.#pending.drain();
     for (const credential of this.#all) credential.refused(error);
   }
 }

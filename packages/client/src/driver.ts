@@ -3,10 +3,10 @@ import type { Host } from "./connect-string.ts";
 import type { Credential } from "./credentials.ts";
 import { Login } from "./login.ts";
 import type { Settings } from "./options.ts";
-import { Renewal } from "./renewal.ts";
+import { CredentialRenewal } from "./renewal.ts";
 import type { Request } from "./request.ts";
 import type { SessionEvent } from "./session-event.ts";
-import { type MachineOptions, type MachinePort, SessionMachine } from "./session-machine.ts";
+import { type MachineOptions, type MachineDriver, SessionMachine } from "./session-machine.ts";
 import { type Guarded, guard, unguard } from "./stall-guard.ts";
 
 /** A new output buffer is sized from the last write, within these bounds, so that an idle client holds little memory. */
@@ -21,15 +21,15 @@ const OUTPUT_KEPT_BYTES = 1024 * 1024;
  * Output is flushed once per event-loop turn, after that turn's promise continuations have run. Many calls made in one
  * turn therefore become a single socket write.
  */
-export class Driver implements MachinePort, Guarded {
+export class Driver implements MachineDriver, Guarded {
   readonly machine: SessionMachine;
   readonly #clock: Clock;
   readonly #network: Pick<Network, "connect">;
   readonly #onEvent: (event: SessionEvent) => void;
-  readonly #guards: boolean;
-  readonly #detects: boolean;
+  readonly #usesStallGuard: boolean;
+  readonly #usesFailureDetector: boolean;
   readonly #newLogin: (host: string) => Login | undefined;
-  readonly #renewal: Renewal;
+  readonly #renewal: CredentialRenewal;
   #connection: Connection | undefined;
   /** Identifies the current connection attempt, so that callbacks from an earlier one are ignored. */
   #attempt = 0;
@@ -45,29 +45,29 @@ export class Driver implements MachinePort, Guarded {
     this.#clock = settings.clock;
     this.#network = settings.network;
     this.#onEvent = onEvent;
-    this.#guards = settings.stallGuard;
-    this.#detects = settings.failureDetector !== undefined;
+    this.#usesStallGuard = settings.stallGuard;
+    this.#usesFailureDetector = settings.failureDetector !== undefined;
     const { maxQueuedRequests: maxQueued, sasl, random, ...others } = settings;
     this.#newLogin = (host) => (sasl === undefined ? undefined : new Login(sasl, { random, host }));
     this.machine = new SessionMachine(
       {
         ...others,
         maxQueued,
-        logsIn: sasl !== undefined,
+        usesSasl: sasl !== undefined,
         traces: others.tracer !== undefined,
       } satisfies MachineOptions,
       this,
       random,
     );
-    this.#renewal = new Renewal({
+    this.#renewal = new CredentialRenewal({
       clock: settings.clock,
       credentials: () => this.machine.exchange.credentials.renewable,
-      prove: (credential) => {
-        this.machine.proveAgain(credential);
+      send: (credential) => {
+        this.machine.resendCredential(credential);
         this.#flushSoon();
       },
     });
-    this.#useOutput();
+    this.#replaceOutputBuffer();
   }
 
   get nowMs(): number {
@@ -90,7 +90,7 @@ export class Driver implements MachinePort, Guarded {
 
   addAuth(credential: Credential): void {
     this.machine.addAuth(credential);
-    if (credential.isRenewable) this.#renewal.plan();
+    if (credential.isRenewable) this.#renewal.schedule();
     this.#flushSoon();
   }
 
@@ -111,13 +111,13 @@ export class Driver implements MachinePort, Guarded {
     const attempt = ++this.#attempt;
     const fresh = this.#renewal.beforeConnecting();
     if (fresh === undefined) return this.#dial(host);
-    const goOn = (act: () => void): void => {
-      if (attempt === this.#attempt) act();
+    const ifCurrent = (action: () => void): void => {
+      if (attempt === this.#attempt) action();
     };
     fresh.then(
-      () => goOn(() => this.#dial(host)),
+      () => ifCurrent(() => this.#dial(host)),
       (error: Error) =>
-        goOn(() => {
+        ifCurrent(() => {
           this.machine.dropped(error, this.nowMs);
           this.#arm();
         }),
@@ -165,15 +165,15 @@ export class Driver implements MachinePort, Guarded {
 
   logIn(token: Uint8Array): void {
     const login = this.#login;
-    const answered = (tell: () => void): void => {
+    const deliver = (notify: () => void): void => {
       if (this.#login !== login || this.#connection === undefined) return;
-      tell();
+      notify();
       this.#flushSoon();
       this.#arm();
     };
     login?.respond(token).then(
-      (answer) => answered(() => this.machine.loginAnswered(answer, this.nowMs)),
-      (error: Error) => answered(() => this.machine.loginFailed(error, this.nowMs)),
+      (response) => deliver(() => this.machine.loginResponded(response, this.nowMs)),
+      (error: Error) => deliver(() => this.machine.loginFailed(error, this.nowMs)),
     );
   }
 
@@ -181,37 +181,37 @@ export class Driver implements MachinePort, Guarded {
   probe(host: Host, timeoutMs: number): void {
     const connection = this.#network.connect({ host: host.host, port: host.port });
     const timer = this.#clock.setTimer(timeoutMs, () => connection.destroy(), { background: true });
-    let answer = "";
+    let response = "";
     connection.onConnect = () => connection.write(Buffer.from("isro"));
     connection.onData = (chunk) => {
-      answer += Buffer.from(chunk).toString("latin1");
+      response += Buffer.from(chunk).toString("latin1");
     };
     connection.onEnd = () => connection.destroy();
     connection.onClose = () => {
       timer.cancel();
-      if (answer !== "rw") return;
+      if (response !== "rw") return;
       this.machine.foundReadWrite(host, this.nowMs);
       this.#arm();
     };
   }
 
   event(event: SessionEvent): void {
-    if (this.machine.over) unguard(this);
-    else if (this.#guards) guard(this);
+    if (this.machine.isTerminated) unguard(this);
+    else if (this.#usesStallGuard) guard(this);
     this.#onEvent(event);
   }
 
   // --- process pauses
 
-  guardAtMs(): number {
-    return this.machine.lossAtMs;
+  expiryCheckAtMs(): number {
+    return this.machine.maybeExpiredAtMs;
   }
 
   /** Updates the session state from the clock. Called before the state is read and after a process pause. */
-  look(): void {
+  checkExpiry(): void {
     const { nowMs } = this;
-    if (nowMs < this.machine.lossAtMs) return;
-    this.machine.look(nowMs);
+    if (nowMs < this.machine.maybeExpiredAtMs) return;
+    this.machine.checkExpiry(nowMs);
     this.#arm();
   }
 
@@ -219,7 +219,7 @@ export class Driver implements MachinePort, Guarded {
 
   /** Arms the timer. It may fire early and is then re-armed, but it must never be set too late. */
   #arm(): void {
-    if (this.machine.over) {
+    if (this.machine.isTerminated) {
       this.#stopTimer();
       this.#renewal.stop();
       return;
@@ -269,16 +269,16 @@ export class Driver implements MachinePort, Guarded {
     counters.flushes++;
     counters.sentBytes += output.length;
     const full = !connection.write(output.written());
-    if (connection.bufferedBytes > 0 || output.bytes.length > OUTPUT_KEPT_BYTES) this.#useOutput();
+    if (connection.bufferedBytes > 0 || output.bytes.length > OUTPUT_KEPT_BYTES) this.#replaceOutputBuffer();
     else output.reset();
     this.machine.sent(full && connection.bufferedBytes > 0, nowMs);
     // The write may have made the failure detector's deadline earlier.
-    if (this.#detects) this.#arm();
+    if (this.#usesFailureDetector) this.#arm();
     this.#flushSoon();
   };
 
   /** Gives the output a new buffer, because the socket may still be using the old one. */
-  #useOutput(): void {
+  #replaceOutputBuffer(): void {
     const { output } = this.machine;
     const bytes = Math.min(Math.max(2 * output.length, MIN_OUTPUT_BYTES), MAX_OUTPUT_BYTES);
     output.moveTo(Buffer.allocUnsafeSlow(bytes));

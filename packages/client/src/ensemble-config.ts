@@ -10,7 +10,7 @@
  * @see QuorumPeer.QuorumServer
  */
 import { type Member, parseServerLine } from "@vivarium/core/protocol";
-import { type Host, hostText } from "./connect-string.ts";
+import { type Host, formatHost } from "./connect-string.ts";
 
 const WILDCARDS = new Set(["0.0.0.0", "::", "0:0:0:0:0:0:0:0", "*", ""]);
 
@@ -18,24 +18,24 @@ export function clientHosts(config: string): Host[] {
   return config.split("\n").flatMap((line) => {
     const [, id, text = ""] = /^server\.(\d+)=(.*)$/.exec(line.trim()) ?? [];
     const member = parseServerLine(Number(id), text);
-    return "problem" in member ? [] : (memberHost(member) ?? []);
+    return "problem" in member ? [] : (memberClientAddress(member) ?? []);
   });
 }
 
 /** Returns a member's client address, replacing a wildcard with its quorum host. Undefined if none is configured. */
-export function memberHost({ client, addresses }: Member): Host | undefined {
+export function memberClientAddress({ client, addresses }: Member): Host | undefined {
   if (client === undefined || !WILDCARDS.has(client.host)) return client;
-  const own = addresses[0]?.host ?? "";
-  return WILDCARDS.has(own) ? undefined : { host: own, port: client.port };
+  const quorumHost = addresses[0]?.host ?? "";
+  return WILDCARDS.has(quorumHost) ? undefined : { host: quorumHost, port: client.port };
 }
 
 /** Returns the user's servers followed by any additional servers from the configuration. */
 export function mergeHosts(seeds: readonly Host[], configured: readonly Host[]): Host[] {
-  const known = new Set(seeds.map(hostText));
-  return [...seeds, ...configured.filter((host) => !known.has(hostText(host)))];
+  const known = new Set(seeds.map(formatHost));
+  return [...seeds, ...configured.filter((host) => !known.has(formatHost(host)))];
 }
 
 export function sameHosts(a: readonly Host[], b: readonly Host[]): boolean {
-  const known = new Set(a.map(hostText));
-  return known.size === new Set(b.map(hostText)).size && b.every((host) => known.has(hostText(host)));
+  const known = new Set(a.map(formatHost));
+  return known.size === new Set(b.map(formatHost)).size && b.every((host) => known.has(formatHost(host)));
 }

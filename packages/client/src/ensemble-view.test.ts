@@ -6,8 +6,8 @@ import { makeZxid, parseMembership } from "@vivarium/core/protocol";
 import { viewMembers } from "./ensemble-view.ts";
 
 /** Starts a TCP server that sends a fixed response, and returns its port. */
-async function answering(t: TestContext, answer: string): Promise<number> {
-  const server = createServer((socket) => socket.on("error", () => {}).end(answer)).listen(0, "127.0.0.1");
+async function startFixedServer(t: TestContext, response: string): Promise<number> {
+  const server = createServer((socket) => socket.on("error", () => {}).end(response)).listen(0, "127.0.0.1");
   t.after(() => server.close());
   await once(server, "listening");
   return (server.address() as AddressInfo).port;
@@ -19,10 +19,10 @@ const srvr = (zxid: number, mode: string): string =>
 test("reports each member's role, epoch and lag, and the last contact of an unreachable member", async (t) => {
   const last = makeZxid(5, 9);
   const ports = [
-    await answering(t, srvr(last, "leader")),
-    await answering(t, srvr(last - 4, "follower")),
-    await answering(t, srvr(makeZxid(4, 30), "observer")),
-    await answering(t, "This ZooKeeper instance is not currently serving requests\n"),
+    await startFixedServer(t, srvr(last, "leader")),
+    await startFixedServer(t, srvr(last - 4, "follower")),
+    await startFixedServer(t, srvr(makeZxid(4, 30), "observer")),
+    await startFixedServer(t, "This ZooKeeper instance is not currently serving requests\n"),
   ];
   const lines = ports.map((port, at) => `server.${at + 1}=127.0.0.${at + 1}:1:2;127.0.0.1:${port}`);
   // Nothing listens on port 1, and the last two members have no client address.
@@ -48,8 +48,8 @@ test("reports each member's role, epoch and lag, and the last contact of an unre
     first.map(({ lastContactMs }) => (lastContactMs ?? 0) >= fromMs),
     [true, true, true, true, false, false, false],
   );
-  const before = first.map((server) => ({ ...server, lastContactMs: 7 }));
-  const again = await viewMembers(membership.members, { hosts: "127.0.0.1:1", before });
+  const previous = first.map((server) => ({ ...server, lastContactMs: 7 }));
+  const again = await viewMembers(membership.members, { hosts: "127.0.0.1:1", previous });
   assert.deepEqual(
     again.map(({ lastContactMs }) => lastContactMs === 7),
     [false, false, false, false, true, true, true],

@@ -4,7 +4,7 @@
  */
 import { type Zxid, zxidCounter, zxidEpoch } from "@vivarium/core/protocol";
 import type { TlsOptions } from "@vivarium/core/runtime";
-import { hostText, parseConnectString } from "./connect-string.ts";
+import { formatHost, parseConnectString } from "./connect-string.ts";
 import type { EnsembleConfig, EnsembleMember } from "./ensemble-members.ts";
 import { fourLetterWord } from "./four-letter-word.ts";
 import { locateMembers } from "./locate-members.ts";
@@ -51,7 +51,7 @@ export interface EnsembleView {
 }
 
 /** Options for {@link viewEnsemble} and {@link viewMembers}. */
-export interface ViewOptions {
+export interface EnsembleViewOptions {
   /** A connect string with known servers. Also used to locate members that have no configured client port. */
   hosts: string;
   /** TLS options for `hosts`. Client ports from the ensemble configuration are always queried without TLS. */
@@ -59,11 +59,11 @@ export interface ViewOptions {
   /** Timeout for each server in milliseconds. Default: 5,000. */
   timeoutMs?: number;
   /** The result of the previous query. It supplies known addresses and the last contact time of unreachable servers. */
-  before?: readonly ServerView[];
+  previous?: readonly ServerView[];
 }
 
-type Asked = Pick<ServerView, "id" | "role" | "client"> & { readonly isTls: boolean };
-type Answer = Pick<ServerView, "state" | "version" | "zxid" | "responseTimeMs" | "problem">;
+type QueryTarget = Pick<ServerView, "id" | "role" | "client"> & { readonly isTls: boolean };
+type QueryResult = Pick<ServerView, "state" | "version" | "zxid" | "responseTimeMs" | "problem">;
 
 const DEFAULT_TIMEOUT_MS = 5000;
 const SERVING: readonly string[] = ["leader", "follower", "observer", "standalone"];
@@ -75,14 +75,14 @@ const SERVING: readonly string[] = ["leader", "follower", "observer", "standalon
  * const { servers, problems } = await viewEnsemble(zk, { hosts: "zk1:2181,zk2:2181" });
  * for (const { id, state, lag } of servers) console.log(id, state, lag);
  */
-export async function viewEnsemble(zk: ZooKeeper, options: ViewOptions): Promise<EnsembleView> {
+export async function viewEnsemble(zk: ZooKeeper, options: EnsembleViewOptions): Promise<EnsembleView> {
   const { hosts, timeoutMs = DEFAULT_TIMEOUT_MS } = options;
   const config = await zk.getConfig({ timeoutMs }).catch((error: Error) => error);
   const members = config instanceof Error ? [] : config.members;
   const given = parseConnectString(hosts).hosts.map((host) => ({
     id: null,
     role: null,
-    client: hostText(host),
+    client: formatHost(host),
     isTls: true,
   }));
   const servers = members.length > 0 ? await viewMembers(members, options) : await viewAll(given, options);
@@ -95,53 +95,53 @@ export async function viewEnsemble(zk: ZooKeeper, options: ViewOptions): Promise
  * @example
  * const servers = await viewMembers(await zk.members(), { hosts: "zk1:2181" });
  */
-export async function viewMembers(members: readonly EnsembleMember[], options: ViewOptions): Promise<ServerView[]> {
-  const { hosts, tls, timeoutMs = DEFAULT_TIMEOUT_MS, before = [] } = options;
-  const known = new Map(before.map(({ id, client }) => [id, client]));
+export async function viewMembers(members: readonly EnsembleMember[], options: EnsembleViewOptions): Promise<ServerView[]> {
+  const { hosts, tls, timeoutMs = DEFAULT_TIMEOUT_MS, previous = [] } = options;
+  const known = new Map(previous.map(({ id, client }) => [id, client]));
   const clients = await locateMembers(members, { hosts, tls, timeoutMs, known });
-  const asked = members.map(({ id, role, client }, at) => {
+  const targets = members.map(({ id, role, client }, at) => {
     return { id, role, client: clients[at] ?? null, isTls: client === undefined };
   });
-  return viewAll(asked, options);
+  return viewAll(targets, options);
 }
 
-async function viewAll(asked: readonly Asked[], options: ViewOptions): Promise<ServerView[]> {
-  const answers = await Promise.all(asked.map((server) => ask(server, options)));
-  const last = answers.find(({ state }) => state === "leader")?.zxid ?? null;
+async function viewAll(targets: readonly QueryTarget[], options: EnsembleViewOptions): Promise<ServerView[]> {
+  const results = await Promise.all(targets.map((server) => queryServer(server, options)));
+  const last = results.find(({ state }) => state === "leader")?.zxid ?? null;
   const nowMs = Date.now();
-  return asked.map(({ id, role, client }, at) => {
-    const answer = answers[at] as Answer;
-    const { state, zxid } = answer;
+  return targets.map(({ id, role, client }, at) => {
+    const response = results[at] as QueryResult;
+    const { state, zxid } = response;
     const epoch = zxid === null ? null : zxidEpoch(zxid);
     const isComparable = last !== null && zxid !== null && epoch === zxidEpoch(last);
-    const before = options.before?.find((one) => one.id === id && one.client === client);
+    const previous = options.previous?.find((server) => server.id === id && server.client === client);
     return {
       id,
       role,
       client,
       isServing: SERVING.includes(state),
-      ...answer,
+      ...response,
       epoch,
       // The servers are not queried at the same instant, so a follower can appear to be ahead of the leader.
       lag: isComparable ? Math.max(0, zxidCounter(last) - zxidCounter(zxid)) : null,
-      lastContactMs: answer.responseTimeMs === null ? (before?.lastContactMs ?? null) : nowMs,
+      lastContactMs: response.responseTimeMs === null ? (previous?.lastContactMs ?? null) : nowMs,
     };
   });
 }
 
-async function ask({ client, isTls }: Asked, { timeoutMs = DEFAULT_TIMEOUT_MS, tls }: ViewOptions): Promise<Answer> {
-  const silent = { state: "no answer", version: null, zxid: null, responseTimeMs: null };
+async function queryServer({ client, isTls }: QueryTarget, { timeoutMs = DEFAULT_TIMEOUT_MS, tls }: EnsembleViewOptions): Promise<QueryResult> {
+  const unreachable = { state: "no answer", version: null, zxid: null, responseTimeMs: null };
   if (client === null) {
-    return { ...silent, state: "unknown", problem: "its configuration entry has no client port" };
+    return { ...unreachable, state: "unknown", problem: "its configuration entry has no client port" };
   }
   const startedMs = performance.now();
   try {
-    const answer = await fourLetterWord(client, "srvr", { timeoutMs, tls: isTls ? tls : undefined });
+    const response = await fourLetterWord(client, "srvr", { timeoutMs, tls: isTls ? tls : undefined });
     const responseTimeMs = Math.round(performance.now() - startedMs);
-    const version = /^Zookeeper version: ([^,\s]+)/.exec(answer)?.[1] ?? null;
-    const mode = /^Mode: (.+)$/m.exec(answer)?.[1];
-    const zxid = /^Zxid: 0x([0-9a-f]+)$/m.exec(answer)?.[1];
-    if (mode === undefined) return { ...silent, state: "not serving", responseTimeMs, problem: answer.trim() };
+    const version = /^Zookeeper version: ([^,\s]+)/.exec(response)?.[1] ?? null;
+    const mode = /^Mode: (.+)$/m.exec(response)?.[1];
+    const zxid = /^Zxid: 0x([0-9a-f]+)$/m.exec(response)?.[1];
+    if (mode === undefined) return { ...unreachable, state: "not serving", responseTimeMs, problem: response.trim() };
     return {
       state: mode,
       version,
@@ -150,7 +150,7 @@ async function ask({ client, isTls }: Asked, { timeoutMs = DEFAULT_TIMEOUT_MS, t
       problem: null,
     };
   } catch (error) {
-    return { ...silent, problem: (error as Error).message };
+    return { ...unreachable, problem: (error as Error).message };
   }
 }
 

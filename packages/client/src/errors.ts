@@ -53,20 +53,20 @@ export class RequestError extends ZooKeeperError {
   }
 }
 
-const DOUBT = " (the change may still have been applied)";
+const UNCERTAIN_SUFFIX = " (the change may still have been applied)";
 
 /** Marks the error of a retry as uncertain, because an earlier attempt got no response. */
-export function inDoubt(error: RequestError): RequestError {
+export function markMayHaveHappened(error: RequestError): RequestError {
   return error.mayHaveHappened
     ? error
-    : Object.assign(error, { mayHaveHappened: true, message: error.message + DOUBT });
+    : Object.assign(error, { mayHaveHappened: true, message: error.message + UNCERTAIN_SUFFIX });
 }
 
 function messageOf(code: number, context: ErrorContext): string {
   const where = context.path === undefined ? context.op : `${context.op} ${context.path}`;
   const detail = context.detail === undefined ? "" : `: ${context.detail}`;
-  const doubt = context.mayHaveHappened === true ? DOUBT : "";
-  return `${errorName(code)} in ${where}${detail}${doubt}`;
+  const suffix = context.mayHaveHappened === true ? UNCERTAIN_SUFFIX : "";
+  return `${errorName(code)} in ${where}${detail}${suffix}`;
 }
 
 /** SYSTEMERROR: an internal server error. See the server's log. */

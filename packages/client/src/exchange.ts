@@ -13,14 +13,14 @@ import {
   TRACES_BYTE,
   type Zxid,
 } from "@vivarium/core/protocol";
-import { type Counters, noCounts } from "./counters.ts";
+import { type Counters, createCounters } from "./counters.ts";
 import { authFailed, type Credential, Credentials } from "./credentials.ts";
 import { ReplyTooLargeError } from "./errors.ts";
 import { GapCheck } from "./gap-check.ts";
 import { operations } from "./operations.ts";
 import { rearmChunks, writeRearm } from "./rearm.ts";
 import type { Request } from "./request.ts";
-import { badArguments, garbled, refusalOf, tooLarge } from "./request-failures.ts";
+import { badArguments, malformedResponse, errorForResponse, tooLarge } from "./request-failures.ts";
 import { RequestQueue, type RequestQueueOptions } from "./request-queue.ts";
 import { writeSpan } from "./spans.ts";
 import { nodeEventType } from "./watch-event.ts";
@@ -70,7 +70,7 @@ export class Exchange {
   readonly queue: RequestQueue;
   readonly watches = new WatchRegistry();
   readonly credentials = new Credentials();
-  readonly counters: Counters = noCounts();
+  readonly counters: Counters = createCounters();
   /** True while the socket applies backpressure. Requests stay queued until it drains. */
   blocked = false;
   /** The highest zxid seen in a response. */
@@ -85,7 +85,7 @@ export class Exchange {
   /** The number of setWatches packets awaiting a response. */
   #rearming = 0;
   #resumed = true;
-  #serverTakesTraces = false;
+  #serverAcceptsTraces = false;
   /** The last zxid of an expired session, kept until the watches are restored on the next session. */
   #watchZxid: Zxid | undefined;
 
@@ -163,17 +163,17 @@ export class Exchange {
   /** Sends the request now if the connection is open and nothing is queued. Otherwise queues it. */
   submit(request: Request, open: boolean, nowMs: number): void {
     this.counters.requests++;
-    if (open && this.queue.canSendNow && this.#hasRoom) this.#send(request, nowMs);
+    if (open && this.queue.canSendNow && this.#hasCapacity) this.#send(request, nowMs);
     else this.queue.wait(request);
   }
 
-  get #hasRoom(): boolean {
+  get #hasCapacity(): boolean {
     return !this.blocked && this.output.length < OUTPUT_LIMIT_BYTES;
   }
 
   /** Sends queued requests until `maxInFlight` or the output limit is reached. */
   pump(nowMs: number): void {
-    while (this.#hasRoom) {
+    while (this.#hasCapacity) {
       const request = this.queue.nextToSend();
       if (request === undefined) return;
       this.#send(request, nowMs);
@@ -184,7 +184,7 @@ export class Exchange {
     const writer = this.output;
     const start = writer.length;
     const xid = this.#xid === MAX_XID ? 1 : this.#xid + 1;
-    if (this.#serverTakesTraces && request.traceParent !== undefined) writeSpan(writer, xid, request.traceParent);
+    if (this.#serverAcceptsTraces && request.traceParent !== undefined) writeSpan(writer, xid, request.traceParent);
     const at = writer.claim(HEADER_BYTES);
     try {
       request.operation.encode(writer, request);
@@ -232,7 +232,7 @@ export class Exchange {
     const reader = this.#nextReader();
     const { timeOut, sessionId, passwd } = ConnectResponse.read(reader);
     const readOnly = reader.remaining > 0 && reader.bool();
-    this.#serverTakesTraces = reader.remaining === 1 && reader.byte() === TRACES_BYTE;
+    this.#serverAcceptsTraces = reader.remaining === 1 && reader.byte() === TRACES_BYTE;
     return { timeoutMs: timeOut, sessionId, password: passwd ?? new Uint8Array(16), readOnly };
   }
 
@@ -256,19 +256,19 @@ export class Exchange {
     const err = reader.int();
     switch (xid) {
       case SpecialXid.notification:
-        this.#notified(reader, zxid);
+        this.#handleNotification(reader, zxid);
         return true;
       case SpecialXid.ping:
-        this.#pinged(nowMs);
+        this.#handlePingResponse(nowMs);
         break;
       case SpecialXid.auth:
-        this.#authenticated(err);
+        this.#handleAuthResponse(err);
         break;
       case SpecialXid.setWatches:
-        this.#rearmed(zxid);
+        this.#handleSetWatchesResponse(zxid);
         break;
       default:
-        this.#answered(reader, xid, err);
+        this.#handleResponse(reader, xid, err);
     }
     if (zxid > this.lastZxid) this.lastZxid = zxid;
     return true;
@@ -300,7 +300,7 @@ export class Exchange {
     );
   }
 
-  #notified(reader: Reader, zxid: Zxid): void {
+  #handleNotification(reader: Reader, zxid: Zxid): void {
     const code = reader.int();
     reader.int();
     const path = reader.ustring();
@@ -309,15 +309,15 @@ export class Exchange {
     if (type !== undefined) this.watches.dispatch(type, path, zxid > 0 ? zxid : null);
   }
 
-  #pinged(nowMs: number): void {
+  #handlePingResponse(nowMs: number): void {
     if (this.#pingSentMs === undefined) return;
     this.counters.lastPingMs = nowMs - this.#pingSentMs;
     this.#owner.acknowledged(this.#pingSentMs);
     this.#pingSentMs = undefined;
   }
 
-  #authenticated(err: number): void {
-    const credential = this.credentials.answered();
+  #handleAuthResponse(err: number): void {
+    const credential = this.credentials.takePending();
     if (credential === undefined) throw new ProtocolError("unexpected auth response: no auth packet is pending");
     if (err === ErrorCode.OK) {
       credential.accepted();
@@ -333,7 +333,7 @@ export class Exchange {
    * For a recursive watch, the client only knows whether the zxid has advanced. After a new session, zxids cannot be
    * compared at all, because the ensemble may be a different one.
    */
-  #rearmed(zxid: Zxid): void {
+  #handleSetWatchesResponse(zxid: Zxid): void {
     this.#rearming--;
     if (this.#rearming > 0) return;
     for (const watcher of this.watches.persistentWatchers()) {
@@ -345,15 +345,15 @@ export class Exchange {
     }
   }
 
-  #answered(reader: Reader, xid: number, err: number): void {
+  #handleResponse(reader: Reader, xid: number, err: number): void {
     const request = this.queue.first();
-    if (err === ErrorCode.UNIMPLEMENTED && request?.xid !== xid && this.#refuseUnknown(xid)) return;
+    if (err === ErrorCode.UNIMPLEMENTED && request?.xid !== xid && this.#failUnknownOperation(xid)) return;
     if (request === undefined || request.xid !== xid) {
       const expected =
         request === undefined ? "none is in flight" : `${request.xid} (${request.operation.name}) is next`;
       throw new ProtocolError(`unexpected response (${errorName(err)}) to request ${xid}: ${expected}`);
     }
-    this.queue.answered();
+    this.queue.takeInFlight();
     request.replyBytes = reader.remaining + REPLY_HEADER_BYTES;
     this.#owner.acknowledged(request.sentAtMs);
     if (err === ErrorCode.OK) {
@@ -361,15 +361,15 @@ export class Exchange {
       this.#succeed(request, reader);
     } else {
       this.counters.refused++;
-      this.#refuse(request, err);
+      this.#handleErrorResponse(request, err);
     }
   }
 
   /** A server rejects an unknown operation immediately, ahead of earlier requests, and then closes the connection. */
-  #refuseUnknown(xid: number): boolean {
+  #failUnknownOperation(xid: number): boolean {
     const request = this.queue.inFlightWith(xid);
     if (request === undefined) return false;
-    this.#refuse(request, ErrorCode.UNIMPLEMENTED);
+    this.#handleErrorResponse(request, ErrorCode.UNIMPLEMENTED);
     return true;
   }
 
@@ -380,20 +380,20 @@ export class Exchange {
     try {
       value = request.operation.decode(reader, request);
     } catch (error) {
-      request.fail(() => garbled(request, error));
+      request.fail(() => malformedResponse(request, error));
       throw error;
     }
     request.succeed(value);
   }
 
-  #refuse(request: Request, err: number): void {
+  #handleErrorResponse(request: Request, err: number): void {
     // For exists, a missing node is a normal result.
     if (err === ErrorCode.NONODE && request.operation === operations.exists) {
       if (request.watcher !== undefined && !request.settled) this.#setWatch(request, true);
       request.succeed(null);
       return;
     }
-    request.fail(() => refusalOf(request, err));
+    request.fail(() => errorForResponse(request, err));
   }
 
   #setWatch(request: Request, missing: boolean): void {

@@ -1,5 +1,5 @@
 import { type Network, NodeNetwork, NodeTlsNetwork, type TlsOptions } from "@vivarium/core/runtime";
-import { hostText, parseHosts } from "./connect-string.ts";
+import { formatHost, parseHosts } from "./connect-string.ts";
 
 /** Options for {@link fourLetterWord}. */
 export interface FourLetterWordOptions {
@@ -29,7 +29,7 @@ export function fourLetterWord(server: string, word: string, options: FourLetter
   return new Promise((resolve, reject) => {
     const chunks: Uint8Array[] = [];
     const timer = setTimeout(() => {
-      reject(new Error(`${hostText(host)} did not respond to ${word} within ${timeoutMs} ms`));
+      reject(new Error(`${formatHost(host)} did not respond to ${word} within ${timeoutMs} ms`));
       connection.destroy();
     }, timeoutMs);
     connection.onConnect = () => connection.write(Buffer.from(word));
@@ -37,7 +37,7 @@ export function fourLetterWord(server: string, word: string, options: FourLetter
     connection.onClose = (error) => {
       clearTimeout(timer);
       if (error === null || chunks.length > 0) resolve(Buffer.concat(chunks).toString("utf8"));
-      else reject(new Error(`cannot send ${word} to ${hostText(host)}: ${error.message}`, { cause: error }));
+      else reject(new Error(`cannot send ${word} to ${formatHost(host)}: ${error.message}`, { cause: error }));
     };
   });
 }

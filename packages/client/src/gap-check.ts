@@ -26,7 +26,7 @@ export class GapCheck extends Request {
     const since = watcher.missedSince;
     if (since === undefined) return;
     watcher.missedSince = undefined;
-    watcher.found(value as Stat | null, since);
+    watcher.reconcile(value as Stat | null, since);
   }
 
   override fail(source: ErrorSource): void {

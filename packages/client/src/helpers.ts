@@ -52,37 +52,37 @@ export function ensurePath(zk: HelperTarget, path: string, options: EnsurePathOp
   return ensure(path);
 }
 
-export interface CreateHelp extends CallOptions {
+export interface CreateFallbackOptions extends CallOptions {
   makeParents?: boolean;
   orSet?: boolean;
   idempotent?: boolean;
 }
 
 /** Implements `makeParents` and `orSet`. It loops because other clients may create and delete the same nodes. */
-export async function createWithHelp(
+export async function createWithFallbacks(
   zk: HelperTarget,
   node: { path: string; data: Data },
-  help: CreateHelp,
+  fallbacks: CreateFallbackOptions,
   create: (limits: CallOptions) => Promise<CreateResult>,
 ): Promise<CreateResult> {
   const { path, data } = node;
   const parent = path.slice(0, path.lastIndexOf("/"));
-  const limits = limitsOf(zk, help);
+  const limits = limitsOf(zk, fallbacks);
   for (;;) {
     try {
       return await create(limits());
     } catch (error) {
-      if (help.makeParents === true && parent !== "" && error instanceof NoNodeError) {
+      if (fallbacks.makeParents === true && parent !== "" && error instanceof NoNodeError) {
         await ensurePath(zk, parent, limits());
-      } else if (help.orSet === true && error instanceof NodeExistsError) {
-        const stat = await setIfThere(zk, path, data, { ...limits(), idempotent: help.idempotent === true });
+      } else if (fallbacks.orSet === true && error instanceof NodeExistsError) {
+        const stat = await setIfExists(zk, path, data, { ...limits(), idempotent: fallbacks.idempotent === true });
         if (stat !== null) return { path, stat };
       } else throw error;
     }
   }
 }
 
-async function setIfThere(
+async function setIfExists(
   zk: HelperTarget,
   path: string,
   data: Data,
@@ -123,10 +123,10 @@ async function childrenOfAll(
   parents: readonly string[],
   limits: () => CallOptions,
 ): Promise<string[]> {
-  const answers = await inBatches(parents, (parent) => childrenOf(zk, parent, limits()));
-  return answers.flatMap((answer) => {
-    if (answer.status === "rejected") throw answer.reason;
-    return answer.value;
+  const results = await inBatches(parents, (parent) => childrenOf(zk, parent, limits()));
+  return results.flatMap((result) => {
+    if (result.status === "rejected") throw result.reason;
+    return result.value;
   });
 }
 
@@ -142,14 +142,14 @@ async function childrenOf(zk: HelperTarget, path: string, limits: CallOptions): 
 
 /** Adds an atomic delete of several nodes. */
 export interface DeletingTarget extends HelperTarget {
-  deleteTogether(paths: readonly string[], options: CallOptions): Promise<unknown>;
+  deleteAtomically(paths: readonly string[], options: CallOptions): Promise<unknown>;
 }
 
 /** Limits for one multi, because the server processes nothing else while applying it. */
-const DELETES_TOGETHER = { maxItems: 500, maxBytes: 64 * 1024, bytesOf: (path: string) => Buffer.byteLength(path) };
+const DELETE_BATCH_LIMITS = { maxItems: 500, maxBytes: 64 * 1024, bytesOf: (path: string) => Buffer.byteLength(path) };
 
 /** With this many siblings, assume that most are leaves and try to delete them before listing their children. */
-const LARGE_FAMILY = 50;
+const MIN_SIBLINGS_FOR_BATCH = 50;
 
 /** Deletes a node and its descendants, including any added concurrently. A missing node is not an error. */
 export function deleteSubtree(zk: DeletingTarget, path: string, options: CallOptions = {}): Promise<void> {
@@ -159,7 +159,7 @@ export function deleteSubtree(zk: DeletingTarget, path: string, options: CallOpt
 async function deleteSubtrees(zk: DeletingTarget, paths: readonly string[], limits: () => CallOptions): Promise<void> {
   for (let at = 0; at < paths.length; at += BATCH) {
     const some = paths.slice(at, at + BATCH);
-    let left = some.length < LARGE_FAMILY ? some : await deleteLeaves(zk, some, limits);
+    let left = some.length < MIN_SIBLINGS_FOR_BATCH ? some : await deleteLeaves(zk, some, limits);
     while (left.length > 0) {
       await deleteSubtrees(zk, await childrenOfAll(zk, left, limits), limits);
       left = await deleteEach(zk, left, limits);
@@ -175,16 +175,16 @@ async function deleteLeaves(
   paths: readonly string[],
   limits: () => CallOptions,
 ): Promise<string[]> {
-  const together = [...batches(paths, DELETES_TOGETHER)];
-  const areDeleted = await Promise.all(together.map((batch) => deleteBatch(zk, batch, limits)));
-  return together.filter((_, index) => !areDeleted[index]).flat();
+  const pathBatches = [...batches(paths, DELETE_BATCH_LIMITS)];
+  const areDeleted = await Promise.all(pathBatches.map((batch) => deleteBatch(zk, batch, limits)));
+  return pathBatches.filter((_, index) => !areDeleted[index]).flat();
 }
 
 /** Deletes the paths, one by one where a batch fails. Returns the paths that still have children. */
 async function deleteEach(zk: DeletingTarget, paths: readonly string[], limits: () => CallOptions): Promise<string[]> {
-  const alone = paths.length === 1 ? paths : await deleteLeaves(zk, paths, limits);
-  const outcomes = await inBatches(alone, (path) => zk.delete(path, limits()));
-  return alone.filter((_, index) => {
+  const remaining = paths.length === 1 ? paths : await deleteLeaves(zk, paths, limits);
+  const outcomes = await inBatches(remaining, (path) => zk.delete(path, limits()));
+  return remaining.filter((_, index) => {
     const outcome = outcomes[index];
     if (outcome?.status !== "rejected" || outcome.reason instanceof NoNodeError) return false;
     if (outcome.reason instanceof NotEmptyError) return true;
@@ -195,7 +195,7 @@ async function deleteEach(zk: DeletingTarget, paths: readonly string[], limits: 
 /** Deletes all paths atomically. Returns false if the server rejects the multi. */
 async function deleteBatch(zk: DeletingTarget, paths: readonly string[], limits: () => CallOptions): Promise<boolean> {
   try {
-    await zk.deleteTogether(paths, limits());
+    await zk.deleteAtomically(paths, limits());
     return true;
   } catch (error) {
     if (error instanceof RequestError && !error.mayHaveHappened) return false;

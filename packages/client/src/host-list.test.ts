@@ -12,7 +12,7 @@ test("a round tries every server once, in random order", () => {
     const list = new HostList(new SeededRandom(seed));
     list.update(hosts("a", "b", "c"));
     const order = [list.next()?.host, list.next()?.host, list.next()?.host];
-    assert.ok(list.roundIsOver);
+    assert.ok(list.isRoundComplete);
     assert.deepEqual([...order].sort(), ["a", "b", "c"]);
     orders.add(order.join(""));
   }

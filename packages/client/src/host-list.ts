@@ -1,5 +1,5 @@
 import type { Random } from "@vivarium/core/runtime";
-import { type Host, hostText } from "./connect-string.ts";
+import { type Host, formatHost } from "./connect-string.ts";
 
 const PROBABILITY_STEPS = 0x1_0000_0000;
 
@@ -41,13 +41,13 @@ export class HostList {
   }
 
   /** True when every server has been tried in this round. */
-  get roundIsOver(): boolean {
+  get isRoundComplete(): boolean {
     return this.untried === 0;
   }
 
   next(): Host | undefined {
     if (this.#hosts.length === 0) return undefined;
-    if (this.roundIsOver) this.#tried = 0;
+    if (this.isRoundComplete) this.#tried = 0;
     this.#tried++;
     const host = this.#hosts[this.#next % this.#hosts.length];
     this.#next = (this.#next + 1) % this.#hosts.length;
@@ -73,12 +73,12 @@ export class HostList {
 
   /** Replaces the list. Returns true if a client connected to `current` should move to another server. */
   update(hosts: readonly Host[]): boolean {
-    const old = new Set(this.#hosts.map(hostText));
+    const old = new Set(this.#hosts.map(formatHost));
     const shuffled = this.#shuffle(hosts);
-    const current = this.#current === undefined ? undefined : hostText(this.#current);
-    const stays = current !== undefined && shuffled.some((host) => hostText(host) === current);
-    const kept = shuffled.filter((host) => old.has(hostText(host)));
-    const added = shuffled.filter((host) => !old.has(hostText(host)));
+    const current = this.#current === undefined ? undefined : formatHost(this.#current);
+    const stays = current !== undefined && shuffled.some((host) => formatHost(host) === current);
+    const kept = shuffled.filter((host) => old.has(formatHost(host)));
+    const added = shuffled.filter((host) => !old.has(formatHost(host)));
     this.#hosts = shuffled;
     this.#next = 0;
     this.#tried = 0;

@@ -29,16 +29,16 @@ export {
   schema,
   text,
 } from "./codec.ts";
-export { type ConnectTarget, type Host, hostText, parseConnectString } from "./connect-string.ts";
+export { type ConnectTarget, type Host, formatHost, parseConnectString } from "./connect-string.ts";
 export type { Counters } from "./counters.ts";
-export type { IdentityProof } from "./credentials.ts";
+export type { AuthCredential } from "./credentials.ts";
 export { REQUEST_CHANNEL, type RequestTrace } from "./diagnostics.ts";
-export { memberHost } from "./ensemble-config.ts";
+export { memberClientAddress } from "./ensemble-config.ts";
 export type { EnsembleConfig, EnsembleMember } from "./ensemble-members.ts";
 export {
   type EnsembleView,
   type ServerView,
-  type ViewOptions,
+  type EnsembleViewOptions,
   viewEnsemble,
   viewMembers,
 } from "./ensemble-view.ts";
@@ -84,7 +84,7 @@ export {
 } from "./errors.ts";
 export { type FourLetterWordOptions, fourLetterWord } from "./four-letter-word.ts";
 export type { EnsurePathOptions } from "./helpers.ts";
-export type { PasswordLogin, SaslOptions, TicketLogin } from "./login.ts";
+export type { PasswordLogin, SaslOptions, KerberosLogin } from "./login.ts";
 export type { CreateResult, GetAclResult, GetChildrenResult, GetDataResult } from "./operations.ts";
 export type { ClientLogger, ClientOptions } from "./options.ts";
 export type { WaitOptions } from "./patience.ts";

@@ -13,13 +13,13 @@ import type {
 } from "./call-options.ts";
 
 /** The keys of an options type as a run-time value. Omitting a key is a compile error. */
-export type Names<Options> = Readonly<Record<keyof Options, true>>;
+export type OptionNames<Options> = Readonly<Record<keyof Options, true>>;
 
-const CALL: Names<CallOptions> = { signal: true, timeoutMs: true };
-const READ: Names<ReadOptions> = { ...CALL, watch: true };
-const VERSION: Names<VersionOptions> = { ...CALL, version: true };
+const CALL: OptionNames<CallOptions> = { signal: true, timeoutMs: true };
+const READ: OptionNames<ReadOptions> = { ...CALL, watch: true };
+const VERSION: OptionNames<VersionOptions> = { ...CALL, version: true };
 const SAFE = { idempotent: true, codec: true } as const;
-const CREATE: Names<CreateOptions> = {
+const CREATE: OptionNames<CreateOptions> = {
   ...CALL,
   ...SAFE,
   mode: true,
@@ -31,22 +31,22 @@ const CREATE: Names<CreateOptions> = {
 };
 
 /** The valid options by operation name. Other operations take CallOptions. */
-const OF_CALLS: Readonly<Record<string, Readonly<Record<string, true>>>> = {
+const OPTIONS_BY_OPERATION: Readonly<Record<string, Readonly<Record<string, true>>>> = {
   create: CREATE,
   createContainer: CREATE,
   createTTL: CREATE,
   exists: READ,
   getData: { ...READ, codec: true },
   getChildren: READ,
-  delete: { ...VERSION, idempotent: true, guaranteed: true, ifExists: true } satisfies Names<DeleteOptions>,
-  setData: { ...VERSION, ...SAFE } satisfies Names<SetDataOptions>,
+  delete: { ...VERSION, idempotent: true, guaranteed: true, ifExists: true } satisfies OptionNames<DeleteOptions>,
+  setData: { ...VERSION, ...SAFE } satisfies OptionNames<SetDataOptions>,
   setACL: VERSION,
   "create in a multi": {
     codec: true,
-    ...({ mode: true, acl: true, ttlMs: true } satisfies Names<MultiCreateOptions>),
+    ...({ mode: true, acl: true, ttlMs: true } satisfies OptionNames<MultiCreateOptions>),
   },
   "setData in a multi": { version: true, codec: true },
-  addWatch: { ...CALL, recursive: true, listener: true } satisfies Names<AddWatchOptions>,
+  addWatch: { ...CALL, recursive: true, listener: true } satisfies OptionNames<AddWatchOptions>,
   reconfig: {
     ...CALL,
     joining: true,
@@ -54,11 +54,11 @@ const OF_CALLS: Readonly<Record<string, Readonly<Record<string, true>>>> = {
     newMembers: true,
     leader: true,
     fromConfig: true,
-  } satisfies Names<ReconfigOptions>,
+  } satisfies OptionNames<ReconfigOptions>,
 };
 
 /** Option names from other client libraries, and their equivalents here. */
-const MEANT: Readonly<Record<string, string>> = {
+const SUGGESTIONS: Readonly<Record<string, string>> = {
   ephemeral: "mode: CreateMode.EPHEMERAL",
   sequence: "mode: CreateMode.PERSISTENT_SEQUENTIAL or CreateMode.EPHEMERAL_SEQUENTIAL",
   sequential: "mode: CreateMode.PERSISTENT_SEQUENTIAL or CreateMode.EPHEMERAL_SEQUENTIAL",
@@ -68,20 +68,20 @@ const MEANT: Readonly<Record<string, string>> = {
 };
 
 /** Returns a message for the first unknown option. `timeout` is the name to suggest for an option called "timeout". */
-export function namesProblem(
+export function unknownOptionProblem(
   options: object,
   known: Readonly<Record<string, true>>,
   timeout: string,
 ): string | undefined {
   for (const name in options) {
     if (known[name] === true || (options as Record<string, unknown>)[name] === undefined) continue;
-    const meant = name === "timeout" ? timeout : (MEANT[name] ?? nearestName(name, Object.keys(known)));
-    return `unknown option ${name}; ${meant === undefined ? `valid options are ${Object.keys(known).join(", ")}` : `use ${meant}`}`;
+    const suggestion = name === "timeout" ? timeout : (SUGGESTIONS[name] ?? nearestName(name, Object.keys(known)));
+    return `unknown option ${name}; ${suggestion === undefined ? `valid options are ${Object.keys(known).join(", ")}` : `use ${suggestion}`}`;
   }
   return undefined;
 }
 
 /** Returns a message if a call has an unknown option. */
 export function callOptionsProblem(op: string, options: object): string | undefined {
-  return namesProblem(options, OF_CALLS[op] ?? CALL, "timeoutMs");
+  return unknownOptionProblem(options, OPTIONS_BY_OPERATION[op] ?? CALL, "timeoutMs");
 }

@@ -1,6 +1,6 @@
 import type { TlsOptions } from "@vivarium/core/runtime";
-import { hostText, parseConnectString } from "./connect-string.ts";
-import { memberHost } from "./ensemble-config.ts";
+import { formatHost, parseConnectString } from "./connect-string.ts";
+import { memberClientAddress } from "./ensemble-config.ts";
 import type { EnsembleMember } from "./ensemble-members.ts";
 import { connect } from "./zookeeper.ts";
 
@@ -26,26 +26,26 @@ export async function locateMembers(
   const named = parseConnectString(options.hosts).hosts;
   const sharing = (host: string | undefined) => members.filter(({ addresses }) => addresses[0]?.host === host).length;
   const found = members.map((member) => {
-    if (member.client !== undefined) return hostText(memberHost(member) ?? member.client);
+    if (member.client !== undefined) return formatHost(memberClientAddress(member) ?? member.client);
     const known = options.known.get(member.id);
     const host = member.addresses[0]?.host;
     if (known || host === undefined || named[0] === undefined) return known ?? null;
-    return sharing(host) > 1 ? null : hostText({ host, port: named[0].port });
+    return sharing(host) > 1 ? null : formatHost({ host, port: named[0].port });
   });
   if (!found.includes(null)) return found;
-  const unknown = named.map(hostText).filter((host) => !found.includes(host));
-  const ids = await Promise.all(unknown.map((host) => serverAt(host, options)));
+  const unknown = named.map(formatHost).filter((host) => !found.includes(host));
+  const ids = await Promise.all(unknown.map((host) => readServerId(host, options)));
   return found.map((host, at) => host ?? unknown[ids.indexOf(members[at]?.id)] ?? null);
 }
 
-const ID_AT_BIT = 56n;
+const SERVER_ID_SHIFT = 56n;
 
-async function serverAt(host: string, { tls, timeoutMs }: LocateOptions): Promise<number | undefined> {
+async function readServerId(host: string, { tls, timeoutMs }: LocateOptions): Promise<number | undefined> {
   try {
     const zk = await connect(host, { ...(tls && { tls }), connectTimeoutMs: timeoutMs });
     const id = zk.session?.id;
     await zk.close();
-    return id === undefined ? undefined : Number(BigInt.asUintN(64, id) >> ID_AT_BIT);
+    return id === undefined ? undefined : Number(BigInt.asUintN(64, id) >> SERVER_ID_SHIFT);
   } catch {
     return undefined;
   }

@@ -6,7 +6,7 @@ import type { Random } from "@vivarium/core/runtime";
 import { DigestMd5Client, Kerberos, type SaslClient, SaslError, ScramClient } from "@vivarium/core/sasl";
 
 /** The SASL mechanism and its credentials. */
-export type SaslOptions = PasswordLogin | TicketLogin;
+export type SaslOptions = PasswordLogin | KerberosLogin;
 
 /** SASL authentication with a user name and password. */
 export interface PasswordLogin {
@@ -22,7 +22,7 @@ export interface PasswordLogin {
 }
 
 /** SASL authentication with Kerberos. Requires the npm package `koffi` and the system's MIT Kerberos library. */
-export interface TicketLogin {
+export interface KerberosLogin {
   /** Selects Kerberos. */
   mechanism: "GSSAPI";
   /** The client principal, such as "bob@EXAMPLE.COM". Default: the principal of the ticket cache. */
@@ -58,7 +58,7 @@ export function saslProblem(options: SaslOptions): string | undefined {
 export class Login {
   readonly #begin: () => Promise<SaslClient>;
   #client: SaslClient | undefined;
-  #isOver = false;
+  #isEnded = false;
 
   /** `host` is the server's host name as given in the connect string. */
   constructor(options: SaslOptions, { random, host }: { random: Random; host: string }) {
@@ -76,21 +76,21 @@ export class Login {
   async respond(token: Uint8Array): Promise<Uint8Array | null> {
     this.#client ??= await this.#begin();
     const client = this.#client;
-    if (this.#isOver) client.dispose?.();
-    if (client.isComplete || this.#isOver) return null;
-    const answer = await client.respond(token);
-    if (answer === null && !client.isComplete) throw new SaslError("the server ended the login before it was complete");
-    return answer;
+    if (this.#isEnded) client.dispose?.();
+    if (client.isComplete || this.#isEnded) return null;
+    const response = await client.respond(token);
+    if (response === null && !client.isComplete) throw new SaslError("the server ended the login before it was complete");
+    return response;
   }
 
   /** Releases the mechanism's resources when the connection closes, even if the login is incomplete. */
   end(): void {
-    this.#isOver = true;
+    this.#isEnded = true;
     this.#client?.dispose?.();
   }
 }
 
-async function beginKerberos(options: TicketLogin, host: string): Promise<SaslClient> {
+async function beginKerberos(options: KerberosLogin, host: string): Promise<SaslClient> {
   const { user: principal, keyTab, ticketCache, server = `${SERVICE}@${host}` } = options;
   return (await Kerberos.load()).client({ principal, keyTab, ticketCache }, server);
 }

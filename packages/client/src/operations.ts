@@ -61,7 +61,7 @@ export interface ReconfigDetail {
 }
 
 const Acls = vector(ACL);
-const nothing = (): undefined => undefined;
+const noop = (): undefined => undefined;
 
 function writeData(writer: Writer, data: Data): void {
   if (typeof data === "string") writer.ustring(data);
@@ -137,7 +137,7 @@ export const operations = {
   create,
   createContainer,
   createTTL,
-  delete: { code: OpCode.delete, name: "delete", writes: true, encode: writePathAndNumber, decode: nothing },
+  delete: { code: OpCode.delete, name: "delete", writes: true, encode: writePathAndNumber, decode: noop },
   exists: { code: OpCode.exists, name: "exists", writes: false, encode: writeWatchedPath, decode: readStat },
   getData: {
     code: OpCode.getData,
@@ -191,7 +191,7 @@ export const operations = {
       return { children, stat: readStat(reader) };
     },
   },
-  sync: { code: OpCode.sync, name: "sync", writes: false, encode: writePath, decode: nothing },
+  sync: { code: OpCode.sync, name: "sync", writes: false, encode: writePath, decode: noop },
   multi: {
     code: OpCode.multi,
     name: "multi",
@@ -223,20 +223,20 @@ export const operations = {
       return { data, stat: readStat(reader) };
     },
   },
-  addWatch: { code: OpCode.addWatch, name: "addWatch", writes: false, encode: writePathAndNumber, decode: nothing },
+  addWatch: { code: OpCode.addWatch, name: "addWatch", writes: false, encode: writePathAndNumber, decode: noop },
   checkWatches: {
     code: OpCode.checkWatches,
     name: "checkWatches",
     writes: false,
     encode: writePathAndNumber,
-    decode: nothing,
+    decode: noop,
   },
   removeWatches: {
     code: OpCode.removeWatches,
     name: "removeWatches",
     writes: false,
     encode: writePathAndNumber,
-    decode: nothing,
+    decode: noop,
   },
   getEphemerals: {
     code: OpCode.getEphemerals,
@@ -256,10 +256,10 @@ export const operations = {
     code: OpCode.whoAmI,
     name: "whoAmI",
     writes: false,
-    encode: nothing,
+    encode: noop,
     decode: (reader): ClientInfo[] => WhoAmIResponse.read(reader).clientInfo,
   },
-  closeSession: { code: OpCode.closeSession, name: "closeSession", writes: true, encode: nothing, decode: nothing },
+  closeSession: { code: OpCode.closeSession, name: "closeSession", writes: true, encode: noop, decode: noop },
 } as const satisfies Record<string, Operation>;
 
 /** Returns the create operation for a mode. Containers and TTL nodes have separate opcodes. */

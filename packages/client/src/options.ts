@@ -1,4 +1,4 @@
-import { choiceProblem, type DetectorChoice } from "@vivarium/core/failure-detector";
+import { validateDetectorChoice, type DetectorChoice } from "@vivarium/core/failure-detector";
 import type { ACL } from "@vivarium/core/protocol";
 import {
   type Clock,
@@ -10,11 +10,11 @@ import {
   type Random,
   type TlsOptions,
 } from "@vivarium/core/runtime";
-import { identityProblem } from "./arguments.ts";
+import { credentialProblem } from "./arguments.ts";
 import type { BackoffOptions } from "./backoff.ts";
-import type { IdentityProof } from "./credentials.ts";
+import type { AuthCredential } from "./credentials.ts";
 import { ClientOptionError } from "./errors.ts";
-import { type Names, namesProblem } from "./known-options.ts";
+import { type OptionNames, unknownOptionProblem } from "./known-options.ts";
 import { type SaslOptions, saslProblem } from "./login.ts";
 import type { SrvResolver } from "./server-list.ts";
 import type { SessionEvent, SessionInfo } from "./session-event.ts";
@@ -66,7 +66,7 @@ export interface ClientOptions {
   /** An existing session to resume, for example one created by another process. */
   session?: SessionInfo;
   /** Credentials to send on every connection, as with `addAuth`. */
-  auth?: readonly { scheme: string; auth: IdentityProof }[];
+  auth?: readonly { scheme: string; auth: AuthCredential }[];
   /** Authenticates every connection with SASL. A rejected login terminates the client with `authFailed`. */
   sasl?: SaslOptions;
   /** The ACL for creates that do not specify one. Default: `OPEN_ACL_UNSAFE`. */
@@ -133,7 +133,7 @@ export type Settings = Required<Omit<ClientOptions, WithoutDefault>> & {
   [Name in WithoutDefault]: ClientOptions[Name] | undefined;
 };
 
-const NAMES: Names<ClientOptions> = {
+const NAMES: OptionNames<ClientOptions> = {
   sessionTimeoutMs: true,
   connectTimeoutMs: true,
   hostTimeoutMs: true,
@@ -169,8 +169,8 @@ const NAMES: Names<ClientOptions> = {
 const DEFAULT_SESSION_TIMEOUT_MS = 30_000;
 
 /** Validates the options and applies defaults. @throws ClientOptionError */
-export function settingsOf(options: ClientOptions): Settings {
-  const unknown = namesProblem(options, NAMES, "sessionTimeoutMs");
+export function resolveSettings(options: ClientOptions): Settings {
+  const unknown = unknownOptionProblem(options, NAMES, "sessionTimeoutMs");
   if (unknown !== undefined) throw new ClientOptionError(unknown);
   const sessionTimeoutMs = options.sessionTimeoutMs ?? DEFAULT_SESSION_TIMEOUT_MS;
   const settings: Settings = {
@@ -220,13 +220,13 @@ export function settingsOf(options: ClientOptions): Settings {
     if (!(settings[name] > 0)) throw new ClientOptionError(`${name} is ${settings[name]}; it must be more than 0`);
   }
   for (const identity of settings.auth) {
-    const problem = identityProblem(identity);
+    const problem = credentialProblem(identity);
     if (problem !== undefined) throw new ClientOptionError(`auth: ${problem}`);
   }
   const problem = settings.sasl === undefined ? undefined : saslProblem(settings.sasl);
   if (problem !== undefined) throw new ClientOptionError(`sasl: ${problem}`);
-  const better = settings.failureDetector === undefined ? undefined : choiceProblem(settings.failureDetector);
-  if (better !== undefined) throw new ClientOptionError(`failureDetector, such as { kind: "phi" }: write ${better}`);
+  const suggestion = settings.failureDetector === undefined ? undefined : validateDetectorChoice(settings.failureDetector);
+  if (suggestion !== undefined) throw new ClientOptionError(`failureDetector, such as { kind: "phi" }: write ${suggestion}`);
   if (settings.sessionTimeoutMs > 0x7fffffff)
     throw new ClientOptionError("sessionTimeoutMs must fit in a signed 32-bit integer");
   return settings;

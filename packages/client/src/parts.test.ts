@@ -6,7 +6,7 @@ import fc from "fast-check";
 import { digestAcl, digestId, parsePerms } from "./acl.ts";
 import { ClientOptionError } from "./errors.ts";
 import { CodecError, gzip, json, type StandardSchema, schema, text } from "./index.ts";
-import { settingsOf } from "./options.ts";
+import { resolveSettings } from "./options.ts";
 import { rearmChunks, writeRearm } from "./rearm.ts";
 import { SessionClock } from "./session-clock.ts";
 
@@ -44,12 +44,12 @@ test("a setWatches2 packet is framed and round-trips", () => {
 test("the session is valid until the send time of the last acknowledged packet plus the timeout", () => {
   const clock = new SessionClock();
   clock.granted(6000, 100, 150);
-  assert.deepEqual([clock.safeUntilMs, clock.pingAtMs, clock.silentAtMs], [6100, 2150, 4150]);
+  assert.deepEqual([clock.safeUntilMs, clock.pingAtMs, clock.unresponsiveAtMs], [6100, 2150, 4150]);
   clock.sent(1000);
   assert.equal(clock.safeUntilMs, 6100, "an unacknowledged packet must not extend the session");
   clock.acknowledged(1000);
   clock.acknowledged(500);
-  assert.deepEqual([clock.safeUntilMs, clock.givenUpAtMs], [7000, 9000]);
+  assert.deepEqual([clock.safeUntilMs, clock.giveUpAtMs], [7000, 9000]);
 });
 
 test("digest ids match ZooKeeper's", () => {
@@ -96,6 +96,6 @@ test("codecs: text, JSON, a schema", async () => {
 
 for (const options of [{ sessionTimeoutMs: 0 }, { maxInFlight: -1 }, { requestTimeoutMs: Number.NaN }]) {
   test(`rejects the options ${JSON.stringify(options)}`, () => {
-    assert.throws(() => settingsOf(options), ClientOptionError);
+    assert.throws(() => resolveSettings(options), ClientOptionError);
   });
 }

@@ -12,25 +12,25 @@ export interface WaitOptions {
 }
 
 /** Describes the awaited operation in error messages. */
-export interface Wanted {
+export interface DeadlineContext {
   /** The operation name, such as "acquire". */
   op: string;
   path: string;
 }
 
 /** Combines an abort signal and a timeout on the client's clock. Call `stop` when done, or use `withDeadline`. */
-export class Patience {
+export class Deadline {
   readonly #clock: Clock;
   /** Rejects on abort or timeout. Undefined if there is neither a signal nor a timeout. */
-  readonly #over: Promise<never> | undefined;
+  readonly #expired: Promise<never> | undefined;
   #error: Error | undefined;
   #stop: () => void = () => undefined;
 
-  constructor(zk: ZooKeeper, { signal, timeoutMs }: WaitOptions, { op, path }: Wanted) {
-    this.#clock = zk.ports.clock;
+  constructor(zk: ZooKeeper, { signal, timeoutMs }: WaitOptions, { op, path }: DeadlineContext) {
+    this.#clock = zk.environment.clock;
     const hasDeadline = timeoutMs !== undefined && timeoutMs !== Number.POSITIVE_INFINITY;
     if (signal === undefined && !hasDeadline) return;
-    this.#over = new Promise((_, reject) => {
+    this.#expired = new Promise((_, reject) => {
       const end = (error: Error): void => {
         this.stop();
         this.#error = error;
@@ -44,18 +44,18 @@ export class Patience {
         onAbort();
         return;
       }
-      const onTime = (): void => {
+      const onTimeout = (): void => {
         const detail = `still waiting after ${timeoutMs} ms`;
         end(new RequestTimeoutError(ErrorCode.REQUESTTIMEOUT, { op, path, detail }));
       };
-      const timer = hasDeadline ? this.#clock.setTimer(Math.max(0, timeoutMs), onTime) : undefined;
+      const timer = hasDeadline ? this.#clock.setTimer(Math.max(0, timeoutMs), onTimeout) : undefined;
       signal?.addEventListener("abort", onAbort, { once: true });
       this.#stop = () => {
         timer?.cancel();
         signal?.removeEventListener("abort", onAbort);
       };
     });
-    this.#over.catch(() => undefined);
+    this.#expired.catch(() => undefined);
   }
 
   /** Throws an AbortError or RequestTimeoutError if the signal was aborted or the timeout has elapsed. */
@@ -65,7 +65,7 @@ export class Patience {
 
   /** Races `promise` against the deadline. The underlying operation is not cancelled. */
   wait<T>(promise: Promise<T>): Promise<T> {
-    return this.#over === undefined ? promise : Promise.race([this.#over, promise]);
+    return this.#expired === undefined ? promise : Promise.race([this.#expired, promise]);
   }
 
   /** Sleeps on the client's clock. Rejects early on abort or timeout. */
@@ -85,16 +85,16 @@ export class Patience {
 }
 
 /** Runs `work` with a deadline, and stops the deadline afterwards. */
-export async function patiently<T>(
+export async function withDeadline<T>(
   zk: ZooKeeper,
   options: WaitOptions,
-  wanted: Wanted,
-  work: (patience: Patience) => Promise<T>,
+  context: DeadlineContext,
+  work: (deadline: Deadline) => Promise<T>,
 ): Promise<T> {
-  const patience = new Patience(zk, options, wanted);
+  const deadline = new Deadline(zk, options, context);
   try {
-    return await work(patience);
+    return await work(deadline);
   } finally {
-    patience.stop();
+    deadline.stop();
   }
 }

@@ -3,10 +3,10 @@ import { ClosedError, ConnectionLossError, NoNodeError, type RequestError, Sessi
 import type { ZooKeeper } from "./zookeeper.ts";
 
 /** Call options that disable the timeout, so that the call waits for a connection indefinitely. */
-export const FOREVER = { timeoutMs: Number.POSITIVE_INFINITY } as const;
+export const NO_TIMEOUT = { timeoutMs: Number.POSITIVE_INFINITY } as const;
 
 /** Retries `call` on `ConnectionLossError`, without limit. `call` must be idempotent. */
-export async function persist<T>(call: () => Promise<T>): Promise<T> {
+export async function retryOnConnectionLoss<T>(call: () => Promise<T>): Promise<T> {
   for (;;) {
     try {
       return await call();
@@ -17,29 +17,29 @@ export async function persist<T>(call: () => Promise<T>): Promise<T> {
 }
 
 /** Like `retryOnConnectionLoss`, but returns null if `call` fails with one of the given error classes. */
-export async function persistUnless<T>(
-  refusals: readonly (typeof RequestError)[],
+export async function retryIgnoring<T>(
+  ignoredErrors: readonly (typeof RequestError)[],
   call: () => Promise<T>,
 ): Promise<T | null> {
   try {
-    return await persist(call);
+    return await retryOnConnectionLoss(call);
   } catch (error) {
-    if (refusals.some((refusal) => error instanceof refusal)) return null;
+    if (ignoredErrors.some((errorClass) => error instanceof errorClass)) return null;
     throw error;
   }
 }
 
 /** Like `retryOnConnectionLoss`, but returns null if the node does not exist. */
-export function persistIfThere<T>(call: () => Promise<T>): Promise<T | null> {
-  return persistUnless([NoNodeError], call);
+export function retryIgnoringNoNode<T>(call: () => Promise<T>): Promise<T | null> {
+  return retryIgnoring([NoNodeError], call);
 }
 
 /** Resolves once a server has responded to a `sync`, in this session or a renewed one. */
 export async function untilConnected(zk: ZooKeeper): Promise<void> {
   try {
-    await persist(() => zk.sync("/", FOREVER));
+    await retryOnConnectionLoss(() => zk.sync("/", NO_TIMEOUT));
   } catch (error) {
-    if (!isReplaced(zk, error)) throw error;
+    if (!isSessionReplaced(zk, error)) throw error;
     await untilConnected(zk);
   }
 }
@@ -50,11 +50,11 @@ export async function untilConnected(zk: ZooKeeper): Promise<void> {
  * A ClosedError does not count. A closing client keeps its state but rejects every call immediately, so a retry would
  * loop forever.
  */
-export function isReplaced(zk: ZooKeeper, error: unknown): boolean {
-  return error instanceof SessionExpiredError && !(error instanceof ClosedError) && !isOver(zk);
+export function isSessionReplaced(zk: ZooKeeper, error: unknown): boolean {
+  return error instanceof SessionExpiredError && !(error instanceof ClosedError) && !isClientTerminated(zk);
 }
 
 /** Whether the client has terminated and will never have another session. */
-export function isOver({ state }: ZooKeeper): boolean {
+export function isClientTerminated({ state }: ZooKeeper): boolean {
   return state === "expired" || state === "closed" || state === "authFailed";
 }

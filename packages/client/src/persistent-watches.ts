@@ -1,7 +1,7 @@
 /** Adds and removes persistent watches, both locally and on the server. */
 import { ErrorCode, WatcherType } from "@vivarium/core/protocol";
 import type { AddWatchOptions } from "./call-options.ts";
-import type { Core } from "./core.ts";
+import type { ClientCore } from "./core.ts";
 import { BadArgumentsError, MarshallingError, requestError } from "./errors.ts";
 import { operations } from "./operations.ts";
 import { Request } from "./request.ts";
@@ -9,7 +9,7 @@ import { PersistentWatch } from "./watch.ts";
 import { addWatchMode } from "./watch-registry.ts";
 
 /** Sets a persistent watch. `request` is an addWatch request whose path has been validated. */
-export async function setWatch(core: Core, request: Request, options: AddWatchOptions): Promise<PersistentWatch> {
+export async function setWatch(core: ClientCore, request: Request, options: AddWatchOptions): Promise<PersistentWatch> {
   const { recursive = false, listener, signal } = options;
   const { watches } = core.machine.exchange;
   const watch = new PersistentWatch({
@@ -26,13 +26,13 @@ export async function setWatch(core: Core, request: Request, options: AddWatchOp
   });
   request.number = addWatchMode(recursive);
   request.watcher = watch;
-  watches.ask(watch);
+  watches.addPending(watch);
   try {
     const set = core.submit(request, options);
     if (!recursive && !request.settled) learnExistence(core, watch);
     await set;
   } catch (error) {
-    watches.unask(watch);
+    watches.removePending(watch);
     throw error;
   }
   signal?.addEventListener("abort", () => void watch.close(), { once: true });
@@ -40,7 +40,7 @@ export async function setWatch(core: Core, request: Request, options: AddWatchOp
 }
 
 /** Records whether the node exists right after addWatch, so that a later gap check can detect its deletion. */
-function learnExistence(core: Core, watch: PersistentWatch): void {
+function learnExistence(core: ClientCore, watch: PersistentWatch): void {
   const request = new Request(operations.exists, watch.fullPath, 0);
   core.submit(request, undefined).then(
     (stat) => watch.baseline(stat !== null),
@@ -48,7 +48,7 @@ function learnExistence(core: Core, watch: PersistentWatch): void {
   );
 }
 
-async function removeWatch(core: Core, watch: PersistentWatch): Promise<void> {
+async function removeWatch(core: ClientCore, watch: PersistentWatch): Promise<void> {
   const { watches } = core.machine.exchange;
   if (!watches.removePersistent(watch)) return;
   try {
@@ -56,12 +56,12 @@ async function removeWatch(core: Core, watch: PersistentWatch): Promise<void> {
   } catch (error) {
     // Older servers support only the type "any", which is safe to send if no other watch is set on the path.
     const unknownType = error instanceof MarshallingError || error instanceof BadArgumentsError;
-    if (!unknownType || watches.watches(watch.fullPath)) return;
+    if (!unknownType || watches.hasWatch(watch.fullPath)) return;
     await sendRemove(core, watch.fullPath, WatcherType.Any).catch(() => undefined);
   }
 }
 
-function sendRemove(core: Core, fullPath: string, type: WatcherType): Promise<unknown> {
+function sendRemove(core: ClientCore, fullPath: string, type: WatcherType): Promise<unknown> {
   const request = new Request(operations.removeWatches, fullPath, 0);
   request.number = type;
   return core.submit(request, undefined);

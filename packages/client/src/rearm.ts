@@ -13,14 +13,14 @@ const KINDS = ["data", "exist", "child", "persistent", "recursive"] as const;
 /** Splits the lists into chunks with at most `limitBytes` of paths each. Returns no chunks if there are no watches. */
 export function rearmChunks(lists: RearmLists, limitBytes = REARM_CHUNK_BYTES): RearmLists[] {
   const chunks: RearmLists[] = [];
-  let chunk = noLists();
+  let chunk = emptyLists();
   let bytes = 0;
   for (const kind of KINDS) {
     for (const path of lists[kind]) {
       const size = 4 + utf8Length(path);
       if (bytes > 0 && bytes + size > limitBytes) {
         chunks.push(chunk);
-        chunk = noLists();
+        chunk = emptyLists();
         bytes = 0;
       }
       chunk[kind].push(path);
@@ -52,6 +52,6 @@ export function writeRearm(writer: Writer, lists: RearmLists, relativeZxid: numb
   writer.setInt(at + 8, persistent ? OpCode.setWatches2 : OpCode.setWatches);
 }
 
-function noLists(): RearmLists {
+function emptyLists(): RearmLists {
   return { data: [], exist: [], child: [], persistent: [], recursive: [] };
 }

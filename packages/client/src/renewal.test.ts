@@ -2,19 +2,19 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Reader } from "@vivarium/core/jute";
 import { AuthPacket } from "@vivarium/core/protocol";
-import { endOfToken } from "./renewal.ts";
-import { startBench } from "./testing/bench.ts";
+import { tokenExpiryMs } from "./renewal.ts";
+import { startHarness } from "./testing/bench.ts";
 import type { ScriptedServer } from "./testing/scripted-server.ts";
 
 const part = (value: object) => Buffer.from(JSON.stringify(value)).toString("base64url");
 const tokenUntil = (endMs: number, name = "a") =>
   `${part({ alg: "RS256" })}.${part({ exp: endMs / 1000, name })}.c2lnbmVk`;
 
-function takesIdentities(server: ScriptedServer): void {
+function acceptCredentials(server: ScriptedServer): void {
   server.on("auth", (_, connection) => connection.reply(-4));
 }
 
-const proofs = (server: ScriptedServer): string[] =>
+const receivedCredentials = (server: ScriptedServer): string[] =>
   server.received
     .filter(({ op }) => op === "auth")
     .map(({ body }) => Buffer.from(AuthPacket.read(new Reader(body)).auth ?? []).toString());
@@ -22,32 +22,32 @@ const proofs = (server: ScriptedServer): string[] =>
 test("a credential function is called before each connection", async () => {
   let count = 0;
   const auth = [{ scheme: "token", auth: async () => `token ${++count}` }];
-  const { server, run, zk } = await startBench({ auth, prepare: takesIdentities });
-  assert.deepEqual(proofs(server), ["token 1"]);
+  const { server, run, zk } = await startHarness({ auth, prepare: acceptCredentials });
+  assert.deepEqual(receivedCredentials(server), ["token 1"]);
   server.last.close();
   const read = zk.exists("/");
   await run(500);
   await read;
-  assert.deepEqual(proofs(server), ["token 1", "token 2"]);
+  assert.deepEqual(receivedCredentials(server), ["token 1", "token 2"]);
   const another = zk.addAuth("token", () => Buffer.from("another"));
   await run(1);
   await another;
-  assert.deepEqual(proofs(server).at(-1), "another");
+  assert.deepEqual(receivedCredentials(server).at(-1), "another");
 });
 
 test("a failing credential function fails the connection attempt and is called again for the next one", async () => {
-  let isAway = true;
+  let isIssuerDown = true;
   const auth = () => {
-    if (isAway) throw new Error("the issuer is unavailable");
+    if (isIssuerDown) throw new Error("the issuer is unavailable");
     return "here";
   };
-  const bench = await startBench({ auth: [{ scheme: "token", auth }], prepare: takesIdentities });
+  const bench = await startHarness({ auth: [{ scheme: "token", auth }], prepare: acceptCredentials });
   const [event] = bench.events;
   assert.ok(event?.type === "connectFailed" && event.error.message === "the issuer is unavailable");
   assert.equal(bench.server.connects.length, 0);
-  isAway = false;
+  isIssuerDown = false;
   await bench.run(1000);
-  assert.deepEqual([bench.zk.state, proofs(bench.server)], ["connected", ["here"]]);
+  assert.deepEqual([bench.zk.state, receivedCredentials(bench.server)], ["connected", ["here"]]);
   await assert.rejects(
     bench.zk.addAuth("token", () => 5 as unknown as string),
     /returned number/,
@@ -56,18 +56,18 @@ test("a failing credential function fails the connection attempt and is called a
 });
 
 test("a JWT is renewed on the open connection after three quarters of its lifetime", async () => {
-  const bench = await startBench({ prepare: takesIdentities });
+  const bench = await startHarness({ prepare: acceptCredentials });
   const { clock, server, zk, run } = bench;
   let count = 0;
-  const proven = zk.addAuth("token", () => tokenUntil(clock.wallMs() + 60_000, `${++count}`));
+  const authenticated = zk.addAuth("token", () => tokenUntil(clock.wallMs() + 60_000, `${++count}`));
   await run(1);
-  await proven;
+  await authenticated;
   await run(44_000);
-  assert.equal(proofs(server).length, 1);
+  assert.equal(receivedCredentials(server).length, 1);
   await run(2_000);
-  assert.equal(proofs(server).length, 2);
+  assert.equal(receivedCredentials(server).length, 2);
   await run(46_000);
-  assert.equal(proofs(server).length, 3);
+  assert.equal(receivedCredentials(server).length, 3);
   assert.equal(server.connects.length, 1);
   const closed = zk.close();
   await run(1);
@@ -84,5 +84,5 @@ test("only a JWT with an exp claim has an expiry time", () => {
     ["user:password", Number.POSITIVE_INFINITY],
     ["", Number.POSITIVE_INFINITY],
   ];
-  for (const [text, end] of cases) assert.equal(endOfToken(Buffer.from(text)), end, text);
+  for (const [text, end] of cases) assert.equal(tokenExpiryMs(Buffer.from(text)), end, text);
 });

@@ -6,10 +6,10 @@ export interface RenewalOptions {
   /** Returns the renewable credentials. */
   credentials(): readonly Credential[];
   /** Sends a refreshed credential on the open connection. */
-  prove(credential: Credential): void;
+  send(credential: Credential): void;
 }
 
-const SHARE_OF_LIFE = 0.75;
+const RENEW_AT_FRACTION = 0.75;
 /** The minimum limits calls for a nearly expired token or a failing source. The maximum avoids timer overflow. */
 const SHORTEST_WAIT_MS = 1_000;
 const LONGEST_WAIT_MS = 24 * 60 * 60 * 1000;
@@ -18,7 +18,7 @@ const LONGEST_WAIT_MS = 24 * 60 * 60 * 1000;
  * Refreshes credentials that are given as functions. It does so before each connection, and on an open connection after
  * three quarters of a JWT's lifetime, so that the server never sees the token expire.
  */
-export class Renewal {
+export class CredentialRenewal {
   readonly #options: RenewalOptions;
   #timer: Timer | undefined;
 
@@ -30,17 +30,17 @@ export class Renewal {
   beforeConnecting(): Promise<unknown> | undefined {
     const credentials = this.#options.credentials();
     if (credentials.length === 0) return undefined;
-    return Promise.all(credentials.map((credential) => credential.renew())).then(() => this.plan());
+    return Promise.all(credentials.map((credential) => credential.renew())).then(() => this.schedule());
   }
 
   /** Schedules the next renewal. Call it whenever a credential is added. */
-  plan(): void {
+  schedule(): void {
     this.stop();
     const { clock, credentials } = this.#options;
     const nowMs = clock.wallMs();
-    const leftMs = Math.min(...credentials().map(({ auth }) => endOfToken(auth) - nowMs));
+    const leftMs = Math.min(...credentials().map(({ auth }) => tokenExpiryMs(auth) - nowMs));
     if (leftMs === Number.POSITIVE_INFINITY) return;
-    const waitMs = Math.min(Math.max(leftMs * SHARE_OF_LIFE, SHORTEST_WAIT_MS), LONGEST_WAIT_MS);
+    const waitMs = Math.min(Math.max(leftMs * RENEW_AT_FRACTION, SHORTEST_WAIT_MS), LONGEST_WAIT_MS);
     this.#timer = clock.setTimer(waitMs, () => void this.#renew(), { background: true });
   }
 
@@ -50,14 +50,14 @@ export class Renewal {
   }
 
   async #renew(): Promise<void> {
-    const { credentials, prove } = this.#options;
+    const { credentials, send } = this.#options;
     const renewed = credentials().map(async (credential) => {
       await credential.renew();
-      prove(credential);
+      send(credential);
     });
     // Ignore failures here. If the source also fails for the next connection, `connectFailed` reports it.
     await Promise.allSettled(renewed);
-    if (this.#timer !== undefined) this.plan();
+    if (this.#timer !== undefined) this.schedule();
   }
 }
 
@@ -65,7 +65,7 @@ export class Renewal {
  * Returns a JWT's expiry in milliseconds since the Unix epoch, or Infinity for other credentials and JWTs without
  * `exp`.
  */
-export function endOfToken(auth: Uint8Array): number {
+export function tokenExpiryMs(auth: Uint8Array): number {
   const [, payload] = /^[\w-]+\.([\w-]+)\.[\w-]+\s*$/.exec(Buffer.from(auth).toString("latin1")) ?? [];
   if (payload === undefined) return Number.POSITIVE_INFINITY;
   try {

@@ -4,7 +4,7 @@ import { BadArgumentsError, requestError } from "./errors.ts";
 import type { Request } from "./request.ts";
 
 /** The context used to explain an error response, for example by naming the missing node or the required setting. */
-export interface Refused {
+export interface FailedRequest {
   op: string;
   /** The path that the caller passed. */
   path: string;
@@ -13,7 +13,7 @@ export interface Refused {
 }
 
 /** The server version or setting that each optional operation requires. */
-const NEEDS: Readonly<Record<string, string>> = {
+const REQUIREMENTS: Readonly<Record<string, string>> = {
   createTTL:
     "TTL nodes need the server setting extendedTypesEnabled=true (zookeeper.extendedTypesEnabled in Apache ZooKeeper)",
   createContainer: "containers need ZooKeeper 3.5.1",
@@ -39,7 +39,7 @@ const PERMISSIONS: Readonly<Record<string, string>> = {
   setACL: "ADMIN",
 };
 
-function explainForbidden({ op, path }: Refused): string | undefined {
+function explainForbidden({ op, path }: FailedRequest): string | undefined {
   const parents = CREATES.includes(op) ? "CREATE" : op === "delete" ? "DELETE" : undefined;
   const permission = parents ?? PERMISSIONS[op];
   if (permission === undefined) return undefined;
@@ -49,14 +49,14 @@ function explainForbidden({ op, path }: Refused): string | undefined {
 }
 
 /** Creates the error for a request that the server rejected with `code`. */
-export function refusalOf({ operation, callerPath: path, chroot }: Request, code: number): Error {
+export function errorForResponse({ operation, callerPath: path, chroot }: Request, code: number): Error {
   const op = operation.name;
-  return requestError(code, { op, path, detail: explainRefusal(code, { op, path, chroot }) });
+  return requestError(code, { op, path, detail: explainErrorCode(code, { op, path, chroot }) });
 }
 
-export function explainRefusal(code: number, refused: Refused): string | undefined {
+export function explainErrorCode(code: number, refused: FailedRequest): string | undefined {
   const { op, path, chroot } = refused;
-  if (code === ErrorCode.UNIMPLEMENTED) return NEEDS[op];
+  if (code === ErrorCode.UNIMPLEMENTED) return REQUIREMENTS[op];
   if (code === ErrorCode.RECONFIGDISABLED) return "reconfigEnabled is not true on the servers";
   if (code === ErrorCode.NOAUTH) return explainForbidden(refused);
   if (code !== ErrorCode.NONODE) return undefined;
@@ -80,7 +80,7 @@ export function tooLarge(request: Request, size: number, limit: number): Error {
 }
 
 /** Creates the error for a response that cannot be decoded. The outcome of a write is then unknown. */
-export function garbled(request: Request, cause: unknown): Error {
+export function malformedResponse(request: Request, cause: unknown): Error {
   return requestError(ErrorCode.MARSHALLINGERROR, {
     op: request.operation.name,
     path: request.callerPath,

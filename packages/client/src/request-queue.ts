@@ -52,7 +52,7 @@ export class RequestQueue {
     return new Promise((resolve) => this.#drained.push(resolve));
   }
 
-  #tellDrained(): void {
+  #notifyDrained(): void {
     for (const resolve of this.#drained.splice(0)) resolve();
   }
 
@@ -102,16 +102,16 @@ export class RequestQueue {
   }
 
   /** Removes and returns the request that the next response belongs to. */
-  answered(): Request | undefined {
+  takeInFlight(): Request | undefined {
     const request = this.#inFlight.shift();
-    if (this.#drained.length > 0 && this.canSendNow) this.#tellDrained();
+    if (this.#drained.length > 0 && this.canSendNow) this.#notifyDrained();
     return request;
   }
 
   /** Removes waiting requests that were cancelled or timed out. Those in flight stay until their responses arrive. */
   dropSettled(): void {
     this.#waiting.unshiftAll(this.#waiting.drain().filter((request) => !request.settled));
-    if (this.canSendNow) this.#tellDrained();
+    if (this.canSendNow) this.#notifyDrained();
   }
 
   /** Fails the requests whose deadline has passed. */
@@ -151,7 +151,7 @@ export class RequestQueue {
     for (const request of all) {
       if (!request.settled) request.fail(() => error(request));
     }
-    this.#tellDrained();
+    this.#notifyDrained();
   }
 }
 
@@ -180,12 +180,12 @@ function timedOut(request: Request, afterMs: number): () => Error {
 }
 
 function connectionLost(request: Request, server: string, cause: Error): () => Error {
-  const doubt = request.operation.writes;
+  const isWrite = request.operation.writes;
   return () =>
     new ConnectionLossError(ErrorCode.CONNECTIONLOSS, {
       op: request.operation.name,
       path: request.callerPath,
-      mayHaveHappened: doubt,
+      mayHaveHappened: isWrite,
       detail: `the connection to ${server} was lost before the response arrived: ${cause.message}`,
       cause,
     });

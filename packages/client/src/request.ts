@@ -17,9 +17,9 @@ export interface Operation {
 /** Creates the error for a failed request. It is called lazily, so that the stack includes the awaiting caller. */
 export type ErrorSource = () => Error;
 
-let takenResolve: (value: unknown) => void;
-const take = (resolve: (value: unknown) => void): void => {
-  takenResolve = resolve;
+let capturedResolve: (value: unknown) => void;
+const captureResolve = (resolve: (value: unknown) => void): void => {
+  capturedResolve = resolve;
 };
 
 /**
@@ -68,8 +68,8 @@ export class Request {
     this.operation = operation;
     this.path = path;
     this.chrootLength = chrootLength;
-    this.promise = new Promise(take);
-    this.#resolve = takenResolve;
+    this.promise = new Promise(captureResolve);
+    this.#resolve = capturedResolve;
   }
 
   get settled(): boolean {
@@ -100,12 +100,12 @@ export class Request {
     if (resolve === undefined) return;
     this.#resolve = undefined;
     const { onOutcome } = this;
-    const toldSource = (): Error => {
+    const reportingSource = (): Error => {
       const error = source();
       onOutcome?.(error);
       return error;
     };
-    rejectInCallersStack(resolve, onOutcome === undefined ? source : toldSource);
+    rejectInCallersStack(resolve, onOutcome === undefined ? source : reportingSource);
     if (this.onSettled !== undefined) this.onSettled();
   }
 }
@@ -117,12 +117,12 @@ export class Request {
  * chains the caller's promise to one that rejects a microtask later, and creates the error there.
  */
 export function rejectInCallersStack(resolve: (value: unknown) => void, source: ErrorSource): void {
-  const start = new Promise(take);
-  const go = takenResolve;
+  const start = new Promise(captureResolve);
+  const trigger = capturedResolve;
   resolve(
     start.then(() => {
       throw source();
     }),
   );
-  queueMicrotask(go as () => void);
+  queueMicrotask(trigger as () => void);
 }

@@ -15,13 +15,13 @@ import {
   RequestTimeoutError,
   UnimplementedError,
 } from "./index.ts";
-import { startBench } from "./testing/bench.ts";
-import { someStat } from "./testing/scripted-server.ts";
+import { startHarness } from "./testing/bench.ts";
+import { sampleStat } from "./testing/scripted-server.ts";
 
-const statBody = (writer: Writer): void => Stat.write(writer, someStat);
+const statBody = (writer: Writer): void => Stat.write(writer, sampleStat);
 
 test("xids start at 1, and calls made in one event-loop turn are sent in one write", async () => {
-  const { zk, server, run } = await startBench();
+  const { zk, server, run } = await startHarness();
   const before = zk.counters.flushes;
   const calls = Promise.all(Array.from({ length: 100 }, (_, i) => zk.getData(`/n${i}`)));
   await run(1);
@@ -38,7 +38,7 @@ test("xids start at 1, and calls made in one event-loop turn are sent in one wri
 });
 
 test("calls made while handling one batch of responses are sent in one write", async () => {
-  const { zk, run } = await startBench();
+  const { zk, run } = await startHarness();
   const before = zk.counters.flushes;
   const chains = Promise.all(
     Array.from({ length: 50 }, async (_, i) => {
@@ -52,8 +52,8 @@ test("calls made while handling one batch of responses are sent in one write", a
 });
 
 test("at most maxInFlight requests are in flight, in call order", async () => {
-  const { zk, server, run } = await startBench({ maxInFlight: 3 });
-  server.answers = false;
+  const { zk, server, run } = await startHarness({ maxInFlight: 3 });
+  server.responds = false;
   const order: number[] = [];
   const calls = Array.from({ length: 8 }, (_, i) => zk.exists(`/${i}`).then(() => order.push(i)));
   const drained = zk.drained().then(() => order.push(-1));
@@ -72,8 +72,8 @@ test("at most maxInFlight requests are in flight, in call order", async () => {
 });
 
 test("calls beyond maxQueuedRequests fail with QueueFullError", async () => {
-  const { zk, server, run } = await startBench({ maxInFlight: 1, maxQueuedRequests: 2 });
-  server.answers = false;
+  const { zk, server, run } = await startHarness({ maxInFlight: 1, maxQueuedRequests: 2 });
+  server.responds = false;
   const calls = Promise.allSettled(Array.from({ length: 5 }, () => zk.exists("/")));
   await run(1);
   void zk.close();
@@ -83,7 +83,7 @@ test("calls beyond maxQueuedRequests fail with QueueFullError", async () => {
 });
 
 test("the caller may reuse a data buffer immediately, even if the call is queued", async () => {
-  const { zk, server, run } = await startBench({ maxInFlight: 1 });
+  const { zk, server, run } = await startHarness({ maxInFlight: 1 });
   const data = Buffer.from("first");
   const calls = [zk.setData("/a", data), zk.setData("/b", data)];
   data.write("other");
@@ -93,7 +93,7 @@ test("the caller may reuse a data buffer immediately, even if the call is queued
 });
 
 test("an error response rejects with the class for its code, or RequestError for an unknown code", async () => {
-  const { zk, server, run } = await startBench();
+  const { zk, server, run } = await startHarness();
   for (const [err, Class] of [
     [-101, NoNodeError],
     [-999, RequestError],
@@ -107,8 +107,8 @@ test("an error response rejects with the class for its code, or RequestError for
 });
 
 test("an aborted or timed-out request stays in flight until its response arrives", async () => {
-  const { zk, server, run } = await startBench();
-  server.answers = false;
+  const { zk, server, run } = await startHarness();
+  server.responds = false;
   const controller = new AbortController();
   const aborted = zk.setData("/a", "", { signal: controller.signal });
   const late = zk.setData("/b", "", { timeoutMs: 100 });
@@ -121,12 +121,12 @@ test("an aborted or timed-out request stays in flight until its response arrives
   await timedOut;
   for (const { xid } of server.received) server.last.reply(xid, 0, statBody);
   await run(1);
-  assert.deepEqual(await good, someStat);
+  assert.deepEqual(await good, sampleStat);
   assert.equal(server.connects.length, 1);
 });
 
 test("a call that is aborted while queued is never sent", async () => {
-  const { zk, server, run } = await startBench({ maxInFlight: 1 });
+  const { zk, server, run } = await startHarness({ maxInFlight: 1 });
   const first = zk.exists("/1");
   const controller = new AbortController();
   const second = zk.setData("/2", "", { signal: controller.signal });
@@ -138,8 +138,8 @@ test("a call that is aborted while queued is never sent", async () => {
 });
 
 test("after a connection loss, reads are resent in order and writes fail with mayHaveHappened", async () => {
-  const { zk, server, run } = await startBench();
-  server.answers = false;
+  const { zk, server, run } = await startHarness();
+  server.responds = false;
   const read = zk.getData("/r");
   const write = zk.setData("/w", "");
   const last = zk.getData("/l");
@@ -149,7 +149,7 @@ test("after a connection loss, reads are resent in order and writes fail with ma
     return true;
   });
   await run(1);
-  server.answers = true;
+  server.responds = true;
   server.last.close();
   await run(500);
   await failed;
@@ -159,7 +159,7 @@ test("after a connection loss, reads are resent in order and writes fail with ma
 });
 
 test("a read fails after readRetries connection losses", async () => {
-  const { zk, server, run } = await startBench({ readRetries: 2 });
+  const { zk, server, run } = await startHarness({ readRetries: 2 });
   server.on("getData", (_, connection) => connection.close());
   const call = assert.rejects(zk.getData("/poison"), (error) => {
     return error instanceof ConnectionLossError && !error.mayHaveHappened;
@@ -171,11 +171,11 @@ test("a read fails after readRetries connection losses", async () => {
 });
 
 test("a response above maxReplyBytes fails only its own call, without a retry", async () => {
-  const { zk, server, run } = await startBench({ maxReplyBytes: 1000 });
+  const { zk, server, run } = await startHarness({ maxReplyBytes: 1000 });
   server.on("getData", ({ xid }, connection) => {
     connection.reply(xid, 0, (writer) => {
       writer.buffer(Buffer.alloc(2000));
-      Stat.write(writer, someStat);
+      Stat.write(writer, sampleStat);
     });
   });
   const large = assert.rejects(zk.getData("/large"), (error) => {
@@ -184,20 +184,20 @@ test("a response above maxReplyBytes fails only its own call, without a retry", 
   const small = zk.exists("/small");
   await run(500);
   await large;
-  assert.deepEqual(await small, someStat);
+  assert.deepEqual(await small, sampleStat);
   assert.equal(server.ops.filter((op) => op === "getData").length, 1);
 });
 
-const nonsense: [string, (connection: import("./testing/scripted-server.ts").ServerConnection, xid: number) => void][] =
+const malformedResponses: [string, (connection: import("./testing/scripted-server.ts").ServerConnection, xid: number) => void][] =
   [
     ["a response with the wrong xid", (connection, xid) => connection.reply(xid + 1, 0, statBody)],
     ["a truncated record", (connection, xid) => connection.reply(xid, 0, (writer) => writer.int(1))],
     ["a negative length", (connection) => connection.raw(Buffer.from([255, 255, 255, 255]))],
   ];
-for (const [what, say] of nonsense) {
+for (const [what, send] of malformedResponses) {
   test(`${what} closes the connection, and the event names the server`, async () => {
-    const { zk, server, run, events } = await startBench({ readRetries: 0 });
-    server.on("exists", ({ xid }, connection) => say(connection, xid));
+    const { zk, server, run, events } = await startHarness({ readRetries: 0 });
+    server.on("exists", ({ xid }, connection) => send(connection, xid));
     const call = assert.rejects(
       zk.exists("/a"),
       (error) => error instanceof ConnectionLossError || error instanceof MarshallingError,
@@ -211,7 +211,7 @@ for (const [what, say] of nonsense) {
 }
 
 test("a request above maxRequestBytes is rejected without being sent, also in a multi", async () => {
-  const { zk, server, run } = await startBench({ maxRequestBytes: 1000 });
+  const { zk, server, run } = await startHarness({ maxRequestBytes: 1000 });
   const calls = [zk.setData("/a", Buffer.alloc(990)), zk.multi().setData("/a", Buffer.alloc(990)).commit()];
   for (const call of calls) {
     await assert.rejects(call, (error) => error instanceof BadArgumentsError && /maxRequestBytes/.test(error.message));
@@ -221,7 +221,7 @@ test("a request above maxRequestBytes is rejected without being sent, also in a 
 });
 
 test("requests stay queued while the socket applies backpressure", async () => {
-  const { zk, server, run, network } = await startBench();
+  const { zk, server, run, network } = await startHarness();
   network.cut("10.0.1.1", "10.0.0.1");
   const before = zk.counters.sentBytes;
   const calls = Array.from({ length: 60 }, (_, i) => zk.setData(`/${i}`, Buffer.alloc(500_000)));
@@ -234,14 +234,14 @@ test("requests stay queued while the socket applies backpressure", async () => {
 });
 
 test("an UNIMPLEMENTED response may arrive ahead of earlier responses", async () => {
-  const { zk, server, run } = await startBench();
-  server.answers = false;
+  const { zk, server, run } = await startHarness();
+  server.responds = false;
   server.on("whoAmI", ({ xid }, connection) => connection.reply(xid, -6));
   const read = zk.getData("/a");
   const unknown = assert.rejects(zk.whoAmI(), UnimplementedError);
   await run(1);
   await unknown;
-  server.answers = true;
+  server.responds = true;
   server.last.close();
   await run(500);
   assert.ok(await read);
@@ -249,7 +249,7 @@ test("an UNIMPLEMENTED response may arrive ahead of earlier responses", async ()
 });
 
 test("every call fails after close", async () => {
-  const { zk, run } = await startBench();
+  const { zk, run } = await startHarness();
   const closed = zk.close();
   await assert.rejects(zk.getData("/a"), ClosedError);
   await run(1);
@@ -258,7 +258,7 @@ test("every call fails after close", async () => {
 });
 
 test("credentials are sent first on every connection", async () => {
-  const { zk, server, run } = await startBench({ auth: [{ scheme: "digest", auth: "a:b" }] });
+  const { zk, server, run } = await startHarness({ auth: [{ scheme: "digest", auth: "a:b" }] });
   server.on("auth", (_, connection) => connection.reply(-4));
   const second = zk.addAuth("digest", "c:d");
   await run(1);
@@ -274,7 +274,7 @@ test("credentials are sent first on every connection", async () => {
 });
 
 test("a rejected credential terminates the client", async () => {
-  const { zk, server, run, eventTypes } = await startBench();
+  const { zk, server, run, eventTypes } = await startHarness();
   server.on("auth", (_, connection) => connection.reply(-4, -115));
   const refused = assert.rejects(zk.addAuth("bogus", "x"), /rejected the scheme "bogus"/);
   await run(1);

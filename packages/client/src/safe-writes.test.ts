@@ -3,13 +3,13 @@ import { test } from "node:test";
 import { Reader } from "@vivarium/core/jute";
 import { Stat as StatCodec } from "@vivarium/core/protocol";
 import { CreateMode, RequestTimeoutError, SessionExpiredError } from "./index.ts";
-import { type Bench, startBench } from "./testing/bench.ts";
-import { type Received, someStat } from "./testing/scripted-server.ts";
+import { type Harness, startHarness } from "./testing/bench.ts";
+import { type Received, sampleStat } from "./testing/scripted-server.ts";
 
 const pathOf = ({ body }: Received): string => new Reader(body).ustring();
 
 /** Simulates a lagging follower: created nodes are not listed until the client calls sync. */
-function behindUntilSync({ server }: Bench): void {
+function behindUntilSync({ server }: Harness): void {
   let isBehind = true;
   server.on("sync", ({ xid }, connection) => {
     isBehind = false;
@@ -18,29 +18,29 @@ function behindUntilSync({ server }: Bench): void {
     connection.reply(xid, 0, (writer) => writer.ustring("/"));
   });
   server.on("getChildren2", ({ xid }, connection) => {
-    const made = server.received.filter(({ op }) => op === "create2").map((each) => pathOf(each).slice(1));
-    const names = isBehind ? [] : made;
+    const created = server.received.filter(({ op }) => op === "create2").map((each) => pathOf(each).slice(1));
+    const names = isBehind ? [] : created;
     connection.reply(xid, 0, (writer) => {
       writer.int(names.length);
       for (const name of names) writer.ustring(name);
-      StatCodec.write(writer, someStat);
+      StatCodec.write(writer, sampleStat);
     });
   });
 }
 
 test("a protected create whose response was lost syncs, finds its node and does not create another", async () => {
-  const bench = await startBench();
+  const bench = await startHarness();
   const { zk, server, run } = bench;
   behindUntilSync(bench);
   server.on("create2", (_, connection) => connection.close());
-  const made = zk.create("/lock-", null, { mode: CreateMode.PERSISTENT_SEQUENTIAL, protected: true });
+  const created = zk.create("/lock-", null, { mode: CreateMode.PERSISTENT_SEQUENTIAL, protected: true });
   await run(1000);
-  assert.match((await made).path, /^\/_c_[0-9a-f-]{36}-lock-$/);
+  assert.match((await created).path, /^\/_c_[0-9a-f-]{36}-lock-$/);
   assert.deepEqual(server.ops, ["create2", "sync", "getChildren2", "exists"]);
 });
 
 test("the node of a failed protected create is deleted in the background", async () => {
-  const bench = await startBench();
+  const bench = await startHarness();
   const { zk, server, run } = bench;
   behindUntilSync(bench);
   server.on("create2", () => undefined);
@@ -53,12 +53,12 @@ test("the node of a failed protected create is deleted in the background", async
 
 for (const renewSession of [true, false]) {
   test(`a guaranteed delete ${renewSession ? "continues in a renewed session" : "stops when the client terminates"}`, async () => {
-    const { zk, server, run } = await startBench({ renewSession });
+    const { zk, server, run } = await startHarness({ renewSession });
     zk.onSessionEvent((event) => {
-      if (event.type === "expired") server.greets = "grants";
+      if (event.type === "expired") server.handshake = "grants";
     });
     server.on("delete", (_, connection) => {
-      server.greets = "expires";
+      server.handshake = "expires";
       server.on("delete", ({ xid }, later) => later.reply(xid));
       connection.close();
     });

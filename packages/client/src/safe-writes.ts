@@ -14,7 +14,7 @@ import { childPath } from "./child-path.ts";
 import {
   BadVersionError,
   ConnectionLossError,
-  inDoubt,
+  markMayHaveHappened,
   NodeExistsError,
   NoNodeError,
   NotEmptyError,
@@ -41,29 +41,29 @@ export interface WriteTarget<Options extends Call> {
   sync(path: string, options: Call): Promise<void>;
   sessionId(): bigint;
   /** Whether the client is closing or has terminated, so that every call fails immediately. */
-  isOver(): boolean;
+  isTerminated(): boolean;
   /** Returns a random id in UUID format. */
   guid(): string;
   nowMs(): number;
 }
 
 /** Retries `attempt` on connection loss until the call's deadline. */
-async function untilCertain<T>(
+async function retryUntilDeadline<T>(
   now: () => number,
   call: Call,
-  attempt: (call: Call, again: boolean) => Promise<T>,
+  attempt: (call: Call, isRetry: boolean) => Promise<T>,
 ): Promise<T> {
   const untilMs = call.timeoutMs === undefined ? Number.POSITIVE_INFINITY : now() + call.timeoutMs;
   let isInDoubt = false;
-  for (let again = false; ; again = true) {
+  for (let isRetry = false; ; isRetry = true) {
     const limits: Call = call.signal === undefined ? {} : { signal: call.signal };
     if (call.timeoutMs !== undefined) limits.timeoutMs = Math.max(1, untilMs - now());
     try {
-      return await attempt(limits, again);
+      return await attempt(limits, isRetry);
     } catch (error) {
       if (!(error instanceof RequestError)) throw error;
       isInDoubt ||= error.mayHaveHappened;
-      if (!(error instanceof ConnectionLossError) || now() >= untilMs) throw isInDoubt ? inDoubt(error) : error;
+      if (!(error instanceof ConnectionLossError) || now() >= untilMs) throw isInDoubt ? markMayHaveHappened(error) : error;
     }
   }
 }
@@ -81,8 +81,8 @@ export async function protectedCreate<Options extends Call>(
   let marker = `_c_${zk.guid()}-`;
   let session = zk.sessionId();
   try {
-    return await untilCertain(zk.nowMs, options, async (limits, again) => {
-      const found = again ? await findMarked(zk, parent, marker, limits) : undefined;
+    return await retryUntilDeadline(zk.nowMs, options, async (limits, isRetry) => {
+      const found = isRetry ? await findMarked(zk, parent, marker, limits) : undefined;
       if (found !== undefined) {
         const { ephemeralOwner } = found.stat;
         if (ephemeralOwner === 0n || ephemeralOwner === zk.sessionId()) return found;
@@ -96,7 +96,7 @@ export async function protectedCreate<Options extends Call>(
       return zk.create(`${directory}/${marker}${name}`, data, { ...options, ...limits });
     });
   } catch (error) {
-    if (isUncertain(zk, error)) void inBackground(zk, (limits) => deleteMarked(zk, parent, marker, limits));
+    if (isUncertain(zk, error)) void retryInBackground(zk, (limits) => deleteMarked(zk, parent, marker, limits));
     throw error;
   }
 }
@@ -133,14 +133,14 @@ export function idempotentCreate<Options extends Call>(
   data: Data,
   options: Options,
 ): Promise<CreateResult> {
-  return untilCertain(zk.nowMs, options, async (limits, again) => {
+  return retryUntilDeadline(zk.nowMs, options, async (limits, isRetry) => {
     try {
       return await zk.create(path, data, { ...options, ...limits });
     } catch (error) {
-      if (!again || !(error instanceof NodeExistsError)) throw error;
+      if (!isRetry || !(error instanceof NodeExistsError)) throw error;
       const found = await zk.getData(path, limits);
-      const ours = found.stat.ephemeralOwner === 0n || found.stat.ephemeralOwner === zk.sessionId();
-      if (!ours || found.stat.version !== 0 || !sameData(found.data, data)) throw error;
+      const isOwnNode = found.stat.ephemeralOwner === 0n || found.stat.ephemeralOwner === zk.sessionId();
+      if (!isOwnNode || found.stat.version !== 0 || !sameData(found.data, data)) throw error;
       return { path, stat: found.stat };
     }
   });
@@ -152,11 +152,11 @@ export function idempotentSetData<Options extends Call>(
   data: Data,
   options: Call & { version?: number },
 ): Promise<Stat> {
-  return untilCertain(zk.nowMs, options, async (limits, again) => {
+  return retryUntilDeadline(zk.nowMs, options, async (limits, isRetry) => {
     try {
       return await zk.setData(path, data, { ...options, ...limits });
     } catch (error) {
-      if (!again || options.version === undefined || !(error instanceof BadVersionError)) throw error;
+      if (!isRetry || options.version === undefined || !(error instanceof BadVersionError)) throw error;
       const found = await zk.getData(path, limits);
       const next = (options.version + 1) | 0;
       if (found.stat.version !== next || !sameData(found.data, data)) throw error;
@@ -170,11 +170,11 @@ export function idempotentDelete<Options extends Call>(
   path: string,
   options: Call & { version?: number },
 ): Promise<void> {
-  return untilCertain(zk.nowMs, options, async (limits, again) => {
+  return retryUntilDeadline(zk.nowMs, options, async (limits, isRetry) => {
     try {
       await zk.delete(path, { ...options, ...limits });
     } catch (error) {
-      if (!again || !(error instanceof NoNodeError)) throw error;
+      if (!isRetry || !(error instanceof NoNodeError)) throw error;
     }
   });
 }
@@ -191,7 +191,7 @@ export async function guaranteedDelete<Options extends Call>(
     const given = version === undefined ? {} : { version };
     const isRefused = error instanceof BadVersionError || error instanceof NotEmptyError;
     if (!isRefused && isUncertain(zk, error))
-      void inBackground(zk, (limits) => zk.delete(path, { ...given, ...limits }));
+      void retryInBackground(zk, (limits) => zk.delete(path, { ...given, ...limits }));
     throw error;
   }
 }
@@ -199,7 +199,7 @@ export async function guaranteedDelete<Options extends Call>(
 const NO_DEADLINE = { timeoutMs: Number.POSITIVE_INFINITY };
 
 /** Retries `attempt` until a response arrives. This is not a busy loop, because calls wait for a connection. */
-async function inBackground<Options extends Call>(
+async function retryInBackground<Options extends Call>(
   zk: WriteTarget<Options>,
   attempt: (limits: Call) => Promise<void>,
 ): Promise<void> {
@@ -209,14 +209,14 @@ async function inBackground<Options extends Call>(
       return;
     } catch (error) {
       const isLost = error instanceof ConnectionLossError || error instanceof SessionExpiredError;
-      if (!isLost || zk.isOver()) return;
+      if (!isLost || zk.isTerminated()) return;
     }
   }
 }
 
 /** Whether the error leaves the outcome of the write unknown. */
 function isUncertain<Options extends Call>(zk: WriteTarget<Options>, error: unknown): boolean {
-  if (!(error instanceof RequestError) || zk.isOver()) return false;
+  if (!(error instanceof RequestError) || zk.isTerminated()) return false;
   const isLost = error instanceof ConnectionLossError || error instanceof RequestTimeoutError;
   return isLost || error instanceof SessionExpiredError || error.mayHaveHappened;
 }

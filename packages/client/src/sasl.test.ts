@@ -7,7 +7,7 @@ import { ErrorCode, SaslToken } from "@vivarium/core/protocol";
 import { SeededRandom } from "@vivarium/core/runtime";
 import { Accounts, DigestMd5Server, SaslError, type SaslServer, ScramServer } from "@vivarium/core/sasl";
 import { AuthFailedError, ClientOptionError, type SaslOptions, ZooKeeper } from "./index.ts";
-import { startBench } from "./testing/bench.ts";
+import { startHarness } from "./testing/bench.ts";
 import type { ScriptedServer, ServerConnection } from "./testing/scripted-server.ts";
 
 const random = new SeededRandom(5);
@@ -20,7 +20,7 @@ const servers = (password: string) => {
 };
 
 /** Enables SASL on the server. Returns a live list of the authenticated users, in order. */
-function asksWho(server: ScriptedServer, begin: () => SaslServer): string[] {
+function enableSasl(server: ScriptedServer, begin: () => SaslServer): string[] {
   const users: string[] = [];
   const logins = new Map<ServerConnection, SaslServer>();
   server.on("sasl", ({ xid, body }, connection) => {
@@ -28,9 +28,9 @@ function asksWho(server: ScriptedServer, begin: () => SaslServer): string[] {
     logins.set(connection, login);
     const { token } = SaslToken.read(new Reader(body));
     try {
-      const answer = login.respond(token ?? new Uint8Array(0));
+      const response = login.respond(token ?? new Uint8Array(0));
       if (login.user !== undefined) users.push(login.user);
-      connection.reply(xid, ErrorCode.OK, (writer) => SaslToken.write(writer, { token: answer }));
+      connection.reply(xid, ErrorCode.OK, (writer) => SaslToken.write(writer, { token: response }));
     } catch (error) {
       if (!(error instanceof SaslError)) throw error;
       connection.reply(xid, ErrorCode.AUTHFAILED);
@@ -45,9 +45,9 @@ for (const mechanism of ["DIGEST-MD5", "SCRAM-SHA-256"] as const) {
   test(`${mechanism}: authenticates each connection before sending queued requests`, async () => {
     let users: string[] = [];
     const prepare = (server: ScriptedServer): void => {
-      users = asksWho(server, servers("secret")[mechanism]);
+      users = enableSasl(server, servers("secret")[mechanism]);
     };
-    const { server, zk, run, events } = await startBench({ sasl, prepare, auth: [{ scheme: "digest", auth: "a:b" }] });
+    const { server, zk, run, events } = await startHarness({ sasl, prepare, auth: [{ scheme: "digest", auth: "a:b" }] });
     await Promise.all([zk.getData("/a"), run(1)]);
     assert.deepEqual(server.ops, ["sasl", "sasl", "auth", "getData"]);
     server.last.close();
@@ -61,8 +61,8 @@ for (const mechanism of ["DIGEST-MD5", "SCRAM-SHA-256"] as const) {
   });
 
   test(`${mechanism}: a rejected password terminates the client`, async () => {
-    const prepare = (server: ScriptedServer): void => void asksWho(server, servers("other")[mechanism]);
-    const { zk, run, eventTypes } = await startBench({ sasl, prepare });
+    const prepare = (server: ScriptedServer): void => void enableSasl(server, servers("other")[mechanism]);
+    const { zk, run, eventTypes } = await startHarness({ sasl, prepare });
     await run(10_000);
     assert.deepEqual(eventTypes(), ["authFailed"]);
     await assert.rejects(zk.getData("/a"), AuthFailedError);
@@ -75,16 +75,16 @@ test("the connection attempt fails if the server has no SASL support or does not
     server.on("sasl", ({ xid }, connection) => {
       connection.reply(xid, ErrorCode.OK, (writer) => SaslToken.write(writer, { token: null }));
     });
-  const none = await startBench({ sasl, prepare: hasNoSasl });
+  const none = await startHarness({ sasl, prepare: hasNoSasl });
   await none.run(1000);
   const [first] = none.events;
   assert.equal(first?.type, "connectFailed");
   assert.match(first.error.message, /SASL: the server did not send a DIGEST-MD5 challenge/);
-  asksWho(none.server, servers("secret")["DIGEST-MD5"]);
+  enableSasl(none.server, servers("secret")["DIGEST-MD5"]);
   await none.run(10_000);
   assert.equal(none.zk.state, "connected", "the client connects once the server supports SASL");
 
-  const silent = await startBench({ sasl, hostTimeoutMs: 1000, prepare: (server) => server.on("sasl", () => {}) });
+  const silent = await startHarness({ sasl, hostTimeoutMs: 1000, prepare: (server) => server.on("sasl", () => {}) });
   await silent.run(1100);
   const [late] = silent.events;
   assert.equal(late?.type, "connectFailed");
@@ -100,9 +100,9 @@ test("invalid SASL options are rejected before anything is sent", () => {
     [{ password: "x" }, /user must be a non-empty string/],
     [{ user: "bob" }, /password must be a string/],
   ];
-  for (const [options, wanted] of cases) {
+  for (const [options, expected] of cases) {
     const make = () => new ZooKeeper("a:1", { sasl: options as SaslOptions });
-    assert.throws(make, (error) => error instanceof ClientOptionError && wanted.test(error.message));
+    assert.throws(make, (error) => error instanceof ClientOptionError && expected.test(error.message));
   }
 });
 
@@ -112,10 +112,10 @@ test("a rejection before the first challenge mentions Apache's FIPS mode, but a 
   const cases: [prepare: (server: ScriptedServer) => void, namesFipsMode: boolean][] = [
     [refusesAtOnce(ErrorCode.AUTHFAILED), true],
     [refusesAtOnce(ErrorCode.SESSIONCLOSEDREQUIRESASLAUTH), true],
-    [(server) => void asksWho(server, servers("other")["DIGEST-MD5"]), false],
+    [(server) => void enableSasl(server, servers("other")["DIGEST-MD5"]), false],
   ];
   for (const [prepare, namesFipsMode] of cases) {
-    const { zk, run } = await startBench({ sasl: { user: "bob", password: "secret" }, prepare });
+    const { zk, run } = await startHarness({ sasl: { user: "bob", password: "secret" }, prepare });
     await run(10_000);
     await assert.rejects(
       zk.getData("/a"),

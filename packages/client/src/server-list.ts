@@ -61,8 +61,8 @@ export class ServerList {
   }
 
   onSessionEvent(event: SessionEvent): void {
-    const roundIsOver = event.type === "connectFailed" && event.retryInMs > 0;
-    if (this.#options.target.srvName !== undefined && roundIsOver) void this.#resolve();
+    const isRoundComplete = event.type === "connectFailed" && event.retryInMs > 0;
+    if (this.#options.target.srvName !== undefined && isRoundComplete) void this.#resolve();
   }
 
   #use(): void {

@@ -3,18 +3,18 @@ import { test } from "node:test";
 import { Stat } from "@vivarium/core/protocol";
 import { type MemoryNetwork, SeededRandom } from "@vivarium/core/runtime";
 import { ZooKeeper } from "./index.ts";
-import { startBench } from "./testing/bench.ts";
-import { ScriptedServer, someStat } from "./testing/scripted-server.ts";
+import { startHarness } from "./testing/bench.ts";
+import { ScriptedServer, sampleStat } from "./testing/scripted-server.ts";
 
 test("dns-srv: resolves the record at startup and after each failed round", async () => {
   let records = [{ name: "10.0.0.9.", port: 2181 }];
-  let asked = 0;
+  let lookups = 0;
   let second: ScriptedServer | undefined;
-  const bench = await startBench({
+  const bench = await startHarness({
     connectString: "dns-srv://zk.example.org/app",
     resolveSrv: (name) => {
       assert.equal(name, "zk.example.org");
-      asked++;
+      lookups++;
       return Promise.resolve(records);
     },
     prepare: async (_, network: MemoryNetwork) => {
@@ -26,14 +26,14 @@ test("dns-srv: resolves the record at startup and after each failed round", asyn
   records = [{ name: "10.0.0.2", port: 2181 }];
   await bench.run(2000);
   assert.equal(bench.zk.state, "connected");
-  assert.ok(asked >= 2 && asked < 20);
+  assert.ok(lookups >= 2 && lookups < 20);
   assert.equal(second?.connects.length, 1);
   assert.equal(bench.zk.chrootPath, "/app");
 });
 
 test("dns-srv: reports a failed lookup and retries it", async () => {
   let fails = true;
-  const bench = await startBench({
+  const bench = await startHarness({
     connectString: "dns-srv://zk.example.org",
     resolveSrv: () =>
       fails ? Promise.reject(new Error("ENOTFOUND")) : Promise.resolve([{ name: "10.0.0.1", port: 2181 }]),
@@ -46,28 +46,28 @@ test("dns-srv: reports a failed lookup and retries it", async () => {
 });
 
 test("each attempt connects by host name, so that DNS is resolved again", async () => {
-  const asked: string[] = [];
-  const bench = await startBench();
+  const lookups: string[] = [];
+  const bench = await startHarness();
   const host = bench.network.host("10.0.1.2");
   const zk = new ZooKeeper("zk.example.org:2181,[::1]:2182", {
     clock: bench.clock,
     random: new SeededRandom(1),
     network: {
       connect: ({ host: name, port }) => {
-        asked.push(`${name} ${port}`);
+        lookups.push(`${name} ${port}`);
         return host.connect({ host: "10.0.0.9", port });
       },
     },
   });
   await bench.run(2000);
   await Promise.all([zk.close(), bench.run(1)]);
-  assert.ok(asked.length >= 4, asked.join());
-  assert.deepEqual([...new Set(asked)].sort(), ["::1 2182", "zk.example.org 2181"]);
+  assert.ok(lookups.length >= 4, lookups.join());
+  assert.deepEqual([...new Set(lookups)].sort(), ["::1 2182", "zk.example.org 2181"]);
 });
 
 test("a read-only session looks for a server with a quorum and moves there", async () => {
   let other: ScriptedServer | undefined;
-  const bench = await startBench({
+  const bench = await startHarness({
     connectString: "10.0.0.1:2181,10.0.0.2:2181",
     readOnly: true,
     prepare: async (server, network) => {
@@ -95,14 +95,14 @@ test("a read-only session looks for a server with a quorum and moves there", asy
 
 test("trackConfig: servers of the configuration are used as well", async () => {
   let other: ScriptedServer | undefined;
-  const bench = await startBench({
+  const bench = await startHarness({
     trackConfig: true,
     prepare: async (server, network) => {
       other = await ScriptedServer.start({ network, address: "10.0.0.2" });
       server.on("getData", ({ xid }, connection) => {
         connection.reply(xid, 0, (writer) => {
           writer.buffer(Buffer.from("server.2=10.0.0.2:2888:3888:participant;0.0.0.0:2181\nversion=0"));
-          Stat.write(writer, someStat);
+          Stat.write(writer, sampleStat);
         });
       });
     },
@@ -117,7 +117,7 @@ test("trackConfig: servers of the configuration are used as well", async () => {
 });
 
 test("updateServerList moves the client when its server is removed", async () => {
-  const bench = await startBench({
+  const bench = await startHarness({
     prepare: async (_, network) => {
       await ScriptedServer.start({ network, address: "10.0.0.2" });
     },
@@ -130,13 +130,13 @@ test("updateServerList moves the client when its server is removed", async () =>
 
 test("members are parsed from the configuration, and a malformed configuration is an error", async () => {
   let text = "server.2=b:1:2:observer;10.0.0.2:2181\nserver.1=a:1:2:participant\nversion=100000003";
-  const bench = await startBench({
+  const bench = await startHarness({
     prepare: async (server) => {
       for (const op of ["getData", "reconfig"]) {
         server.on(op, ({ xid }, connection) => {
           connection.reply(xid, 0, (writer) => {
             writer.buffer(Buffer.from(text));
-            Stat.write(writer, someStat);
+            Stat.write(writer, sampleStat);
           });
         });
       }

@@ -1,12 +1,12 @@
-import { type DetectorChoice, Vigil } from "@vivarium/core/failure-detector";
+import { type DetectorChoice, LivenessMonitor } from "@vivarium/core/failure-detector";
 
 /** Bounds for the backoff while a session can be resumed. Apache's client also waits for up to a second. */
 const LONGEST_WAIT_MS = 1000;
 const SHORTEST_WAIT_MS = 100;
 /** The time that a healthy server may need for the TCP, TLS and session handshakes. */
-const LEAST_PATIENCE_MS = 1000;
+const MIN_ATTEMPT_TIMEOUT_MS = 1000;
 /** Enough for the event loop to read its sockets once. */
-const SECOND_LOOK_MS = 5;
+const RECHECK_DELAY_MS = 5;
 
 /**
  * Tracks the session's deadlines on the client's monotonic clock.
@@ -24,12 +24,12 @@ export class SessionClock {
   /**
    * Monitors the current server. It is recreated for each connection, because response times differ between servers.
    */
-  #vigil: Vigil | undefined;
-  #secondLookMs = Number.NEGATIVE_INFINITY;
+  #monitor: LivenessMonitor | undefined;
+  #recheckAtMs = Number.NEGATIVE_INFINITY;
   #timeoutMs = 0;
   #acknowledgedMs = 0;
   #sentMs = 0;
-  #heardMs = 0;
+  #receivedMs = 0;
 
   /** `giveUpAfterMs` overrides the default of 4/3 of the timeout after which the client expires the session. */
   constructor(giveUpAfterMs?: number, detector?: DetectorChoice) {
@@ -44,25 +44,25 @@ export class SessionClock {
   /** Records a successful handshake. `sentMs` is when the connect request was sent. */
   granted(timeoutMs: number, sentMs: number, nowMs: number): void {
     this.#timeoutMs = timeoutMs;
-    this.#vigil = this.#detector && new Vigil(this.#detector, timeoutMs / 3);
+    this.#monitor = this.#detector && new LivenessMonitor(this.#detector, timeoutMs / 3);
     this.#acknowledgedMs = sentMs;
     this.#sentMs = nowMs;
-    this.#heardMs = nowMs;
+    this.#receivedMs = nowMs;
   }
 
   sent(nowMs: number): void {
-    this.#vigil?.asked(nowMs);
+    this.#monitor?.recordPing(nowMs);
     this.#sentMs = nowMs;
   }
 
-  heard(nowMs: number): void {
-    this.#vigil?.answered(nowMs);
-    this.#heardMs = nowMs;
+  received(nowMs: number): void {
+    this.#monitor?.recordResponse(nowMs);
+    this.#receivedMs = nowMs;
   }
 
   /** Records that more responses are outstanding after the ones just received. */
   stillWaiting(nowMs: number): void {
-    this.#vigil?.asked(nowMs);
+    this.#monitor?.recordPing(nowMs);
   }
 
   /** Records a response to a packet that was sent at `sentMs`. */
@@ -76,7 +76,7 @@ export class SessionClock {
   }
 
   /** When the client expires the session by itself. Never earlier than `safeUntilMs`. */
-  get givenUpAtMs(): number {
+  get giveUpAtMs(): number {
     return this.#acknowledgedMs + Math.max(this.#timeoutMs, this.#giveUpAfterMs ?? (this.#timeoutMs * 4) / 3);
   }
 
@@ -93,9 +93,9 @@ export class SessionClock {
   }
 
   /** Returns the timeout for one attempt: the session's remaining time divided among the `hosts` untried servers. */
-  patienceMs(nowMs: number, hosts: number): number {
+  attemptTimeoutMs(nowMs: number, hosts: number): number {
     const leftMs = this.safeUntilMs - nowMs;
-    return leftMs > 0 ? Math.max(LEAST_PATIENCE_MS, leftMs / hosts) : Number.POSITIVE_INFINITY;
+    return leftMs > 0 ? Math.max(MIN_ATTEMPT_TIMEOUT_MS, leftMs / hosts) : Number.POSITIVE_INFINITY;
   }
 
   get pingAtMs(): number {
@@ -103,10 +103,10 @@ export class SessionClock {
   }
 
   /** When `checkUnresponsive` must next be called. */
-  get silentAtMs(): number {
-    const latestMs = this.#heardMs + this.#longestSilenceMs;
-    if (this.#vigil === undefined) return latestMs;
-    return Math.min(latestMs, Math.max(this.#vigil.deadlineMs, this.#secondLookMs));
+  get unresponsiveAtMs(): number {
+    const latestMs = this.#receivedMs + this.#longestSilenceMs;
+    if (this.#monitor === undefined) return latestMs;
+    return Math.min(latestMs, Math.max(this.#monitor.deadlineMs, this.#recheckAtMs));
   }
 
   get #longestSilenceMs(): number {
@@ -114,15 +114,15 @@ export class SessionClock {
   }
 
   /** Returns the reason to fail over now, or undefined if the server still counts as responsive. */
-  silence(nowMs: number): string | undefined {
-    if (nowMs < this.silentAtMs) return undefined;
-    if (this.#vigil === undefined || nowMs >= this.#heardMs + this.#longestSilenceMs) {
+  checkUnresponsive(nowMs: number): string | undefined {
+    if (nowMs < this.unresponsiveAtMs) return undefined;
+    if (this.#monitor === undefined || nowMs >= this.#receivedMs + this.#longestSilenceMs) {
       return `no response from the server for ${Math.round(this.#longestSilenceMs)} ms`;
     }
-    if (this.#secondLookMs > this.#vigil.deadlineMs) return "failureDetector suspects that the server has failed";
+    if (this.#recheckAtMs > this.#monitor.deadlineMs) return "failureDetector suspects that the server has failed";
     // Check once more. After the event loop was blocked, timers run before sockets are read, so a response may be
     // waiting.
-    this.#secondLookMs = nowMs + SECOND_LOOK_MS;
+    this.#recheckAtMs = nowMs + RECHECK_DELAY_MS;
     return undefined;
   }
 

@@ -5,7 +5,7 @@ import { ErrorCode, zxidHex } from "@vivarium/core/protocol";
 import type { Random } from "@vivarium/core/runtime";
 import { FIPS_MODE_ADVICE } from "@vivarium/core/sasl";
 import { Backoff, type BackoffOptions } from "./backoff.ts";
-import { type Host, hostText } from "./connect-string.ts";
+import { type Host, formatHost } from "./connect-string.ts";
 import type { Credential } from "./credentials.ts";
 import { AuthFailedError, ClosedError, type ErrorContext, SessionExpiredError } from "./errors.ts";
 import { Exchange, type ExchangeOptions, type ExchangeOwner, type Handshake } from "./exchange.ts";
@@ -32,11 +32,11 @@ export interface MachineOptions extends ExchangeOptions {
   backoff?: BackoffOptions | undefined;
   session?: SessionInfo | undefined;
   /** Whether each connection begins with a SASL login. */
-  logsIn: boolean;
+  usesSasl: boolean;
 }
 
 /** The actions that the machine requests from its driver. */
-export interface MachinePort {
+export interface MachineDriver {
   /** Opens a connection. The driver then calls `opened` or `dropped`. */
   connect(host: Host, timeoutMs: number): void;
   /** Closes the connection. The driver must deliver no more events from it, but may flush `output` first. */
@@ -54,11 +54,11 @@ type Phase = "idle" | "waiting" | "connecting" | "handshake" | "login" | "open" 
 
 const NO_PASSWORD = new Uint8Array(16);
 /** A connection that lasted this long counts as stable and resets the backoff. */
-const GOOD_CONNECTION_MS = 1000;
+const STABLE_CONNECTION_MS = 1000;
 /** The interval between probes for a read-write server doubles from `first` up to `longest`. */
 const PROBE_MS = { first: 100, longest: 60_000 } as const;
 const NEVER = Number.POSITIVE_INFINITY;
-const PATIENCE_ENDED = {
+const TIMEOUT_MESSAGES = {
   connecting: "not reached",
   handshake: "connected, but no session granted",
   login: "connected, but not logged in",
@@ -83,7 +83,7 @@ export class SessionMachine implements ExchangeOwner {
   readonly hosts: HostList;
   readonly #exchange: Exchange;
   readonly #options: MachineOptions;
-  readonly #port: MachinePort;
+  readonly #driver: MachineDriver;
   readonly #backoff: Backoff;
   readonly #clock: SessionClock;
   #phase: Phase = "idle";
@@ -94,14 +94,14 @@ export class SessionMachine implements ExchangeOwner {
   #sessionId = 0n;
   #password: Uint8Array = NO_PASSWORD;
   /** Whether the session can be resumed. Other servers do not know a session created by a read-only server. */
-  #known = false;
+  #isResumable = false;
   #readOnly = false;
   /** Whether this connection resumed the previous session. */
   #resumed = false;
   #closing = false;
   /** When the current backoff or connection attempt ends. */
   #phaseEndsMs = NEVER;
-  #patienceMs = 0;
+  #attemptTimeoutMs = 0;
   #connectSentMs = 0;
   #probeAtMs = NEVER;
   #probeDelayMs = 0;
@@ -109,9 +109,9 @@ export class SessionMachine implements ExchangeOwner {
   /** The latest time at which the driver should call `tick`. */
   #wakeAtMs = NEVER;
 
-  constructor(options: MachineOptions, port: MachinePort, random: Random) {
+  constructor(options: MachineOptions, driver: MachineDriver, random: Random) {
     this.#options = options;
-    this.#port = port;
+    this.#driver = driver;
     this.hosts = new HostList(random);
     this.#backoff = new Backoff(random, options.backoff);
     this.#clock = new SessionClock(options.giveUpAfterMs, options.failureDetector);
@@ -119,7 +119,7 @@ export class SessionMachine implements ExchangeOwner {
     if (options.session !== undefined) {
       this.#sessionId = options.session.id;
       this.#password = options.session.password;
-      this.#known = true;
+      this.#isResumable = true;
       this.#exchange.lastZxid = options.session.lastZxid ?? 0;
     }
   }
@@ -130,13 +130,13 @@ export class SessionMachine implements ExchangeOwner {
     return this.#state;
   }
 
-  get over(): boolean {
+  get isTerminated(): boolean {
     return this.#phase === "terminated";
   }
 
   /** Whether every call now fails immediately. Retry loops must check this, or they would never end. */
-  get refusesCalls(): boolean {
-    return this.#closing || this.over;
+  get rejectsCalls(): boolean {
+    return this.#closing || this.isTerminated;
   }
 
   get exchange(): Exchange {
@@ -149,7 +149,7 @@ export class SessionMachine implements ExchangeOwner {
 
   /** The "host:port" of the current or most recently tried server. */
   get server(): string {
-    return this.hosts.current === undefined ? "no server" : hostText(this.hosts.current);
+    return this.hosts.current === undefined ? "no server" : formatHost(this.hosts.current);
   }
 
   get session(): SessionInfo {
@@ -172,10 +172,10 @@ export class SessionMachine implements ExchangeOwner {
   /** Returns when the driver must next call `tick`. The machine remembers this time to detect process pauses. */
   wakeAtMs(): number {
     let at = Math.min(this.#phaseEndsMs, this.#exchange.queue.earliestDeadlineMs);
-    if (this.#phase === "open") at = Math.min(at, this.#clock.pingAtMs, this.#clock.silentAtMs, this.#probeAtMs);
+    if (this.#phase === "open") at = Math.min(at, this.#clock.pingAtMs, this.#clock.unresponsiveAtMs, this.#probeAtMs);
     if (this.#hasSession) {
       if (this.#state !== "maybeExpired") at = Math.min(at, this.#clock.safeUntilMs);
-      else if (!this.#isAsking) at = Math.min(at, this.#clock.givenUpAtMs);
+      else if (!this.#isServerConnected) at = Math.min(at, this.#clock.giveUpAtMs);
     }
     this.#wakeAtMs = at;
     return at;
@@ -188,7 +188,7 @@ export class SessionMachine implements ExchangeOwner {
     if (this.#phase === "terminated") return;
     const moves = this.hosts.update(hosts);
     if (this.#phase === "idle") this.#connectNext(nowMs);
-    else this.#port.event({ type: "serversChanged", servers: hosts.map(hostText) });
+    else this.#driver.event({ type: "serversChanged", servers: hosts.map(formatHost) });
     if (moves && this.#phase === "open") this.#drop(new Error("the list of servers changed"), nowMs);
   }
 
@@ -199,23 +199,23 @@ export class SessionMachine implements ExchangeOwner {
     this.#connectSentMs = nowMs;
     this.#exchange.writeConnect({
       timeoutMs: this.#options.sessionTimeoutMs,
-      sessionId: this.#known ? this.#sessionId : 0n,
-      password: this.#known ? this.#password : NO_PASSWORD,
+      sessionId: this.#isResumable ? this.#sessionId : 0n,
+      password: this.#isResumable ? this.#password : NO_PASSWORD,
       readOnly: this.#options.readOnly,
     });
   }
 
   received(chunk: Uint8Array, nowMs: number): void {
     this.#checkClock(nowMs);
-    this.#clock.heard(nowMs);
+    this.#clock.received(nowMs);
     this.#exchange.append(chunk);
     try {
       if (this.#phase === "handshake") {
-        const answer = this.#exchange.readConnect();
-        if (answer !== undefined) this.#granted(answer, nowMs);
+        const response = this.#exchange.readConnect();
+        if (response !== undefined) this.#granted(response, nowMs);
       } else if (this.#phase === "login") {
-        const answer = this.#exchange.readLogin();
-        if (answer !== undefined) this.#loginHeard(answer);
+        const response = this.#exchange.readLogin();
+        if (response !== undefined) this.#handleLoginResponse(response);
       }
       while (this.#phase === "open" && this.#exchange.receive(nowMs));
     } catch (error) {
@@ -253,7 +253,7 @@ export class SessionMachine implements ExchangeOwner {
   }
 
   /** Sends the response to the server's SASL token. Null means that the login is complete. */
-  loginAnswered(token: Uint8Array | null, nowMs: number): void {
+  loginResponded(token: Uint8Array | null, nowMs: number): void {
     if (this.#phase !== "login") return;
     if (token === null) this.#open(nowMs);
     else this.#exchange.writeLogin(token);
@@ -268,7 +268,7 @@ export class SessionMachine implements ExchangeOwner {
   foundReadWrite(host: Host, nowMs: number): void {
     if (this.#phase !== "open" || !this.#readOnly) return;
     this.hosts.prefer(host);
-    this.#drop(new Error(`${hostText(host)} has a quorum, and this server has none`), nowMs);
+    this.#drop(new Error(`${formatHost(host)} has a quorum, and this server has none`), nowMs);
   }
 
   tick(nowMs: number): void {
@@ -285,13 +285,13 @@ export class SessionMachine implements ExchangeOwner {
   submit(request: Request, nowMs: number): void {
     this.#checkClock(nowMs);
     request.submittedAtMs = nowMs;
-    if (this.refusesCalls) request.fail(() => this.overError(contextOf(request)));
+    if (this.rejectsCalls) request.fail(() => this.terminatedError(contextOf(request)));
     else this.#exchange.submit(request, this.#phase === "open", nowMs);
   }
 
   addAuth(credential: Credential): void {
-    if (this.refusesCalls) {
-      credential.refused(() => this.overError({ op: "addAuth" }));
+    if (this.rejectsCalls) {
+      credential.refused(() => this.terminatedError({ op: "addAuth" }));
       return;
     }
     this.#exchange.credentials.add(credential);
@@ -299,7 +299,7 @@ export class SessionMachine implements ExchangeOwner {
   }
 
   /** Sends a renewed credential on the open connection. */
-  proveAgain(credential: Credential): void {
+  resendCredential(credential: Credential): void {
     if (this.#phase === "open") this.#exchange.credentials.write(this.output, credential);
   }
 
@@ -317,7 +317,7 @@ export class SessionMachine implements ExchangeOwner {
 
   /** Closes the session after all earlier requests have completed, or immediately if there is no connection. */
   close(nowMs: number): void {
-    if (this.refusesCalls) return;
+    if (this.rejectsCalls) return;
     if (this.#phase !== "open") {
       this.#finish("closed");
       return;
@@ -340,36 +340,36 @@ export class SessionMachine implements ExchangeOwner {
       return;
     }
     const { hostTimeoutMs } = this.#options;
-    const shareMs = this.#known ? this.#clock.patienceMs(nowMs, this.hosts.untried + 1) : hostTimeoutMs;
-    this.#patienceMs = Math.min(hostTimeoutMs, Math.round(shareMs));
+    const shareMs = this.#isResumable ? this.#clock.attemptTimeoutMs(nowMs, this.hosts.untried + 1) : hostTimeoutMs;
+    this.#attemptTimeoutMs = Math.min(hostTimeoutMs, Math.round(shareMs));
     this.#phase = "connecting";
-    this.#phaseEndsMs = nowMs + this.#patienceMs;
+    this.#phaseEndsMs = nowMs + this.#attemptTimeoutMs;
     this.#exchange.counters.connectAttempts++;
-    this.#port.connect(host, this.#patienceMs);
+    this.#driver.connect(host, this.#attemptTimeoutMs);
   }
 
-  #granted(answer: Handshake, nowMs: number): void {
-    if (answer.timeoutMs <= 0) {
+  #granted(response: Handshake, nowMs: number): void {
+    if (response.timeoutMs <= 0) {
       this.#expired("server", nowMs);
       return;
     }
-    this.#resumed = this.#known && this.#sessionId === answer.sessionId;
-    this.#sessionId = answer.sessionId;
-    this.#password = answer.password;
-    this.#readOnly = answer.readOnly;
-    if (!answer.readOnly) this.#known = true;
-    this.#clock.granted(answer.timeoutMs, this.#connectSentMs, nowMs);
-    if (!this.#options.logsIn) return this.#open(nowMs);
+    this.#resumed = this.#isResumable && this.#sessionId === response.sessionId;
+    this.#sessionId = response.sessionId;
+    this.#password = response.password;
+    this.#readOnly = response.readOnly;
+    if (!response.readOnly) this.#isResumable = true;
+    this.#clock.granted(response.timeoutMs, this.#connectSentMs, nowMs);
+    if (!this.#options.usesSasl) return this.#open(nowMs);
     this.#hasChallenge = false;
     this.#phase = "login";
-    this.#phaseEndsMs = nowMs + this.#patienceMs;
-    this.#port.logIn(new Uint8Array(0));
+    this.#phaseEndsMs = nowMs + this.#attemptTimeoutMs;
+    this.#driver.logIn(new Uint8Array(0));
   }
 
-  #loginHeard({ err, token }: { err: number; token: Uint8Array }): void {
+  #handleLoginResponse({ err, token }: { err: number; token: Uint8Array }): void {
     if (err === ErrorCode.OK) {
       this.#hasChallenge = true;
-      this.#port.logIn(token);
+      this.#driver.logIn(token);
       return;
     }
     this.#isMechanismRefused = !this.#hasChallenge;
@@ -387,20 +387,20 @@ export class SessionMachine implements ExchangeOwner {
     this.#exchange.open(nowMs, resumed);
     this.#probeDelayMs = PROBE_MS.first;
     this.#probeAtMs = this.#readOnly ? nowMs + this.#probeDelayMs : NEVER;
-    this.#tellConnected(resumed);
+    this.#emitConnected(resumed);
   }
 
   #probe(nowMs: number): void {
     this.#probeDelayMs = Math.min(this.#probeDelayMs * 2, PROBE_MS.longest);
     this.#probeAtMs = nowMs + this.#probeDelayMs;
     const host = this.hosts.candidate();
-    if (host !== undefined) this.#port.probe(host, this.#options.hostTimeoutMs);
+    if (host !== undefined) this.#driver.probe(host, this.#options.hostTimeoutMs);
   }
 
-  #tellConnected(resumed: boolean): void {
+  #emitConnected(resumed: boolean): void {
     this.#state = this.#readOnly ? "readOnly" : "connected";
     const { timeoutMs } = this.#clock;
-    this.#port.event({ type: this.#state, sessionId: this.#sessionId, timeoutMs, server: this.server, resumed });
+    this.#driver.event({ type: this.#state, sessionId: this.#sessionId, timeoutMs, server: this.server, resumed });
   }
 
   /** Closes the connection and moves on to the next server. Requests in flight fail or are requeued. */
@@ -408,31 +408,31 @@ export class SessionMachine implements ExchangeOwner {
     const phase = this.#phase;
     if (phase === "terminated" || phase === "idle" || phase === "waiting") return;
     this.#phase = "waiting";
-    this.#port.disconnect();
+    this.#driver.disconnect();
     this.#exchange.lost(this.server, error);
     if (this.#closing) {
       this.#finish("closed");
       return;
     }
-    if (phase === "open" && nowMs - this.#openedMs >= GOOD_CONNECTION_MS) this.#backoff.reset();
-    const unstable = phase === "open" && nowMs - this.#openedMs < GOOD_CONNECTION_MS;
-    const longestMs = this.#known ? this.#clock.longestWaitMs(nowMs) : undefined;
-    const retryInMs = this.hosts.roundIsOver || unstable ? this.#backoff.nextMs(longestMs) : 0;
+    if (phase === "open" && nowMs - this.#openedMs >= STABLE_CONNECTION_MS) this.#backoff.reset();
+    const unstable = phase === "open" && nowMs - this.#openedMs < STABLE_CONNECTION_MS;
+    const longestMs = this.#isResumable ? this.#clock.longestWaitMs(nowMs) : undefined;
+    const retryInMs = this.hosts.isRoundComplete || unstable ? this.#backoff.nextMs(longestMs) : 0;
     this.#phaseEndsMs = nowMs + retryInMs;
-    this.#tellDropped(phase === "open", error, nowMs, retryInMs);
+    this.#emitDropped(phase === "open", error, nowMs, retryInMs);
     if (retryInMs === 0 && this.#phase === "waiting") this.#connectNext(nowMs);
   }
 
-  #tellDropped(wasOpen: boolean, error: Error, nowMs: number, retryInMs: number): void {
+  #emitDropped(wasOpen: boolean, error: Error, nowMs: number, retryInMs: number): void {
     const { server } = this;
     if (!wasOpen) {
-      this.#port.event({ type: "connectFailed", server, error, retryInMs });
+      this.#driver.event({ type: "connectFailed", server, error, retryInMs });
       return;
     }
     if (this.#state === "maybeExpired") return;
     this.#state = "suspended";
     const remainingMs = Math.max(0, this.#clock.safeUntilMs - nowMs);
-    this.#port.event({ type: "suspended", sessionId: this.#sessionId, server, error, remainingMs });
+    this.#driver.event({ type: "suspended", sessionId: this.#sessionId, server, error, remainingMs });
   }
 
   #noSession(): string {
@@ -443,8 +443,8 @@ export class SessionMachine implements ExchangeOwner {
   // --- time
 
   #tickOpen(nowMs: number): void {
-    const silence = this.#clock.silence(nowMs);
-    if (silence !== undefined) this.#drop(new Error(silence), nowMs);
+    const failoverReason = this.#clock.checkUnresponsive(nowMs);
+    if (failoverReason !== undefined) this.#drop(new Error(failoverReason), nowMs);
     else if (nowMs >= this.#clock.pingAtMs) this.#exchange.ping(nowMs);
     if (nowMs >= this.#probeAtMs) this.#probe(nowMs);
   }
@@ -453,10 +453,10 @@ export class SessionMachine implements ExchangeOwner {
     if (this.#phase === "waiting") {
       this.#connectNext(nowMs);
     } else {
-      const what = PATIENCE_ENDED[this.#phase as keyof typeof PATIENCE_ENDED];
-      const isWhole = this.#patienceMs === this.#options.hostTimeoutMs;
-      const limit = isWhole ? "hostTimeoutMs" : "this server's share of the remaining session time";
-      this.#drop(new Error(`${what} within ${this.#patienceMs} ms (${limit})`), nowMs);
+      const what = TIMEOUT_MESSAGES[this.#phase as keyof typeof TIMEOUT_MESSAGES];
+      const isFullTimeout = this.#attemptTimeoutMs === this.#options.hostTimeoutMs;
+      const limit = isFullTimeout ? "hostTimeoutMs" : "this server's share of the remaining session time";
+      this.#drop(new Error(`${what} within ${this.#attemptTimeoutMs} ms (${limit})`), nowMs);
     }
   }
 
@@ -465,24 +465,24 @@ export class SessionMachine implements ExchangeOwner {
    * unresponsive.
    */
   #stalled(lateMs: number, nowMs: number): void {
-    this.#clock.heard(nowMs);
+    this.#clock.received(nowMs);
     this.#exchange.ping(nowMs);
     this.#clock.sent(nowMs);
-    this.#port.event({ type: "stalled", lateMs });
+    this.#driver.event({ type: "stalled", lateMs });
   }
 
   /** Updates the state from the clock. Call it before reading the state and after a process pause. */
-  look(nowMs: number): void {
+  checkExpiry(nowMs: number): void {
     this.#checkClock(nowMs);
   }
 
   /** When `checkExpiry` will next change the state, or Infinity for never. */
-  get lossAtMs(): number {
+  get maybeExpiredAtMs(): number {
     return this.#hasSession && this.#state !== "maybeExpired" ? this.#clock.safeUntilMs : NEVER;
   }
 
   /** Whether a server is connected and will report whether the session is still valid. */
-  get #isAsking(): boolean {
+  get #isServerConnected(): boolean {
     return this.#phase === "open" || this.#phase === "handshake" || this.#phase === "login";
   }
 
@@ -492,9 +492,9 @@ export class SessionMachine implements ExchangeOwner {
     if (this.#state !== "maybeExpired") {
       this.#state = "maybeExpired";
       const lateMs = nowMs - this.#clock.safeUntilMs;
-      this.#port.event({ type: "maybeExpired", sessionId: this.#sessionId, lateMs });
+      this.#driver.event({ type: "maybeExpired", sessionId: this.#sessionId, lateMs });
     }
-    if (nowMs >= this.#clock.givenUpAtMs && !this.#isAsking) this.#expired("client", nowMs);
+    if (nowMs >= this.#clock.giveUpAtMs && !this.#isServerConnected) this.#expired("client", nowMs);
   }
 
   acknowledged(sentMs: number): void {
@@ -503,7 +503,7 @@ export class SessionMachine implements ExchangeOwner {
 
   /** Returns to the connected state if a response shows that the session survived after all. */
   #confirm(nowMs: number): void {
-    if (this.#state === "maybeExpired" && nowMs < this.#clock.safeUntilMs) this.#tellConnected(true);
+    if (this.#state === "maybeExpired" && nowMs < this.#clock.safeUntilMs) this.#emitConnected(true);
   }
 
   // --- termination
@@ -512,21 +512,21 @@ export class SessionMachine implements ExchangeOwner {
     const sessionId = this.#sessionId;
     this.#state = "expired";
     const renews = this.#options.renewSession;
-    this.#exchange.queue.failAll((request) => overError(contextOf(request), "expired", renews));
+    this.#exchange.queue.failAll((request) => terminatedError(contextOf(request), "expired", renews));
     if (!this.#options.renewSession) {
       this.#finish("expired", { type: "expired", sessionId, by });
       return;
     }
     this.#sessionId = 0n;
     this.#password = NO_PASSWORD;
-    this.#known = false;
+    this.#isResumable = false;
     this.#backoff.reset();
     this.#exchange.sessionEnded();
     this.#state = "connecting";
-    if (this.#phase !== "waiting") this.#port.disconnect();
+    if (this.#phase !== "waiting") this.#driver.disconnect();
     this.#exchange.lost(this.server, new Error("the session expired"));
     this.#phase = "waiting";
-    this.#port.event({ type: "expired", sessionId, by });
+    this.#driver.event({ type: "expired", sessionId, by });
     if (this.#phase === "waiting") this.#connectNext(nowMs);
   }
 
@@ -535,21 +535,21 @@ export class SessionMachine implements ExchangeOwner {
   }
 
   /** Creates the error for a call that is pending or made after the client has terminated. */
-  overError(context: ErrorContext): Error {
-    if (!this.#isMechanismRefused) return overError(context, this.#state);
+  terminatedError(context: ErrorContext): Error {
+    if (!this.#isMechanismRefused) return terminatedError(context, this.#state);
     const detail = `the server refused the SASL login at its first step, so it may lack the mechanism or the user. ${FIPS_MODE_ADVICE}`;
     return new AuthFailedError(ErrorCode.AUTHFAILED, { ...context, detail });
   }
 
   #finish(state: "expired" | "authFailed" | "closed", event: SessionEvent = { type: "closed" }): void {
     if (this.#phase === "terminated") return;
-    if (this.#phase !== "idle" && this.#phase !== "waiting") this.#port.disconnect();
+    if (this.#phase !== "idle" && this.#phase !== "waiting") this.#driver.disconnect();
     this.#phase = "terminated";
     this.#phaseEndsMs = NEVER;
     this.#state = state;
-    this.#exchange.queue.failAll((request) => this.overError(contextOf(request)));
-    this.#exchange.credentials.failAll(() => this.overError({ op: "addAuth" }));
-    this.#port.event(event);
+    this.#exchange.queue.failAll((request) => this.terminatedError(contextOf(request)));
+    this.#exchange.credentials.failAll(() => this.terminatedError({ op: "addAuth" }));
+    this.#driver.event(event);
     this.#exchange.watches.lose(state);
   }
 }
@@ -559,7 +559,7 @@ function contextOf(request: Request): ErrorContext {
 }
 
 /** Creates the error for a call whose session has ended. `renews` is true if a new session follows. */
-function overError(context: ErrorContext, state: SessionState, renews = false): Error {
+function terminatedError(context: ErrorContext, state: SessionState, renews = false): Error {
   if (state === "authFailed") {
     return new AuthFailedError(ErrorCode.AUTHFAILED, { ...context, detail: "the server rejected a credential" });
   }

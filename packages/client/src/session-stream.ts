@@ -2,7 +2,7 @@ import type { SessionEvent } from "./session-event.ts";
 
 export interface SessionSource {
   onSessionEvent(listener: (event: SessionEvent) => void): () => void;
-  readonly machine: { readonly over: boolean };
+  readonly machine: { readonly isTerminated: boolean };
 }
 
 /** Returns session events as an async iterable. Events are buffered from the time of the call, so none is lost. */
@@ -28,7 +28,7 @@ export function sessionEvents(
         const event = queue.shift();
         if (event !== undefined) {
           yield event;
-        } else if (source.machine.over) {
+        } else if (source.machine.isTerminated) {
           return;
         } else {
           await new Promise<void>((resolve) => {

@@ -10,16 +10,16 @@ import {
   type SessionEvent,
   SessionExpiredError,
 } from "./index.ts";
-import { startBench } from "./testing/bench.ts";
+import { startHarness } from "./testing/bench.ts";
 import { ScriptedServer } from "./testing/scripted-server.ts";
 
 const last = (events: SessionEvent[]) => events.at(-1);
 
 test("a new session is requested with zxid 0, id 0 and the timeout", async () => {
-  const { server, events, zk } = await startBench();
+  const { server, events, zk } = await startHarness();
   assert.equal(server.connects.length, 1);
-  const { passwd, ...asked } = server.connects[0] as (typeof server.connects)[0];
-  assert.deepEqual(asked, { protocolVersion: 0, lastZxidSeen: 0, timeOut: 6000, sessionId: 0n });
+  const { passwd, ...requested } = server.connects[0] as (typeof server.connects)[0];
+  assert.deepEqual(requested, { protocolVersion: 0, lastZxidSeen: 0, timeOut: 6000, sessionId: 0n });
   assert.equal(passwd?.length, 16);
   assert.deepEqual(events, [
     { type: "connected", sessionId: 0x100000000000001n, timeoutMs: 6000, server: "10.0.0.1:2181", resumed: false },
@@ -28,13 +28,13 @@ test("a new session is requested with zxid 0, id 0 and the timeout", async () =>
 });
 
 test("an idle session pings after each third of its timeout", async () => {
-  const { server, run } = await startBench();
+  const { server, run } = await startHarness();
   await run(6100);
   assert.equal(server.pings, 3);
 });
 
 test("requests make pings unnecessary", async () => {
-  const { server, run, zk } = await startBench();
+  const { server, run, zk } = await startHarness();
   for (let i = 0; i < 6; i++) {
     await run(1000);
     await Promise.all([zk.exists("/"), run(1)]);
@@ -43,8 +43,8 @@ test("requests make pings unnecessary", async () => {
 });
 
 test("the client reconnects after two thirds of the timeout without a response and resumes the session", async () => {
-  const { server, run, events } = await startBench();
-  server.answersPings = false;
+  const { server, run, events } = await startHarness();
+  server.respondsToPings = false;
   await run(3990);
   assert.deepEqual(
     events.map((event) => event.type),
@@ -61,10 +61,10 @@ test("the client reconnects after two thirds of the timeout without a response a
 });
 
 test("the session becomes maybeExpired after one timeout and expired after four thirds", async () => {
-  const { server, run, events, zk } = await startBench();
+  const { server, run, events, zk } = await startHarness();
   await run(2005); // The server responded to the ping at 2000 ms.
-  server.greets = "closes";
-  server.answersPings = false;
+  server.handshake = "closes";
+  server.respondsToPings = false;
   server.last.close();
   await run(5900);
   const suspended = events.find((event) => event.type === "suspended");
@@ -80,8 +80,8 @@ test("the session becomes maybeExpired after one timeout and expired after four 
 });
 
 test("expiry terminates the client unless renewSession is set", async () => {
-  const { server, run, events, zk } = await startBench();
-  server.greets = "expires";
+  const { server, run, events, zk } = await startHarness();
+  server.handshake = "expires";
   server.last.close();
   await run(200);
   assert.deepEqual(last(events), { type: "expired", sessionId: 0x100000000000001n, by: "server" });
@@ -91,15 +91,15 @@ test("expiry terminates the client unless renewSession is set", async () => {
 });
 
 test("a renewed session starts with zxid 0, because the ensemble may be behind the old session", async () => {
-  const { server, run, events, zk } = await startBench({ renewSession: true });
+  const { server, run, events, zk } = await startHarness({ renewSession: true });
   server.zxid = 7;
   await Promise.all([zk.exists("/"), run(1)]);
   let greeted = 0;
   zk.onSessionEvent((event) => {
-    if (event.type === "expired") server.greets = "grants";
+    if (event.type === "expired") server.handshake = "grants";
     greeted++;
   });
-  server.greets = "expires";
+  server.handshake = "expires";
   server.last.close();
   await run(1000);
   assert.ok(greeted > 0);
@@ -115,11 +115,11 @@ test("a renewed session starts with zxid 0, because the ensemble may be behind t
 });
 
 test("a server that restarted without data rejects the client until the session expires", async () => {
-  const { server, run, events, zk } = await startBench({ renewSession: true });
+  const { server, run, events, zk } = await startHarness({ renewSession: true });
   server.zxid = 7;
   await Promise.all([zk.exists("/"), run(1)]);
   server.zxid = 0;
-  server.greets = "closesBehind";
+  server.handshake = "closesBehind";
   server.last.close();
   await run(20_000);
   assert.equal(zk.state, "connected");
@@ -132,7 +132,7 @@ test("a server that restarted without data rejects the client until the session 
 
 test("a session is resumed with its id, password and last zxid", async () => {
   const session = { id: 5n, password: new Uint8Array(16).fill(3), lastZxid: 9 };
-  const { server, events } = await startBench({ session });
+  const { server, events } = await startHarness({ session });
   const { passwd, lastZxidSeen, sessionId } = server.connects[0] ?? {};
   assert.deepEqual([lastZxidSeen, sessionId, Buffer.from(passwd ?? [])], [9, 5n, Buffer.from(session.password)]);
   const first = events[0];
@@ -140,25 +140,25 @@ test("a session is resumed with its id, password and last zxid", async () => {
 });
 
 const badServers = [
-  { greets: "closes", says: /closed the connection before granting a session: .* zxid 0x/ },
-  { greets: "hangs", says: /no session granted within 2000 ms \(hostTimeoutMs\)/ },
-  { greets: "garbage", says: /frame of \d+ bytes; the limit \(maxReplyBytes\)/ },
+  { greets: "closes", expected: /closed the connection before granting a session: .* zxid 0x/ },
+  { greets: "hangs", expected: /no session granted within 2000 ms \(hostTimeoutMs\)/ },
+  { greets: "garbage", expected: /frame of \d+ bytes; the limit \(maxReplyBytes\)/ },
 ] as const;
-for (const { greets, says } of badServers) {
+for (const { greets, expected } of badServers) {
   test(`a bad handshake (${greets}) is reported and retried with backoff`, async () => {
-    const bench = await startBench({
+    const bench = await startHarness({
       prepare: (server) => {
-        server.greets = greets;
+        server.handshake = greets;
       },
     });
     await bench.run(60_000);
     assert.ok(bench.server.connects.length > 4 && bench.server.connects.length < 40, `${bench.server.connects.length}`);
     for (const event of bench.events) {
-      assert.ok(event.type === "connectFailed" && says.test(event.error.message), JSON.stringify(event));
+      assert.ok(event.type === "connectFailed" && expected.test(event.error.message), JSON.stringify(event));
       assert.equal(event.type === "connectFailed" && event.server, "10.0.0.1:2181");
       assert.ok(event.type === "connectFailed" && event.retryInMs > 0);
     }
-    bench.server.greets = "grants";
+    bench.server.handshake = "grants";
     await bench.run(12_000);
     assert.equal(bench.zk.state, "connected");
   });
@@ -166,12 +166,12 @@ for (const { greets, says } of badServers) {
 
 test("each server of the list is tried before the first back-off", async () => {
   const others: ScriptedServer[] = [];
-  const bench = await startBench({
+  const bench = await startHarness({
     connectString: "10.0.0.1:2181,10.0.0.2:2181,10.0.0.3:2181",
     prepare: async (server, network) => {
-      server.greets = "closes";
+      server.handshake = "closes";
       for (const address of ["10.0.0.2", "10.0.0.3"]) others.push(await ScriptedServer.start({ network, address }));
-      for (const other of others) other.greets = "closes";
+      for (const other of others) other.handshake = "closes";
     },
   });
   await bench.run(0);
@@ -186,12 +186,12 @@ test("each server of the list is tried before the first back-off", async () => {
 for (const timeoutMs of [4000, 10_000, 30_000]) {
   test(`a ${timeoutMs} ms session is resumed with few attempts when its server returns shortly before expiry`, async () => {
     for (let seed = 1; seed <= 20; seed++) {
-      const bench = await startBench({ random: new SeededRandom(seed), timeoutMs });
-      bench.server.greets = "closes";
+      const bench = await startHarness({ random: new SeededRandom(seed), timeoutMs });
+      bench.server.handshake = "closes";
       bench.server.last.close();
       await bench.run(timeoutMs * 0.92);
       assert.ok(bench.server.connects.length < 70, `${bench.server.connects.length} attempts`);
-      bench.server.greets = "grants";
+      bench.server.handshake = "grants";
       await bench.run(timeoutMs * 0.08);
       assert.deepEqual(
         bench.eventTypes().filter((type) => type !== "connectFailed"),
@@ -204,7 +204,7 @@ for (const timeoutMs of [4000, 10_000, 30_000]) {
 
 test("each unresponsive server uses only its share of the remaining session time", async () => {
   const others: ScriptedServer[] = [];
-  const bench = await startBench({
+  const bench = await startHarness({
     connectString: "10.0.0.1:2181,10.0.0.2:2181,10.0.0.3:2181,10.0.0.4:2181,10.0.0.5:2181",
     timeoutMs: 20_000,
     sessionTimeoutMs: 20_000,
@@ -217,11 +217,11 @@ test("each unresponsive server uses only its share of the remaining session time
   const all = [bench.server, ...others];
   const first = all.find((server) => server.connects.length > 0);
   // The current server stops responding. Of the others, only the one tried last responds.
-  for (const server of all) server.greets = "hangs";
-  if (first !== undefined) first.answersPings = false;
+  for (const server of all) server.handshake = "hangs";
+  if (first !== undefined) first.respondsToPings = false;
   const tried = (): number => all.filter((server) => server.connects.length > 0).length;
   while (tried() < 4) await bench.run(50);
-  for (const server of all) if (server.connects.length === 0) server.greets = "grants";
+  for (const server of all) if (server.connects.length === 0) server.handshake = "grants";
   await bench.run(5000);
   assert.deepEqual(
     bench.eventTypes().filter((type) => type !== "connectFailed"),
@@ -230,14 +230,14 @@ test("each unresponsive server uses only its share of the remaining session time
 });
 
 test("renewing the session resets the backoff", async () => {
-  const { server, run, events, zk } = await startBench({ renewSession: true });
+  const { server, run, events, zk } = await startHarness({ renewSession: true });
   zk.onSessionEvent((event) => {
-    if (event.type === "expired") server.greets = "closes";
+    if (event.type === "expired") server.handshake = "closes";
   });
-  server.greets = "closes";
+  server.handshake = "closes";
   server.last.close();
   await run(6000);
-  server.greets = "expires";
+  server.handshake = "expires";
   await run(1200);
   const renewed = events.slice(events.findIndex((event) => event.type === "expired"));
   const waits = renewed.flatMap((event) => (event.type === "connectFailed" ? [event.retryInMs] : []));
@@ -253,23 +253,23 @@ test("giveUpAfterMs delays or disables client-side expiry", async () => {
     [20_000, 20_100, "expired"],
     [Number.POSITIVE_INFINITY, 600_000, "maybeExpired"],
   ] as const) {
-    const bench = await startBench(giveUpAfterMs === undefined ? {} : { giveUpAfterMs });
-    bench.server.greets = "closes";
+    const bench = await startHarness(giveUpAfterMs === undefined ? {} : { giveUpAfterMs });
+    bench.server.handshake = "closes";
     bench.server.last.close();
     await bench.run(atMs);
     assert.equal(bench.zk.state, state, `${giveUpAfterMs} after ${atMs} ms`);
     if (giveUpAfterMs !== Number.POSITIVE_INFINITY) continue;
-    bench.server.greets = "grants";
+    bench.server.handshake = "grants";
     await bench.run(1001);
     assert.equal(bench.zk.state, "connected");
   }
 });
 
 test("after a process pause, maybeExpired is emitted before any buffered response", async () => {
-  const { server, run, clock, events, zk } = await startBench();
+  const { server, run, clock, events, zk } = await startHarness();
   const order: string[] = [];
   zk.onSessionEvent((event) => order.push(event.type));
-  server.answers = false;
+  server.responds = false;
   const read = zk.getData("/a").then(() => order.push("answer"));
   await run(1);
   const { xid } = server.received[0] as { xid: number };
@@ -278,7 +278,7 @@ test("after a process pause, maybeExpired is emitted before any buffered respons
     for (let i = 0; i < 17; i++) writer.int(0);
   });
   // The next timer fires far too late, with the response still unread.
-  stop(clock, 7000);
+  pauseProcess(clock, 7000);
   await run(1);
   await read;
   assert.equal(order[0], "maybeExpired");
@@ -287,13 +287,13 @@ test("after a process pause, maybeExpired is emitted before any buffered respons
 });
 
 test("after a process pause, maybeExpired is emitted before buffered requests are sent", async () => {
-  const { server, run, clock, zk } = await startBench();
+  const { server, run, clock, zk } = await startHarness();
   let sentBefore = -1;
   zk.onSessionEvent((event) => {
     if (event.type === "maybeExpired") sentBefore = server.received.length;
   });
   const write = zk.setData("/a", "");
-  stop(clock, 7000);
+  pauseProcess(clock, 7000);
   await run(1);
   await write;
   assert.equal(sentBefore, 0);
@@ -301,14 +301,14 @@ test("after a process pause, maybeExpired is emitted before buffered requests ar
 });
 
 /** Simulates a blocked event loop: the clock advances without running timers or delivering packets. */
-function stop(clock: { monotonicMs(): number }, ms: number): void {
+function pauseProcess(clock: { monotonicMs(): number }, ms: number): void {
   const now = clock.monotonicMs.bind(clock);
   clock.monotonicMs = () => now() + ms;
 }
 
 test("a call waits for a connection, but not past its deadline", async () => {
-  const { server, run, zk } = await startBench();
-  server.greets = "closes";
+  const { server, run, zk } = await startHarness();
+  server.handshake = "closes";
   server.last.close();
   await run(1);
   const calls = [zk.getData("/a", { timeoutMs: 500 }), zk.setData("/a", "", { timeoutMs: 500 })];
@@ -323,10 +323,10 @@ test("a call waits for a connection, but not past its deadline", async () => {
 });
 
 test("connected() times out with a reason for each server, and the client keeps connecting", async () => {
-  const { clock, zk, run, server } = await startBench({
+  const { clock, zk, run, server } = await startHarness({
     connectTimeoutMs: 3000,
     prepare: (server) => {
-      server.greets = "closes";
+      server.handshake = "closes";
     },
   });
   const caller = async () => await zk.connected();
@@ -336,7 +336,7 @@ test("connected() times out with a reason for each server, and the client keeps 
   assert.ok(error instanceof ConnectionLossError);
   assert.match(error.message, /no session within 3000 ms .*10\.0\.0\.1:2181: the server closed/);
   assert.match(error.stack ?? "", /async caller/);
-  server.greets = "grants";
+  server.handshake = "grants";
   const again = zk.connected({ timeoutMs: 10_000 });
   await run(10_000);
   assert.equal(await again, zk);
@@ -347,11 +347,11 @@ test("connected() times out with a reason for each server, and the client keeps 
 });
 
 test("connected waits through an expiry when the session is renewed", async () => {
-  const { zk, run, server } = await startBench({ renewSession: true });
+  const { zk, run, server } = await startHarness({ renewSession: true });
   zk.onSessionEvent((event) => {
-    if (event.type === "expired") server.greets = "grants";
+    if (event.type === "expired") server.handshake = "grants";
   });
-  server.greets = "expires";
+  server.handshake = "expires";
   server.last.close();
   await run(0);
   const outcome = zk.connected();
@@ -377,7 +377,7 @@ test("a failed or aborted connect leaves no timers behind", async () => {
 });
 
 test("close completes earlier calls, ends the session and leaves no timers behind", async () => {
-  const { server, run, zk, clock } = await startBench();
+  const { server, run, zk, clock } = await startHarness();
   const outcome = Promise.all([zk.exists("/"), zk.close()]);
   await run(1);
   await outcome;

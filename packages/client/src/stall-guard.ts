@@ -11,8 +11,8 @@ export interface Guarded {
   /**
    * The monotonic time at which `checkExpiry` must be called, or Infinity. It only increases between calls to `guard`.
    */
-  guardAtMs(): number;
-  look(): void;
+  expiryCheckAtMs(): number;
+  checkExpiry(): void;
 }
 
 const guarded = new Set<Guarded>();
@@ -21,22 +21,22 @@ let earliestMs = Number.POSITIVE_INFINITY;
 
 const hook = createHook({
   before() {
-    if (performance.now() >= earliestMs) lookAtAll();
+    if (performance.now() >= earliestMs) checkAll();
   },
 });
 
-function lookAtAll(): void {
+function checkAll(): void {
   const nowMs = performance.now();
-  for (const each of [...guarded]) if (nowMs >= each.guardAtMs()) each.look();
+  for (const each of [...guarded]) if (nowMs >= each.expiryCheckAtMs()) each.checkExpiry();
   earliestMs = Number.POSITIVE_INFINITY;
-  for (const each of guarded) earliestMs = Math.min(earliestMs, each.guardAtMs());
+  for (const each of guarded) earliestMs = Math.min(earliestMs, each.expiryCheckAtMs());
 }
 
 /** Starts guarding a session. Call it again whenever `expiryCheckAtMs` may have decreased. */
 export function guard(each: Guarded): void {
   if (guarded.size === 0) hook.enable();
   guarded.add(each);
-  earliestMs = Math.min(earliestMs, each.guardAtMs());
+  earliestMs = Math.min(earliestMs, each.expiryCheckAtMs());
 }
 
 export function unguard(each: Guarded): void {

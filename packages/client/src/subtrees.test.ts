@@ -3,16 +3,16 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Reader } from "@vivarium/core/jute";
 import { ErrorCode, MultiRequest, MultiResponse, OpCode, Stat } from "@vivarium/core/protocol";
-import { startBench } from "./testing/bench.ts";
-import { type ScriptedServer, someStat } from "./testing/scripted-server.ts";
+import { startHarness } from "./testing/bench.ts";
+import { type ScriptedServer, sampleStat } from "./testing/scripted-server.ts";
 
 /** Serves `nodes` as a tree. Calls `meanwhile` just before handling the first delete. */
-function keepPaths(server: ScriptedServer, nodes: Set<string>, meanwhile: () => void): void {
+function servePaths(server: ScriptedServer, nodes: Set<string>, meanwhile: () => void): void {
   const childrenOf = (path: string): string[] =>
     [...nodes]
       .filter((each) => each.slice(0, each.lastIndexOf("/")) === path)
       .map((each) => each.slice(path.length + 1));
-  const refusal = (path: string, gone: ReadonlySet<string> = new Set()): number => {
+  const deleteErrorCode = (path: string, gone: ReadonlySet<string> = new Set()): number => {
     if (!nodes.has(path) || gone.has(path)) return ErrorCode.NONODE;
     return childrenOf(path).every((name) => gone.has(`${path}/${name}`)) ? ErrorCode.OK : ErrorCode.NOTEMPTY;
   };
@@ -27,13 +27,13 @@ function keepPaths(server: ScriptedServer, nodes: Set<string>, meanwhile: () => 
       const children = childrenOf(path);
       writer.int(children.length);
       for (const name of children) writer.ustring(name);
-      Stat.write(writer, someStat);
+      Stat.write(writer, sampleStat);
     });
   });
   server.on("delete", ({ xid, body }, connection) => {
     begin();
     const path = new Reader(body).ustring();
-    const err = refusal(path);
+    const err = deleteErrorCode(path);
     if (err === ErrorCode.OK) nodes.delete(path);
     connection.reply(xid, err);
   });
@@ -41,7 +41,7 @@ function keepPaths(server: ScriptedServer, nodes: Set<string>, meanwhile: () => 
     begin();
     const gone = new Set<string>();
     const errors = MultiRequest.read(new Reader(body)).map(({ path }) => {
-      const err = refusal(path, gone);
+      const err = deleteErrorCode(path, gone);
       if (err === ErrorCode.OK) gone.add(path);
       return err;
     });
@@ -57,9 +57,9 @@ function keepPaths(server: ScriptedServer, nodes: Set<string>, meanwhile: () => 
 const leaves = Array.from({ length: 2000 }, (_, at) => `/a/leaf-${at}`);
 
 test("deletes a large subtree with few requests", async () => {
-  const { zk, server, run } = await startBench();
+  const { zk, server, run } = await startHarness();
   const nodes = new Set(["/a", ...leaves, "/b"]);
-  keepPaths(server, nodes, () => undefined);
+  servePaths(server, nodes, () => undefined);
   const deleted = zk.deleteSubtree("/a");
   await run(100);
   await deleted;
@@ -68,10 +68,10 @@ test("deletes a large subtree with few requests", async () => {
 });
 
 test("deletes nested subtrees from the bottom up", async () => {
-  const { zk, server, run } = await startBench();
+  const { zk, server, run } = await startHarness();
   const parents = Array.from({ length: 100 }, (_, at) => `/a/${at}`);
   const nodes = new Set(["/a", ...parents, ...parents.flatMap((path) => [`${path}/x`, `${path}/y`, `${path}/y/z`])]);
-  keepPaths(server, nodes, () => undefined);
+  servePaths(server, nodes, () => undefined);
   const deleted = zk.deleteSubtree("/a");
   await run(100);
   await deleted;
@@ -80,9 +80,9 @@ test("deletes nested subtrees from the bottom up", async () => {
 });
 
 test("deletes the entire subtree despite concurrent creates and deletes", async () => {
-  const { zk, server, run } = await startBench();
+  const { zk, server, run } = await startHarness();
   const nodes = new Set(["/a", ...leaves]);
-  keepPaths(server, nodes, () => {
+  servePaths(server, nodes, () => {
     nodes.delete("/a/leaf-7");
     nodes.add("/a/leaf-1500/late");
   });
@@ -90,6 +90,6 @@ test("deletes the entire subtree despite concurrent creates and deletes", async 
   await run(100);
   await deleted;
   assert.deepEqual([...nodes], []);
-  const alone = server.ops.filter((op) => op === "delete").length;
-  assert.ok(alone > 0 && alone < 1600, `${alone} single deletes; expected only those from rejected batches`);
+  const singleDeletes = server.ops.filter((op) => op === "delete").length;
+  assert.ok(singleDeletes > 0 && singleDeletes < 1600, `${singleDeletes} single deletes; expected only those from rejected batches`);
 });

@@ -9,14 +9,14 @@ import {
   OpCode,
   type Stat,
 } from "@vivarium/core/protocol";
-import { createProblem, encoded, type MaybeCodec, versionProblem } from "./arguments.ts";
+import { createProblem, encodeOrThrow, type MaybeCodec, versionProblem } from "./arguments.ts";
 import type { CallOptions, MultiCreateOptions } from "./call-options.ts";
 import type { CodecError, DataCodec } from "./codec.ts";
 import { type RequestError, requestError } from "./errors.ts";
 import { callOptionsProblem } from "./known-options.ts";
 import { type CreateResult, type GetDataResult, withoutChroot } from "./operations.ts";
 import type { Data } from "./request.ts";
-import { explainRefusal } from "./request-failures.ts";
+import { explainErrorCode } from "./request-failures.ts";
 
 /** The parts of the client that a transaction builder needs. */
 export interface TransactionHost {
@@ -64,9 +64,9 @@ export class Transaction<Results extends readonly unknown[] = []> {
   create(path: string, data: unknown = null, options: MultiCreateOptions & MaybeCodec = {}): unknown {
     const { mode = CreateMode.PERSISTENT, acl = this.#host.defaultAcl, ttlMs, codec } = options;
     const full = this.#host.resolve("create", path, isSequential(mode));
-    refuseIf("create", path, callOptionsProblem("create in a multi", options));
-    refuseIf("create", path, createProblem({ mode, acl, ttlMs }));
-    const common = { path: full, data: bytesOf(encoded("create", path, data, codec)), acl, flags: mode };
+    throwIfInvalid("create", path, callOptionsProblem("create in a multi", options));
+    throwIfInvalid("create", path, createProblem({ mode, acl, ttlMs }));
+    const common = { path: full, data: bytesOf(encodeOrThrow("create", path, data, codec)), acl, flags: mode };
     if (isTtl(mode)) this.#ops.push({ type: OpCode.createTTL, ...common, ttl: BigInt(ttlMs ?? 0) });
     else this.#ops.push({ type: mode === CreateMode.CONTAINER ? OpCode.createContainer : OpCode.create2, ...common });
     return this;
@@ -75,7 +75,7 @@ export class Transaction<Results extends readonly unknown[] = []> {
   /** Adds a delete. The node must have no children, and must match `version` if one is given. */
   delete(path: string, { version = -1 }: { version?: number } = {}): Transaction<[...Results, undefined]> {
     const full = this.#host.resolve("delete", path, false);
-    refuseIf("delete", path, versionProblem(version));
+    throwIfInvalid("delete", path, versionProblem(version));
     this.#ops.push({ type: OpCode.delete, path: full, version });
     return this as unknown as Transaction<[...Results, undefined]>;
   }
@@ -91,16 +91,16 @@ export class Transaction<Results extends readonly unknown[] = []> {
   setData(path: string, data: unknown, options: { version?: number } & MaybeCodec = {}): unknown {
     const { version = -1, codec } = options;
     const full = this.#host.resolve("setData", path, false);
-    refuseIf("setData", path, callOptionsProblem("setData in a multi", options));
-    refuseIf("setData", path, versionProblem(version));
-    this.#ops.push({ type: OpCode.setData, path: full, data: bytesOf(encoded("setData", path, data, codec)), version });
+    throwIfInvalid("setData", path, callOptionsProblem("setData in a multi", options));
+    throwIfInvalid("setData", path, versionProblem(version));
+    this.#ops.push({ type: OpCode.setData, path: full, data: bytesOf(encodeOrThrow("setData", path, data, codec)), version });
     return this;
   }
 
   /** Adds a check, which fails the transaction if the node is missing or does not match `version`. */
   check(path: string, { version = -1 }: { version?: number } = {}): Transaction<[...Results, undefined]> {
     const full = this.#host.resolve("check", path, false);
-    refuseIf("check", path, versionProblem(version));
+    throwIfInvalid("check", path, versionProblem(version));
     this.#ops.push({ type: OpCode.check, path: full, version });
     return this as unknown as Transaction<[...Results, undefined]>;
   }
@@ -118,8 +118,8 @@ export class Transaction<Results extends readonly unknown[] = []> {
     }
     this.#committed = true;
     const results = await this.#host.send(true, this.#ops, options);
-    const failed = results.findIndex((result) => isFault(result));
-    if (failed !== -1) throw faultOf(results[failed] as MultiResult, this.#ops[failed] as MultiOp, failed, this.#host);
+    const failed = results.findIndex((result) => isFailedOperation(result));
+    if (failed !== -1) throw operationError(results[failed] as MultiResult, this.#ops[failed] as MultiOp, failed, this.#host);
     return results.map((result) => outcomeOf(result, this.#host)) as unknown as Results;
   }
 }
@@ -176,7 +176,7 @@ export class ReadTransaction<Results extends readonly unknown[] = []> {
 
   async #read(result: MultiResult, index: number): Promise<unknown> {
     const op = this.#ops[index] as MultiOp;
-    if (result.type === OpCode.error) throw faultOf(result, op, index, this.#host);
+    if (result.type === OpCode.error) throw operationError(result, op, index, this.#host);
     const value = outcomeOf(result, this.#host);
     const codec = this.#codecs.get(index);
     if (codec === undefined) return value;
@@ -185,12 +185,12 @@ export class ReadTransaction<Results extends readonly unknown[] = []> {
   }
 }
 
-function refuseIf(op: string, path: string, problem: string | undefined): void {
+function throwIfInvalid(op: string, path: string, problem: string | undefined): void {
   if (problem !== undefined) throw requestError(ErrorCode.BADARGUMENTS, { op, path, detail: problem });
 }
 
 /** Whether this operation caused the failure. Earlier operations report OK, and later ones RUNTIMEINCONSISTENCY. */
-function isFault(result: MultiResult): boolean {
+function isFailedOperation(result: MultiResult): boolean {
   return result.type === OpCode.error && result.err !== ErrorCode.OK && result.err !== ErrorCode.RUNTIMEINCONSISTENCY;
 }
 
@@ -205,11 +205,11 @@ const OP_NAMES: Record<number, string> = {
   [OpCode.getChildren]: "getChildren",
 };
 
-function faultOf(result: MultiResult, op: MultiOp, index: number, host: TransactionHost): RequestError {
+function operationError(result: MultiResult, op: MultiOp, index: number, host: TransactionHost): RequestError {
   const code = result.type === OpCode.error ? result.err : ErrorCode.SYSTEMERROR;
   const path = withoutChroot(op.path, host.chroot.length);
   const name = OP_NAMES[op.type] ?? "multi";
-  const why = explainRefusal(code, { op: name, path, chroot: host.chroot });
+  const why = explainErrorCode(code, { op: name, path, chroot: host.chroot });
   const detail = `operation ${index} of a multi${why === undefined ? "" : `: ${why}`}`;
   return requestError(code, { op: name, path, index, detail });
 }

@@ -18,7 +18,7 @@ export interface PersistentWatcher extends Watcher {
   /** Reports that unknown events after `sinceZxid` may have been missed. */
   missed(sinceZxid: number, reason: "reconnected" | "newSession"): void;
   /** Reports the node's Stat after a gap, or null if the node does not exist. */
-  found(stat: Stat | null, sinceZxid: number): void;
+  reconcile(stat: Stat | null, sinceZxid: number): void;
 }
 
 type Table<W> = Map<string, Set<W>>;
@@ -47,7 +47,7 @@ export class WatchRegistry {
   readonly #persistent: Table<PersistentWatcher> = new Map();
   readonly #recursive: Table<PersistentWatcher> = new Map();
   /** Persistent watches with an addWatch in flight. Their paths must not be removed from the server. */
-  readonly #asked = new Set<PersistentWatcher>();
+  readonly #pending = new Set<PersistentWatcher>();
 
   /**
    * `kind` is "data" for getData or exists on an existing node, "exist" for a missing node, and "child" for
@@ -66,17 +66,17 @@ export class WatchRegistry {
     for (const table of [this.#data, this.#exist, this.#child]) remove(table, path, watcher);
   }
 
-  ask(watcher: PersistentWatcher): void {
-    this.#asked.add(watcher);
+  addPending(watcher: PersistentWatcher): void {
+    this.#pending.add(watcher);
   }
 
   /** Called when addWatch failed or was cancelled. */
-  unask(watcher: PersistentWatcher): void {
-    this.#asked.delete(watcher);
+  removePending(watcher: PersistentWatcher): void {
+    this.#pending.delete(watcher);
   }
 
   addPersistent(watcher: PersistentWatcher): void {
-    this.#asked.delete(watcher);
+    this.#pending.delete(watcher);
     add(watcher.recursive ? this.#recursive : this.#persistent, watcher.fullPath, watcher);
   }
 
@@ -84,7 +84,7 @@ export class WatchRegistry {
   removePersistent(watcher: PersistentWatcher): boolean {
     const table = watcher.recursive ? this.#recursive : this.#persistent;
     if (!remove(table, watcher.fullPath, watcher) || table.has(watcher.fullPath)) return false;
-    for (const { fullPath, recursive } of this.#asked) {
+    for (const { fullPath, recursive } of this.#pending) {
       if (fullPath === watcher.fullPath && recursive === watcher.recursive) return false;
     }
     return true;
@@ -105,7 +105,7 @@ export class WatchRegistry {
   }
 
   /** True when any watch of any kind is set on exactly this path. */
-  watches(path: string): boolean {
+  hasWatch(path: string): boolean {
     return (
       this.#data.has(path) ||
       this.#exist.has(path) ||
@@ -121,23 +121,23 @@ export class WatchRegistry {
 
   /** Delivers an event to each matching watcher once. */
   dispatch(type: NodeEvent["type"], path: string, zxid: number | null): void {
-    const told = new Set<Watcher>();
+    const recipients = new Set<Watcher>();
     if (type === "childrenChanged") {
-      take(this.#child, path, told);
+      take(this.#child, path, recipients);
     } else {
-      take(this.#data, path, told);
-      take(this.#exist, path, told);
-      if (type === "deleted") take(this.#child, path, told);
+      take(this.#data, path, recipients);
+      take(this.#exist, path, recipients);
+      if (type === "deleted") take(this.#child, path, recipients);
     }
-    for (const watcher of this.#persistent.get(path) ?? []) told.add(watcher);
-    if (type !== "childrenChanged" && this.#recursive.size > 0) this.#addRecursive(path, told);
-    for (const watcher of told) watcher.deliver(type, path, zxid);
+    for (const watcher of this.#persistent.get(path) ?? []) recipients.add(watcher);
+    if (type !== "childrenChanged" && this.#recursive.size > 0) this.#addRecursive(path, recipients);
+    for (const watcher of recipients) watcher.deliver(type, path, zxid);
   }
 
   /** Adds the recursive watchers on the path and its ancestors. */
-  #addRecursive(path: string, told: Set<Watcher>): void {
+  #addRecursive(path: string, recipients: Set<Watcher>): void {
     for (let ancestor = path; ; ancestor = ancestor.slice(0, ancestor.lastIndexOf("/")) || "/") {
-      for (const watcher of this.#recursive.get(ancestor) ?? []) told.add(watcher);
+      for (const watcher of this.#recursive.get(ancestor) ?? []) recipients.add(watcher);
       if (ancestor === "/") return;
     }
   }

@@ -48,7 +48,7 @@ export interface WatchSettings {
   lostError: (reason: LostEvent["reason"], path: string) => Error;
 }
 
-interface Waiting {
+interface PendingNext {
   resolve(result: IteratorResult<WatchEvent, undefined>): void;
   reject(error: Error): void;
 }
@@ -88,7 +88,7 @@ export class PersistentWatch implements Watch, PersistentWatcher {
   missedSince: number | undefined = undefined;
   readonly #settings: WatchSettings;
   readonly #events = new Fifo<WatchEvent>();
-  readonly #consumers = new Fifo<Waiting>();
+  readonly #consumers = new Fifo<PendingNext>();
   /** Whether the node exists, as far as this watch knows. */
   #exists: boolean | undefined;
   #lastZxid = 0;
@@ -171,7 +171,7 @@ export class PersistentWatch implements Watch, PersistentWatcher {
     this.#exists ??= exists;
   }
 
-  found(stat: Stat | null, sinceZxid: number): void {
+  reconcile(stat: Stat | null, sinceZxid: number): void {
     const since = Math.max(sinceZxid, this.#lastZxid);
     const existed = this.#exists;
     const path = this.fullPath;

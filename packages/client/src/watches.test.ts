@@ -3,8 +3,8 @@ import { test } from "node:test";
 import { Reader } from "@vivarium/core/jute";
 import { EventType, SetWatches, SetWatches2, Stat } from "@vivarium/core/protocol";
 import { type LostEvent, SessionExpiredError, type WatchEvent } from "./index.ts";
-import { startBench } from "./testing/bench.ts";
-import { type Received, someStat } from "./testing/scripted-server.ts";
+import { startHarness } from "./testing/bench.ts";
+import { type Received, sampleStat } from "./testing/scripted-server.ts";
 import { PersistentWatch } from "./watch.ts";
 
 const { NodeCreated, NodeDeleted, NodeDataChanged, NodeChildrenChanged } = EventType;
@@ -12,7 +12,7 @@ const brief = (event: WatchEvent | LostEvent): string => `${event.type} ${event.
 const last = (received: Received[]): Received => received.at(-1) as Received;
 
 test("listeners and iterators receive an event before a later response in the same chunk", async () => {
-  const { zk, server, run } = await startBench();
+  const { zk, server, run } = await startHarness();
   const order: string[] = [];
   const reading = zk.getData("/a", { watch: () => order.push("listener") });
   const watching = zk.addWatch("/a");
@@ -25,7 +25,7 @@ test("listeners and iterators receive an event before a later response in the sa
       connection.notify(NodeDataChanged, "/a", 5);
       connection.reply(xid, 0, (writer) => {
         writer.buffer(null);
-        Stat.write(writer, someStat);
+        Stat.write(writer, sampleStat);
       });
     });
   });
@@ -36,7 +36,7 @@ test("listeners and iterators receive an event before a later response in the sa
 });
 
 test("a listener set several times on one path is called once", async () => {
-  const { zk, server, run } = await startBench();
+  const { zk, server, run } = await startHarness();
   let calls = 0;
   const watch = (): void => void calls++;
   const reads = Promise.all([zk.getData("/a", { watch }), zk.getData("/a", { watch }), zk.exists("/a", { watch })]);
@@ -48,10 +48,10 @@ test("a listener set several times on one path is called once", async () => {
 });
 
 test("unwatch removes only the given listener", async () => {
-  const { zk, server, run } = await startBench();
-  const told: string[] = [];
-  const leaving = (): void => void told.push("leaving");
-  const staying = (): void => void told.push("staying");
+  const { zk, server, run } = await startHarness();
+  const delivered: string[] = [];
+  const leaving = (): void => void delivered.push("leaving");
+  const staying = (): void => void delivered.push("staying");
   const reads = Promise.all([zk.getData("/a", { watch: leaving }), zk.getData("/a", { watch: staying })]);
   await run(1);
   await reads;
@@ -60,20 +60,20 @@ test("unwatch removes only the given listener", async () => {
   zk.unwatch("/a", () => undefined);
   server.last.notify(NodeDataChanged, "/a");
   await run(1);
-  assert.deepEqual(told, ["staying"]);
+  assert.deepEqual(delivered, ["staying"]);
 });
 
-const concerns: [event: number, told: string[]][] = [
+const watchesByEvent: [event: number, told: string[]][] = [
   [NodeCreated, ["data", "exist", "persistent", "recursive"]],
   [NodeDataChanged, ["data", "exist", "persistent", "recursive"]],
   [NodeDeleted, ["data", "exist", "child", "persistent", "recursive"]],
   [NodeChildrenChanged, ["child", "persistent"]],
 ];
-for (const [event, expected] of concerns) {
+for (const [event, expected] of watchesByEvent) {
   test(`event type ${event} triggers these watches: ${expected.join(", ")}`, async () => {
-    const { zk, server, run } = await startBench();
-    const told: string[] = [];
-    const listener = (name: string) => () => void told.push(name);
+    const { zk, server, run } = await startHarness();
+    const delivered: string[] = [];
+    const listener = (name: string) => () => void delivered.push(name);
     server.on("exists", ({ xid }, connection) => connection.reply(xid, -101));
     const set = Promise.all([
       zk.getData("/a/b", { watch: listener("data") }),
@@ -88,12 +88,12 @@ for (const [event, expected] of concerns) {
     await set;
     server.last.notify(event, "/a/b");
     await run(1);
-    assert.deepEqual(told.sort(), [...expected].sort());
+    assert.deepEqual(delivered.sort(), [...expected].sort());
   });
 }
 
 test("all watches are restored on the next connection with the last seen zxid", async () => {
-  const { zk, server, run } = await startBench();
+  const { zk, server, run } = await startHarness();
   server.zxid = 41;
   server.on("exists", ({ xid }, connection) => connection.reply(xid, -101));
   const watch = (): void => undefined;
@@ -115,7 +115,7 @@ test("all watches are restored on the next connection with the last seen zxid", 
 });
 
 test("persistent watches are restored with setWatches2 and checked for missed events before any call is sent", async () => {
-  const { zk, server, run } = await startBench();
+  const { zk, server, run } = await startHarness();
   server.zxid = 41;
   const set = Promise.all([zk.addWatch("/p"), zk.addWatch("/r", { recursive: true })]);
   await run(1);
@@ -123,7 +123,7 @@ test("persistent watches are restored with setWatches2 and checked for missed ev
   server.received.length = 0;
   server.zxid = 50;
   server.on("exists", ({ xid }, connection) => {
-    connection.reply(xid, 0, (writer) => Stat.write(writer, { ...someStat, mzxid: 45 }));
+    connection.reply(xid, 0, (writer) => Stat.write(writer, { ...sampleStat, mzxid: 45 }));
   });
   server.last.close();
   const read = zk.getData("/x");
@@ -136,37 +136,37 @@ test("persistent watches are restored with setWatches2 and checked for missed ev
   assert.deepEqual((await recursive.next()).value, { type: "gap", path: "/r", zxid: 41, reason: "reconnected" });
 });
 
-const S = { ...someStat, czxid: 10, mzxid: 10, pzxid: 10 };
-const gaps: { name: string; existed: boolean | undefined; stat: Stat | null; told: string[] }[] = [
-  { name: "nothing happened", existed: true, stat: S, told: [] },
-  { name: "data changed", existed: true, stat: { ...S, mzxid: 21 }, told: ["dataChanged /a"] },
-  { name: "children changed", existed: true, stat: { ...S, pzxid: 21 }, told: ["childrenChanged /a"] },
+const S = { ...sampleStat, czxid: 10, mzxid: 10, pzxid: 10 };
+const gaps: { name: string; existed: boolean | undefined; stat: Stat | null; delivered: string[] }[] = [
+  { name: "nothing happened", existed: true, stat: S, delivered: [] },
+  { name: "data changed", existed: true, stat: { ...S, mzxid: 21 }, delivered: ["dataChanged /a"] },
+  { name: "children changed", existed: true, stat: { ...S, pzxid: 21 }, delivered: ["childrenChanged /a"] },
   {
     name: "both changed",
     existed: true,
     stat: { ...S, mzxid: 21, pzxid: 22 },
-    told: ["dataChanged /a", "childrenChanged /a"],
+    delivered: ["dataChanged /a", "childrenChanged /a"],
   },
-  { name: "deleted", existed: true, stat: null, told: ["deleted /a"] },
-  { name: "created", existed: false, stat: { ...S, czxid: 21, mzxid: 21, pzxid: 21 }, told: ["created /a"] },
-  { name: "still missing", existed: false, stat: null, told: [] },
+  { name: "deleted", existed: true, stat: null, delivered: ["deleted /a"] },
+  { name: "created", existed: false, stat: { ...S, czxid: 21, mzxid: 21, pzxid: 21 }, delivered: ["created /a"] },
+  { name: "still missing", existed: false, stat: null, delivered: [] },
   {
     name: "replaced",
     existed: true,
     stat: { ...S, czxid: 21, mzxid: 21, pzxid: 21 },
-    told: ["deleted /a", "created /a"],
+    delivered: ["deleted /a", "created /a"],
   },
-  { name: "missing, and its earlier state is unknown", existed: undefined, stat: null, told: ["gap /a"] },
+  { name: "missing, and its earlier state is unknown", existed: undefined, stat: null, delivered: ["gap /a"] },
 ];
-for (const { name, existed, stat, told } of gaps) {
+for (const { name, existed, stat, delivered } of gaps) {
   test(`gap check: ${name}`, () => {
     const events: string[] = [];
     const watch = newWatch({ listener: (event) => events.push(brief(event)) });
     if (existed !== undefined) watch.baseline(existed);
-    watch.found(stat, 20);
-    assert.deepEqual(events, told);
+    watch.reconcile(stat, 20);
+    assert.deepEqual(events, delivered);
     events.length = 0;
-    watch.found(stat, 30);
+    watch.reconcile(stat, 30);
     assert.deepEqual(events, [], "the event was delivered twice");
   });
 }
@@ -195,7 +195,7 @@ test("a slow consumer receives one gap instead of the buffered events", async ()
 });
 
 test("the server's watch is removed only when the last watch on the path closes", async () => {
-  const { zk, server, run } = await startBench();
+  const { zk, server, run } = await startHarness();
   const set = Promise.all([zk.addWatch("/a"), zk.addWatch("/a")]);
   await run(1);
   const [first, second] = await set;
@@ -210,7 +210,7 @@ test("the server's watch is removed only when the last watch on the path closes"
 });
 
 test("removal falls back to the type any on servers that reject persistent watcher types", async () => {
-  const { zk, server, run } = await startBench();
+  const { zk, server, run } = await startHarness();
   const types: number[] = [];
   server.on("removeWatches", ({ xid, body }, connection) => {
     const type = new DataView(body.buffer, body.byteOffset).getInt32(body.length - 4);
@@ -226,10 +226,10 @@ test("removal falls back to the type any on servers that reject persistent watch
 });
 
 test("every watch is notified when the session expires", async () => {
-  const { zk, server, run } = await startBench();
-  const told: string[] = [];
+  const { zk, server, run } = await startHarness();
+  const delivered: string[] = [];
   const listener = (event: WatchEvent | LostEvent): void => {
-    told.push(event.type === "lost" ? `lost ${event.path} ${event.reason}` : event.type);
+    delivered.push(event.type === "lost" ? `lost ${event.path} ${event.reason}` : event.type);
   };
   const set = Promise.all([
     zk.getData("/a", { watch: listener }),
@@ -238,16 +238,16 @@ test("every watch is notified when the session expires", async () => {
   ]);
   await run(1);
   const [, , iterated] = await set;
-  server.greets = "expires";
+  server.handshake = "expires";
   server.last.close();
   const next = assert.rejects(iterated.next(), SessionExpiredError);
   await run(500);
   await next;
-  assert.deepEqual(told, ["lost /a expired", "lost /b expired"]);
+  assert.deepEqual(delivered, ["lost /a expired", "lost /b expired"]);
 });
 
 test("a listener's exception is rethrown as uncaught and does not affect the client", async () => {
-  const { zk, server, run } = await startBench();
+  const { zk, server, run } = await startHarness();
   const read = zk.getData("/a", {
     watch: () => {
       throw new Error("from a listener");
@@ -265,7 +265,7 @@ test("a listener's exception is rethrown as uncaught and does not affect the cli
 });
 
 test("event paths are relative to the chroot", async () => {
-  const { zk, server, run } = await startBench({ connectString: "10.0.0.1:2181/app" });
+  const { zk, server, run } = await startHarness({ connectString: "10.0.0.1:2181/app" });
   const events: string[] = [];
   const view = zk.chroot("/x");
   const set = Promise.all([

@@ -15,15 +15,15 @@ import type { Clock, Random } from "@vivarium/core/runtime";
 import {
   aclProblem,
   createProblem,
-  encoded,
-  giveData,
-  giveVersion,
-  identityProblem,
+  encodeOrThrow,
+  setRequestData,
+  setRequestVersion,
+  credentialProblem,
   limitsProblem,
   listenerProblem,
   type MaybeCodec,
-  problemOf,
-  refuse,
+  pathArgumentProblem,
+  failWithBadArguments,
 } from "./arguments.ts";
 import type {
   AddWatchOptions,
@@ -36,13 +36,13 @@ import type {
   VersionOptions,
 } from "./call-options.ts";
 import type { DataCodec } from "./codec.ts";
-import { chrootOf, parseConnectString, parseHosts } from "./connect-string.ts";
-import { Core } from "./core.ts";
+import { normalizeChroot, parseConnectString, parseHosts } from "./connect-string.ts";
+import { ClientCore } from "./core.ts";
 import type { Counters } from "./counters.ts";
-import type { IdentityProof } from "./credentials.ts";
+import type { AuthCredential } from "./credentials.ts";
 import { type EnsembleConfig, type EnsembleMember, ensembleConfig } from "./ensemble-members.ts";
 import { NoNodeError, requestError } from "./errors.ts";
-import { createWithHelp, deleteSubtree, type EnsurePathOptions, ensurePath, listSubtree } from "./helpers.ts";
+import { createWithFallbacks, deleteSubtree, type EnsurePathOptions, ensurePath, listSubtree } from "./helpers.ts";
 import {
   type CreateDetail,
   type CreateResult,
@@ -53,7 +53,7 @@ import {
   operations,
   type ReconfigDetail,
 } from "./operations.ts";
-import { type ClientOptions, settingsOf } from "./options.ts";
+import { type ClientOptions, resolveSettings } from "./options.ts";
 import { setWatch } from "./persistent-watches.ts";
 import { type Data, type Operation, Request } from "./request.ts";
 import {
@@ -83,7 +83,7 @@ import type { WatchListener } from "./watch-event.ts";
  * await client.close();
  */
 export class ZooKeeper implements AsyncDisposable {
-  readonly #core: Core;
+  readonly #core: ClientCore;
   /** The chroot path, or "" for none. */
   readonly #chroot: string;
   readonly #oneShots = new WeakMap<WatchListener, OneShotWatch>();
@@ -95,17 +95,17 @@ export class ZooKeeper implements AsyncDisposable {
    */
   constructor(connectString: string, options?: ClientOptions);
   /** @internal */
-  constructor(core: Core, chroot: string);
-  constructor(target: string | Core, more?: ClientOptions | string) {
-    if (target instanceof Core) {
+  constructor(core: ClientCore, chroot: string);
+  constructor(target: string | ClientCore, optionsOrChroot?: ClientOptions | string) {
+    if (target instanceof ClientCore) {
       this.#core = target;
-      this.#chroot = more as string;
+      this.#chroot = optionsOrChroot as string;
       return;
     }
-    const settings = settingsOf((more ?? {}) as ClientOptions);
+    const settings = resolveSettings((optionsOrChroot ?? {}) as ClientOptions);
     const parsed = parseConnectString(target);
-    this.#chroot = parsed.chroot + chrootOf(settings.chroot);
-    this.#core = new Core(parsed, settings);
+    this.#chroot = parsed.chroot + normalizeChroot(settings.chroot);
+    this.#core = new ClientCore(parsed, settings);
   }
 
   // --- nodes
@@ -128,32 +128,32 @@ export class ZooKeeper implements AsyncDisposable {
   create<T>(path: string, data: T, options: CreateOptions & { codec: DataCodec<T> }): Promise<CreateResult>;
   create(path: string, data: unknown = null, options: CreateOptions & MaybeCodec = {}): Promise<CreateResult> {
     const { makeParents = false, orSet = false } = options;
-    if (makeParents || orSet) return this.#createWithHelp(path, data, options);
+    if (makeParents || orSet) return this.#createWithFallbacks(path, data, options);
     if (options.protected === true || options.idempotent === true) return this.#createSafely(path, data, options);
     const mode = options.mode ?? CreateMode.PERSISTENT;
     const request = this.#request(createOperationOf(mode), path, isSequential(mode));
     const { acl = this.#defaultAcl, ttlMs } = options;
     const problem = createProblem({ mode, acl, ttlMs });
-    if (problem !== undefined) refuse(request, problem);
+    if (problem !== undefined) failWithBadArguments(request, problem);
     request.number = mode;
     request.detail = { acl, ttlMs: ttlMs ?? 0 } satisfies CreateDetail;
-    giveData(request, data, options.codec);
+    setRequestData(request, data, options.codec);
     return this.#core.submit(request, options) as Promise<CreateResult>;
   }
 
-  async #createWithHelp(path: string, data: unknown, options: CreateOptions & MaybeCodec): Promise<CreateResult> {
+  async #createWithFallbacks(path: string, data: unknown, options: CreateOptions & MaybeCodec): Promise<CreateResult> {
     const { makeParents: _, orSet = false, codec, ...others } = options;
     const sequential = isSequential(options.mode ?? CreateMode.PERSISTENT);
-    const isNamedAnew = sequential || options.protected === true;
+    const hasGeneratedName = sequential || options.protected === true;
     const problem =
-      problemOf(path, sequential) ??
-      (orSet && isNamedAnew
+      pathArgumentProblem(path, sequential) ??
+      (orSet && hasGeneratedName
         ? "orSet cannot be used with sequential or protected nodes, because their names are always new"
         : undefined);
     if (problem !== undefined) throw requestError(ErrorCode.BADARGUMENTS, { op: "create", path, detail: problem });
-    const bytes = encoded("create", path, data, codec);
-    const help = { ...options, ...this.#deadline(options) };
-    return createWithHelp(this.#safeTarget(), { path, data: bytes }, help, (limits) =>
+    const bytes = encodeOrThrow("create", path, data, codec);
+    const fallbacks = { ...options, ...this.#deadline(options) };
+    return createWithFallbacks(this.#safeTarget(), { path, data: bytes }, fallbacks, (limits) =>
       this.create(path, bytes, { ...others, ...limits }),
     );
   }
@@ -161,12 +161,12 @@ export class ZooKeeper implements AsyncDisposable {
   async #createSafely(path: string, data: unknown, options: CreateOptions & MaybeCodec): Promise<CreateResult> {
     const sequential = isSequential(options.mode ?? CreateMode.PERSISTENT);
     const problem =
-      problemOf(path, sequential) ??
+      pathArgumentProblem(path, sequential) ??
       (sequential && options.protected !== true ? "a sequential create is not idempotent; use `protected`" : undefined);
     if (problem !== undefined) throw requestError(ErrorCode.BADARGUMENTS, { op: "create", path, detail: problem });
     const { protected: isProtected = false, idempotent: _, codec, ...others } = options;
     const create = isProtected ? protectedCreate : idempotentCreate;
-    return create(this.#safeTarget(), path, encoded("create", path, data, codec), {
+    return create(this.#safeTarget(), path, encodeOrThrow("create", path, data, codec), {
       ...others,
       ...this.#deadline(options),
     });
@@ -182,7 +182,7 @@ export class ZooKeeper implements AsyncDisposable {
       getChildren: (path, options) => this.getChildren(path, options),
       exists: (path, options) => this.exists(path, options),
       sync: (path, options) => this.sync(path, options),
-      isOver: () => this.#core.machine.refusesCalls,
+      isTerminated: () => this.#core.machine.rejectsCalls,
       sessionId: () => this.#core.machine.session.id,
       guid: () => guidOf(this.#core.settings.random.bytes(16)),
       nowMs: () => this.#core.driver.nowMs,
@@ -205,7 +205,7 @@ export class ZooKeeper implements AsyncDisposable {
       return remove(this.#safeTarget(), path, { ...others, ...this.#deadline(options) });
     }
     const request = this.#request(operations.delete, path);
-    giveVersion(request, options?.version);
+    setRequestVersion(request, options?.version);
     return this.#core.submit(request, options) as Promise<void>;
   }
 
@@ -257,15 +257,15 @@ export class ZooKeeper implements AsyncDisposable {
   setData(path: string, data: unknown, options?: SetDataOptions & MaybeCodec): Promise<Stat> {
     if (options?.idempotent === true) return this.#setDataSafely(path, data, options);
     const request = this.#request(operations.setData, path);
-    giveVersion(request, options?.version);
-    giveData(request, data, options?.codec);
+    setRequestVersion(request, options?.version);
+    setRequestData(request, data, options?.codec);
     return this.#core.submit(request, options) as Promise<Stat>;
   }
 
   async #setDataSafely(path: string, data: unknown, options: SetDataOptions & MaybeCodec): Promise<Stat> {
     const { idempotent: _, codec, ...others } = options;
     const limits = { ...others, ...this.#deadline(options) };
-    return idempotentSetData(this.#safeTarget(), path, encoded("setData", path, data, codec), limits);
+    return idempotentSetData(this.#safeTarget(), path, encodeOrThrow("setData", path, data, codec), limits);
   }
 
   /**
@@ -304,9 +304,9 @@ export class ZooKeeper implements AsyncDisposable {
   setACL(path: string, acl: ACL[], options?: VersionOptions): Promise<Stat> {
     const request = this.#request(operations.setACL, path);
     const problem = aclProblem(acl);
-    if (problem !== undefined) refuse(request, problem);
+    if (problem !== undefined) failWithBadArguments(request, problem);
     request.detail = acl;
-    giveVersion(request, options?.version);
+    setRequestVersion(request, options?.version);
     return this.#core.submit(request, options) as Promise<Stat>;
   }
 
@@ -334,12 +334,12 @@ export class ZooKeeper implements AsyncDisposable {
    * Deletes `path` and all its descendants. A missing node is not an error. Not atomic. The timeout covers all steps.
    */
   deleteSubtree(path: string, options?: CallOptions): Promise<void> {
-    const deleteTogether = (paths: readonly string[], limits: CallOptions): Promise<unknown> => {
-      const together = this.multi();
-      for (const each of paths) together.delete(each);
-      return together.commit(limits);
+    const deleteAtomically = (paths: readonly string[], limits: CallOptions): Promise<unknown> => {
+      const transaction = this.multi();
+      for (const each of paths) transaction.delete(each);
+      return transaction.commit(limits);
     };
-    return deleteSubtree({ ...this.#safeTarget(), deleteTogether }, path, options);
+    return deleteSubtree({ ...this.#safeTarget(), deleteAtomically }, path, options);
   }
 
   // --- transactions
@@ -359,9 +359,9 @@ export class ZooKeeper implements AsyncDisposable {
       chroot: this.#chroot,
       defaultAcl: this.#defaultAcl,
       resolve: (op, path, sequential) => {
-        const problem = problemOf(path, sequential);
+        const problem = pathArgumentProblem(path, sequential);
         if (problem !== undefined) throw requestError(ErrorCode.BADARGUMENTS, { op, path, detail: problem });
-        return this.#full(path);
+        return this.#fullPath(path);
       },
       send: (writes: boolean, ops: MultiOp[], options) => {
         const request = new Request(writes ? operations.multi : operations.multiRead, "", 0);
@@ -383,7 +383,7 @@ export class ZooKeeper implements AsyncDisposable {
   addWatch(path: string, options: AddWatchOptions = {}): Promise<Watch> {
     const request = this.#request(operations.addWatch, path);
     const problem = listenerProblem(options.listener);
-    if (problem !== undefined) refuse(request, problem);
+    if (problem !== undefined) failWithBadArguments(request, problem);
     return setWatch(this.#core, request, options);
   }
 
@@ -395,7 +395,7 @@ export class ZooKeeper implements AsyncDisposable {
   async removeWatches(path: string, kind: "data" | "children" | "any" = "any", options?: CallOptions): Promise<void> {
     const request = this.#request(operations.removeWatches, path);
     const type = { data: WatcherType.Data, children: WatcherType.Children, any: WatcherType.Any }[kind];
-    if (type === undefined) refuse(request, `kind is ${kind}; it must be "data", "children" or "any"`);
+    if (type === undefined) failWithBadArguments(request, `kind is ${kind}; it must be "data", "children" or "any"`);
     request.number = type;
     await this.#core.submit(request, options);
     this.#core.machine.exchange.watches.removeAll(request.path, kind);
@@ -404,7 +404,7 @@ export class ZooKeeper implements AsyncDisposable {
   /** Removes one `watch` listener locally. The server keeps its watch until the next event. */
   unwatch(path: string, listener: WatchListener): void {
     const watcher = this.#oneShots.get(listener);
-    if (watcher !== undefined) this.#core.machine.exchange.watches.removeOneShot(this.#full(path), watcher);
+    if (watcher !== undefined) this.#core.machine.exchange.watches.removeOneShot(this.#fullPath(path), watcher);
   }
 
   // --- authentication and membership
@@ -418,8 +418,8 @@ export class ZooKeeper implements AsyncDisposable {
    * @example
    * await zk.addAuth("digest", "alice:secret");
    */
-  async addAuth(scheme: string, auth: IdentityProof, options: CallOptions = {}): Promise<void> {
-    const problem = identityProblem({ scheme, auth }) ?? limitsProblem(options);
+  async addAuth(scheme: string, auth: AuthCredential, options: CallOptions = {}): Promise<void> {
+    const problem = credentialProblem({ scheme, auth }) ?? limitsProblem(options);
     if (problem !== undefined) throw requestError(ErrorCode.BADARGUMENTS, { op: "addAuth", detail: problem });
     await this.#core.addAuth(scheme, auth, options);
   }
@@ -437,7 +437,7 @@ export class ZooKeeper implements AsyncDisposable {
   /** Returns the ensemble configuration from /zookeeper/config. */
   async getConfig(options?: ReadOptions): Promise<EnsembleConfig> {
     const request = new Request(operations.getData, CONFIG_PATH, 0);
-    this.#giveWatch(request, options?.watch);
+    this.#attachWatch(request, options?.watch);
     return ensembleConfig("getConfig", (await this.#core.submit(request, options)) as GetDataResult);
   }
 
@@ -452,9 +452,9 @@ export class ZooKeeper implements AsyncDisposable {
     const { joining = "", leaving = "", newMembers = "", leader, fromConfig = -1 } = options;
     const request = new Request(operations.reconfig, CONFIG_PATH, 0);
     if ([joining, leaving, newMembers].some((part) => typeof part !== "string") || !Number.isSafeInteger(fromConfig)) {
-      refuse(request, "joining, leaving and newMembers must be strings, fromConfig a number");
+      failWithBadArguments(request, "joining, leaving and newMembers must be strings, fromConfig a number");
     }
-    if (leader !== undefined && !Number.isSafeInteger(leader)) refuse(request, "leader must be the id of a server");
+    if (leader !== undefined && !Number.isSafeInteger(leader)) failWithBadArguments(request, "leader must be the id of a server");
     const all = leader === undefined ? joining : `${joining === "" ? "" : `${joining},`}leader=${leader}`;
     request.detail = { joining: all, leaving, newMembers, fromConfig } satisfies ReconfigDetail;
     return ensembleConfig("reconfig", (await this.#core.submit(request, options)) as GetDataResult);
@@ -473,7 +473,7 @@ export class ZooKeeper implements AsyncDisposable {
 
   /** The session state. It is checked against the clock, so it is accurate even right after a process pause. */
   get state(): SessionState {
-    this.#core.driver.look();
+    this.#core.driver.checkExpiry();
     return this.#core.machine.state;
   }
 
@@ -511,7 +511,7 @@ export class ZooKeeper implements AsyncDisposable {
   }
 
   /** The client's clock and source of randomness. Recipes use these, so that tests can control both. */
-  get ports(): { readonly clock: Clock; readonly random: Random } {
+  get environment(): { readonly clock: Clock; readonly random: Random } {
     return this.#core.settings;
   }
 
@@ -552,7 +552,7 @@ export class ZooKeeper implements AsyncDisposable {
    * @throws {@link ClientOptionError} if the path is invalid.
    */
   chroot(path: string): ZooKeeper {
-    return new ZooKeeper(this.#core, this.#chroot + chrootOf(path));
+    return new ZooKeeper(this.#core, this.#chroot + normalizeChroot(path));
   }
 
   /**
@@ -573,31 +573,31 @@ export class ZooKeeper implements AsyncDisposable {
     return this.#core.settings.defaultAcl ?? OPEN_ACL_UNSAFE;
   }
 
-  #full(path: string): string {
+  #fullPath(path: string): string {
     if (this.#chroot === "") return path;
     return path === "/" ? this.#chroot : this.#chroot + path;
   }
 
   /** Creates a request. If the path is invalid, the returned request has already failed. */
   #request(operation: Operation, path: string, sequential = false): Request {
-    const problem = problemOf(path, sequential);
-    if (problem === undefined) return new Request(operation, this.#full(path), this.#chroot.length);
+    const problem = pathArgumentProblem(path, sequential);
+    if (problem === undefined) return new Request(operation, this.#fullPath(path), this.#chroot.length);
     const request = new Request(operation, String(path), 0);
-    refuse(request, problem);
+    failWithBadArguments(request, problem);
     return request;
   }
 
   #read(operation: Operation, path: string, options: ReadOptions | undefined): Promise<unknown> {
     const request = this.#request(operation, path);
-    if (options !== undefined) this.#giveWatch(request, options.watch);
+    if (options !== undefined) this.#attachWatch(request, options.watch);
     return this.#core.submit(request, options);
   }
 
-  #giveWatch(request: Request, listener: WatchListener | undefined): void {
+  #attachWatch(request: Request, listener: WatchListener | undefined): void {
     if (listener === undefined) return;
     const problem = listenerProblem(listener);
     if (problem !== undefined) {
-      refuse(request, problem);
+      failWithBadArguments(request, problem);
       return;
     }
     let watcher = this.#oneShots.get(listener);

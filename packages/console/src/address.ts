@@ -4,13 +4,13 @@ import { signal } from "@preact/signals";
 export const VIEWS = ["nodes", "search", "watch", "locks", "clients", "ensemble"] as const;
 export type View = (typeof VIEWS)[number];
 
-export interface Place {
+export interface Route {
   readonly view: View;
   /** The path of the selected znode. */
   readonly path: string;
 }
 
-function placeOf(hash: string): Place {
+function parseRoute(hash: string): Route {
   const [, view = "", rest = ""] = /^#\/(\w+)(\/.*)?$/.exec(hash) ?? [];
   let path = "/";
   try {
@@ -21,9 +21,9 @@ function placeOf(hash: string): Place {
   return { view: VIEWS.find((each) => each === view) ?? "nodes", path };
 }
 
-export const place = signal(placeOf(location.hash));
+export const currentRoute = signal(parseRoute(location.hash));
 addEventListener("hashchange", () => {
-  place.value = placeOf(location.hash);
+  currentRoute.value = parseRoute(location.hash);
 });
 
 export const linkTo = ({ view, path = "" }: { view: View; path?: string }): string =>

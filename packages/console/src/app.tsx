@@ -1,18 +1,18 @@
 import { Keyboard, LogIn, LogOut, Moon, Sun } from "lucide-preact";
-import { linkTo, linkToNode, place, VIEWS, type View } from "./address.ts";
+import { linkTo, linkToNode, currentRoute, VIEWS, type View } from "./address.ts";
 import { ClientsPage } from "./clients/clients-page.tsx";
 import { EnsemblePage } from "./ensemble/ensemble-page.tsx";
 import { isReachable } from "./gateway/ask.ts";
-import { signOut, visitor } from "./gateway/visitor.ts";
+import { signOut, signInStatus } from "./gateway/visitor.ts";
 import { KeysDialog } from "./keys.tsx";
 import { LocksPage } from "./locks/locks-page.tsx";
 import { NodePage } from "./node/node-page.tsx";
-import { DialogPlace, openDialog } from "./parts/dialog.tsx";
+import { DialogHost, openDialog } from "./parts/dialog.tsx";
 import { attempt, Notices } from "./parts/notices.tsx";
 import { isDark, switchTheme } from "./parts/theme.ts";
 import { SearchPage } from "./search/search-page.tsx";
 import { SignInDialog } from "./sign-in-dialog.tsx";
-import { PickedBar } from "./tree/picked-bar.tsx";
+import { SelectionBar } from "./tree/picked-bar.tsx";
 import { TreeView } from "./tree/tree-view.tsx";
 import { WatchPage } from "./watch/watch-page.tsx";
 
@@ -30,21 +30,21 @@ const WITH_TREE: ReadonlySet<View> = new Set(["nodes", "search", "watch", "locks
 
 /** The application shell: navigation, the signed-in user, a connection warning and the current view. */
 export function App() {
-  const { view, path } = place.value;
-  const silent = isReachable.value ? "The gateway cannot reach any server" : "The gateway is unreachable";
+  const { view, path } = currentRoute.value;
+  const outageText = isReachable.value ? "The gateway cannot reach any server" : "The gateway is unreachable";
   return (
     <>
       <Header />
-      {!(isReachable.value && visitor.value.isConnected) && (
+      {!(isReachable.value && signInStatus.value.isConnected) && (
         <p class="banner" role="alert">
-          {silent}. The data shown may be stale. Reconnecting automatically.
+          {outageText}. The data shown may be stale. Reconnecting automatically.
         </p>
       )}
       <div class={WITH_TREE.has(view) ? "body" : "body wide"}>
         {WITH_TREE.has(view) && (
           <aside>
             <TreeView />
-            <PickedBar />
+            <SelectionBar />
           </aside>
         )}
         {view === "nodes" && <NodePage key={path} path={path} />}
@@ -54,15 +54,15 @@ export function App() {
         {view === "clients" && <ClientsPage />}
         {view === "ensemble" && <EnsemblePage />}
       </div>
-      <DialogPlace />
+      <DialogHost />
       <Notices />
     </>
   );
 }
 
 function Header() {
-  const { view, path } = place.value;
-  const { user, certificate, isWritable } = visitor.value;
+  const { view, path } = currentRoute.value;
+  const { user, certificate, isWritable } = signInStatus.value;
   return (
     <header class="top">
       <a class="brand" href={linkToNode("/")}>
@@ -71,7 +71,7 @@ function Header() {
         </svg>
         <span>Vivarium</span>
       </a>
-      <EnsembleChoice />
+      <EnsembleSelector />
       <nav aria-label="Views">
         {VIEWS.map((each, nth) => (
           <a
@@ -123,8 +123,8 @@ function Header() {
 }
 
 /** Shows the name of this ensemble, such as production or staging, and links to the other configured ensembles. */
-function EnsembleChoice() {
-  const { ensembles } = visitor.value;
+function EnsembleSelector() {
+  const { ensembles } = signInStatus.value;
   const here = ensembles.find(({ url }) => url === null)?.name ?? "";
   if (ensembles.every(({ url }) => url === null))
     return here === "" ? null : <strong class="ensemble-name">{here}</strong>;

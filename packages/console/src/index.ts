@@ -1,10 +1,10 @@
 /** The browser entry point of the console. */
 import { h, render } from "preact";
 import { App } from "./app.tsx";
-import { followVisitor } from "./gateway/visitor.ts";
-import { pressShortcut } from "./keys.tsx";
+import { pollSignInStatus } from "./gateway/visitor.ts";
+import { handleShortcut } from "./keys.tsx";
 import { tree } from "./tree/node-tree.ts";
 
 render(h(App, null), document.body);
-addEventListener("keydown", pressShortcut);
-followVisitor(() => tree.restart());
+addEventListener("keydown", handleShortcut);
+pollSignInStatus(() => tree.restart());

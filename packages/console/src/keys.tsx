@@ -15,29 +15,29 @@ const KEYS = {
   "?": "Show this list",
 };
 
-export function pressShortcut(event: KeyboardEvent): void {
+export function handleShortcut(event: KeyboardEvent): void {
   // Use the composed path, because the editor is inside a shadow root.
   const [target] = event.composedPath();
-  const isTaken =
+  const isTyping =
     target instanceof Element && target.closest("input, textarea, select, dialog, [contenteditable=true]");
-  if (isTaken || event.ctrlKey || event.metaKey || event.altKey) return;
-  const meant = document.querySelector<HTMLElement>(`[aria-keyshortcuts="${CSS.escape(event.key)}"]`);
-  if (meant === null) return;
+  if (isTyping || event.ctrlKey || event.metaKey || event.altKey) return;
+  const element = document.querySelector<HTMLElement>(`[aria-keyshortcuts="${CSS.escape(event.key)}"]`);
+  if (element === null) return;
   event.preventDefault();
-  if (meant.matches("a, button")) meant.click();
-  else meant.focus();
+  if (element.matches("a, button")) element.click();
+  else element.focus();
 }
 
 export function KeysDialog() {
   return (
     <Dialog title="Keyboard shortcuts">
       <dl class="details">
-        {Object.entries(KEYS).map(([key, does]) => (
+        {Object.entries(KEYS).map(([key, description]) => (
           <div key={key}>
             <dt>
               <kbd>{key}</kbd>
             </dt>
-            <dd>{does}</dd>
+            <dd>{description}</dd>
           </div>
         ))}
       </dl>

@@ -1,9 +1,9 @@
 import { createHash } from "node:crypto";
 import { type ClientOptions, ZooKeeper } from "@vivarium/client";
-import { clientKeyOf, type Guest, type InsideNetwork } from "@vivarium/core/runtime";
+import { clientKeyOf, type CallerOrigin, type InProcessNetwork } from "@vivarium/core/runtime";
 import { type FeedPool, Feeds } from "./events/feeds.ts";
 import { type EvictionPolicy, FairPool } from "./fair-pool.ts";
-import { type Caller, guestOf, UNKNOWN_ADDRESS } from "./port/callers.ts";
+import { type Caller, originOf, UNKNOWN_ADDRESS } from "./port/callers.ts";
 import { Problem } from "./problem.ts";
 
 export interface AccountsOptions {
@@ -12,15 +12,15 @@ export interface AccountsOptions {
   /** The maximum number of identities with a session, not counting anonymous callers. */
   readonly maxIdentities: number;
   readonly feedPool: FeedPool;
-  readonly inside: Inside | undefined;
+  readonly inProcess: InProcessServer | undefined;
 }
 
 /**
  * The connection to a server in the same process. That server trusts the address and certificate that the gateway
  * reports for a caller.
  */
-export interface Inside {
-  readonly network: InsideNetwork;
+export interface InProcessServer {
+  readonly network: InProcessNetwork;
   /**
    * If true, each caller address is a separate identity with its own session. If false, only 127.0.0.1 and ::1 are
    * passed on.
@@ -30,30 +30,30 @@ export interface Inside {
 
 /** Each attempt creates a session on the servers, so credentials that failed are not tried again within this time. */
 const RETRY_MS = 5000;
-const THIS_MACHINE = ["127.0.0.1", "::1"];
+const LOOPBACK_ADDRESSES = ["127.0.0.1", "::1"];
 
 /** The ZooKeeper session and event feeds of one identity. */
 export class Account {
   readonly zk: ZooKeeper;
   readonly feeds: Feeds;
   /** The number of requests in flight. */
-  users = 0;
+  activeRequests = 0;
   readonly #sinceMs: number;
 
   constructor(zk: ZooKeeper, feedPool: FeedPool) {
     this.zk = zk;
-    this.#sinceMs = zk.ports.clock.monotonicMs();
+    this.#sinceMs = zk.environment.clock.monotonicMs();
     this.feeds = new Feeds(zk, feedPool);
   }
 
   /** Whether the session has failed permanently and the retry delay has passed. */
-  get isOver(): boolean {
-    const { state, ports } = this.zk;
-    return (state === "authFailed" || state === "closed") && ports.clock.monotonicMs() > this.#sinceMs + RETRY_MS;
+  get needsReplacement(): boolean {
+    const { state, environment } = this.zk;
+    return (state === "authFailed" || state === "closed") && environment.clock.monotonicMs() > this.#sinceMs + RETRY_MS;
   }
 }
 
-interface Known {
+interface PooledAccount {
   readonly key: string;
   readonly account: Account;
 }
@@ -62,10 +62,10 @@ interface Known {
  * Any user name and password is a valid digest identity, so made-up ones cannot be told from real ones. A flood of them
  * replaces its own newest streams, which spares earlier users at the same address.
  */
-const EVICTION: EvictionPolicy<Known> = {
-  idle: (known) => known.find(({ account }) => account.users === 0 && !account.feeds.isRead),
-  surplus: (known) => known.findLast(({ account }) => account.feeds.isRead) ?? known.at(-1),
-  own: (known) => known.findLast(({ account }) => account.feeds.isRead),
+const EVICTION: EvictionPolicy<PooledAccount> = {
+  idle: (known) => known.find(({ account }) => account.activeRequests === 0 && !account.feeds.hasReaders),
+  surplus: (known) => known.findLast(({ account }) => account.feeds.hasReaders) ?? known.at(-1),
+  own: (known) => known.findLast(({ account }) => account.feeds.hasReaders),
 };
 
 /**
@@ -77,13 +77,13 @@ export class Accounts {
   /** For callers without credentials, by the few addresses that are shared. They are not in the pool. */
   readonly #anonymous = new Map<string, Account>();
   /** By a hash of their credentials. */
-  readonly #known = new Map<string, Known>();
-  readonly #pool: FairPool<Known>;
+  readonly #known = new Map<string, PooledAccount>();
+  readonly #pool: FairPool<PooledAccount>;
 
   constructor(options: AccountsOptions) {
     this.#options = options;
     this.#pool = new FairPool(options.maxIdentities);
-    this.#anonymousAt(options.inside === undefined ? UNKNOWN_ADDRESS : "127.0.0.1");
+    this.#anonymousAt(options.inProcess === undefined ? UNKNOWN_ADDRESS : "127.0.0.1");
   }
 
   /**
@@ -92,21 +92,21 @@ export class Accounts {
    */
   of(authorization: string | undefined, caller: Caller): Account {
     const identity = identityOf(authorization);
-    const guest = this.#guestOf(caller);
-    const isShared = guest.address === UNKNOWN_ADDRESS || THIS_MACHINE.includes(guest.address);
-    if (identity === undefined && guest.security === undefined && isShared) return this.#anonymousAt(guest.address);
+    const origin = this.#originOf(caller);
+    const isShared = origin.address === UNKNOWN_ADDRESS || LOOPBACK_ADDRESSES.includes(origin.address);
+    if (identity === undefined && origin.security === undefined && isShared) return this.#anonymousAt(origin.address);
     const key = createHash("sha256")
-      .update(JSON.stringify([identity, guest]))
+      .update(JSON.stringify([identity, origin]))
       .digest("base64");
     const known = this.#known.get(key);
-    if (known !== undefined && !known.account.isOver) {
+    if (known !== undefined && !known.account.needsReplacement) {
       this.#pool.touch(known);
       return known.account;
     }
     const client = clientKeyOf(caller.address);
     if (known !== undefined) this.#pool.delete(known);
     if (this.#pool.isFull) this.#evictFor(client);
-    const added = { key, account: this.#connect(identity, guest) };
+    const added = { key, account: this.#connect(identity, origin) };
     this.#known.set(key, added);
     this.#pool.add(client, added);
     return added.account;
@@ -114,7 +114,7 @@ export class Accounts {
 
   #anonymousAt(address: string): Account {
     const known = this.#anonymous.get(address);
-    if (known !== undefined && !known.isOver) return known;
+    if (known !== undefined && !known.needsReplacement) return known;
     const account = this.#connect(undefined, { address, security: undefined });
     this.#anonymous.set(address, account);
     return account;
@@ -124,21 +124,21 @@ export class Accounts {
    * Opens a session that is not shared with other callers.
    * @throws Problem 401
    */
-  openOwn(authorization: string | undefined, caller: Caller, sessionTimeoutMs: number): Account {
-    return this.#connect(identityOf(authorization), this.#guestOf(caller), { sessionTimeoutMs, renewSession: false });
+  openDedicated(authorization: string | undefined, caller: Caller, sessionTimeoutMs: number): Account {
+    return this.#connect(identityOf(authorization), this.#originOf(caller), { sessionTimeoutMs, renewSession: false });
   }
 
   /**
    * Returns the caller's origin as reported to the server. A remote caller never inherits another address, such as
    * 127.0.0.1.
    */
-  #guestOf(caller: Caller): Guest {
-    const { inside } = this.#options;
-    if (inside === undefined) return { address: UNKNOWN_ADDRESS, security: undefined };
-    const { address, security } = guestOf(caller);
-    if (inside.passesAddresses) return { address, security };
+  #originOf(caller: Caller): CallerOrigin {
+    const { inProcess } = this.#options;
+    if (inProcess === undefined) return { address: UNKNOWN_ADDRESS, security: undefined };
+    const { address, security } = originOf(caller);
+    if (inProcess.passesAddresses) return { address, security };
     return {
-      address: THIS_MACHINE.includes(address) ? address : UNKNOWN_ADDRESS,
+      address: LOOPBACK_ADDRESSES.includes(address) ? address : UNKNOWN_ADDRESS,
       security: security?.certificate ? security : undefined,
     };
   }
@@ -154,12 +154,12 @@ export class Accounts {
     void victim.account.zk.close();
   }
 
-  #connect(identity: Identity | undefined, guest: Guest, more: ClientOptions = {}): Account {
-    const { connectString, client, feedPool, inside } = this.#options;
-    const way = inside === undefined ? {} : { network: inside.network.from(guest) };
-    const proven = identity === undefined ? {} : { auth: [identity] };
+  #connect(identity: Identity | undefined, origin: CallerOrigin, overrides: ClientOptions = {}): Account {
+    const { connectString, client, feedPool, inProcess } = this.#options;
+    const networkOption = inProcess === undefined ? {} : { network: inProcess.network.from(origin) };
+    const authOption = identity === undefined ? {} : { auth: [identity] };
     return new Account(
-      new ZooKeeper(connectString, { renewSession: true, ...client, ...way, ...proven, ...more }),
+      new ZooKeeper(connectString, { renewSession: true, ...client, ...networkOption, ...authOption, ...overrides }),
       feedPool,
     );
   }

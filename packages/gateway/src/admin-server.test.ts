@@ -15,10 +15,10 @@ test("a separate gateway forwards its caller's credentials to the admin port, an
   await once(port, "listening");
   const admin = new AdminServer(`http://127.0.0.1:${(port.address() as AddressInfo).port}/commands`);
   const caller = { address: "127.0.0.1", security: undefined };
-  const ask = (authorization: string | undefined) =>
-    admin.ask({ method: "POST", command: "close_session", query: {}, authorization, caller });
-  await assert.rejects(ask(undefined), { status: 401 });
-  await ask(`Basic ${btoa("alice:secret")}`);
+  const closeSession = (authorization: string | undefined) =>
+    admin.run({ method: "POST", command: "close_session", query: {}, authorization, caller });
+  await assert.rejects(closeSession(undefined), { status: 401 });
+  await closeSession(`Basic ${btoa("alice:secret")}`);
   assert.deepEqual(received, ["digest alice:secret"]);
 });
 
@@ -33,7 +33,7 @@ test("failed admin commands map to HTTP statuses, including errors reported with
     [500, 502],
   ] as const) {
     const admin = new AdminServer(async () => ({ status: adminStatus, data: { error: "the reason" } }));
-    const running = admin.ask({ method: "GET", command: "history", query: {}, authorization: undefined, caller });
+    const running = admin.run({ method: "GET", command: "history", query: {}, authorization: undefined, caller });
     await assert.rejects(running, { status, message: /the reason/ });
   }
 });

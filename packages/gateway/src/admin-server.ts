@@ -1,14 +1,14 @@
-import type { Guest, PeerCertificate } from "@vivarium/core/runtime";
+import type { CallerOrigin, PeerCertificate } from "@vivarium/core/runtime";
 import { type Identity, identityOf } from "./accounts.ts";
 import { Problem } from "./problem.ts";
 
-export interface AdminQuestion {
+export interface AdminRequest {
   readonly method: "GET" | "POST";
   readonly command: string;
   readonly query: Readonly<Record<string, string>>;
   /** The `Authorization` header of the gateway's caller. */
   readonly authorization: string | undefined;
-  readonly caller: Guest;
+  readonly caller: CallerOrigin;
 }
 
 /** Runs an admin command of the server in this process. Matches the server's `CommandRunner.run`. */
@@ -22,9 +22,9 @@ export type RunAdminCommand = (request: {
     readonly certificate: PeerCertificate | null;
     readonly credentials: Identity | undefined;
   };
-}) => Promise<AdminAnswer>;
+}) => Promise<AdminResponse>;
 
-interface AdminAnswer {
+interface AdminResponse {
   /** Default 200. */
   readonly status?: number;
   readonly data?: Readonly<Record<string, unknown>>;
@@ -49,15 +49,15 @@ export class AdminServer {
    * Runs a command and returns its JSON response.
    * @throws Problem
    */
-  async ask(question: AdminQuestion): Promise<Record<string, unknown>> {
+  async run(request: AdminRequest): Promise<Record<string, unknown>> {
     const commands = this.#commands;
     if (commands === undefined) {
       const detail =
         "This operation needs an admin server, and the gateway has none configured. See --admin in docs/http.md.";
       throw new Problem(501, detail, { members: { code: "NOADMIN" } });
     }
-    const asking = typeof commands === "string" ? askOverHttp(commands, question) : askInProcess(commands, question);
-    const { status = 200, data = {} } = await asking;
+    const pending = typeof commands === "string" ? runOverHttp(commands, request) : runInProcess(commands, request);
+    const { status = 200, data = {} } = await pending;
     if (status === 200 && (data["error"] ?? null) === null) return data;
     const error = data["error"] ?? data["detail"] ?? `status ${status}`;
     if (status === 401 || status === 403) throw new Problem(403, `${error}.`, { members: { code: "NOAUTH" } });
@@ -65,8 +65,8 @@ export class AdminServer {
   }
 }
 
-function askInProcess(run: RunAdminCommand, question: AdminQuestion): Promise<AdminAnswer> {
-  const { command, method, query, authorization, caller } = question;
+function runInProcess(run: RunAdminCommand, request: AdminRequest): Promise<AdminResponse> {
+  const { command, method, query, authorization, caller } = request;
   return run({
     name: command,
     method,
@@ -84,10 +84,10 @@ function askInProcess(run: RunAdminCommand, question: AdminQuestion): Promise<Ad
  * Forwards only the credentials. They are required, because the admin port sees the gateway's address instead of the
  * caller's.
  */
-async function askOverHttp(
+async function runOverHttp(
   url: string,
-  { command, method, query, authorization }: AdminQuestion,
-): Promise<AdminAnswer> {
+  { command, method, query, authorization }: AdminRequest,
+): Promise<AdminResponse> {
   const identity = identityOf(authorization);
   if (identity === undefined || !/^[!-~]+$/.test(identity.auth)) {
     const detail =

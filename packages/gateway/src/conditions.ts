@@ -10,7 +10,7 @@ import { Problem } from "./problem.ts";
 const ANY_VERSION = -1;
 
 /** Whether one of the listed ETags matches the znode. Weak ETags match too, because compressing proxies weaken them. */
-export function isKnown(ifNoneMatch: string | undefined, stat: Stat): boolean {
+export function matchesEtag(ifNoneMatch: string | undefined, stat: Stat): boolean {
   if (ifNoneMatch === undefined) return false;
   const tags = ifNoneMatch.split(",").map((tag) => tag.trim().replace(/^W\//, ""));
   return tags.includes("*") || tags.includes(etagOf(stat));
@@ -20,7 +20,7 @@ export function isKnown(ifNoneMatch: string | undefined, stat: Stat): boolean {
  * Whether a write has `If-None-Match: *`, which means create only.
  * @throws Problem 412 for any other value
  */
-export function wantsNone(ifNoneMatch: string | undefined): boolean {
+export function isCreateOnly(ifNoneMatch: string | undefined): boolean {
   if (ifNoneMatch === undefined) return false;
   if (ifNoneMatch.trim() === "*") return true;
   throw new Problem(412, "If-None-Match on a write must be *, which creates the node only if it does not exist.");
@@ -38,7 +38,7 @@ export async function ifMatches<T>(
   try {
     return await write(await versionOf(zk, path, ifMatch.trim()));
   } catch (error) {
-    if (error instanceof BadVersionError || error instanceof NoNodeError) throw await unmet(zk, path);
+    if (error instanceof BadVersionError || error instanceof NoNodeError) throw await preconditionFailed(zk, path);
     throw error;
   }
 }
@@ -51,7 +51,7 @@ export async function ifAbsent<T>(zk: ZooKeeper, path: string, write: () => Prom
   try {
     return await write();
   } catch (error) {
-    if (error instanceof NodeExistsError) throw await unmet(zk, path);
+    if (error instanceof NodeExistsError) throw await preconditionFailed(zk, path);
     throw error;
   }
 }
@@ -62,20 +62,20 @@ async function versionOf(zk: ZooKeeper, path: string, ifMatch: string): Promise<
   if (version === undefined) {
     throw new Problem(412, `If-Match ${ifMatch} is not a valid ETag: send the one returned with the node.`);
   }
-  if (isKnown(ifMatch, await present(zk, path))) return Number(version);
+  if (matchesEtag(ifMatch, await requireStat(zk, path))) return Number(version);
   // This server may lag behind the server that produced the ETag.
   await zk.sync(path);
-  if (isKnown(ifMatch, await present(zk, path))) return Number(version);
-  throw await unmet(zk, path);
+  if (matchesEtag(ifMatch, await requireStat(zk, path))) return Number(version);
+  throw await preconditionFailed(zk, path);
 }
 
-async function present(zk: ZooKeeper, path: string): Promise<Stat> {
+async function requireStat(zk: ZooKeeper, path: string): Promise<Stat> {
   const stat = await zk.exists(path);
-  if (stat === null) throw await unmet(zk, path);
+  if (stat === null) throw await preconditionFailed(zk, path);
   return stat;
 }
 
-async function unmet(zk: ZooKeeper, path: string): Promise<Problem> {
+async function preconditionFailed(zk: ZooKeeper, path: string): Promise<Problem> {
   const stat = await zk.exists(path);
   if (stat === null) return new Problem(412, `Node ${path} does not exist.`, { members: { code: "NONODE", path } });
   return new Problem(412, `Node ${path} does not match the precondition; its current ETag is ${etagOf(stat)}.`, {

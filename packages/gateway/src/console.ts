@@ -3,7 +3,7 @@
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { getMimeType } from "hono/utils/mime";
-import type { Page } from "./port/reception.ts";
+import type { RequestHandler } from "./port/reception.ts";
 import { Problem } from "./problem.ts";
 
 export interface NamedEnsemble {
@@ -21,9 +21,9 @@ export interface ConsoleOptions {
   readonly ensembles?: readonly NamedEnsemble[];
 }
 
-const ADDRESS = "/console/";
+const BASE_PATH = "/console/";
 /** File extensions of precompressed variants by content encoding, smallest first. */
-const ENDINGS = Object.entries({ br: ".br", gzip: ".gz", "": "" });
+const EXTENSIONS = Object.entries({ br: ".br", gzip: ".gz", "": "" });
 
 /** The Content Security Policy: only same-origin scripts, styles and connections. */
 const POLICY = [
@@ -32,17 +32,17 @@ const POLICY = [
 ].join("; ");
 
 /** Serves the console's static files below /console/. The console has only the permissions of its user. */
-export function consolePage({ folder }: ConsoleOptions): Page {
+export function consoleHandler({ folder }: ConsoleOptions): RequestHandler {
   return async ({ req: { path } }, { header }) => {
     // Redirect "/" and "/console" to the console.
-    if (!path.startsWith(ADDRESS)) return { status: 302, headers: { location: ADDRESS } };
-    const name = path.slice(ADDRESS.length) || "index.html";
-    const accepted = ENDINGS.filter(([encoding]) => (header("accept-encoding") ?? "").includes(encoding));
-    for (const [encoding, ending] of /^\w[\w.-]*$/.test(name) ? accepted : []) {
-      const body = await readFile(join(folder, name + ending)).catch(() => undefined);
+    if (!path.startsWith(BASE_PATH)) return { status: 302, headers: { location: BASE_PATH } };
+    const name = path.slice(BASE_PATH.length) || "index.html";
+    const accepted = EXTENSIONS.filter(([encoding]) => (header("accept-encoding") ?? "").includes(encoding));
+    for (const [encoding, extension] of /^\w[\w.-]*$/.test(name) ? accepted : []) {
+      const body = await readFile(join(folder, name + extension)).catch(() => undefined);
       if (body !== undefined) return { status: 200, headers: headersOf(name, encoding), body, policy: POLICY };
     }
-    throw new Problem(404, `The console has no file ${path}. Reload ${ADDRESS}.`);
+    throw new Problem(404, `The console has no file ${path}. Reload ${BASE_PATH}.`);
   };
 }
 

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { acl, CreateMode } from "@vivarium/client";
 import { sessionText } from "./node-json.ts";
 import { Servers } from "./servers.ts";
-import { openBed, refusalOf } from "./testing/bed.ts";
+import { openBed, errorOf } from "./testing/bed.ts";
 
 interface Clients {
   readonly total: number;
@@ -12,11 +12,11 @@ interface Clients {
 }
 
 test("the ensemble endpoints report server state, metrics, and clients with their ephemeral nodes", async (t) => {
-  const { ask, server } = await openBed(t);
-  const get = async <T>(address: string) => (await (await ask("GET", address)).json()) as T;
-  const { id } = (await (await ask("POST", "/v1/sessions", { body: "{}" })).json()) as { id: string };
+  const { send, server } = await openBed(t);
+  const get = async <T>(address: string) => (await (await send("GET", address)).json()) as T;
+  const { id } = (await (await send("POST", "/v1/sessions", { body: "{}" })).json()) as { id: string };
   const headers = { "zookeeper-session": id };
-  await ask("PUT", "/v1/nodes/mine?kind=ephemeral", { headers, body: "x" });
+  await send("PUT", "/v1/nodes/mine?kind=ephemeral", { headers, body: "x" });
 
   const { servers, problems } = await get<{ servers: { state: string; client: string }[]; problems: string[] }>(
     "/v1/ensemble",
@@ -24,30 +24,30 @@ test("the ensemble endpoints report server state, metrics, and clients with thei
   assert.deepEqual([servers.map(({ state }) => state), problems], [["standalone"], []]);
   assert.equal(servers[0]?.client, server.connectString);
 
-  const counted = await get<{ servers: { metrics: Record<string, unknown> }[] }>("/v1/ensemble/metrics");
-  assert.equal(counted.servers[0]?.metrics["zk_ephemerals_count"], 1);
+  const report = await get<{ servers: { metrics: Record<string, unknown> }[] }>("/v1/ensemble/metrics");
+  assert.equal(report.servers[0]?.metrics["zk_ephemerals_count"], 1);
 
   const { total, clients } = await get<Clients>("/v1/ensemble/clients?search=/mine");
   assert.deepEqual([total, clients.length, clients[0]?.ephemerals], [1, 1, 1]);
-  const one = await get<{ ephemerals: string[]; watches: string[] }>(`/v1/ensemble/clients/${clients[0]?.session}`);
-  assert.deepEqual([one.ephemerals, one.watches], [["/mine"], []]);
-  assert.equal((await ask("GET", "/v1/ensemble/clients/0x1")).status, 404);
+  const details = await get<{ ephemerals: string[]; watches: string[] }>(`/v1/ensemble/clients/${clients[0]?.session}`);
+  assert.deepEqual([details.ephemerals, details.watches], [["/mine"], []]);
+  assert.equal((await send("GET", "/v1/ensemble/clients/0x1")).status, 404);
   // Closing a session needs an admin server, and this gateway has none.
-  assert.equal((await refusalOf(await ask("DELETE", `/v1/ensemble/clients/${clients[0]?.session}`))).status, 501);
+  assert.equal((await errorOf(await send("DELETE", `/v1/ensemble/clients/${clients[0]?.session}`))).status, 501);
 });
 
 test("paths from four-letter words are shown only to callers that may list their parents", async (t) => {
-  const { ask, server } = await openBed(t);
+  const { send, server } = await openBed(t);
   const zk = await server.connect({ auth: [{ scheme: "digest", auth: "anna:pass" }] });
   await zk.create("/vault", null, { acl: [acl("auth", "", "rwcda")] });
   for (const path of ["/vault/secret", "/open"]) await zk.create(path, null, { mode: CreateMode.EPHEMERAL });
   await zk.exists("/vault/missing/secret", { watch: () => {} });
   const session = sessionText(server.node("/open")?.stat.ephemeralOwner ?? 0n);
   const seenBy = async (headers: Record<string, string>) => {
-    const get = async <T>(address: string) => (await (await ask("GET", address, { headers })).json()) as T;
+    const get = async <T>(address: string) => (await (await send("GET", address, { headers })).json()) as T;
     const { total } = await get<Clients>("/v1/ensemble/clients?search=secr");
-    const one = await get<{ ephemerals: string[]; watches: string[] }>(`/v1/ensemble/clients/${session}`);
-    return [total, one.ephemerals.sort(), one.watches];
+    const details = await get<{ ephemerals: string[]; watches: string[] }>(`/v1/ensemble/clients/${session}`);
+    return [total, details.ephemerals.sort(), details.watches];
   };
   const anna = { authorization: `Basic ${btoa("anna:pass")}` };
   assert.deepEqual(await seenBy(anna), [1, ["/open", "/vault/secret"], ["/vault/missing/secret"]]);
@@ -59,18 +59,18 @@ test("a caller whose session cannot be confirmed gets no four-letter word output
   const servers = new Servers({ connectString: server.connectString, tls: undefined, now: () => 0 });
   const [open, closed] = [await server.connect(), await server.connect()];
   await closed.close();
-  assert.equal((await servers.metrics(open)).told.size, 1);
+  assert.equal((await servers.metrics(open)).results.size, 1);
   await assert.rejects(servers.metrics(closed), { status: 503 });
 });
 
 test("server paths are translated for a chroot, and paths outside it are hidden", () => {
   const servers = new Servers({ connectString: "localhost:2181/app", tls: undefined, now: () => 0 });
-  assert.deepEqual([servers.there("/"), servers.there("/a")], ["/app", "/app/a"]);
-  assert.deepEqual(servers.here(["/app/a", "/application/b", "/other"]), ["/a"]);
+  assert.deepEqual([servers.toServerPath("/"), servers.toServerPath("/a")], ["/app", "/app/a"]);
+  assert.deepEqual(servers.toClientPaths(["/app/a", "/application/b", "/other"]), ["/a"]);
 });
 
 test("a server's status has the response time under its documented key", async (t) => {
   const bed = await openBed(t);
-  const { servers } = (await (await bed.ask("GET", "/v1/ensemble")).json()) as { servers: Record<string, unknown>[] };
+  const { servers } = (await (await bed.send("GET", "/v1/ensemble")).json()) as { servers: Record<string, unknown>[] };
   assert.equal(typeof servers[0]?.["responseTimeMs"], "number");
 });

@@ -31,16 +31,16 @@ async function take(
 }
 
 const short = ({ type, path, text }: Change) => [type, path, ...(text === undefined ? [] : [text])].join(" ");
-const put = ({ ask }: Bed, path: string, body: string) => ask("PUT", `/v1/nodes${path}?parents=true`, { body });
+const put = ({ send }: Bed, path: string, body: string) => send("PUT", `/v1/nodes${path}?parents=true`, { body });
 
 test("a recursive stream reports each change in the subtree", async (t) => {
   const bed = await openBed(t);
   await put(bed, "/a", "0");
-  const events = eventsOf(await bed.ask("GET", "/v1/events/a?recursive=true"));
+  const events = eventsOf(await bed.send("GET", "/v1/events/a?recursive=true"));
   assert.deepEqual((await take(events, 1)).map(short), ["ready /a"]);
   await put(bed, "/a/b", "1");
   await put(bed, "/a/b", "2");
-  await bed.ask("DELETE", "/v1/nodes/a/b");
+  await bed.send("DELETE", "/v1/nodes/a/b");
   assert.deepEqual(
     (await take(events, 3)).map(({ type, path }) => [type, path]),
     [
@@ -55,7 +55,7 @@ test("a recursive stream reports each change in the subtree", async (t) => {
 test("a client that reconnects with Last-Event-ID gets each missed event once", async (t) => {
   const bed = await openBed(t);
   await put(bed, "/a", "0");
-  const first = eventsOf(await bed.ask("GET", "/v1/events/a"));
+  const first = eventsOf(await bed.send("GET", "/v1/events/a"));
   await take(first, 1);
   await put(bed, "/a", "1");
   const [seen] = await take(first, 1);
@@ -63,23 +63,23 @@ test("a client that reconnects with Last-Event-ID gets each missed event once", 
   await put(bed, "/a", "2");
   await put(bed, "/a", "3");
   const headers = { "last-event-id": seen?.id ?? "" };
-  const again = eventsOf(await bed.ask("GET", "/v1/events/a", { headers }));
-  const told = await take(again, 3);
+  const again = eventsOf(await bed.send("GET", "/v1/events/a", { headers }));
+  const replayed = await take(again, 3);
   assert.deepEqual(
-    told.map(({ type }) => type),
+    replayed.map(({ type }) => type),
     ["ready", "dataChanged", "dataChanged"],
   );
-  assert.equal(told[0]?.id, seen?.id, "the ready event repeats the reader's position");
+  assert.equal(replayed[0]?.id, seen?.id, "the ready event repeats the reader's position");
   await again.return();
 });
 
 test("resuming from an old zxid yields a gap, unless the node's Stat shows no change", async (t) => {
   const bed = await openBed(t);
   await put(bed, "/a", "0");
-  const { next } = (await (await bed.ask("GET", "/v1/events/a?wait=0")).json()) as { next: string };
+  const { next } = (await (await bed.send("GET", "/v1/events/a?wait=0")).json()) as { next: string };
   await put(bed, "/b", "0");
   const poll = async (address: string) => {
-    const { events } = (await (await bed.ask("GET", address)).json()) as { events: Change[] };
+    const { events } = (await (await bed.send("GET", address)).json()) as { events: Change[] };
     return events.map(short);
   };
   const zxid = Number.parseInt(next, 10);
@@ -91,23 +91,23 @@ test("resuming from an old zxid yields a gap, unless the node's Stat shows no ch
 test("a long poll returns on the next change", async (t) => {
   const bed = await openBed(t);
   await put(bed, "/a", "0");
-  const { next } = (await (await bed.ask("GET", "/v1/events/a?wait=0")).json()) as { next: string };
-  const answer = bed.ask("GET", `/v1/events/a?wait=60&since=${next}`);
+  const { next } = (await (await bed.send("GET", "/v1/events/a?wait=0")).json()) as { next: string };
+  const response = bed.send("GET", `/v1/events/a?wait=60&since=${next}`);
   await put(bed, "/a", "1");
-  const { events } = (await (await answer).json()) as { events: Change[] };
+  const { events } = (await (await response).json()) as { events: Change[] };
   assert.deepEqual(events.map(short), ["dataChanged /a 1"]);
 });
 
 test("streams beyond the limit are rejected until a reader disconnects", async (t) => {
   const bed = await openBed(t, { maxStreams: 1 });
   const stopping = new AbortController();
-  const open = await bed.ask("GET", "/v1/events/", { signal: stopping.signal });
-  assert.equal((await bed.ask("GET", "/v1/events/")).status, 503);
+  const open = await bed.send("GET", "/v1/events/", { signal: stopping.signal });
+  assert.equal((await bed.send("GET", "/v1/events/")).status, 503);
   stopping.abort();
   await open.text().catch(() => undefined);
   let status = 503;
   for (let tries = 0; status === 503 && tries < 1000; tries++) {
-    status = (await bed.ask("GET", "/v1/events/?wait=0")).status;
+    status = (await bed.send("GET", "/v1/events/?wait=0")).status;
   }
   assert.equal(status, 200);
 });
@@ -115,10 +115,10 @@ test("streams beyond the limit are rejected until a reader disconnects", async (
 test("a change between listing a node and subscribing to it is reported as a gap", async (t) => {
   const bed = await openBed(t);
   for (const path of ["/here", "/there"]) await put(bed, path, "0");
-  const zxid = Number((await bed.ask("GET", "/v1/children/here")).headers.get("zookeeper-zxid"));
+  const zxid = Number((await bed.send("GET", "/v1/children/here")).headers.get("zookeeper-zxid"));
   await put(bed, "/here/new", "1");
   const body = JSON.stringify({ paths: ["/here", "/there"], since: { "/here": zxid, "/there": zxid } });
-  const events = eventsOf(await bed.ask("POST", "/v1/events", { body }));
+  const events = eventsOf(await bed.send("POST", "/v1/events", { body }));
   await put(bed, "/there", "1");
   assert.deepEqual((await take(events, 3)).map(short), ["ready ", "gap /here", "dataChanged /there 1"]);
   await events.return();
@@ -128,7 +128,7 @@ test("one stream covers several nodes, and a busy node does not starve the other
   const bed = await openBed(t);
   for (const path of ["/busy", "/calm"]) await put(bed, path, "0");
   const paths = JSON.stringify({ paths: ["/busy", "/calm", "/none"] });
-  const events = eventsOf(await bed.ask("POST", "/v1/events", { body: paths }));
+  const events = eventsOf(await bed.send("POST", "/v1/events", { body: paths }));
   assert.deepEqual(
     (await take(events, 1)).map(({ type }) => type),
     ["ready"],
@@ -136,8 +136,8 @@ test("one stream covers several nodes, and a busy node does not starve the other
   for (let nth = 0; nth < 5; nth++) await put(bed, "/busy", String(nth));
   await put(bed, "/calm", "1");
   await put(bed, "/none", "1");
-  const heard = (await take(events, 7)).map(short).map((line) => line.replace(/ \d$/, ""));
-  assert.deepEqual(heard.toSorted(), [
+  const received = (await take(events, 7)).map(short).map((line) => line.replace(/ \d$/, ""));
+  assert.deepEqual(received.toSorted(), [
     "created /none",
     ...Array.from({ length: 5 }, () => "dataChanged /busy"),
     "dataChanged /calm",

@@ -17,13 +17,13 @@ const USER = "192.0.2.1";
 const basic = (user: string) => ({ authorization: `Basic ${btoa(`${user}:pass`)}` });
 
 async function behindProxy(t: TestContext, options: Partial<GatewayOptions>) {
-  const { ask } = await openBed(t, { trustedProxies: ["127.0.0.1"], ...options });
+  const { send } = await openBed(t, { trustedProxies: ["127.0.0.1"], ...options });
   return (from: string, method: string, address: string, headers = {}, body?: string) =>
-    ask(method, address, { headers: { "x-forwarded-for": from, ...headers }, ...(body && { body }) });
+    send(method, address, { headers: { "x-forwarded-for": from, ...headers }, ...(body && { body }) });
 }
 
 /** True if the stream delivers a change, false if it ends first. */
-async function hearsChange({ body }: Response): Promise<boolean> {
+async function receivesChange({ body }: Response): Promise<boolean> {
   try {
     for await (const chunk of body ?? []) if (Buffer.from(chunk).includes("dataChanged")) return true;
   } catch (error) {
@@ -34,26 +34,26 @@ async function hearsChange({ body }: Response): Promise<boolean> {
 
 for (const user of [USER, ATTACKER]) {
   test(`made-up logins with open streams lock out no user at ${user}`, async (t) => {
-    const ask = await behindProxy(t, { maxIdentities: 4 });
-    const earlier = await ask(user, "GET", "/v1/events/", basic("anna"));
+    const send = await behindProxy(t, { maxIdentities: 4 });
+    const earlier = await send(user, "GET", "/v1/events/", basic("anna"));
     const flood: Response[] = [];
-    for (let nth = 0; nth < 8; nth++) flood.push(await ask(ATTACKER, "GET", "/v1/events/", basic(`fake${nth}`)));
-    assert.equal((await ask(user, "PUT", "/v1/nodes/", basic("ben"), "x")).status, 204);
-    assert.equal(await hearsChange(earlier), true);
-    assert.equal((await Promise.all(flood.map(hearsChange))).filter(Boolean).length, 2);
+    for (let nth = 0; nth < 8; nth++) flood.push(await send(ATTACKER, "GET", "/v1/events/", basic(`fake${nth}`)));
+    assert.equal((await send(user, "PUT", "/v1/nodes/", basic("ben"), "x")).status, 204);
+    assert.equal(await receivesChange(earlier), true);
+    assert.equal((await Promise.all(flood.map(receivesChange))).filter(Boolean).length, 2);
   });
 
   test(`a flood of sign-ins evicts no user at ${user}`, async (t) => {
-    const ask = await behindProxy(t, { maxIdentities: 1 });
+    const send = await behindProxy(t, { maxIdentities: 1 });
     const signIn = async (from: string, name: string) => {
-      const { headers } = await ask(from, "POST", "/v1/sign-in", {}, JSON.stringify({ user: name, password: "" }));
+      const { headers } = await send(from, "POST", "/v1/sign-in", {}, JSON.stringify({ user: name, password: "" }));
       return { cookie: headers.get("set-cookie")?.split(";")[0] ?? "" };
     };
     const earlier = await signIn(user, "anna");
     for (let nth = 0; nth < 25; nth++) await signIn(ATTACKER, `fake${nth}`);
     const later = await signIn(user, "ben");
     const nameOf = async (cookie: object) =>
-      ((await (await ask(user, "GET", "/v1/sign-in", cookie)).json()) as { user: string }).user;
+      ((await (await send(user, "GET", "/v1/sign-in", cookie)).json()) as { user: string }).user;
     assert.deepEqual([await nameOf(earlier), await nameOf(later)], ["anna", "ben"]);
   });
 }
@@ -71,21 +71,21 @@ test("sign-ins in use can be evicted for another address, and for the same addre
 });
 
 test("the address with the most streams loses one to another address", async (t) => {
-  const ask = await behindProxy(t, { maxStreams: 3 });
+  const send = await behindProxy(t, { maxStreams: 3 });
   const streams: Response[] = [];
-  for (const from of [ATTACKER, ATTACKER, ATTACKER, USER]) streams.push(await ask(from, "GET", "/v1/events/"));
-  assert.equal((await ask(ATTACKER, "GET", "/v1/events/")).status, 503);
-  await ask(USER, "PUT", "/v1/nodes/", {}, "x");
-  assert.deepEqual(await Promise.all(streams.map(hearsChange)), [true, true, false, true]);
+  for (const from of [ATTACKER, ATTACKER, ATTACKER, USER]) streams.push(await send(from, "GET", "/v1/events/"));
+  assert.equal((await send(ATTACKER, "GET", "/v1/events/")).status, 503);
+  await send(USER, "PUT", "/v1/nodes/", {}, "x");
+  assert.deepEqual(await Promise.all(streams.map(receivesChange)), [true, true, false, true]);
 });
 
 test("one address gets half of the sessions, on both interfaces", async (t) => {
-  const ask = await behindProxy(t, { maxSessions: 4 });
+  const send = await behindProxy(t, { maxSessions: 4 });
   const statuses: number[] = [];
   for (const from of [ATTACKER, ATTACKER, ATTACKER, USER]) {
-    statuses.push((await ask(from, "POST", "/v1/sessions", {}, "{}")).status);
+    statuses.push((await send(from, "POST", "/v1/sessions", {}, "{}")).status);
   }
-  statuses.push((await ask(ATTACKER, "POST", "/sessions/v1/?op=create")).status);
+  statuses.push((await send(ATTACKER, "POST", "/sessions/v1/?op=create")).status);
   assert.deepEqual(statuses, [201, 201, 503, 201, 503]);
 });
 
@@ -117,13 +117,13 @@ test("the address with the most buffered bytes loses its largest request to anot
 
 test("one address runs at most half of the walks, and waiting addresses take turns", async () => {
   const started: string[] = [];
-  const ends: (() => void)[] = [];
+  const finishers: (() => void)[] = [];
   const startAll = async (limit: number, clients: readonly string[]) => {
     const walks = new WalkLimiter(limit);
     for (const client of clients) {
       void walks.run({ client, whenOver: () => {} }, () => {
         started.push(client);
-        return new Promise<void>((resolve) => ends.push(resolve));
+        return new Promise<void>((resolve) => finishers.push(resolve));
       });
     }
     await new Promise(setImmediate);
@@ -131,7 +131,7 @@ test("one address runs at most half of the walks, and waiting addresses take tur
   await startAll(4, ["a", "a", "a", "b", "b", "c"]);
   assert.deepEqual(started.splice(0), ["a", "a", "b", "b"]);
   await startAll(1, ["a", "a", "a", "b"]);
-  ends.at(-1)?.();
+  finishers.at(-1)?.();
   await new Promise(setImmediate);
   assert.deepEqual(started, ["a", "b"]);
 });

@@ -49,7 +49,7 @@ test("a feed whose pending events exhaust the budget ends", async (t) => {
   for (let nth = 0; nth < 20; nth++) all.create(`/${"x".repeat(5000)}${nth}`, null);
   await server.advanceUntil(all.commit());
   await server.advance(100);
-  assert.equal(feed.isOver, true);
+  assert.equal(feed.isClosed, true);
 });
 
 test("a stream that its client does not read is shed when the budget is exhausted", async (t) => {
@@ -78,10 +78,10 @@ const requests: [title: string, method: string, address: string, body?: string][
 for (const [title, method, address, body] of requests) {
   test(`${title} that exceeds the budget loses its connection, and other requests are served`, async (t) => {
     const budget = new MemoryBudget(100_000);
-    const { ask, server, faults } = await openBed(t, { budget });
+    const { send, server, loggedErrors } = await openBed(t, { budget });
     await server.seed({ "/large/a": "x".repeat(200_000), [DEEP]: "" });
-    await assert.rejects(ask(method, address, body === undefined ? {} : { body }));
-    assert.deepEqual([(await ask("GET", "/v1/nodes/")).status, budget.usedBytes, faults()], [200, 0, []]);
+    await assert.rejects(send(method, address, body === undefined ? {} : { body }));
+    assert.deepEqual([(await send("GET", "/v1/nodes/")).status, budget.usedBytes, loggedErrors()], [200, 0, []]);
   });
 }
 

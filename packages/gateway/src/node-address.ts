@@ -2,7 +2,7 @@
 import { Problem } from "./problem.ts";
 
 /** Returns the URL path of a znode, percent-encoding each name. */
-export function addressOf(prefix: string, path: string): string {
+export function nodeUrl(prefix: string, path: string): string {
   return path === "/" ? `${prefix}/` : prefix + path.split("/").map(encodeURIComponent).join("/");
 }
 
@@ -27,12 +27,12 @@ export function pathOf(rest: string): string {
   }
 }
 
-const letter = "\\u0020-\\u002d\\u0030-\\u007e\\u00a0-\\ud7ff\\uf900-\\uffef";
+const nameCharacter = "\\u0020-\\u002d\\u0030-\\u007e\\u00a0-\\ud7ff\\uf900-\\uffef";
 /** A znode name, which must not be empty, "." or "..". */
-const name = `(\\.{0,2}[${letter}][${letter}.]*|\\.{3,}[${letter}.]*)`;
+const name = `(\\.{0,2}[${nameCharacter}][${nameCharacter}.]*|\\.{3,}[${nameCharacter}.]*)`;
 /** Path patterns for the OpenAPI document only. The ZooKeeper client validates paths, with better error messages. */
 export const NODE_PATH = {
   belowRoot: `^(/${name})+$`,
   withoutSlash: `^${name}(/${name})*$`,
-  prefix: `^[${letter}.]*$`,
+  prefix: `^[${nameCharacter}.]*$`,
 };

@@ -1,66 +1,66 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { digestAcl, worldAcl } from "@vivarium/client";
-import { openBed, refusalOf } from "./testing/bed.ts";
+import { openBed, errorOf } from "./testing/bed.ts";
 
 const PROBLEM = "application/problem+json";
 
 test("a node is created, read, updated and deleted, and its data is preserved byte for byte", async (t) => {
-  const { ask, server } = await openBed(t);
+  const { send, server } = await openBed(t);
   const bytes = new Uint8Array(256).map((_, index) => index);
-  const made = await ask("PUT", "/v1/nodes/a/%E2%82%AC%2Fb%20c?parents=true", { body: bytes });
-  assert.deepEqual([made.status, made.headers.get("location")], [201, "/v1/nodes/a/%E2%82%AC/b%20c"]);
-  const read = await ask("GET", "/v1/nodes/a/€/b c");
+  const created = await send("PUT", "/v1/nodes/a/%E2%82%AC%2Fb%20c?parents=true", { body: bytes });
+  assert.deepEqual([created.status, created.headers.get("location")], [201, "/v1/nodes/a/%E2%82%AC/b%20c"]);
+  const read = await send("GET", "/v1/nodes/a/€/b c");
   assert.deepEqual(new Uint8Array(await read.arrayBuffer()), bytes);
   assert.equal(read.headers.get("content-type"), "application/octet-stream");
-  assert.equal(read.headers.get("etag"), made.headers.get("etag"));
+  assert.equal(read.headers.get("etag"), created.headers.get("etag"));
   assert.match(read.headers.get("znode-stat") ?? "", /version=0, .*ephemeralowner="0x0", datalength=256/);
 
-  assert.equal((await ask("PUT", "/v1/nodes/a/€/b c", { body: "text" })).status, 204);
-  const json = await ask("GET", "/v1/nodes/a/€/b c", { headers: { accept: "application/json" } });
+  assert.equal((await send("PUT", "/v1/nodes/a/€/b c", { body: "text" })).status, 204);
+  const json = await send("GET", "/v1/nodes/a/€/b c", { headers: { accept: "application/json" } });
   const { path, text, stat } = (await json.json()) as { path: string; text: string; stat: { version: number } };
   assert.deepEqual([path, text, stat.version], ["/a/€/b c", "text", 1]);
 
-  assert.deepEqual(await refusalOf(await ask("DELETE", "/v1/nodes/a")), {
+  assert.deepEqual(await errorOf(await send("DELETE", "/v1/nodes/a")), {
     status: 409,
     code: "NOTEMPTY",
     type: PROBLEM,
   });
-  assert.equal((await ask("DELETE", "/v1/nodes/a?recursive=true")).status, 204);
+  assert.equal((await send("DELETE", "/v1/nodes/a?recursive=true")).status, 204);
   assert.deepEqual(server.dump(), {});
 });
 
 test("If-Match rejects a write after the node was changed or recreated", async (t) => {
-  const { ask } = await openBed(t);
-  const first = (await ask("PUT", "/v1/nodes/a", { body: "1" })).headers.get("etag") ?? "";
-  const write = (etag: string, body: string) => ask("PUT", "/v1/nodes/a", { body, headers: { "if-match": etag } });
+  const { send } = await openBed(t);
+  const first = (await send("PUT", "/v1/nodes/a", { body: "1" })).headers.get("etag") ?? "";
+  const write = (etag: string, body: string) => send("PUT", "/v1/nodes/a", { body, headers: { "if-match": etag } });
   const second = await write(first, "2");
   assert.equal(second.status, 204);
   const late = await write(first, "3");
   assert.equal(late.headers.get("etag"), second.headers.get("etag"), "the error has the current ETag");
-  assert.deepEqual(await refusalOf(late), { status: 412, code: "BADVERSION", type: PROBLEM });
+  assert.deepEqual(await errorOf(late), { status: 412, code: "BADVERSION", type: PROBLEM });
 
-  assert.equal((await ask("DELETE", "/v1/nodes/a", { headers: { "if-match": first } })).status, 412);
-  assert.equal((await ask("DELETE", "/v1/nodes/a")).status, 204);
-  await ask("PUT", "/v1/nodes/a", { body: "another" });
+  assert.equal((await send("DELETE", "/v1/nodes/a", { headers: { "if-match": first } })).status, 412);
+  assert.equal((await send("DELETE", "/v1/nodes/a")).status, 204);
+  await send("PUT", "/v1/nodes/a", { body: "another" });
   assert.equal((await write(first, "4")).status, 412, "the recreated node has the same version");
-  assert.equal(await (await ask("GET", "/v1/nodes/a")).text(), "another");
+  assert.equal(await (await send("GET", "/v1/nodes/a")).text(), "another");
 });
 
 test("If-None-Match makes a write create-only and a read conditional", async (t) => {
-  const { ask } = await openBed(t);
+  const { send } = await openBed(t);
   const headers = { "if-none-match": "*" };
-  const made = await ask("PUT", "/v1/nodes/a", { body: "1", headers });
-  assert.equal(made.status, 201);
-  assert.equal((await ask("PUT", "/v1/nodes/a", { body: "2", headers })).status, 412);
-  const etag = made.headers.get("etag") ?? "";
-  const again = await ask("GET", "/v1/nodes/a", { headers: { "if-none-match": etag } });
+  const created = await send("PUT", "/v1/nodes/a", { body: "1", headers });
+  assert.equal(created.status, 201);
+  assert.equal((await send("PUT", "/v1/nodes/a", { body: "2", headers })).status, 412);
+  const etag = created.headers.get("etag") ?? "";
+  const again = await send("GET", "/v1/nodes/a", { headers: { "if-none-match": etag } });
   assert.deepEqual([again.status, await again.text()], [304, ""]);
 });
 
 test("POST creates a sequential child", async (t) => {
-  const { ask } = await openBed(t);
-  const post = async () => (await ask("POST", "/v1/nodes/queue?prefix=item-&parents=true")).headers.get("location");
+  const { send } = await openBed(t);
+  const post = async () => (await send("POST", "/v1/nodes/queue?prefix=item-&parents=true")).headers.get("location");
   assert.deepEqual(
     [await post(), await post()],
     ["/v1/nodes/queue/item-0000000000", "/v1/nodes/queue/item-0000000001"],
@@ -68,14 +68,14 @@ test("POST creates a sequential child", async (t) => {
 });
 
 test("a recursive listing is paginated and returns each name once", async (t) => {
-  const { ask, server } = await openBed(t);
+  const { send, server } = await openBed(t);
   await server.seed({ "/a": "", "/a/b": "1", "/a/b/c": "2", "/a/d": "3", "/a!": "", "/e": "" });
   type Page = { children: { name: string; text?: string }[]; next?: string };
   const seen: string[] = [];
   let next: string | undefined = "";
   while (next !== undefined) {
     const address = `/v1/children/?recursive=true&limit=2&include=data&after=${encodeURIComponent(next)}`;
-    const page = (await (await ask("GET", address)).json()) as Page;
+    const page = (await (await send("GET", address)).json()) as Page;
     for (const { name, text } of page.children) if (!name.startsWith("zookeeper")) seen.push(`${name}=${text}`);
     next = page.next;
   }
@@ -83,13 +83,13 @@ test("a recursive listing is paginated and returns each name once", async (t) =>
 });
 
 test("a page ends early when its data is large, and the next page continues after it", async (t) => {
-  const { ask, server } = await openBed(t);
+  const { send, server } = await openBed(t);
   const names = Array.from({ length: 40 }, (_, index) => `n${String(index).padStart(2, "0")}`);
   await server.seed(Object.fromEntries(names.map((name) => [`/a/${name}`, "x".repeat(100_000)])));
   const seen: string[] = [];
   let pages = 0;
   for (let next: string | undefined = ""; next !== undefined; pages++) {
-    const response = await ask("GET", `/v1/children/a?include=data&after=${next}`);
+    const response = await send("GET", `/v1/children/a?include=data&after=${next}`);
     const page = (await response.json()) as { children: { name: string }[]; next?: string };
     seen.push(...page.children.map(({ name }) => name));
     next = page.next;
@@ -98,8 +98,8 @@ test("a page ends early when its data is large, and the next page continues afte
 });
 
 test("a multi is atomic, and a failure identifies the operation", async (t) => {
-  const { ask, server } = await openBed(t);
-  const multi = (operations: object[]) => ask("POST", "/v1/multi", { body: JSON.stringify({ operations }) });
+  const { send, server } = await openBed(t);
+  const multi = (operations: object[]) => send("POST", "/v1/multi", { body: JSON.stringify({ operations }) });
   const create = { op: "create", path: "/a", text: "1" };
   const good = await multi([
     create,
@@ -125,50 +125,50 @@ test("a multi is atomic, and a failure identifies the operation", async (t) => {
 });
 
 test("ACLs are checked against the request's Basic credentials", async (t) => {
-  const { ask, server } = await openBed(t);
+  const { send, server } = await openBed(t);
   const zk = await server.connect();
   await zk.create("/secret", "x", { acl: [digestAcl("ann", "pw"), worldAcl("c")] });
   const as = (user: string) => ({ headers: { authorization: `Basic ${Buffer.from(user).toString("base64")}` } });
-  const anonymous = await ask("GET", "/v1/nodes/secret");
+  const anonymous = await send("GET", "/v1/nodes/secret");
   assert.match(anonymous.headers.get("www-authenticate") ?? "", /^Basic/);
   assert.equal(anonymous.status, 401);
-  const refused = await ask("GET", "/v1/nodes/secret", as("ann:wrong"));
+  const refused = await send("GET", "/v1/nodes/secret", as("ann:wrong"));
   assert.equal(refused.status, 403);
   assert.match(JSON.stringify(await refused.json()), /needs READ in the ACL of \/secret.*vivarium acl check/);
-  assert.equal(await (await ask("GET", "/v1/nodes/secret", as("ann:pw"))).text(), "x");
-  assert.equal((await ask("GET", "/v1/nodes/", { headers: { authorization: "Bearer x" } })).status, 401);
+  assert.equal(await (await send("GET", "/v1/nodes/secret", as("ann:pw"))).text(), "x");
+  assert.equal((await send("GET", "/v1/nodes/", { headers: { authorization: "Bearer x" } })).status, 401);
 });
 
 test("an ACL is read and replaced, with its own ETag", async (t) => {
-  const { ask } = await openBed(t);
-  await ask("PUT", "/v1/nodes/a");
-  const read = await ask("GET", "/v1/acl/a");
+  const { send } = await openBed(t);
+  await send("PUT", "/v1/nodes/a");
+  const read = await send("GET", "/v1/acl/a");
   assert.deepEqual(await read.json(), { acl: [{ scheme: "world", id: "anyone", perms: "rwcda" }] });
   const body = JSON.stringify({ acl: [{ scheme: "world", id: "anyone", perms: "ra" }] });
   const headers = { "if-match": read.headers.get("etag") ?? "" };
-  assert.equal((await ask("PUT", "/v1/acl/a", { body, headers })).status, 204);
-  assert.equal((await ask("PUT", "/v1/acl/a", { body, headers })).status, 412);
-  assert.equal((await ask("PUT", "/v1/nodes/a", { body: "x" })).status, 401);
+  assert.equal((await send("PUT", "/v1/acl/a", { body, headers })).status, 204);
+  assert.equal((await send("PUT", "/v1/acl/a", { body, headers })).status, 412);
+  assert.equal((await send("PUT", "/v1/nodes/a", { body: "x" })).status, 401);
 });
 
 test("updating a node needs no permission on its parent", async (t) => {
-  const { ask } = await openBed(t);
-  await ask("PUT", "/v1/nodes/a/b?parents=true");
-  await ask("PUT", "/v1/acl/a", { body: '{"acl":[{"scheme":"world","id":"anyone","perms":"r"}]}' });
-  assert.equal((await ask("PUT", "/v1/nodes/a/b", { body: "new" })).status, 204);
+  const { send } = await openBed(t);
+  await send("PUT", "/v1/nodes/a/b?parents=true");
+  await send("PUT", "/v1/acl/a", { body: '{"acl":[{"scheme":"world","id":"anyone","perms":"r"}]}' });
+  assert.equal((await send("PUT", "/v1/nodes/a/b", { body: "new" })).status, 204);
 });
 
 test("a recursive delete of the root deletes nothing", async (t) => {
-  const { ask } = await openBed(t);
-  await ask("PUT", "/v1/nodes/a");
-  assert.equal((await ask("DELETE", "/v1/nodes/?recursive=true")).status, 400);
-  assert.equal((await ask("GET", "/v1/nodes/a")).status, 200);
+  const { send } = await openBed(t);
+  await send("PUT", "/v1/nodes/a");
+  assert.equal((await send("DELETE", "/v1/nodes/?recursive=true")).status, 400);
+  assert.equal((await send("GET", "/v1/nodes/a")).status, 200);
 });
 
 test("a failed multi has a result code for each operation", async (t) => {
-  const { ask } = await openBed(t);
+  const { send } = await openBed(t);
   const operations = ["/a", "/none/b", "/c"].map((path) => ({ op: "create", path }));
-  const refused = await ask("POST", "/v1/multi", { body: JSON.stringify({ operations }) });
+  const refused = await send("POST", "/v1/multi", { body: JSON.stringify({ operations }) });
   const { results } = (await refused.json()) as { results: { code: string }[] };
   assert.deepEqual(
     results.map(({ code }) => code),
@@ -182,14 +182,14 @@ test("a multi creates a sequential node and returns its path", async (t) => {
     { op: "create", path: "/q" },
     { op: "create", path: "/q/n-", sequential: true },
   ];
-  const response = await bed.ask("POST", "/v1/multi", { body: JSON.stringify({ operations }) });
+  const response = await bed.send("POST", "/v1/multi", { body: JSON.stringify({ operations }) });
   const { results } = (await response.json()) as { results: { path: string }[] };
   assert.equal(results[1]?.path, "/q/n-0000000000");
 });
 
 test("weak ETags and lists match, and an unusable precondition never becomes an unconditional write", async (t) => {
   const bed = await openBed(t);
-  const etag = (await bed.ask("PUT", "/v1/nodes/a", { body: "1" })).headers.get("etag") ?? "";
+  const etag = (await bed.send("PUT", "/v1/nodes/a", { body: "1" })).headers.get("etag") ?? "";
   const cases: [method: string, url: string, headers: Record<string, string>, status: number][] = [
     ["GET", "/v1/nodes/a", { "if-none-match": `"0.0", W/${etag}` }, 304],
     ["PUT", "/v1/nodes/a", { "if-match": "garbage" }, 412],
@@ -199,6 +199,6 @@ test("weak ETags and lists match, and an unusable precondition never becomes an 
     ["PUT", "/v1/nodes/a", { "if-match": `W/${etag}` }, 204],
   ];
   for (const [method, url, headers, status] of cases) {
-    assert.equal((await bed.ask(method, url, { headers })).status, status, `${method} ${JSON.stringify(headers)}`);
+    assert.equal((await bed.send(method, url, { headers })).status, status, `${method} ${JSON.stringify(headers)}`);
   }
 });

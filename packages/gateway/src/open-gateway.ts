@@ -3,15 +3,15 @@ import type { Socket } from "node:net";
 import { getRequestListener } from "@hono/node-server";
 import type { ClientOptions } from "@vivarium/client";
 import { type Logger, LogThrottle, listenForHttp, MemoryBudget, type Security } from "@vivarium/core/runtime";
-import { Accounts, type Inside } from "./accounts.ts";
+import { Accounts, type InProcessServer } from "./accounts.ts";
 import { AdminServer, type RunAdminCommand } from "./admin-server.ts";
 import type { ConsoleOptions } from "./console.ts";
 import { FeedPool } from "./events/feeds.ts";
-import { pagesOf } from "./pages.ts";
+import { createRouter } from "./pages.ts";
 import { BufferPool } from "./port/buffer-pool.ts";
 import { Callers, plainAddress } from "./port/callers.ts";
-import { Reception } from "./port/reception.ts";
-import { type ShareLimits, Shares } from "./port/shares.ts";
+import { Middleware } from "./port/reception.ts";
+import { type ClientLimitOptions, ClientLimits } from "./port/shares.ts";
 import { Problem } from "./problem.ts";
 import { Servers } from "./servers.ts";
 import { Sessions } from "./sessions.ts";
@@ -26,7 +26,7 @@ export interface TlsLayer {
   close(): void;
 }
 
-export interface GatewayOptions extends ShareLimits {
+export interface GatewayOptions extends ClientLimitOptions {
   /** The servers to connect to: "host:port,host:port/chroot". */
   readonly connectString: string;
   /** Options for the gateway's ZooKeeper sessions, such as TLS and timeouts. */
@@ -37,7 +37,7 @@ export interface GatewayOptions extends ShareLimits {
    */
   readonly admin?: string | RunAdminCommand | undefined;
   /** Set for a gateway in a server's process. By default, sessions connect over TCP. */
-  readonly inside?: Inside | undefined;
+  readonly inProcess?: InProcessServer | undefined;
   /** Enables HTTPS, and is closed with the gateway. Default: plain HTTP. */
   readonly https?: TlsLayer | undefined;
   /** Addresses or networks, such as "10.0.0.0/8", whose X-Forwarded-For header is trusted. Default none. */
@@ -90,11 +90,11 @@ export interface Gateway {
 }
 
 /** The default timeout of a ZooKeeper request. */
-const PATIENCE_MS = 10_000;
+const ZOOKEEPER_TIMEOUT_MS = 10_000;
 /**
  * Asks the listener to leave as many file descriptors as it can, half of the limit, for a server in the same process.
  */
-const HALF_OF_ALL = Number.POSITIVE_INFINITY;
+const MAX_SPARE_DESCRIPTORS = Number.POSITIVE_INFINITY;
 /** With the 40 identities, the sessions of one address stay below the servers' default `maxClientCnxns` of 60. */
 const SESSIONS_OVER_TCP = 16;
 const SHARED_IDENTITY =
@@ -113,41 +113,41 @@ function refuseInvalidUrl(error: unknown): Response {
  * @throws the listener's error, such as EADDRINUSE, or ClientOptionError
  */
 export async function openGateway(options: GatewayOptions): Promise<Gateway> {
-  const { connectString, client = {}, host = "127.0.0.1", logger, inside, https } = options;
-  const { maxConnections = 10_000, maxIdentities = inside === undefined ? 40 : 1000, maxBodyBytes = 0xfffff } = options;
+  const { connectString, client = {}, host = "127.0.0.1", logger, inProcess, https } = options;
+  const { maxConnections = 10_000, maxIdentities = inProcess === undefined ? 40 : 1000, maxBodyBytes = 0xfffff } = options;
   const callers = new Callers(options.trustedProxies ?? [], (socket) => https?.securityOf(socket));
-  const shares = new Shares(options);
+  const clientLimits = new ClientLimits(options);
   const { maxSessions = 1000, maxStreams = 8000, maxJournalBytes = 32 << 20, budget = new MemoryBudget() } = options;
-  const sessionShare = Math.min(Math.ceil(maxSessions / 2), inside === undefined ? SESSIONS_OVER_TCP : maxSessions);
-  const sessions = new Sessions({ maxSessions, maxSessionsPerClient: options.maxSessionsPerClient ?? sessionShare });
+  const defaultSessionsPerClient = Math.min(Math.ceil(maxSessions / 2), inProcess === undefined ? SESSIONS_OVER_TCP : maxSessions);
+  const sessions = new Sessions({ maxSessions, maxSessionsPerClient: options.maxSessionsPerClient ?? defaultSessionsPerClient });
   if (client.sasl !== undefined || client.tls?.cert !== undefined || (client.auth ?? []).length > 0) {
     logger.warn(SHARED_IDENTITY);
   }
   const accounts = new Accounts({
     connectString,
-    inside,
+    inProcess,
     maxIdentities,
     feedPool: new FeedPool({ maxStreams, maxJournalBytes, budget }),
-    client: { requestTimeoutMs: PATIENCE_MS, maxRequestBytes: maxBodyBytes, ...client },
+    client: { requestTimeoutMs: ZOOKEEPER_TIMEOUT_MS, maxRequestBytes: maxBodyBytes, ...client },
   });
   const servers = new Servers({ connectString, tls: client.tls, now: Date.now });
   const admin = new AdminServer(options.admin);
   const signIns = new SignIns(10 * maxIdentities, Date.now, budget);
-  const faultLog = new LogThrottle({ logger, now: () => performance.now() });
-  const reception = new Reception({
+  const errorLog = new LogThrottle({ logger, now: () => performance.now() });
+  const middleware = new Middleware({
     callers,
-    shares,
+    clientLimits,
     origins: { allowedOrigins: new Set(options.allowedOrigins) },
     limits: { maxBodyBytes, buffers: new BufferPool(options.maxBufferedBytes ?? 128 << 20, budget) },
-    onFault: (error, route) => faultLog.error("gateway: internal error; please report it", { route, error }),
+    onInternalError: (error, route) => errorLog.error("gateway: internal error; please report it", { route, error }),
   });
-  const pages = pagesOf({
+  const router = createRouter({
     accounts,
     sessions,
     servers,
     admin,
     signIns,
-    reception,
+    middleware,
     console: options.console,
     walks: new WalkLimiter(options.maxWalks ?? 8),
     logReads: new WalkLimiter(1),
@@ -157,14 +157,14 @@ export async function openGateway(options: GatewayOptions): Promise<Gateway> {
     host,
     port: options.port,
     logger,
-    handle: getRequestListener(pages.fetch, { overrideGlobalObjects: false, errorHandler: refuseInvalidUrl }),
+    handle: getRequestListener(router.fetch, { overrideGlobalObjects: false, errorHandler: refuseInvalidUrl }),
     tls: https,
     maxConnections,
     // A proxy's connections are shared by its clients, so the per-client limit does not apply.
     maxConnectionsOf: (peer) =>
-      callers.isProxy(plainAddress(peer)) ? Number.POSITIVE_INFINITY : shares.maxConnectionsOf(plainAddress(peer)),
+      callers.isProxy(plainAddress(peer)) ? Number.POSITIVE_INFINITY : clientLimits.maxConnectionsOf(plainAddress(peer)),
     alwaysAdmits: false,
-    spareDescriptors: HALF_OF_ALL,
+    spareDescriptors: MAX_SPARE_DESCRIPTORS,
     idleTimeoutMs: IDLE_TIMEOUT_MS,
     requestTimeoutMs: REQUEST_TIMEOUT_MS,
     allowedHosts: options.allowedHosts ?? [],
@@ -177,12 +177,12 @@ export async function openGateway(options: GatewayOptions): Promise<Gateway> {
     throw error;
   });
   const { port } = listener;
-  signIns.listensOn(port);
+  signIns.setPort(port);
   logger.info("gateway: listening", { host, port });
   return {
     host,
     port,
-    endpoints: pages.routes.map(({ method, path }) => `${method} ${path}`),
+    endpoints: router.routes.map(({ method, path }) => `${method} ${path}`),
     async close() {
       https?.close();
       await Promise.all([listener.close(), accounts.close(), sessions.closeAll()]);

@@ -1,6 +1,6 @@
 import { z } from "zod";
 import { NODE_PATH } from "./node-address.ts";
-import type { Answer, AnyRoute } from "./route.ts";
+import type { ResponseDoc, AnyRoute } from "./route.ts";
 
 const NODE_PARAMETER = {
   name: "path",
@@ -10,7 +10,7 @@ const NODE_PARAMETER = {
   description: "The znode path without its leading slash. Slashes need not be encoded.",
 };
 /** Patterns of the path parameters, by name. */
-const PARTS: Readonly<Record<string, string>> = { id: "^[0-9a-f-]{36}$", session: "^0x[0-9a-f]{1,16}$" };
+const PATH_PARAMETER_PATTERNS: Readonly<Record<string, string>> = { id: "^[0-9a-f-]{36}$", session: "^0x[0-9a-f]{1,16}$" };
 const PROBLEM = { $ref: "#/components/schemas/Problem" };
 
 /** Problem details (RFC 9457), extended with ZooKeeper's error information. */
@@ -35,7 +35,7 @@ const Problem = z.looseObject({
 export function openApiDocument(routes: readonly AnyRoute[]): object {
   const paths: Record<string, Record<string, object>> = {};
   for (const route of routes) {
-    const address = route.ofNode === true ? `${route.address}/{path}` : route.address;
+    const address = route.takesNodePath === true ? `${route.address}/{path}` : route.address;
     paths[address] = { ...paths[address], [route.method.toLowerCase()]: operationOf(route) };
   }
   return {
@@ -57,13 +57,13 @@ export function openApiDocument(routes: readonly AnyRoute[]): object {
   };
 }
 
-function operationOf({ summary, ofNode, address, query, headers = {}, body, answers }: AnyRoute): object {
+function operationOf({ summary, takesNodePath, address, query, headers = {}, body, responses }: AnyRoute): object {
   const named = address.matchAll(/\{(\w+)\}/g);
-  const inAddress = [...named].map(([, name = ""]) => ({
+  const inPath = [...named].map(([, name = ""]) => ({
     name,
     in: "path",
     required: true,
-    schema: { type: "string", pattern: PARTS[name] },
+    schema: { type: "string", pattern: PATH_PARAMETER_PATTERNS[name] },
   }));
   const inHeaders = Object.entries(headers).map(([name, { doc, pattern, required = false }]) => ({
     name,
@@ -74,10 +74,10 @@ function operationOf({ summary, ofNode, address, query, headers = {}, body, answ
   }));
   return {
     summary,
-    parameters: [...(ofNode === true ? [NODE_PARAMETER] : []), ...inAddress, ...parametersOf(query), ...inHeaders],
+    parameters: [...(takesNodePath === true ? [NODE_PARAMETER] : []), ...inPath, ...parametersOf(query), ...inHeaders],
     ...(body === undefined ? {} : { requestBody: { required: body !== "bytes", content: bodyOf(body) } }),
     responses: {
-      ...Object.fromEntries(Object.entries(answers).map(([status, answer]) => [status, responseOf(answer)])),
+      ...Object.fromEntries(Object.entries(responses).map(([status, response]) => [status, responseOf(response)])),
       default: { description: "An error.", content: { "application/problem+json": { schema: PROBLEM } } },
     },
   };
@@ -99,7 +99,7 @@ function bodyOf(body: z.ZodType | "bytes"): object {
   return { "application/json": { schema: schemaOf(body) } };
 }
 
-function responseOf({ doc, schema, contentType }: Answer): object {
+function responseOf({ doc, schema, contentType }: ResponseDoc): object {
   if (schema !== undefined) return { description: doc, content: { "application/json": { schema: schemaOf(schema) } } };
   return { description: doc, ...(contentType === undefined ? {} : { content: { [contentType]: {} } }) };
 }

@@ -2,14 +2,14 @@ import { type Context, Hono } from "hono";
 import type { z } from "zod";
 import type { Accounts } from "./accounts.ts";
 import type { AdminServer } from "./admin-server.ts";
-import { type ConsoleOptions, consolePage } from "./console.ts";
-import { contribPages } from "./contrib/pages.ts";
+import { type ConsoleOptions, consoleHandler } from "./console.ts";
+import { contribRouter } from "./contrib/pages.ts";
 import { pathOf } from "./node-address.ts";
 import { openApiDocument } from "./openapi.ts";
-import { PREFLIGHT, refuseConsole } from "./port/cors.ts";
-import type { Env, Page, Reception } from "./port/reception.ts";
+import { PREFLIGHT, rejectConsoleWrite } from "./port/cors.ts";
+import type { Env, RequestHandler, Middleware } from "./port/reception.ts";
 import { Problem } from "./problem.ts";
-import { jsonAnswer, type Reply } from "./reply.ts";
+import { jsonReply, type Reply } from "./reply.ts";
 import type { AnyRoute } from "./route.ts";
 import { aclRoutes } from "./routes/acls.ts";
 import { childRoutes } from "./routes/children.ts";
@@ -23,13 +23,13 @@ import { nodeRoutes } from "./routes/nodes.ts";
 import { sessionRoutes } from "./routes/sessions.ts";
 import { signInRoutes } from "./routes/sign-ins.ts";
 import type { Servers } from "./servers.ts";
-import { type Sessions, sessionOver } from "./sessions.ts";
+import { type Sessions, sessionExpired } from "./sessions.ts";
 import type { SignIns } from "./sign-ins.ts";
 import type { WalkLimiter } from "./walk-limiter.ts";
 
 const CHALLENGE = 'Basic realm="ZooKeeper", charset="UTF-8"';
 
-type Asking = Context<Env>;
+type RequestContext = Context<Env>;
 
 export const routes: readonly AnyRoute[] = [
   ...nodeRoutes,
@@ -45,7 +45,7 @@ export const routes: readonly AnyRoute[] = [
   ...signInRoutes,
 ];
 
-export interface PagesOptions {
+export interface RouterOptions {
   readonly accounts: Accounts;
   readonly sessions: Sessions;
   readonly servers: Servers;
@@ -57,61 +57,61 @@ export interface PagesOptions {
   readonly allowsJsonp: boolean;
   /** Undefined if the console is disabled. */
   readonly console: ConsoleOptions | undefined;
-  readonly reception: Reception;
+  readonly middleware: Middleware;
 }
 
 /** Builds the gateway's router: the /v1 routes, the OpenAPI document, Apache's REST interface and the console. */
-export function pagesOf(options: PagesOptions): Hono<Env> {
-  const { accounts, sessions, reception, console, allowsJsonp } = options;
-  const pages = new Hono<Env>();
-  const serve = (page: Page) => reception.serve(page, refusalOf);
+export function createRouter(options: RouterOptions): Hono<Env> {
+  const { accounts, sessions, middleware, console, allowsJsonp } = options;
+  const router = new Hono<Env>();
+  const serve = (handler: RequestHandler) => middleware.serve(handler, errorReply);
   for (const route of routes) {
-    const address = route.address.replace(/\{(\w+)\}/g, ":$1") + (route.ofNode === true ? "/*" : "");
-    pages.on(route.method, address, serve(pageOf(route, options)));
+    const address = route.address.replace(/\{(\w+)\}/g, ":$1") + (route.takesNodePath === true ? "/*" : "");
+    router.on(route.method, address, serve(handlerOf(route, options)));
   }
-  const document = jsonAnswer(openApiDocument(routes));
-  pages.get(
+  const document = jsonReply(openApiDocument(routes));
+  router.get(
     "/v1/openapi.json",
     serve(() => document),
   );
-  pages.route(
+  router.route(
     "/",
-    contribPages({ accounts, sessions, reception, allowsJsonp, isConsoleWritable: console?.isWritable !== false }),
+    contribRouter({ accounts, sessions, middleware, allowsJsonp, isConsoleWritable: console?.isWritable !== false }),
   );
-  if (console !== undefined) pages.on("GET", ["/", "/console/*"], serve(consolePage(console)));
-  const isPreflight = (c: Asking) =>
+  if (console !== undefined) router.on("GET", ["/", "/console/*"], serve(consoleHandler(console)));
+  const isPreflight = (c: RequestContext) =>
     c.req.method === "OPTIONS" && "access-control-request-method" in c.env.incoming.headers;
-  pages.notFound(serve((c) => (isPreflight(c) ? PREFLIGHT : missing(c).toReply())));
-  pages.onError((error, c) => reception.problemOf(error, c).toResponse());
-  return pages;
+  router.notFound(serve((c) => (isPreflight(c) ? PREFLIGHT : noRouteProblem(c).toReply())));
+  router.onError((error, c) => middleware.problemOf(error, c).toResponse());
+  return router;
 }
 
 /**
  * Creates the handler of a route. It validates the request, then runs the route in the session named by
  * `Zookeeper-Session`, or else in the caller's shared session.
  */
-function pageOf(
+function handlerOf(
   route: AnyRoute,
-  { accounts, sessions, servers, admin, signIns, walks, logReads, console }: PagesOptions,
-): Page {
-  const isForConsole = route.method === "GET" || route.isSafe === true || console?.isWritable !== false;
-  const defaults = checked(route.query, {}, "The query");
+  { accounts, sessions, servers, admin, signIns, walks, logReads, console }: RouterOptions,
+): RequestHandler {
+  const isAllowedForConsole = route.method === "GET" || route.isSafe === true || console?.isWritable !== false;
+  const defaults = validate(route.query, {}, "The query");
   return async (c, exchange, caller) => {
     const { url = "", headers } = c.env.incoming;
-    if (!isForConsole) refuseConsole(headers);
-    const path = route.ofNode === true ? pathOf(c.req.path.slice(route.address.length)) : "/";
-    const query = url.includes("?") ? checked(route.query, c.req.query(), "The query") : defaults;
+    if (!isAllowedForConsole) rejectConsoleWrite(headers);
+    const path = route.takesNodePath === true ? pathOf(c.req.path.slice(route.address.length)) : "/";
+    const query = url.includes("?") ? validate(route.query, c.req.query(), "The query") : defaults;
     const body = route.body === undefined ? undefined : bodyOf(route.body, await exchange.body());
     const { cookie: cookies } = headers;
     const { header } = exchange;
     const authorization = headers.authorization ?? signIns.find(cookies)?.authorization;
     const id = header("zookeeper-session");
     const session = id === undefined ? undefined : sessions.use(id);
-    if (id !== undefined && session === undefined) throw sessionOver();
+    if (id !== undefined && session === undefined) throw sessionExpired();
     const account = session?.account ?? accounts.of(authorization, caller);
     const { zk, feeds } = account;
     const parameter = (name: string) => c.req.param(name) ?? "";
-    account.users++;
+    account.activeRequests++;
     try {
       return await route.run({
         zk,
@@ -136,9 +136,9 @@ function pageOf(
         console,
       });
     } catch (error) {
-      throw id !== undefined && sessions.find(id) === undefined ? sessionOver() : error;
+      throw id !== undefined && sessions.find(id) === undefined ? sessionExpired() : error;
     } finally {
-      account.users--;
+      account.activeRequests--;
     }
   };
 }
@@ -151,13 +151,13 @@ function bodyOf(schema: z.ZodType | "bytes", bytes: Buffer): unknown {
   } catch (error) {
     throw new Problem(400, `The body is not JSON: ${(error as Error).message}`);
   }
-  return checked(schema, value, "The body");
+  return validate(schema, value, "The body");
 }
 
 /** The maximum number of validation errors in one response. */
 const MAX_ISSUES = 10;
 
-function checked(schema: z.ZodType | undefined, value: unknown, what: string): unknown {
+function validate(schema: z.ZodType | undefined, value: unknown, what: string): unknown {
   const result = schema?.safeParse(value);
   if (result === undefined || result.success) return result?.data;
   const issues = result.error.issues.slice(0, MAX_ISSUES).map(({ path, message }) => ({ at: path.join("."), message }));
@@ -165,27 +165,27 @@ function checked(schema: z.ZodType | undefined, value: unknown, what: string): u
   throw new Problem(400, `${what} is invalid. ${sentences.join("; ")}`, { members: { issues } });
 }
 
-function missing(c: Asking): Problem {
-  const here = routes.filter(
-    ({ address, ofNode }) =>
+function noRouteProblem(c: RequestContext): Problem {
+  const matching = routes.filter(
+    ({ address, takesNodePath }) =>
       `${c.req.path}/`.startsWith(`${address.replace(/\{.*/, "")}/`.replace("//", "/")) &&
-      (ofNode === true || c.req.path === address),
+      (takesNodePath === true || c.req.path === address),
   );
-  if (here.length === 0) {
+  if (matching.length === 0) {
     return new Problem(404, `No endpoint matches ${c.req.path}. See /v1/openapi.json for the available endpoints.`);
   }
-  const allow = here.map(({ method }) => method).join(", ");
+  const allow = matching.map(({ method }) => method).join(", ");
   return new Problem(405, `Method ${c.req.method} is not allowed here. Allowed methods: ${allow}.`, {
     headers: { allow },
   });
 }
 
 /** Converts a problem to a reply. NOAUTH for a caller without credentials becomes 401 with a challenge. */
-function refusalOf(problem: Problem, c: Asking): Reply {
+function errorReply(problem: Problem, c: RequestContext): Reply {
   const { authorization, "sec-fetch-dest": destination } = c.env.incoming.headers;
-  const { members = {} } = problem.more;
-  const mayProveMore = members["code"] === "NOAUTH" && authorization === undefined;
-  if (problem.status !== 401 && !mayProveMore) return problem.toReply();
+  const { members = {} } = problem.extras;
+  const needsCredentials = members["code"] === "NOAUTH" && authorization === undefined;
+  if (problem.status !== 401 && !needsCredentials) return problem.toReply();
   // Omit the challenge for script requests, where it would make the browser open its own password prompt.
   const headers = destination === "empty" ? {} : { "www-authenticate": CHALLENGE };
   return new Problem(401, problem.message, { members, headers }).toReply();

@@ -8,7 +8,7 @@ import { ErrorCode, ZooKeeperError } from "@vivarium/client";
 import { RecipeError } from "@vivarium/recipes";
 import type { ReplyHeaders } from "./reply.ts";
 
-export interface ProblemMore {
+export interface ProblemExtras {
   /** Extension members of the JSON body. */
   readonly members?: Readonly<Record<string, unknown>>;
   readonly headers?: Readonly<Record<string, string>>;
@@ -18,16 +18,16 @@ export interface ProblemMore {
 export class Problem extends Error {
   override readonly name = "Problem";
   readonly status: number;
-  readonly more: ProblemMore;
+  readonly extras: ProblemExtras;
 
-  constructor(status: number, detail: string, more: ProblemMore = {}) {
+  constructor(status: number, detail: string, extras: ProblemExtras = {}) {
     super(detail);
     this.status = status;
-    this.more = more;
+    this.extras = extras;
   }
 
   toReply(): { status: number; headers: ReplyHeaders; body: string } {
-    const { members, headers } = this.more;
+    const { members, headers } = this.extras;
     const body = { title: STATUS_CODES[this.status], status: this.status, detail: this.message, ...members };
     return {
       body: JSON.stringify(body),

@@ -4,7 +4,7 @@ import { connect } from "node:net";
 import { test } from "node:test";
 import { openBed } from "./testing/bed.ts";
 
-const nonsense: [method: string, address: string, status: number, body?: string][] = [
+const invalidRequests: [method: string, address: string, status: number, body?: string][] = [
   ["GET", "/nothing", 404],
   ["GET", "/v1/nodesX", 404],
   ["PATCH", "/v1/nodes/a", 405],
@@ -26,29 +26,29 @@ const nonsense: [method: string, address: string, status: number, body?: string]
 ];
 
 test("an invalid request gets an error status with a message, and is not logged as an internal error", async (t) => {
-  const { ask, faults } = await openBed(t, { maxBodyBytes: 1000 });
-  for (const [method, address, status, body] of nonsense) {
-    const response = await ask(method, address, body === undefined ? {} : { body });
+  const { send, loggedErrors } = await openBed(t, { maxBodyBytes: 1000 });
+  for (const [method, address, status, body] of invalidRequests) {
+    const response = await send(method, address, body === undefined ? {} : { body });
     const problem = (await response.json()) as { status: number; detail: string };
     assert.deepEqual([response.status, problem.status], [status, status], `${method} ${address}: ${problem.detail}`);
     assert.match(problem.detail, / .*[^ ]$/);
   }
-  assert.deepEqual(faults(), []);
+  assert.deepEqual(loggedErrors(), []);
 });
 
 test("a chunked body is accepted up to the size limit, and so is a PUT without a body", async (t) => {
-  const { ask, gateway } = await openBed(t, { maxBodyBytes: 1000 });
+  const { send, gateway } = await openBed(t, { maxBodyBytes: 1000 });
   const statusOf = (path: string, chunks: readonly string[], headers: Record<string, string>) =>
     new Promise((resolve, reject) => {
-      const asking = request({ port: gateway.port, host: "127.0.0.1", path, method: "PUT", headers }, (response) =>
+      const outgoing = request({ port: gateway.port, host: "127.0.0.1", path, method: "PUT", headers }, (response) =>
         resolve(response.resume().statusCode),
       ).on("error", reject);
-      for (const chunk of chunks) asking.write(chunk);
-      asking.end();
+      for (const chunk of chunks) outgoing.write(chunk);
+      outgoing.end();
     });
   const chunked = { "transfer-encoding": "chunked" };
   assert.equal(await statusOf("/v1/nodes/a", ["one ", "two"], chunked), 201);
-  assert.equal(await (await ask("GET", "/v1/nodes/a")).text(), "one two");
+  assert.equal(await (await send("GET", "/v1/nodes/a")).text(), "one two");
   assert.equal(await statusOf("/v1/nodes/a", ["x".repeat(800), "x".repeat(800)], chunked), 413);
   assert.equal(await statusOf("/znodes/v1/a", ["x".repeat(800), "x".repeat(800)], chunked), 413);
 
@@ -58,7 +58,7 @@ test("a chunked body is accepted up to the size limit, and so is a PUT without a
 });
 
 test("CSRF and DNS rebinding requests are rejected", async (t) => {
-  const { ask, gateway } = await openBed(t, { allowedOrigins: ["https://console.example.com"] });
+  const { send, gateway } = await openBed(t, { allowedOrigins: ["https://console.example.com"] });
   const host = `127.0.0.1:${gateway.port}`;
   const statusWith = (headers: Record<string, string>, method = "PUT") =>
     new Promise((resolve, reject) => {
@@ -71,15 +71,15 @@ test("CSRF and DNS rebinding requests are rejected", async (t) => {
   assert.equal(await statusWith({ host, origin: "null" }), 403);
   assert.equal(await statusWith({ host, "sec-fetch-site": "cross-site" }), 403);
   assert.equal(await statusWith({ host: "evil.example" }, "GET"), 421);
-  assert.equal((await ask("GET", "/v1/nodes/a")).status, 404, "nothing was created");
+  assert.equal((await send("GET", "/v1/nodes/a")).status, 404, "nothing was created");
   assert.equal(await statusWith({ host, origin: `http://${host}` }), 201);
   assert.equal(await statusWith({ host, origin: "https://console.example.com" }), 204);
 });
 
 test("node data is served so that browsers cannot render it as HTML", async (t) => {
-  const { ask } = await openBed(t);
-  await ask("PUT", "/v1/nodes/a", { body: "<script>alert(1)</script>" });
-  const { headers } = await ask("GET", "/v1/nodes/a", { headers: { accept: "text/html" } });
+  const { send } = await openBed(t);
+  await send("PUT", "/v1/nodes/a", { body: "<script>alert(1)</script>" });
+  const { headers } = await send("GET", "/v1/nodes/a", { headers: { accept: "text/html" } });
   assert.equal(headers.get("content-type"), "application/octet-stream");
   assert.equal(headers.get("x-content-type-options"), "nosniff");
   assert.match(headers.get("content-security-policy") ?? "", /sandbox/);
@@ -87,9 +87,9 @@ test("node data is served so that browsers cannot render it as HTML", async (t) 
 });
 
 test("requests fail with 503 or 504 while no server is reachable", async (t) => {
-  const { ask, server } = await openBed(t, { client: { requestTimeoutMs: 100 } });
+  const { send, server } = await openBed(t, { client: { requestTimeoutMs: 100 } });
   await server.kill();
-  assert.ok([503, 504].includes((await ask("GET", "/v1/nodes/")).status));
+  assert.ok([503, 504].includes((await send("GET", "/v1/nodes/")).status));
   await server.restart();
 });
 

@@ -16,6 +16,6 @@ export interface Reply {
   readonly stream?: (socket: Socket) => void;
 }
 
-export function jsonAnswer(value: unknown, status = 200, headers: ReplyHeaders = {}): Reply {
+export function jsonReply(value: unknown, status = 200, headers: ReplyHeaders = {}): Reply {
   return { status, headers: { "content-type": "application/json", ...headers }, body: JSON.stringify(value) };
 }

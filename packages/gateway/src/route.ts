@@ -20,7 +20,7 @@ import type { WalkLimiter } from "./walk-limiter.ts";
 export type Method = "GET" | "PUT" | "POST" | "DELETE";
 
 /** The validated request and the services that a route runs with. */
-export interface Asked<Query, Body> {
+export interface RouteContext<Query, Body> {
   /** A client with the caller's identity. */
   readonly zk: ZooKeeper;
   /** The znode path from the URL, or "/" if the route takes none. */
@@ -62,7 +62,7 @@ export interface HeaderDoc {
   readonly required?: boolean;
 }
 
-export interface Answer {
+export interface ResponseDoc {
   readonly doc: string;
   /** The schema of a JSON response. */
   readonly schema?: z.ZodType;
@@ -70,53 +70,53 @@ export interface Answer {
   readonly contentType?: string;
 }
 
-interface Described {
+interface RouteDescription {
   readonly method: Method;
   readonly address: string;
   /** Whether a znode path follows the route's prefix. */
-  readonly ofNode?: boolean;
+  readonly takesNodePath?: boolean;
   /** Marks a route that changes no znode although its method is not GET. */
   readonly isSafe?: boolean;
   readonly summary: string;
   /** The request headers that the route uses. */
   readonly headers?: Readonly<Record<string, HeaderDoc>>;
   /** Successful responses by status. Errors have the same format everywhere and are not listed. */
-  readonly answers: Readonly<Record<number, Answer>>;
+  readonly responses: Readonly<Record<number, ResponseDoc>>;
 }
 
-export interface Route<Query extends z.ZodType = z.ZodType, Body extends z.ZodType = z.ZodType> extends Described {
+export interface Route<Query extends z.ZodType = z.ZodType, Body extends z.ZodType = z.ZodType> extends RouteDescription {
   readonly query?: Query;
   /** The schema of a JSON body, or "bytes" for a raw body. */
   readonly body?: Body | "bytes";
-  run(asked: Asked<z.output<Query>, z.output<Body>>): Promise<Reply>;
+  run(context: RouteContext<z.output<Query>, z.output<Body>>): Promise<Reply>;
 }
 
 /** A route with its type parameters erased. The router validates each request against the route's schemas. */
-export type AnyRoute = Described & {
+export type AnyRoute = RouteDescription & {
   readonly query?: z.ZodType;
   readonly body?: z.ZodType | "bytes";
-  run(asked: Asked<unknown, unknown>): Promise<Reply>;
+  run(context: RouteContext<unknown, unknown>): Promise<Reply>;
 };
 
 const NoQuery = z.strictObject({});
 
 /** Declares a route with a JSON body or no body. */
 export function route<Query extends z.ZodType = typeof NoQuery, Body extends z.ZodType = z.ZodUndefined>(
-  given: Route<Query, Body> & { readonly body?: Body },
+  definition: Route<Query, Body> & { readonly body?: Body },
 ): AnyRoute {
-  return { query: NoQuery, ...given } as unknown as AnyRoute;
+  return { query: NoQuery, ...definition } as unknown as AnyRoute;
 }
 
 /** Declares a route with a raw body. */
 export function bytesRoute<Query extends z.ZodType = typeof NoQuery>(
-  given: Omit<Route<Query, z.ZodCustom<Buffer>>, "body">,
+  definition: Omit<Route<Query, z.ZodCustom<Buffer>>, "body">,
 ): AnyRoute {
-  return { query: NoQuery, ...given, body: "bytes" } as unknown as AnyRoute;
+  return { query: NoQuery, ...definition, body: "bytes" } as unknown as AnyRoute;
 }
 
 /** A boolean query parameter. */
-export const flag = z.enum(["true", "false"]).transform((word) => word === "true");
-export const wholeNumber = (from: number, to: number) => z.coerce.number().int().min(from).max(to);
+export const flag = z.enum(["true", "false"]).transform((text) => text === "true");
+export const integerParameter = (from: number, to: number) => z.coerce.number().int().min(from).max(to);
 
 export const consistency = z
   .enum(["local", "sync"])
@@ -127,7 +127,7 @@ export const consistency = z
  * Runs a read with the requested consistency. The sync and the read are pipelined, because a session's requests are
  * processed in order.
  */
-export function readAs<T>(
+export function readWithConsistency<T>(
   { zk, path }: { zk: ZooKeeper; path: string },
   wanted: "local" | "sync",
   read: () => Promise<T>,

@@ -1,14 +1,14 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { isRefusal, parseMetrics, readConnections, readDump, readPathsBySession } from "./server-words.ts";
+import { isRefusal, parseMetrics, parseConnections, parseDump, parsePathsBySession } from "./server-words.ts";
 
 test("cons output is parsed, and connections without a session are skipped", () => {
-  const answer = ` /127.0.0.1:35658[1](queued=0,recved=7,sent=8,sid=0x1a2a97e6e8a0001,lop=PING,est=1798141058124,to=10000,lcxid=0x0,lzxid=0xffffffffffffffff,lresp=781,llat=0,minlat=0,avglat=1,maxlat=3)
+  const output = ` /127.0.0.1:35658[1](queued=0,recved=7,sent=8,sid=0x1a2a97e6e8a0001,lop=PING,est=1798141058124,to=10000,lcxid=0x0,lzxid=0xffffffffffffffff,lresp=781,llat=0,minlat=0,avglat=1,maxlat=3)
  /0:0:0:0:0:0:0:1:35660[1](queued=2,recved=1,sent=1,sid=0x2,lop=SESS,est=5,to=4000,lzxid=0x1,lresp=1,llat=0,minlat=0,avglat=0,maxlat=0)
  /127.0.0.1:35688[0](queued=0,recved=1,sent=0)
 
 `;
-  const [one, two, ...others] = readConnections(answer);
+  const [one, two, ...others] = parseConnections(output);
   assert.deepEqual(one, {
     session: "0x1a2a97e6e8a0001",
     address: "127.0.0.1:35658",
@@ -48,13 +48,13 @@ Connections dump:
 `;
 
 test("sessions and ephemeral nodes are parsed from the dump of a leader and of a follower", () => {
-  assert.deepEqual(readDump(leader), { sessions: ["0x1a"], ephemerals: new Map([["0x1a", ["/a b", "/c"]]]) });
-  assert.deepEqual(readDump(follower), { sessions: ["0x1a", "0x1b"], ephemerals: new Map() });
+  assert.deepEqual(parseDump(leader), { sessions: ["0x1a"], ephemerals: new Map([["0x1a", ["/a b", "/c"]]]) });
+  assert.deepEqual(parseDump(follower), { sessions: ["0x1a", "0x1b"], ephemerals: new Map() });
 });
 
 test("wchc output, mntr output and whitelist errors are parsed", () => {
   assert.deepEqual(
-    readPathsBySession("0x1a\n\t/a\n0x1b\n\t/b\n\t/c\n"),
+    parsePathsBySession("0x1a\n\t/a\n0x1b\n\t/b\n\t/c\n"),
     new Map([
       ["0x1a", ["/a"]],
       ["0x1b", ["/b", "/c"]],

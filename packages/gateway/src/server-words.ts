@@ -22,25 +22,25 @@ export interface ConnectedClient {
 }
 
 /** Whether the server refused to run the four-letter word. */
-export function isRefusal(answer: string): boolean {
-  return /^\w{4} is not executed because /.test(answer);
+export function isRefusal(output: string): boolean {
+  return /^\w{4} is not executed because /.test(output);
 }
 
 /** Parses `cons`. Skips connections without a session, such as the one that sent the command. */
-export function readConnections(answer: string): ConnectedClient[] {
-  return [...answer.matchAll(/^ *\/(.+)\[\d+\]\((.*)\)$/gm)].flatMap(([, address = "", list = ""]) => {
-    const said = Object.fromEntries(list.split(",").map((part) => part.split("=")));
-    if (said["sid"] === undefined) return [];
+export function parseConnections(output: string): ConnectedClient[] {
+  return [...output.matchAll(/^ *\/(.+)\[\d+\]\((.*)\)$/gm)].flatMap(([, address = "", list = ""]) => {
+    const fields = Object.fromEntries(list.split(",").map((part) => part.split("=")));
+    if (fields["sid"] === undefined) return [];
     return {
-      session: said["sid"],
+      session: fields["sid"],
       address,
-      timeoutMs: Number(said["to"]),
-      connectedAtMs: Number(said["est"]),
-      received: Number(said["recved"]),
-      sent: Number(said["sent"]),
-      queued: Number(said["queued"]),
-      avgLatencyMs: Number(said["avglat"]),
-      maxLatencyMs: Number(said["maxlat"]),
+      timeoutMs: Number(fields["to"]),
+      connectedAtMs: Number(fields["est"]),
+      received: Number(fields["recved"]),
+      sent: Number(fields["sent"]),
+      queued: Number(fields["queued"]),
+      avgLatencyMs: Number(fields["avglat"]),
+      maxLatencyMs: Number(fields["maxlat"]),
     };
   });
 }
@@ -51,17 +51,17 @@ export interface Dump {
   readonly ephemerals: ReadonlyMap<string, readonly string[]>;
 }
 
-export function readDump(answer: string): Dump {
-  const [sessions = "", owned = ""] = answer.split(/^(?:Connections dump|ephemeral nodes dump):$/m);
+export function parseDump(output: string): Dump {
+  const [sessions = "", owned = ""] = output.split(/^(?:Connections dump|ephemeral nodes dump):$/m);
   return {
     sessions: [...sessions.matchAll(/^\s*(0x[0-9a-f]+)(?:\t\d+ms)?$/gm)].map(([, id = ""]) => id),
-    ephemerals: readPathsBySession(owned),
+    ephemerals: parsePathsBySession(owned),
   };
 }
 
 /** Parses session IDs that are each followed by indented paths, as in `wchc` and in part of `dump`. */
-export function readPathsBySession(answer: string): Map<string, string[]> {
-  const blocks = answer.matchAll(/^(0x[0-9a-f]+):?\n((?:\t.*\n)*)/gm);
+export function parsePathsBySession(output: string): Map<string, string[]> {
+  const blocks = output.matchAll(/^(0x[0-9a-f]+):?\n((?:\t.*\n)*)/gm);
   return new Map(
     [...blocks].map(([, session = "", lines = ""]) => [
       session,
@@ -74,8 +74,8 @@ export function readPathsBySession(answer: string): Map<string, string[]> {
 }
 
 /** Parses `mntr`, converting numeric values to numbers. */
-export function parseMetrics(answer: string): Record<string, number | string> {
-  const rows = [...answer.matchAll(/^(\w+)\t(.*)$/gm)].map(([, name = "", text = ""]) => {
+export function parseMetrics(output: string): Record<string, number | string> {
+  const rows = [...output.matchAll(/^(\w+)\t(.*)$/gm)].map(([, name = "", text = ""]) => {
     const number = Number(text);
     return [name, text === "" || Number.isNaN(number) ? text : number] as const;
   });

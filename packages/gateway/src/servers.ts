@@ -1,7 +1,7 @@
 import {
   type EnsembleView,
   fourLetterWord,
-  hostText,
+  formatHost,
   NoAuthError,
   parseConnectString,
   type ServerView,
@@ -15,9 +15,9 @@ import {
   type Dump,
   isRefusal,
   parseMetrics,
-  readConnections,
-  readDump,
-  readPathsBySession,
+  parseConnections,
+  parseDump,
+  parsePathsBySession,
 } from "./server-words.ts";
 
 export interface ServersOptions {
@@ -27,8 +27,8 @@ export interface ServersOptions {
 }
 
 /** The results of the servers that responded, and the errors of the others. */
-export interface Told<T> {
-  readonly told: ReadonlyMap<ServerView, T>;
+export interface ServerResults<T> {
+  readonly results: ReadonlyMap<ServerView, T>;
   readonly problems: readonly string[];
 }
 
@@ -60,18 +60,18 @@ function ownedIn(dumps: readonly Dump[]): ReadonlyMap<string, readonly string[]>
 }
 
 /** How long a result is cached. */
-const FRESH_MS = 1000;
-const PATIENCE_MS = 3000;
+const CACHE_MS = 1000;
+const TIMEOUT_MS = 3000;
 
-interface Kept {
+interface CacheEntry {
   readonly atMs: number;
-  readonly answer: Promise<unknown>;
+  readonly response: Promise<unknown>;
 }
 
 /** Returns the error with which the servers reject this session's requests, or undefined if they accept them. */
-async function refusalOf(zk: ZooKeeper): Promise<Problem | undefined> {
+async function sessionErrorOf(zk: ZooKeeper): Promise<Problem | undefined> {
   try {
-    await zk.exists("/", { timeoutMs: PATIENCE_MS });
+    await zk.exists("/", { timeoutMs: TIMEOUT_MS });
     return undefined;
   } catch (error) {
     if (error instanceof NoAuthError) return undefined;
@@ -88,50 +88,50 @@ async function refusalOf(zk: ZooKeeper): Promise<Problem | undefined> {
 export class Servers {
   readonly #options: ServersOptions;
   /** Views by session, because the membership is read with the caller's identity. */
-  readonly #views = new WeakMap<ZooKeeper, Map<string, Kept>>();
+  readonly #views = new WeakMap<ZooKeeper, Map<string, CacheEntry>>();
   /**
    * Cached four-letter word results. All callers share them, so that made-up identities cannot multiply a large
    * response.
    */
-  readonly #words = new Map<string, Kept>();
+  readonly #commandCache = new Map<string, CacheEntry>();
   /** The addresses in the connect string. The TLS options apply only to these. */
-  readonly #named: ReadonlySet<string>;
+  readonly #configuredHosts: ReadonlySet<string>;
   readonly #chroot: string;
   #before: readonly ServerView[] = [];
 
   constructor(options: ServersOptions) {
     this.#options = options;
     const { hosts, chroot } = parseConnectString(options.connectString);
-    this.#named = new Set(hosts.map(hostText));
+    this.#configuredHosts = new Set(hosts.map(formatHost));
     this.#chroot = chroot;
   }
 
   /** Invalidates the cached results after a change. */
-  askAgain(zk: ZooKeeper): void {
+  invalidate(zk: ZooKeeper): void {
     this.#views.delete(zk);
-    this.#words.clear();
+    this.#commandCache.clear();
   }
 
   /** Converts a client path to a server path by prepending the chroot. */
-  there(path: string): string {
+  toServerPath(path: string): string {
     return path === "/" ? this.#chroot || "/" : `${this.#chroot}${path}`;
   }
 
   /** Converts server paths to client paths, dropping those outside the chroot. */
-  here(paths: readonly string[]): string[] {
+  toClientPaths(paths: readonly string[]): string[] {
     const chroot = this.#chroot;
     return paths.filter((path) => path.startsWith(`${chroot}/`)).map((path) => path.slice(chroot.length));
   }
 
   /** @throws Problem 401 if the servers refuse this session */
   view(zk: ZooKeeper): Promise<EnsembleView> {
-    const kept = this.#views.get(zk) ?? new Map<string, Kept>();
-    this.#views.set(zk, kept);
-    return this.#once(kept, "view", async () => {
+    const cache = this.#views.get(zk) ?? new Map<string, CacheEntry>();
+    this.#views.set(zk, cache);
+    return this.#cached(cache, "view", async () => {
       const { connectString: hosts, tls } = this.#options;
       const [view, refusal] = await Promise.all([
-        viewEnsemble(zk, { hosts, tls, timeoutMs: PATIENCE_MS, before: this.#before }),
-        refusalOf(zk),
+        viewEnsemble(zk, { hosts, tls, timeoutMs: TIMEOUT_MS, previous: this.#before }),
+        sessionErrorOf(zk),
       ]);
       // Return the view despite other failures: it matters most when there is no quorum.
       if (refusal?.status === 401) throw refusal;
@@ -144,39 +144,39 @@ export class Servers {
    * Sends a four-letter word to every serving server. It is sent with the gateway's address and certificate, so the
    * caller gets the result only if the servers accept the caller's own session.
    */
-  async #ask<T>(zk: ZooKeeper, word: string, read: (answer: string) => T): Promise<Told<T>> {
+  async #queryAll<T>(zk: ZooKeeper, word: string, read: (response: string) => T): Promise<ServerResults<T>> {
     const { servers } = await this.view(zk);
-    if (!servers.some(({ isServing }) => isServing)) return { told: new Map(), problems: [] };
-    const refusal = await refusalOf(zk);
+    if (!servers.some(({ isServing }) => isServing)) return { results: new Map(), problems: [] };
+    const refusal = await sessionErrorOf(zk);
     if (refusal !== undefined) throw refusal;
-    return this.#once(this.#words, word, async () => {
-      const told = new Map<ServerView, T>();
+    return this.#cached(this.#commandCache, word, async () => {
+      const results = new Map<ServerView, T>();
       const problems: string[] = [];
       const refusing: (string | null)[] = [];
-      const askOne = async (server: ServerView) => {
+      const queryServer = async (server: ServerView) => {
         try {
-          const answer = await this.#word(server, word);
-          if (isRefusal(answer)) refusing.push(server.client);
-          else told.set(server, read(answer));
+          const response = await this.#sendFourLetterWord(server, word);
+          if (isRefusal(response)) refusing.push(server.client);
+          else results.set(server, read(response));
         } catch (error) {
           problems.push(`${(error as Error).message}.`);
         }
       };
-      await Promise.all(servers.filter(({ isServing }) => isServing).map(askOne));
+      await Promise.all(servers.filter(({ isServing }) => isServing).map(queryServer));
       if (refusing.length > 0) {
         problems.push(`${refusing.sort().join(", ")}: add ${word} to 4lw.commands.whitelist to see more here.`);
       }
-      return { told, problems };
+      return { results, problems };
     });
   }
 
-  metrics(zk: ZooKeeper): Promise<Told<Record<string, number | string>>> {
-    return this.#ask(zk, "mntr", parseMetrics);
+  metrics(zk: ZooKeeper): Promise<ServerResults<Record<string, number | string>>> {
+    return this.#queryAll(zk, "mntr", parseMetrics);
   }
 
   /** Returns each server's watched paths by session. */
-  watches(zk: ZooKeeper): Promise<Told<Map<string, string[]>>> {
-    return this.#ask(zk, "wchc", readPathsBySession);
+  watches(zk: ZooKeeper): Promise<ServerResults<Map<string, string[]>>> {
+    return this.#queryAll(zk, "wchc", parsePathsBySession);
   }
 
   /**
@@ -185,35 +185,35 @@ export class Servers {
    */
   async clients(zk: ZooKeeper): Promise<{ clients: Client[]; problems: string[] }> {
     const [connected, dumps] = await Promise.all([
-      this.#ask(zk, "cons", readConnections),
-      this.#ask(zk, "dump", readDump),
+      this.#queryAll(zk, "cons", parseConnections),
+      this.#queryAll(zk, "dump", parseDump),
     ]);
     const clients = new Map<string, Client>();
-    const ephemeralsOf = ownedIn([...dumps.told.values()]);
-    for (const session of [...dumps.told.values()].flatMap(({ sessions }) => sessions)) {
-      clients.set(session, { ...DISCONNECTED, session, ephemerals: this.here(ephemeralsOf.get(session) ?? []) });
+    const ephemeralsOf = ownedIn([...dumps.results.values()]);
+    for (const session of [...dumps.results.values()].flatMap(({ sessions }) => sessions)) {
+      clients.set(session, { ...DISCONNECTED, session, ephemerals: this.toClientPaths(ephemeralsOf.get(session) ?? []) });
     }
-    for (const [{ client: server }, connections] of connected.told) {
-      for (const one of connections) {
-        const ephemerals = clients.get(one.session)?.ephemerals ?? this.here(ephemeralsOf.get(one.session) ?? []);
-        clients.set(one.session, { ...one, server, ephemerals });
+    for (const [{ client: server }, connections] of connected.results) {
+      for (const connection of connections) {
+        const ephemerals = clients.get(connection.session)?.ephemerals ?? this.toClientPaths(ephemeralsOf.get(connection.session) ?? []);
+        clients.set(connection.session, { ...connection, server, ephemerals });
       }
     }
     return { clients: [...clients.values()], problems: [...connected.problems, ...dumps.problems] };
   }
 
-  #word({ client }: ServerView, word: string): Promise<string> {
+  #sendFourLetterWord({ client }: ServerView, word: string): Promise<string> {
     const address = client ?? "";
-    const tls = this.#named.has(address) ? this.#options.tls : undefined;
-    return fourLetterWord(address, word, { timeoutMs: PATIENCE_MS, tls });
+    const tls = this.#configuredHosts.has(address) ? this.#options.tls : undefined;
+    return fourLetterWord(address, word, { timeoutMs: TIMEOUT_MS, tls });
   }
 
-  #once<T>(kept: Map<string, Kept>, question: string, ask: () => Promise<T>): Promise<T> {
-    const last = kept.get(question);
+  #cached<T>(cache: Map<string, CacheEntry>, key: string, load: () => Promise<T>): Promise<T> {
+    const last = cache.get(key);
     const nowMs = this.#options.now();
-    if (last !== undefined && nowMs - last.atMs < FRESH_MS) return last.answer as Promise<T>;
-    const answer = ask();
-    kept.set(question, { atMs: nowMs, answer });
-    return answer;
+    if (last !== undefined && nowMs - last.atMs < CACHE_MS) return last.response as Promise<T>;
+    const response = load();
+    cache.set(key, { atMs: nowMs, response });
+    return response;
   }
 }

@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { collectLogs } from "@vivarium/core/runtime";
-import { type Bed, openBed, refusalOf } from "./testing/bed.ts";
+import { type Bed, openBed, errorOf } from "./testing/bed.ts";
 
-async function openSession({ ask }: Bed, timeoutMs = 30_000): Promise<string> {
-  const response = await ask("POST", "/v1/sessions", { body: JSON.stringify({ timeoutMs }) });
+async function openSession({ send }: Bed, timeoutMs = 30_000): Promise<string> {
+  const response = await send("POST", "/v1/sessions", { body: JSON.stringify({ timeoutMs }) });
   assert.equal(response.status, 201);
   return ((await response.json()) as { id: string }).id;
 }
@@ -14,31 +14,31 @@ test("an ephemeral node exists as long as its session", async (t) => {
   const id = await openSession(bed);
   const headers = { "zookeeper-session": id };
   assert.equal(
-    (await bed.ask("PUT", "/v1/nodes/me?kind=ephemeral")).status,
+    (await bed.send("PUT", "/v1/nodes/me?kind=ephemeral")).status,
     422,
     "the shared session must not own ephemeral nodes",
   );
-  assert.equal((await bed.ask("PUT", "/v1/nodes/me?kind=ephemeral", { headers })).status, 201);
-  assert.equal((await bed.ask("PUT", `/v1/sessions/${id}`)).status, 204);
-  assert.equal((await bed.ask("GET", "/v1/nodes/me")).status, 200);
-  assert.equal((await bed.ask("DELETE", `/v1/sessions/${id}`)).status, 204);
-  assert.equal((await bed.ask("GET", "/v1/nodes/me?consistency=sync")).status, 404);
-  const late = await refusalOf(await bed.ask("PUT", "/v1/nodes/me?kind=ephemeral", { headers }));
+  assert.equal((await bed.send("PUT", "/v1/nodes/me?kind=ephemeral", { headers })).status, 201);
+  assert.equal((await bed.send("PUT", `/v1/sessions/${id}`)).status, 204);
+  assert.equal((await bed.send("GET", "/v1/nodes/me")).status, 200);
+  assert.equal((await bed.send("DELETE", `/v1/sessions/${id}`)).status, 204);
+  assert.equal((await bed.send("GET", "/v1/nodes/me?consistency=sync")).status, 404);
+  const late = await errorOf(await bed.send("PUT", "/v1/nodes/me?kind=ephemeral", { headers }));
   assert.deepEqual([late.status, late.code], [410, "SESSIONEXPIRED"]);
 });
 
 test("sessions beyond the limit are rejected, and an expired session frees its slot", async (t) => {
   const bed = await openBed(t, { maxSessions: 1 });
   const id = await openSession(bed);
-  const again = await bed.ask("POST", "/v1/sessions", { body: "{}" });
+  const again = await bed.send("POST", "/v1/sessions", { body: "{}" });
   assert.equal(again.status, 503);
   const owner = `zookeeper-session`;
-  await bed.ask("PUT", "/v1/nodes/me?kind=ephemeral", { headers: { [owner]: id } });
+  await bed.send("PUT", "/v1/nodes/me?kind=ephemeral", { headers: { [owner]: id } });
   const session = bed.server.node("/me")?.stat.ephemeralOwner ?? 0n;
   await bed.server.expireSession(session);
   let status = 200;
   for (let tries = 0; status !== 410 && tries < 1000; tries++) {
-    status = (await bed.ask("GET", "/v1/nodes/", { headers: { [owner]: id } })).status;
+    status = (await bed.send("GET", "/v1/nodes/", { headers: { [owner]: id } })).status;
   }
   assert.equal(status, 410);
   await openSession(bed);

@@ -5,7 +5,7 @@
 import { randomUUID } from "node:crypto";
 import { NoAuthError } from "@vivarium/client";
 import type { Timer } from "@vivarium/core/runtime";
-import type { Handle } from "@vivarium/recipes";
+import type { LockHandle } from "@vivarium/recipes";
 import type { Account } from "./accounts.ts";
 import { FairPool } from "./fair-pool.ts";
 import { Problem } from "./problem.ts";
@@ -15,10 +15,10 @@ export interface HeldSession {
   readonly account: Account;
   readonly timeoutMs: number;
   /** The locks that the session holds, by path. */
-  readonly locks: Map<string, Handle>;
+  readonly locks: Map<string, LockHandle>;
 }
 
-interface Held extends HeldSession {
+interface SessionEntry extends HeldSession {
   readonly openedMs: number;
   timer: Timer;
   /** Whether a request has run in it. Until then it owns no ephemeral node and no lock. */
@@ -28,11 +28,11 @@ interface Held extends HeldSession {
 /** A session that is still unused this long after it was opened can be evicted. */
 const UNUSED_MS = 10_000;
 
-function firstIdle(sessions: readonly Held[]): Held | undefined {
+function firstIdle(sessions: readonly SessionEntry[]): SessionEntry | undefined {
   return sessions.find(({ isUsed, openedMs, account }) => !isUsed && nowMsOf(account) - openedMs >= UNUSED_MS);
 }
 
-const nowMsOf = ({ zk }: Account): number => zk.ports.clock.monotonicMs();
+const nowMsOf = ({ zk }: Account): number => zk.environment.clock.monotonicMs();
 
 export interface SessionLimits {
   readonly maxSessions: number;
@@ -40,7 +40,7 @@ export interface SessionLimits {
 }
 
 /** The error for a request that names an unknown or expired session. */
-export function sessionOver(): Problem {
+export function sessionExpired(): Problem {
   const detail =
     "The session does not exist. If it has expired, its ephemeral nodes have been deleted. Open a new session.";
   return new Problem(410, detail, { members: { code: "SESSIONEXPIRED" } });
@@ -48,8 +48,8 @@ export function sessionOver(): Problem {
 
 export class Sessions {
   readonly #maxPerClient: number;
-  readonly #pool: FairPool<Held>;
-  readonly #held = new Map<string, Held>();
+  readonly #pool: FairPool<SessionEntry>;
+  readonly #held = new Map<string, SessionEntry>();
 
   constructor({ maxSessions, maxSessionsPerClient }: SessionLimits) {
     this.#maxPerClient = maxSessionsPerClient;
@@ -61,14 +61,14 @@ export class Sessions {
     this.#makeSpaceFor(client);
     const account = connect();
     const id = randomUUID();
-    const session: Held = {
+    const session: SessionEntry = {
       id,
       account,
       timeoutMs,
       locks: new Map(),
       openedMs: nowMsOf(account),
       isUsed: false,
-      timer: this.#endLater(id, account, timeoutMs),
+      timer: this.#scheduleExpiry(id, account, timeoutMs),
     };
     this.#held.set(id, session);
     this.#pool.add(client, session);
@@ -88,11 +88,11 @@ export class Sessions {
   /** A session that has been used is never evicted: it may hold locks. */
   #makeSpaceFor(client: string): void {
     const own = this.#pool.entriesOf(client);
-    const hasItsShare = own.length >= this.#maxPerClient;
-    if (!hasItsShare && !this.#pool.isFull) return;
-    const victim = hasItsShare ? firstIdle(own) : this.#pool.evictFor(client, { idle: firstIdle });
+    const isAtClientLimit = own.length >= this.#maxPerClient;
+    if (!isAtClientLimit && !this.#pool.isFull) return;
+    const victim = isAtClientLimit ? firstIdle(own) : this.#pool.evictFor(client, { idle: firstIdle });
     if (victim !== undefined) return void this.close(victim.id);
-    const detail = hasItsShare
+    const detail = isAtClientLimit
       ? `Your address has ${own.length} sessions open (gateway.maxSessionsPerClient). Close one, or raise the limit.`
       : "Too many sessions are open (gateway.maxSessions). Try again later.";
     throw new Problem(503, detail, { headers: { "retry-after": "10" } });
@@ -100,13 +100,13 @@ export class Sessions {
 
   /** Finds a session in order to run a request in it. */
   use(id: string): HeldSession | undefined {
-    const session = this.find(id) as Held | undefined;
+    const session = this.find(id) as SessionEntry | undefined;
     if (session !== undefined) session.isUsed = true;
     return session;
   }
 
-  #endLater(id: string, { zk }: Account, timeoutMs: number): Timer {
-    return zk.ports.clock.setTimer(timeoutMs, () => void this.close(id), { background: true });
+  #scheduleExpiry(id: string, { zk }: Account, timeoutMs: number): Timer {
+    return zk.environment.clock.setTimer(timeoutMs, () => void this.close(id), { background: true });
   }
 
   /** Returns undefined if the session is unknown, expired or closed. */
@@ -121,10 +121,10 @@ export class Sessions {
 
   /** Restarts the session's timeout. Returns false if the session does not exist. */
   heartbeat(id: string): boolean {
-    const session = this.find(id) as Held | undefined;
+    const session = this.find(id) as SessionEntry | undefined;
     if (session === undefined) return false;
     session.timer.cancel();
-    session.timer = this.#endLater(id, session.account, session.timeoutMs);
+    session.timer = this.#scheduleExpiry(id, session.account, session.timeoutMs);
     return true;
   }
 

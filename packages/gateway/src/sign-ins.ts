@@ -40,7 +40,7 @@ export class SignIns {
     this.#now = now;
   }
 
-  listensOn(port: number): void {
+  setPort(port: number): void {
     this.#cookie = `vivarium-${port}`;
   }
 

@@ -1,5 +1,5 @@
 import { NoAuthError, NoNodeError, type ZooKeeper } from "@vivarium/client";
-import { AT_ONCE } from "./walk.ts";
+import { BATCH_SIZE } from "./walk.ts";
 
 /**
  * Returns the paths whose names this session may learn: those whose parent it may list. If the parent does not exist, the
@@ -8,9 +8,9 @@ import { AT_ONCE } from "./walk.ts";
 export async function visiblePaths(zk: ZooKeeper, paths: readonly string[]): Promise<string[]> {
   const listable = new Map<string, Promise<boolean>>();
   const mayList = (path: string): Promise<boolean> => {
-    const answer = listable.get(path) ?? check(path);
-    listable.set(path, answer);
-    return answer;
+    const result = listable.get(path) ?? check(path);
+    listable.set(path, result);
+    return result;
   };
   const check = async (path: string): Promise<boolean> => {
     try {
@@ -24,10 +24,10 @@ export async function visiblePaths(zk: ZooKeeper, paths: readonly string[]): Pro
     }
   };
   const visible: string[] = [];
-  for (let at = 0; at < paths.length; at += AT_ONCE) {
-    const some = paths.slice(at, at + AT_ONCE);
-    const allowed = await Promise.all(some.map((path) => mayList(parentOf(path))));
-    visible.push(...some.filter((_, nth) => allowed[nth]));
+  for (let at = 0; at < paths.length; at += BATCH_SIZE) {
+    const batch = paths.slice(at, at + BATCH_SIZE);
+    const allowed = await Promise.all(batch.map((path) => mayList(parentOf(path))));
+    visible.push(...batch.filter((_, nth) => allowed[nth]));
   }
   return visible;
 }

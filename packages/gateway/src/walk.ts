@@ -15,18 +15,18 @@ export interface Walk {
 }
 
 /** The number of znodes whose children are requested concurrently. */
-export const AT_ONCE = 64;
+export const BATCH_SIZE = 64;
 /**
  * A child list of at least this size is cached for the next page, and is worth checking for consisting only of leaves.
  */
-const LARGE = 5000;
-const KEPT_MS = 10_000;
+const LARGE_LIST_SIZE = 5000;
+const CACHE_MS = 10_000;
 
 /** The most recent large list. All sessions share this one slot, so that made-up identities cannot multiply it. */
-let kept:
+let cached:
   | { readonly zk: ZooKeeper; readonly path: string; readonly pzxid: number; readonly names: string[] }
   | undefined;
-let keptTimer: Timer | undefined;
+let cacheTimer: Timer | undefined;
 
 /** A string's header and its slot in an array. */
 const NAME_OVERHEAD_BYTES = 24;
@@ -46,10 +46,10 @@ export async function namesBelow(zk: ZooKeeper, top: string, walk: Walk): Promis
     const descends = recursive && !(await areLeaves(zk, path, children.length));
     if (descends) hold(bytesOfNames(children));
     const first = children.findIndex((name) => name >= from);
-    for (let at = first; at !== -1 && at < children.length && names.length <= limit; at += AT_ONCE) {
-      const some = children.slice(at, at + AT_ONCE);
-      const lists = descends ? await Promise.all(some.map((name) => visibleChildren(zk, childOf(path, name)))) : [];
-      for (const [nth, name] of some.entries()) {
+    for (let at = first; at !== -1 && at < children.length && names.length <= limit; at += BATCH_SIZE) {
+      const batch = children.slice(at, at + BATCH_SIZE);
+      const lists = descends ? await Promise.all(batch.map((name) => visibleChildren(zk, childOf(path, name)))) : [];
+      for (const [nth, name] of batch.entries()) {
         if (name !== from) {
           // The page repeats the prefix in every name, so a deep tree makes it far larger than the lists.
           if (recursive) hold(NAME_OVERHEAD_BYTES + prefix.length + name.length);
@@ -76,7 +76,7 @@ export function visibleChildren(zk: ZooKeeper, path: string): Promise<readonly s
 
 /** Checks with one request whether all `count` children are leaves. Always false for short lists. */
 export async function areLeaves(zk: ZooKeeper, path: string, count: number): Promise<boolean> {
-  if (count < LARGE) return false;
+  if (count < LARGE_LIST_SIZE) return false;
   try {
     return (await zk.getAllChildrenNumber(path)) === count;
   } catch (error) {
@@ -86,18 +86,18 @@ export async function areLeaves(zk: ZooKeeper, path: string, count: number): Pro
 }
 
 export async function sortedChildren(zk: ZooKeeper, path: string): Promise<readonly string[]> {
-  const known = kept?.zk === zk ? kept : undefined;
+  const known = cached?.zk === zk ? cached : undefined;
   // Reading the data needs the same permission as listing, on every server.
   if (known?.path === path && known.pzxid === (await zk.getData(path)).stat.pzxid) return known.names;
   const { children, stat } = await zk.getChildren(path);
   const names = children.sort();
-  if (names.length < LARGE) return names;
-  kept = { zk, path, pzxid: stat.pzxid, names };
-  keptTimer?.cancel();
-  keptTimer = zk.ports.clock.setTimer(KEPT_MS, forgetKept, { background: true });
+  if (names.length < LARGE_LIST_SIZE) return names;
+  cached = { zk, path, pzxid: stat.pzxid, names };
+  cacheTimer?.cancel();
+  cacheTimer = zk.environment.clock.setTimer(CACHE_MS, clearCache, { background: true });
   return names;
 }
 
-function forgetKept(): void {
-  kept = undefined;
+function clearCache(): void {
+  cached = undefined;
 }

@@ -5,16 +5,16 @@
 import assert from "node:assert/strict";
 import { json, text, worldAcl, type ZooKeeper } from "@vivarium/client";
 import * as recipes from "./index.ts";
-import { leftIn, recipeTest } from "./testing/recipe-test.ts";
+import { remainingEphemerals, recipeTest } from "./testing/recipe-test.ts";
 
 const PATH = "/guarded/it";
 const WAIT = { timeoutMs: 30_000 };
 
-async function closing<T extends { close(): Promise<void> }>(one: T, use: (one: T) => Promise<unknown>): Promise<void> {
+async function useAndClose<T extends { close(): Promise<void> }>(recipe: T, use: (recipe: T) => Promise<unknown>): Promise<void> {
   try {
-    await use(one);
+    await use(recipe);
   } finally {
-    await one.close();
+    await recipe.close();
   }
 }
 
@@ -25,7 +25,7 @@ async function useQueue(queue: Pick<recipes.Queue<string>, "take">, put: Promise
 }
 
 /** Runs a long-running recipe until it invokes its callback for the first time. */
-async function once(run: (tell: () => void, options: { signal: AbortSignal }) => Promise<void>): Promise<void> {
+async function once(run: (callback: () => void, options: { signal: AbortSignal }) => Promise<void>): Promise<void> {
   const controller = new AbortController();
   await run(() => controller.abort(), controller);
 }
@@ -39,8 +39,8 @@ const uses: Readonly<Record<string, (zk: ZooKeeper) => Promise<unknown>>> = {
   MultiLock: (zk) => new recipes.MultiLock(zk, ["/free", PATH]).run(() => undefined, WAIT),
   Semaphore: (zk) => new recipes.Semaphore(zk, PATH, { limit: 1 }).run(() => undefined, WAIT),
   inspectLocks: (zk) => recipes.inspectLocks(zk, [PATH]),
-  LeaderLatch: (zk) => closing(new recipes.LeaderLatch(zk, PATH), (latch) => latch.waitForLeadership(WAIT)),
-  LeaderSelector: (zk) => once((tell, options) => new recipes.LeaderSelector(zk, PATH).run(tell, options)),
+  LeaderLatch: (zk) => useAndClose(new recipes.LeaderLatch(zk, PATH), (latch) => latch.waitForLeadership(WAIT)),
+  LeaderSelector: (zk) => once((callback, options) => new recipes.LeaderSelector(zk, PATH).run(callback, options)),
   Barrier: async (zk) => {
     const barrier = new recipes.Barrier(zk, `${PATH}/barrier`);
     await barrier.set();
@@ -64,34 +64,34 @@ const uses: Readonly<Record<string, (zk: ZooKeeper) => Promise<unknown>>> = {
     return useQueue(queue, queue.put("a", WAIT));
   },
   RateLimiter: (zk) => new recipes.RateLimiter(zk, PATH, { limit: 1 }).acquire(1, WAIT),
-  ClusterJob: (zk) => once((tell, options) => new recipes.ClusterJob(zk, PATH, { everyMs: 50 }).run(tell, options)),
+  ClusterJob: (zk) => once((callback, options) => new recipes.ClusterJob(zk, PATH, { everyMs: 50 }).run(callback, options)),
   TwoPhaseCommit: async (zk) => {
     const commit = new recipes.TwoPhaseCommit(zk, `${PATH}/commit`);
     await Promise.all([commit.propose(["a"], null, WAIT), commit.proposal(WAIT).then(() => commit.vote("a", WAIT))]);
     await commit.forget();
   },
-  TreeCache: (zk) => closing(new recipes.TreeCache(zk, PATH), (cache) => cache.ready(WAIT)),
+  TreeCache: (zk) => useAndClose(new recipes.TreeCache(zk, PATH), (cache) => cache.ready(WAIT)),
   ServiceDiscovery: async (zk) =>
-    closing(await new recipes.ServiceDiscovery(zk, PATH).register({ name: "api" }, WAIT), async () => undefined),
+    useAndClose(await new recipes.ServiceDiscovery(zk, PATH).register({ name: "api" }, WAIT), async () => undefined),
   Configuration: (zk) =>
-    closing(new recipes.Configuration(zk, PATH, { codec: json(), initial: 0 }), async (config) => {
+    useAndClose(new recipes.Configuration(zk, PATH, { codec: json(), initial: 0 }), async (config) => {
       await config.ready(WAIT);
       await config.set(1, WAIT);
       await config.rollOut(2, { percent: 1, ...WAIT });
     }),
   FeatureFlags: (zk) =>
-    closing(new recipes.FeatureFlags(zk, PATH, { a: true }), async (flags) => {
+    useAndClose(new recipes.FeatureFlags(zk, PATH, { a: true }), async (flags) => {
       await flags.ready(WAIT);
       await flags.set("a", false, WAIT);
     }),
-  Group: async (zk) => closing(await new recipes.Group(zk, PATH).join("a", "", WAIT), async () => undefined),
-  SetPartitioner: (zk) => once((tell, options) => new recipes.SetPartitioner(zk, PATH, ["a"]).run(tell, options)),
+  Group: async (zk) => useAndClose(await new recipes.Group(zk, PATH).join("a", "", WAIT), async () => undefined),
+  SetPartitioner: (zk) => once((callback, options) => new recipes.SetPartitioner(zk, PATH, ["a"]).run(callback, options)),
   PersistentNode: (zk) =>
-    closing(new recipes.PersistentNode(zk, `${PATH}/node`), async (node) => {
+    useAndClose(new recipes.PersistentNode(zk, `${PATH}/node`), async (node) => {
       await node.ready(WAIT);
       await node.set("a", WAIT);
     }),
-  TtlNode: (zk) => closing(new recipes.TtlNode(zk, `${PATH}/node`, "a", { ttlMs: 1000 }), (node) => node.start()),
+  TtlNode: (zk) => useAndClose(new recipes.TtlNode(zk, `${PATH}/node`, "a", { ttlMs: 1000 }), (node) => node.start()),
   transact: (zk) =>
     recipes.transact(
       zk,
@@ -108,7 +108,7 @@ const uses: Readonly<Record<string, (zk: ZooKeeper) => Promise<unknown>>> = {
 
 const PERMISSIONS = { CREATE: "rwda", DELETE: "rwca", READ: "wcda", WRITE: "rcda" };
 /** Upper bound on the requests before a recipe fails. A retry loop without a delay would send thousands. */
-const MOST_REQUESTS = 60;
+const MAX_REQUESTS = 60;
 
 for (const [name, use] of Object.entries(uses)) {
   for (const [missing, others] of Object.entries(PERMISSIONS)) {
@@ -125,11 +125,11 @@ for (const [name, use] of Object.entries(uses)) {
         );
         await advance();
         const requests = user.counters.requests - before;
-        assert.ok(requests <= MOST_REQUESTS, `${requests} requests`);
+        assert.ok(requests <= MAX_REQUESTS, `${requests} requests`);
         if (error !== null)
           assert.match(`${error}`, /^NoAuthError: .* in the ACL of \/guarded\/it; authenticate with addAuth/);
         // Nodes may remain only if DELETE is denied, and then the recipe must have reported an error.
-        if (missing !== "DELETE" || error === null) assert.deepEqual(leftIn(server), []);
+        if (missing !== "DELETE" || error === null) assert.deepEqual(remainingEphemerals(server), []);
         await user.close();
       },
       { settings: { extendedTypesEnabled: true } },

@@ -4,11 +4,11 @@
  */
 import { test } from "node:test";
 import type { Stat } from "@vivarium/client";
-import type { Handle, LeaderLatch, MultiLock, Mutex } from "./index.ts";
+import type { LockHandle, LeaderLatch, MultiLock, Mutex } from "./index.ts";
 
 /** Never called. */
 export async function wrongUsesDoNotCompile(mutex: Mutex, all: MultiLock, latch: LeaderLatch): Promise<void> {
-  const lock: Handle = await mutex.acquire();
+  const lock: LockHandle = await mutex.acquire();
   const [created, stat] = await lock.guard((tx) => tx.create("/a", "1").setData("/b", "2"));
   const path: string = created.path;
   const changed: Stat = stat;
@@ -17,7 +17,7 @@ export async function wrongUsesDoNotCompile(mutex: Mutex, all: MultiLock, latch:
   // @ts-expect-error tryAcquire may return null
   await (await mutex.tryAcquire()).release();
   // @ts-expect-error only a recipe can create a handle
-  const forged: Handle = { path, token: changed.czxid };
+  const forged: LockHandle = { path, token: changed.czxid };
   // @ts-expect-error `within` does not accept the handle of a MultiLock
   await mutex.acquire({ within: await all.acquire() });
   // @ts-expect-error leadership may be null

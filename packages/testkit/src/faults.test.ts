@@ -83,9 +83,9 @@ for (const time of ["real", "virtual"] as const) {
     const client = await during(server, server.connect(quick));
     assert.equal(client.counters.connectAttempts, 2);
     // The session from the dropped reply is orphaned.
-    const [ghost, ...others] = server.leaks().sessions;
-    assert.ok(ghost !== undefined && others.length === 0);
-    await server.expireSession(ghost);
+    const [orphan, ...others] = server.leaks().sessions;
+    assert.ok(orphan !== undefined && others.length === 0);
+    await server.expireSession(orphan);
   });
 
   test(`${time} time: a disconnected client resumes its session`, async ({ server }) => {
@@ -138,7 +138,7 @@ for (const time of ["real", "virtual"] as const) {
     const startMs = server.clientOptions.clock.monotonicMs();
     server.delay(50);
     const first = call("first");
-    await during(server, new Promise<void>((resolve) => whenThere("/first", resolve)));
+    await during(server, new Promise<void>((resolve) => whenNodeExists("/first", resolve)));
     server.delay(0);
     const second = call("second");
     await during(server, Promise.all([first, second]));
@@ -146,9 +146,9 @@ for (const time of ["real", "virtual"] as const) {
     const tookMs = server.clientOptions.clock.monotonicMs() - startMs;
     assert.ok(tookMs >= 49 && (time === "real" || tookMs < 51), `took ${tookMs} ms`);
 
-    function whenThere(path: string, then: () => void): void {
+    function whenNodeExists(path: string, then: () => void): void {
       if (server.node(path) !== undefined) then();
-      else setImmediate(() => whenThere(path, then));
+      else setImmediate(() => whenNodeExists(path, then));
     }
   });
 
@@ -213,16 +213,16 @@ for (const [what, before, lost] of [
 
 test("four-letter words and malformed input are passed to the server", async ({ server }) => {
   const { network } = server.clientOptions;
-  const ask = (bytes: Uint8Array): Promise<string> =>
+  const send = (bytes: Uint8Array): Promise<string> =>
     new Promise((resolve) => {
-      let answer = "";
+      let response = "";
       const connection = network.connect({ host: "127.0.0.1", port: server.port });
       connection.onConnect = () => connection.write(bytes);
       connection.onData = (chunk) => {
-        answer += Buffer.from(chunk).toString("latin1");
+        response += Buffer.from(chunk).toString("latin1");
       };
-      connection.onClose = () => resolve(answer);
+      connection.onClose = () => resolve(response);
     });
-  assert.equal(await ask(Buffer.from("ruok")), "imok");
-  assert.equal(await ask(Uint8Array.of(0xff, 0xff, 0xff, 0xff, 1)), "");
+  assert.equal(await send(Buffer.from("ruok")), "imok");
+  assert.equal(await send(Uint8Array.of(0xff, 0xff, 0xff, 0xff, 1)), "");
 });

@@ -7,14 +7,14 @@ import { Gate } from "./gate.ts";
 const MAX_FRAME_BYTES = 0x4000_0000;
 /** Above this many buffered bytes `write` returns false, like a socket under backpressure. */
 const HIGH_WATER_BYTES = 64 * 1024;
-const nothing = (): void => {};
+const noop = (): void => {};
 
 /** The fault settings that a connection reads from its network. */
-interface OrderedFaults {
+interface FaultSettings {
   readonly clock: Clock;
   readonly delayMs: number;
-  losesRequest(type: number): boolean;
-  losesReply(type: number): boolean;
+  shouldDropRequest(type: number): boolean;
+  shouldDropReply(type: number): boolean;
 }
 
 /**
@@ -25,7 +25,7 @@ interface OrderedFaults {
  */
 export class FaultyConnection implements Connection {
   readonly #socket: Connection;
-  readonly #faults: OrderedFaults;
+  readonly #faults: FaultSettings;
   readonly #inbound: Gate;
   readonly #outbound: Gate;
   readonly #requests = new FrameBuffer(MAX_FRAME_BYTES);
@@ -39,24 +39,24 @@ export class FaultyConnection implements Connection {
   #held = false;
   /** Bytes written by the server that a fault is still delaying. */
   #waitingBytes = 0;
-  #owesDrain = false;
-  onForgotten: () => void = nothing;
+  #needsDrain = false;
+  onRemoved: () => void = noop;
 
-  onConnect: () => void = nothing;
-  onData: (chunk: Uint8Array) => void = nothing;
-  onDrain: () => void = nothing;
+  onConnect: () => void = noop;
+  onData: (chunk: Uint8Array) => void = noop;
+  onDrain: () => void = noop;
   onEnd: () => void = () => this.end();
-  onClose: (error: Error | null) => void = nothing;
+  onClose: (error: Error | null) => void = noop;
 
-  constructor(socket: Connection, faults: OrderedFaults) {
+  constructor(socket: Connection, faults: FaultSettings) {
     this.#socket = socket;
     this.#faults = faults;
     this.#inbound = new Gate(faults.clock);
     this.#outbound = new Gate(faults.clock);
     socket.onConnect = () => this.onConnect();
-    socket.onData = (chunk) => this.#inbound.pass(() => this.#received(chunk));
-    socket.onDrain = () => this.#inbound.pass(() => this.onDrain());
-    socket.onEnd = () => this.#inbound.pass(() => this.onEnd());
+    socket.onData = (chunk) => this.#inbound.enqueue(() => this.#received(chunk));
+    socket.onDrain = () => this.#inbound.enqueue(() => this.onDrain());
+    socket.onEnd = () => this.#inbound.enqueue(() => this.onEnd());
     socket.onClose = (error) => {
       this.#forget();
       this.onClose(error);
@@ -86,8 +86,8 @@ export class FaultyConnection implements Connection {
     this.#held = held;
     if (held) {
       this.#socket.pause();
-      this.#inbound.shut();
-      this.#outbound.shut();
+      this.#inbound.close();
+      this.#outbound.close();
       return;
     }
     if (!this.#pausedByServer) this.#socket.resume();
@@ -96,18 +96,18 @@ export class FaultyConnection implements Connection {
   }
 
   /** Delivers all queued data immediately. */
-  hurry(): void {
+  flush(): void {
     if (this.#held) this.hold(false);
-    this.#outbound.hurry();
-    this.#inbound.hurry();
+    this.#outbound.flush();
+    this.#inbound.flush();
   }
 
   /** Closes the connection without notifying the server, which has crashed. */
   sever(): void {
-    this.onData = nothing;
-    this.onDrain = nothing;
-    this.onEnd = nothing;
-    this.onClose = nothing;
+    this.onData = noop;
+    this.onDrain = noop;
+    this.onEnd = noop;
+    this.onClose = noop;
     this.#forget();
     this.#socket.destroy();
   }
@@ -115,25 +115,25 @@ export class FaultyConnection implements Connection {
   #forget(): void {
     this.#inbound.clear();
     this.#outbound.clear();
-    this.onForgotten();
+    this.onRemoved();
   }
 
   // --- from the client
 
   #received(chunk: Uint8Array): void {
     if (this.#isCut) return;
-    const passing = this.#state === "foreign" ? chunk.length : this.#lookThrough(chunk);
+    const passing = this.#state === "foreign" ? chunk.length : this.#scanRequests(chunk);
     if (passing > 0) this.onData(chunk.subarray(0, passing));
     if (this.#isCut) this.#socket.destroy();
   }
 
   /** Returns how many bytes of the chunk to forward: all of them, or those before a request that must be dropped. */
-  #lookThrough(chunk: Uint8Array): number {
+  #scanRequests(chunk: Uint8Array): number {
     let seen = -this.#requests.pending;
     this.#requests.append(chunk);
     try {
       while (this.#requests.next()) {
-        if (this.#faults.losesRequest(this.#noteRequest())) {
+        if (this.#faults.shouldDropRequest(this.#noteRequest())) {
           this.#isCut = true;
           return seen;
         }
@@ -169,17 +169,17 @@ export class FaultyConnection implements Connection {
     // Copy the bytes, because the server may reuse its buffer after this call returns.
     const copy = bytes.slice();
     this.#waitingBytes += copy.length;
-    this.#outbound.pass(() => this.#sendLate(copy), delayMs);
+    this.#outbound.enqueue(() => this.#sendLate(copy), delayMs);
     if (this.bufferedBytes < HIGH_WATER_BYTES) return true;
-    this.#owesDrain = true;
+    this.#needsDrain = true;
     return false;
   }
 
   #sendLate(bytes: Uint8Array): void {
     this.#waitingBytes -= bytes.length;
     const socketIsFree = this.#send(bytes);
-    if (!this.#owesDrain || this.#waitingBytes > 0) return;
-    this.#owesDrain = false;
+    if (!this.#needsDrain || this.#waitingBytes > 0) return;
+    this.#needsDrain = false;
     // Otherwise the socket emits its own drain event.
     if (socketIsFree) this.onDrain();
   }
@@ -199,8 +199,8 @@ export class FaultyConnection implements Connection {
     if (this.#state === "new" || this.#state === "foreign") return bytes.length;
     const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
     for (let at = 0; at + 8 <= bytes.length; at += 4 + view.getInt32(at)) {
-      const type = this.#typeAnswered(view.getInt32(at + 4));
-      if (type !== undefined && this.#faults.losesReply(type)) return at;
+      const type = this.#requestTypeOf(view.getInt32(at + 4));
+      if (type !== undefined && this.#faults.shouldDropReply(type)) return at;
     }
     return bytes.length;
   }
@@ -208,7 +208,7 @@ export class FaultyConnection implements Connection {
   /**
    * Returns the opcode of the request that this reply belongs to. The first reply is the ConnectResponse, with no xid.
    */
-  #typeAnswered(xid: number): number | undefined {
+  #requestTypeOf(xid: number): number | undefined {
     if (this.#state === "establishing") {
       this.#state = "open";
       return OpCode.createSession;
@@ -237,12 +237,12 @@ export class FaultyConnection implements Connection {
   }
 
   end(): void {
-    this.#outbound.pass(() => this.#socket.end(), this.#faults.delayMs);
+    this.#outbound.enqueue(() => this.#socket.end(), this.#faults.delayMs);
   }
 
   destroy(reason?: Error): void {
     // A frozen process cannot close a socket.
-    if (this.#held) this.#outbound.pass(() => this.#socket.destroy(reason));
+    if (this.#held) this.#outbound.enqueue(() => this.#socket.destroy(reason));
     else this.#socket.destroy(reason);
   }
 }

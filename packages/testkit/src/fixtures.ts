@@ -25,7 +25,7 @@ export interface ServerFixtures {
   connectString: string;
 }
 
-export function startFor({ shared: _, checkLeaks: __, ...options }: ServerTestOptions): Promise<TestServer> {
+export function startFixtureServer({ shared: _, checkLeaks: __, ...options }: ServerTestOptions): Promise<TestServer> {
   return TestServer.start(options);
 }
 
@@ -38,7 +38,7 @@ export function connectStringOf(server: TestServer, chroot: string): string {
 }
 
 /** Resets the server after a test. @throws Error that lists any leaks. */
-export async function settle(server: TestServer, options: ServerTestOptions): Promise<void> {
+export async function finishTest(server: TestServer, options: ServerTestOptions): Promise<void> {
   if (options.shared === true && !server.isUp) await server.restart();
   await server.reset();
   if (server.isUp && options.checkLeaks !== false) await server.assertNoLeaks();

@@ -14,7 +14,7 @@ function gateWith(): {
   const gate = new Gate(clock);
   const done: string[] = [];
   const pass = (name: string, delayMs?: number): void =>
-    gate.pass(() => done.push(`${name} at ${clock.monotonicMs()}`), delayMs);
+    gate.enqueue(() => done.push(`${name} at ${clock.monotonicMs()}`), delayMs);
   return { clock, gate, done, pass };
 }
 
@@ -30,7 +30,7 @@ test("an open gate runs actions immediately, but never ahead of a delayed action
 
 test("a closed gate runs nothing until it opens", () => {
   const { clock, gate, done, pass } = gateWith();
-  gate.shut();
+  gate.close();
   pass("a");
   pass("b", 50);
   clock.advance(20);
@@ -46,9 +46,9 @@ test("a closed gate runs nothing until it opens", () => {
 test("flush runs queued actions now, and clear discards them", () => {
   const { clock, gate, done, pass } = gateWith();
   pass("a", 1000);
-  gate.shut();
+  gate.close();
   pass("b");
-  gate.hurry();
+  gate.flush();
   assert.deepEqual(done, ["a at 0", "b at 0"]);
   pass("c", 5);
   gate.clear();
@@ -69,15 +69,15 @@ test("actions run once, in order, and never early", () => {
       const clock = new VirtualClock();
       const gate = new Gate(clock);
       const done: number[] = [];
-      let asked = 0;
+      let queued = 0;
       for (const each of steps) {
-        if (each === "shut") gate.shut();
+        if (each === "shut") gate.close();
         else if (each === "open") gate.open();
         else if ("advance" in each) clock.advance(each.advance);
         else {
-          const number = asked++;
+          const number = queued++;
           const earliestMs = clock.monotonicMs() + each.pass;
-          gate.pass(() => {
+          gate.enqueue(() => {
             assert.ok(clock.monotonicMs() >= earliestMs);
             done.push(number);
           }, each.pass);
@@ -89,7 +89,7 @@ test("actions run once, in order, and never early", () => {
         done,
         done.map((_, index) => index),
       );
-      assert.equal(done.length, asked);
+      assert.equal(done.length, queued);
     }),
   );
 });

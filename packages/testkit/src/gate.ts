@@ -12,7 +12,7 @@ interface Waiting {
 export class Gate {
   readonly #clock: Clock;
   #waiting: Waiting[] = [];
-  #shut = false;
+  #isClosed = false;
   #timer: Timer | null = null;
 
   constructor(clock: Clock) {
@@ -21,28 +21,28 @@ export class Gate {
 
   /** Whether a new action would have to wait. */
   get isBusy(): boolean {
-    return this.#shut || this.#waiting.length > 0;
+    return this.#isClosed || this.#waiting.length > 0;
   }
 
-  pass(action: () => void, delayMs = 0): void {
+  enqueue(action: () => void, delayMs = 0): void {
     if (!this.isBusy && delayMs <= 0) return action();
     this.#waiting.push({ atMs: this.#clock.monotonicMs() + delayMs, action });
     this.#arm();
   }
 
-  shut(): void {
-    this.#shut = true;
+  close(): void {
+    this.#isClosed = true;
     this.#disarm();
   }
 
   open(): void {
-    this.#shut = false;
+    this.#isClosed = false;
     this.#run();
   }
 
   /** Opens the gate and runs all queued actions now. */
-  hurry(): void {
-    this.#shut = false;
+  flush(): void {
+    this.#isClosed = false;
     this.#disarm();
     const waiting = this.#waiting;
     this.#waiting = [];
@@ -56,7 +56,7 @@ export class Gate {
   }
 
   #run(): void {
-    for (let next = this.#waiting[0]; !this.#shut && next !== undefined; next = this.#waiting[0]) {
+    for (let next = this.#waiting[0]; !this.#isClosed && next !== undefined; next = this.#waiting[0]) {
       if (next.atMs > this.#clock.monotonicMs()) break;
       this.#waiting.shift();
       next.action();
@@ -66,7 +66,7 @@ export class Gate {
 
   #arm(): void {
     const next = this.#waiting[0];
-    if (this.#shut || this.#timer !== null || next === undefined) return;
+    if (this.#isClosed || this.#timer !== null || next === undefined) return;
     this.#timer = this.#clock.setTimer(next.atMs - this.#clock.monotonicMs(), () => {
       this.#timer = null;
       this.#run();

@@ -3,12 +3,12 @@ import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { test } from "node:test";
 
-const door = new URL("./index.js", import.meta.url).href;
+const entryPoint = new URL("./index.js", import.meta.url).href;
 
 /** Runs `body` repeatedly in a child process without a test runner, and returns the resources that remain. */
 function leftAfter(body: string): { resources: string[]; handles: number; growthBytes: number } {
   const script = `
-    import { TestServer } from ${JSON.stringify(door)};
+    import { TestServer } from ${JSON.stringify(entryPoint)};
     const turn = () => new Promise((done) => setImmediate(done));
     const rounds = async (count) => { for (let i = 0; i < count; i++) { ${body} } };
     // Off-heap memory is released a few event-loop turns after garbage collection.
@@ -31,7 +31,7 @@ function leftAfter(body: string): { resources: string[]; handles: number; growth
   return JSON.parse(stdout);
 }
 
-const lives: [name: string, body: string][] = [
+const scenarios: [name: string, body: string][] = [
   ["started and stopped", "const zk = await TestServer.start(); await zk.stop();"],
   [
     "used by a client and stopped",
@@ -49,7 +49,7 @@ const lives: [name: string, body: string][] = [
 /** The memory growth allowed for 100 servers: far less than one buffer each. */
 const GROWTH_LIMIT_BYTES = 2_000_000;
 
-for (const [name, body] of lives) {
+for (const [name, body] of scenarios) {
   test(`100 servers ${name} leave no handle open and little memory`, () => {
     const { resources, handles, growthBytes } = leftAfter(body);
     assert.deepEqual(resources, []);

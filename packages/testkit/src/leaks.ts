@@ -1,5 +1,5 @@
 import type { ServerInService } from "@vivarium/server/internal/service";
-import { BACK_DOOR_ADDRESS } from "./fault-network.ts";
+import { BYPASS_ADDRESS } from "./fault-network.ts";
 
 /** Resources still held on a test server. Sessions and sockets of clients from `TestServer.connect` are excluded. */
 export interface Leaks {
@@ -14,25 +14,25 @@ export interface Leaks {
 }
 
 /** @param managedSessions Ids of the sessions that the test server closes itself. */
-export function findLeaks({ tree, sessions, listener }: ServerInService, ours: ReadonlySet<bigint>): Leaks {
+export function findLeaks({ tree, sessions, listener }: ServerInService, managedSessions: ReadonlySet<bigint>): Leaks {
   const connections = [...listener.connections()].filter(
-    ({ sessionId, socket }) => !ours.has(sessionId) && socket.remoteAddress !== BACK_DOOR_ADDRESS,
+    ({ sessionId, socket }) => !managedSessions.has(sessionId) && socket.remoteAddress !== BYPASS_ADDRESS,
   );
   const { data, child } = tree.watches;
   return {
-    sessions: [...sessions.all()].filter(({ id, closing }) => !closing && !ours.has(id)).map(({ id }) => id),
+    sessions: [...sessions.all()].filter(({ id, closing }) => !closing && !managedSessions.has(id)).map(({ id }) => id),
     ephemerals: [...tree.owned.sessions()].flatMap((owner) => tree.ephemerals(owner)).sort(),
     watches: [...new Set([...data.byPath(), ...child.byPath()].map(([path]) => path))].sort(),
     sockets: connections.map(({ peer }) => peer),
   };
 }
 
-export const sessionText = (id: bigint): string => `0x${BigInt.asUintN(64, id).toString(16)}`;
+export const formatSessionId = (id: bigint): string => `0x${BigInt.asUintN(64, id).toString(16)}`;
 
 /** Returns a message that lists the leaks, or undefined if there are none. */
 export function describeLeaks({ sessions, ephemerals, watches, sockets }: Leaks): string | undefined {
   const kinds = [
-    ["session", sessions.map(sessionText)],
+    ["session", sessions.map(formatSessionId)],
     ["ephemeral node", ephemerals],
     ["watch", watches],
     ["socket", sockets],

@@ -11,12 +11,12 @@ const scratch = mkdtempSync(join(tmpdir(), "vivarium-testkit-life-"));
 after(() => rmSync(scratch, { recursive: true }));
 
 const quick: ClientOptions = { backoff: { firstMs: 1, maxMs: 5 } };
-const forms: [name: string, options: () => TestServerOptions][] = [
+const storageKinds: [name: string, options: () => TestServerOptions][] = [
   ["in memory", () => ({})],
   ["in a directory", () => ({ dataDir: mkdtempSync(join(scratch, "data-")) })],
 ];
 
-for (const [name, options] of forms) {
+for (const [name, options] of storageKinds) {
   for (const end of ["restart", "kill"] as const) {
     test(`${name}: data, sessions and ephemeral nodes survive a ${end}`, async () => {
       const server = await TestServer.start(options());
@@ -51,13 +51,13 @@ for (const [name, options] of forms) {
         if (kept) acknowledged = i;
       }
     })();
-    for (let death = 0; death < 5; death++) {
+    for (let crash = 0; crash < 5; crash++) {
       const target = acknowledged + 20;
       while (acknowledged < target) await new Promise((resolve) => setImmediate(resolve));
       await server.kill();
-      const atDeath = acknowledged;
+      const acknowledgedAtCrash = acknowledged;
       await server.restart();
-      assert.ok(Number(server.node("/n")?.data) >= atDeath, `${server.node("/n")?.data} < ${atDeath}`);
+      assert.ok(Number(server.node("/n")?.data) >= acknowledgedAtCrash, `${server.node("/n")?.data} < ${acknowledgedAtCrash}`);
     }
     stop = true;
     await writing;
@@ -69,10 +69,10 @@ for (const [name, options] of forms) {
     const server = await TestServer.start(chosen);
     await server.seed({ a: "1" });
     await server.kill();
-    const heir = chosen.dataDir === undefined ? server : await TestServer.start(chosen);
-    if (heir === server) await server.restart();
-    assert.deepEqual(heir.dump(), { "/a": "1" });
-    await heir.stop();
+    const successor = chosen.dataDir === undefined ? server : await TestServer.start(chosen);
+    if (successor === server) await server.restart();
+    assert.deepEqual(successor.dump(), { "/a": "1" });
+    await successor.stop();
     await server.stop();
   });
 }

@@ -1,10 +1,10 @@
 import type { Clock, Timer, TimerOptions } from "@vivarium/core/runtime";
 
 /** The clock for one run of a server. Killing the server cancels its timers, so that none fires later or stays open. */
-export class MortalClock implements Clock {
+export class KillableClock implements Clock {
   readonly #clock: Clock;
   readonly #timers = new Set<Timer>();
-  #isOver = false;
+  #isKilled = false;
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -15,8 +15,8 @@ export class MortalClock implements Clock {
     return this.#timers.size;
   }
 
-  end(): void {
-    this.#isOver = true;
+  kill(): void {
+    this.#isKilled = true;
     for (const timer of [...this.#timers]) timer.cancel();
   }
 
@@ -29,7 +29,7 @@ export class MortalClock implements Clock {
   }
 
   setTimer(delayMs: number, callback: () => void, options?: TimerOptions): Timer {
-    if (this.#isOver) return { cancel: () => {} };
+    if (this.#isKilled) return { cancel: () => {} };
     const inner = this.#clock.setTimer(
       delayMs,
       () => {
@@ -50,7 +50,7 @@ export class MortalClock implements Clock {
 
   defer(callback: () => void): void {
     this.#clock.defer(() => {
-      if (!this.#isOver) callback();
+      if (!this.#isKilled) callback();
     });
   }
 }

@@ -4,31 +4,31 @@ import type { CreateOptions, Disk, DiskFile, DiskLock, FileInfo, OpenMode } from
  * The disk for one run of a server. After a kill, operations never complete, files are closed and locks are released.
  * The kill waits for operations in flight, so that they cannot affect the next run.
  */
-export class MortalDisk implements Disk {
+export class KillableDisk implements Disk {
   readonly #disk: Disk;
   readonly #open = new Set<{ close(): Promise<void> }>();
-  readonly #underWay = new Set<Promise<unknown>>();
-  #isOver = false;
+  readonly #inFlight = new Set<Promise<unknown>>();
+  #isKilled = false;
 
   constructor(disk: Disk) {
     this.#disk = disk;
   }
 
-  async end(): Promise<void> {
-    this.#isOver = true;
-    await Promise.allSettled([...this.#underWay]);
+  async kill(): Promise<void> {
+    this.#isKilled = true;
+    await Promise.allSettled([...this.#inFlight]);
     await Promise.allSettled([...this.#open].map((each) => each.close()));
     this.#open.clear();
   }
 
-  #answer<T>(work: () => Promise<T>): Promise<T> {
-    if (this.#isOver) return new Promise(() => {});
+  #track<T>(work: () => Promise<T>): Promise<T> {
+    if (this.#isKilled) return new Promise(() => {});
     const outcome = work();
-    this.#underWay.add(outcome);
+    this.#inFlight.add(outcome);
     return new Promise((resolve, reject) => {
-      const settle = (act: () => void): void => {
-        this.#underWay.delete(outcome);
-        if (!this.#isOver) act();
+      const settle = (action: () => void): void => {
+        this.#inFlight.delete(outcome);
+        if (!this.#isKilled) action();
       };
       outcome.then(
         (value) => settle(() => resolve(value)),
@@ -38,17 +38,17 @@ export class MortalDisk implements Disk {
   }
 
   open(path: string, mode: OpenMode, options?: CreateOptions): Promise<DiskFile> {
-    return this.#answer(async () => {
+    return this.#track(async () => {
       const file = await this.#disk.open(path, mode, options);
       this.#open.add(file);
       return {
         path,
-        write: (bytes, position) => this.#answer(() => file.write(bytes, position)),
-        writeDurably: (bytes, position) => this.#answer(() => file.writeDurably(bytes, position)),
-        read: (target, position) => this.#answer(() => file.read(target, position)),
-        datasync: () => this.#answer(() => file.datasync()),
-        truncate: (size) => this.#answer(() => file.truncate(size)),
-        size: () => this.#answer(() => file.size()),
+        write: (bytes, position) => this.#track(() => file.write(bytes, position)),
+        writeDurably: (bytes, position) => this.#track(() => file.writeDurably(bytes, position)),
+        read: (target, position) => this.#track(() => file.read(target, position)),
+        datasync: () => this.#track(() => file.datasync()),
+        truncate: (size) => this.#track(() => file.truncate(size)),
+        size: () => this.#track(() => file.size()),
         close: () => this.#close(file),
       };
     });
@@ -56,48 +56,48 @@ export class MortalDisk implements Disk {
 
   #close(file: DiskFile): Promise<void> {
     this.#open.delete(file);
-    return this.#answer(() => file.close());
+    return this.#track(() => file.close());
   }
 
   lock(directory: string, holder: string): Promise<DiskLock> {
-    return this.#answer(async () => {
+    return this.#track(async () => {
       const lock = await this.#disk.lock(directory, holder);
       const held = { close: () => lock.release() };
       this.#open.add(held);
       return {
         release: () => {
           this.#open.delete(held);
-          return this.#answer(() => lock.release());
+          return this.#track(() => lock.release());
         },
       };
     });
   }
 
   readDirectory(path: string): Promise<string[]> {
-    return this.#answer(() => this.#disk.readDirectory(path));
+    return this.#track(() => this.#disk.readDirectory(path));
   }
 
   stat(path: string): Promise<FileInfo | null> {
-    return this.#answer(() => this.#disk.stat(path));
+    return this.#track(() => this.#disk.stat(path));
   }
 
   rename(from: string, to: string): Promise<void> {
-    return this.#answer(() => this.#disk.rename(from, to));
+    return this.#track(() => this.#disk.rename(from, to));
   }
 
   unlink(path: string): Promise<void> {
-    return this.#answer(() => this.#disk.unlink(path));
+    return this.#track(() => this.#disk.unlink(path));
   }
 
   makeDirectory(path: string): Promise<void> {
-    return this.#answer(() => this.#disk.makeDirectory(path));
+    return this.#track(() => this.#disk.makeDirectory(path));
   }
 
   removeDirectory(path: string): Promise<void> {
-    return this.#answer(() => this.#disk.removeDirectory(path));
+    return this.#track(() => this.#disk.removeDirectory(path));
   }
 
   syncDirectory(path: string): Promise<void> {
-    return this.#answer(() => this.#disk.syncDirectory(path));
+    return this.#track(() => this.#disk.syncDirectory(path));
   }
 }

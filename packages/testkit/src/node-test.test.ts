@@ -33,12 +33,12 @@ for (const round of [1, 2]) {
 
 const scratch = mkdtempSync(join(tmpdir(), "vivarium-fixtures-"));
 after(() => rmSync(scratch, { recursive: true }));
-const door = new URL("./node-test.js", import.meta.url).href;
+const entryPoint = new URL("./node-test.js", import.meta.url).href;
 
 /** Runs a test file in a child process and returns the runner's exit code and output. */
-async function outcome(name: string, body: string): Promise<{ code: number | null; output: string }> {
+async function runTestFile(name: string, body: string): Promise<{ code: number | null; output: string }> {
   const file = join(scratch, `${name}.mjs`);
-  writeFileSync(file, `import { serverTest } from ${JSON.stringify(door)};\n${body}`);
+  writeFileSync(file, `import { serverTest } from ${JSON.stringify(entryPoint)};\n${body}`);
   // Remove NODE_TEST_CONTEXT, so that the child does not treat itself as part of this test run.
   const { NODE_TEST_CONTEXT: _, ...env } = process.env;
   const child = spawn(process.execPath, ["--test", "--test-reporter=tap", fileURLToPath(`file://${file}`)], { env });
@@ -51,7 +51,7 @@ async function outcome(name: string, body: string): Promise<{ code: number | nul
 }
 
 test("a leaking test fails, and a failing test reports its own error", async () => {
-  const { code, output } = await outcome(
+  const { code, output } = await runTestFile(
     "failing",
     `const test = serverTest();
      const test2 = serverTest({ checkLeaks: false });
@@ -64,14 +64,14 @@ test("a leaking test fails, and a failing test reports its own error", async () 
   assert.equal(code, 1);
   assert.match(output, /^not ok 1 - leaves\n(.*\n)*?.*left behind on the test server: 1 session \(0x/m);
   assert.match(output, /^not ok 2 - fails\n(.*\n)*?.*its own failure/m);
-  const places = [...output.matchAll(/^ {2}location: '.*failing\.mjs:(\d+:\d+)'$/gm)].map(([, place]) => place);
-  assert.deepEqual(places, ["5:6", "6:6"], output);
+  const locations = [...output.matchAll(/^ {2}location: '.*failing\.mjs:(\d+:\d+)'$/gm)].map(([, place]) => place);
+  assert.deepEqual(locations, ["5:6", "6:6"], output);
   assert.match(output, /^ok 3 - may leave/m);
   assert.match(output, /^ok 4 - is skipped # SKIP/m);
 });
 
 test("a test file with a shared server exits when done", async () => {
-  const { code, output } = await outcome(
+  const { code, output } = await runTestFile(
     "ending",
     `const test = serverTest({ shared: true });
      const never = serverTest({ shared: true });

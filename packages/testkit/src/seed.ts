@@ -38,7 +38,7 @@ function isLeaf(value: SeedTree[string]): value is string | Uint8Array | null {
 }
 
 /** Creates missing nodes and updates existing ones, unless their data is null. The requests are pipelined. */
-export async function plant(client: ZooKeeper, tree: SeedTree): Promise<void> {
+export async function seedNodes(client: ZooKeeper, tree: SeedTree): Promise<void> {
   const all = [...flatten(tree)].map(([path, data]) => put(client, path, data));
   await Promise.all(all);
 }

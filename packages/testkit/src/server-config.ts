@@ -39,14 +39,14 @@ export function serverConfig({ settings, users, dataDir }: TestServerOptions, po
     value: String(value),
     option: `settings["${name}"]`,
   }));
-  const own = {
+  const managed = {
     dataDir: dataDir ?? "/testkit",
     clientPort: String(port),
     clientPortAddress: HOST,
     // Preallocating log files only helps on a real disk.
     ...(dataDir === undefined && settings?.["preAllocSize"] === undefined && { preAllocSize: "0" }),
   };
-  for (const [name, value] of Object.entries(own)) {
+  for (const [name, value] of Object.entries(managed)) {
     if (settings?.[name] !== undefined) {
       throw new Error(`settings["${name}"] is managed by the test server; use the options dataDir and port instead`);
     }

@@ -5,23 +5,23 @@ import { FileMode } from "@vivarium/core/runtime";
 
 /** A self-signed certificate and key for one test server. They stay the same across restarts. */
 export class TestCertificate {
-  #own: { readonly key: string; readonly certificate: string } | undefined;
+  #keyPair: { readonly key: string; readonly certificate: string } | undefined;
 
   /** The certificate that clients must trust. */
   get pem(): string {
-    if (this.#own === undefined) throw new Error("the certificate is not available until the server has started");
-    return this.#own.certificate;
+    if (this.#keyPair === undefined) throw new Error("the certificate is not available until the server has started");
+    return this.#keyPair.certificate;
   }
 
   /** Writes the key to a temporary file while `start` runs, because the server loads keys only from files. */
-  async lendTo<T>(start: (settings: Record<string, string>) => Promise<T>): Promise<T> {
+  async withKeyFile<T>(start: (settings: Record<string, string>) => Promise<T>): Promise<T> {
     // Imported lazily, so that tests without TLS do not load the TLS libraries.
     const { selfSigned } = await import("@vivarium/server/internal/tls");
-    this.#own ??= selfSigned();
+    this.#keyPair ??= selfSigned();
     const directory = await mkdtemp(join(tmpdir(), "vivarium-testkit-"));
     try {
       const file = join(directory, "server.pem");
-      await writeFile(file, this.#own.key + this.pem, { mode: FileMode.secretFile });
+      await writeFile(file, this.#keyPair.key + this.pem, { mode: FileMode.secretFile });
       // Use port unification, because `seed` connects through the in-memory network, which has no TLS.
       return await start({ "client.portUnification": "true", "ssl.keyStore.location": file, "ssl.clientAuth": "none" });
     } finally {

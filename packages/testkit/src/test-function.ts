@@ -4,8 +4,8 @@ import {
   connectStringOf,
   type ServerFixtures,
   type ServerTestOptions,
-  settle,
-  startFor,
+  finishTest,
+  startFixtureServer,
 } from "./fixtures.ts";
 import type { TestServer } from "./test-server.ts";
 
@@ -19,35 +19,35 @@ export function fixturesFor(
   options: ServerTestOptions,
   afterAll: (callback: () => Promise<void>) => void,
 ): WithFixtures {
-  const servers = options.shared === true ? oneForAll(options, afterAll) : oneForEach(options);
+  const servers = options.shared === true ? sharedServer(options, afterAll) : serverPerTest(options);
   return async (run) => {
-    const server = await servers.take();
+    const server = await servers.acquire();
     try {
       await runOn(server, options, run);
     } finally {
-      await servers.giveBack(server);
+      await servers.release(server);
     }
   };
 }
 
 interface Servers {
-  take(): Promise<TestServer>;
-  giveBack(server: TestServer): Promise<void>;
+  acquire(): Promise<TestServer>;
+  release(server: TestServer): Promise<void>;
 }
 
-function oneForEach(options: ServerTestOptions): Servers {
-  return { take: () => startFor(options), giveBack: (server) => server.stop() };
+function serverPerTest(options: ServerTestOptions): Servers {
+  return { acquire: () => startFixtureServer(options), release: (server) => server.stop() };
 }
 
-function oneForAll(options: ServerTestOptions, afterAll: (callback: () => Promise<void>) => void): Servers {
+function sharedServer(options: ServerTestOptions, afterAll: (callback: () => Promise<void>) => void): Servers {
   let starting: Promise<TestServer> | undefined;
   afterAll(async () => (await starting)?.stop());
   return {
-    take: () => {
-      starting ??= startFor(options);
+    acquire: () => {
+      starting ??= startFixtureServer(options);
       return starting;
     },
-    giveBack: async () => {},
+    release: async () => {},
   };
 }
 
@@ -58,8 +58,8 @@ async function runOn(server: TestServer, options: ServerTestOptions, run: Run): 
     const client = await server.connect({ chroot });
     await run({ server, client, chroot, connectString: connectStringOf(server, chroot) });
   } catch (error) {
-    await settle(server, { ...options, checkLeaks: false });
+    await finishTest(server, { ...options, checkLeaks: false });
     throw error;
   }
-  await settle(server, options);
+  await finishTest(server, options);
 }

@@ -116,13 +116,13 @@ test("data in dataDir survives a stop", async () => {
   await second.stop();
 });
 
-const refusals: [why: string, options: TestServerOptions, error: RegExp][] = [
+const invalidOptions: [why: string, options: TestServerOptions, error: RegExp][] = [
   ["a misspelt setting", { settings: { tickTim: 1 } }, /settings\["tickTim"\]: .*tickTime/],
   ["an invalid value", { settings: { tickTime: "soon" } }, /settings\["tickTime"\]: "soon" cannot be used/],
   ["a setting that the test server manages", { settings: { clientPort: 1 } }, /settings\["clientPort"\].*options/],
   ["virtual time on a real disk", { time: "virtual", dataDir: scratch }, /remove dataDir/],
 ];
-for (const [why, options, error] of refusals) {
+for (const [why, options, error] of invalidOptions) {
   test(`start rejects ${why}`, async () => {
     await assert.rejects(TestServer.start(options), error);
   });

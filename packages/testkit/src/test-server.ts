@@ -15,24 +15,24 @@ import {
 import { startServer } from "@vivarium/server/internal/ensemble";
 import type { RunningServer } from "@vivarium/server/internal/service";
 import { FaultNetwork } from "./fault-network.ts";
-import { describeLeaks, findLeaks, type Leaks, sessionText } from "./leaks.ts";
-import { MortalClock } from "./mortal-clock.ts";
-import { MortalDisk } from "./mortal-disk.ts";
+import { describeLeaks, findLeaks, type Leaks, formatSessionId } from "./leaks.ts";
+import { KillableClock } from "./mortal-clock.ts";
+import { KillableDisk } from "./mortal-disk.ts";
 import { type OpName, typesOf } from "./op-names.ts";
-import { plant, type SeedTree } from "./seed.ts";
+import { seedNodes, type SeedTree } from "./seed.ts";
 import { HOST, serverConfig, type TestServerOptions } from "./server-config.ts";
 import { TestCertificate } from "./test-certificate.ts";
 import { TestClock } from "./test-clock.ts";
-import { type Dump, dumpTree, findNode, type TestNode } from "./tree-view.ts";
+import { type TreeDump, dumpTree, findNode, type TestNode } from "./tree-view.ts";
 
 /** Identifies a session by its id or by its client. */
-export type SessionOf = bigint | ZooKeeper;
+export type SessionRef = bigint | ZooKeeper;
 
 /** One run of the server, from start until it is stopped or killed. */
-interface Life {
+interface ServerRun {
   readonly running: RunningServer;
-  readonly clock: MortalClock;
-  readonly disk: MemoryDisk | MortalDisk;
+  readonly clock: KillableClock;
+  readonly disk: MemoryDisk | KillableDisk;
   /** Aborted when the server stops unexpectedly, for example after a disk write error. */
   readonly failed: AbortSignal;
 }
@@ -65,7 +65,7 @@ export class TestServer implements AsyncDisposable {
   readonly #faults: FaultNetwork;
   readonly #certificate: TestCertificate | null;
   readonly #clients = new Set<ZooKeeper>();
-  #life: Life | null = null;
+  #run: ServerRun | null = null;
   #port: number;
   #chroots = 0;
 
@@ -97,31 +97,31 @@ export class TestServer implements AsyncDisposable {
   }
 
   #start(): Promise<void> {
-    return this.#certificate?.lendTo((settings) => this.#startWith(settings)) ?? this.#startWith({});
+    return this.#certificate?.withKeyFile((settings) => this.#startWith(settings)) ?? this.#startWith({});
   }
 
-  async #startWith(more: Record<string, string>): Promise<void> {
-    const config = serverConfig({ ...this.#options, settings: { ...more, ...this.#options.settings } }, this.#port);
-    const clock = new MortalClock(this.#clock);
-    const disk = this.#disk instanceof MemoryDisk ? this.#disk : new MortalDisk(this.#disk);
-    const ports = { clock, disk, network: this.#faults, random: this.#random };
-    const running = await startServer({ config, logger: this.#options.logger ?? silentLogger, ports });
+  async #startWith(extraSettings: Record<string, string>): Promise<void> {
+    const config = serverConfig({ ...this.#options, settings: { ...extraSettings, ...this.#options.settings } }, this.#port);
+    const clock = new KillableClock(this.#clock);
+    const disk = this.#disk instanceof MemoryDisk ? this.#disk : new KillableDisk(this.#disk);
+    const environment = { clock, disk, network: this.#faults, random: this.#random };
+    const running = await startServer({ config, logger: this.#options.logger ?? silentLogger, environment });
     const failure = new AbortController();
     running.stopped.catch((cause: Error) => {
       failure.abort(new Error(`the test server stopped unexpectedly: ${cause.message}`, { cause }));
     });
-    this.#life = { running, clock, disk, failed: failure.signal };
+    this.#run = { running, clock, disk, failed: failure.signal };
     this.#port = running.address.port;
   }
 
-  get #up(): Life {
-    if (this.#life === null) throw new Error("the test server is down; call restart() to start it again with its data");
-    this.#life.failed.throwIfAborted();
-    return this.#life;
+  get #currentRun(): ServerRun {
+    if (this.#run === null) throw new Error("the test server is down; call restart() to start it again with its data");
+    this.#run.failed.throwIfAborted();
+    return this.#run;
   }
 
   get #server(): RunningServer["server"] {
-    return this.#up.running.server;
+    return this.#currentRun.running.server;
   }
 
   // --- clients
@@ -155,7 +155,7 @@ export class TestServer implements AsyncDisposable {
   async connect(options: ClientOptions = {}): Promise<ZooKeeper> {
     const isSecure = this.#certificate !== null || options.tls !== undefined;
     const target = { ...(isSecure ? { tls: this.tls } : this.clientOptions), ...options };
-    const failed = this.#life?.failed;
+    const failed = this.#run?.failed;
     try {
       const client = await connect(this.connectString, failed === undefined ? target : { ...target, signal: failed });
       this.#clients.add(client);
@@ -184,11 +184,11 @@ export class TestServer implements AsyncDisposable {
    * await server.seed({ config: "v1", "services/web": { a: "10.0.0.1:80" } });
    */
   async seed(tree: SeedTree, under = "/"): Promise<void> {
-    const { port } = this.#up.running.address;
-    const options = { ...this.clientOptions, network: this.#faults.backDoor, chroot: under };
+    const { port } = this.#currentRun.running.address;
+    const options = { ...this.clientOptions, network: this.#faults.bypass, chroot: under };
     const client = await connect(`${HOST}:${port}`, options);
     try {
-      await plant(client, tree);
+      await seedNodes(client, tree);
     } finally {
       await client.close();
     }
@@ -198,7 +198,7 @@ export class TestServer implements AsyncDisposable {
    * Returns the data of all descendants of `under` by relative path, excluding /zookeeper. `seed` accepts the result.
    * @throws Error if `under` does not exist.
    */
-  dump(under = "/"): Dump {
+  dump(under = "/"): TreeDump {
     return dumpTree(this.#server.tree, under);
   }
 
@@ -218,11 +218,11 @@ export class TestServer implements AsyncDisposable {
    * Expires a session. Its ephemeral nodes have been deleted when this resolves.
    * @throws Error if the session does not exist.
    */
-  async expireSession(session: SessionOf): Promise<void> {
-    const { running, clock } = this.#up;
+  async expireSession(session: SessionRef): Promise<void> {
+    const { running, clock } = this.#currentRun;
     const id = this.#idOf(session);
     running.server.closeSession(id);
-    while (this.#life?.running === running && running.server.sessions.get(id) !== undefined) {
+    while (this.#run?.running === running && running.server.sessions.get(id) !== undefined) {
       await new Promise<void>((resolve) => clock.defer(resolve));
     }
   }
@@ -231,17 +231,17 @@ export class TestServer implements AsyncDisposable {
    * Drops a session's connection, or all connections if no session is given. The sessions stay valid.
    * @throws Error if the session does not exist.
    */
-  disconnect(session?: SessionOf): void {
+  disconnect(session?: SessionRef): void {
     const server = this.#server;
     if (session !== undefined) server.connectionOf(this.#idOf(session))?.socket.destroy();
     else for (const connection of [...server.listener.connections()]) connection.socket.destroy();
   }
 
-  #idOf(session: SessionOf): bigint {
+  #idOf(session: SessionRef): bigint {
     const id = typeof session === "bigint" ? session : session.session.id;
     if (this.#server.sessions.get(id) !== undefined) return id;
-    const known = this.sessions.map(sessionText).join(", ") || "none";
-    throw new Error(`there is no session ${sessionText(id)} on the test server; open sessions: ${known}`);
+    const known = this.sessions.map(formatSessionId).join(", ") || "none";
+    throw new Error(`there is no session ${formatSessionId(id)} on the test server; open sessions: ${known}`);
   }
 
   // --- faults
@@ -275,19 +275,19 @@ export class TestServer implements AsyncDisposable {
    * await client.create("/a").catch((error) => console.log(error.mayHaveHappened)); // true
    */
   dropNextReply(op: OpName): void {
-    this.#faults.loseReply(typesOf(op));
+    this.#faults.dropNextReply(typesOf(op));
   }
 
   /** Drops the next request of this kind without executing it, and closes the connection. */
   dropNextRequest(op: OpName): void {
-    this.#faults.loseRequest(typesOf(op));
+    this.#faults.dropNextRequest(typesOf(op));
   }
 
   // --- lifecycle
 
   /** Whether the server is running. False after `kill`, `stop` or a fatal error, until `restart`. */
   get isUp(): boolean {
-    return this.#life !== null && !this.#life.failed.aborted;
+    return this.#run !== null && !this.#run.failed.aborted;
   }
 
   /** Stops the server gracefully if it is running, and starts it with the same data and port. Sessions survive. */
@@ -301,25 +301,25 @@ export class TestServer implements AsyncDisposable {
    * disk may lose any part of the data that was not yet synced.
    */
   async kill(): Promise<void> {
-    const { clock, disk } = this.#up;
-    this.#life = null;
-    clock.end();
+    const { clock, disk } = this.#currentRun;
+    this.#run = null;
+    clock.kill();
     if (disk instanceof MemoryDisk) disk.crash();
     await this.#faults.sever();
-    if (disk instanceof MortalDisk) await disk.end();
+    if (disk instanceof KillableDisk) await disk.kill();
   }
 
   async #shutDown(): Promise<void> {
-    const life = this.#life;
-    this.#life = null;
+    const run = this.#run;
+    this.#run = null;
     this.#faults.paused = false;
-    await life?.running.stop();
-    life?.clock.end();
+    await run?.running.stop();
+    run?.clock.kill();
   }
 
   /** Clears all faults and closes the clients from `connect`. Call it between tests that share a server. */
   async reset(): Promise<void> {
-    this.#faults.calm();
+    this.#faults.clearFaults();
     const clients = [...this.#clients];
     this.#clients.clear();
     await Promise.allSettled(clients.map((client) => client.close()));

@@ -3,7 +3,7 @@ import type { ACL, Stat } from "@vivarium/core/protocol";
 import type { ServerInService } from "@vivarium/server/internal/service";
 
 /** Node data by path, in depth-first order with sorted siblings. Valid UTF-8 is a string, and other data is bytes. */
-export type Dump = Record<string, string | Uint8Array | null>;
+export type TreeDump = Record<string, string | Uint8Array | null>;
 
 /** A snapshot of one node. */
 export interface TestNode {
@@ -23,14 +23,14 @@ const NONE = -1;
 const utf8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
 /** Returns all descendants of `under` by relative path, parents first. */
-export function dumpTree(tree: Tree, under: string): Dump {
-  const found: Dump = {};
+export function dumpTree(tree: Tree, under: string): TreeDump {
+  const found: TreeDump = {};
   const visit = (node: number, path: string): void => {
     for (const child of children(tree, node)) {
       const childPath = `${path}/${child.name}`;
       // Skip ZooKeeper's system nodes.
       if (under === "/" && childPath === "/zookeeper") continue;
-      found[childPath] = readable(tree.nodes.data(child.node));
+      found[childPath] = decodeIfUtf8(tree.nodes.data(child.node));
       visit(child.node, childPath);
     }
   };
@@ -42,7 +42,7 @@ export function findNode(tree: Tree, path: string): TestNode | undefined {
   const node = tree.nodes.findPath(path === "/" ? "" : path);
   if (node === NONE) return undefined;
   return {
-    data: readable(tree.nodes.data(node)),
+    data: decodeIfUtf8(tree.nodes.data(node)),
     stat: tree.nodes.stat(node),
     acl: tree.acls.get(tree.nodes.aclId(node)) ?? [],
     children: children(tree, node).map(({ name }) => name),
@@ -63,7 +63,7 @@ function children(tree: Tree, parent: number): { name: string; node: number }[] 
   return found.sort((a, b) => (a.name < b.name ? -1 : 1));
 }
 
-function readable(data: Uint8Array | null): string | Uint8Array | null {
+function decodeIfUtf8(data: Uint8Array | null): string | Uint8Array | null {
   if (data === null) return null;
   try {
     return utf8.decode(data);

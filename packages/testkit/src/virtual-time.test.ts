@@ -94,17 +94,17 @@ test("advance rejects a negative duration", async ({ server }) => {
 });
 
 test("the same scenario produces the same trace on every run", async () => {
-  const courses = [await course(), await course()];
-  assert.deepEqual(courses[0], courses[1]);
-  assert.ok((courses[0]?.length ?? 0) > 10);
+  const traces = [await runScenario(), await runScenario()];
+  assert.deepEqual(traces[0], traces[1]);
+  assert.ok((traces[0]?.length ?? 0) > 10);
 });
 
-async function course(): Promise<string[]> {
+async function runScenario(): Promise<string[]> {
   const server = await TestServer.start({ time: "virtual" });
   const { clock } = server.clientOptions;
-  const told: string[] = [];
-  const tell = (event: SessionEvent): void => void told.push(`${clock.monotonicMs()} ${event.type}`);
-  const client = await server.connect({ sessionTimeoutMs: 8000, renewSession: true, onSessionEvent: tell });
+  const trace: string[] = [];
+  const record = (event: SessionEvent): void => void trace.push(`${clock.monotonicMs()} ${event.type}`);
+  const client = await server.connect({ sessionTimeoutMs: 8000, renewSession: true, onSessionEvent: record });
   for (let round = 0; round < 5; round++) {
     server.disconnect();
     await server.advance(700);
@@ -112,7 +112,7 @@ async function course(): Promise<string[]> {
     await server.advance(3000 * round);
     await server.restart();
     const call = client.create("/n-", null, { mode: CreateMode.PERSISTENT_SEQUENTIAL });
-    told.push(
+    trace.push(
       await server.advanceUntil(
         call.then(
           ({ path }) => path,
@@ -120,8 +120,8 @@ async function course(): Promise<string[]> {
         ),
       ),
     );
-    told.push(`${clock.monotonicMs()} 0x${client.session.id.toString(16)} ${Object.keys(server.dump())}`);
+    trace.push(`${clock.monotonicMs()} 0x${client.session.id.toString(16)} ${Object.keys(server.dump())}`);
   }
   await server.stop();
-  return told;
+  return trace;
 }

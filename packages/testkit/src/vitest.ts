@@ -1,6 +1,6 @@
 /** Test server fixtures for Vitest and other runners with a compatible `test.extend`. */
 import type { ZooKeeper } from "@vivarium/client";
-import { chrootFor, connectStringOf, type ServerTestOptions, settle, startFor } from "./fixtures.ts";
+import { chrootFor, connectStringOf, type ServerTestOptions, finishTest, startFixtureServer } from "./fixtures.ts";
 import type { TestServer } from "./test-server.ts";
 
 export type { ServerFixtures, ServerTestOptions } from "./fixtures.ts";
@@ -36,10 +36,10 @@ export function serverFixtures(options: ServerTestOptions = {}): VitestFixtures 
     server: [
       // biome-ignore lint/correctness/noEmptyPattern: Vitest requires this pattern for a fixture without dependencies.
       async ({}, use) => {
-        const server = await startFor(options);
+        const server = await startFixtureServer(options);
         try {
           await use(server);
-          if (options.shared !== true) await settle(server, options);
+          if (options.shared !== true) await finishTest(server, options);
         } finally {
           await server.stop();
         }
@@ -49,7 +49,7 @@ export function serverFixtures(options: ServerTestOptions = {}): VitestFixtures 
     ],
     chroot: async ({ server }, use) => {
       await use(await chrootFor(server, options));
-      if (options.shared === true) await settle(server, options);
+      if (options.shared === true) await finishTest(server, options);
     },
     client: async ({ server, chroot }, use) => {
       const client = await server.connect({ chroot });

@@ -5,7 +5,7 @@ import assert from "node:assert/strict";
 import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { connect } from "../../../packages/client/dist/index.js";
-import { notHere } from "../../../packages/server/dist/metrics/not-here.js";
+import { unsupportedMetrics } from "../../../packages/server/dist/metrics/not-here.js";
 import { startApache } from "../lib/apache.mjs";
 import { aptSource, must, needPrograms, run } from "../lib/command.mjs";
 import { freePort } from "../lib/net.mjs";
@@ -66,7 +66,7 @@ export async function compareWithApache(dir) {
     await pageOf(startApache, join(dir, "theirs")),
     await pageOf(startVivarium, join(dir, "ours")),
   ];
-  const unsupported = notHere.flatMap(({ names }) => names);
+  const unsupported = unsupportedMetrics.flatMap(({ names }) => names);
   const [expected, exported] = [metricsOf(theirs), metricsOf(ours)];
   assert.ok(expected.length > 100, "expected Apache to export more than 100 metrics");
   const isExported = (metric) => exported.some((one) => one === metric || one.startsWith(`${metric} `));

@@ -6,7 +6,7 @@ import { test } from "node:test";
 import type { SwarmOptions } from "./faults/swarm.ts";
 import { runSeed } from "./run-seed.ts";
 import type { Edit } from "./scenarios/scenario.ts";
-import { story } from "./story.ts";
+import { failureReport } from "./story.ts";
 import { findSeed } from "./testing/find-seed.ts";
 
 interface Bug {
@@ -90,6 +90,6 @@ for (const [number, { title, from, fails, suits }] of bugs.entries()) {
     const optionsOf = (seed: number) => ({ seed, servers: [1, 3, 5][seed % 3] as number });
     const options = await findSeed(t, { from, limit: 500, optionsOf, suits, run: mutant.runSeed, fails });
     const fixed = await runSeed(options);
-    assert.equal(fixed.violation, null, story(fixed));
+    assert.equal(fixed.violation, null, failureReport(fixed));
   });
 }

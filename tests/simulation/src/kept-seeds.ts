@@ -1,15 +1,15 @@
 /** A seed that once found a bug, with a description of the bug. The tests run all of these seeds. */
-import type { MembersChoice, WorldChoice } from "./faults/swarm.ts";
+import type { MembersChoice, RunSizeChoice } from "./faults/swarm.ts";
 
-export interface KeptSeed {
+export interface RegressionSeed {
   readonly seed: number;
   readonly servers: number;
-  readonly runSize: WorldChoice;
+  readonly runSize: RunSizeChoice;
   readonly members?: MembersChoice;
   readonly found: string;
 }
 
-export const KEPT_SEEDS: readonly KeptSeed[] = [
+export const REGRESSION_SEEDS: readonly RegressionSeed[] = [
   {
     seed: 145,
     servers: 1,

@@ -1,13 +1,13 @@
 // Tests of complete runs: determinism, the regression seeds, and a few more seeds.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { KEPT_SEEDS } from "./kept-seeds.ts";
+import { REGRESSION_SEEDS } from "./kept-seeds.ts";
 import { runSeed, type SeedOptions } from "./run-seed.ts";
-import { replayCommand, story } from "./story.ts";
+import { replayCommand, failureReport } from "./story.ts";
 
-async function runGood(options: SeedOptions): Promise<void> {
+async function assertPasses(options: SeedOptions): Promise<void> {
   const report = await runSeed(options);
-  assert.equal(report.violation, null, story(report));
+  assert.equal(report.violation, null, failureReport(report));
 }
 
 for (const seed of [1, 2, 3]) {
@@ -32,21 +32,21 @@ test("the fault option injects only that kind of fault, and appears in the repla
   assert.match(replayCommand(report), / --fault kill /);
 });
 
-for (const { found, ...options } of KEPT_SEEDS) {
-  test(`seed ${options.seed} with ${options.servers} servers, which found: ${found}`, () => runGood(options));
+for (const { found, ...options } of REGRESSION_SEEDS) {
+  test(`seed ${options.seed} with ${options.servers} servers, which found: ${found}`, () => assertPasses(options));
 }
 
 test("detects a server that acknowledges writes before they are durable", async () => {
   // Other rules may be violated first: the remaining files may prevent the server from starting.
-  const promise = "committed transactions survive";
+  const rule = "committed transactions survive";
   const rules = new Set<string>();
-  for (let seed = 0; seed < 40 && !rules.has(promise); seed++) {
+  for (let seed = 0; seed < 40 && !rules.has(rule); seed++) {
     const { violation } = await runSeed({ seed, config: ["forceSync=no"] });
     if (violation !== null) rules.add(violation.rule);
   }
-  assert.ok(rules.has(promise), [...rules].join(", "));
+  assert.ok(rules.has(rule), [...rules].join(", "));
 });
 
 test("twenty more seeds", async () => {
-  for (let seed = 100; seed < 120; seed++) await runGood({ seed, servers: [1, 1, 3, 5][seed % 4] ?? 1 });
+  for (let seed = 100; seed < 120; seed++) await assertPasses({ seed, servers: [1, 1, 3, 5][seed % 4] ?? 1 });
 });

@@ -2,14 +2,14 @@ import { errorMessage, setInternalSizes } from "@vivarium/core/base";
 import { OpCode } from "@vivarium/core/protocol";
 import type { Rules } from "@vivarium/server/internal/ensemble";
 import { checkBackups } from "./checkers/check-backups.ts";
-import { checkDoubles } from "./checkers/check-doubles.ts";
+import { checkDuplicateSessions } from "./checkers/check-doubles.ts";
 import { checkDamagedFiles, checkFiles } from "./checkers/check-files.ts";
 import { checkNoLocalLeft, checkNothingLeft } from "./checkers/check-sessions.ts";
 import { checkTree } from "./checkers/check-tree.ts";
-import type { Committed } from "./checkers/committed.ts";
-import { Leaders } from "./checkers/leaders.ts";
-import { Memberships } from "./checkers/memberships.ts";
-import { Truth } from "./checkers/truth.ts";
+import type { CommittedTxn } from "./checkers/committed.ts";
+import { LeaderChecker } from "./checkers/leaders.ts";
+import { MembershipChecker } from "./checkers/memberships.ts";
+import { CommittedHistory } from "./checkers/truth.ts";
 import { type Violation, violation } from "./checkers/violation.ts";
 import { type DataFiles, ServerNode } from "./ensemble/server-node.ts";
 import {
@@ -21,14 +21,14 @@ import {
   zooCfg,
 } from "./ensemble/zoo-cfg.ts";
 import { Detectors, type DetectorsChoice } from "./faults/detectors.ts";
-import type { FaultKind, InnerFault } from "./faults/faults.ts";
+import type { FaultKind, ProgramFault } from "./faults/faults.ts";
 import { Nemesis } from "./faults/nemesis.ts";
 import {
   describeSwarm,
   drawSwarm,
   type MembersChoice,
   type SwarmOptions,
-  type WorldChoice,
+  type RunSizeChoice,
   withOnly,
 } from "./faults/swarm.ts";
 import { type BackupSet, Backups } from "./operations/backups.ts";
@@ -36,18 +36,18 @@ import { recoverFromOne, restoreFromBackup, type Survivors } from "./operations/
 import { RecipeWorkload } from "./recipes/recipe-workload.ts";
 import { CallsWorkload } from "./workload/calls.ts";
 import { ReaderClient } from "./workload/reader-client.ts";
-import type { Workload, WorkloadChoice, WorkloadOptions, WorldClient } from "./workload/workload.ts";
+import type { Workload, WorkloadChoice, WorkloadOptions, WorkloadClient } from "./workload/workload.ts";
 import { WALL_START_MS } from "./world/machine-clock.ts";
-import { Broken, Timeline } from "./world/timeline.ts";
+import { ViolationError, Timeline } from "./world/timeline.ts";
 import type { TraceLine } from "./world/trace.ts";
-import { World } from "./world/world.ts";
+import { Simulation } from "./world/world.ts";
 
 export interface SeedOptions {
   seed: number;
   /** Default 1. */
   servers?: number;
   /** Default: mixed. */
-  runSize?: WorldChoice;
+  runSize?: RunSizeChoice;
   /** What the clients do. Default: calls. */
   workload?: WorkloadChoice;
   /** Default: mixed. */
@@ -55,7 +55,7 @@ export interface SeedOptions {
   /** Default: none. */
   detectors?: DetectorsChoice;
   /** Program faults to enable regardless of the seed. */
-  certain?: readonly InnerFault[];
+  forcedFaults?: readonly ProgramFault[];
   /** Injects only this kind of fault. */
   fault?: FaultKind;
   /** More lines for every server's zoo.cfg. */
@@ -70,7 +70,7 @@ export interface SeedReport {
   readonly seed: number;
   readonly servers: number;
   readonly observers: number;
-  readonly runSize: WorldChoice;
+  readonly runSize: RunSizeChoice;
   readonly workload: WorkloadChoice;
   readonly members: MembersChoice;
   readonly fault?: FaultKind;
@@ -91,7 +91,7 @@ export interface SeedReport {
 }
 
 /** Long enough for a server to lose its leader, give up on an election, and serve read-only clients. */
-const ALONE_MS = 6000;
+const QUORUM_LOSS_MS = 6000;
 const CLEAN_STOP_SHARE = 1 / 3;
 const BACKUP_RETRY_MS = 500;
 /** An average run has 10,000 events, and a long one some 100,000. */
@@ -126,15 +126,15 @@ class SeedRun {
   readonly #options: Pick<SeedReport, "seed" | "servers" | "runSize" | "workload" | "members" | "detectors" | "fault">;
   readonly #config: readonly string[];
   readonly #rules: Partial<Rules> | undefined;
-  readonly #sim: World;
+  readonly #sim: Simulation;
   /** The committed history of the current ensemble. */
-  #committedHistory = this.#newTruth();
-  readonly #memberships = new Memberships((found) => this.#time.report(found));
+  #committedHistory = this.#newCommittedHistory();
+  readonly #memberships = new MembershipChecker((found) => this.#time.report(found));
   #workload: Workload;
   readonly #swarm: SwarmOptions;
   readonly #detectors: Detectors;
   readonly #servers: ServerNode[] = [];
-  readonly #clients: WorldClient[] = [];
+  readonly #clients: WorkloadClient[] = [];
   readonly #nemesis: Nemesis;
   readonly #backups: Backups | null;
   /** What the backup folders held after the clients had left. */
@@ -150,7 +150,7 @@ class SeedRun {
       workload = "calls",
       members = "mixed",
       detectors = "none",
-      certain = [],
+      forcedFaults = [],
       fault,
       config = [],
       rules,
@@ -159,16 +159,16 @@ class SeedRun {
     this.#options = { seed, servers, runSize, workload, members, detectors, ...(fault && { fault }) };
     this.#config = config;
     this.#rules = rules;
-    this.#sim = new World(seed, print);
+    this.#sim = new Simulation(seed, print);
     this.#time = new Timeline(this.#sim, MAX_EVENTS);
-    const swarm = drawSwarm(this.#sim, { servers, runSize, certain, members });
+    const swarm = drawSwarm(this.#sim, { servers, runSize, forcedFaults, members });
     this.#swarm = fault === undefined ? swarm : withOnly(fault, swarm);
     this.#detectors = new Detectors(this.#sim, detectors, this.#swarm);
     this.#sim.loop.onError = (error, owner) => {
-      if (error instanceof Broken) throw error;
+      if (error instanceof ViolationError) throw error;
       this.#threw(error, owner?.name ?? "the simulator");
     };
-    const leaders = new Leaders((found) => this.#time.report(found));
+    const leaders = new LeaderChecker((found) => this.#time.report(found));
     for (let id = 1; id <= servers + this.#swarm.observers; id++) this.#servers.push(this.#makeServer(id, leaders));
     this.#workload = this.#makeWorkload(workload);
     for (let number = 1; number <= this.#swarm.clients; number++) {
@@ -192,8 +192,8 @@ class SeedRun {
     });
   }
 
-  #newTruth(): Truth {
-    return new Truth(
+  #newCommittedHistory(): CommittedHistory {
+    return new CommittedHistory(
       (found) => this.#time.report(found),
       (txn, server) => this.#committed(txn, server),
     );
@@ -205,17 +205,17 @@ class SeedRun {
     return 1 + (this.#sim.rng("clock").int(2001) / 1000 - 1) * clockDrift;
   }
 
-  #makeClient(number: number): WorldClient {
-    const place = { name: `c${number}`, address: clientAddress(number), clockRate: this.#clockRate() };
-    return this.#workload.makeClient(place);
+  #makeClient(number: number): WorkloadClient {
+    const identity = { name: `c${number}`, address: clientAddress(number), clockRate: this.#clockRate() };
+    return this.#workload.makeClient(identity);
   }
 
-  #makeReader(number: number): WorldClient {
-    const place = { name: `r${number}`, address: readerAddress(number), clockRate: this.#clockRate() };
-    return new ReaderClient({ ...place, ...this.#clientOptions });
+  #makeReader(number: number): WorkloadClient {
+    const identity = { name: `r${number}`, address: readerAddress(number), clockRate: this.#clockRate() };
+    return new ReaderClient({ ...identity, ...this.#clientOptions });
   }
 
-  #makeServer(id: number, leaders: Leaders): ServerNode {
+  #makeServer(id: number, leaders: LeaderChecker): ServerNode {
     const crash = this.#sim.rng("crash");
     return new ServerNode({
       sim: this.#sim,
@@ -227,9 +227,9 @@ class SeedRun {
       configText: [zooCfg(id, this.#swarm), ...this.#detectors.ofServer(`s${id}`), ...this.#config].join("\n"),
       commitLogCount: this.#swarm.knobs.commitLogCount,
       ...(this.#rules === undefined ? {} : { rules: this.#rules }),
-      isAlone: this.#options.servers === 1,
+      isStandalone: this.#options.servers === 1,
       onLocalExpiry: (sessionId) => this.#workload.expired(sessionId, { isLocal: true }),
-      onMembership: (text) => this.#memberships.inForce(`s${id}`, text),
+      onMembership: (text) => this.#memberships.activated(`s${id}`, text),
       restartMs: () => crash.ms(100 * this.#swarm.pace, 3000 * this.#swarm.pace),
     });
   }
@@ -275,7 +275,7 @@ class SeedRun {
     if (error instanceof Error && error.stack !== undefined) this.#stack = error.stack;
   }
 
-  #committed(txn: Committed, server: string): void {
+  #committed(txn: CommittedTxn, server: string): void {
     const { zxid, sessionId, type, effects } = txn;
     const done = effects.map(({ kind, path }) => `${kind} ${path}`).join(", ");
     const session = BigInt.asUintN(64, sessionId).toString(16);
@@ -295,7 +295,7 @@ class SeedRun {
     try {
       await this.#phases();
     } catch (error) {
-      if (!(error instanceof Broken)) throw error;
+      if (!(error instanceof ViolationError)) throw error;
     } finally {
       setInternalSizes({});
     }
@@ -304,12 +304,12 @@ class SeedRun {
 
   async #phases(): Promise<void> {
     const { trace } = this.#sim;
-    this.#nemesis.settle();
+    this.#nemesis.resetEnvironment();
     for (const server of this.#servers) server.start();
     this.#clients[0]?.prepare();
     this.#clients[0]?.start();
     await this.#time.until("the first client prepares the tree", PREPARE_MS, () => this.#clients[0]?.prepared === true);
-    const early = this.#swarm.ending === "oldData" ? await this.#copyOfOne() : null;
+    const early = this.#swarm.ending === "oldData" ? await this.#copyOneDataDirectory() : null;
     for (const client of this.#clients.slice(1)) client.start();
     trace.add("-", "phase", `chaos for ${this.#swarm.chaosMs} ms`);
     this.#nemesis.begin();
@@ -323,9 +323,9 @@ class SeedRun {
     await this.#time.until("every client gets its replies", HEAL_MS, () =>
       this.#clients.every((client) => client.finished),
     );
-    await this.#everybodyLeaves();
+    await this.#stopClientsAndCheck();
     if (early !== null) await this.#restore(early);
-    if (this.#swarm.ending === "mistake") await this.#mistake();
+    if (this.#swarm.ending === "mistake") await this.#wipeAllButOne();
     const survivors = await this.#disaster();
     await this.#shutDown(survivors.servers);
     await this.#checkFiles(survivors);
@@ -350,21 +350,21 @@ class SeedRun {
     this.#sim.trace.add("-", "phase", `all servers except ${left.name} are killed`);
     const others = this.#servers.filter((server) => server !== left);
     for (const server of others) server.kill();
-    await this.#time.pass(ALONE_MS);
+    await this.#time.pass(QUORUM_LOSS_MS);
     for (const server of others) server.start();
   }
 
-  async #everybodyLeaves(): Promise<void> {
-    await this.#tidyUp();
+  async #stopClientsAndCheck(): Promise<void> {
+    await this.#awaitCleanup();
     await this.#leave();
     await this.#finishBackups();
     await this.#powerFailure();
-    this.#workload.judge();
-    checkDoubles(this.#nemesis.doubles.splice(0), this.#committedHistory);
-    this.#time.stopIfBroken();
+    this.#workload.check();
+    checkDuplicateSessions(this.#nemesis.duplicates.splice(0), this.#committedHistory);
+    this.#time.throwIfViolated();
   }
 
-  async #copyOfOne(): Promise<{ server: ServerNode; files: DataFiles }> {
+  async #copyOneDataDirectory(): Promise<{ server: ServerNode; files: DataFiles }> {
     const server = this.#sim.rng("restore").pick(this.#servers);
     return {
       server,
@@ -390,7 +390,7 @@ class SeedRun {
    * An operator empties all data directories but one, which starts a new history. Its writes must survive when the last
    * server returns with the old data. That server must not serve until its directory is emptied too.
    */
-  async #mistake(): Promise<void> {
+  async #wipeAllButOne(): Promise<void> {
     const rng = this.#sim.rng("mistake");
     const late = rng.pick(this.#servers.slice(0, this.#options.servers));
     const others = this.#servers.filter((server) => server !== late);
@@ -399,12 +399,12 @@ class SeedRun {
       "phase",
       `all data directories are emptied except that of ${late.name}, which starts late`,
     );
-    this.#committedHistory = this.#newTruth();
+    this.#committedHistory = this.#newCommittedHistory();
     this.#workload = this.#makeWorkload(this.#options.workload);
-    const leaders = new Leaders((found) => this.#time.report(found));
+    const leaders = new LeaderChecker((found) => this.#time.report(found));
     for (const server of this.#servers) {
       server.kill();
-      server.promises = { committedHistory: this.#committedHistory, leaders };
+      server.checkers = { committedHistory: this.#committedHistory, leaders };
     }
     for (const server of others)
       await this.#time.finish(`the operator empties the data directory of ${server.name}`, server.wipe());
@@ -415,7 +415,7 @@ class SeedRun {
     client.start();
     await this.#time.until("a client prepares the new tree", PREPARE_MS, () => client.prepared);
     late.start();
-    for (const server of this.#servers) server.excuse();
+    for (const server of this.#servers) server.allowErrors();
     await this.#time.pass(rng.between(1000, 5000));
     if (late.isServing)
       this.#time.report(
@@ -427,17 +427,17 @@ class SeedRun {
     client.finish();
     await this.#time.until("every server serves", HEAL_MS, () => this.#servers.every((server) => server.isServing));
     await this.#time.until("the client gets its replies", HEAL_MS, () => client.finished);
-    await this.#everybodyLeaves();
+    await this.#stopClientsAndCheck();
   }
 
-  async #tidyUp(): Promise<void> {
+  async #awaitCleanup(): Promise<void> {
     const left = (): string | null => this.#workload.leftovers();
     if (left() === null) return;
     await this.#time.pass(HEAL_MS, () => left() === null);
     const paths = left();
     if (paths !== null)
       this.#time.report(violation("recipes leave nothing behind", `${paths} stay`, ...paths.split(" ")));
-    this.#time.stopIfBroken();
+    this.#time.throwIfViolated();
   }
 
   /** Half of the clients close their sessions and the others are killed. No session may remain afterwards. */
@@ -452,7 +452,7 @@ class SeedRun {
     checkNothingLeft(this.#committedHistory);
     for (const { name, running } of this.#servers)
       checkNoLocalLeft(name, running.server.sessions.local, this.#committedHistory);
-    this.#time.stopIfBroken();
+    this.#time.throwIfViolated();
     this.#checkServers();
   }
 
@@ -485,15 +485,15 @@ class SeedRun {
       await checkFiles(member, committedHistory);
       await checkDamagedFiles(member, committedHistory, this.#sim.rng("damage"));
     }
-    this.#time.stopIfBroken();
+    this.#time.throwIfViolated();
   }
 
   /** The first time that all servers are down: the backups must have survived the power failure too. */
   async #checkBackups(): Promise<void> {
     if (this.#backups === null || this.#backupSets.length > 0) return;
     const { clockDrift, faults } = this.#swarm;
-    const areClocksTrue = clockDrift === 0 && faults.wallJump === undefined;
-    const wallOffsetMs = areClocksTrue ? WALL_START_MS + this.#sim.loop.nowMs - this.#sim.loop.elapsedMs : null;
+    const areClocksAccurate = clockDrift === 0 && faults.wallJump === undefined;
+    const wallOffsetMs = areClocksAccurate ? WALL_START_MS + this.#sim.loop.nowMs - this.#sim.loop.elapsedMs : null;
     for (const set of await this.#backups.read()) {
       await checkBackups({
         ...set,
@@ -503,7 +503,7 @@ class SeedRun {
       });
       this.#backupSets.push(set);
     }
-    this.#time.stopIfBroken();
+    this.#time.throwIfViolated();
   }
 
   async #finishBackups(): Promise<void> {
@@ -520,12 +520,12 @@ class SeedRun {
     for (const { name, running, membership } of this.#servers) {
       checkTree(name, running.server.tree, this.#committedHistory);
       this.#memberships.settled(name, membership);
-      const { digestAlarm } = running.facts();
+      const { digestAlarm } = running.status();
       if (digestAlarm !== "closed") {
         this.#time.report(violation("equal zxid, equal digest", `the digest alarm of ${name} is ${digestAlarm}`, name));
       }
     }
-    this.#time.stopIfBroken();
+    this.#time.throwIfViolated();
   }
 
   #summary(): SeedReport {
@@ -539,7 +539,7 @@ class SeedRun {
       simulatedMs: loop.elapsedMs,
       events: loop.count,
       ...this.#workload.counts(),
-      committed: this.#committedHistory.history.length,
+      committed: this.#committedHistory.transactions.length,
       faults: this.#nemesis.counts,
       trace: trace.lines,
     };

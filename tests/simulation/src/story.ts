@@ -5,24 +5,24 @@ import { formatLine, type TraceLine } from "./world/trace.ts";
 const ALWAYS: readonly string[] = ["seed", "fault", "phase", "server", "crash", "check"];
 const LONGEST_LINE = 200;
 
-export interface StoryOptions {
+export interface FailureReportOptions {
   /** The maximum number of trace lines. */
   limit?: number;
 }
 
 /** Formats the report for a failed seed: the violation, the relevant trace lines, and the command to replay it. */
-export function story(report: SeedReport, { limit = 40 }: StoryOptions = {}): string {
+export function failureReport(report: SeedReport, { limit = 40 }: FailureReportOptions = {}): string {
   const { violation, seed, servers, trace, stack } = report;
   if (violation === null) return "";
-  const lines = trace.filter((line) => isTold(line, violation.about)).map((line) => cut(formatLine(line)));
+  const lines = trace.filter((line) => isRelevant(line, violation.about)).map((line) => truncate(formatLine(line)));
   const left = lines.length - limit;
-  const told = left > 0 ? [`… ${left} earlier lines`, ...lines.slice(left)] : lines;
+  const shown = left > 0 ? [`… ${left} earlier lines`, ...lines.slice(left)] : lines;
   return [
     `seed ${seed}, ${servers} servers: ${violation.rule}`,
     `  ${violation.what}`,
     ...(stack === "" ? [] : [stack]),
     "",
-    ...told.map((line) => `  ${line}`),
+    ...shown.map((line) => `  ${line}`),
     "",
     `replay: ${replayCommand(report)}`,
   ].join("\n");
@@ -38,11 +38,11 @@ export function replayCommand({ seed, servers, runSize, workload, members, detec
   return `npm run sim -- --seed ${seed} --servers ${servers} --run-size ${runSize}${more}${drawn}${only} --trace`;
 }
 
-function isTold({ kind, who, what }: TraceLine, about: readonly string[]): boolean {
+function isRelevant({ kind, who, what }: TraceLine, about: readonly string[]): boolean {
   if (ALWAYS.includes(kind) || about.includes(kind)) return true;
   return about.some((word) => who === word || what.includes(word));
 }
 
-function cut(line: string): string {
+function truncate(line: string): string {
   return line.length > LONGEST_LINE ? `${line.slice(0, LONGEST_LINE)}…` : line;
 }

@@ -1,7 +1,7 @@
 /**
  * Tracks how a server stops. `error` is undefined while it runs, "none" after a clean stop, and otherwise the failure.
  */
-export function endOf(server: { stopped: Promise<void> }): { error?: unknown } {
+export function trackStop(server: { stopped: Promise<void> }): { error?: unknown } {
   const end: { error?: unknown } = {};
   server.stopped.then(
     () => {

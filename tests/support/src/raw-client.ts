@@ -111,7 +111,7 @@ export class RawClient {
   }
 
   /** Sends several pipelined requests in one write. */
-  sendTogether(...requests: readonly Request[]): void {
+  sendBatch(...requests: readonly Request[]): void {
     this.sendBytes(Buffer.concat(requests.map((request) => requestFrame(request, request.xid ?? ++this.#xid))));
   }
 
@@ -211,7 +211,7 @@ export function framed(payload: Uint8Array): Uint8Array {
 }
 
 /** Summarizes packets as short strings: "#3 OK", "#4 NONODE", "event 3 /a". */
-export function brief(packets: readonly Packet[]): string[] {
+export function summarizePackets(packets: readonly Packet[]): string[] {
   return packets.map((packet) =>
     packet.kind === "event" ? `event ${packet.type} ${packet.path}` : `#${packet.xid} ${errorName(packet.err)}`,
   );

@@ -2,7 +2,7 @@ import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import {
   createMany,
-  dataOf,
+  fillerData,
   LoadSession,
   microseconds,
   readsAndWritesAmong,
@@ -35,7 +35,7 @@ export const archive: Suite = {
       const [address] = hostsOf(server);
       if (address === undefined) throw new RangeError("no server");
       const session = await LoadSession.open(network, address);
-      await createMany(session, scale.znodes, filledPath, { data: dataOf(ZNODE_BYTES) });
+      await createMany(session, scale.znodes, filledPath, { data: fillerData(ZNODE_BYTES) });
       await session.close();
       await server.stop();
       const folder = join(server.dataDir, "archive");

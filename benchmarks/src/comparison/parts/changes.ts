@@ -8,7 +8,7 @@ import {
   SetDataRequest,
   WatchedPathRequest,
 } from "@vivarium/core/protocol";
-import { dataOf, LoadSession, milliseconds, ServerError } from "../../../../packages/cli/dist/load-generator/index.js";
+import { fillerData, LoadSession, milliseconds, ServerError } from "../../../../packages/cli/dist/load-generator/index.js";
 import type { RunningServer } from "../contender.ts";
 import { oneRound, type Suite } from "../part.ts";
 import { HOST, modeOf, network } from "../server-view.ts";
@@ -46,7 +46,7 @@ class Writers {
   }
 
   async #write(servers: readonly RunningServer[], first: number): Promise<void> {
-    const data = dataOf(100);
+    const data = fillerData(100);
     let session: LoadSession | undefined;
     for (let at = first; !this.#stopping.signal.aborted; at++) {
       const address = { host: HOST, port: servers[at % servers.length]?.port ?? 0 };

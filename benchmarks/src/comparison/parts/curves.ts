@@ -2,8 +2,8 @@ import {
   childPaths,
   createMany,
   creates,
-  dataOf,
-  makeNode,
+  fillerData,
+  createEmptyNode,
   readsAndWrites,
   TIMELINE_MS,
   withSessions,
@@ -34,8 +34,8 @@ export const curves: Suite = {
       const paths = childPaths("/bench", KEYS);
       await withSessions(network, hostsOf(server), { count: 1 }, async (sessions) => {
         for (const control of sessions) {
-          for (const parent of ["/bench", "/created"]) await makeNode(control, parent);
-          await createMany(control, KEYS, (index) => paths[index] as string, { data: dataOf(SIZE_BYTES) });
+          for (const parent of ["/bench", "/created"]) await createEmptyNode(control, parent);
+          await createMany(control, KEYS, (index) => paths[index] as string, { data: fillerData(SIZE_BYTES) });
         }
       });
       await windows(context, server, paths);

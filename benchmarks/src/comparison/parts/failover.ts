@@ -1,5 +1,5 @@
 import { setTimeout as wait } from "node:timers/promises";
-import { LoadSession, makeNode, milliseconds } from "../../../../packages/cli/dist/load-generator/index.js";
+import { LoadSession, createEmptyNode, milliseconds } from "../../../../packages/cli/dist/load-generator/index.js";
 import type { Settings } from "../contender.ts";
 import { loadServers } from "../load-server.ts";
 import { halfTheRounds, type RunContext, type Suite } from "../part.ts";
@@ -60,14 +60,14 @@ async function failoverMs(context: RunContext, title: string, settings: Settings
     await loadServers(context, title, ensemble.servers, LOAD);
     await wait(REST_MS);
     // A follower that suspects its leader disconnects its clients, so these writes would fail.
-    await Promise.all(followerSessions.map((session) => makeNode(session, "/before"))).catch((cause) => {
+    await Promise.all(followerSessions.map((session) => createEmptyNode(session, "/before"))).catch((cause) => {
       throw new Error(`false positive with ${title}: a healthy leader was declared dead`, { cause });
     });
     process.kill(leader.pid, "SIGSTOP");
     const diedMs = performance.now();
     try {
       // These writes fail when the followers drop their connections. A client that connected earlier would block too.
-      await Promise.allSettled(followerSessions.map((session) => makeNode(session, "/meanwhile")));
+      await Promise.allSettled(followerSessions.map((session) => createEmptyNode(session, "/meanwhile")));
       await Promise.all(followers.map(({ port }) => untilServing(port, "/after")));
       return performance.now() - diedMs;
     } finally {

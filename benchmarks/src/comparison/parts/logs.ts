@@ -1,6 +1,6 @@
 import { readdir } from "node:fs/promises";
 import { join } from "node:path";
-import { createMany, dataOf, seconds, withSessions } from "../../../../packages/cli/dist/load-generator/index.js";
+import { createMany, fillerData, seconds, withSessions } from "../../../../packages/cli/dist/load-generator/index.js";
 import { halfTheRounds, type Suite } from "../part.ts";
 import { hostsOf, network, untilServing } from "../server-view.ts";
 import { filledPath } from "./memory.ts";
@@ -20,7 +20,7 @@ export const logs: Suite = {
       setStatus("writing a log");
       await untilServing(server.port);
       await withSessions(network, hostsOf(server), { count: 1 }, async ([session]) => {
-        if (session !== undefined) await createMany(session, TRANSACTIONS, filledPath, { data: dataOf(100) });
+        if (session !== undefined) await createMany(session, TRANSACTIONS, filledPath, { data: fillerData(100) });
       });
       await server.stop();
       const directory = join(server.dataDir, "version-2");

@@ -1,6 +1,6 @@
 import {
   createMany,
-  dataOf,
+  fillerData,
   LoadSession,
   megabytes,
   opsPerSecond,
@@ -88,7 +88,7 @@ async function fill({ scale, draw, setStatus }: RunContext, { port, pid }: Runni
   const points: [number, number][] = [];
   const startMs = performance.now();
   await createMany(session, scale.znodes, filledPath, {
-    data: dataOf(ZNODE_BYTES),
+    data: fillerData(ZNODE_BYTES),
     onProgress(done) {
       if (done < (points.length * scale.znodes) / SAMPLES) return;
       points.push([done, residentMegabytes(pid)]);

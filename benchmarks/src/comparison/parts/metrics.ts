@@ -1,7 +1,7 @@
 import { setTimeout as wait } from "node:timers/promises";
 import {
   createMany,
-  dataOf,
+  fillerData,
   milliseconds,
   opsPerSecond,
   withSessions,
@@ -60,7 +60,7 @@ async function compare(context: RunContext, servers: Record<"on" | "off", Runnin
   context.record(opsPerSecond("metrics.off", "2:1 without metrics", spread(rates.off).median));
   context.record(opsPerSecond("metrics.on", "2:1 with metrics, scraped during each load", spread(rates.on).median));
   await withSessions(network, hostsOf(servers.on), { count: 1 }, async ([session]) => {
-    if (session !== undefined) await createMany(session, NAMESPACES, (at) => `/space-${at}`, { data: dataOf(1) });
+    if (session !== undefined) await createMany(session, NAMESPACES, (at) => `/space-${at}`, { data: fillerData(1) });
   });
   const times = [];
   while (times.length < SCRAPES) times.push(await wait(BETWEEN_SCRAPES_MS).then(() => scrapeMs(url)));

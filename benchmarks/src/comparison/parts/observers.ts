@@ -1,4 +1,4 @@
-import { createMany, dataOf, kilobytes, withSessions } from "../../../../packages/cli/dist/load-generator/index.js";
+import { createMany, fillerData, kilobytes, withSessions } from "../../../../packages/cli/dist/load-generator/index.js";
 import { oneRound, type Suite } from "../part.ts";
 import { hostsOf, network, writtenBytes } from "../server-view.ts";
 
@@ -30,7 +30,7 @@ export const observers: Suite = {
       const ensemble = await context.target.startEnsemble(settings, { observers });
       try {
         const leader = await ensemble.leader();
-        const data = dataOf(SIZE_BYTES);
+        const data = fillerData(SIZE_BYTES);
         await withSessions(network, hostsOf(leader), { count: 1 }, async ([session]) => {
           if (session === undefined) throw new RangeError("no session");
           await createMany(session, WARM_UP, (index) => `/before-${index}`, { data });

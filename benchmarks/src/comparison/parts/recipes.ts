@@ -1,7 +1,7 @@
 import {
   createMany,
-  dataOf,
-  type Figure,
+  fillerData,
+  type BenchmarkResult,
   megabytes,
   opsPerSecond,
   seconds,
@@ -50,10 +50,10 @@ export const recipes: Suite = {
         record(opsPerSecond(`recipes.${task}`, withCuratorPrefix(title), (await run(task))["perSecond"] ?? Number.NaN));
       }
       await withSessions(network, hostsOf(server), { count: 1 }, async ([session]) => {
-        if (session !== undefined) await createMany(session, CACHED, filledPath, { data: dataOf(100) });
+        if (session !== undefined) await createMany(session, CACHED, filledPath, { data: fillerData(100) });
       });
       const cache = await run("cache");
-      const results: Figure[] = [
+      const results: BenchmarkResult[] = [
         seconds(
           "recipes.cache",
           withCuratorPrefix(`initial load of a cache with ${CACHED} znodes`),

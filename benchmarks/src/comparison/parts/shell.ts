@@ -5,7 +5,7 @@ import { promisify } from "node:util";
 import { GetAllChildrenNumberResponse, OpCode, PathRequest } from "@vivarium/core/protocol";
 import {
   createMany,
-  dataOf,
+  fillerData,
   megabytes,
   milliseconds,
   seconds,
@@ -34,7 +34,7 @@ async function timeOf([file, ...args]: Program): Promise<number> {
 
 function fill(server: RunningServer, count: number): Promise<void> {
   return withSessions(network, hostsOf(server), { count: 1 }, async ([session]) => {
-    if (session !== undefined) await createMany(session, count, filledPath, { data: dataOf(100) });
+    if (session !== undefined) await createMany(session, count, filledPath, { data: fillerData(100) });
   });
 }
 

@@ -11,7 +11,7 @@ const withGoals = ["children", "expiry"];
 
 const suiteFor = (workload: Workload): Suite => ({
   name: workload.name,
-  about: workload.about,
+  about: workload.description,
   roles: ["candidate", "baseline"],
   rounds: withGoals.includes(workload.name) ? halfTheRounds : oneRound,
   run: (context) =>
@@ -34,7 +34,7 @@ const suiteFor = (workload: Workload): Suite => ({
         signal: new AbortController().signal,
         process: viewOf(pid),
         onProgress: (_, status) => context.setStatus(status),
-        onRemark: context.remark,
+        onWarning: context.remark,
       });
       for (const result of results) context.record(result);
     }),

@@ -88,10 +88,10 @@ test("the selected workloads run under the chroot, and the results are printed a
 test("Ctrl-C stops the run, deletes its nodes and prints the results so far", async () => {
   await withServer(async (hostPort) => {
     const terminal = new FakeTerminal();
-    const { complain } = terminal;
+    const { printError } = terminal;
     // Send the signals when the second workload starts.
-    terminal.complain = (text) => {
-      complain.call(terminal, text);
+    terminal.printError = (text) => {
+      printError.call(terminal, text);
       if (!text.startsWith("ephemerals:")) return;
       // Through npx, one Ctrl-C arrives twice. Only a much later signal counts as a second one.
       for (const now of [0, 10, 2000]) {
@@ -127,8 +127,8 @@ test("on a TTY, progress is shown on a single line", async () => {
 test("a server that stops or is unreachable is reported", async () => {
   await withServer(async (hostPort, server) => {
     const terminal = new FakeTerminal();
-    terminal.complain = (text) => {
-      FakeTerminal.prototype.complain.call(terminal, text);
+    terminal.printError = (text) => {
+      FakeTerminal.prototype.printError.call(terminal, text);
       void server.stop();
     };
     assert.equal(await benchCommand({ args: [hostPort, "--only", "writes", ...small, "--seconds", "5"], terminal }), 1);

@@ -5,7 +5,7 @@ import { type CommandLine, type Invocation, UsageError } from "../command-line.t
 import { ExitCode } from "../exit-code.ts";
 import {
   type Address,
-  type Figure,
+  type BenchmarkResult,
   runWorkloads,
   type Settings,
   type Workload,
@@ -42,7 +42,7 @@ export async function benchCommand({ line, terminal }: Invocation): Promise<Exit
       stop.abort(new Error("interrupted"));
     } else if (nowMs - firstSignalMs >= DUPLICATE_SIGNAL_MS) terminal.exit(ExitCode.unexpected);
   });
-  const results: Figure[] = [];
+  const results: BenchmarkResult[] = [];
   let failure: unknown;
   try {
     await runWorkloads({
@@ -53,8 +53,8 @@ export async function benchCommand({ line, terminal }: Invocation): Promise<Exit
       signal: stop.signal,
       workloads: plan.workloads,
       onProgress: ({ name }, doing, share) => progress.step(`${name}: ${doing}`, share),
-      onRemark: (remark) => void notes.add(remark),
-      onFigures: (_, found) => void results.push(...found),
+      onWarning: (remark) => void notes.add(remark),
+      onResults: (_, found) => void results.push(...found),
     });
   } catch (error) {
     failure = error;
@@ -67,7 +67,7 @@ export async function benchCommand({ line, terminal }: Invocation): Promise<Exit
     terminal.print(asJson ? `${JSON.stringify(report, null, 2)}\n` : reportText(results, report.notes));
   }
   if (failure === undefined) return ExitCode.ok;
-  terminal.complain(`vivarium bench: ${errorMessage(failure)}\n`);
+  terminal.printError(`vivarium bench: ${errorMessage(failure)}\n`);
   return ExitCode.unexpected;
 }
 
@@ -91,7 +91,7 @@ function readPlan(line: CommandLine): Plan {
   };
 }
 
-function reportText(results: readonly Figure[], notes: readonly string[]): string {
+function reportText(results: readonly BenchmarkResult[], notes: readonly string[]): string {
   const format = (value: number) => (value < 10 ? value.toFixed(2) : Math.round(value).toLocaleString("en-US"));
   const rows = results.map(({ title, value, unit }) => [title, format(value), unit]);
   return formatTable(rows, ["left", "right", "left"]) + notes.map((note) => `Note: ${note}.\n`).join("");

@@ -16,7 +16,7 @@ const DEFAULT_PORT = 9998;
 export async function gatewayCommand({ line, terminal }: Invocation): Promise<ExitCode> {
   const plan = await readPlan(line);
   const format = textFormat({ colour: terminal.colours, stacks: false });
-  const logger = createLogger({ level: "info", now: Date.now, write: (record) => terminal.complain(format(record)) });
+  const logger = createLogger({ level: "info", now: Date.now, write: (record) => terminal.printError(format(record)) });
   try {
     const { overrides, ...servers } = plan;
     const { config, warnings } = parseConfig({ overrides });
@@ -39,7 +39,7 @@ export async function gatewayCommand({ line, terminal }: Invocation): Promise<Ex
     return ExitCode.ok;
   } catch (error) {
     const { exitCode, lines } = describeFailure(error);
-    for (const one of lines) terminal.complain(`vivarium gateway: ${one}\n`);
+    for (const one of lines) terminal.printError(`vivarium gateway: ${one}\n`);
     return exitCode;
   }
 }

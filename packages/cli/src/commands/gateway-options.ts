@@ -44,6 +44,6 @@ async function openHttps(config: ServerConfig, logger: Logger): Promise<TlsLayer
     prefix: "ssl.",
     allowsPlain: false,
     onPlain: () => {},
-    certificateNeededBy: config.clientTls.clientAuth === "need" ? "ssl.clientAuth=need" : null,
+    certificateRequiredBy: config.clientTls.clientAuth === "need" ? "ssl.clientAuth=need" : null,
   });
 }

@@ -1,5 +1,5 @@
 import { resolve } from "node:path";
-import { isEveryAddress } from "@vivarium/core/runtime";
+import { isWildcardAddress } from "@vivarium/core/runtime";
 import type { ServerConfig } from "@vivarium/server/internal/config";
 import { adminCommandsAt, reachableAt } from "./reachable-at.ts";
 
@@ -14,7 +14,7 @@ export interface GreetingOptions {
 /** Returns the startup banner: the server's address and data directory, and how to connect to it and stop it. */
 export function greeting(options: GreetingOptions): string {
   const { version, config, address, adminPort, httpPort } = options;
-  const everywhere = address.host === "" || isEveryAddress(address.host);
+  const everywhere = address.host === "" || isWildcardAddress(address.host);
   const place = reachableAt(address);
   const data = resolve(config.dataDir);
   const log = resolve(config.dataLogDir);

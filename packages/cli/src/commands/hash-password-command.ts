@@ -1,7 +1,7 @@
 import { randomBytes } from "node:crypto";
 import { createInterface } from "node:readline/promises";
 import { Writable } from "node:stream";
-import { makeVerifier, writeVerifier } from "@vivarium/core/sasl";
+import { createVerifier, writeVerifier } from "@vivarium/core/sasl";
 import type { Invocation } from "../command-line.ts";
 import { ExitCode } from "../exit-code.ts";
 
@@ -13,15 +13,15 @@ const SALT_BYTES = 16;
  */
 export async function hashPasswordCommand({ line, terminal, input = process.stdin }: Invocation): Promise<ExitCode> {
   const [user = ""] = line.operands;
-  if (input.isTTY === true) terminal.complain(`Password for ${user}: `);
+  if (input.isTTY === true) terminal.printError(`Password for ${user}: `);
   const password = await firstLine(input);
-  if (input.isTTY === true) terminal.complain("\n");
+  if (input.isTTY === true) terminal.printError("\n");
   if (password === "") {
-    terminal.complain("vivarium hash-password: no password was given on standard input.\n");
+    terminal.printError("vivarium hash-password: no password was given on standard input.\n");
     return ExitCode.invalidInvocation;
   }
   const key = /^[\w.-]+$/.test(user) ? `user_${user}` : JSON.stringify(`user_${user}`);
-  terminal.print(`${key}="${writeVerifier(makeVerifier(password, randomBytes(SALT_BYTES)))}"\n`);
+  terminal.print(`${key}="${writeVerifier(createVerifier(password, randomBytes(SALT_BYTES)))}"\n`);
   return ExitCode.ok;
 }
 

@@ -1,10 +1,10 @@
 import { formatHostAndPort, type HostAndPort } from "@vivarium/core/protocol";
-import { isEveryAddress } from "@vivarium/core/runtime";
+import { isWildcardAddress } from "@vivarium/core/runtime";
 import type { ServerConfig } from "@vivarium/server/internal/config";
 
 /** Returns the "host:port" at which a local listener can be reached. A wildcard address becomes 127.0.0.1. */
 export function reachableAt({ host, port }: HostAndPort): string {
-  return formatHostAndPort({ host: host === "" || isEveryAddress(host) ? "127.0.0.1" : host, port });
+  return formatHostAndPort({ host: host === "" || isWildcardAddress(host) ? "127.0.0.1" : host, port });
 }
 
 /** Returns the URL of the admin commands. @param port the bound port, because the configured one may be 0 */

@@ -60,7 +60,7 @@ test("other users cannot read data, audit log, backups or restored data", {
   await vivarium("restore", backups, "--to", restored);
 
   const again = await serve(restored);
-  const status = again.server.facts().sessionPasswords;
+  const status = again.server.status().sessionPasswords;
   await again.server.stop();
   assert.equal(status?.acceptsComputed, false, "a restored server generates a new secret");
   const names = await readdir(directory, { recursive: true });
@@ -122,7 +122,7 @@ test("control characters from a client reach no four-letter word, audit log or l
   await zk.exists(path, { watch: () => {} });
   const outputs = new Map<string, string>();
   for (const word of ["wchc", "wchp", "dump"] as const) outputs.set(word, await fourLetterWord(at, word));
-  const snapshot = (await server.facts().takeSnapshot())?.path ?? assert.fail();
+  const snapshot = (await server.status().takeSnapshot())?.path ?? assert.fail();
   await server.stop();
   await zk.close();
   outputs.set("audit", await readFile(audit, "utf8"));
@@ -152,14 +152,14 @@ test("escaping does not change the paths and data in a YAML export", async (t) =
   const nodes = { "a\u200f": "plain", mark: "a\u200fb", lines: "a\u2028b\nc\\\u200e\n", hostile: HOSTILE };
   await zk.create("/from");
   for (const [name, data] of Object.entries(nodes)) await zk.create(`/from/${name}`, data);
-  const snapshot = (await server.facts().takeSnapshot())?.path ?? assert.fail();
+  const snapshot = (await server.status().takeSnapshot())?.path ?? assert.fail();
   const text = await vivarium("snapshot", "export", snapshot, "--path", "/from", "--yaml");
   assert.doesNotMatch(text, UNSAFE);
   const file = join(directory, "tree.yaml");
   await writeFile(file, text);
   const [input, output] = [new PassThrough().end(), new PassThrough().resume()];
   const args = ["--server", at, "--yes", "apply", file, "--under", "/to"];
-  assert.equal(await runShell({ words: args, input, output, errors: output, onStopSignal: () => () => {} }), 0);
+  assert.equal(await runShell({ args: args, input, output, errors: output, onStopSignal: () => () => {} }), 0);
   for (const [name, data] of Object.entries(nodes)) {
     assert.equal(String((await zk.getData(`/to/${name}`)).data), data);
   }

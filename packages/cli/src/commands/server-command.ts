@@ -58,7 +58,7 @@ export async function serverCommand(
     logger.info("stopped");
     return ExitCode.ok;
   } catch (error) {
-    return complain(error, report);
+    return reportFailure(error, report);
   } finally {
     signals.unsubscribe();
   }
@@ -85,9 +85,9 @@ function readLogging(line: CommandLine): Logging {
 function loggerFor(terminal: Terminal, { format, level, file: path, ...limits }: Logging): Logger {
   const colour = terminal.colours && path === undefined;
   const line = format === "json" ? jsonFormat : textFormat({ colour, stacks: level === "debug" });
-  const otherwise = (text: string) => terminal.complain(text);
+  const fallback = (text: string) => terminal.printError(text);
   try {
-    const write = path === undefined ? otherwise : openLogFile({ path, ...limits, otherwise });
+    const write = path === undefined ? fallback : openLogFile({ path, ...limits, fallback });
     return createLogger({ level, now: Date.now, write: (record) => write(line(record)) });
   } catch (error) {
     throw new UsageError(`--log-file: ${(error as Error).message}. Choose a file that this user can write.`);
@@ -143,8 +143,8 @@ type Report = (lines: readonly string[], error: unknown) => void;
 /** Prints one line per problem, prefixed with the command's name. */
 function plainReport(terminal: Terminal): Report {
   return (lines, error) => {
-    for (const line of lines) terminal.complain(`vivarium server: ${line}\n`);
-    if (error instanceof Error) terminal.complain(`This is a bug in Vivarium:\n${error.stack ?? error.message}\n`);
+    for (const line of lines) terminal.printError(`vivarium server: ${line}\n`);
+    if (error instanceof Error) terminal.printError(`This is a bug in Vivarium:\n${error.stack ?? error.message}\n`);
   };
 }
 
@@ -154,7 +154,7 @@ function logReport(logger: Logger): Report {
   };
 }
 
-function complain(error: unknown, report: Report): ExitCode {
+function reportFailure(error: unknown, report: Report): ExitCode {
   const { exitCode, lines, expected } = describeFailure(error);
   report(lines, expected ? undefined : error);
   return exitCode;

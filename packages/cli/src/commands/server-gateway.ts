@@ -1,4 +1,4 @@
-import type { InsideNetwork, Logger, MemoryBudget } from "@vivarium/core/runtime";
+import type { InProcessNetwork, Logger, MemoryBudget } from "@vivarium/core/runtime";
 import type { Gateway } from "@vivarium/gateway";
 import type { CommandRunner } from "@vivarium/server/internal/admin";
 import type { ServerConfig } from "@vivarium/server/internal/config";
@@ -8,7 +8,7 @@ import { reachableAt } from "./reachable-at.ts";
 
 interface ServerAccess extends Pick<RunningServer, "address"> {
   readonly commands: CommandRunner | undefined;
-  readonly inside: InsideNetwork;
+  readonly inside: InProcessNetwork;
   readonly budget: MemoryBudget;
 }
 
@@ -32,7 +32,7 @@ export async function openServerGateway(
       budget,
       connectString: reachableAt(address),
       admin: commands && ((request) => commands.run(request)),
-      inside: { network: inside, passesAddresses: config.gatewayPassesAddresses },
+      inProcess: { network: inside, passesAddresses: config.gatewayPassesAddresses },
     });
   } catch (error) {
     const { message: problem, syscall } = error as NodeJS.ErrnoException;

@@ -37,51 +37,51 @@ test("the shell on a pseudo-terminal", { skip: noPseudoTerminal }, async (t) => 
     return one;
   };
   const terminal = openTerminal();
-  await terminal.types("", /\d \/> $/);
+  await terminal.type("", /\d \/> $/);
 
   await t.test("pasted lines run, and Tab completes", async () => {
-    await terminal.types(
+    await terminal.type(
       "# it's pasted\rcreate -p /app/the-first-child one\rcreate /app/the-second-child\r",
       /Created \S+second.*> $/s,
     );
-    await terminal.types("get /app/the-f\t", /irst-child $/);
-    await terminal.types("\r", /\none\n.*> $/);
+    await terminal.type("get /app/the-f\t", /irst-child $/);
+    await terminal.type("\r", /\none\n.*> $/);
   });
   await t.test("a misspelled path gets a suggestion", async () => {
-    await terminal.types("get /ap/the-frist-child\r", /Did you mean \/app\/the-first-child\?\n.*> $/);
+    await terminal.type("get /ap/the-frist-child\r", /Did you mean \/app\/the-first-child\?\n.*> $/);
   });
   await t.test("columns follow the size of the window", async () => {
-    await terminal.types("ls /app\r", /first-child +the-second-child\n.*> $/);
+    await terminal.type("ls /app\r", /first-child +the-second-child\n.*> $/);
     terminal.resize(30);
-    await terminal.types("", /> $/);
-    await terminal.types("\x1b[A\r", /first-child\nthe-second-child\n.*> $/);
+    await terminal.type("", /> $/);
+    await terminal.type("\x1b[A\r", /first-child\nthe-second-child\n.*> $/);
     terminal.resize(100);
   });
   await t.test("Ctrl-C interrupts a command or its child process, but not the shell", async () => {
-    await terminal.types("loop 0 60 pwd\r", /\n\/\n/);
-    await terminal.types("\x03", /\^C.*> $/s);
-    await terminal.types("lock /l -- sh -c 'echo held; exec cat'\r", /\nheld\n/);
-    await terminal.types("\x03", /> $/);
+    await terminal.type("loop 0 60 pwd\r", /\n\/\n/);
+    await terminal.type("\x03", /\^C.*> $/s);
+    await terminal.type("lock /l -- sh -c 'echo held; exec cat'\r", /\nheld\n/);
+    await terminal.type("\x03", /> $/);
   });
   await t.test("control characters are escaped in JSON, error messages and the prompt", async () => {
     const lines = String.raw`create $'/a\u202e' $'\x9b2J'|get $'/a\u202e' --json|create $'/a\u202e'|cd $'/a\u202e'|`;
     assert.doesNotMatch(
-      await terminal.types(lines.replaceAll("|", "\r"), /u009b2J.*exists.*u202e> $/s),
+      await terminal.type(lines.replaceAll("|", "\r"), /u009b2J.*exists.*u202e> $/s),
       /[\u202e\x9b]/,
     );
   });
   await t.test("the prompt shows a lost connection, and the session is resumed", async () => {
-    await terminal.types("cd /\rcreate -e /mine\r", /Created \/mine\n.*> $/);
+    await terminal.type("cd /\rcreate -e /mine\r", /Created \/mine\n.*> $/);
     for (const connection of server.server.listener.connections()) connection.socket.destroy();
-    await terminal.types("", /\(suspended\).*\d \/> $/s);
-    await terminal.types("getEphemerals\r", /\n\/mine\n.*> $/);
+    await terminal.type("", /\(suspended\).*\d \/> $/s);
+    await terminal.type("getEphemerals\r", /\n\/mine\n.*> $/);
   });
   await t.test("Ctrl-D exits the shell, and the next shell has its history", async () => {
-    await terminal.types("\x04", /$/);
+    await terminal.type("\x04", /$/);
     assert.equal(await terminal.exitCode, 0);
     const next = openTerminal();
-    await next.types("", /\d \/> $/);
-    await next.types("\x12get /app\r", /\none\n/);
+    await next.type("", /\d \/> $/);
+    await next.type("\x12get /app\r", /\none\n/);
   });
 });
 

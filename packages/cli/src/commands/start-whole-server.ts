@@ -1,4 +1,4 @@
-import { InsideNetwork, NodeClock } from "@vivarium/core/runtime";
+import { InProcessNetwork, NodeClock } from "@vivarium/core/runtime";
 import type { Admin } from "@vivarium/server/internal/admin";
 import { type StartServerOptions, startServer } from "@vivarium/server/internal/ensemble";
 import type { StartServer } from "./server-command.ts";
@@ -16,10 +16,10 @@ export const startFullServer: StartServer = async ({ config, logger }) => {
       admin = await (await import("@vivarium/server/internal/admin")).openAdmin(server, logger, traffic);
   };
   try {
-    const inside = new InsideNetwork(new NodeClock());
-    const server = await startServer({ config, logger, onCreated, ports: { inside } });
+    const inside = new InProcessNetwork(new NodeClock());
+    const server = await startServer({ config, logger, onCreated, environment: { inProcess: inside } });
     const gateway = await openServerGateway(
-      { address: server.address, commands: admin?.commands, inside, budget: server.facts().budget },
+      { address: server.address, commands: admin?.commands, inside, budget: server.status().budget },
       config,
       logger,
     );

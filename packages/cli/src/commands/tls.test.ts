@@ -144,6 +144,6 @@ test("a trusted certificate that maps to no identity gets no session", async (t)
   socket.write(request);
   const outcome = await Promise.race(["data", "close"].map((event) => once(socket, event).then(() => event)));
   assert.equal(outcome, "close");
-  const { stats, server: serving } = server.facts();
+  const { stats, server: serving } = server.status();
   assert.deepEqual([stats.authFailed, serving?.sessions.size], [1, 0]);
 });

@@ -29,7 +29,7 @@ export async function topCommand({ line, terminal }: Invocation): Promise<ExitCo
     return ExitCode.ok;
   } catch (error) {
     if (!(error instanceof BackupError)) throw error;
-    terminal.complain(`vivarium top: ${error.message}\n`);
+    terminal.printError(`vivarium top: ${error.message}\n`);
     return ExitCode.unexpected;
   }
 }

@@ -262,7 +262,7 @@ All test data is created under one temporary znode, which is deleted at the end,
     )
     .addHelpText(
       "after",
-      `\nWorkloads:\n${workloads.map(({ name, about }) => `  ${name.padEnd(12)} ${about}`).join("\n")}`,
+      `\nWorkloads:\n${workloads.map(({ name, description }) => `  ${name.padEnd(12)} ${description}`).join("\n")}`,
     )
     .epilog({
       examples: ["vivarium bench --server zk1:2181,zk2:2181/scratch --only reads,writes"],

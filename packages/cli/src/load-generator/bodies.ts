@@ -10,7 +10,7 @@ import {
   WatchedPathRequest,
 } from "@vivarium/core/protocol";
 
-const of =
+const bodyEncoder =
   <T, A extends unknown[]>(codec: Codec<T>, value: (...args: A) => T) =>
   (...args: A): Uint8Array =>
     encode(codec, value(...args));
@@ -23,15 +23,15 @@ export const createValue = (path: string, data: Uint8Array, flags: number = Crea
 });
 
 export const bodies = {
-  create: of(CreateRequest, createValue),
-  delete: of(DeleteRequest, (path: string) => ({ path, version: -1 })),
-  read: of(WatchedPathRequest, (path: string, watch = false) => ({ path, watch })),
-  setData: of(SetDataRequest, (path: string, data: Uint8Array) => ({ path, data, version: -1 })),
-  multi: of(MultiRequest, (ops: Parameters<typeof MultiRequest.write>[1]) => ops),
+  create: bodyEncoder(CreateRequest, createValue),
+  delete: bodyEncoder(DeleteRequest, (path: string) => ({ path, version: -1 })),
+  read: bodyEncoder(WatchedPathRequest, (path: string, watch = false) => ({ path, watch })),
+  setData: bodyEncoder(SetDataRequest, (path: string, data: Uint8Array) => ({ path, data, version: -1 })),
+  multi: bodyEncoder(MultiRequest, (ops: Parameters<typeof MultiRequest.write>[1]) => ops),
 };
 
 /** Returns `size` bytes of filler data. */
-export function dataOf(size: number): Uint8Array {
+export function fillerData(size: number): Uint8Array {
   return new Uint8Array(size).fill(120);
 }
 

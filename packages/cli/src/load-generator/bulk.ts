@@ -9,15 +9,15 @@ import {
   WatchedPathRequest,
 } from "@vivarium/core/protocol";
 import type { Network } from "@vivarium/core/runtime";
-import { createValue, dataOf } from "./bodies.ts";
+import { createValue, fillerData } from "./bodies.ts";
 import { type Address, LoadSession, ServerError, type SessionOptions } from "./session.ts";
 
 const WINDOW = 1000;
 /** Maximum number of data bytes in flight. */
 const WINDOW_BYTES = 4_000_000;
-const OPENING = 200;
+const DEFAULT_CONNECT_CONCURRENCY = 200;
 
-interface Bulk {
+interface BulkRequests {
   readonly count: number;
   readonly type: number;
   readonly write: (writer: Writer, index: number) => void;
@@ -32,37 +32,37 @@ interface Bulk {
  *
  * @throws ServerError for the first failed request, after all requests in flight have completed
  */
-function inBulk(session: LoadSession, bulk: Bulk): Promise<void> {
+function sendPipelined(session: LoadSession, bulk: BulkRequests): Promise<void> {
   const { count, type, write, accepts = [], onProgress = () => {}, bytesEach = 0 } = bulk;
   const window = Math.max(1, Math.min(WINDOW, Math.floor(WINDOW_BYTES / (bytesEach + 1))));
-  let wanted = count;
+  let total = count;
   let sent = 0;
-  let answered = 0;
-  let refusal: ServerError | undefined;
+  let completed = 0;
+  let firstError: ServerError | undefined;
   return new Promise<void>((resolve, reject) => {
     const end = (error?: Error) => {
-      session.onReply = session.answerCall;
+      session.onReply = session.settleCall;
       session.onBatch = () => {};
       session.onLost = () => {};
       if (error === undefined) resolve();
       else reject(error);
     };
     const send = () => {
-      if (answered === wanted) return end(refusal);
-      if (sent - answered > window / 2) return;
-      for (; sent < wanted && sent - answered < window; sent++) {
+      if (completed === total) return end(firstError);
+      if (sent - completed > window / 2) return;
+      for (; sent < total && sent - completed < window; sent++) {
         session.begin(type);
         write(session.writer, sent);
         session.finish();
       }
       session.flush();
-      onProgress(answered);
+      onProgress(completed);
     };
     session.onReply = (err) => {
-      answered++;
-      if (err === 0 || accepts.includes(err) || refusal !== undefined) return;
-      refusal = new ServerError(`request ${answered} of ${count}`, err);
-      wanted = sent;
+      completed++;
+      if (err === 0 || accepts.includes(err) || firstError !== undefined) return;
+      firstError = new ServerError(`request ${completed} of ${count}`, err);
+      total = sent;
     };
     session.onBatch = send;
     session.onLost = end;
@@ -83,7 +83,7 @@ export function createMany(
   pathOf: (index: number) => string,
   { data, flags = 0, onProgress }: CreateManyOptions,
 ): Promise<void> {
-  return inBulk(session, {
+  return sendPipelined(session, {
     count,
     type: OpCode.create,
     write: (writer, index) => CreateRequest.write(writer, createValue(pathOf(index), data, flags)),
@@ -94,8 +94,8 @@ export function createMany(
 }
 
 /** Creates an empty node and returns its path. */
-export async function makeNode(session: LoadSession, path: string): Promise<string> {
-  await createMany(session, 1, () => path, { data: dataOf(0) });
+export async function createEmptyNode(session: LoadSession, path: string): Promise<string> {
+  await createMany(session, 1, () => path, { data: fillerData(0) });
   return path;
 }
 
@@ -114,8 +114,8 @@ export async function removeTree(session: LoadSession, root: string): Promise<vo
     try {
       return await removeOnce(session, root);
     } catch (error) {
-      const isLate = error instanceof ServerError && error.code === ErrorCode.NOTEMPTY;
-      if (!isLate || attempt === REMOVE_ATTEMPTS) throw error;
+      const isNotEmpty = error instanceof ServerError && error.code === ErrorCode.NOTEMPTY;
+      if (!isNotEmpty || attempt === REMOVE_ATTEMPTS) throw error;
       await new Promise((resolve) => setTimeout(resolve, REMOVE_PAUSE_MS));
     }
   }
@@ -131,7 +131,7 @@ async function removeOnce(session: LoadSession, root: string): Promise<void> {
     }
   }
   all.reverse();
-  await inBulk(session, {
+  await sendPipelined(session, {
     count: all.length,
     type: OpCode.delete,
     write: (writer, index) => DeleteRequest.write(writer, { path: all[index] as string, version: -1 }),
@@ -144,7 +144,7 @@ export async function openSessions(
   network: Network,
   hosts: readonly Address[],
   count: number,
-  { atOnce = OPENING, ...options }: SessionOptions & { atOnce?: number } = {},
+  { concurrency = DEFAULT_CONNECT_CONCURRENCY, ...options }: SessionOptions & { concurrency?: number } = {},
 ): Promise<LoadSession[]> {
   const sessions: LoadSession[] = [];
   let next = 0;
@@ -155,7 +155,7 @@ export async function openSessions(
     }
   };
   try {
-    await Promise.all(Array.from({ length: Math.min(atOnce, count) }, opener));
+    await Promise.all(Array.from({ length: Math.min(concurrency, count) }, opener));
   } catch (error) {
     next = count;
     for (const session of sessions) session?.drop();

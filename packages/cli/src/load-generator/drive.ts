@@ -1,4 +1,4 @@
-import { elapse, within } from "./elapse.ts";
+import { delay, withTimeout } from "./elapse.ts";
 import { Histogram } from "./histogram.ts";
 import type { LoadSession } from "./session.ts";
 
@@ -10,7 +10,7 @@ export interface Traffic {
   connection(index: number): (session: LoadSession) => number;
 }
 
-export interface DriveOptions {
+export interface LoadOptions {
   /** Requests in flight per session. */
   readonly window: number;
   readonly seconds: number;
@@ -18,7 +18,7 @@ export interface DriveOptions {
   readonly warmUpSeconds?: number;
   readonly signal?: AbortSignal;
   /** Called about ten times per second with the elapsed fraction of the run, from 0 to 1. */
-  readonly onProgress?: (share: number) => void;
+  readonly onProgress?: (fraction: number) => void;
 }
 
 export interface DriveResult {
@@ -30,7 +30,7 @@ export interface DriveResult {
   /** Number of failed requests by error code. */
   readonly errors: ReadonlyMap<number, number>;
   /** CPU utilization of this process, where 1 is one core. Near 1, the load generator may have been the bottleneck. */
-  readonly generatorBusy: number;
+  readonly generatorCpuUtilization: number;
 }
 
 export const TIMELINE_MS = 100;
@@ -43,32 +43,32 @@ const DRAIN_DEADLINE_MS = 30_000;
 export async function drive(
   sessions: readonly LoadSession[],
   traffic: Traffic,
-  options: DriveOptions,
+  options: LoadOptions,
 ): Promise<DriveResult> {
   const { window, seconds, warmUpSeconds = Math.min(1, seconds), signal, onProgress = () => {} } = options;
   const meter = new Meter(traffic.kinds);
-  const lanes = sessions.map((session, index) => new Lane(session, traffic.connection(index), window, meter));
+  const windows = sessions.map((session, index) => new RequestWindow(session, traffic.connection(index), window, meter));
   const abort = new AbortController();
   const stopped = signal === undefined ? abort.signal : AbortSignal.any([signal, abort.signal]);
   for (const session of sessions) session.onLost = (error) => abort.abort(error);
   try {
-    for (const lane of lanes) lane.start();
-    await elapse(warmUpSeconds * 1000, stopped);
+    for (const requestWindow of windows) requestWindow.start();
+    await delay(warmUpSeconds * 1000, stopped);
     const cpu = process.cpuUsage();
     meter.start();
-    await elapse(seconds * 1000, stopped, onProgress);
+    await delay(seconds * 1000, stopped, onProgress);
     const measuredMs = meter.stop();
     const { user, system } = process.cpuUsage(cpu);
-    const drained = Promise.all(lanes.map((lane) => lane.drained()));
-    await within(DRAIN_DEADLINE_MS, "waiting for the last replies", stopped, drained);
+    const drained = Promise.all(windows.map((requestWindow) => requestWindow.drained()));
+    await withTimeout(DRAIN_DEADLINE_MS, "waiting for the last replies", stopped, drained);
     return meter.result(measuredMs, (user + system) / 1000 / measuredMs);
   } finally {
-    for (const lane of lanes) lane.end();
+    for (const requestWindow of windows) requestWindow.end();
   }
 }
 
 class Meter {
-  isOn = false;
+  isMeasuring = false;
   readonly #kinds: readonly string[];
   readonly #histograms: Histogram[];
   readonly #timeline: number[] = [];
@@ -82,24 +82,24 @@ class Meter {
 
   start(): void {
     this.#startMs = performance.now();
-    this.isOn = true;
+    this.isMeasuring = true;
   }
 
   /** Stops measuring and returns the measured duration in milliseconds. */
   stop(): number {
-    this.isOn = false;
+    this.isMeasuring = false;
     return performance.now() - this.#startMs;
   }
 
-  answered(kind: number, sentMs: number, nowMs: number, err: number): void {
+  recordReply(kind: number, sentMs: number, nowMs: number, err: number): void {
     if (err !== 0) this.#errors.set(err, (this.#errors.get(err) ?? 0) + 1);
-    if (!this.isOn) return;
+    if (!this.isMeasuring) return;
     (this.#histograms[kind] as Histogram).add((nowMs - sentMs) * 1000);
     const slot = Math.floor((nowMs - this.#startMs) / TIMELINE_MS);
     this.#timeline[slot] = (this.#timeline[slot] ?? 0) + 1;
   }
 
-  result(measuredMs: number, generatorBusy: number): DriveResult {
+  result(measuredMs: number, generatorCpuUtilization: number): DriveResult {
     const all = new Histogram();
     for (const histogram of this.#histograms) all.addAll(histogram);
     return {
@@ -108,13 +108,13 @@ class Meter {
       byKind: new Map(this.#kinds.map((kind, index) => [kind, this.#histograms[index] as Histogram])),
       timeline: Array.from(this.#timeline, (count) => count ?? 0),
       errors: this.#errors,
-      generatorBusy,
+      generatorCpuUtilization,
     };
   }
 }
 
 /** Keeps one session's window full. A ring buffer holds the send time and kind of each request in flight. */
-class Lane {
+class RequestWindow {
   readonly #session: LoadSession;
   readonly #write: (session: LoadSession) => number;
   readonly #window: number;
@@ -136,16 +136,16 @@ class Lane {
   }
 
   start(): void {
-    this.#session.onReply = (err) => this.#answered(err);
+    this.#session.onReply = (err) => this.#handleReply(err);
     this.#session.onBatch = () => this.#fill();
     this.#fill();
   }
 
-  #answered(err: number): void {
+  #handleReply(err: number): void {
     const at = this.#first;
     this.#first = at + 1 === this.#window ? 0 : at + 1;
     this.#count--;
-    this.#meter.answered(this.#kinds[at] as number, this.#sentMs[at] as number, this.#session.arrivedMs, err);
+    this.#meter.recordReply(this.#kinds[at] as number, this.#sentMs[at] as number, this.#session.arrivedMs, err);
   }
 
   #fill(): void {
@@ -174,7 +174,7 @@ class Lane {
 
   end(): void {
     this.#isEnding = true;
-    this.#session.onReply = this.#session.answerCall;
+    this.#session.onReply = this.#session.settleCall;
     this.#session.onBatch = () => {};
     this.#session.onLost = () => {};
   }

@@ -6,7 +6,7 @@ const TICK_MS = 100;
  *
  * @throws the signal's reason as soon as the signal is aborted
  */
-export function elapse(ms: number, signal: AbortSignal, onProgress: (share: number) => void = () => {}): Promise<void> {
+export function delay(ms: number, signal: AbortSignal, onProgress: (fraction: number) => void = () => {}): Promise<void> {
   return new Promise((resolve, reject) => {
     if (signal.aborted) return reject(signal.reason);
     const startMs = performance.now();
@@ -24,10 +24,10 @@ export function elapse(ms: number, signal: AbortSignal, onProgress: (share: numb
 }
 
 /** Waits for `promise`. Rejects after `ms`, or when `signal` is aborted. */
-export function within<T>(ms: number, what: string, signal: AbortSignal, promise: Promise<T>): Promise<T> {
+export function withTimeout<T>(ms: number, activity: string, signal: AbortSignal, promise: Promise<T>): Promise<T> {
   const abort = new AbortController();
-  const late = elapse(ms, AbortSignal.any([signal, abort.signal])).then(() => {
-    throw new Error(`${what} took more than ${ms / 1000} s`);
+  const timeout = delay(ms, AbortSignal.any([signal, abort.signal])).then(() => {
+    throw new Error(`${activity} took more than ${ms / 1000} s`);
   });
-  return Promise.race([promise, late]).finally(() => abort.abort());
+  return Promise.race([promise, timeout]).finally(() => abort.abort());
 }

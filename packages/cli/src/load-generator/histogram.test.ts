@@ -8,14 +8,14 @@ const WIDTH = 1 / 64;
 test("a percentile exceeds the exact value by at most one bucket width", () => {
   const latencies = fc.array(fc.nat({ max: 100_000_000 }), { minLength: 1, maxLength: 200 });
   fc.assert(
-    fc.property(latencies, fc.double({ min: 0, max: 1, noNaN: true }), (values, share) => {
+    fc.property(latencies, fc.double({ min: 0, max: 1, noNaN: true }), (values, quantile) => {
       const histogram = new Histogram();
       for (const value of values) histogram.add(value);
       const sorted = [...values].sort((a, b) => a - b);
-      const exact = sorted[Math.max(1, Math.ceil(share * sorted.length)) - 1] ?? Number.NaN;
-      const found = histogram.percentileUs(share);
+      const exact = sorted[Math.max(1, Math.ceil(quantile * sorted.length)) - 1] ?? Number.NaN;
+      const found = histogram.percentileUs(quantile);
       assert.ok(found >= exact && found <= exact * (1 + WIDTH) + 1, `got ${found}, exact value is ${exact}`);
-      assert.equal(histogram.mostUs, sorted.at(-1));
+      assert.equal(histogram.maxUs, sorted.at(-1));
     }),
   );
 });

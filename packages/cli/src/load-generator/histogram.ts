@@ -10,7 +10,7 @@ function bucketOf(us: number): number {
 }
 
 /** The largest value that falls into a bucket. */
-function topOf(bucket: number): number {
+function bucketUpperBound(bucket: number): number {
   const octave = bucket >> SUB_BITS;
   if (octave === 0) return bucket;
   const width = 2 ** (octave - 1);
@@ -24,15 +24,15 @@ function topOf(bucket: number): number {
 export class Histogram {
   count = 0;
   /** The exact maximum. */
-  mostUs = 0;
+  maxUs = 0;
   readonly #counts = new Uint32Array(BUCKETS);
 
   add(us: number): void {
-    const whole = us < 0 ? 0 : us > MAX_US ? MAX_US : us | 0;
-    const bucket = bucketOf(whole);
+    const clamped = us < 0 ? 0 : us > MAX_US ? MAX_US : us | 0;
+    const bucket = bucketOf(clamped);
     this.#counts[bucket] = (this.#counts[bucket] as number) + 1;
     this.count++;
-    if (whole > this.mostUs) this.mostUs = whole;
+    if (clamped > this.maxUs) this.maxUs = clamped;
   }
 
   addAll(other: Histogram): void {
@@ -40,17 +40,17 @@ export class Histogram {
       this.#counts[bucket] = (this.#counts[bucket] as number) + (other.#counts[bucket] as number);
     }
     this.count += other.count;
-    this.mostUs = Math.max(this.mostUs, other.mostUs);
+    this.maxUs = Math.max(this.maxUs, other.maxUs);
   }
 
   /** Returns the latency at `quantile` (0 to 1), or 0 if the histogram is empty. */
-  percentileUs(share: number): number {
-    const wanted = Math.max(1, Math.ceil(share * this.count));
+  percentileUs(quantile: number): number {
+    const rank = Math.max(1, Math.ceil(quantile * this.count));
     let seen = 0;
     for (let bucket = 0; bucket < BUCKETS; bucket++) {
       seen += this.#counts[bucket] as number;
-      if (seen >= wanted) return Math.min(topOf(bucket), this.mostUs);
+      if (seen >= rank) return Math.min(bucketUpperBound(bucket), this.maxUs);
     }
-    return this.mostUs;
+    return this.maxUs;
   }
 }

@@ -1,8 +1,8 @@
 /** A load generator for any ZooKeeper server: a minimal client, request mixes, workloads and their results. */
-export { childPaths, dataOf } from "./bodies.ts";
-export { closeSessions, createMany, makeNode, openSessions, removeTree, withSessions } from "./bulk.ts";
-export { type DriveOptions, type DriveResult, drive, TIMELINE_MS, type Traffic } from "./drive.ts";
-export { elapse, within } from "./elapse.ts";
+export { childPaths, fillerData } from "./bodies.ts";
+export { closeSessions, createMany, createEmptyNode, openSessions, removeTree, withSessions } from "./bulk.ts";
+export { type LoadOptions, type DriveResult, drive, TIMELINE_MS, type Traffic } from "./drive.ts";
+export { delay, withTimeout } from "./elapse.ts";
 export { Histogram } from "./histogram.ts";
 export { Prober } from "./prober.ts";
 export { type RunOptions, runWorkloads } from "./run-workloads.ts";

@@ -4,7 +4,7 @@ import { OpCode } from "@vivarium/core/protocol";
 import { NodeNetwork } from "@vivarium/core/runtime";
 import { bodies } from "./bodies.ts";
 import { Histogram } from "./histogram.ts";
-import type { Probe, ProberTask } from "./prober.ts";
+import type { ProbeReport, ProberTask } from "./prober.ts";
 import { LoadSession } from "./session.ts";
 
 const PAUSE_MS = 1;
@@ -19,7 +19,7 @@ let reads = new Histogram();
 let sentMs = 0;
 let waitsFor: "ping" | "read" | "nothing" = "nothing";
 
-const waited = () => (performance.now() - sentMs) * 1000;
+const elapsedUs = () => (performance.now() - sentMs) * 1000;
 const read = () => {
   waitsFor = "read";
   sentMs = performance.now();
@@ -32,11 +32,11 @@ const ping = () => {
   session.ping();
 };
 session.onPing = () => {
-  pings.add(waited());
+  pings.add(elapsedUs());
   read();
 };
 session.onReply = () => {
-  reads.add(waited());
+  reads.add(elapsedUs());
   waitsFor = "nothing";
   setTimeout(ping, PAUSE_MS);
 };
@@ -45,15 +45,15 @@ session.onLost = (error) => {
 };
 port.on("message", () => {
   // Include the request that is still in flight, with its latency so far.
-  const most = (kind: "ping" | "read", { mostUs }: Histogram) => Math.max(mostUs, waitsFor === kind ? waited() : 0);
-  const probe: Probe = {
+  const maxLatencyUs = (kind: "ping" | "read", { maxUs }: Histogram) => Math.max(maxUs, waitsFor === kind ? elapsedUs() : 0);
+  const probe: ProbeReport = {
     pings: pings.count,
-    pingMostUs: most("ping", pings),
-    readMostUs: most("read", reads),
+    maxPingUs: maxLatencyUs("ping", pings),
+    maxReadUs: maxLatencyUs("read", reads),
   };
   pings = new Histogram();
   reads = new Histogram();
   port.postMessage(probe);
 });
 ping();
-port.postMessage({ pings: 0, pingMostUs: 0, readMostUs: 0 } satisfies Probe);
+port.postMessage({ pings: 0, maxPingUs: 0, maxReadUs: 0 } satisfies ProbeReport);

@@ -2,10 +2,10 @@ import { once } from "node:events";
 import { Worker } from "node:worker_threads";
 import type { Address } from "./session.ts";
 
-export interface Probe {
+export interface ProbeReport {
   readonly pings: number;
-  readonly pingMostUs: number;
-  readonly readMostUs: number;
+  readonly maxPingUs: number;
+  readonly maxReadUs: number;
 }
 
 export interface ProberTask {
@@ -34,16 +34,16 @@ export class Prober {
   }
 
   /** Waits for the next message from the worker. Rejects if the worker fails. */
-  async #message(): Promise<Probe> {
+  async #message(): Promise<ProbeReport> {
     const [probe] = await once(this.#worker, "message");
-    return probe as Probe;
+    return probe as ProbeReport;
   }
 
   /** Returns the measurements since the previous call. */
-  report(): Promise<Probe> {
-    const answer = this.#message();
+  report(): Promise<ProbeReport> {
+    const reply = this.#message();
     this.#worker.postMessage("report");
-    return answer;
+    return reply;
   }
 
   async stop(): Promise<void> {

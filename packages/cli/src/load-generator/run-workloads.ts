@@ -1,17 +1,17 @@
 import { errorMessage } from "@vivarium/core/base";
 import type { Network } from "@vivarium/core/runtime";
-import { makeNode, removeTree } from "./bulk.ts";
+import { createEmptyNode, removeTree } from "./bulk.ts";
 import { type Address, LoadSession } from "./session.ts";
-import type { Arena, Figure, Workload } from "./workload.ts";
+import type { WorkloadContext, BenchmarkResult, Workload } from "./workload.ts";
 
-export interface RunOptions extends Pick<Arena, "network" | "hosts" | "settings" | "signal" | "onRemark"> {
-  readonly process?: Arena["process"];
+export interface RunOptions extends Pick<WorkloadContext, "network" | "hosts" | "settings" | "signal" | "onWarning"> {
+  readonly process?: WorkloadContext["process"];
   /** The parent of all nodes that the workloads create. It is created at the start and deleted at the end. */
   readonly root: string;
   readonly workloads: readonly Workload[];
   /** Reports the current workload, its current activity, and the completed fraction of the entire run. */
-  readonly onProgress: (workload: Workload, doing: string, share: number) => void;
-  readonly onFigures?: (workload: Workload, figures: readonly Figure[]) => void;
+  readonly onProgress: (workload: Workload, activity: string, fraction: number) => void;
+  readonly onResults?: (workload: Workload, results: readonly BenchmarkResult[]) => void;
 }
 
 /**
@@ -19,40 +19,40 @@ export interface RunOptions extends Pick<Arena, "network" | "hosts" | "settings"
  *
  * @throws the first error of a workload, or the signal's reason, after the cleanup
  */
-export async function runWorkloads(options: RunOptions): Promise<Figure[]> {
-  const { network, hosts, root, workloads, onProgress, onFigures = () => {} } = options;
-  const figures: Figure[] = [];
-  await withSession(network, hosts, (session) => makeNode(session, root));
+export async function runWorkloads(options: RunOptions): Promise<BenchmarkResult[]> {
+  const { network, hosts, root, workloads, onProgress, onResults = () => {} } = options;
+  const results: BenchmarkResult[] = [];
+  await withSession(network, hosts, (session) => createEmptyNode(session, root));
   try {
     for (const [index, workload] of workloads.entries()) {
-      const own = `${root}/${workload.name}`;
-      const found = await withSession(network, hosts, async (control) => {
-        await makeNode(control, own);
-        const { settings, signal, process, onRemark } = options;
+      const workloadRoot = `${root}/${workload.name}`;
+      const workloadResults = await withSession(network, hosts, async (control) => {
+        await createEmptyNode(control, workloadRoot);
+        const { settings, signal, process, onWarning } = options;
         return workload.run({
           network,
           hosts,
           settings,
           signal,
           control,
-          onRemark,
-          root: own,
+          onWarning,
+          root: workloadRoot,
           ...(process === undefined ? {} : { process }),
-          onProgress: (doing, share) => onProgress(workload, doing, (index + share) / workloads.length),
+          onProgress: (activity, fraction) => onProgress(workload, activity, (index + fraction) / workloads.length),
         });
       });
-      figures.push(...found);
-      onFigures(workload, found);
-      await withSession(network, hosts, (session) => removeTree(session, own));
+      results.push(...workloadResults);
+      onResults(workload, workloadResults);
+      await withSession(network, hosts, (session) => removeTree(session, workloadRoot));
     }
   } finally {
-    await remove(options);
+    await cleanUp(options);
   }
-  return figures;
+  return results;
 }
 
 /** Deletes the root node. Uses a new session, because the previous one may have been lost. */
-async function remove({ network, hosts, root }: RunOptions): Promise<void> {
+async function cleanUp({ network, hosts, root }: RunOptions): Promise<void> {
   try {
     await withSession(network, hosts, (session) => removeTree(session, root));
   } catch (cause) {

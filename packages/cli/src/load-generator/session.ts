@@ -1,4 +1,4 @@
-import { FrameBuffer, Reader, SpareMemory, Writer } from "@vivarium/core/jute";
+import { FrameBuffer, Reader, BufferPool, Writer } from "@vivarium/core/jute";
 import { ConnectRequest, ConnectResponse, errorName, OpCode, SpecialXid } from "@vivarium/core/protocol";
 import type { Connection, Network } from "@vivarium/core/runtime";
 
@@ -6,11 +6,11 @@ import type { Connection, Network } from "@vivarium/core/runtime";
 const MAX_REPLY_BYTES = 1 << 28;
 const PASSWORD_BYTES = 16;
 const OPEN_DEADLINE_MS = 30_000;
-const FIRST_OUTPUT_BYTES = 1 << 12;
+const INITIAL_OUTPUT_BYTES = 1 << 12;
 /** An output buffer that has grown beyond this size is returned to the pool after it is sent. */
-const KEPT_OUTPUT_BYTES = 64 << 10;
+const MAX_RETAINED_OUTPUT_BYTES = 64 << 10;
 /** Buffers for fragmented replies and large requests, shared by all sessions. */
-const spareMemory = new SpareMemory(32 << 20);
+const bufferPool = new BufferPool(32 << 20);
 
 export interface Address {
   readonly host: string;
@@ -30,8 +30,8 @@ export class ServerError extends Error {
   override readonly name = "ServerError";
   readonly code: number;
 
-  constructor(what: string, code: number) {
-    super(`${what}: the server returned ${errorName(code)}`);
+  constructor(operation: string, code: number) {
+    super(`${operation}: the server returned ${errorName(code)}`);
     this.code = code;
   }
 }
@@ -61,9 +61,9 @@ export class LoadSession {
   writer = newOutput();
 
   readonly #connection: Connection;
-  readonly #frames = new FrameBuffer(MAX_REPLY_BYTES, undefined, spareMemory);
+  readonly #frames = new FrameBuffer(MAX_REPLY_BYTES, undefined, bufferPool);
   readonly #reader = new Reader(new Uint8Array(0));
-  readonly #calls: { resolve: (reader: Reader) => void; reject: (error: Error) => void; what: string }[] = [];
+  readonly #calls: { resolve: (reader: Reader) => void; reject: (error: Error) => void; operation: string }[] = [];
   #id = 0n;
   #password: Uint8Array = new Uint8Array(PASSWORD_BYTES);
   #timeoutMs = 0;
@@ -81,15 +81,15 @@ export class LoadSession {
    */
   static open(network: Network, address: Address, options: SessionOptions = {}): Promise<LoadSession> {
     return new Promise((resolve, reject) => {
-      const connection = network.connect({ ...address, lendsInput: true });
-      new LoadSession(address, connection).#greet(options, resolve, reject);
+      const connection = network.connect({ ...address, zeroCopyReads: true });
+      new LoadSession(address, connection).#handshake(options, resolve, reject);
     });
   }
 
   private constructor(address: Address, connection: Connection) {
     this.address = address;
     this.#connection = connection;
-    this.onReply = this.answerCall;
+    this.onReply = this.settleCall;
   }
 
   get id(): bigint {
@@ -115,17 +115,17 @@ export class LoadSession {
     return this.#inFlight;
   }
 
-  #greet(options: SessionOptions, resolve: (session: LoadSession) => void, reject: (error: Error) => void): void {
+  #handshake(options: SessionOptions, resolve: (session: LoadSession) => void, reject: (error: Error) => void): void {
     const { timeoutMs = 40_000, resume, deadlineMs = OPEN_DEADLINE_MS } = options;
-    const where = `${this.address.host}:${this.address.port}`;
+    const endpoint = `${this.address.host}:${this.address.port}`;
     const connection = this.#connection;
     const fail = (error: Error | null) => {
       clearTimeout(timer);
       connection.destroy();
-      reject(error ?? new Error(`${where} closed the connection during the session handshake`));
+      reject(error ?? new Error(`${endpoint} closed the connection during the session handshake`));
     };
     const timer = setTimeout(
-      () => fail(new Error(`${where} did not establish a session within ${deadlineMs} ms`)),
+      () => fail(new Error(`${endpoint} did not establish a session within ${deadlineMs} ms`)),
       deadlineMs,
     );
     connection.onConnect = () => connection.write(connectFrame(timeoutMs, resume));
@@ -134,20 +134,20 @@ export class LoadSession {
       this.#frames.append(chunk);
       if (!this.#frames.next()) return this.#frames.keep();
       const response = ConnectResponse.read(new Reader(this.#frames.bytes, this.#frames.start, this.#frames.end));
-      if (response.timeOut <= 0) return fail(new Error(`${where} reports that the session has expired`));
+      if (response.timeOut <= 0) return fail(new Error(`${endpoint} reports that the session has expired`));
       clearTimeout(timer);
       this.#id = response.sessionId;
       this.#password = response.passwd ?? this.#password;
       this.#timeoutMs = response.timeOut;
       this.#frames.keep();
-      this.#serve();
+      this.#startReceiving();
       resolve(this);
     };
   }
 
-  #serve(): void {
+  #startReceiving(): void {
     this.#pings = setInterval(() => this.ping(), this.#timeoutMs / 3);
-    this.#connection.onClose = (error) => this.#lose(error ?? new Error("the server closed the connection"));
+    this.#connection.onClose = (error) => this.#handleConnectionLoss(error ?? new Error("the server closed the connection"));
     this.#connection.onData = (chunk) => {
       this.#arrivedMs = performance.now();
       this.#frames.append(chunk);
@@ -167,12 +167,12 @@ export class LoadSession {
     if (xid === SpecialXid.ping) return this.onPing();
     if (xid === SpecialXid.notification) return this.onEvent(reader);
     const expected = this.#xid - this.#inFlight + 1;
-    if (xid !== expected) return this.#lose(new Error(`expected a reply with xid ${expected}, got xid ${xid}`));
+    if (xid !== expected) return this.#handleConnectionLoss(new Error(`expected a reply with xid ${expected}, got xid ${xid}`));
     this.#inFlight--;
     this.onReply(err, reader);
   }
 
-  #lose(error: Error): void {
+  #handleConnectionLoss(error: Error): void {
     if (this.lost !== undefined) return;
     this.lost = new Error(`lost the connection to ${this.address.host}:${this.address.port}: ${error.message}`);
     clearInterval(this.#pings);
@@ -217,10 +217,10 @@ export class LoadSession {
     const { writer } = this;
     if (writer.length === 0) return;
     this.#connection.write(writer.written());
-    const isTaken = this.#connection.bufferedBytes === 0;
-    if (isTaken && writer.bytes.length <= KEPT_OUTPUT_BYTES) return writer.reset();
+    const isWritten = this.#connection.bufferedBytes === 0;
+    if (isWritten && writer.bytes.length <= MAX_RETAINED_OUTPUT_BYTES) return writer.reset();
     // Reuse the buffer only if the connection has written all of it. Otherwise the connection still references it.
-    if (isTaken) spareMemory.give(writer.bytes);
+    if (isWritten) bufferPool.release(writer.bytes);
     this.writer = newOutput();
   }
 
@@ -229,23 +229,23 @@ export class LoadSession {
    *
    * @throws ServerError if the reply has an error code
    */
-  call(type: number, write: (writer: Writer) => void = () => {}, what = `op ${type}`): Promise<Reader> {
-    const answered = new Promise<Reader>((resolve, reject) => {
+  call(type: number, write: (writer: Writer) => void = () => {}, operation = `op ${type}`): Promise<Reader> {
+    const reply = new Promise<Reader>((resolve, reject) => {
       if (this.lost !== undefined) return reject(this.lost);
-      this.#calls.push({ resolve, reject, what });
+      this.#calls.push({ resolve, reject, operation });
       this.begin(type);
       write(this.writer);
       this.finish();
       this.flush();
     });
-    return answered;
+    return reply;
   }
 
   /** The default `onReply` handler. It settles the promises that `call` returns. */
-  readonly answerCall: OnReply = (err, reader) => {
+  readonly settleCall: OnReply = (err, reader) => {
     const call = this.#calls.shift();
     if (call === undefined) return;
-    if (err !== 0) return call.reject(new ServerError(call.what, err));
+    if (err !== 0) return call.reject(new ServerError(call.operation, err));
     call.resolve(new Reader(reader.bytes.slice(reader.offset, reader.end)));
   };
 
@@ -271,7 +271,7 @@ export class LoadSession {
 }
 
 function newOutput(): Writer {
-  return new Writer(FIRST_OUTPUT_BYTES, 0, spareMemory);
+  return new Writer(INITIAL_OUTPUT_BYTES, 0, bufferPool);
 }
 
 function connectFrame(timeoutMs: number, resume: SessionOptions["resume"]): Uint8Array {

@@ -1,20 +1,20 @@
 import { CreateMode, CreateRequest, DeleteRequest, type MultiOp, MultiRequest, OpCode } from "@vivarium/core/protocol";
-import { bodies, createValue, dataOf } from "./bodies.ts";
+import { bodies, createValue, fillerData } from "./bodies.ts";
 import type { Traffic } from "./drive.ts";
 import type { LoadSession } from "./session.ts";
 
 /** Returns a fast, deterministic xorshift generator of integers from 0 to `bound - 1`. */
-function numbers(seed: number): (below: number) => number {
+function seededRandom(seed: number): (bound: number) => number {
   let state = Math.imul(seed + 1, 0x9e37_79b1);
-  return (below) => {
+  return (bound) => {
     state ^= state << 13;
     state ^= state >>> 17;
     state ^= state << 5;
-    return (state >>> 0) % below;
+    return (state >>> 0) % bound;
   };
 }
 
-const pick = (list: readonly Uint8Array[], next: (below: number) => number) => list[next(list.length)] as Uint8Array;
+const pick = (list: readonly Uint8Array[], next: (bound: number) => number) => list[next(list.length)] as Uint8Array;
 
 /** Sends getData and setData for random nodes from `paths`. */
 export function readsAndWrites(
@@ -22,12 +22,12 @@ export function readsAndWrites(
   { readPercent, sizeBytes }: { readPercent: number; sizeBytes: number },
 ): Traffic {
   const reads = paths.map((path) => bodies.read(path));
-  const data = dataOf(sizeBytes);
+  const data = fillerData(sizeBytes);
   const writes = readPercent === 100 ? [] : paths.map((path) => bodies.setData(path, data));
   return {
     kinds: ["read", "write"],
     connection(index) {
-      const next = numbers(index);
+      const next = seededRandom(index);
       return (session) => {
         const isRead = next(100) < readPercent;
         if (isRead) session.send(OpCode.getData, pick(reads, next));
@@ -46,11 +46,11 @@ export function readsAndWritesAmong(
   pathOf: (index: number) => string,
   { readPercent, sizeBytes }: { readPercent: number; sizeBytes: number },
 ): Traffic {
-  const data = dataOf(sizeBytes);
+  const data = fillerData(sizeBytes);
   return {
     kinds: ["read", "write"],
     connection(index) {
-      const next = numbers(index);
+      const next = seededRandom(index);
       return (session) => {
         const isRead = next(100) < readPercent;
         session.begin(isRead ? OpCode.getData : OpCode.setData);
@@ -80,7 +80,7 @@ export function repeated(kind: string, type: number, body: Uint8Array): Traffic 
 
 /** Creates persistent nodes under `parent`. */
 export function creates(parent: string, sizeBytes: number): Traffic {
-  const data = dataOf(sizeBytes);
+  const data = fillerData(sizeBytes);
   return {
     kinds: ["create"],
     connection(index) {
@@ -97,7 +97,7 @@ export function creates(parent: string, sizeBytes: number): Traffic {
 
 /** Each connection alternately creates and deletes an ephemeral node. */
 export function ephemerals(parent: string): Traffic {
-  const data = dataOf(0);
+  const data = fillerData(0);
   return {
     kinds: ["create", "delete"],
     connection(index) {
@@ -117,7 +117,7 @@ export function ephemerals(parent: string): Traffic {
 
 /** Sends multis that each update ten nodes from `paths`. */
 export function multis(paths: readonly string[], sizeBytes: number): Traffic {
-  const data = dataOf(sizeBytes);
+  const data = fillerData(sizeBytes);
   const groups = Array.from({ length: Math.floor(paths.length / 10) }, (_, group) =>
     bodies.multi(
       paths
@@ -128,7 +128,7 @@ export function multis(paths: readonly string[], sizeBytes: number): Traffic {
   return {
     kinds: ["multi"],
     connection(index) {
-      const next = numbers(index);
+      const next = seededRandom(index);
       return (session) => {
         session.send(OpCode.multi, pick(groups, next));
         return 0;
@@ -150,7 +150,7 @@ export function clickHouse(parent: string): Traffic {
     kinds: ["multi", "getData", "exists", "getChildren"],
     connection(index) {
       const replica = replicaOf(parent, index);
-      const next = numbers(index);
+      const next = seededRandom(index);
       const pointer = bodies.read(`${replica}/log_pointer`);
       const list = bodies.read(`${replica}/parts`);
       let written = 0;
@@ -179,8 +179,8 @@ export function clickHouseNodes(parent: string, connections: number): string[] {
   ]);
 }
 
-const part = dataOf(PART_BYTES);
-const pointerData = dataOf(10);
+const part = fillerData(PART_BYTES);
+const pointerData = fillerData(10);
 
 function writePart(session: LoadSession, replica: string, n: number): void {
   const paths = (at: number) => [`${replica}/parts/all_${at}_${at}_0`, `${replica}/log/log-${at}`];

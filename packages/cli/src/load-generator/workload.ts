@@ -5,7 +5,7 @@ import type { Address, LoadSession } from "./session.ts";
 export type Unit = "ops/s" | "frames/s" | "µs" | "ms" | "s" | "MB" | "KB" | "%" | "×";
 
 /** One measured value. */
-export interface Figure {
+export interface BenchmarkResult {
   /** A short unique identifier, such as "reads" or "sizes.1024.write". */
   readonly key: string;
   readonly title: string;
@@ -36,7 +36,7 @@ export interface ServerProcessView {
 }
 
 /** The servers, settings and callbacks that a workload runs with. */
-export interface Arena {
+export interface WorkloadContext {
   readonly network: Network;
   readonly hosts: readonly Address[];
   /** The workload's private parent node. Its subtree is deleted afterwards. */
@@ -48,25 +48,25 @@ export interface Arena {
   readonly control: LoadSession;
   readonly process?: ServerProcessView;
   /** Reports the current activity and the completed fraction of this workload, from 0 to 1. */
-  readonly onProgress: (doing: string, share: number) => void;
+  readonly onProgress: (activity: string, fraction: number) => void;
   /** Reports a caveat that affects how the results should be read. */
-  readonly onRemark: (remark: string) => void;
+  readonly onWarning: (warning: string) => void;
 }
 
 export interface Workload {
   readonly name: string;
   /** A one-line description for the list of workloads. */
-  readonly about: string;
-  run(arena: Arena): Promise<Figure[]>;
+  readonly description: string;
+  run(context: WorkloadContext): Promise<BenchmarkResult[]>;
 }
 
 /** Returns the first server, for operations that use only one. */
-export function addressOf([address]: readonly Address[]): Address {
+export function firstAddress([address]: readonly Address[]): Address {
   if (address === undefined) throw new RangeError("at least one server address is required");
   return address;
 }
 
-export const opsPerSecond = (key: string, title: string, value: number): Figure => ({
+export const opsPerSecond = (key: string, title: string, value: number): BenchmarkResult => ({
   key,
   title,
   unit: "ops/s",
@@ -74,21 +74,21 @@ export const opsPerSecond = (key: string, title: string, value: number): Figure 
   value,
 });
 
-const lower =
+const lowerIsBetter =
   (unit: Unit) =>
-  (key: string, title: string, value: number): Figure => ({
+  (key: string, title: string, value: number): BenchmarkResult => ({
     key,
     title,
     unit,
     better: "less",
     value,
   });
-export const microseconds = lower("µs");
-export const milliseconds = lower("ms");
-export const seconds = lower("s");
-export const megabytes = lower("MB");
-export const kilobytes = lower("KB");
-export const percent = lower("%");
+export const microseconds = lowerIsBetter("µs");
+export const milliseconds = lowerIsBetter("ms");
+export const seconds = lowerIsBetter("s");
+export const megabytes = lowerIsBetter("MB");
+export const kilobytes = lowerIsBetter("KB");
+export const percent = lowerIsBetter("%");
 
 export const p50 = (histogram: Histogram): number => histogram.percentileUs(0.5);
 export const p99 = (histogram: Histogram): number => histogram.percentileUs(0.99);

@@ -7,7 +7,7 @@ import { test } from "node:test";
 import { TestServer } from "@vivarium/testkit";
 import { commands } from "./commands/index.ts";
 import { commandsPage } from "./commands/reference-page.ts";
-import { typed } from "./testing/typed.ts";
+import { runShellScript } from "./testing/typed.ts";
 
 const page = (name: string): string => readFileSync(new URL(`../../../../docs/${name}`, import.meta.url), "utf8");
 
@@ -23,12 +23,12 @@ for (const transcript of transcripts) {
       .slice(1)
       .map((step) => step.split("\n"));
     // Run all steps in one session so that cd takes effect. The transcripts omit lines that report elapsed time.
-    const { out, err } = await typed(
+    const { out, err } = await runShellScript(
       server,
       steps.map(([line = ""]) => line),
     );
     await server.stop();
-    const shown = steps.flatMap(([, ...answer]) => answer.filter((line) => line !== ""));
+    const shown = steps.flatMap(([, ...output]) => output.filter((line) => line !== ""));
     const isNotice = (line: string): boolean => line.startsWith("Created ");
     const printed = (text: string): string[] =>
       text.split("\n").filter((line) => line !== "" && !/ took [\d.]+ secs$/.test(line));

@@ -9,7 +9,7 @@ import { CreateMode } from "@vivarium/client";
 import { TestServer } from "@vivarium/testkit";
 import { commands } from "./commands/index.ts";
 import { runShell } from "./run-shell.ts";
-import { Sink, typed } from "./testing/typed.ts";
+import { Sink, runShellScript } from "./testing/typed.ts";
 
 const CONFIG = '{"server":{"port":80},"hosts":["web-3"]}';
 const TREE = [
@@ -21,7 +21,7 @@ const TREE = [
 const PROGRAMS = ["backup.sh", "report.sh", "systemctl", "nginx", "editor"];
 
 /** Commands to run before an example. */
-const FIRST: Readonly<Record<string, string>> = {
+const SETUP: Readonly<Record<string, string>> = {
   create: "delete /app/config",
   setAcl: "addauth digest user:password",
   removewatches: "addWatch /app",
@@ -33,9 +33,9 @@ const FIRST: Readonly<Record<string, string>> = {
  * These examples run until Ctrl-C. The test interrupts each one when this text appears in its output or a program's
  * arguments.
  */
-const ENDLESS: Readonly<Record<string, string>> = { top: "standalone", watch: "reload web", template: "-s reload" };
+const RUNS_UNTIL_INTERRUPTED: Readonly<Record<string, string>> = { top: "standalone", watch: "reload web", template: "-s reload" };
 /** A standalone server rejects reconfig. src/commands/shell.test.ts runs that example on three servers. */
-const REFUSED: Readonly<Record<string, RegExp>> = { reconfig: /reconfig/i };
+const EXPECTED_ERRORS: Readonly<Record<string, RegExp>> = { reconfig: /reconfig/i };
 
 let folder: string;
 before(async () => {
@@ -47,7 +47,7 @@ before(async () => {
   await writeFile("app.yaml", "/port: 80\n");
   await writeFile("nginx.conf.eta", "<%= await get('/app') %>");
   const server = await TestServer.start({ dataDir: join(folder, "data"), settings: { snapCount: 2, preAllocSize: 0 } });
-  await typed(server, TREE);
+  await runShellScript(server, TREE);
   await server.restart();
   await server.stop();
   const files = join("data", "version-2");
@@ -61,7 +61,7 @@ for (const { name, example } of commands) {
   test(`the example of ${name}: ${example}`, async (t) => {
     const server = await TestServer.start();
     t.after(() => server.stop());
-    await typed(server, TREE);
+    await runShellScript(server, TREE);
     const zk = await server.connect();
     await zk.create("/services/web/web-1", "", { mode: CreateMode.EPHEMERAL });
     const line = example
@@ -72,8 +72,8 @@ for (const { name, example } of commands) {
     let interrupt = (_: NodeJS.Signals): void => {};
     let code: number | undefined;
     const running = runShell({
-      words: ["--yes", "--stop-at-failure", server.connectString],
-      input: Readable.from([`${FIRST[name] ?? ""}\n${line}\n`]),
+      args: ["--yes", "--stop-at-failure", server.connectString],
+      input: Readable.from([`${SETUP[name] ?? ""}\n${line}\n`]),
       output,
       errors: output,
       onStopSignal(callback) {
@@ -81,16 +81,16 @@ for (const { name, example } of commands) {
         return () => {};
       },
     }).then((ended) => (code = ended));
-    const sign = ENDLESS[name];
-    const hasWorked = async () => `${output.text}${await readFile("ran", "utf8")}`.includes(sign ?? "");
-    while (sign !== undefined && code === undefined) {
-      if (await hasWorked()) interrupt("SIGTERM");
+    const marker = RUNS_UNTIL_INTERRUPTED[name];
+    const sawMarker = async () => `${output.text}${await readFile("ran", "utf8")}`.includes(marker ?? "");
+    while (marker !== undefined && code === undefined) {
+      if (await sawMarker()) interrupt("SIGTERM");
       else await zk.setData("/app/config", CONFIG);
     }
     await running;
     assert.doesNotMatch(output.text, /unexpected arguments|usage:/i);
-    if (sign !== undefined) assert.ok(await hasWorked(), output.text);
-    else if (REFUSED[name] !== undefined) assert.match(output.text, REFUSED[name]);
+    if (marker !== undefined) assert.ok(await sawMarker(), output.text);
+    else if (EXPECTED_ERRORS[name] !== undefined) assert.match(output.text, EXPECTED_ERRORS[name]);
     else assert.equal(code, 0, output.text);
   });
 }

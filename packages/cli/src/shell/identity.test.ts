@@ -7,8 +7,8 @@ import { commands } from "./commands/index.ts";
 import { clientIdentity } from "./identity.ts";
 import { readInvocation } from "./invocation.ts";
 
-const identity = (words: string, environment: NodeJS.ProcessEnv = {}) =>
-  clientIdentity(readInvocation(words.split(" "), commands).identity, environment);
+const identity = (args: string, environment: NodeJS.ProcessEnv = {}) =>
+  clientIdentity(readInvocation(args.split(" "), commands).identity, environment);
 
 test("TLS and SASL options become client options, with passwords from a file or the environment", async () => {
   const folder = await mkdtemp(join(tmpdir(), "vivarium-identity-"));
@@ -50,9 +50,9 @@ test("TLS and SASL options become client options, with passwords from a file or 
       { requestTimeoutMs: 500, tls: { caFile: "/ca.pem", certFile: "/me.pem", keyFile: "/me.pem" } },
     ],
   ];
-  for (const [words, options] of accepted)
-    assert.deepEqual(await identity(words, { VIVARIUM_PASSWORD: "given" }), options, words);
-  const refused: [words: string, message: RegExp][] = [
+  for (const [args, options] of accepted)
+    assert.deepEqual(await identity(args, { VIVARIUM_PASSWORD: "given" }), options, args);
+  const rejected: [words: string, message: RegExp][] = [
     ["--cert b.pem host:1", /--cert and --key must be used together/],
     ["--user bob host:1", /No password for bob/],
     ["--password-file x host:1", /require --user/],
@@ -60,6 +60,6 @@ test("TLS and SASL options become client options, with passwords from a file or 
     ["--token-file /no/such host:1", /ENOENT/],
     [`-client-configuration ${java} host:1`, /me\.jks is not PEM/],
   ];
-  for (const [words, message] of refused) await assert.rejects(identity(words), { name: "UsageError", message }, words);
+  for (const [args, message] of rejected) await assert.rejects(identity(args), { name: "UsageError", message }, args);
   await rm(folder, { recursive: true });
 });

@@ -1,23 +1,23 @@
 import type { ClientOptions, SaslOptions, TlsOptions } from "@vivarium/client";
-import { file, on, oneOf, taking, text } from "./commands/parameters.ts";
+import { file, booleanFlag, oneOf, valueFlag, text } from "./commands/parameters.ts";
 import { UsageError } from "./language/usage-error.ts";
 import { readText } from "./read-text.ts";
 
 /** The TLS and authentication flags of the shell. */
 export const identityFlags = {
-  tls: on("", "Connect to the secureClientPort with TLS; implied by --ca and --cert"),
-  ca: taking("", file, "Trusted CA certificates in PEM format (default: those of Node.js)"),
-  cert: taking("", file, "Client certificate in PEM format"),
-  key: taking("", file, "Private key of the client certificate in PEM format"),
-  user: taking("", { ...text, label: "name" }, "Authenticate as this user with SASL"),
-  passwordFile: taking("", file, "File with the SASL password (default: $VIVARIUM_PASSWORD)"),
-  mechanism: taking(
+  tls: booleanFlag("", "Connect to the secureClientPort with TLS; implied by --ca and --cert"),
+  ca: valueFlag("", file, "Trusted CA certificates in PEM format (default: those of Node.js)"),
+  cert: valueFlag("", file, "Client certificate in PEM format"),
+  key: valueFlag("", file, "Private key of the client certificate in PEM format"),
+  user: valueFlag("", { ...text, label: "name" }, "Authenticate as this user with SASL"),
+  passwordFile: valueFlag("", file, "File with the SASL password (default: $VIVARIUM_PASSWORD)"),
+  mechanism: valueFlag(
     "",
     { ...oneOf(["DIGEST-MD5", "SCRAM-SHA-256", "GSSAPI"]), label: "name" },
     "SASL mechanism: DIGEST-MD5 (default), SCRAM-SHA-256 or GSSAPI",
   ),
-  tokenFile: taking("", file, "File with a bearer token; read again when the token expires"),
-  clientConfiguration: taking("", file, "zkCli client properties file with TLS settings and timeouts"),
+  tokenFile: valueFlag("", file, "File with a bearer token; read again when the token expires"),
+  clientConfiguration: valueFlag("", file, "zkCli client properties file with TLS settings and timeouts"),
 };
 
 export interface IdentityOptions {
@@ -43,7 +43,7 @@ export async function clientIdentity(
   environment: NodeJS.ProcessEnv = process.env,
 ): Promise<ClientOptions> {
   const { clientConfiguration } = options;
-  const configured = clientConfiguration === undefined ? {} : await configuredIn(clientConfiguration);
+  const configured = clientConfiguration === undefined ? {} : await readClientProperties(clientConfiguration);
   const tls = tlsOf(options);
   const sasl = await saslOf(options, environment);
   return {
@@ -88,19 +88,19 @@ async function saslOf(
 }
 
 /** Reads the supported settings from an Apache ZooKeeper client properties file. */
-async function configuredIn(file: string): Promise<ClientOptions> {
+async function readClientProperties(file: string): Promise<ClientOptions> {
   const { parseProperties } = await import("@vivarium/server/internal/config");
   const entries = new Map(parseProperties(await readText(file)).map(({ key, value }) => [key, value]));
   const timeoutMs = Number(entries.get("zookeeper.request.timeout") ?? 0);
   const limits = timeoutMs > 0 ? { requestTimeoutMs: timeoutMs } : {};
   if (entries.get("zookeeper.client.secure") !== "true") return limits;
-  const trusted = pemFile(entries, "trustStore", file);
-  const own = pemFile(entries, "keyStore", file);
+  const trustStore = pemFile(entries, "trustStore", file);
+  const keyStore = pemFile(entries, "keyStore", file);
   const passphrase = entries.get("zookeeper.ssl.keyStore.password");
   const tls: TlsOptions = {
-    ...(trusted === undefined ? {} : { caFile: trusted }),
+    ...(trustStore === undefined ? {} : { caFile: trustStore }),
     // A PEM key store contains both the key and the certificates.
-    ...(own === undefined ? {} : { certFile: own, keyFile: own }),
+    ...(keyStore === undefined ? {} : { certFile: keyStore, keyFile: keyStore }),
     ...(passphrase === undefined || passphrase === "" ? {} : { passphrase }),
   };
   return { ...limits, tls };

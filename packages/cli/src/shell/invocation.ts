@@ -4,11 +4,11 @@
 
 import type { ClientOptions } from "@vivarium/client";
 import { type Command, command } from "./commands/command.ts";
-import { integer, on, seconds, taking, text, verbatim } from "./commands/parameters.ts";
+import { integer, booleanFlag, seconds, valueFlag, text, verbatim } from "./commands/parameters.ts";
 import { type IdentityOptions, identityFlags } from "./identity.ts";
 import { readInput } from "./language/read-input.ts";
 import { helpOf } from "./language/usage.ts";
-import { wordsOf } from "./language/words.ts";
+import { tokenize } from "./language/words.ts";
 
 export interface Invocation {
   readonly hosts: string;
@@ -34,29 +34,29 @@ const DEFAULT_TIMEOUT_MS = 30_000;
 const invocation = command({
   name: "vivarium shell",
   topic: "shell",
-  does: "A shell for any ZooKeeper server. Runs commands interactively, from the command line, or from standard input.",
+  description: "A shell for any ZooKeeper server. Runs commands interactively, from the command line, or from standard input.",
   args: { hosts: verbatim("command") },
   flags: {
-    server: taking(
+    server: valueFlag(
       "",
       { ...text, label: "hosts" },
       `Servers to connect to: host:port,host:port/chroot; can also be the first argument (default ${DEFAULT_HOSTS})`,
     ),
-    timeout: taking("", integer("ms", 1), "Session timeout and request timeout (default 30000)"),
-    json: on("", "Print results as JSON, one value per line"),
-    yes: on("", "Answer yes to all confirmation prompts"),
-    readOnly: on("", "Reject commands that modify nodes"),
-    stopAtFailure: on("", "Stop a script at the first failed command"),
-    anyServer: on("r", "Allow connecting to a read-only server that has no quorum"),
-    waitforconnection: on("", "Ignored; accepted for compatibility with zkCli"),
-    tunnel: taking("", { ...text, label: "user@host" }, "Connect through this SSH jump host, using key authentication"),
-    runOnce: taking("", { ...text, label: "line" }, "Run this command line and exit (as in zk-shell)"),
-    runFromStdin: on("", "Read commands without a prompt, even from a terminal (as in zk-shell)"),
-    connectTimeout: taking("", seconds, "Like --timeout, but in seconds (as in zk-shell)"),
-    readonly: on("", "Same as --read-only -r (as in zk-shell)"),
-    syncConnect: on("", "Ignored; accepted for compatibility with zk-shell"),
+    timeout: valueFlag("", integer("ms", 1), "Session timeout and request timeout (default 30000)"),
+    json: booleanFlag("", "Print results as JSON, one value per line"),
+    yes: booleanFlag("", "Answer yes to all confirmation prompts"),
+    readOnly: booleanFlag("", "Reject commands that modify nodes"),
+    stopAtFailure: booleanFlag("", "Stop a script at the first failed command"),
+    anyServer: booleanFlag("r", "Allow connecting to a read-only server that has no quorum"),
+    waitforconnection: booleanFlag("", "Ignored; accepted for compatibility with zkCli"),
+    tunnel: valueFlag("", { ...text, label: "user@host" }, "Connect through this SSH jump host, using key authentication"),
+    runOnce: valueFlag("", { ...text, label: "line" }, "Run this command line and exit (as in zk-shell)"),
+    runFromStdin: booleanFlag("", "Read commands without a prompt, even from a terminal (as in zk-shell)"),
+    connectTimeout: valueFlag("", seconds, "Like --timeout, but in seconds (as in zk-shell)"),
+    readonly: booleanFlag("", "Same as --read-only -r (as in zk-shell)"),
+    syncConnect: booleanFlag("", "Ignored; accepted for compatibility with zk-shell"),
     ...identityFlags,
-    help: on("h", "Show this help"),
+    help: booleanFlag("h", "Show this help"),
   },
   example: "vivarium shell --server 127.0.0.1:2181 get /app/config",
   async run() {},
@@ -73,21 +73,21 @@ starts an interactive prompt with Tab completion and history.
  *
  * @throws UsageError if they are invalid
  */
-export function readInvocation(words: readonly string[], commands: readonly Command[]): Invocation {
+export function readInvocation(args: readonly string[], commands: readonly Command[]): Invocation {
   const names = new Set(commands.flatMap(({ name, aliases = [] }) => [name, ...aliases]));
-  const place = { resolve: (word: string) => word };
-  const first = readInput(invocation, words, place).values;
+  const resolver = { resolve: (arg: string) => arg };
+  const first = readInput(invocation, args, resolver).values;
   const [hosts, ...rest] = first["hosts"] as string[];
   const isHosts = hosts !== undefined && !names.has(hosts) && looksLikeHosts(hosts, rest);
   // Options can also appear between the hosts and the command.
-  const second = isHosts ? readInput(invocation, rest, place).values : first;
+  const second = isHosts ? readInput(invocation, rest, resolver).values : first;
   const has = (name: string): boolean => first[name] === true || second[name] === true;
   const given = <T>(name: string): T | undefined => (second[name] ?? first[name]) as T | undefined;
   const timeoutMs =
     given<number>("timeout") ?? (Math.ceil((given<number>("connectTimeout") ?? 0) * 1000) || DEFAULT_TIMEOUT_MS);
   return {
     hosts: given<string>("server") ?? (isHosts ? hosts : DEFAULT_HOSTS),
-    command: [...wordsOf(given("runOnce") ?? "").map(({ text }) => text), ...(second["hosts"] as string[])],
+    command: [...tokenize(given("runOnce") ?? "").map(({ text }) => text), ...(second["hosts"] as string[])],
     isScript: has("runFromStdin"),
     tunnel: given("tunnel"),
     client: { sessionTimeoutMs: timeoutMs, requestTimeoutMs: timeoutMs, readOnly: has("anyServer") || has("readonly") },
@@ -114,6 +114,6 @@ export function readInvocation(words: readonly string[], commands: readonly Comm
  * The first argument is a host list in `host`, `host ls /` and `host:port/chroot`, but a misspelled command in `lss
  * /app`.
  */
-function looksLikeHosts(word: string, [next]: readonly string[]): boolean {
-  return /[:,.]/.test(word) || next === undefined || !next.startsWith("/");
+function looksLikeHosts(arg: string, [next]: readonly string[]): boolean {
+  return /[:,.]/.test(arg) || next === undefined || !next.startsWith("/");
 }

@@ -3,28 +3,28 @@ import { nearestName } from "@vivarium/core/base";
 import { quoted } from "./language/words.ts";
 
 /** Limits on the time and the number of names spent on a suggestion. */
-const PATIENCE = { timeoutMs: 1000 };
-const MOST_NAMES = 10_000;
+const LOOKUP_OPTIONS = { timeoutMs: 1000 };
+const MAX_CHILDREN = 10_000;
 
 /**
  * Returns a "Did you mean" hint for a path that does not exist, or undefined if the path exists after all.
  *
  * @throws RequestError
  */
-export async function meantPath(zk: ZooKeeper, path: string): Promise<string | undefined> {
+export async function suggestPath(zk: ZooKeeper, path: string): Promise<string | undefined> {
   let found = "/";
   for (const name of path.split("/").slice(1)) {
-    const isThere = (await zk.exists(childPath(found, name), PATIENCE)) !== null;
-    const meant = isThere ? name : await nearestChild(zk, found, name);
-    if (meant === undefined)
+    const exists = (await zk.exists(childPath(found, name), LOOKUP_OPTIONS)) !== null;
+    const match = exists ? name : await nearestChild(zk, found, name);
+    if (match === undefined)
       return `${quoted(found)} has no child ${quoted(name)}. To list its children: ls ${quoted(found)}`;
-    found = childPath(found, meant);
+    found = childPath(found, match);
   }
   return found === path ? undefined : `Did you mean ${quoted(found)}?`;
 }
 
 async function nearestChild(zk: ZooKeeper, parent: string, name: string): Promise<string | undefined> {
-  const stat = await zk.exists(parent, PATIENCE);
-  if (stat === null || stat.numChildren > MOST_NAMES) return undefined;
-  return nearestName(name, (await zk.getChildren(parent, PATIENCE)).children);
+  const stat = await zk.exists(parent, LOOKUP_OPTIONS);
+  if (stat === null || stat.numChildren > MAX_CHILDREN) return undefined;
+  return nearestName(name, (await zk.getChildren(parent, LOOKUP_OPTIONS)).children);
 }

@@ -1,7 +1,7 @@
 import { ClientOptionError, NoAuthError, NoNodeError } from "@vivarium/client";
-import { isFault } from "@vivarium/core/base";
+import { isProgrammingError } from "@vivarium/core/base";
 import { UsageError } from "./language/usage-error.ts";
-import { meantPath } from "./meant-path.ts";
+import { suggestPath } from "./meant-path.ts";
 import { failureText } from "./results/failure-text.ts";
 import { notice } from "./results/result.ts";
 import type { Screen } from "./results/screen.ts";
@@ -11,36 +11,36 @@ import type { CommandShell } from "./shell.ts";
 export const INTERRUPTED = 130;
 
 /** Flags that every command accepts anywhere before `--`. */
-const COMMON = { "--json": "asJson", "--yes": "saysYes" } as const;
+const GLOBAL_FLAGS = { "--json": "asJson", "--yes": "saysYes" } as const;
 
 /**
  * Runs one command and prints its results or its error.
  *
  * @returns the command's exit code: normally 0, 1 after a failure, or 127 if the command does not exist
  */
-export async function runWords(shell: CommandShell, words: readonly string[], screen: Screen): Promise<number> {
-  const end = words.includes("--") ? words.indexOf("--") : words.length;
-  const isCommon = (word: string, at: number): word is keyof typeof COMMON => at < end && Object.hasOwn(COMMON, word);
-  const before = { asJson: screen.asJson, saysYes: shell.saysYes };
-  for (const word of words.filter(isCommon)) {
-    if (COMMON[word] === "asJson") screen.asJson = true;
-    else shell.saysYes = true;
+export async function runCommand(shell: CommandShell, args: readonly string[], screen: Screen): Promise<number> {
+  const end = args.includes("--") ? args.indexOf("--") : args.length;
+  const isGlobalFlag = (arg: string, at: number): arg is keyof typeof GLOBAL_FLAGS => at < end && Object.hasOwn(GLOBAL_FLAGS, arg);
+  const before = { asJson: screen.asJson, saysYes: shell.assumeYes };
+  for (const arg of args.filter(isGlobalFlag)) {
+    if (GLOBAL_FLAGS[arg] === "asJson") screen.asJson = true;
+    else shell.assumeYes = true;
   }
   shell.exitCode = 0;
   screen.progress.clear();
   try {
-    for await (const result of shell.perform(words.filter((word, at) => !isCommon(word, at)))) {
+    for await (const result of shell.execute(args.filter((arg, at) => !isGlobalFlag(arg, at)))) {
       await screen.show(result);
-      if (!screen.isRead) break;
+      if (!screen.isOutputOpen) break;
     }
     return shell.exitCode;
   } catch (error) {
     // ClientOptionError is a TypeError, but it means invalid input, such as a mistyped host, and not a bug in the
     // shell.
-    const isMistake = error instanceof ClientOptionError;
-    if (!(error instanceof Error) || (isFault(error) && !isMistake)) throw error;
+    const isUserError = error instanceof ClientOptionError;
+    if (!(error instanceof Error) || (isProgrammingError(error) && !isUserError)) throw error;
     // An interrupted command can throw a UsageError to report its progress.
-    if (!shell.signal.aborted || error instanceof UsageError) screen.complain(failureText(error));
+    if (!shell.signal.aborted || error instanceof UsageError) screen.printError(failureText(error));
     if (shell.signal.aborted) return INTERRUPTED;
     // Show hints only on a terminal. Scripts get exactly zkCli's message.
     const hint = screen.progress.isVisible ? await hintFor(error, shell) : undefined;
@@ -49,7 +49,7 @@ export async function runWords(shell: CommandShell, words: readonly string[], sc
   } finally {
     screen.progress.clear();
     screen.asJson = before.asJson;
-    shell.saysYes = before.saysYes;
+    shell.assumeYes = before.saysYes;
   }
 }
 
@@ -58,5 +58,5 @@ async function hintFor(error: Error, shell: CommandShell): Promise<string | unde
   if (error instanceof NoAuthError) return error.message;
   if (!(error instanceof NoNodeError) || error.path === undefined || shell.connection.state !== "connected")
     return undefined;
-  return meantPath(shell.zk, error.path).catch(() => undefined);
+  return suggestPath(shell.zk, error.path).catch(() => undefined);
 }

@@ -2,7 +2,7 @@ import type { Readable, Writable } from "node:stream";
 
 export interface RunShellOptions {
   /** The arguments after `vivarium shell`. */
-  readonly words: readonly string[];
+  readonly args: readonly string[];
   readonly input: Readable & { readonly isTTY?: boolean };
   readonly output: Writable & { readonly isTTY?: boolean; readonly columns?: number };
   readonly errors: Writable;

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { TestServer } from "@vivarium/testkit";
-import { runWith, typed } from "./testing/typed.ts";
+import { runShellWith, runShellScript } from "./testing/typed.ts";
 
 let server: TestServer;
 before(async () => {
@@ -10,7 +10,7 @@ before(async () => {
 after(() => server.stop());
 
 test("a script runs line by line, prints zkCli's output, and continues after a failure", async () => {
-  const { code, out, err } = await typed(server, [
+  const { code, out, err } = await runShellScript(server, [
     "create /script 'two words'",
     "# a comment",
     "",
@@ -33,26 +33,26 @@ test("a script runs line by line, prints zkCli's output, and continues after a f
 });
 
 test("a script returns the exit code of its last command before quit, or of the first failure with --stop-at-failure", async () => {
-  assert.equal((await typed(server, ["ls /", "get /missing"])).code, 1);
-  assert.equal((await typed(server, ["no-such-command", "quit", "ls /"])).code, 127);
-  const stopped = await typed(server, ["get /missing", "create /not-made"], ["--stop-at-failure"]);
+  assert.equal((await runShellScript(server, ["ls /", "get /missing"])).code, 1);
+  assert.equal((await runShellScript(server, ["no-such-command", "quit", "ls /"])).code, 127);
+  const stopped = await runShellScript(server, ["get /missing", "create /not-made"], ["--stop-at-failure"]);
   assert.deepEqual([stopped.code, stopped.err], [1, "Node does not exist: /missing\n"]);
 });
 
 test("a single command accepts positional hosts, -server and zkCli's other options", async () => {
   const hosts = server.connectString;
-  const ways = [
+  const invocations = [
     [hosts, "ls", "/zookeeper"],
     ["-server", hosts, "ls", "/zookeeper"],
     ["-timeout", "5000", "-r", "-server", hosts, "ls", "/zookeeper"],
     [hosts, "--timeout", "5000", "ls", "/zookeeper"],
   ];
-  for (const words of ways) assert.deepEqual(await runWith(words), { code: 0, out: "[config, quota]\n", err: "" });
+  for (const args of invocations) assert.deepEqual(await runShellWith(args), { code: 0, out: "[config, quota]\n", err: "" });
 });
 
 test("--json prints one value per line and marks binary data as base64", async () => {
-  await typed(server, ["create /json text", "create -b /json/bytes /wA="]);
-  const { out } = await typed(
+  await runShellScript(server, ["create /json text", "create -b /json/bytes /wA="]);
+  const { out } = await runShellScript(
     server,
     ["get /json", "get /json/bytes", "ls /json", "getAllChildrenNumber /json"],
     ["--json"],
@@ -68,31 +68,31 @@ test("--json prints one value per line and marks binary data as base64", async (
     1,
   ]);
   assert.equal(
-    (await runWith([server.connectString, "get", "/json", "--json"])).out,
+    (await runShellWith([server.connectString, "get", "/json", "--json"])).out,
     '{"path":"/json","data":"text"}\n',
   );
 });
 
 test("--read-only rejects writes", async () => {
-  const { code, err } = await typed(server, ["create /refused"], ["--read-only"]);
+  const { code, err } = await runShellScript(server, ["create /refused"], ["--read-only"]);
   assert.equal(code, 1);
   assert.match(err, /create modifies nodes, but this shell was started with --read-only/);
 });
 
 test("a line with an unterminated quote is not run", async () => {
-  const { code, err } = await typed(server, ["create /half 'one", "stat /half"]);
+  const { code, err } = await runShellScript(server, ["create /half 'one", "stat /half"]);
   assert.equal(code, 1);
   assert.match(err, /Unterminated quote; the command was not run: create \/half 'one/);
 });
 
 test("a misspelled command is not treated as a host name", async () => {
-  const { code, err } = await runWith(["gte", "/a"]);
+  const { code, err } = await runShellWith(["gte", "/a"]);
   assert.equal(code, 127);
   assert.match(err, /Command not found: gte\. Did you mean get\?/);
 });
 
 test("invalid hosts fail the command, and the script continues with its current session", async () => {
-  const { code, out, err } = await typed(server, [
+  const { code, out, err } = await runShellScript(server, [
     "connect host:x",
     "srvr host:x",
     "cp / zk://host:x/a",
@@ -100,20 +100,20 @@ test("invalid hosts fail the command, and the script continues with its current 
   ]);
   assert.deepEqual({ code, out }, { code: 0, out: "[config, quota]\n" });
   assert.equal(err, "host:x: the port must be a number from 1 to 65535\n".repeat(3));
-  assert.equal((await runWith(["host:x", "ls", "/"])).code, 1);
+  assert.equal((await runShellWith(["host:x", "ls", "/"])).code, 1);
 });
 
 test("ls -R lists a large subtree parents first, and deleteall removes it", async () => {
   const paths = Array.from({ length: 300 }, (_, at) => `/many/${at % 3}/${at}`);
-  await typed(
+  await runShellScript(
     server,
     paths.map((path) => `create -p ${path}`),
   );
-  const { out } = await typed(server, ["ls -R /many"]);
+  const { out } = await runShellScript(server, ["ls -R /many"]);
   const listed = out.trim().split("\n");
   assert.equal(listed.length, 304);
   assert.deepEqual(listed.slice(0, 5), ["/many", "/many/0", "/many/1", "/many/2", "/many/0/0"]);
-  assert.deepEqual(await typed(server, ["deleteall /many", "getAllChildrenNumber /many"]), {
+  assert.deepEqual(await runShellScript(server, ["deleteall /many", "getAllChildrenNumber /many"]), {
     code: 1,
     out: "",
     err: "Node does not exist: /many\n",

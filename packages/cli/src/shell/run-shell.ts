@@ -5,11 +5,11 @@ import { Connection } from "./connection.ts";
 import { clientIdentity } from "./identity.ts";
 import { type Invocation, readInvocation, shellHelp } from "./invocation.ts";
 import { UsageError } from "./language/usage-error.ts";
-import { wordsOf } from "./language/words.ts";
+import { tokenize } from "./language/words.ts";
 import { plain } from "./results/plain.ts";
 import type { Printer } from "./results/printer.ts";
 import { Screen } from "./results/screen.ts";
-import { INTERRUPTED, runWords } from "./run-line.ts";
+import { INTERRUPTED, runCommand } from "./run-line.ts";
 import type { RunShellOptions } from "./run-shell-options.ts";
 import { CommandShell } from "./shell.ts";
 
@@ -23,18 +23,18 @@ const INVALID_INVOCATION = 2;
  * @returns the exit code of the last command
  */
 export async function runShell(options: RunShellOptions): Promise<number> {
-  const { words, input, output, errors } = options;
+  const { args, input, output, errors } = options;
   try {
-    const read = readInvocation(words, commands);
+    const read = readInvocation(args, commands);
     const identity = await clientIdentity(read.identity, options.environment);
-    const invocation = { ...read, hosts: await reachable(read, options), client: { ...read.client, ...identity } };
+    const invocation = { ...read, hosts: await resolveHosts(read, options), client: { ...read.client, ...identity } };
     if (invocation.help) {
       output.write(shellHelp);
       return 0;
     }
-    const isPerson =
+    const isInteractive =
       invocation.command.length === 0 && !invocation.isScript && input.isTTY === true && output.isTTY === true;
-    if (isPerson) {
+    if (isInteractive) {
       const { runInteractive } = await import("./terminal/interactive.ts");
       return await runInteractive({ ...options, invocation });
     }
@@ -49,18 +49,18 @@ export async function runShell(options: RunShellOptions): Promise<number> {
       progress: screen.progress,
       show: (result) => void screen.show(result),
     });
-    shell.saysYes = invocation.yes;
+    shell.assumeYes = invocation.yes;
     // On a signal, shut down cleanly so that locks and ephemeral nodes are released.
-    const forget = options.onStopSignal?.((signal) => {
+    const removeSignalHandler = options.onStopSignal?.((signal) => {
       shell.interrupt(signal);
       // Remove the handler, so that a second signal terminates the process immediately.
-      if (shell.signal.aborted) forget?.();
+      if (shell.signal.aborted) removeSignalHandler?.();
     });
     try {
-      if (invocation.command.length > 0) return await runWords(shell, invocation.command, screen);
+      if (invocation.command.length > 0) return await runCommand(shell, invocation.command, screen);
       return await runScript(shell, input, screen, invocation.stopAtFailure);
     } finally {
-      forget?.();
+      removeSignalHandler?.();
       await connection.close();
     }
   } catch (error) {
@@ -70,18 +70,18 @@ export async function runShell(options: RunShellOptions): Promise<number> {
   }
 }
 
-async function reachable({ hosts, tunnel }: Invocation, { errors, environment }: RunShellOptions): Promise<string> {
+async function resolveHosts({ hosts, tunnel }: Invocation, { errors, environment }: RunShellOptions): Promise<string> {
   if (tunnel === undefined) return hosts;
   const { tunnelTo } = await import("./tunnel.ts");
-  return tunnelTo(hosts, { gateway: tunnel, environment, complain: (text) => errors.write(text) });
+  return tunnelTo(hosts, { jumpHost: tunnel, environment, printError: (text) => errors.write(text) });
 }
 
 /** Selects the TTY printer, which escapes node data, for a terminal, and the plain printer for a pipe or file. */
 async function printerFor({ output, environment = process.env }: RunShellOptions): Promise<Printer> {
   if (output.isTTY !== true) return plain;
-  const { personPrinter } = await import("./results/person.ts");
-  const hasColours = environment["NO_COLOR"] === undefined;
-  return personPrinter({ hasColours, width: () => output.columns ?? 80 });
+  const { ttyPrinter } = await import("./results/person.ts");
+  const useColor = environment["NO_COLOR"] === undefined;
+  return ttyPrinter({ useColor, width: () => output.columns ?? 80 });
 }
 
 /** Runs commands line by line. Like zkCli, it continues after a failure unless `stopAtFailure` is set. */
@@ -94,19 +94,19 @@ async function runScript(
   const { createInterface } = await import("node:readline");
   let exitCode = 0;
   for await (const line of createInterface({ input, crlfDelay: Number.POSITIVE_INFINITY, signal: shell.signal })) {
-    const words = wordsOf(line);
+    const words = tokenize(line);
     if (words.length === 0 || line.trimStart().startsWith("#")) continue;
     shell.history.push(line);
-    if (words.some(({ isOpen }) => isOpen)) {
-      screen.complain(`Unterminated quote; the command was not run: ${line}`);
+    if (words.some(({ isUnterminated }) => isUnterminated)) {
+      screen.printError(`Unterminated quote; the command was not run: ${line}`);
       exitCode = 1;
     } else {
-      const code = await runWords(
+      const code = await runCommand(
         shell,
         words.map(({ text }) => text),
         screen,
       );
-      if (shell.isOver) return exitCode;
+      if (shell.shouldExit) return exitCode;
       if (shell.signal.aborted) return code;
       exitCode = code;
     }

@@ -18,7 +18,7 @@ export interface ShellOptions {
   readonly show: (result: Result) => void;
   readonly progress: ProgressLine;
   /** See `Shell.releaseTerminal`. */
-  readonly lendTerminal?: () => () => void;
+  readonly releaseTerminal?: () => () => void;
 }
 
 /**
@@ -32,11 +32,11 @@ export class CommandShell implements Shell {
   readonly history: string[] = [];
   readonly variables = new Map<string, number>();
   readonly progress: ProgressLine;
-  isOver = false;
+  shouldExit = false;
   exitCode = 0;
   /** Whether confirmation prompts are skipped, as with --yes. */
-  saysYes = false;
-  program: ((signal: NodeJS.Signals) => void) | undefined;
+  assumeYes = false;
+  forwardSignal: ((signal: NodeJS.Signals) => void) | undefined;
   #cwd = "/";
   #previousCwd = "/";
   #running = new AbortController();
@@ -66,16 +66,16 @@ export class CommandShell implements Shell {
    * command.
    */
   interrupt(signal: NodeJS.Signals): void {
-    if (this.program === undefined) this.#running.abort();
-    else this.program(signal);
+    if (this.forwardSignal === undefined) this.#running.abort();
+    else this.forwardSignal(signal);
   }
 
   get isReadOnly(): boolean {
     return this.#options.readOnly;
   }
 
-  lendTerminal(): () => void {
-    return this.#options.lendTerminal?.() ?? (() => {});
+  releaseTerminal(): () => void {
+    return this.#options.releaseTerminal?.() ?? (() => {});
   }
 
   get zk(): ZooKeeper {
@@ -94,15 +94,15 @@ export class CommandShell implements Shell {
     return this.#cwd;
   }
 
-  goTo(path: string): void {
+  setCwd(path: string): void {
     this.#previousCwd = this.#cwd;
     this.#cwd = path;
   }
 
-  resolve(word: string): string {
-    if (word === "-") return this.#previousCwd;
+  resolve(path: string): string {
+    if (path === "-") return this.#previousCwd;
     const names: string[] = [];
-    for (const name of (word.startsWith("/") ? word : `${this.#cwd}/${word}`).split("/")) {
+    for (const name of (path.startsWith("/") ? path : `${this.#cwd}/${path}`).split("/")) {
       if (name === "..") names.pop();
       else if (name !== "" && name !== ".") names.push(name);
     }
@@ -120,9 +120,9 @@ export class CommandShell implements Shell {
     throw new UsageError(`Command not found: ${name}. ${hint}`, 127);
   }
 
-  async *perform([name = "", ...words]: readonly string[]): AsyncGenerator<Result, void, undefined> {
+  async *execute([name = "", ...args]: readonly string[]): AsyncGenerator<Result, void, undefined> {
     const command = this.find(name);
-    const { values, unused } = readInput(command, words, this);
+    const { values, unused } = readInput(command, args, this);
     if (unused.length > 0) {
       const hint = `Unexpected arguments for ${command.name}: ${unused.join(" ")}. Put data that contains spaces in quotes.`;
       if (this.isInteractive) throw new UsageError(hint);
@@ -131,20 +131,20 @@ export class CommandShell implements Shell {
     if (command.writes === true && this.#options.readOnly) {
       throw new UsageError(`${command.name} modifies nodes, but this shell was started with --read-only.`);
     }
-    if (!this.saysYes && command.question !== undefined) await this.#ask(command, values);
+    if (!this.assumeYes && command.confirmationPrompt !== undefined) await this.#confirmCommand(command, values);
     const outcome = command.run(values, this);
     if (outcome instanceof Promise) await outcome;
     else yield* outcome;
   }
 
-  async #ask(command: Command, values: Readonly<Record<string, unknown>>): Promise<void> {
-    if (!this.isInteractive && command.unasked === "proceed") return;
-    const question = await command.question?.(values, this);
+  async #confirmCommand(command: Command, values: Readonly<Record<string, unknown>>): Promise<void> {
+    if (!this.isInteractive && command.whenNonInteractive === "proceed") return;
+    const question = await command.confirmationPrompt?.(values, this);
     if (question !== undefined) await this.confirm(question);
   }
 
   async confirm(question: string): Promise<void> {
-    if (this.saysYes) return;
+    if (this.assumeYes) return;
     const { ask } = this.#options;
     this.progress.clear();
     if (ask === undefined)

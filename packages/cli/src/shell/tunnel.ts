@@ -5,13 +5,13 @@ import { parseConnectString } from "@vivarium/client";
 import { formatHostAndPort } from "@vivarium/core/protocol";
 import { UsageError } from "./language/usage-error.ts";
 
-const HERE = "127.0.0.1";
+const LOOPBACK = "127.0.0.1";
 
 export interface TunnelOptions {
   /** The SSH jump host, as user@host. */
-  readonly gateway: string;
+  readonly jumpHost: string;
   readonly environment: NodeJS.ProcessEnv | undefined;
-  readonly complain: (text: string) => void;
+  readonly printError: (text: string) => void;
 }
 
 /**
@@ -24,20 +24,20 @@ export async function tunnelTo(hosts: string, options: TunnelOptions): Promise<s
   const { hosts: servers, chroot, srvName } = parseConnectString(hosts);
   if (srvName !== undefined)
     throw new UsageError("--tunnel does not support DNS SRV lookup. List the servers as host:port,host:port.");
-  const entrances = servers.map(async (server) => {
-    const listener = createServer({ noDelay: true }, (socket) => carry(socket, formatHostAndPort(server), options));
-    await once(listener.listen(0, HERE), "listening");
-    return `${HERE}:${(listener.unref().address() as AddressInfo).port}`;
+  const localAddresses = servers.map(async (server) => {
+    const listener = createServer({ noDelay: true }, (socket) => forward(socket, formatHostAndPort(server), options));
+    await once(listener.listen(0, LOOPBACK), "listening");
+    return `${LOOPBACK}:${(listener.unref().address() as AddressInfo).port}`;
   });
-  return `${(await Promise.all(entrances)).join(",")}${chroot}`;
+  return `${(await Promise.all(localAddresses)).join(",")}${chroot}`;
 }
 
-function carry(socket: Socket, server: string, { gateway, environment, complain }: TunnelOptions): void {
+function forward(socket: Socket, server: string, { jumpHost, environment, printError }: TunnelOptions): void {
   // BatchMode stops ssh from prompting, because the shell owns the terminal. ssh is detached so that it survives Ctrl-C
   // and the shell can still close its session.
-  const ssh = spawn("ssh", ["-o", "BatchMode=yes", "-W", server, "--", gateway], { env: environment, detached: true });
-  ssh.on("error", (error) => complain(`--tunnel could not run ssh: ${error.message}\n`));
-  ssh.stderr.setEncoding("utf8").on("data", complain);
+  const ssh = spawn("ssh", ["-o", "BatchMode=yes", "-W", server, "--", jumpHost], { env: environment, detached: true });
+  ssh.on("error", (error) => printError(`--tunnel could not run ssh: ${error.message}\n`));
+  ssh.stderr.setEncoding("utf8").on("data", printError);
   socket.on("close", () => ssh.kill());
   for (const stream of [socket, ssh.stdin]) stream.on("error", () => socket.destroy());
   socket.pipe(ssh.stdin);

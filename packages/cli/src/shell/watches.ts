@@ -13,7 +13,7 @@ export class Watches {
   /** The number of events per path. */
   readonly counts = new Map<string, number>();
   /** The controllers that stop each `child_watch`, by path. */
-  readonly families = new Map<string, AbortController>();
+  readonly childWatches = new Map<string, AbortController>();
   readonly #show: (event: Event) => void;
   readonly #persistent = new Map<string, Watch>();
   readonly #data = new Set<string>();
@@ -26,13 +26,13 @@ export class Watches {
   /** The listener for data watches. */
   readonly data = (event: WatchEvent | LostEvent): void => {
     this.#data.delete(event.path);
-    this.#tell(event);
+    this.#report(event);
   };
 
   /** The listener for child watches. */
   readonly children = (event: WatchEvent | LostEvent): void => {
     this.#children.delete(event.path);
-    this.#tell(event);
+    this.#report(event);
   };
 
   /** Returns the read options that set a data watch if `isWanted` is true. */
@@ -50,7 +50,7 @@ export class Watches {
 
   async add(zk: ZooKeeper, path: string, recursive: boolean): Promise<void> {
     await this.#persistent.get(path)?.close();
-    this.#persistent.set(path, await zk.addWatch(path, { recursive, listener: (event) => this.#tell(event) }));
+    this.#persistent.set(path, await zk.addWatch(path, { recursive, listener: (event) => this.#report(event) }));
   }
 
   /**
@@ -64,10 +64,10 @@ export class Watches {
     if (kind !== "data" && this.#children.delete(path)) removed.push("childWatchRemoved");
     if (kind !== "children" && this.#data.delete(path)) removed.push("dataWatchRemoved");
     if (kind === "any" && this.#persistent.delete(path)) removed.push("persistentWatchRemoved");
-    for (const type of removed) this.#tell({ type, path, zxid: null });
+    for (const type of removed) this.#report({ type, path, zxid: null });
   }
 
-  #tell(event: Event): void {
+  #report(event: Event): void {
     this.counts.set(event.path, (this.counts.get(event.path) ?? 0) + 1);
     if (this.areShown && !(event.type === "lost" && event.reason === "closed")) this.#show(event);
   }

@@ -14,12 +14,12 @@ export class FakeTerminal implements Terminal {
     this.printed += text;
   }
 
-  async pour(text: string | Uint8Array): Promise<boolean> {
+  async writeBulk(text: string | Uint8Array): Promise<boolean> {
     this.printed += typeof text === "string" ? text : Buffer.from(text).toString();
     return true;
   }
 
-  complain(text: string): void {
+  printError(text: string): void {
     this.errors += text;
   }
 

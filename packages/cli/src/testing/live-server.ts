@@ -8,5 +8,5 @@ export function startLiveServer(settings: Record<string, string | number> = {}):
   const all = { dataDir: "/data", clientPort: 0, clientPortAddress: "127.0.0.1", preAllocSize: 0, ...settings };
   const overrides = Object.entries(all).map(([name, value]) => ({ name, value: String(value) }));
   const disk = new MemoryDisk({ clock: new NodeClock(), random: new NodeRandom() });
-  return startServer({ config: parseConfig({ overrides }).config, logger: silentLogger, ports: { disk } });
+  return startServer({ config: parseConfig({ overrides }).config, logger: silentLogger, environment: { disk } });
 }

@@ -26,7 +26,7 @@ export class PseudoTerminal {
   }
 
   /** Sends keys, and waits until the output since the last call matches. Returns that raw output. */
-  async types(keys: string, expected: RegExp): Promise<string> {
+  async type(keys: string, expected: RegExp): Promise<string> {
     this.#child.stdin.write(keys);
     const signal = AbortSignal.timeout(OUTPUT_TIMEOUT_MS);
     const fresh = (): string => this.#all.slice(this.#seen);

@@ -3,7 +3,7 @@ import { type ClientOptions, type SessionEvent, ZooKeeper } from "../index.ts";
 import { ScriptedServer } from "./scripted-server.ts";
 
 /** A client and a scripted server on a virtual clock. Time advances only through `run`. */
-export interface Bench {
+export interface Harness {
   clock: VirtualClock;
   network: MemoryNetwork;
   server: ScriptedServer;
@@ -14,7 +14,7 @@ export interface Bench {
   run(ms?: number): Promise<void>;
 }
 
-export interface BenchOptions extends ClientOptions {
+export interface HarnessOptions extends ClientOptions {
   connectString?: string;
   /** The session timeout that the server negotiates. Default: 6000. */
   timeoutMs?: number;
@@ -24,12 +24,12 @@ export interface BenchOptions extends ClientOptions {
 
 const CLIENT_ADDRESS = "10.0.1.1";
 
-export async function startBench({
+export async function startHarness({
   connectString,
   prepare,
   timeoutMs = 6000,
   ...options
-}: BenchOptions = {}): Promise<Bench> {
+}: HarnessOptions = {}): Promise<Harness> {
   const clock = new VirtualClock();
   const network = new MemoryNetwork({ clock });
   const server = await ScriptedServer.start({ network, timeoutMs });

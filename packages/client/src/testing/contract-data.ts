@@ -75,8 +75,8 @@ export const dataCases: ContractCase[] = [
         [zk.chroot("/none").getChildren("/"), /the chroot .*\/none does not exist/],
         [zk.getData("/x"), /NONODE in getData \/x$/],
       ];
-      for (const [call, says] of messages) {
-        await assert.rejects(call, (error) => error instanceof NoNodeError && says.test(error.message));
+      for (const [call, expected] of messages) {
+        await assert.rejects(call, (error) => error instanceof NoNodeError && expected.test(error.message));
       }
     },
   },
@@ -108,7 +108,7 @@ export const dataCases: ContractCase[] = [
       await zk.create("/a");
       await zk.create("/a/b");
       await zk.create("/e", null, { mode: CreateMode.EPHEMERAL });
-      const refusals: [Promise<unknown>, typeof RequestError, number, string, string][] = [
+      const failures: [Promise<unknown>, typeof RequestError, number, string, string][] = [
         [zk.getData("/no"), NoNodeError, -101, "getData", "/no"],
         [zk.create("/a"), NodeExistsError, -110, "create", "/a"],
         [zk.create("/no/x"), NoNodeError, -101, "create", "/no/x"],
@@ -120,9 +120,9 @@ export const dataCases: ContractCase[] = [
         [zk.create("/i", null, { acl: [acl("bogus", "x")] }), InvalidAclError, -114, "create", "/i"],
         [zk.create("/i", null, { acl: CREATOR_ALL_ACL }), InvalidAclError, -114, "create", "/i"],
       ];
-      const outcomes = await Promise.allSettled(refusals.map(([call]) => call));
+      const outcomes = await Promise.allSettled(failures.map(([call]) => call));
       for (const [index, outcome] of outcomes.entries()) {
-        const [, Class, code, op, path] = refusals[index] as (typeof refusals)[number];
+        const [, Class, code, op, path] = failures[index] as (typeof failures)[number];
         const error = outcome.status === "rejected" ? outcome.reason : undefined;
         assert.ok(error instanceof Class, `${op} ${path}: ${error}`);
         assert.deepEqual(

@@ -39,7 +39,7 @@ const raceCases: ContractCase[] = [
   {
     name: "the presence example joins even if its old node is deleted concurrently",
     run: async ({ zk, connect }) => {
-      const { join } = await load<{ join: (zk: ZooKeeper, ...words: string[]) => Promise<void> }>("presence");
+      const { join } = await load<{ join: (zk: ZooKeeper, ...args: string[]) => Promise<void> }>("presence");
       const old = await connect();
       await join(old, "/group", "ada", "old");
       await join(
@@ -54,13 +54,13 @@ const raceCases: ContractCase[] = [
   {
     name: "a candidate in the leader-election example does not lead after its node is deleted",
     run: async ({ zk }) => {
-      const { campaign } = await load<{ campaign: (zk: ZooKeeper, ...words: string[]) => Promise<string> }>(
+      const { campaign } = await load<{ campaign: (zk: ZooKeeper, ...args: string[]) => Promise<string> }>(
         "leader-election",
       );
-      const robbed = interrupted(zk, "getChildren", async () => {
+      const withoutNode = interrupted(zk, "getChildren", async () => {
         for (const path of await zk.getEphemerals()) await zk.delete(path);
       });
-      await assert.rejects(campaign(robbed, "/election", "ada"), /candidate node .* no longer exists/);
+      await assert.rejects(campaign(withoutNode, "/election", "ada"), /candidate node .* no longer exists/);
     },
   },
 ];

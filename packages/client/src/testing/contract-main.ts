@@ -8,12 +8,12 @@ import { dataCases } from "./contract-data.ts";
 import { exampleCases } from "./contract-examples.ts";
 import { sessionCases } from "./contract-session.ts";
 
-const [server, word = ""] = process.argv.slice(2);
+const [server, filter = ""] = process.argv.slice(2);
 if (server === undefined) throw new Error("usage: node contract-main.js host:port [filter]");
 
 let passed = 0;
 let failed = 0;
-for (const each of [...dataCases, ...sessionCases, ...exampleCases].filter(({ name }) => name.includes(word))) {
+for (const each of [...dataCases, ...sessionCases, ...exampleCases].filter(({ name }) => name.includes(filter))) {
   try {
     await runCase(each, server);
     console.log(`ok ${each.name}`);

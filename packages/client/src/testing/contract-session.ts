@@ -113,17 +113,17 @@ export const sessionCases: ContractCase[] = [
       const other = await connect();
       await zk.create("/a", "0");
       for (let round = 1; round <= 50; round++) {
-        let told = false;
+        let isNotified = false;
         await zk.getData("/a", {
           watch: () => {
-            told = true;
+            isNotified = true;
           },
         });
         const write = other.setData("/a", String(round));
         for (;;) {
           const { data } = await zk.getData("/a");
           if (data?.toString() !== String(round)) continue;
-          assert.ok(told, `round ${round}: the new data was read before the event`);
+          assert.ok(isNotified, `round ${round}: the new data was read before the event`);
           break;
         }
         await write;
@@ -192,76 +192,76 @@ export const sessionCases: ContractCase[] = [
   {
     name: "watches survive a connection loss and report missed changes",
     run: async ({ zk, connectThrough }) => {
-      const { zk: cut, proxy } = await connectThrough();
+      const { zk: proxied, proxy } = await connectThrough();
       await zk.create("/a", "0");
       await zk.create("/gone");
       const events: string[] = [];
       const listener = (event: AnyEvent): void => void events.push(brief(event));
-      await cut.exists("/new", { watch: listener });
-      await cut.getData("/gone", { watch: listener });
-      await cut.addWatch("/a", { listener: (event) => events.push(`persistent ${brief(event)}`) });
-      await cut.addWatch("/", { recursive: true, listener: (event) => events.push(`recursive ${brief(event)}`) });
+      await proxied.exists("/new", { watch: listener });
+      await proxied.getData("/gone", { watch: listener });
+      await proxied.addWatch("/a", { listener: (event) => events.push(`persistent ${brief(event)}`) });
+      await proxied.addWatch("/", { recursive: true, listener: (event) => events.push(`recursive ${brief(event)}`) });
       proxy.accepts = false;
-      const suspended = sessionEvent(cut, "suspended");
+      const suspended = sessionEvent(proxied, "suspended");
       proxy.cut();
       await suspended;
       await zk.create("/new");
       await zk.delete("/gone");
       await zk.setData("/a", "1");
       proxy.accepts = true;
-      await flushed(cut);
-      await flushed(cut);
+      await flushed(proxied);
+      await flushed(proxied);
       for (const each of ["created /new", "deleted /gone", "persistent dataChanged /a", "recursive gap /"]) {
         assert.ok(events.includes(each), `${each} is missing among ${events.join(", ")}`);
       }
       events.length = 0;
       await zk.setData("/a", "2");
-      await cut.sync();
-      await flushed(cut);
+      await proxied.sync();
+      await flushed(proxied);
       assert.deepEqual(events.sort(), ["persistent dataChanged /a", "recursive dataChanged /a"]);
     },
   },
   {
     name: "a reconnect without changes produces no events",
     run: async ({ zk, connectThrough }) => {
-      const { zk: cut, proxy } = await connectThrough();
+      const { zk: proxied, proxy } = await connectThrough();
       await zk.create("/a", "0");
       const events: string[] = [];
-      await cut.addWatch("/a", { listener: (event) => events.push(brief(event)) });
-      await cut.getData("/a", { watch: (event) => events.push(brief(event)) });
-      await cut.sync();
-      const again = sessionEvent(cut, "connected");
+      await proxied.addWatch("/a", { listener: (event) => events.push(brief(event)) });
+      await proxied.getData("/a", { watch: (event) => events.push(brief(event)) });
+      await proxied.sync();
+      const again = sessionEvent(proxied, "connected");
       proxy.cut();
       await again;
-      await flushed(cut);
+      await flushed(proxied);
       assert.deepEqual(events, []);
     },
   },
   {
     name: "watches that need several setWatches packets are restored",
     run: async ({ zk, connectThrough }) => {
-      const { zk: cut, proxy } = await connectThrough();
+      const { zk: proxied, proxy } = await connectThrough();
       const paths = Array.from({ length: 1500 }, (_, i) => `/${"w".repeat(180)}-${i}`);
       let events = 0;
-      await Promise.all(paths.map((path) => cut.exists(path, { watch: () => events++ })));
-      const again = sessionEvent(cut, "connected");
+      await Promise.all(paths.map((path) => proxied.exists(path, { watch: () => events++ })));
+      const again = sessionEvent(proxied, "connected");
       proxy.cut();
       await again;
-      await flushed(cut);
+      await flushed(proxied);
       await Promise.all(paths.map((path) => zk.create(path)));
-      await cut.sync();
-      await flushed(cut);
+      await proxied.sync();
+      await flushed(proxied);
       assert.equal(events, paths.length);
     },
   },
   {
     name: "protected and idempotent writes are applied once when the response is lost",
     run: async ({ zk, connectThrough }) => {
-      const { zk: cut, proxy } = await connectThrough();
+      const { zk: proxied, proxy } = await connectThrough();
       await zk.create("/q");
       await zk.create("/a", "0");
       await zk.create("/d");
-      const losing = async <T>(call: () => Promise<T>): Promise<T> => {
+      const withLostResponse = async <T>(call: () => Promise<T>): Promise<T> => {
         proxy.mutesServer = true;
         const outcome = call();
         outcome.catch(() => undefined);
@@ -271,25 +271,25 @@ export const sessionCases: ContractCase[] = [
         return outcome;
       };
       const mode = CreateMode.EPHEMERAL_SEQUENTIAL;
-      const made = await losing(() => cut.create("/q/lock-", "x", { mode, protected: true }));
-      assert.match(made.path, /^\/q\/_c_[0-9a-f-]{36}-lock-\d{10}$/);
-      assert.deepEqual((await zk.getChildren("/q")).children, [made.path.slice(3)]);
-      assert.equal((await losing(() => cut.setData("/a", "1", { version: 0, idempotent: true }))).version, 1);
-      assert.equal((await losing(() => cut.create("/i", "x", { idempotent: true }))).path, "/i");
-      await losing(() => cut.delete("/d", { idempotent: true }));
+      const created = await withLostResponse(() => proxied.create("/q/lock-", "x", { mode, protected: true }));
+      assert.match(created.path, /^\/q\/_c_[0-9a-f-]{36}-lock-\d{10}$/);
+      assert.deepEqual((await zk.getChildren("/q")).children, [created.path.slice(3)]);
+      assert.equal((await withLostResponse(() => proxied.setData("/a", "1", { version: 0, idempotent: true }))).version, 1);
+      assert.equal((await withLostResponse(() => proxied.create("/i", "x", { idempotent: true }))).path, "/i");
+      await withLostResponse(() => proxied.delete("/d", { idempotent: true }));
       assert.equal(await zk.exists("/d"), null);
     },
   },
   {
     name: "a guaranteed delete continues after its call has failed",
     run: async ({ zk, connectThrough }) => {
-      const { zk: cut, proxy } = await connectThrough();
+      const { zk: proxied, proxy } = await connectThrough();
       await zk.create("/d");
       proxy.accepts = false;
-      const suspended = sessionEvent(cut, "suspended");
+      const suspended = sessionEvent(proxied, "suspended");
       proxy.cut();
       await suspended;
-      await assert.rejects(cut.delete("/d", { guaranteed: true, timeoutMs: 100 }), RequestTimeoutError);
+      await assert.rejects(proxied.delete("/d", { guaranteed: true, timeoutMs: 100 }), RequestTimeoutError);
       const gone = new Promise((resolve) => void zk.exists("/d", { watch: resolve }));
       proxy.accepts = true;
       await gone;
@@ -341,7 +341,7 @@ export const sessionCases: ContractCase[] = [
       await renewing.zk.addWatch("/", { listener: (event) => kept.push(brief(event)) });
       await renewing.zk.create("/e", null, { mode: CreateMode.EPHEMERAL });
       const old = renewing.zk.session.id;
-      const over = [sessionEvent(ending.zk, "expired"), sessionEvent(renewing.zk, "expired")];
+      const expirations = [sessionEvent(ending.zk, "expired"), sessionEvent(renewing.zk, "expired")];
       const maybe = sessionEvent(ending.zk, "maybeExpired");
       for (const { proxy } of [ending, renewing]) {
         proxy.accepts = false;
@@ -349,7 +349,7 @@ export const sessionCases: ContractCase[] = [
       }
       await maybe;
       assert.equal(ending.zk.state, "maybeExpired");
-      await Promise.all(over);
+      await Promise.all(expirations);
       renewing.proxy.accepts = true;
       await assert.rejects(ending.zk.getData("/a"), SessionExpiredError);
       const iterating = (async () => {

@@ -1,6 +1,6 @@
 import { randomUUID } from "node:crypto";
 import { type ClientOptions, connect, type ZooKeeper } from "../index.ts";
-import { CuttingProxy } from "./cutting-proxy.ts";
+import { FaultProxy } from "./cutting-proxy.ts";
 
 /**
  * The context of one contract test. These tests specify the client's behaviour against any real server. `npm run
@@ -16,7 +16,7 @@ export interface ContractContext {
   /** Connects another client to the same chroot. Closed after the case. */
   connect(options?: ClientOptions): Promise<ZooKeeper>;
   /** Connects a client through a fault-injecting proxy. */
-  connectThrough(options?: ClientOptions): Promise<{ zk: ZooKeeper; proxy: CuttingProxy }>;
+  connectThrough(options?: ClientOptions): Promise<{ zk: ZooKeeper; proxy: FaultProxy }>;
 }
 
 export interface ContractCase {
@@ -30,7 +30,7 @@ export async function runCase(each: ContractCase, server: string): Promise<void>
   const chroot = `/contract-${randomUUID()}`;
   await root.create(chroot);
   const clients: ZooKeeper[] = [];
-  const proxies: CuttingProxy[] = [];
+  const proxies: FaultProxy[] = [];
   const open = async (hosts: string, options: ClientOptions = {}): Promise<ZooKeeper> => {
     const zk = await connect(hosts + chroot, { sessionTimeoutMs: 6000, ...options });
     clients.push(zk);
@@ -43,7 +43,7 @@ export async function runCase(each: ContractCase, server: string): Promise<void>
       zk: await open(server),
       connect: (options) => open(server, options),
       connectThrough: async (options) => {
-        const proxy = await CuttingProxy.start(server);
+        const proxy = await FaultProxy.start(server);
         proxies.push(proxy);
         return { proxy, zk: await open(proxy.connectString, options) };
       },

@@ -6,7 +6,7 @@ interface Pair {
 }
 
 /** A TCP proxy that drops connections, refuses new ones or discards responses on demand. */
-export class CuttingProxy {
+export class FaultProxy {
   readonly connectString: string;
   readonly #server: net.Server;
   readonly #pairs: Set<Pair>;
@@ -22,10 +22,10 @@ export class CuttingProxy {
   }
 
   /** @param server "host:port" */
-  static async start(server: string): Promise<CuttingProxy> {
+  static async start(server: string): Promise<FaultProxy> {
     const [host, port] = server.split(":") as [string, string];
     const pairs = new Set<Pair>();
-    let proxy: CuttingProxy | undefined;
+    let proxy: FaultProxy | undefined;
     const listener = net.createServer({ noDelay: true }, (client) => {
       client.on("error", () => undefined);
       if (proxy?.accepts === false) {
@@ -47,7 +47,7 @@ export class CuttingProxy {
       });
     });
     await new Promise<void>((resolve) => listener.listen(0, "127.0.0.1", resolve));
-    proxy = new CuttingProxy(listener, pairs);
+    proxy = new FaultProxy(listener, pairs);
     return proxy;
   }
 

@@ -26,7 +26,7 @@ export interface ScriptedServerOptions {
   timeoutMs?: number;
 }
 
-export const someStat: Stat = {
+export const sampleStat: Stat = {
   czxid: 1,
   mzxid: 1,
   ctime: 0,
@@ -45,13 +45,13 @@ export class ScriptedServer {
   /** The zxid to put in responses. */
   zxid = 0;
   /** How to respond to a connect request. */
-  greets: "grants" | "expires" | "hangs" | "closes" | "closesBehind" | "garbage" = "grants";
+  handshake: "grants" | "expires" | "hangs" | "closes" | "closesBehind" | "garbage" = "grants";
   readOnly = false;
   /** The response to the four-letter word `isro`. */
   isro = "rw";
   /** If false, requests are recorded but get no response. */
-  answers = true;
-  answersPings = true;
+  responds = true;
+  respondsToPings = true;
   readonly connects: ConnectRequest[] = [];
   /** All requests except pings, across all connections. */
   readonly received: Received[] = [];
@@ -95,9 +95,9 @@ export class ScriptedServer {
     return this.#listener?.close() ?? Promise.resolve();
   }
 
-  greet(connection: ServerConnection, request: ConnectRequest): void {
+  handleConnect(connection: ServerConnection, request: ConnectRequest): void {
     this.connects.push(request);
-    switch (this.greets) {
+    switch (this.handshake) {
       case "hangs":
         return;
       case "closes":
@@ -123,16 +123,16 @@ export class ScriptedServer {
     }
   }
 
-  take(connection: ServerConnection, request: Received): void {
+  handleRequest(connection: ServerConnection, request: Received): void {
     if (request.op === "ping") {
       this.pings++;
-      if (this.answersPings) connection.reply(SpecialXid.ping);
+      if (this.respondsToPings) connection.reply(SpecialXid.ping);
       return;
     }
     this.received.push(request);
     const script = this.#scripts.get(request.op);
     if (script !== undefined) script(request, connection);
-    else if (this.answers) connection.reply(request.xid, 0, answerTo(request));
+    else if (this.responds) connection.reply(request.xid, 0, defaultResponse(request));
   }
 }
 
@@ -161,12 +161,12 @@ export class ServerConnection {
       const reader = new Reader(frames.bytes.slice(frames.start, frames.end));
       if (!this.#greeted) {
         this.#greeted = true;
-        this.#server.greet(this, ConnectRequest.read(reader));
+        this.#server.handleConnect(this, ConnectRequest.read(reader));
         continue;
       }
       const xid = reader.int();
       const op = opName(reader.int());
-      this.#server.take(this, { xid, op, body: reader.bytes.subarray(reader.offset) });
+      this.#server.handleRequest(this, { xid, op, body: reader.bytes.subarray(reader.offset) });
     }
   }
 
@@ -212,9 +212,9 @@ export class ServerConnection {
   }
 
   /** Delivers everything that `send` writes as a single chunk. */
-  inOneChunk(say: () => void): void {
+  inOneChunk(send: () => void): void {
     this.#held = [];
-    say();
+    send();
     const bytes = Buffer.concat(this.#held);
     this.#held = undefined;
     this.#connection.write(bytes);
@@ -230,9 +230,9 @@ export class ServerConnection {
 }
 
 /** Returns a plausible successful response for any operation. */
-function answerTo({ op, body }: Received): Body {
+function defaultResponse({ op, body }: Received): Body {
   const path = (): string => new Reader(body).ustring();
-  const stat = (writer: Writer): void => StatCodec.write(writer, someStat);
+  const stat = (writer: Writer): void => StatCodec.write(writer, sampleStat);
   switch (op) {
     case "create2":
     case "createContainer":

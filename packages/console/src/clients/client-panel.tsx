@@ -1,10 +1,10 @@
 import { X } from "lucide-preact";
 import { linkToNode } from "../address.ts";
-import { ask } from "../gateway/ask.ts";
-import { visitor } from "../gateway/visitor.ts";
+import { request } from "../gateway/ask.ts";
+import { signInStatus } from "../gateway/visitor.ts";
 import { Dialog, openDialog } from "../parts/dialog.tsx";
-import { tell } from "../parts/notices.tsx";
-import { countText } from "../parts/texts.ts";
+import { notify } from "../parts/notices.tsx";
+import { formatCount } from "../parts/texts.ts";
 import { usePolled } from "../parts/use-polled.ts";
 
 interface Details {
@@ -15,13 +15,13 @@ interface Details {
   readonly problems: readonly string[];
 }
 
-const EVERY_MS = 3000;
-const addressOf = (session: string): string => `/v1/ensemble/clients/${session}`;
+const POLL_INTERVAL_MS = 3000;
+const sessionUrl = (session: string): string => `/v1/ensemble/clients/${session}`;
 
 /** Shows the ephemeral nodes and watches of one session, with a button to close the session. */
 export function ClientPanel({ session, onClose }: { readonly session: string; readonly onClose: () => void }) {
-  const { value, problem } = usePolled(session, EVERY_MS, async (signal) => {
-    return (await (await ask("GET", addressOf(session), { signal })).json()) as Details;
+  const { value, problem } = usePolled(session, POLL_INTERVAL_MS, async (signal) => {
+    return (await (await request("GET", sessionUrl(session), { signal })).json()) as Details;
   });
   return (
     <section class="panel" aria-label="Session">
@@ -43,11 +43,11 @@ export function ClientPanel({ session, onClose }: { readonly session: string; re
               {each}
             </p>
           ))}
-          {visitor.value.isWritable && (
+          {signInStatus.value.isWritable && (
             <button
               type="button"
               class="danger"
-              onClick={() => openDialog(<EndDialog session={session} nodes={value.ephemerals.length} />)}
+              onClick={() => openDialog(<CloseSessionDialog session={session} nodes={value.ephemerals.length} />)}
             >
               Close this session
             </button>
@@ -75,17 +75,17 @@ function Paths({ title, paths }: { readonly title: string; readonly paths: reado
   );
 }
 
-function EndDialog({ session, nodes }: { readonly session: string; readonly nodes: number }) {
+function CloseSessionDialog({ session, nodes }: { readonly session: string; readonly nodes: number }) {
   const submit = async () => {
-    await ask("DELETE", addressOf(session));
-    tell(`Session ${session} was closed.`);
+    await request("DELETE", sessionUrl(session));
+    notify(`Session ${session} was closed.`);
   };
   return (
     <Dialog title={`Close session ${session}?`} action="Close session" isDangerous onSubmit={submit}>
       <p>
         {nodes === 0
           ? "It has no ephemeral nodes."
-          : `This deletes its ${countText(nodes, "ephemeral node")} and releases its locks.`}{" "}
+          : `This deletes its ${formatCount(nodes, "ephemeral node")} and releases its locks.`}{" "}
         The client will see its session as expired.
       </p>
     </Dialog>

@@ -1,6 +1,6 @@
 import { useState } from "preact/hooks";
-import { ask } from "../gateway/ask.ts";
-import { agoText, countText, timeText } from "../parts/texts.ts";
+import { request } from "../gateway/ask.ts";
+import { formatRelativeTime, formatCount, formatDateTime } from "../parts/texts.ts";
 import { usePolled } from "../parts/use-polled.ts";
 import { ClientPanel } from "./client-panel.tsx";
 
@@ -17,28 +17,28 @@ export interface Client {
   readonly ephemerals: number;
 }
 
-interface Answer {
+interface ClientsResponse {
   readonly total: number;
   readonly clients: readonly Client[];
   readonly problems: readonly string[];
 }
 
-const EVERY_MS = 3000;
+const POLL_INTERVAL_MS = 3000;
 
 /** Lists the client sessions of the ensemble with their connection statistics. */
 export function ClientsPage() {
   const [search, setSearch] = useState("");
   const [chosen, setChosen] = useState<string>();
-  const { value, problem } = usePolled(search, EVERY_MS, async (signal) => {
-    const response = await ask("GET", "/v1/ensemble/clients", { query: { search }, signal });
-    return (await response.json()) as Answer;
+  const { value, problem } = usePolled(search, POLL_INTERVAL_MS, async (signal) => {
+    const response = await request("GET", "/v1/ensemble/clients", { query: { search }, signal });
+    return (await response.json()) as ClientsResponse;
   });
   const problems = problem === undefined ? (value?.problems ?? []) : [problem];
   return (
     <main>
       <div class="page-head">
         <h1>Clients</h1>
-        <span class="muted">{value === undefined ? "" : countText(value.total, "session")}</span>
+        <span class="muted">{value === undefined ? "" : formatCount(value.total, "session")}</span>
         <span class="spacer" />
         <input
           type="search"
@@ -95,8 +95,8 @@ function Table({ clients, chosen, onChoose }: TableProps) {
                 </td>
                 <td class="mono">{session}</td>
                 <td>{server ?? "–"}</td>
-                <td title={connectedAtMs === null ? "" : timeText(connectedAtMs)}>
-                  {connectedAtMs === null ? "–" : agoText(connectedAtMs, Date.now())}
+                <td title={connectedAtMs === null ? "" : formatDateTime(connectedAtMs)}>
+                  {connectedAtMs === null ? "–" : formatRelativeTime(connectedAtMs, Date.now())}
                 </td>
                 <td class="number">{received?.toLocaleString("en") ?? "–"}</td>
                 <td class="number" title={`Maximum latency: ${maxLatencyMs ?? 0} ms`}>

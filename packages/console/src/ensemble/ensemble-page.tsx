@@ -1,11 +1,11 @@
-import { ask } from "../gateway/ask.ts";
-import { visitor } from "../gateway/visitor.ts";
+import { request } from "../gateway/ask.ts";
+import { signInStatus } from "../gateway/visitor.ts";
 import { openDialog } from "../parts/dialog.tsx";
-import { agoText, clockText, sizeText, timeText } from "../parts/texts.ts";
+import { formatRelativeTime, formatTime, formatSize, formatDateTime } from "../parts/texts.ts";
 import { usePolled } from "../parts/use-polled.ts";
 import { changesBetween } from "./changes.ts";
-import { type Counted, History, type Measure } from "./history.ts";
-import { JoinDialog, LeadDialog, LeaveDialog } from "./member-dialogs.tsx";
+import { type MetricsSample, History, type Measure } from "./history.ts";
+import { JoinDialog, TransferLeadershipDialog, LeaveDialog } from "./member-dialogs.tsx";
 import { MetricsTable } from "./metrics-table.tsx";
 import { Plot } from "./plot.tsx";
 
@@ -29,49 +29,49 @@ interface View {
   readonly problems: readonly string[];
 }
 
-const EVERY_MS = 2000;
+const POLL_INTERVAL_MS = 2000;
 /** Ten minutes of samples. Kept at module level so that they survive switching views. */
 const history = new History(300);
-const KEPT_CHANGES = 10;
+const MAX_CHANGES = 10;
 const seen = { servers: [] as readonly Server[], changes: [] as readonly { atMs: number; text: string }[] };
 
-function note({ servers }: View): void {
-  const news = changesBetween(seen.servers, servers).map((text) => ({ atMs: Date.now(), text }));
-  seen.changes = [...news, ...seen.changes].slice(0, KEPT_CHANGES);
+function recordChanges({ servers }: View): void {
+  const newChanges = changesBetween(seen.servers, servers).map((text) => ({ atMs: Date.now(), text }));
+  seen.changes = [...newChanges, ...seen.changes].slice(0, MAX_CHANGES);
   if (servers.every(({ id }) => id !== null)) seen.servers = servers;
 }
 
-const whole = (value: number): string => Math.round(value).toLocaleString("en");
-const milliseconds = (value: number): string => `${value < 10 ? value.toFixed(1) : whole(value)} ms`;
+const formatInteger = (value: number): string => Math.round(value).toLocaleString("en");
+const milliseconds = (value: number): string => `${value < 10 ? value.toFixed(1) : formatInteger(value)} ms`;
 
 const plots: readonly { title: string; measure: Measure; text: (value: number) => string }[] = [
-  { title: "Requests per second", measure: { rate: "zk_packets_received" }, text: whole },
-  { title: "Connections", measure: { now: "zk_num_alive_connections" }, text: whole },
+  { title: "Requests per second", measure: { rate: "zk_packets_received" }, text: formatInteger },
+  { title: "Connections", measure: { now: "zk_num_alive_connections" }, text: formatInteger },
   { title: "Average write latency", measure: { average: "updatelatency" }, text: milliseconds },
   { title: "Average read latency", measure: { average: "readlatency" }, text: milliseconds },
   { title: "Fsync latency", measure: { average: "fsynctime" }, text: milliseconds },
-  { title: "Outstanding requests", measure: { now: "zk_outstanding_requests" }, text: whole },
-  { title: "Nodes", measure: { now: "zk_znode_count" }, text: whole },
-  { title: "Data size", measure: { now: "zk_approximate_data_size" }, text: sizeText },
+  { title: "Outstanding requests", measure: { now: "zk_outstanding_requests" }, text: formatInteger },
+  { title: "Nodes", measure: { now: "zk_znode_count" }, text: formatInteger },
+  { title: "Data size", measure: { now: "zk_approximate_data_size" }, text: formatSize },
 ];
 
 /**
  * Shows the state and replication lag of each server, and charts of the metrics collected since the console was opened.
  */
 export function EnsemblePage() {
-  const view = usePolled("ensemble", EVERY_MS, async (signal) => {
-    const now = (await (await ask("GET", "/v1/ensemble", { signal })).json()) as View;
-    note(now);
+  const view = usePolled("ensemble", POLL_INTERVAL_MS, async (signal) => {
+    const now = (await (await request("GET", "/v1/ensemble", { signal })).json()) as View;
+    recordChanges(now);
     return now;
   });
-  const metrics = usePolled("metrics", EVERY_MS, async (signal) => {
-    const counted = (await (await ask("GET", "/v1/ensemble/metrics", { signal })).json()) as Counted &
+  const metrics = usePolled("metrics", POLL_INTERVAL_MS, async (signal) => {
+    const sample = (await (await request("GET", "/v1/ensemble/metrics", { signal })).json()) as MetricsSample &
       Pick<View, "problems">;
-    history.add(counted);
-    return counted;
+    history.add(sample);
+    return sample;
   });
   const version = view.value?.version ?? 0;
-  const isWritable = visitor.value.isWritable && version > 0;
+  const isWritable = signInStatus.value.isWritable && version > 0;
   const problems = [view.problem, ...(view.value?.problems ?? []), ...(metrics.value?.problems ?? [])];
   return (
     // biome-ignore lint/a11y/noNoninteractiveTabindex: a scrollable region without focusable content needs keyboard focus
@@ -104,7 +104,7 @@ export function EnsemblePage() {
           <ul class="item-list events">
             {seen.changes.map(({ atMs, text }) => (
               <li key={`${atMs} ${text}`}>
-                <time class="muted">{clockText(atMs)}</time> {text}
+                <time class="muted">{formatTime(atMs)}</time> {text}
               </li>
             ))}
           </ul>
@@ -113,7 +113,7 @@ export function EnsemblePage() {
       <div class="cards plots">
         {metrics.value !== undefined &&
           plots.map(({ title, measure, text }) => (
-            <Plot key={title} title={title} times={history.times} lines={history.lines(measure)} text={text} />
+            <Plot key={title} title={title} times={history.times} lines={history.series(measure)} text={text} />
           ))}
       </div>
       {metrics.value !== undefined && <MetricsTable servers={metrics.value.servers} />}
@@ -129,9 +129,9 @@ function ServerCard({ server, version }: { readonly server: Server; readonly ver
     ["Client address", id === null ? null : (client ?? "unknown")],
     ["Voting", role === null ? null : role === "participant" ? "yes" : "no"],
     ["Last zxid", zxid === null ? null : `0x${zxid.toString(16)}, epoch ${epoch}`],
-    ["Lag", lag === null || state === "leader" ? null : `${whole(lag)} transactions`],
+    ["Lag", lag === null || state === "leader" ? null : `${formatInteger(lag)} transactions`],
     ["Response time", responseTimeMs === null ? null : `${responseTimeMs} ms`],
-    ["Last contact", responseTimeMs !== null || lastContactMs === null ? null : agoText(lastContactMs, Date.now())],
+    ["Last contact", responseTimeMs !== null || lastContactMs === null ? null : formatRelativeTime(lastContactMs, Date.now())],
   ];
   return (
     <section class="panel" aria-label={name}>
@@ -149,7 +149,7 @@ function ServerCard({ server, version }: { readonly server: Server; readonly ver
             text !== null && (
               <div key={term}>
                 <dt>{term}</dt>
-                <dd title={term === "Last contact" && lastContactMs !== null ? timeText(lastContactMs) : undefined}>
+                <dd title={term === "Last contact" && lastContactMs !== null ? formatDateTime(lastContactMs) : undefined}>
                   {text}
                 </dd>
               </div>
@@ -159,7 +159,7 @@ function ServerCard({ server, version }: { readonly server: Server; readonly ver
       {id !== null && version !== undefined && (
         <footer>
           {state === "follower" && (
-            <button type="button" class="subtle" onClick={() => openDialog(<LeadDialog id={id} version={version} />)}>
+            <button type="button" class="subtle" onClick={() => openDialog(<TransferLeadershipDialog id={id} version={version} />)}>
               Make leader
             </button>
           )}

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { type Counted, History } from "./history.ts";
+import { type MetricsSample, History } from "./history.ts";
 
-const at = (timestampMs: number, ...metrics: Record<string, number>[]): Counted => ({
+const at = (timestampMs: number, ...metrics: Record<string, number>[]): MetricsSample => ({
   timestampMs,
   servers: metrics.map((each, nth) => ({ client: null, id: nth + 1, metrics: each })),
 });
@@ -14,16 +14,16 @@ test("samples become gauge, rate and average series, and a server restart leaves
   history.add(at(3000, { n: 30, zk_cnt_fsync: 6, zk_sum_fsync: 18 }, { n: 5 }));
   history.add(at(4000, { n: 2, zk_cnt_fsync: 6, zk_sum_fsync: 18 }, { n: 5 }));
   assert.deepEqual(history.times, [1, 3, 4]);
-  assert.deepEqual(history.lines({ now: "n" }), [
+  assert.deepEqual(history.series({ now: "n" }), [
     { name: "Server 1", values: [10, 30, 2] },
     { name: "Server 2", values: [null, 5, 5] },
   ]);
   assert.deepEqual(
-    history.lines({ rate: "n" }).map(({ values }) => values),
+    history.series({ rate: "n" }).map(({ values }) => values),
     [
       [null, 10, null],
       [null, null, 0],
     ],
   );
-  assert.deepEqual(history.lines({ average: "fsync" })[0]?.values, [null, 5, null]);
+  assert.deepEqual(history.series({ average: "fsync" })[0]?.values, [null, 5, null]);
 });

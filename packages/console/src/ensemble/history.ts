@@ -1,6 +1,6 @@
 /** The `mntr` metrics of all servers at one point in time. */
 
-export interface Counted {
+export interface MetricsSample {
   /** Unix time in milliseconds. */
   readonly timestampMs: number;
   readonly servers: readonly {
@@ -19,7 +19,7 @@ export type Measure =
   /** The mean of a summary's observations since the previous sample. */
   | { readonly average: string };
 
-export interface Line {
+export interface Series {
   readonly name: string;
   /** One value per sample; null if unknown. */
   readonly values: readonly (number | null)[];
@@ -28,15 +28,15 @@ export interface Line {
 /** Keeps the most recent metric samples and turns them into time series. */
 export class History {
   readonly #limit: number;
-  #all: readonly Counted[] = [];
+  #all: readonly MetricsSample[] = [];
 
   constructor(limit: number) {
     this.#limit = limit;
   }
 
-  add(counted: Counted): void {
-    if (counted.timestampMs === this.#all.at(-1)?.timestampMs) return;
-    this.#all = [...this.#all.slice(1 - this.#limit), counted];
+  add(sample: MetricsSample): void {
+    if (sample.timestampMs === this.#all.at(-1)?.timestampMs) return;
+    this.#all = [...this.#all.slice(1 - this.#limit), sample];
   }
 
   /** The time of each sample, as Unix time in seconds. */
@@ -45,31 +45,31 @@ export class History {
   }
 
   /** Returns one series for each server that appears in any sample. */
-  lines(measure: Measure): Line[] {
+  series(measure: Measure): Series[] {
     const names = new Set(this.#all.flatMap(({ servers }) => servers.map(nameOf)));
     return [...names].sort().map((name) => ({
       name,
-      values: this.#all.map((counted, nth) => measured(measure, name, counted, this.#all[nth - 1])),
+      values: this.#all.map((sample, nth) => measureSample(measure, name, sample, this.#all[nth - 1])),
     }));
   }
 }
 
-const nameOf = ({ client, id }: Counted["servers"][number]): string => (id === null ? (client ?? "") : `Server ${id}`);
+const nameOf = ({ client, id }: MetricsSample["servers"][number]): string => (id === null ? (client ?? "") : `Server ${id}`);
 
-function measured(measure: Measure, name: string, counted: Counted, before: Counted | undefined): number | null {
-  const read = (from: Counted | undefined, metric: string): number | null => {
+function measureSample(measure: Measure, name: string, sample: MetricsSample, before: MetricsSample | undefined): number | null {
+  const read = (from: MetricsSample | undefined, metric: string): number | null => {
     const value = from?.servers.find((server) => nameOf(server) === name)?.metrics[metric];
     return typeof value === "number" ? value : null;
   };
-  if ("now" in measure) return read(counted, measure.now);
+  if ("now" in measure) return read(sample, measure.now);
   /** Returns null if the counter has decreased, which means that the server restarted. */
   const growth = (metric: string): number | null => {
-    const [now, then] = [read(counted, metric), read(before, metric)];
+    const [now, then] = [read(sample, metric), read(before, metric)];
     return now === null || then === null || now < then ? null : now - then;
   };
   if ("rate" in measure) {
     const grown = growth(measure.rate);
-    return grown === null || before === undefined ? null : (grown * 1000) / (counted.timestampMs - before.timestampMs);
+    return grown === null || before === undefined ? null : (grown * 1000) / (sample.timestampMs - before.timestampMs);
   }
   const [count, sum] = [growth(`zk_cnt_${measure.average}`), growth(`zk_sum_${measure.average}`)];
   return count === null || sum === null || count === 0 ? null : sum / count;

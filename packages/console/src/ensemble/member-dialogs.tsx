@@ -3,9 +3,9 @@
  * concurrent change.
  */
 import { useState } from "preact/hooks";
-import { ask } from "../gateway/ask.ts";
+import { request } from "../gateway/ask.ts";
 import { Dialog } from "../parts/dialog.tsx";
-import { tell } from "../parts/notices.tsx";
+import { notify } from "../parts/notices.tsx";
 
 interface MemberProps {
   readonly id: number;
@@ -13,8 +13,8 @@ interface MemberProps {
 }
 
 async function change(json: object, done: string): Promise<void> {
-  await ask("POST", "/v1/ensemble/members", { json });
-  tell(done);
+  await request("POST", "/v1/ensemble/members", { json });
+  notify(done);
 }
 
 export function JoinDialog({ version }: Pick<MemberProps, "version">) {
@@ -48,7 +48,7 @@ export function LeaveDialog({ id, version }: MemberProps) {
   );
 }
 
-export function LeadDialog({ id, version }: MemberProps) {
+export function TransferLeadershipDialog({ id, version }: MemberProps) {
   const submit = () => change({ version, leader: id }, `Transferring leadership to server ${id}.`);
   return (
     <Dialog title={`Make server ${id} the leader?`} action="Transfer leadership" onSubmit={submit}>

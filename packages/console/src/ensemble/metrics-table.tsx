@@ -1,13 +1,13 @@
 import { useState } from "preact/hooks";
-import type { Counted } from "./history.ts";
+import type { MetricsSample } from "./history.ts";
 
-const SHOWN = 50;
+const MAX_ROWS = 50;
 
 /** A searchable table of the `mntr` metrics of all servers. */
-export function MetricsTable({ servers }: Pick<Counted, "servers">) {
+export function MetricsTable({ servers }: Pick<MetricsSample, "servers">) {
   const [search, setSearch] = useState("");
   const all = [...new Set(servers.flatMap(({ metrics }) => Object.keys(metrics)))];
-  const names = search === "" ? [] : all.filter((name) => name.includes(search)).slice(0, SHOWN);
+  const names = search === "" ? [] : all.filter((name) => name.includes(search)).slice(0, MAX_ROWS);
   return (
     <section class="panel below" aria-label="All metrics">
       <header>

@@ -1,17 +1,17 @@
 import { useEffect, useRef } from "preact/hooks";
 import type UPlot from "uplot";
-import { clockText } from "../parts/texts.ts";
+import { formatTime } from "../parts/texts.ts";
 import { isDark } from "../parts/theme.ts";
-import type { Line } from "./history.ts";
+import type { Series } from "./history.ts";
 
 const HEIGHT_PX = 130;
 /** The minimum span of the time axis, so that the first samples appear at the right edge. */
-const SHORTEST_S = 60;
+const MIN_SPAN_S = 60;
 
 export interface PlotProps {
   readonly title: string;
   readonly times: readonly number[];
-  readonly lines: readonly Line[];
+  readonly lines: readonly Series[];
   /** Formats a value for display. */
   readonly text: (value: number) => string;
 }
@@ -26,10 +26,10 @@ export function Plot({ title, times, lines, text }: PlotProps) {
   useEffect(() => {
     const box = container.current;
     if (box === null) return undefined;
-    let isOver = false;
+    let isUnmounted = false;
     const draw = async () => {
       const { default: Plotter } = await import("uplot");
-      if (isOver) return;
+      if (isUnmounted) return;
       plot.current = new Plotter(optionsFor(box, text), latest.current, box);
     };
     // If the chart library fails to load, the legend still shows the values.
@@ -37,7 +37,7 @@ export function Plot({ title, times, lines, text }: PlotProps) {
     const observer = new ResizeObserver(() => plot.current?.setSize({ width: box.clientWidth, height: HEIGHT_PX }));
     observer.observe(box);
     return () => {
-      isOver = true;
+      isUnmounted = true;
       observer.disconnect();
       plot.current?.destroy();
       plot.current = undefined;
@@ -69,9 +69,9 @@ export function Plot({ title, times, lines, text }: PlotProps) {
 /** A canvas cannot use CSS, so the colors are copied from the computed styles of the legend and the container. */
 function optionsFor(box: HTMLElement, text: (value: number) => string): UPlot.Options {
   const marks = [...(box.parentElement?.querySelectorAll(".line") ?? [])];
-  const { color: ink, borderTopColor: grid } = getComputedStyle(box);
+  const { color: textColor, borderTopColor: grid } = getComputedStyle(box);
   const axis: UPlot.Axis = {
-    stroke: ink,
+    stroke: textColor,
     grid: { stroke: grid, width: 1 },
     ticks: { show: false },
     font: "11px sans-serif",
@@ -87,13 +87,13 @@ function optionsFor(box: HTMLElement, text: (value: number) => string): UPlot.Op
         // With a single sample, uPlot's default range would span years.
         range: ({ data: [times] }, first) => {
           const last = times[times.length - 1] ?? first;
-          return [Math.min(first, last - SHORTEST_S), last];
+          return [Math.min(first, last - MIN_SPAN_S), last];
         },
       },
-      y: { range: (_, __, most) => [0, Math.max(2, most * 1.1)] },
+      y: { range: (_, __, max) => [0, Math.max(2, max * 1.1)] },
     },
     axes: [
-      { ...axis, size: 24, space: 90, values: (_, seconds) => seconds.map((at) => clockText(at * 1000)) },
+      { ...axis, size: 24, space: 90, values: (_, seconds) => seconds.map((at) => formatTime(at * 1000)) },
       { ...axis, size: 56, values: (_, values) => values.map(text) },
     ],
     series: [

@@ -1,16 +1,16 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { stubFetch } from "../testing/fixtures.ts";
-import { ask, isReachable } from "./ask.ts";
+import { request, isReachable } from "./ask.ts";
 
 test("an error response becomes an error with its status, code and detail", async (t) => {
   stubFetch(t, () => Response.json({ code: "NONODE", detail: "no /a" }, { status: 404 }));
-  await assert.rejects(ask("GET", "/"), { status: 404, code: "NONODE", message: "no /a" });
+  await assert.rejects(request("GET", "/"), { status: 404, code: "NONODE", message: "no /a" });
 });
 
 test("an error page from a proxy is reported by its status", async (t) => {
   stubFetch(t, () => new Response("<html>", { status: 502 }));
-  await assert.rejects(ask("GET", "/"), { code: "", message: /status 502/ });
+  await assert.rejects(request("GET", "/"), { code: "", message: /status 502/ });
 });
 
 test("a network failure marks the gateway unreachable until the next response, and an abort does not", async (t) => {
@@ -19,12 +19,12 @@ test("a network failure marks the gateway unreachable until the next response, a
     if (failure !== undefined) throw failure;
     return new Response();
   });
-  await assert.rejects(ask("GET", "/"), { name: "AbortError" });
+  await assert.rejects(request("GET", "/"), { name: "AbortError" });
   assert.equal(isReachable.value, true);
   failure = new TypeError("fetch failed");
-  await assert.rejects(ask("GET", "/"), { code: "UNREACHABLE" });
+  await assert.rejects(request("GET", "/"), { code: "UNREACHABLE" });
   assert.equal(isReachable.value, false);
   failure = undefined;
-  await ask("GET", "/");
+  await request("GET", "/");
   assert.equal(isReachable.value, true);
 });

@@ -1,7 +1,7 @@
 /** Options of a request to the gateway. */
 import { signal } from "@preact/signals";
 
-export interface Asking {
+export interface RequestOptions {
   readonly query?: Readonly<Record<string, string | number | boolean>>;
   readonly headers?: Readonly<Record<string, string>>;
   /** A body that is serialized as JSON. */
@@ -32,21 +32,21 @@ export const isReachable = signal(true);
  * Sends a request to the gateway that served the console.
  * @throws {@link GatewayError} for a network failure or an error status, or an `AbortError` if `signal` aborts
  */
-export async function ask(method: string, address: string, asking: Asking = {}): Promise<Response> {
-  const { query = {}, headers = {}, json, bytes } = asking;
+export async function request(method: string, address: string, options: RequestOptions = {}): Promise<Response> {
+  const { query = {}, headers = {}, json, bytes } = options;
   const search = new URLSearchParams(Object.entries(query).map(([name, value]) => [name, String(value)])).toString();
-  const response = await reached(`${address}${search === "" ? "" : `?${search}`}`, {
+  const response = await fetchTrackingReachability(`${address}${search === "" ? "" : `?${search}`}`, {
     method,
-    signal: asking.signal ?? null,
+    signal: options.signal ?? null,
     headers: json === undefined ? headers : { "content-type": "application/json", ...headers },
     ...(json === undefined ? {} : { body: JSON.stringify(json) }),
     ...(bytes === undefined ? {} : { body: bytes as BodyInit }),
   });
   if (response.ok) return response;
-  throw await refusalOf(response);
+  throw await errorFromResponse(response);
 }
 
-async function reached(address: string, init: RequestInit): Promise<Response> {
+async function fetchTrackingReachability(address: string, init: RequestInit): Promise<Response> {
   try {
     const response = await fetch(address, init);
     isReachable.value = true;
@@ -58,7 +58,7 @@ async function reached(address: string, init: RequestInit): Promise<Response> {
   }
 }
 
-async function refusalOf(response: Response): Promise<GatewayError> {
+async function errorFromResponse(response: Response): Promise<GatewayError> {
   const problem = (await response.json().catch(() => ({}))) as { detail?: string; code?: string };
   return new GatewayError(
     response.status,
@@ -69,5 +69,5 @@ async function refusalOf(response: Response): Promise<GatewayError> {
 
 export const wasAborted = (error: unknown): boolean => (error as Error).name === "AbortError";
 /** Whether `error` is a {@link GatewayError} with one of these codes. */
-export const isRefusal = (error: unknown, ...codes: string[]): boolean =>
+export const hasErrorCode = (error: unknown, ...codes: string[]): boolean =>
   error instanceof GatewayError && codes.includes(error.code);

@@ -1,4 +1,4 @@
-import { ask, wasAborted } from "./ask.ts";
+import { request, wasAborted } from "./ask.ts";
 import type { Stat } from "./nodes.ts";
 
 export interface NodeEvent {
@@ -16,9 +16,9 @@ export interface LiveOptions {
 }
 
 /** Debounces reconnects, because scrolling changes the visible paths continuously. */
-const SETTLE_MS = 150;
+const DEBOUNCE_MS = 150;
 const FIRST_RETRY_MS = 500;
-const LAST_RETRY_MS = 4000;
+const MAX_RETRY_MS = 4000;
 
 /**
  * Subscribes to changes of the visible znodes through a single event stream. When the set of paths changes, the old
@@ -32,8 +32,8 @@ export class LiveNodes {
   #covered: ReadonlySet<string> = new Set();
   #zxid = 0;
   /** Numbers the subscription attempts, so that the latest of several concurrent attempts wins. */
-  #asked = 0;
-  #settling: number | undefined;
+  #generation = 0;
+  #openTimer: number | undefined;
   #retryMs = FIRST_RETRY_MS;
   #hasMissed = false;
 
@@ -47,8 +47,8 @@ export class LiveNodes {
     const isSame = paths.length === this.#paths.length && paths.every((path, nth) => path === this.#paths[nth]);
     if (isSame) return;
     this.#paths = paths;
-    clearTimeout(this.#settling);
-    this.#settling = window.setTimeout(() => void this.#open(), SETTLE_MS);
+    clearTimeout(this.#openTimer);
+    this.#openTimer = window.setTimeout(() => void this.#open(), DEBOUNCE_MS);
   }
 
   /** Discards the current stream and opens a new one. */
@@ -61,22 +61,22 @@ export class LiveNodes {
 
   async #open(): Promise<void> {
     const stream = new AbortController();
-    const asked = ++this.#asked;
+    const generation = ++this.#generation;
     // Browsers allow six connections per origin. Streams of background tabs would leave none for the active tab.
     if (document.hidden) return;
     const paths = this.#paths;
     try {
       const json = { paths, since: this.#since(paths) };
-      const response = await ask("POST", "/v1/events", { json, signal: stream.signal });
-      if (asked !== this.#asked) return stream.abort();
+      const response = await request("POST", "/v1/events", { json, signal: stream.signal });
+      if (generation !== this.#generation) return stream.abort();
       this.#stream?.abort();
       this.#stream = stream;
       this.#covered = new Set(paths);
-      if (response.body !== null) await this.#follow(response.body);
+      if (response.body !== null) await this.#readStream(response.body);
     } catch (error) {
       if (wasAborted(error)) return;
     }
-    if (asked === this.#asked) this.#comeBack();
+    if (generation === this.#generation) this.#scheduleReconnect();
   }
 
   #since(paths: readonly string[]): Record<string, number> {
@@ -87,30 +87,30 @@ export class LiveNodes {
     return Object.fromEntries(known.filter((each): each is [string, number] => each[1] !== undefined));
   }
 
-  #comeBack(): void {
+  #scheduleReconnect(): void {
     this.#hasMissed = true;
     this.#stream = undefined;
     this.#covered = new Set();
-    clearTimeout(this.#settling);
-    this.#settling = window.setTimeout(() => void this.#open(), this.#retryMs);
-    this.#retryMs = Math.min(2 * this.#retryMs, LAST_RETRY_MS);
+    clearTimeout(this.#openTimer);
+    this.#openTimer = window.setTimeout(() => void this.#open(), this.#retryMs);
+    this.#retryMs = Math.min(2 * this.#retryMs, MAX_RETRY_MS);
   }
 
-  async #follow(body: ReadableStream<Uint8Array>): Promise<void> {
+  async #readStream(body: ReadableStream<Uint8Array>): Promise<void> {
     const reader = body.pipeThrough(new TextDecoderStream() as ReadableWritablePair<string, Uint8Array>).getReader();
     let text = "";
     for (let chunk = await reader.read(); !chunk.done; chunk = await reader.read()) {
       text += chunk.value;
-      const whole = text.split("\n\n");
-      text = whole.pop() ?? "";
-      for (const block of whole) {
+      const blocks = text.split("\n\n");
+      text = blocks.pop() ?? "";
+      for (const block of blocks) {
         this.#zxid = Math.max(this.#zxid, Number.parseInt(/^id: ?(\d+)/m.exec(block)?.[1] ?? "0", 10));
-        this.#take(/^data: (.*)$/m.exec(block)?.[1]);
+        this.#handleEvent(/^data: (.*)$/m.exec(block)?.[1]);
       }
     }
   }
 
-  #take(json: string | undefined): void {
+  #handleEvent(json: string | undefined): void {
     if (json === undefined) return;
     const event = JSON.parse(json) as NodeEvent;
     if (event.type !== "ready") {

@@ -1,20 +1,20 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { stubFetch } from "../testing/fixtures.ts";
-import { bytesOf, makeNode, walkBelow, written } from "./nodes.ts";
+import { bytesOf, createNode, listPages, encodeData } from "./nodes.ts";
 
 const newNode = { bytes: new Uint8Array(), kind: "persistent", ttlMs: undefined } as const;
 
 test("null, empty, BOM-prefixed and large binary data round-trip through JSON", () => {
   const large = Uint8Array.from({ length: 300_000 }, (_, index) => index % 251);
   for (const bytes of [null, new Uint8Array(), Uint8Array.of(0xef, 0xbb, 0xbf, 65), large]) {
-    assert.deepEqual(bytesOf(written(bytes)), bytes);
+    assert.deepEqual(bytesOf(encodeData(bytes)), bytes);
   }
 });
 
 test("creating a node encodes its name and never overwrites an existing node", async (t) => {
   const requests = stubFetch(t, () => new Response());
-  await makeNode("/a/b?#%", { ...newNode, isSequential: false });
+  await createNode("/a/b?#%", { ...newNode, isSequential: false });
   assert.deepEqual(
     requests.map(({ url, init }) => [init.method, url, init.headers]),
     [["PUT", "/v1/nodes/a/b%3F%23%25?parents=true&kind=persistent", { "if-none-match": "*" }]],
@@ -23,7 +23,7 @@ test("creating a node encodes its name and never overwrites an existing node", a
 
 test("creating a sequential node returns the path that the server chose", async (t) => {
   const requests = stubFetch(t, () => new Response(null, { headers: { location: "/v1/nodes/q/%C3%A9-0000000007" } }));
-  assert.equal(await makeNode("/q/é-", { ...newNode, isSequential: true }), "/q/é-0000000007");
+  assert.equal(await createNode("/q/é-", { ...newNode, isSequential: true }), "/q/é-0000000007");
   assert.match(requests[0]?.url ?? "", /^\/v1\/nodes\/q\?.*prefix=%C3%A9-$/);
 });
 
@@ -32,7 +32,7 @@ test("a listing follows the cursor to the last page", async (t) => {
     Response.json(url.endsWith("after=a") ? { children: [{ name: "b" }] } : { children: [{ name: "a" }], next: "a" }),
   );
   const pages = [];
-  for await (const page of walkBelow("/", { recursive: false, include: "names" })) {
+  for await (const page of listPages("/", { recursive: false, include: "names" })) {
     if (pages.push(page) > 2) break;
   }
   assert.deepEqual(pages, [[{ name: "a" }], [{ name: "b" }]]);

@@ -1,5 +1,5 @@
 /** Typed wrappers for the gateway's znode, children, ACL and multi endpoints. */
-import { ask } from "./ask.ts";
+import { request } from "./ask.ts";
 
 export interface Stat {
   readonly czxid: number;
@@ -46,15 +46,15 @@ export function aclEntryOf(text: string): AclEntry {
 }
 
 export type Operation =
-  | ({ op: "create"; path: string; kind?: "container"; ttlMs?: number; acl?: readonly AclEntry[] } & Written)
-  | ({ op: "set"; path: string; version?: number } & Written)
+  | ({ op: "create"; path: string; kind?: "container"; ttlMs?: number; acl?: readonly AclEntry[] } & EncodedData)
+  | ({ op: "set"; path: string; version?: number } & EncodedData)
   | { op: "delete"; path: string; version?: number };
-export type Written = { text?: string; base64?: string };
+export type EncodedData = { text?: string; base64?: string };
 
 /** The largest page size that the gateway accepts, so that one request lists all children. */
 const ALL_NAMES = 1_000_000;
 
-export const addressOf = (kind: string, path: string): string =>
+export const endpointUrl = (kind: string, path: string): string =>
   `/v1/${kind}${path === "/" ? "/" : path.split("/").map(encodeURIComponent).join("/")}`;
 
 export const childOf = (parent: string, name: string): string => `${parent === "/" ? "" : parent}/${name}`;
@@ -62,14 +62,14 @@ export const parentOf = (path: string): string => path.slice(0, path.lastIndexOf
 export const nameOf = (path: string): string => path.slice(path.lastIndexOf("/") + 1);
 
 export async function readNode(path: string, signal?: AbortSignal): Promise<Node> {
-  const response = await ask("GET", addressOf("nodes", path), { headers: { accept: "application/json" }, signal });
-  const { stat, ...encoded } = (await response.json()) as { stat: Stat } & Written;
+  const response = await request("GET", endpointUrl("nodes", path), { headers: { accept: "application/json" }, signal });
+  const { stat, ...encoded } = (await response.json()) as { stat: Stat } & EncodedData;
   return { path, stat, etag: response.headers.get("etag") ?? "", data: bytesOf(encoded) };
 }
 
 /** Sets the data of a znode. Fails with BADVERSION if the znode no longer matches `etag`. */
 export async function writeNode(path: string, bytes: Uint8Array, etag: string): Promise<void> {
-  await ask("PUT", addressOf("nodes", path), { bytes, headers: { "if-match": etag } });
+  await request("PUT", endpointUrl("nodes", path), { bytes, headers: { "if-match": etag } });
 }
 
 export interface NewNode {
@@ -81,13 +81,13 @@ export interface NewNode {
 }
 
 /** Creates a znode and any missing parents. Returns the created path. */
-export async function makeNode(path: string, { bytes, kind, ttlMs, isSequential }: NewNode): Promise<string> {
+export async function createNode(path: string, { bytes, kind, ttlMs, isSequential }: NewNode): Promise<string> {
   const query = { parents: true, kind, ...(ttlMs === undefined ? {} : { ttlMs }) };
   if (!isSequential) {
-    await ask("PUT", addressOf("nodes", path), { bytes, query, headers: { "if-none-match": "*" } });
+    await request("PUT", endpointUrl("nodes", path), { bytes, query, headers: { "if-none-match": "*" } });
     return path;
   }
-  const response = await ask("POST", addressOf("nodes", parentOf(path)), {
+  const response = await request("POST", endpointUrl("nodes", parentOf(path)), {
     bytes,
     query: { ...query, prefix: nameOf(path) },
   });
@@ -95,17 +95,17 @@ export async function makeNode(path: string, { bytes, kind, ttlMs, isSequential 
 }
 
 export async function deleteNode(path: string, recursive: boolean): Promise<void> {
-  await ask("DELETE", addressOf("nodes", path), { query: { recursive } });
+  await request("DELETE", endpointUrl("nodes", path), { query: { recursive } });
 }
 
 /** Lists the children of a znode. The list reflects all transactions up to the returned `zxid`. */
 export async function listNames(path: string): Promise<{ names: string[]; zxid: number }> {
-  const response = await ask("GET", addressOf("children", path), { query: { limit: ALL_NAMES } });
+  const response = await request("GET", endpointUrl("children", path), { query: { limit: ALL_NAMES } });
   const { children } = (await response.json()) as { children: Child[] };
   return { names: children.map(({ name }) => name), zxid: Number(response.headers.get("zookeeper-zxid")) };
 }
 
-export interface Walk {
+export interface ListOptions {
   readonly recursive: boolean;
   readonly include: "names" | "stat" | "data" | "acl";
   readonly limit?: number;
@@ -113,9 +113,9 @@ export interface Walk {
 }
 
 /** Yields the children or descendants of a znode page by page, parents first. */
-export async function* walkBelow(path: string, { signal, ...query }: Walk): AsyncGenerator<Child[], void, void> {
+export async function* listPages(path: string, { signal, ...query }: ListOptions): AsyncGenerator<Child[], void, void> {
   for (let after = ""; ; ) {
-    const response = await ask("GET", addressOf("children", path), { query: { limit: 1000, ...query, after }, signal });
+    const response = await request("GET", endpointUrl("children", path), { query: { limit: 1000, ...query, after }, signal });
     const { children, next } = (await response.json()) as { children: Child[]; next?: string };
     yield children;
     if (next === undefined) return;
@@ -124,27 +124,27 @@ export async function* walkBelow(path: string, { signal, ...query }: Walk): Asyn
 }
 
 /** Applies the operations atomically. */
-export async function writeTogether(operations: readonly Operation[]): Promise<void> {
-  await ask("POST", "/v1/multi", { json: { operations } });
+export async function multi(operations: readonly Operation[]): Promise<void> {
+  await request("POST", "/v1/multi", { json: { operations } });
 }
 
 export async function readAcl(path: string): Promise<{ acl: AclEntry[]; etag: string }> {
-  const response = await ask("GET", addressOf("acl", path));
+  const response = await request("GET", endpointUrl("acl", path));
   const { acl } = (await response.json()) as { acl: AclEntry[] };
   return { acl, etag: response.headers.get("etag") ?? "*" };
 }
 
 export async function writeAcl(path: string, acl: readonly AclEntry[], etag = "*"): Promise<void> {
-  await ask("PUT", addressOf("acl", path), { json: { acl }, headers: { "if-match": etag } });
+  await request("PUT", endpointUrl("acl", path), { json: { acl }, headers: { "if-match": etag } });
 }
 
-export function bytesOf({ text, base64 }: Written): Uint8Array | null {
+export function bytesOf({ text, base64 }: EncodedData): Uint8Array | null {
   if (text !== undefined) return new TextEncoder().encode(text);
-  return base64 === undefined ? null : Uint8Array.from(atob(base64), (letter) => letter.charCodeAt(0));
+  return base64 === undefined ? null : Uint8Array.from(atob(base64), (character) => character.charCodeAt(0));
 }
 
 /** Encodes data as the gateway does: as text if it is valid UTF-8, otherwise as Base64. */
-export function written(bytes: Uint8Array | null): Written {
+export function encodeData(bytes: Uint8Array | null): EncodedData {
   if (bytes === null) return {};
   try {
     return { text: new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(bytes) };
@@ -155,8 +155,8 @@ export function written(bytes: Uint8Array | null): Written {
 
 export function toBase64(bytes: Uint8Array): string {
   // Convert in chunks, because a function call takes a limited number of arguments.
-  const letters = Array.from({ length: Math.ceil(bytes.length / 8192) }, (_, part) =>
+  const chunks = Array.from({ length: Math.ceil(bytes.length / 8192) }, (_, part) =>
     String.fromCharCode(...bytes.subarray(part * 8192, (part + 1) * 8192)),
   );
-  return btoa(letters.join(""));
+  return btoa(chunks.join(""));
 }

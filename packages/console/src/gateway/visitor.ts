@@ -1,8 +1,8 @@
 /** The current user and the gateway's status, from `GET /v1/sign-in`. */
 import { computed, effect, signal } from "@preact/signals";
-import { ask, isReachable } from "./ask.ts";
+import { request, isReachable } from "./ask.ts";
 
-export interface Visitor {
+export interface SignInStatus {
   /** Null if no user is signed in. */
   readonly user: string | null;
   /** The subject of the browser's client certificate, if any. */
@@ -15,7 +15,7 @@ export interface Visitor {
   readonly ensembles: readonly { readonly name: string; readonly url: string | null }[];
 }
 
-export const visitor = signal<Visitor>({
+export const signInStatus = signal<SignInStatus>({
   user: null,
   certificate: null,
   isConnected: true,
@@ -23,40 +23,40 @@ export const visitor = signal<Visitor>({
   ensembles: [],
 });
 
-const EVERY_MS = 3000;
+const POLL_INTERVAL_MS = 3000;
 /** A network partition produces no error, so it can only be detected by a timeout. */
-const PATIENCE_MS = 8000;
+const TIMEOUT_MS = 8000;
 
-async function readVisitor(): Promise<void> {
-  const text = await (await ask("GET", "/v1/sign-in", { signal: AbortSignal.timeout(PATIENCE_MS) })).text();
-  if (text !== JSON.stringify(visitor.peek())) visitor.value = JSON.parse(text) as Visitor;
+async function loadSignInStatus(): Promise<void> {
+  const text = await (await request("GET", "/v1/sign-in", { signal: AbortSignal.timeout(TIMEOUT_MS) })).text();
+  if (text !== JSON.stringify(signInStatus.peek())) signInStatus.value = JSON.parse(text) as SignInStatus;
 }
 
 /**
  * Polls the sign-in status while the console is open.
  * @param onReset called when the user changes or an outage ends
  */
-export function followVisitor(onNewStart: () => void): void {
-  const again = async () => {
-    await readVisitor().catch(() => undefined);
+export function pollSignInStatus(onReset: () => void): void {
+  const poll = async () => {
+    await loadSignInStatus().catch(() => undefined);
     // Animation frames do not fire in a background tab, which pauses the polling.
-    setTimeout(() => requestAnimationFrame(again), EVERY_MS);
+    setTimeout(() => requestAnimationFrame(poll), POLL_INTERVAL_MS);
   };
-  void again();
-  const served = computed(() => (isReachable.value && visitor.value.isConnected ? visitor.value.user : undefined));
-  let before = served.peek();
+  void poll();
+  const connectedUser = computed(() => (isReachable.value && signInStatus.value.isConnected ? signInStatus.value.user : undefined));
+  let before = connectedUser.peek();
   effect(() => {
-    if (served.value !== before && served.value !== undefined) queueMicrotask(onNewStart);
-    before = served.value;
+    if (connectedUser.value !== before && connectedUser.value !== undefined) queueMicrotask(onReset);
+    before = connectedUser.value;
   });
 }
 
-export async function signIn(proof: { user: string; password: string } | { token: string }): Promise<void> {
-  await ask("POST", "/v1/sign-in", { json: proof });
-  await readVisitor();
+export async function signIn(credentials: { user: string; password: string } | { token: string }): Promise<void> {
+  await request("POST", "/v1/sign-in", { json: credentials });
+  await loadSignInStatus();
 }
 
 export async function signOut(): Promise<void> {
-  await ask("DELETE", "/v1/sign-in");
-  await readVisitor();
+  await request("DELETE", "/v1/sign-in");
+  await loadSignInStatus();
 }

@@ -1,8 +1,8 @@
 import { useState } from "preact/hooks";
-import { linkToNode, place } from "../address.ts";
-import { ask } from "../gateway/ask.ts";
-import { addressOf } from "../gateway/nodes.ts";
-import { agoText } from "../parts/texts.ts";
+import { linkToNode, currentRoute } from "../address.ts";
+import { request } from "../gateway/ask.ts";
+import { endpointUrl } from "../gateway/nodes.ts";
+import { formatRelativeTime } from "../parts/texts.ts";
 import { usePolled } from "../parts/use-polled.ts";
 
 interface Contender {
@@ -23,16 +23,16 @@ interface Report {
   readonly deadlocks: readonly (readonly { readonly holder: string; readonly waitsFor: string }[])[];
 }
 
-const EVERY_MS = 2000;
+const POLL_INTERVAL_MS = 2000;
 /** The number of holders or waiters shown before the list is expanded. */
-const SHOWN = 5;
+const MAX_SHOWN = 5;
 
 /** Shows the holders and waiters of the locks below the selected znode, and any deadlocks among them. */
 export function LocksPage() {
-  const { path } = place.value;
-  const { value, problem } = usePolled(path, EVERY_MS, async (signal) => {
-    const address = addressOf("locks", path);
-    return (await (await ask("GET", address, { query: { recursive: true }, signal })).json()) as Report;
+  const { path } = currentRoute.value;
+  const { value, problem } = usePolled(path, POLL_INTERVAL_MS, async (signal) => {
+    const address = endpointUrl("locks", path);
+    return (await (await request("GET", address, { query: { recursive: true }, signal })).json()) as Report;
   });
   return (
     <main>
@@ -46,10 +46,10 @@ export function LocksPage() {
       {value?.isComplete === false && (
         <p class="hint">The subtree is too large to scan completely. Select a deeper node.</p>
       )}
-      {value?.deadlocks.map((circle) => (
-        <p key={circle[0]?.waitsFor} class="conflict" role="alert">
+      {value?.deadlocks.map((cycle) => (
+        <p key={cycle[0]?.waitsFor} class="conflict" role="alert">
           <strong>Deadlock:</strong>{" "}
-          {circle.map(({ holder, waitsFor }) => `${holder} waits for ${waitsFor}`).join(", ")}.
+          {cycle.map(({ holder, waitsFor }) => `${holder} waits for ${waitsFor}`).join(", ")}.
         </p>
       ))}
       {value?.locks.length === 0 && (
@@ -78,7 +78,7 @@ export function LocksPage() {
 
 function Contenders({ title, all }: { readonly title: string; readonly all: readonly Contender[] }) {
   const [showsAll, setShowsAll] = useState(false);
-  const shown = showsAll ? all : all.slice(0, SHOWN);
+  const shown = showsAll ? all : all.slice(0, MAX_SHOWN);
   return (
     <dl class="details">
       {shown.map(({ path, kind, holder, since }, nth) => (
@@ -87,7 +87,7 @@ function Contenders({ title, all }: { readonly title: string; readonly all: read
           <dd>
             <a href={linkToNode(path)}>{holder || "(no name)"}</a>
             {kind === "shared" && <span class="tag">shared</span>}
-            <span class="muted">{agoText(since, Date.now())}</span>
+            <span class="muted">{formatRelativeTime(since, Date.now())}</span>
           </dd>
         </div>
       ))}

@@ -1,9 +1,9 @@
 import { Plus, X } from "lucide-preact";
 import { useEffect, useState } from "preact/hooks";
-import { isRefusal } from "../gateway/ask.ts";
+import { hasErrorCode } from "../gateway/ask.ts";
 import { type AclEntry, readAcl, type Stat, writeAcl } from "../gateway/nodes.ts";
-import { visitor } from "../gateway/visitor.ts";
-import { attempt, tell } from "../parts/notices.tsx";
+import { signInStatus } from "../gateway/visitor.ts";
+import { attempt, notify } from "../parts/notices.tsx";
 import { setAclBelow } from "./subtree.ts";
 
 const PERMISSIONS = { r: "read", w: "write", c: "create", d: "delete", a: "admin" } as const;
@@ -20,10 +20,10 @@ export function AclPanel({ path, stat }: { readonly path: string; readonly stat:
     try {
       setSaved(await readAcl(path));
     } catch (error) {
-      setSaved(isRefusal(error, "NOAUTH") ? "hidden" : undefined);
+      setSaved(hasErrorCode(error, "NOAUTH") ? "hidden" : undefined);
     }
   };
-  useEffect(() => void load(), [path, stat.aversion, visitor.value.user]);
+  useEffect(() => void load(), [path, stat.aversion, signInStatus.value.user]);
   if (saved === undefined) return null;
   if (saved === "hidden")
     return <AclFrame>Viewing the ACL requires the read or admin permission on this node.</AclFrame>;
@@ -35,7 +35,7 @@ export function AclPanel({ path, stat }: { readonly path: string; readonly stat:
       return below;
     });
     if (done !== undefined)
-      tell(done === 0 ? "Permissions saved." : `Permissions saved, including ${done} descendants.`);
+      notify(done === 0 ? "Permissions saved." : `Permissions saved, including ${done} descendants.`);
     await load();
   };
   const change = (nth: number, entry: AclEntry | undefined) =>
@@ -46,7 +46,7 @@ export function AclPanel({ path, stat }: { readonly path: string; readonly stat:
         <h2>Permissions</h2>
         <span class="spacer" />
         {draft === undefined ? (
-          visitor.value.isWritable && (
+          signInStatus.value.isWritable && (
             <button type="button" onClick={() => setDraft([...saved.acl])}>
               Edit
             </button>

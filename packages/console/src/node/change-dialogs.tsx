@@ -1,11 +1,11 @@
 /** Dialogs that create, copy, move and delete znodes. */
 import { useEffect, useState } from "preact/hooks";
 import { goToNode } from "../address.ts";
-import { childOf, deleteNode, makeNode, parentOf } from "../gateway/nodes.ts";
+import { childOf, deleteNode, createNode, parentOf } from "../gateway/nodes.ts";
 import { Dialog } from "../parts/dialog.tsx";
-import { tell } from "../parts/notices.tsx";
-import { countText } from "../parts/texts.ts";
-import { copySubtree, type Extent, extentOf, SHOWN } from "./subtree.ts";
+import { notify } from "../parts/notices.tsx";
+import { formatCount } from "../parts/texts.ts";
+import { copySubtree, type SubtreeSummary, summarizeSubtree, MAX_PREVIEW_NAMES } from "./subtree.ts";
 
 const KINDS = {
   persistent: "kept until it is deleted",
@@ -20,7 +20,7 @@ export function CreateDialog({ parent }: { readonly parent: string }) {
   const [isSequential, setSequential] = useState(false);
   const [data, setData] = useState("");
   const submit = async () => {
-    const path = await makeNode(childOf(parent, name), {
+    const path = await createNode(childOf(parent, name), {
       bytes: new TextEncoder().encode(data),
       kind: kind === "container" ? "container" : "persistent",
       ttlMs: kind === "ttl" ? ttlMinutes * 60_000 : undefined,
@@ -74,11 +74,11 @@ export function CreateDialog({ parent }: { readonly parent: string }) {
 export function CopyDialog({ path }: { readonly path: string }) {
   const [to, setTo] = useState(path);
   const [moves, setMoves] = useState(false);
-  const extent = useExtent([path]);
+  const summary = useSubtreeSummary([path]);
   const submit = async () => {
     if (to.startsWith(`${path}/`)) throw new Error("A node cannot be copied or moved into its own subtree.");
     const count = await copySubtree({ from: path, to, moves });
-    tell(`${moves ? "Moved" : "Copied"} ${countText(count, "node")}.`);
+    notify(`${moves ? "Moved" : "Copied"} ${formatCount(count, "node")}.`);
     goToNode(to);
   };
   return (
@@ -90,7 +90,7 @@ export function CopyDialog({ path }: { readonly path: string }) {
       <label>
         <input type="checkbox" checked={moves} onChange={() => setMoves(!moves)} /> Delete the original afterwards
       </label>
-      <ExtentText extent={extent} />
+      <SubtreePreview summary={summary} />
     </Dialog>
   );
 }
@@ -102,51 +102,51 @@ export function DeleteDialog({
   readonly paths: readonly string[];
   readonly onDeleted?: () => void;
 }) {
-  const extent = useExtent(paths);
+  const summary = useSubtreeSummary(paths);
   const submit = async () => {
     for (const path of paths) await deleteNode(path, true);
-    tell(`Deleted ${countText(extent?.count ?? paths.length, "node")}.`);
+    notify(`Deleted ${formatCount(summary?.count ?? paths.length, "node")}.`);
     onDeleted?.();
     if (paths.length === 1 && paths[0] !== undefined) goToNode(parentOf(paths[0]));
   };
-  const what = paths.length === 1 ? paths[0] : countText(paths.length, "node");
+  const what = paths.length === 1 ? paths[0] : formatCount(paths.length, "node");
   return (
-    <Dialog title={`Delete ${what}?`} action="Delete" isDangerous isReady={extent !== undefined} onSubmit={submit}>
-      <ExtentText extent={extent} />
+    <Dialog title={`Delete ${what}?`} action="Delete" isDangerous isReady={summary !== undefined} onSubmit={submit}>
+      <SubtreePreview summary={summary} />
       <p class="muted">A deleted node can be restored only from its history, which requires an admin server.</p>
     </Dialog>
   );
 }
 
 /** Counts the znodes in the subtrees at `paths`. Returns undefined while counting. */
-function useExtent(paths: readonly string[]): (Extent & { isComplete: boolean }) | undefined {
-  const [extent, setExtent] = useState<Extent & { isComplete: boolean }>();
+function useSubtreeSummary(paths: readonly string[]): (SubtreeSummary & { isComplete: boolean }) | undefined {
+  const [summary, setSummary] = useState<SubtreeSummary & { isComplete: boolean }>();
   useEffect(() => {
     const stop = new AbortController();
-    const look = async () => {
-      let all: Extent = { count: 0, first: [] };
+    const countNodes = async () => {
+      let all: SubtreeSummary = { count: 0, first: [] };
       for (const path of paths) {
-        const { count, first } = await extentOf(path, stop.signal);
+        const { count, first } = await summarizeSubtree(path, stop.signal);
         all = {
           count: all.count + count,
-          first: [...all.first, path, ...first.map((name) => childOf(path, name))].slice(0, SHOWN),
+          first: [...all.first, path, ...first.map((name) => childOf(path, name))].slice(0, MAX_PREVIEW_NAMES),
         };
       }
-      setExtent({ ...all, isComplete: true });
+      setSummary({ ...all, isComplete: true });
     };
-    look().catch(() => setExtent({ count: paths.length, first: [], isComplete: false }));
+    countNodes().catch(() => setSummary({ count: paths.length, first: [], isComplete: false }));
     return () => stop.abort();
   }, []);
-  return extent;
+  return summary;
 }
 
-function ExtentText({ extent }: { readonly extent: (Extent & { isComplete: boolean }) | undefined }) {
-  if (extent === undefined) return <p class="muted">Counting nodes…</p>;
-  const { count, first, isComplete } = extent;
+function SubtreePreview({ summary }: { readonly summary: (SubtreeSummary & { isComplete: boolean }) | undefined }) {
+  if (summary === undefined) return <p class="muted">Counting nodes…</p>;
+  const { count, first, isComplete } = summary;
   return (
     <div class="subtree-preview">
       <p>
-        <strong>{countText(count, "node")}</strong>
+        <strong>{formatCount(count, "node")}</strong>
         {isComplete ? "" : " or more: part of the subtree could not be read"}
       </p>
       {first.length > 0 && (

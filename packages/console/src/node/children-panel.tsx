@@ -1,21 +1,21 @@
 import { useState } from "preact/hooks";
 import { linkToNode } from "../address.ts";
-import { childOf, type Stat, walkBelow } from "../gateway/nodes.ts";
-import { agoText, sizeText } from "../parts/texts.ts";
+import { childOf, type Stat, listPages } from "../gateway/nodes.ts";
+import { formatRelativeTime, formatSize } from "../parts/texts.ts";
 import { usePolled } from "../parts/use-polled.ts";
 
 /** The panel is hidden for a znode with more children. They are still listed in the tree. */
 export const MAX_CHILDREN = 1000;
-const SHOWN = 25;
-const EVERY_MS = 3000;
+const MAX_ROWS = 25;
+const POLL_INTERVAL_MS = 3000;
 
-const ago = (ms: number): string => (ms === 0 ? "–" : agoText(ms, Date.now()));
+const ago = (ms: number): string => (ms === 0 ? "–" : formatRelativeTime(ms, Date.now()));
 const columns: readonly {
   title: string;
   field: Exclude<keyof Stat, "ephemeralOwner">;
   text: (value: number) => string;
 }[] = [
-  { title: "Size", field: "dataLength", text: sizeText },
+  { title: "Size", field: "dataLength", text: formatSize },
   { title: "Created", field: "ctime", text: ago },
   { title: "Modified", field: "mtime", text: ago },
 ];
@@ -23,9 +23,9 @@ const columns: readonly {
 /** A table of a znode's children, sortable by size, creation time and modification time. */
 export function ChildrenPanel({ path }: { readonly path: string }) {
   const [order, setOrder] = useState<(typeof columns)[number]["field"]>();
-  const { value: children = [] } = usePolled(path, EVERY_MS, async (signal) => {
+  const { value: children = [] } = usePolled(path, POLL_INTERVAL_MS, async (signal) => {
     return (
-      (await walkBelow(path, { recursive: false, include: "stat", limit: MAX_CHILDREN, signal }).next()).value ?? []
+      (await listPages(path, { recursive: false, include: "stat", limit: MAX_CHILDREN, signal }).next()).value ?? []
     );
   });
   if (children.length === 0) return null;
@@ -52,7 +52,7 @@ export function ChildrenPanel({ path }: { readonly path: string }) {
           </tr>
         </thead>
         <tbody>
-          {sorted.slice(0, SHOWN).map(({ name, stat }) => (
+          {sorted.slice(0, MAX_ROWS).map(({ name, stat }) => (
             <tr key={name}>
               <td class="stretch">
                 <a href={linkToNode(childOf(path, name))}>{name}</a>
@@ -64,10 +64,10 @@ export function ChildrenPanel({ path }: { readonly path: string }) {
               ))}
             </tr>
           ))}
-          {sorted.length > SHOWN && (
+          {sorted.length > MAX_ROWS && (
             <tr>
               <td class="muted" colSpan={4}>
-                and {sorted.length - SHOWN} more
+                and {sorted.length - MAX_ROWS} more
               </td>
             </tr>
           )}

@@ -2,10 +2,10 @@
 import { hexDumpRows } from "@vivarium/core/base";
 import { toBase64 } from "../gateway/nodes.ts";
 
-export const FORMS = ["text", "json", "yaml", "xml", "properties", "hex", "base64"] as const;
-export type Form = (typeof FORMS)[number];
+export const FORMATS = ["text", "json", "yaml", "xml", "properties", "hex", "base64"] as const;
+export type Format = (typeof FORMATS)[number];
 
-export const formNames: Readonly<Record<Form, string>> = {
+export const formatNames: Readonly<Record<Format, string>> = {
   text: "Text",
   json: "JSON",
   yaml: "YAML",
@@ -29,19 +29,19 @@ export function isText(bytes: Uint8Array): boolean {
 }
 
 /** Detects the most likely format from the data and the znode's name. */
-export function formOf(bytes: Uint8Array, name: string): Form {
+export function detectFormat(bytes: Uint8Array, name: string): Format {
   if (!isText(bytes)) return "hex";
   const text = utf8.decode(bytes).trim();
-  if (/^[[{]/.test(text) && tidied(text, "json") !== undefined) return "json";
+  if (/^[[{]/.test(text) && prettyPrint(text, "json") !== undefined) return "json";
   if (/^<[\w?!]/.test(text)) return "xml";
   if (/\.ya?ml$/.test(name) || /^(---|[\w.-]+:( |\n))/.test(text)) return "yaml";
   if (/\.(properties|conf|cfg|ini)$/.test(name) || /^[\w.-]+ *= *\S/.test(text)) return "properties";
   return "text";
 }
 
-export function show(bytes: Uint8Array, form: Form): string {
-  if (form === "hex") return hexText(bytes);
-  if (form === "base64") return toBase64(bytes).replace(/(.{76})(?=.)/g, "$1\n");
+export function toText(bytes: Uint8Array, format: Format): string {
+  if (format === "hex") return hexText(bytes);
+  if (format === "base64") return toBase64(bytes).replace(/(.{76})(?=.)/g, "$1\n");
   return new TextDecoder("utf-8", { ignoreBOM: true }).decode(bytes);
 }
 
@@ -49,9 +49,9 @@ export function show(bytes: Uint8Array, form: Form): string {
  * Converts edited text back to bytes.
  * @throws Error if the text is not valid hex or Base64
  */
-export function read(text: string, form: Form): Uint8Array {
-  if (form === "hex") return hexBytes(text);
-  if (form !== "base64") return new TextEncoder().encode(text);
+export function fromText(text: string, format: Format): Uint8Array {
+  if (format === "hex") return hexBytes(text);
+  if (format !== "base64") return new TextEncoder().encode(text);
   try {
     return Uint8Array.from(atob(text.replace(/\s/g, "")), (letter) => letter.charCodeAt(0));
   } catch {
@@ -60,7 +60,7 @@ export function read(text: string, form: Form): Uint8Array {
 }
 
 /** Syntax checks by format. Each throws on invalid text. */
-const checks: Readonly<Partial<Record<Form, (text: string) => unknown>>> = {
+const checks: Readonly<Partial<Record<Format, (text: string) => unknown>>> = {
   json: (text) => JSON.parse(text),
   async yaml(text) {
     const [error] = (await import("yaml")).parseAllDocuments(text).flatMap(({ errors }) => errors);
@@ -80,10 +80,10 @@ const checks: Readonly<Partial<Record<Form, (text: string) => unknown>>> = {
 };
 
 /** Returns the syntax error in `text`, or undefined if it is valid. */
-export async function problemIn(text: string, form: Form): Promise<string | undefined> {
+export async function findSyntaxError(text: string, format: Format): Promise<string | undefined> {
   try {
-    read(text, form);
-    await checks[form]?.(text);
+    fromText(text, format);
+    await checks[format]?.(text);
     return undefined;
   } catch (error) {
     return (error as Error).message;
@@ -110,14 +110,14 @@ function hexBytes(text: string): Uint8Array {
 }
 
 /** Pretty-prints JSON. Returns undefined for invalid JSON and for other formats. */
-export function tidied(text: string, form: Form): string | undefined {
-  if (form !== "json") return undefined;
+export function prettyPrint(text: string, format: Format): string | undefined {
+  if (format !== "json") return undefined;
   try {
     JSON.parse(text);
     // Replace strings and numbers with placeholders first, because `JSON.parse` would round large numbers.
-    const words: string[] = [];
-    const frame = text.replace(/"(?:[^"\\]|\\.)*"|[-\d][\d.eE+-]*/g, (word) => `"w${words.push(word) - 1}"`);
-    return JSON.stringify(JSON.parse(frame), null, 2).replace(/"w(\d+)"/g, (_, nth) => words[nth] ?? "");
+    const tokens: string[] = [];
+    const skeleton = text.replace(/"(?:[^"\\]|\\.)*"|[-\d][\d.eE+-]*/g, (token) => `"w${tokens.push(token) - 1}"`);
+    return JSON.stringify(JSON.parse(skeleton), null, 2).replace(/"w(\d+)"/g, (_, nth) => tokens[nth] ?? "");
   } catch {
     return undefined;
   }

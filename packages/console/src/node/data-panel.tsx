@@ -1,49 +1,49 @@
 import type { VNode } from "preact";
 import { useEffect, useMemo, useState } from "preact/hooks";
-import { isRefusal } from "../gateway/ask.ts";
+import { hasErrorCode } from "../gateway/ask.ts";
 import { type Node, nameOf, writeNode } from "../gateway/nodes.ts";
-import { visitor } from "../gateway/visitor.ts";
-import { attempt, tell } from "../parts/notices.tsx";
-import { sizeText } from "../parts/texts.ts";
-import { FORMS, type Form, formNames, formOf, isSecret, isText, problemIn, read, show, tidied } from "./data-forms.ts";
-import { packed } from "./gzip.ts";
+import { signInStatus } from "../gateway/visitor.ts";
+import { attempt, notify } from "../parts/notices.tsx";
+import { formatSize } from "../parts/texts.ts";
+import { FORMATS, type Format, formatNames, detectFormat, isSecret, isText, findSyntaxError, fromText, toText, prettyPrint } from "./data-forms.ts";
+import { gzip } from "./gzip.ts";
 import { TextArea } from "./text-area.tsx";
 import type { ShownNode } from "./use-node.ts";
 
 interface Draft {
   readonly text: string;
-  readonly form: Form;
+  readonly format: Format;
   /** The znode as it was when editing began. */
   readonly from: Node;
   /** Incremented when the text is replaced programmatically, which recreates the editor. */
-  readonly round: number;
+  readonly revision: number;
 }
 
-const NOTHING = new Uint8Array();
+const EMPTY = new Uint8Array();
 
 /** Returns the format last chosen for this znode if it can still represent the data, otherwise the detected format. */
-function useForm(path: string, data: Uint8Array): [Form, (form: Form) => void] {
+function useFormat(path: string, data: Uint8Array): [Format, (format: Format) => void] {
   const key = `vivarium.form ${path}`;
   const [chosen, setChosen] = useState(() => localStorage.getItem(key));
-  const form = useMemo(
-    () => formsFor(data).find((each) => each === chosen) ?? formOf(data, nameOf(path)),
+  const format = useMemo(
+    () => formatsFor(data).find((each) => each === chosen) ?? detectFormat(data, nameOf(path)),
     [chosen, data],
   );
-  const choose = (next: Form) => {
+  const choose = (next: Format) => {
     localStorage.setItem(key, next);
     setChosen(next);
   };
-  return [form, choose];
+  return [format, choose];
 }
 
-const formsFor = (data: Uint8Array): readonly Form[] => (isText(data) ? FORMS : ["hex", "base64"]);
+const formatsFor = (data: Uint8Array): readonly Format[] => (isText(data) ? FORMATS : ["hex", "base64"]);
 
 /** Validates a draft asynchronously and returns its syntax error, if any. */
-function useProblem(draft: Draft | undefined): string | undefined {
+function useSyntaxError(draft: Draft | undefined): string | undefined {
   const [problem, setProblem] = useState<string>();
   useEffect(() => {
     let isLatest = true;
-    void problemIn(draft?.text ?? "", draft?.form ?? "text").then((found) => isLatest && setProblem(found));
+    void findSyntaxError(draft?.text ?? "", draft?.format ?? "text").then((found) => isLatest && setProblem(found));
     return () => {
       isLatest = false;
     };
@@ -56,61 +56,61 @@ function useProblem(draft: Draft | undefined): string | undefined {
  * concurrent change, the panel offers a diff.
  */
 export function DataPanel({ node, onSaved }: { readonly node: ShownNode; readonly onSaved: () => void }) {
-  const data = node.unpacked ?? node.data ?? NOTHING;
-  const [formAtRest, setForm] = useForm(node.path, data);
+  const data = node.decompressed ?? node.data ?? EMPTY;
+  const [preferredFormat, setFormat] = useFormat(node.path, data);
   const [draft, setDraft] = useState<Draft>();
   const [compares, setCompares] = useState(false);
-  const form = draft?.form ?? formAtRest;
-  const shown = useMemo(() => show(data, form), [data, form]);
+  const format = draft?.format ?? preferredFormat;
+  const shown = useMemo(() => toText(data, format), [data, format]);
   const isStale = draft !== undefined && draft.from.etag !== node.etag;
-  const problem = useProblem(draft);
+  const problem = useSyntaxError(draft);
 
   const save = async () => {
-    if (draft === undefined || (await problemIn(draft.text, form)) !== undefined) return;
+    if (draft === undefined || (await findSyntaxError(draft.text, format)) !== undefined) return;
     try {
-      const bytes = read(draft.text, form);
-      await writeNode(node.path, node.unpacked === undefined ? bytes : await packed(bytes), draft.from.etag);
+      const bytes = fromText(draft.text, format);
+      await writeNode(node.path, node.decompressed === undefined ? bytes : await gzip(bytes), draft.from.etag);
       setDraft(undefined);
       setCompares(false);
-      tell("Saved.");
+      notify("Saved.");
     } catch (error) {
-      if (isRefusal(error, "BADVERSION")) setCompares(true);
-      else tell((error as Error).message, true);
+      if (hasErrorCode(error, "BADVERSION")) setCompares(true);
+      else notify((error as Error).message, true);
     }
     onSaved();
   };
-  const redraft = (old: Draft, text: string) => setDraft({ ...old, text, round: old.round + 1 });
-  const choose = (next: Form) =>
+  const redraft = (old: Draft, text: string) => setDraft({ ...old, text, revision: old.revision + 1 });
+  const choose = (next: Format) =>
     attempt(async () => {
-      const bytes = draft === undefined ? data : read(draft.text, form);
-      if (!formsFor(bytes).includes(next)) throw new Error("The data is binary and cannot be shown as text.");
-      if (draft !== undefined) redraft({ ...draft, form: next }, show(bytes, next));
-      setForm(next);
+      const bytes = draft === undefined ? data : fromText(draft.text, format);
+      if (!formatsFor(bytes).includes(next)) throw new Error("The data is binary and cannot be shown as text.");
+      if (draft !== undefined) redraft({ ...draft, format: next }, toText(bytes, next));
+      setFormat(next);
     });
-  const tidy = draft === undefined ? undefined : tidied(draft.text, form);
+  const formatted = draft === undefined ? undefined : prettyPrint(draft.text, format);
 
   return (
     <section class="panel" aria-label="Data">
       <header>
         <h2>Data</h2>
-        <span class="muted">{node.data === null ? "none" : sizeText(data.length)}</span>
-        {node.unpacked !== undefined && <span class="tag">gzip</span>}
-        <FormChoice form={form} data={data} onChoose={choose} />
+        <span class="muted">{node.data === null ? "none" : formatSize(data.length)}</span>
+        {node.decompressed !== undefined && <span class="tag">gzip</span>}
+        <FormatSelector format={format} data={data} onChoose={choose} />
         <span class="spacer" />
         {draft === undefined ? (
-          visitor.value.isWritable && (
+          signInStatus.value.isWritable && (
             <button
               type="button"
               aria-keyshortcuts="e"
-              onClick={() => setDraft({ form, text: shown, from: node, round: 0 })}
+              onClick={() => setDraft({ format, text: shown, from: node, revision: 0 })}
             >
               Edit
             </button>
           )
         ) : (
           <>
-            {tidy !== undefined && tidy !== draft.text && (
-              <button type="button" class="subtle" onClick={() => redraft(draft, tidy)}>
+            {formatted !== undefined && formatted !== draft.text && (
+              <button type="button" class="subtle" onClick={() => redraft(draft, formatted)}>
                 Reformat
               </button>
             )}
@@ -137,22 +137,22 @@ export function DataPanel({ node, onSaved }: { readonly node: ShownNode; readonl
           {problem}
         </p>
       )}
-      <Cover isEmpty={data.length === 0} isSecret={isSecret(node.path)} isOpen={draft !== undefined}>
+      <SecretGuard isEmpty={data.length === 0} isSecret={isSecret(node.path)} isOpen={draft !== undefined}>
         <TextArea
-          name={[node.path, form, draft?.round ?? node.etag, compares].join(" ")}
+          name={[node.path, format, draft?.revision ?? node.etag, compares].join(" ")}
           text={draft?.text ?? shown}
-          form={form}
-          isOpen={draft !== undefined}
+          format={format}
+          isEditable={draft !== undefined}
           compareWith={compares && draft !== undefined ? shown : undefined}
           onChange={(text) => draft !== undefined && setDraft({ ...draft, text })}
           onSave={() => void save()}
         />
-      </Cover>
+      </SecretGuard>
     </section>
   );
 }
 
-interface CoverProps {
+interface SecretGuardProps {
   readonly isEmpty: boolean;
   readonly isSecret: boolean;
   readonly isOpen: boolean;
@@ -160,29 +160,29 @@ interface CoverProps {
 }
 
 /** Renders the editor, unless the data is empty or is a secret that the user has not revealed. */
-function Cover({ isEmpty, isSecret, isOpen, children }: CoverProps) {
-  const [isLifted, setLifted] = useState(!isSecret);
+function SecretGuard({ isEmpty, isSecret, isOpen, children }: SecretGuardProps) {
+  const [isRevealed, setRevealed] = useState(!isSecret);
   if (isEmpty && !isOpen) return null;
-  if (isOpen || isLifted) return children;
+  if (isOpen || isRevealed) return children;
   return (
-    <button type="button" onClick={() => setLifted(true)}>
+    <button type="button" onClick={() => setRevealed(true)}>
       Show the secret
     </button>
   );
 }
 
-interface FormChoiceProps {
-  readonly form: Form;
+interface FormatSelectorProps {
+  readonly format: Format;
   readonly data: Uint8Array;
-  readonly onChoose: (form: Form) => void;
+  readonly onChoose: (format: Format) => void;
 }
 
-function FormChoice({ form, data, onChoose }: FormChoiceProps) {
+function FormatSelector({ format, data, onChoose }: FormatSelectorProps) {
   return (
-    <select aria-label="Format" value={form} onChange={({ currentTarget }) => onChoose(currentTarget.value as Form)}>
-      {formsFor(data).map((each) => (
+    <select aria-label="Format" value={format} onChange={({ currentTarget }) => onChoose(currentTarget.value as Format)}>
+      {formatsFor(data).map((each) => (
         <option key={each} value={each}>
-          {formNames[each]}
+          {formatNames[each]}
         </option>
       ))}
     </select>

@@ -1,12 +1,12 @@
 import type { Stat } from "../gateway/nodes.ts";
-import { agoText, timeText } from "../parts/texts.ts";
+import { formatRelativeTime, formatDateTime } from "../parts/texts.ts";
 
 const hex = (zxid: number): string => `0x${zxid.toString(16)}`;
 
 /** Shows the Stat of a znode. */
 export function DetailsPanel({ stat }: { readonly stat: Stat }) {
   const nowMs = Date.now();
-  const time = (ms: number) => (ms === 0 ? "–" : <Moment ms={ms} nowMs={nowMs} />);
+  const time = (ms: number) => (ms === 0 ? "–" : <RelativeTime ms={ms} nowMs={nowMs} />);
   const rows = [
     ["Created", time(stat.ctime), hex(stat.czxid)],
     ["Modified", time(stat.mtime), hex(stat.mzxid)],
@@ -40,10 +40,10 @@ export function DetailsPanel({ stat }: { readonly stat: Stat }) {
   );
 }
 
-function Moment({ ms, nowMs }: { readonly ms: number; readonly nowMs: number }) {
+function RelativeTime({ ms, nowMs }: { readonly ms: number; readonly nowMs: number }) {
   return (
-    <time dateTime={new Date(ms).toISOString()} title={timeText(ms)}>
-      {agoText(ms, nowMs)}
+    <time dateTime={new Date(ms).toISOString()} title={formatDateTime(ms)}>
+      {formatRelativeTime(ms, nowMs)}
     </time>
   );
 }

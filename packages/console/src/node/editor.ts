@@ -8,13 +8,13 @@ import { highlightSelectionMatches, searchKeymap } from "@codemirror/search";
 import { EditorState, type Extension } from "@codemirror/state";
 import { drawSelection, EditorView, highlightActiveLine, keymap, lineNumbers } from "@codemirror/view";
 import { tags } from "@lezer/highlight";
-import type { Form } from "./data-forms.ts";
+import type { Format } from "./data-forms.ts";
 
 export interface EditorOptions {
   readonly text: string;
-  readonly form: Form;
+  readonly format: Format;
   /** False for a read-only editor. */
-  readonly isOpen: boolean;
+  readonly isEditable: boolean;
   /** If set, the editor shows a diff against this text. */
   readonly compareWith?: string | undefined;
   readonly onChange: (text: string) => void;
@@ -23,7 +23,7 @@ export interface EditorOptions {
 }
 
 /** Grammars are loaded on first use. */
-const languages: Readonly<Partial<Record<Form, () => Promise<Extension>>>> = {
+const languages: Readonly<Partial<Record<Format, () => Promise<Extension>>>> = {
   json: async () => (await import("./languages/json.ts")).language,
   yaml: async () => (await import("./languages/yaml.ts")).language,
   xml: async () => (await import("./languages/xml.ts")).language,
@@ -45,7 +45,7 @@ const basics: Extension = [
   keymap.of([...defaultKeymap, ...historyKeymap, ...searchKeymap]),
 ];
 
-const colours = syntaxHighlighting(
+const highlighting = syntaxHighlighting(
   HighlightStyle.define([
     { tag: [tags.propertyName, tags.attributeName, tags.definition(tags.propertyName)], color: "var(--code-name)" },
     { tag: [tags.string, tags.attributeValue, tags.quote], color: "var(--code-text)" },
@@ -55,7 +55,7 @@ const colours = syntaxHighlighting(
   ]),
 );
 
-const look = EditorView.theme({
+const theme = EditorView.theme({
   "&": { color: "var(--text)", backgroundColor: "transparent", fontSize: "13px", maxHeight: "60vh" },
   "&.cm-focused": { outline: "none" },
   ".cm-scroller": { fontFamily: "var(--mono)", lineHeight: "1.55" },
@@ -72,15 +72,15 @@ const look = EditorView.theme({
 });
 
 /** Mounts an editor in `container`. Returns a function that destroys it. */
-export async function openEditor(place: HTMLElement, options: EditorOptions): Promise<() => void> {
-  const { text, form, isOpen, compareWith, onChange, onSave } = options;
-  const language = (await languages[form]?.()) ?? [];
+export async function openEditor(container: HTMLElement, options: EditorOptions): Promise<() => void> {
+  const { text, format, isEditable, compareWith, onChange, onSave } = options;
+  const language = (await languages[format]?.()) ?? [];
   const differences = await differencesTo(compareWith);
   // CodeMirror normalizes line endings. Consistent CRLF endings are restored on output. With mixed endings, each CR
   // stays a character of its line.
   const lineEnd = text.includes("\r\n") && !/\r(?!\n)|(?<!\r)\n/.test(text) ? "\r\n" : "\n";
   const keepsReturns = lineEnd === "\n" && text.includes("\r") ? EditorState.lineSeparator.of("\n") : [];
-  const root = place.shadowRoot ?? place.attachShadow({ mode: "open" });
+  const root = container.shadowRoot ?? container.attachShadow({ mode: "open" });
   const save = () => {
     onSave();
     return true;
@@ -93,8 +93,8 @@ export async function openEditor(place: HTMLElement, options: EditorOptions): Pr
       extensions: [
         keymap.of([{ key: "Mod-s", run: save }]),
         basics,
-        colours,
-        look,
+        highlighting,
+        theme,
         EditorView.lineWrapping,
         language,
         differences,
@@ -103,10 +103,10 @@ export async function openEditor(place: HTMLElement, options: EditorOptions): Pr
         EditorView.updateListener.of((update) => {
           if (update.docChanged) onChange(update.state.doc.sliceString(0, undefined, lineEnd));
         }),
-        isOpen ? highlightActiveLine() : [EditorState.readOnly.of(true), EditorView.editable.of(false)],
+        isEditable ? highlightActiveLine() : [EditorState.readOnly.of(true), EditorView.editable.of(false)],
       ],
     }),
   });
-  if (isOpen) view.focus();
+  if (isEditable) view.focus();
   return () => view.destroy();
 }

@@ -1,5 +1,5 @@
 /** The export file format, shared with the `export` and `import` commands of `vivarium shell`. */
-import { aclEntryOf, aclText, bytesOf, type Child, type Operation, type Written } from "../gateway/nodes.ts";
+import { aclEntryOf, aclText, bytesOf, type Child, type Operation, type EncodedData } from "../gateway/nodes.ts";
 import { pathBelow } from "./subtree.ts";
 
 /** Entries by path relative to the exported znode, which is "/". */
@@ -62,7 +62,7 @@ function createOptionsOf(entry: ExportFile[string]) {
   };
 }
 
-function encodedDataOf(entry: ExportFile[string]): Written {
+function encodedDataOf(entry: ExportFile[string]): EncodedData {
   if (entry === null || entry === undefined) return {};
   if (typeof entry !== "object") return { text: String(entry) };
   if (entry.data === null || entry.data === undefined) return {};

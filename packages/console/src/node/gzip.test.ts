@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { gunzipSync, gzipSync } from "node:zlib";
-import { packed, unpacked } from "./gzip.ts";
+import { gzip, tryGunzip } from "./gzip.ts";
 
 test("compression is compatible with zlib in both directions", async () => {
   const bytes = new TextEncoder().encode("hello");
-  assert.equal(String(gunzipSync(await packed(bytes))), "hello");
-  assert.deepEqual(await unpacked(gzipSync(bytes)), bytes);
+  assert.equal(String(gunzipSync(await gzip(bytes))), "hello");
+  assert.deepEqual(await tryGunzip(gzipSync(bytes)), bytes);
 });
 
 test("plain data, truncated gzip and a decompression bomb are left compressed", async () => {
@@ -16,6 +16,6 @@ test("plain data, truncated gzip and a decompression bomb are left compressed", 
     gzipSync("hello").subarray(0, 12),
     gzipSync(Buffer.alloc(33 << 20)),
   ]) {
-    assert.equal((await unpacked(bytes))?.length, undefined);
+    assert.equal((await tryGunzip(bytes))?.length, undefined);
   }
 });

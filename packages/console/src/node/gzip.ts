@@ -6,11 +6,11 @@ const MAX_UNPACKED_BYTES = 32 << 20;
 const streamOf = (bytes: Uint8Array) => new Blob([bytes as BlobPart]).stream();
 const bytesIn = async (stream: ReadableStream) => new Uint8Array(await new Response(stream).arrayBuffer());
 
-export const packed = (bytes: Uint8Array): Promise<Uint8Array> =>
+export const gzip = (bytes: Uint8Array): Promise<Uint8Array> =>
   bytesIn(streamOf(bytes).pipeThrough(new CompressionStream("gzip")));
 
 /** Returns undefined if the bytes are not valid gzip or expand beyond the limit. */
-export async function unpacked(bytes: Uint8Array | null): Promise<Uint8Array | undefined> {
+export async function tryGunzip(bytes: Uint8Array | null): Promise<Uint8Array | undefined> {
   if (bytes?.[0] !== 0x1f || bytes[1] !== 0x8b) return undefined;
   let sizeBytes = 0;
   const limit = new TransformStream<Uint8Array, Uint8Array>({

@@ -1,10 +1,10 @@
 import { useEffect, useState } from "preact/hooks";
-import { ask, isRefusal } from "../gateway/ask.ts";
-import { aclEntryOf, addressOf, type Node, nameOf, writeNode, writeTogether, written } from "../gateway/nodes.ts";
-import { visitor } from "../gateway/visitor.ts";
-import { attempt, tell } from "../parts/notices.tsx";
-import { agoText, sizeText, timeText } from "../parts/texts.ts";
-import { formOf, show } from "./data-forms.ts";
+import { request, hasErrorCode } from "../gateway/ask.ts";
+import { aclEntryOf, endpointUrl, type Node, nameOf, writeNode, multi, encodeData } from "../gateway/nodes.ts";
+import { signInStatus } from "../gateway/visitor.ts";
+import { attempt, notify } from "../parts/notices.tsx";
+import { formatRelativeTime, formatSize, formatDateTime } from "../parts/texts.ts";
+import { detectFormat, toText } from "./data-forms.ts";
 import { TextArea } from "./text-area.tsx";
 
 interface Value {
@@ -50,7 +50,7 @@ export function HistoryPanel({ path, node, onRestored }: HistoryPanelProps) {
   const [chosen, setChosen] = useState<Change>();
   const load = async () => {
     try {
-      setHistory((await (await ask("GET", addressOf("history", path))).json()) as History);
+      setHistory((await (await request("GET", endpointUrl("history", path))).json()) as History);
     } catch (error) {
       setHistory(error as Error);
     }
@@ -63,7 +63,7 @@ export function HistoryPanel({ path, node, onRestored }: HistoryPanelProps) {
         <h2>History</h2>
         {history === undefined && <span class="muted">Reading the logs…</span>}
       </header>
-      {history instanceof Error && <p class="hint">{whyNot(history)}</p>}
+      {history instanceof Error && <p class="hint">{explainError(history)}</p>}
       {history !== undefined && !(history instanceof Error) && (
         <>
           {history.problems.map((problem) => (
@@ -89,8 +89,8 @@ export function HistoryPanel({ path, node, onRestored }: HistoryPanelProps) {
   );
 }
 
-function whyNot(error: Error): string {
-  if (isRefusal(error, "NOADMIN")) return "History requires an admin server, and the gateway has none configured.";
+function explainError(error: Error): string {
+  if (hasErrorCode(error, "NOADMIN")) return "History requires an admin server, and the gateway has none configured.";
   return error.message;
 }
 
@@ -108,12 +108,12 @@ function ChangeRow({ change, isChosen, onChoose }: ChangeRowProps) {
       <button type="button" class="link" aria-pressed={isChosen} onClick={onChoose}>
         {verbs[what]}
       </button>
-      <time title={timeText(atMs)}>{agoText(atMs, Date.now())}</time>
+      <time title={formatDateTime(atMs)}>{formatRelativeTime(atMs, Date.now())}</time>
       <span class="muted">
         {bySessionClose ? "on close of session" : "by"} <code>{session}</code>
       </span>
       <span class="muted">
-        {what === "acl" ? acl?.join(", ") : what === "deleted" ? "" : sizeText(bytesOf(after).length)}
+        {what === "acl" ? acl?.join(", ") : what === "deleted" ? "" : formatSize(bytesOf(after).length)}
       </span>
     </li>
   );
@@ -133,7 +133,7 @@ function Version({ path, node, change, acl, onRestored }: VersionProps) {
   const value = change.what === "deleted" ? change.before : change.after;
   if (value === undefined) return <p class="hint">The previous data is no longer in the logs.</p>;
   const bytes = bytesOf(value);
-  const form = formOf(bytes, nameOf(path));
+  const format = detectFormat(bytes, nameOf(path));
   const restore = async () => {
     const isDone = await attempt(async () => {
       if (node === undefined && acl?.some((entry) => /^digest:[^:]*:x:/.test(entry))) {
@@ -141,17 +141,17 @@ function Version({ path, node, change, acl, onRestored }: VersionProps) {
           `Restoring ${path} needs its password hashes. Sign in as a user that had the admin permission.`,
         );
       }
-      const rights = acl && { acl: acl.map(aclEntryOf) };
-      if (node === undefined) await writeTogether([{ op: "create", path, ...written(bytes), ...rights }]);
+      const aclOption = acl && { acl: acl.map(aclEntryOf) };
+      if (node === undefined) await multi([{ op: "create", path, ...encodeData(bytes), ...aclOption }]);
       else await writeNode(path, bytes, node.etag);
       return true;
     });
     if (isDone === undefined) return;
-    tell(`Restored ${path} to its state at ${change.zxid}.`);
+    notify(`Restored ${path} to its state at ${change.zxid}.`);
     onRestored();
   };
-  const now = node === undefined ? undefined : show(node.data ?? new Uint8Array(), form);
-  const text = show(bytes, form);
+  const now = node === undefined ? undefined : toText(node.data ?? new Uint8Array(), format);
+  const text = toText(bytes, format);
   return (
     <>
       <header>
@@ -160,7 +160,7 @@ function Version({ path, node, change, acl, onRestored }: VersionProps) {
           {now === undefined ? "" : now === text ? "identical to the current data" : "compared with the current data"}
         </span>
         <span class="spacer" />
-        {visitor.value.isWritable && now !== text && (
+        {signInStatus.value.isWritable && now !== text && (
           <button type="button" onClick={() => void restore()}>
             Restore this version
           </button>
@@ -169,8 +169,8 @@ function Version({ path, node, change, acl, onRestored }: VersionProps) {
       <TextArea
         name={[path, change.zxid, node?.etag].join(" ")}
         text={text}
-        form={form}
-        isOpen={false}
+        format={format}
+        isEditable={false}
         compareWith={now === text ? undefined : now}
         onChange={() => undefined}
         onSave={() => undefined}

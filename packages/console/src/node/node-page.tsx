@@ -1,9 +1,9 @@
 import { Copy, Download, History as HistoryIcon, Plus, RefreshCw, Trash2, Upload } from "lucide-preact";
 import { useState } from "preact/hooks";
 import { linkToNode } from "../address.ts";
-import { isRefusal } from "../gateway/ask.ts";
+import { hasErrorCode } from "../gateway/ask.ts";
 import { parentOf } from "../gateway/nodes.ts";
-import { visitor } from "../gateway/visitor.ts";
+import { signInStatus } from "../gateway/visitor.ts";
 import { openDialog } from "../parts/dialog.tsx";
 import { AclPanel } from "./acl-panel.tsx";
 import { CopyDialog, CreateDialog, DeleteDialog } from "./change-dialogs.tsx";
@@ -25,7 +25,7 @@ export function NodePage({ path }: { readonly path: string }) {
       <h1 class="visually-hidden">{path}</h1>
       <div class="node-head">
         <PathBar path={path} />
-        <Actions path={path} isThere={node !== undefined} onReload={load} />
+        <Actions path={path} exists={node !== undefined} onReload={load} />
         <button
           type="button"
           class="subtle"
@@ -40,8 +40,8 @@ export function NodePage({ path }: { readonly path: string }) {
       </div>
       {found instanceof Error && (
         <>
-          <Absent path={path} error={found} />
-          {showsHistory && isRefusal(found, "NONODE") && (
+          <NodeError path={path} error={found} />
+          {showsHistory && hasErrorCode(found, "NONODE") && (
             <HistoryPanel path={path} node={undefined} onRestored={load} />
           )}
         </>
@@ -63,14 +63,14 @@ export function NodePage({ path }: { readonly path: string }) {
   );
 }
 
-function Absent({ path, error }: { readonly path: string; readonly error: Error }) {
-  const isGone = isRefusal(error, "NONODE");
+function NodeError({ path, error }: { readonly path: string; readonly error: Error }) {
+  const isMissing = hasErrorCode(error, "NONODE");
   return (
     <section class="panel">
       <h2>
-        {isGone ? "Node does not exist" : isRefusal(error, "NOAUTH") ? "Permission denied" : "Cannot read the node"}
+        {isMissing ? "Node does not exist" : hasErrorCode(error, "NOAUTH") ? "Permission denied" : "Cannot read the node"}
       </h2>
-      <p class="muted">{isGone ? "It will appear here when it is created." : error.message}</p>
+      <p class="muted">{isMissing ? "It will appear here when it is created." : error.message}</p>
       {path !== "/" && <a href={linkToNode(parentOf(path))}>Go to its parent</a>}
     </section>
   );
@@ -78,35 +78,35 @@ function Absent({ path, error }: { readonly path: string; readonly error: Error 
 
 interface ActionsProps {
   readonly path: string;
-  readonly isThere: boolean;
+  readonly exists: boolean;
   readonly onReload: () => void;
 }
 
-function Actions({ path, isThere, onReload }: ActionsProps) {
-  const { isWritable } = visitor.value;
+function Actions({ path, exists, onReload }: ActionsProps) {
+  const { isWritable } = signInStatus.value;
   const actions = [
-    { name: "New child", key: "n", icon: Plus, does: () => openDialog(<CreateDialog parent={path} />), changes: true },
-    { name: "Copy or move", key: "m", icon: Copy, does: () => openDialog(<CopyDialog path={path} />), changes: true },
+    { name: "New child", key: "n", icon: Plus, run: () => openDialog(<CreateDialog parent={path} />), changes: true },
+    { name: "Copy or move", key: "m", icon: Copy, run: () => openDialog(<CopyDialog path={path} />), changes: true },
     {
       name: "Delete",
       key: "Delete",
       icon: Trash2,
-      does: () => openDialog(<DeleteDialog paths={[path]} />),
+      run: () => openDialog(<DeleteDialog paths={[path]} />),
       changes: true,
     },
-    { name: "Import", icon: Upload, does: () => openDialog(<ImportDialog path={path} />), changes: true },
-    { name: "Export", icon: Download, does: () => void exportSubtree(path), changes: false },
-    { name: "Reload", icon: RefreshCw, does: onReload, changes: false },
+    { name: "Import", icon: Upload, run: () => openDialog(<ImportDialog path={path} />), changes: true },
+    { name: "Export", icon: Download, run: () => void exportSubtree(path), changes: false },
+    { name: "Reload", icon: RefreshCw, run: onReload, changes: false },
   ];
   const possible = actions.filter(
     ({ name, changes }) =>
       (isWritable || !changes) &&
-      (isThere || name === "Reload") &&
+      (exists || name === "Reload") &&
       !(path === "/" && (name === "Delete" || name === "Copy or move")),
   );
   return (
     <div class="actions" role="toolbar" aria-label="Node">
-      {possible.map(({ name, key, icon: Icon, does }) => (
+      {possible.map(({ name, key, icon: Icon, run }) => (
         <button
           key={name}
           type="button"
@@ -114,7 +114,7 @@ function Actions({ path, isThere, onReload }: ActionsProps) {
           title={key === undefined ? name : `${name} (${key})`}
           aria-keyshortcuts={key}
           aria-label={name}
-          onClick={does}
+          onClick={run}
         >
           <Icon size={16} />
         </button>

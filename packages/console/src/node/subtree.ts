@@ -9,30 +9,30 @@ import {
   type Operation,
   readAcl,
   readNode,
-  walkBelow,
+  listPages,
   writeAcl,
-  writeTogether,
-  written,
+  multi,
+  encodeData,
 } from "../gateway/nodes.ts";
 
 const MAX_OPERATIONS = 500;
 const MAX_CHARACTERS = 300_000;
 
 /** The number of znodes in a subtree, and the first few names. */
-export interface Extent {
+export interface SubtreeSummary {
   readonly count: number;
   readonly first: readonly string[];
 }
 
-export const SHOWN = 8;
+export const MAX_PREVIEW_NAMES = 8;
 
 /** Counts a znode and its descendants. */
-export async function extentOf(path: string, signal: AbortSignal): Promise<Extent> {
+export async function summarizeSubtree(path: string, signal: AbortSignal): Promise<SubtreeSummary> {
   const first: string[] = [];
   let count = 1;
-  for await (const page of walkBelow(path, { recursive: true, include: "names", limit: 10_000, signal })) {
+  for await (const page of listPages(path, { recursive: true, include: "names", limit: 10_000, signal })) {
     count += page.length;
-    first.push(...page.slice(0, SHOWN - first.length).map(({ name }) => name));
+    first.push(...page.slice(0, MAX_PREVIEW_NAMES - first.length).map(({ name }) => name));
   }
   return { count, first };
 }
@@ -42,13 +42,13 @@ export async function extentOf(path: string, signal: AbortSignal): Promise<Exten
  */
 export async function readSubtree(path: string): Promise<Child[]> {
   const [{ data, stat }, { acl }] = await Promise.all([readNode(path), readAcl(path)]);
-  const all: Child[] = [{ name: "", stat, acl, ...written(data) }];
-  for await (const page of walkBelow(path, { recursive: true, include: "acl" })) all.push(...page);
+  const all: Child[] = [{ name: "", stat, acl, ...encodeData(data) }];
+  for await (const page of listPages(path, { recursive: true, include: "acl" })) all.push(...page);
   return all;
 }
 
 export const pathBelow = (top: string, name: string): string => (name === "" ? top : childOf(top, name));
-export const isLasting = ({ stat }: Child): boolean => stat?.ephemeralOwner === "0x0";
+export const isPersistent = ({ stat }: Child): boolean => stat?.ephemeralOwner === "0x0";
 
 /**
  * Copies or moves a subtree with its ACLs. A copy skips ephemeral descendants. A move deletes each original only if its
@@ -58,44 +58,44 @@ export const isLasting = ({ stat }: Child): boolean => stat?.ephemeralOwner === 
 export async function copySubtree({ from, to, moves }: { from: string; to: string; moves: boolean }): Promise<number> {
   const all = await readSubtree(from);
   for (const node of all) {
-    const obstacle = obstacleIn(node, moves || node.name === "");
-    if (obstacle !== undefined) throw new Error(`Nothing was changed: ${pathBelow(from, node.name)} ${obstacle}.`);
+    const blocker = copyBlockerOf(node, moves || node.name === "");
+    if (blocker !== undefined) throw new Error(`Nothing was changed: ${pathBelow(from, node.name)} ${blocker}.`);
   }
   const copies = all
-    .filter(isLasting)
+    .filter(isPersistent)
     .map(({ name, stat: _, ...rest }): Operation => ({ op: "create", path: pathBelow(to, name), ...rest }));
-  const ends = all
+  const deletes = all
     .toReversed()
     .map(({ name, stat }): Operation => ({ op: "delete", path: pathBelow(from, name), version: stat?.version ?? 0 }));
-  await writeAll(moves ? [...copies, ...ends] : copies);
+  await writeAll(moves ? [...copies, ...deletes] : copies);
   return copies.length;
 }
 
-function obstacleIn(node: Child, isNeeded: boolean): string | undefined {
+function copyBlockerOf(node: Child, isNeeded: boolean): string | undefined {
   if (node.stat === undefined) return "is not readable with your permissions";
   // The server replaces password hashes with "x" for clients without the admin permission.
   if (node.acl?.some(({ scheme, id }) => scheme === "digest" && id.endsWith(":x")))
     return "has an ACL that only its administrators can read";
-  return isNeeded && !isLasting(node) ? "is ephemeral and belongs to its session" : undefined;
+  return isNeeded && !isPersistent(node) ? "is ephemeral and belongs to its session" : undefined;
 }
 
 export async function writeAll(operations: readonly Operation[]): Promise<void> {
   for (let done = 0; done < operations.length; ) {
-    done += await writeFirst(operations.slice(done, done + MAX_OPERATIONS)).catch((error: Error) => {
+    done += await writeBatch(operations.slice(done, done + MAX_OPERATIONS)).catch((error: Error) => {
       throw done === 0 ? error : new Error(`Stopped after ${done} of ${operations.length} changes: ${error.message}`);
     });
   }
 }
 
 /** Sends as many leading operations as fit in one multi, and returns their number. */
-async function writeFirst(operations: readonly Operation[]): Promise<number> {
+async function writeBatch(operations: readonly Operation[]): Promise<number> {
   let [count, characters] = [0, 0];
   for (const operation of operations) {
     characters += JSON.stringify(operation).length;
     if (count > 0 && characters > MAX_CHARACTERS) break;
     count++;
   }
-  await writeTogether(operations.slice(0, count));
+  await multi(operations.slice(0, count));
   return count;
 }
 
@@ -105,7 +105,7 @@ async function writeFirst(operations: readonly Operation[]): Promise<number> {
  */
 export async function setAclBelow(path: string, acl: readonly AclEntry[]): Promise<number> {
   const all: Child[] = [];
-  for await (const page of walkBelow(path, { recursive: true, include: "names" })) all.push(...page);
+  for await (const page of listPages(path, { recursive: true, include: "names" })) all.push(...page);
   for (const { name } of all.toReversed()) await writeAcl(childOf(path, name), acl);
   return all.length;
 }

@@ -6,13 +6,13 @@ import type { EditorOptions } from "./editor.ts";
  * resets the cursor and the undo history.
  */
 export function TextArea({ name, ...options }: EditorOptions & { readonly name: string }) {
-  const place = useRef<HTMLDivElement>(null);
+  const container = useRef<HTMLDivElement>(null);
   const latest = useRef(options);
   latest.current = options;
   const [state, setState] = useState<"loading" | "loaded" | "failed">("loading");
   useLayoutEffect(() => {
     let close: (() => void) | undefined;
-    let isOver = false;
+    let isUnmounted = false;
     const open = async (box: HTMLElement) => {
       const { openEditor } = await import("./editor.ts");
       const closeThis = await openEditor(box, {
@@ -20,28 +20,28 @@ export function TextArea({ name, ...options }: EditorOptions & { readonly name: 
         onChange: (text) => latest.current.onChange(text),
         onSave: () => latest.current.onSave(),
       });
-      if (isOver) return closeThis();
+      if (isUnmounted) return closeThis();
       close = closeThis;
       setState("loaded");
     };
     // If the editor fails to load, fall back to a plain textarea.
-    if (place.current !== null) open(place.current).catch(() => setState("failed"));
+    if (container.current !== null) open(container.current).catch(() => setState("failed"));
     return () => {
-      isOver = true;
+      isUnmounted = true;
       close?.();
     };
   }, [name]);
   return (
     <div class="text-area">
-      {state !== "loaded" && !(state === "failed" && options.isOpen) && <pre>{options.text.slice(0, 20_000)}</pre>}
-      {state === "failed" && options.isOpen && (
+      {state !== "loaded" && !(state === "failed" && options.isEditable) && <pre>{options.text.slice(0, 20_000)}</pre>}
+      {state === "failed" && options.isEditable && (
         <textarea
           aria-label="Data"
           value={options.text}
           onInput={({ currentTarget }) => options.onChange(currentTarget.value)}
         />
       )}
-      <div ref={place} />
+      <div ref={container} />
     </div>
   );
 }

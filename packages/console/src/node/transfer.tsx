@@ -2,26 +2,26 @@
 import { useState } from "preact/hooks";
 import { nameOf } from "../gateway/nodes.ts";
 import { Dialog } from "../parts/dialog.tsx";
-import { attempt, tell } from "../parts/notices.tsx";
-import { countText } from "../parts/texts.ts";
+import { attempt, notify } from "../parts/notices.tsx";
+import { formatCount } from "../parts/texts.ts";
 import { type ExportFile, entryOf, type ImportPlan, planImport } from "./export-format.ts";
-import { unpacked } from "./gzip.ts";
-import { isLasting, readSubtree, writeAll } from "./subtree.ts";
+import { tryGunzip } from "./gzip.ts";
+import { isPersistent, readSubtree, writeAll } from "./subtree.ts";
 
 export async function exportSubtree(path: string): Promise<void> {
   const all = await attempt(() => readSubtree(path));
   if (all === undefined) return;
   // /zookeeper is specific to this ensemble and is not exported.
-  const kept = all.filter((node) => isLasting(node) && !(path === "/" && /^zookeeper(\/|$)/.test(node.name)));
+  const kept = all.filter((node) => isPersistent(node) && !(path === "/" && /^zookeeper(\/|$)/.test(node.name)));
   const file: ExportFile = Object.fromEntries(kept.map((node) => [`/${node.name}`, entryOf(node)]));
   const link = document.createElement("a");
   link.href = URL.createObjectURL(new Blob([JSON.stringify(file, null, 2)], { type: "application/json" }));
   link.download = `${nameOf(path) || "zookeeper"}.json`;
   link.click();
   URL.revokeObjectURL(link.href);
-  tell(`Exported ${countText(kept.length, "node")}.`);
+  notify(`Exported ${formatCount(kept.length, "node")}.`);
   const hidden = all.filter(({ stat }) => stat === undefined).length;
-  if (hidden > 0) tell(`Skipped ${countText(hidden, "node")} that you cannot read, and their descendants.`, true);
+  if (hidden > 0) notify(`Skipped ${formatCount(hidden, "node")} that you cannot read, and their descendants.`, true);
 }
 
 export function ImportDialog({ path }: { readonly path: string }) {
@@ -32,7 +32,7 @@ export function ImportDialog({ path }: { readonly path: string }) {
     setPlan(undefined);
     try {
       const bytes = new Uint8Array(await file.arrayBuffer());
-      const text = new TextDecoder().decode((await unpacked(bytes)) ?? bytes);
+      const text = new TextDecoder().decode((await tryGunzip(bytes)) ?? bytes);
       const parsed = /^\s*\{/.test(text) ? JSON.parse(text) : (await import("yaml")).parse(text);
       setPlan(planImport(path, parsed, await readSubtree(path)));
     } catch (error) {
@@ -43,7 +43,7 @@ export function ImportDialog({ path }: { readonly path: string }) {
   const submit = async () => {
     const operations = [...(ready?.creates ?? []), ...(overwrites ? (ready?.updates ?? []) : [])];
     await writeAll(operations);
-    tell(`Imported ${countText(operations.length, "node")}.`);
+    notify(`Imported ${formatCount(operations.length, "node")}.`);
   };
   return (
     <Dialog title={`Import below ${path}`} action="Import" isReady={ready !== undefined} onSubmit={submit}>
@@ -61,7 +61,7 @@ export function ImportDialog({ path }: { readonly path: string }) {
       {ready !== undefined && (
         <>
           <p>
-            {countText(ready.creates.length, "new node")}, {ready.updates.length.toLocaleString("en")} with different
+            {formatCount(ready.creates.length, "new node")}, {ready.updates.length.toLocaleString("en")} with different
             data, {ready.unchanged.toLocaleString("en")} unchanged.
           </p>
           {ready.updates.length > 0 && (

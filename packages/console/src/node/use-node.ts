@@ -1,12 +1,12 @@
 import { useEffect, useMemo, useState } from "preact/hooks";
-import { isRefusal } from "../gateway/ask.ts";
+import { hasErrorCode } from "../gateway/ask.ts";
 import { type Node, readNode } from "../gateway/nodes.ts";
 import { tree } from "../tree/node-tree.ts";
-import { unpacked } from "./gzip.ts";
+import { tryGunzip } from "./gzip.ts";
 
 export interface ShownNode extends Node {
   /** The decompressed data, if the data is gzip. */
-  readonly unpacked: Uint8Array | undefined;
+  readonly decompressed: Uint8Array | undefined;
 }
 
 /** The minimum pause between reads of a frequently changing znode. */
@@ -19,23 +19,23 @@ const PAUSE_MS = 100;
 export function useNode(path: string): { found: ShownNode | Error | undefined; load: () => void } {
   const [found, setFound] = useState<ShownNode | Error>();
   const load = useMemo(() => {
-    let [isReading, isWanted] = [false, false];
+    let [isReading, isStale] = [false, false];
     const read = async () => {
-      [isReading, isWanted] = [true, false];
+      [isReading, isStale] = [true, false];
       try {
         const node = await readNode(path);
-        setFound({ ...node, unpacked: await unpacked(node.data) });
+        setFound({ ...node, decompressed: await tryGunzip(node.data) });
       } catch (error) {
         // Keep the last value during an outage, so that an unsaved edit is not lost.
-        setFound((old) => (old === undefined || isRefusal(error, "NONODE", "NOAUTH") ? (error as Error) : old));
+        setFound((old) => (old === undefined || hasErrorCode(error, "NONODE", "NOAUTH") ? (error as Error) : old));
       }
       setTimeout(() => {
         isReading = false;
-        if (isWanted) void read();
+        if (isStale) void read();
       }, PAUSE_MS);
     };
     return () => {
-      isWanted = true;
+      isStale = true;
       if (!isReading) void read();
     };
   }, []);

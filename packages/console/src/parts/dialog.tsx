@@ -13,7 +13,7 @@ export function closeDialog(): void {
 }
 
 /** Renders the open dialog, if any. */
-export function DialogPlace() {
+export function DialogHost() {
   return shown.value;
 }
 

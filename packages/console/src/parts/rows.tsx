@@ -4,9 +4,9 @@ import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
 export const ROW_PX = 28;
 const MAX_HEIGHT_PX = 10_000_000;
 /** Extra rows rendered beyond both edges, so that fast scrolling shows no blank area. */
-const SPARE = 8;
+const OVERSCAN_ROWS = 8;
 
-export interface RowsProps {
+export interface VirtualListProps {
   readonly count: number;
   readonly render: (index: number) => ComponentChildren;
   /** Called with the range of rendered rows. `end` is exclusive. */
@@ -25,17 +25,17 @@ export interface RowsProps {
  * A virtualized list that renders only the visible rows. Browsers limit element height to about ten million pixels, so
  * the scroll position of a longer list is scaled.
  */
-export function Rows({ count, render, onRange, current, chosen, revision }: RowsProps) {
+export function VirtualList({ count, render, onRange, current, chosen, revision }: VirtualListProps) {
   const box = useRef<HTMLDivElement>(null);
   const [{ top, height }, setView] = useState({ top: 0, height: 600 });
   const rowsPx = count * ROW_PX;
   const listPx = Math.min(rowsPx, MAX_HEIGHT_PX);
   const ratio = listPx > height ? (rowsPx - height) / (listPx - height) : 1;
-  const first = Math.max(0, Math.floor((top * ratio) / ROW_PX) - SPARE);
-  const end = Math.min(count, Math.ceil((top * ratio + height) / ROW_PX) + SPARE);
+  const first = Math.max(0, Math.floor((top * ratio) / ROW_PX) - OVERSCAN_ROWS);
+  const end = Math.min(count, Math.ceil((top * ratio + height) / ROW_PX) + OVERSCAN_ROWS);
   useSize(box, (now) => setView((view) => ({ ...view, height: now })));
   useEffect(() => onRange?.(first, end), [first, end, count, revision]);
-  useLayoutEffect(() => bringOn(box.current, { current, ratio }), [chosen, current === -1]);
+  useLayoutEffect(() => scrollIntoView(box.current, { current, ratio }), [chosen, current === -1]);
   return (
     <div class="rows" ref={box} onScroll={({ currentTarget: { scrollTop } }) => setView({ top: scrollTop, height })}>
       <div class="rows-content" style={{ height: `${listPx}px` }}>
@@ -57,7 +57,7 @@ function useSize(box: RefObject<HTMLDivElement | null>, onHeight: (px: number) =
 }
 
 /** Scrolls by the smallest distance that makes the row visible. */
-function bringOn(box: HTMLDivElement | null, { current, ratio }: { current: number; ratio: number }): void {
+function scrollIntoView(box: HTMLDivElement | null, { current, ratio }: { current: number; ratio: number }): void {
   if (box === null || current < 0) return;
   const [fromPx, untilPx] = [current * ROW_PX, (current + 1) * ROW_PX];
   const topPx = box.scrollTop * ratio;

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { agoText, sizeText } from "./texts.ts";
+import { formatRelativeTime, formatSize } from "./texts.ts";
 
 test("sizes have at most three digits, and one decimal below ten", () => {
-  assert.deepEqual([0, 999, 1000, 1536, 20_480, 1 << 20].map(sizeText), [
+  assert.deepEqual([0, 999, 1000, 1536, 20_480, 1 << 20].map(formatSize), [
     "0 B",
     "999 B",
     "1.0 KB",
@@ -14,8 +14,8 @@ test("sizes have at most three digits, and one decimal below ten", () => {
 });
 
 test("relative times use the largest unit that fits", () => {
-  assert.equal(agoText(0, 4000), "just now");
-  assert.match(agoText(0, 30_000), /^30 ?s.* ago$/);
-  assert.match(agoText(0, 300_000), /^5 ?m.* ago$/);
-  assert.match(agoText(0, 7_200_000), /^2 ?h.* ago$/);
+  assert.equal(formatRelativeTime(0, 4000), "just now");
+  assert.match(formatRelativeTime(0, 30_000), /^30 ?s.* ago$/);
+  assert.match(formatRelativeTime(0, 300_000), /^5 ?m.* ago$/);
+  assert.match(formatRelativeTime(0, 7_200_000), /^2 ?h.* ago$/);
 });

@@ -3,15 +3,15 @@
 const UNITS = ["B", "KB", "MB", "GB"];
 
 /** "512 B", "1.5 KB" */
-export function sizeText(bytes: number): string {
+export function formatSize(bytes: number): string {
   let [value, unit] = [bytes, 0];
   for (; value >= 1000 && unit < UNITS.length - 1; unit++) value /= 1024;
   return `${value < 10 && unit > 0 ? value.toFixed(1) : Math.round(value)} ${UNITS[unit]}`;
 }
 
 /** "1 node", "2,000 nodes" */
-export function countText(count: number, one: string, many = `${one}s`): string {
-  return `${count.toLocaleString("en")} ${count === 1 ? one : many}`;
+export function formatCount(count: number, singular: string, plural = `${singular}s`): string {
+  return `${count.toLocaleString("en")} ${count === 1 ? singular : plural}`;
 }
 
 const SPANS: readonly [Intl.RelativeTimeFormatUnit, number][] = [
@@ -24,7 +24,7 @@ const SPANS: readonly [Intl.RelativeTimeFormatUnit, number][] = [
 const relative = new Intl.RelativeTimeFormat("en", { numeric: "auto", style: "narrow" });
 
 /** "5min ago" */
-export function agoText(thenMs: number, nowMs: number): string {
+export function formatRelativeTime(thenMs: number, nowMs: number): string {
   const seconds = (thenMs - nowMs) / 1000;
   for (const [unit, length] of SPANS) {
     if (Math.abs(seconds) >= length) return relative.format(Math.round(seconds / length), unit);
@@ -33,7 +33,7 @@ export function agoText(thenMs: number, nowMs: number): string {
 }
 
 const exact = new Intl.DateTimeFormat("en-GB", { dateStyle: "medium", timeStyle: "medium" });
-export const timeText = (ms: number): string => exact.format(ms);
+export const formatDateTime = (ms: number): string => exact.format(ms);
 
 const clock = new Intl.DateTimeFormat("en-GB", { timeStyle: "medium" });
-export const clockText = (ms: number): string => clock.format(ms);
+export const formatTime = (ms: number): string => clock.format(ms);

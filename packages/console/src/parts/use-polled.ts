@@ -14,12 +14,12 @@ const PAUSE_FACTOR = 5;
 const MAX_PAUSE_MS = 15_000;
 
 /** Calls `read` periodically while the component is mounted. Changing `key` restarts the polling. */
-export function usePolled<T>(key: string, everyMs: number, read: (signal: AbortSignal) => Promise<T>): Polled<T> {
+export function usePolled<T>(key: string, intervalMs: number, read: (signal: AbortSignal) => Promise<T>): Polled<T> {
   const [polled, setPolled] = useState<Polled<T>>({ value: undefined, problem: undefined });
   useEffect(() => {
     const stop = new AbortController();
     let timer = 0;
-    const again = async () => {
+    const poll = async () => {
       const startedMs = performance.now();
       // Do not poll in a background tab.
       if (document.visibilityState === "visible") {
@@ -31,10 +31,10 @@ export function usePolled<T>(key: string, everyMs: number, read: (signal: AbortS
           setPolled((old) => ({ ...old, problem: (error as Error).message }));
         }
       }
-      const pauseMs = Math.min(Math.max(everyMs, PAUSE_FACTOR * (performance.now() - startedMs)), MAX_PAUSE_MS);
-      if (!stop.signal.aborted) timer = window.setTimeout(() => void again(), pauseMs);
+      const pauseMs = Math.min(Math.max(intervalMs, PAUSE_FACTOR * (performance.now() - startedMs)), MAX_PAUSE_MS);
+      if (!stop.signal.aborted) timer = window.setTimeout(() => void poll(), pauseMs);
     };
-    void again();
+    void poll();
     return () => {
       stop.abort();
       clearTimeout(timer);

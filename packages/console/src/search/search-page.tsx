@@ -1,29 +1,29 @@
 import { signal } from "@preact/signals";
 import { useEffect, useRef, useState } from "preact/hooks";
-import { linkToNode, place } from "../address.ts";
+import { linkToNode, currentRoute } from "../address.ts";
 import { wasAborted } from "../gateway/ask.ts";
-import { walkBelow } from "../gateway/nodes.ts";
-import { tell } from "../parts/notices.tsx";
-import { countText } from "../parts/texts.ts";
+import { listPages } from "../gateway/nodes.ts";
+import { notify } from "../parts/notices.tsx";
+import { formatCount } from "../parts/texts.ts";
 import { compilePattern, matchNode, type SearchMatch } from "./matching.ts";
 
 interface Search {
   readonly found: readonly SearchMatch[];
-  readonly looked: number;
-  readonly isOver: boolean;
+  readonly scanned: number;
+  readonly isDone: boolean;
 }
 
 const MAX_FOUND = 1000;
 /** Kept at module level, so that the search survives opening a result and going back. */
-const asked = signal({ words: "", inData: true });
+const lastSearch = signal({ term: "", inData: true });
 const result = signal<Search | undefined>(undefined);
 
 /** Searches the paths and data below the selected znode. Results appear while the search runs. */
 export function SearchPage() {
-  const { path } = place.value;
-  const { words, inData } = asked.value;
+  const { path } = currentRoute.value;
+  const { term, inData } = lastSearch.value;
   const running = useRef<AbortController>(undefined);
-  const [pattern, setPattern] = useState(words);
+  const [pattern, setPattern] = useState(term);
   const input = useRef<HTMLInputElement>(null);
   useEffect(() => {
     input.current?.focus();
@@ -33,7 +33,7 @@ export function SearchPage() {
     event.preventDefault();
     running.current?.abort();
     running.current = new AbortController();
-    asked.value = { words: pattern, inData };
+    lastSearch.value = { term: pattern, inData };
     void search(path, { pattern, inData, signal: running.current.signal });
   };
   return (
@@ -56,7 +56,7 @@ export function SearchPage() {
             type="checkbox"
             checked={inData}
             onChange={({ currentTarget }) => {
-              asked.value = { words, inData: currentTarget.checked };
+              lastSearch.value = { term, inData: currentTarget.checked };
             }}
           />{" "}
           Include data
@@ -71,21 +71,21 @@ export function SearchPage() {
 }
 
 function Results({
-  search: { found, looked, isOver },
+  search: { found, scanned, isDone },
   onStop,
 }: {
   readonly search: Search;
   readonly onStop: () => void;
 }) {
   return (
-    <section class="panel" aria-label="Results" aria-busy={!isOver}>
+    <section class="panel" aria-label="Results" aria-busy={!isDone}>
       <header>
-        <h2>{countText(found.length, "result")}</h2>
+        <h2>{formatCount(found.length, "result")}</h2>
         <span class="muted">
-          {isOver ? `in ${countText(looked, "node")}` : `${countText(looked, "node")} scanned…`}
+          {isDone ? `in ${formatCount(scanned, "node")}` : `${formatCount(scanned, "node")} scanned…`}
         </span>
         <span class="spacer" />
-        {!isOver && (
+        {!isDone && (
           <button type="button" onClick={onStop}>
             Stop
           </button>
@@ -103,26 +103,26 @@ function Results({
   );
 }
 
-interface Question {
+interface SearchQuery {
   readonly pattern: string;
   readonly inData: boolean;
   readonly signal: AbortSignal;
 }
 
-async function search(top: string, { pattern, inData, signal: stop }: Question): Promise<void> {
-  let now: Search = { found: [], looked: 0, isOver: false };
+async function search(top: string, { pattern, inData, signal: stop }: SearchQuery): Promise<void> {
+  let now: Search = { found: [], scanned: 0, isDone: false };
   result.value = now;
   try {
     const expression = compilePattern(pattern);
     const walk = { recursive: true, include: inData ? "data" : "names", signal: stop } as const;
-    for await (const page of walkBelow(top, walk)) {
+    for await (const page of listPages(top, walk)) {
       const found = page.flatMap((child) => matchNode(child, top, expression));
-      now = { found: [...now.found, ...found].slice(0, MAX_FOUND), looked: now.looked + page.length, isOver: false };
+      now = { found: [...now.found, ...found].slice(0, MAX_FOUND), scanned: now.scanned + page.length, isDone: false };
       result.value = now;
       if (now.found.length === MAX_FOUND) break;
     }
   } catch (error) {
-    if (!wasAborted(error)) tell((error as Error).message, true);
+    if (!wasAborted(error)) notify((error as Error).message, true);
   }
-  result.value = { ...now, isOver: true };
+  result.value = { ...now, isDone: true };
 }

@@ -1,9 +1,9 @@
 /** The badge of a tree row: an icon for an ephemeral znode, and the number of children or the data size. */
 import { Zap } from "lucide-preact";
 import type { Stat } from "../gateway/nodes.ts";
-import { sizeText } from "../parts/texts.ts";
+import { formatSize } from "../parts/texts.ts";
 
-export function NodeMark({ stat }: { stat: Stat }) {
+export function NodeBadge({ stat }: { stat: Stat }) {
   const { numChildren, dataLength, ephemeralOwner } = stat;
   return (
     <span class="badge">
@@ -12,7 +12,7 @@ export function NodeMark({ stat }: { stat: Stat }) {
           <Zap size={12} aria-label="ephemeral" />
         </span>
       )}
-      {numChildren > 0 ? numChildren.toLocaleString("en") : dataLength > 0 ? sizeText(dataLength) : ""}
+      {numChildren > 0 ? numChildren.toLocaleString("en") : dataLength > 0 ? formatSize(dataLength) : ""}
     </span>
   );
 }

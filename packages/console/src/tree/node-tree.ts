@@ -1,16 +1,16 @@
 import { signal } from "@preact/signals";
-import { isRefusal } from "../gateway/ask.ts";
+import { hasErrorCode } from "../gateway/ask.ts";
 import { LiveNodes, type NodeEvent } from "../gateway/live.ts";
-import { childOf, listNames, parentOf, type Stat, walkBelow } from "../gateway/nodes.ts";
+import { childOf, listNames, parentOf, type Stat, listPages } from "../gateway/nodes.ts";
 import { Outline } from "./outline.ts";
 
 /** Stats are not loaded for a znode with more children than this. */
-const MAX_DESCRIBED = 1000;
+const MAX_CHILDREN_WITH_STATS = 1000;
 const MIN_PAUSE_MS = 100;
 /** The pause before the next listing, as a multiple of the last listing's duration. */
 const PAUSE_FACTOR = 5;
 /** How long a changed row is highlighted. */
-const GLOW_MS = 1500;
+const HIGHLIGHT_MS = 1500;
 
 /**
  * Keeps the visible part of the tree up to date. It lists an expanded znode again when its children change, and updates
@@ -29,8 +29,8 @@ export class NodeTree {
   readonly #readAt = new Map<string, number>();
   readonly #live = new LiveNodes({
     readAt: (path) => this.#readAt.get(path) ?? this.#readAt.get(parentOf(path)),
-    onEvent: (event) => this.#heard(event),
-    onGap: () => this.readAgain(),
+    onEvent: (event) => this.#handleEvent(event),
+    onGap: () => this.reload(),
   });
   #onScreen: readonly string[] = [];
   #selected = "/";
@@ -40,8 +40,8 @@ export class NodeTree {
   }
 
   /** Whether the znode's data changed recently. */
-  glows(path: string): boolean {
-    return performance.now() - (this.#changedMs.get(path) ?? Number.NEGATIVE_INFINITY) < GLOW_MS;
+  isHighlighted(path: string): boolean {
+    return performance.now() - (this.#changedMs.get(path) ?? Number.NEGATIVE_INFINITY) < HIGHLIGHT_MS;
   }
 
   /** Subscribes to events. Returns a function that unsubscribes. */
@@ -73,7 +73,7 @@ export class NodeTree {
     this.#readAt.set(path, zxid);
     this.outline.setChildren(path, names);
     this.#changed();
-    if (names.length <= MAX_DESCRIBED) void this.#describe(path);
+    if (names.length <= MAX_CHILDREN_WITH_STATS) void this.#loadStats(path);
   }
 
   close(path: string): void {
@@ -81,9 +81,9 @@ export class NodeTree {
     this.#changed();
   }
 
-  async #describe(path: string): Promise<void> {
+  async #loadStats(path: string): Promise<void> {
     try {
-      for await (const page of walkBelow(path, { recursive: false, include: "stat" })) {
+      for await (const page of listPages(path, { recursive: false, include: "stat" })) {
         for (const { name, stat } of page) if (stat !== undefined) this.#stats.set(childOf(path, name), stat);
       }
       this.#changed();
@@ -112,7 +112,7 @@ export class NodeTree {
   }
 
   /** Reloads all expanded znodes, after missed events or a change of user. */
-  readAgain(): void {
+  reload(): void {
     for (const path of this.outline.openPaths) void this.#refresh(path);
     for (const listener of this.#listeners) listener({ type: "gap", path: this.#selected });
   }
@@ -120,16 +120,16 @@ export class NodeTree {
   /** Resubscribes and reloads, because a different user may have different permissions. */
   restart(): void {
     this.#live.restart();
-    this.readAgain();
+    this.reload();
     void this.reveal(this.#selected);
   }
 
-  #heard(event: NodeEvent): void {
+  #handleEvent(event: NodeEvent): void {
     const { type, path, stat } = event;
     if (stat !== undefined) this.#stats.set(path, stat);
     if (type === "dataChanged") {
       this.#changedMs.set(path, performance.now());
-      setTimeout(() => this.#changed(), GLOW_MS);
+      setTimeout(() => this.#changed(), HIGHLIGHT_MS);
     }
     if ((type === "childrenChanged" || type === "gap") && this.outline.isOpen(path)) void this.#refresh(path);
     if (type === "deleted") {
@@ -150,7 +150,7 @@ export class NodeTree {
     try {
       await this.open(path);
     } catch (error) {
-      if (isRefusal(error, "NONODE", "NOAUTH")) this.close(path);
+      if (hasErrorCode(error, "NONODE", "NOAUTH")) this.close(path);
     }
     const pauseMs = Math.max(MIN_PAUSE_MS, PAUSE_FACTOR * (performance.now() - startedMs));
     setTimeout(() => {

@@ -70,13 +70,13 @@ export class Outline {
       parent.opened.sort((a, b) => a.at - b.at);
     }
     directory.names = [...names].sort(byCode);
-    const stay: Directory["opened"] = [];
-    for (const one of directory.opened) {
-      one.at = indexIn(directory.names, one.name);
-      if (one.at === -1) this.#forget(one.directory);
-      else stay.push(one);
+    const remaining: Directory["opened"] = [];
+    for (const child of directory.opened) {
+      child.at = indexIn(directory.names, child.name);
+      if (child.at === -1) this.#forget(child.directory);
+      else remaining.push(child);
     }
-    directory.opened = stay;
+    directory.opened = remaining;
     this.#count(directory);
   }
 
@@ -84,7 +84,7 @@ export class Outline {
     const directory = this.#open.get(path);
     if (directory?.parent === undefined) return;
     const { parent } = directory;
-    parent.opened = parent.opened.filter((one) => one.directory !== directory);
+    parent.opened = parent.opened.filter((child) => child.directory !== directory);
     this.#forget(directory);
     this.#count(parent);
   }

@@ -1,20 +1,20 @@
 import { signal, useSignalEffect } from "@preact/signals";
 import { ChevronRight } from "lucide-preact";
 import { useEffect, useState } from "preact/hooks";
-import { goToNode, place } from "../address.ts";
+import { goToNode, currentRoute } from "../address.ts";
 import { attempt } from "../parts/notices.tsx";
-import { Rows } from "../parts/rows.tsx";
-import { NodeMark } from "./node-mark.tsx";
+import { VirtualList } from "../parts/rows.tsx";
+import { NodeBadge } from "./node-mark.tsx";
 import { tree } from "./node-tree.ts";
 import type { Row } from "./outline.ts";
 
 /** The paths selected for a bulk action. */
-export const picked = signal<ReadonlySet<string>>(new Set());
+export const selection = signal<ReadonlySet<string>>(new Set());
 
 /** The live tree in the sidebar, with the usual keyboard navigation of a file manager. */
 export function TreeView() {
   const [version, setVersion] = useState(0);
-  const { path } = place.value;
+  const { path } = currentRoute.value;
   useSignalEffect(() => setVersion(tree.revision.value));
   useEffect(() => void tree.reveal(path), [path]);
   const current = tree.outline.indexOf(path);
@@ -29,7 +29,7 @@ export function TreeView() {
       tabIndex={0}
       onKeyDown={(event) => onKey(event, path)}
     >
-      <Rows
+      <VirtualList
         count={tree.outline.rows}
         current={current}
         chosen={path}
@@ -51,9 +51,9 @@ function TreeRow({ index, current }: { index: number; version: number; current: 
   if (row === undefined) return null;
   const { path, name, depth, isOpen } = row;
   const stat = tree.statOf(path);
-  const isPicked = picked.value.has(path);
+  const isSelected = selection.value.has(path);
   const isLeaf = path !== "/" && stat?.numChildren === 0;
-  const classes = ["row", path === current && "current", isPicked && "selected", tree.glows(path) && "highlighted"];
+  const classes = ["row", path === current && "current", isSelected && "selected", tree.isHighlighted(path) && "highlighted"];
   return (
     // biome-ignore lint/a11y/useKeyWithClickEvents: the enclosing tree has the focus and handles the keyboard
     <div
@@ -63,7 +63,7 @@ function TreeRow({ index, current }: { index: number; version: number; current: 
       role="treeitem"
       aria-level={depth + 1}
       aria-expanded={isLeaf ? undefined : isOpen}
-      aria-selected={path === current || isPicked}
+      aria-selected={path === current || isSelected}
       style={{ paddingLeft: `${8 + depth * 14}px` }}
       onClick={(event) => onClick(event, path, current)}
       onDblClick={() => toggle(row)}
@@ -83,7 +83,7 @@ function TreeRow({ index, current }: { index: number; version: number; current: 
       <span class="name" title={name}>
         {name}
       </span>
-      {stat !== undefined && <NodeMark stat={stat} />}
+      {stat !== undefined && <NodeBadge stat={stat} />}
     </div>
   );
 }
@@ -99,24 +99,24 @@ function onClick(event: MouseEvent, path: string, current: string): void {
       number,
       number,
     ];
-    picked.value = new Set([...picked.value, ...pathsBetween(Math.max(1, from), to + 1)]);
+    selection.value = new Set([...selection.value, ...pathsBetween(Math.max(1, from), to + 1)]);
   } else if (event.ctrlKey || event.metaKey) {
-    pick(path);
+    toggleSelection(path);
   } else {
-    picked.value = new Set();
+    selection.value = new Set();
     goToNode(path);
   }
 }
 
-function pick(path: string): void {
+function toggleSelection(path: string): void {
   if (path === "/") return;
-  const now = new Set(picked.value);
+  const now = new Set(selection.value);
   if (!now.delete(path)) now.add(path);
-  picked.value = now;
+  selection.value = now;
 }
 
 /** The number of rows that Page Up and Page Down move by. */
-const LEAP = 20;
+const PAGE_ROWS = 20;
 
 function onKey(event: KeyboardEvent, path: string): void {
   const { outline } = tree;
@@ -127,14 +127,14 @@ function onKey(event: KeyboardEvent, path: string): void {
   const actions: Record<string, () => void> = {
     ArrowDown: () => goTo(index + 1),
     ArrowUp: () => goTo(index - 1),
-    PageDown: () => goTo(index + LEAP),
-    PageUp: () => goTo(index - LEAP),
+    PageDown: () => goTo(index + PAGE_ROWS),
+    PageUp: () => goTo(index - PAGE_ROWS),
     Home: () => goTo(0),
     End: () => goTo(outline.rows - 1),
     ArrowRight: () => (row.isOpen ? goTo(index + 1) : toggle(row)),
     ArrowLeft: () => (row.isOpen && path !== "/" ? toggle(row) : goToNode(path.slice(0, path.lastIndexOf("/")) || "/")),
     Enter: () => toggle(row),
-    " ": () => pick(path),
+    " ": () => toggleSelection(path),
   };
   const action = actions[event.key];
   if (action === undefined) return;

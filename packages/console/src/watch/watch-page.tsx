@@ -1,15 +1,15 @@
 import { useEffect, useState } from "preact/hooks";
-import { linkToNode, place } from "../address.ts";
+import { linkToNode, currentRoute } from "../address.ts";
 import type { NodeEvent } from "../gateway/live.ts";
-import { addressOf, type Written } from "../gateway/nodes.ts";
-import { visitor } from "../gateway/visitor.ts";
+import { endpointUrl, type EncodedData } from "../gateway/nodes.ts";
+import { signInStatus } from "../gateway/visitor.ts";
 import { isSecret } from "../node/data-forms.ts";
-import { clockText } from "../parts/texts.ts";
+import { formatTime } from "../parts/texts.ts";
 
-type Seen = NodeEvent & Written & { readonly nth: number; readonly atMs: number };
+type ReceivedEvent = NodeEvent & EncodedData & { readonly nth: number; readonly atMs: number };
 
-const KEPT = 200;
-const EXCERPT = 200;
+const MAX_EVENTS = 200;
+const EXCERPT_CHARACTERS = 200;
 /** The render interval, independent of the event rate. */
 const DRAW_MS = 200;
 const RETRY_MS = 3000;
@@ -22,14 +22,14 @@ const verbs: Readonly<Record<NodeEvent["type"], string>> = {
   childrenChanged: "children",
 };
 
-function useEvents(path: string): readonly Seen[] {
-  const [shown, setShown] = useState<readonly Seen[]>([]);
+function useEvents(path: string): readonly ReceivedEvent[] {
+  const [shown, setShown] = useState<readonly ReceivedEvent[]>([]);
   useEffect(() => {
-    let seen: readonly Seen[] = [];
+    let seen: readonly ReceivedEvent[] = [];
     const open = () => {
-      const opened = new EventSource(`${addressOf("events", path)}?recursive=true`);
+      const opened = new EventSource(`${endpointUrl("events", path)}?recursive=true`);
       opened.onmessage = ({ data }) => {
-        seen = [{ ...JSON.parse(data), nth: (seen[0]?.nth ?? 0) + 1, atMs: Date.now() }, ...seen.slice(0, KEPT - 1)];
+        seen = [{ ...JSON.parse(data), nth: (seen[0]?.nth ?? 0) + 1, atMs: Date.now() }, ...seen.slice(0, MAX_EVENTS - 1)];
       };
       return opened;
     };
@@ -43,15 +43,15 @@ function useEvents(path: string): readonly Seen[] {
       source.close();
       for (const timer of [drawing, retrying]) clearInterval(timer);
     };
-  }, [path, visitor.value.user]);
+  }, [path, signInStatus.value.user]);
   return shown;
 }
 
 /** A live list of the changes in the selected subtree, newest first. */
 export function WatchPage() {
-  const { path } = place.value;
+  const { path } = currentRoute.value;
   const events = useEvents(path);
-  const [paused, setPaused] = useState<readonly Seen[]>();
+  const [paused, setPaused] = useState<readonly ReceivedEvent[]>();
   return (
     <main>
       <div class="page-head">
@@ -69,10 +69,10 @@ export function WatchPage() {
         <ul class="item-list events">
           {(paused ?? events).map(({ nth, atMs, type, path: at, text }) => (
             <li key={nth}>
-              <time class="muted">{clockText(atMs)}</time>
+              <time class="muted">{formatTime(atMs)}</time>
               <span class={`tag ${type}`}>{verbs[type]}</span>
               <a href={linkToNode(at)}>{at}</a>
-              {text && !isSecret(at) && <code>{text.slice(0, EXCERPT)}</code>}
+              {text && !isSecret(at) && <code>{text.slice(0, EXCERPT_CHARACTERS)}</code>}
             </li>
           ))}
         </ul>

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { batches } from "./batches.ts";
 
 test("batches keep the order, respect both limits, and isolate an oversized item", () => {
-  const cut = (items: string[]): string[][] => [
+  const split = (items: string[]): string[][] => [
     ...batches(items, { maxItems: 3, maxBytes: 5, bytesOf: (item) => item.length }),
   ];
   const cases: [items: string[], cut: string[][]][] = [
@@ -21,5 +21,5 @@ test("batches keep the order, respect both limits, and isolate an oversized item
       [["a"], ["too large"], ["b"]],
     ],
   ];
-  for (const [items, expected] of cases) assert.deepEqual(cut(items), expected);
+  for (const [items, expected] of cases) assert.deepEqual(split(items), expected);
 });

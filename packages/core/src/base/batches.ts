@@ -11,14 +11,14 @@ export function* batches<T>(items: Iterable<T>, { maxItems, maxBytes, bytesOf }:
   let batch: T[] = [];
   let bytes = 0;
   for (const item of items) {
-    const more = bytesOf(item);
-    if (batch.length > 0 && (batch.length >= maxItems || bytes + more > maxBytes)) {
+    const itemBytes = bytesOf(item);
+    if (batch.length > 0 && (batch.length >= maxItems || bytes + itemBytes > maxBytes)) {
       yield batch;
       batch = [];
       bytes = 0;
     }
     batch.push(item);
-    bytes += more;
+    bytes += itemBytes;
   }
   if (batch.length > 0) yield batch;
 }

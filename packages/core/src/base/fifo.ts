@@ -1,7 +1,7 @@
 /** When the queue becomes empty, a backing array longer than this is released. */
-const KEPT_ITEMS = 64;
+const MAX_IDLE_CAPACITY = 64;
 /** The backing array is compacted only when more than this many slots before the head are unused. */
-const MOVED_FROM = 1024;
+const COMPACTION_THRESHOLD = 1024;
 
 /** A first-in first-out queue with amortized O(1) `push` and `shift`. It keeps no reference to removed items. */
 export class Fifo<T> {
@@ -36,17 +36,17 @@ export class Fifo<T> {
     const item = this.#items[this.#head];
     this.#items[this.#head++] = undefined;
     if (this.#head === this.#tail) this.#rewind();
-    else if (this.#head > MOVED_FROM && this.#head * 2 > this.#tail) this.#hold(this.toArray());
+    else if (this.#head > COMPACTION_THRESHOLD && this.#head * 2 > this.#tail) this.#replaceItems(this.toArray());
     return item;
   }
 
   #rewind(): void {
     this.#head = 0;
     this.#tail = 0;
-    if (this.#items.length > KEPT_ITEMS) this.#items = [];
+    if (this.#items.length > MAX_IDLE_CAPACITY) this.#items = [];
   }
 
-  #hold(items: T[]): void {
+  #replaceItems(items: T[]): void {
     this.#items = items;
     this.#head = 0;
     this.#tail = items.length;
@@ -62,7 +62,7 @@ export class Fifo<T> {
   }
 
   clear(): void {
-    this.#hold([]);
+    this.#replaceItems([]);
   }
 
   /** Removes and returns all items, oldest first. */
@@ -74,6 +74,6 @@ export class Fifo<T> {
 
   /** Inserts `items` at the head, preserving their order. Takes O(length) time. */
   unshiftAll(items: readonly T[]): void {
-    if (items.length > 0) this.#hold(items.concat(this.toArray()));
+    if (items.length > 0) this.#replaceItems(items.concat(this.toArray()));
   }
 }

@@ -7,7 +7,7 @@ export { errorMessage, errorStack, toError } from "./errors.ts";
 export { Fifo } from "./fifo.ts";
 export { hexDumpRows } from "./hex-dump.ts";
 export { type InternalSizes, internalSizes, setInternalSizes } from "./internal-sizes.ts";
-export { broken, InvariantError, invariant, isFault } from "./invariant.ts";
+export { unreachable, InvariantError, invariant, isProgrammingError } from "./invariant.ts";
 export {
   MEMORY_KINDS,
   type MemoryAccount,
@@ -17,5 +17,5 @@ export {
 } from "./memory-budget.ts";
 export { bufferLimitAt, limitInBytes, type MemorySplit, splitMemory } from "./memory-split.ts";
 export { nearestName } from "./nearest-name.ts";
-export { freed, poisonFreedMemory } from "./poison.ts";
+export { markFreed, poisonFreedMemory } from "./poison.ts";
 export { escapeControls, escapeControlsInLines, redactUrl, redactUrlsIn } from "./safe-text.ts";

@@ -1,14 +1,14 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { broken, InvariantError, invariant, isFault } from "./invariant.ts";
+import { unreachable, InvariantError, invariant, isProgrammingError } from "./invariant.ts";
 
 test("a violated invariant throws an InvariantError with its description", () => {
   invariant(true, "one is one");
   assert.throws(() => invariant(false, "one is two"), new InvariantError("one is two"));
-  assert.throws(() => broken("unreachable code"), { name: "InvariantError", message: /unreachable code/ });
+  assert.throws(() => unreachable("unreachable code"), { name: "InvariantError", message: /unreachable code/ });
 });
 
 test("isProgrammingError distinguishes bugs from expected errors", () => {
-  for (const error of [new InvariantError("one is two"), new TypeError("x of undefined")]) assert.ok(isFault(error));
-  for (const error of [new Error("ECONNRESET"), "nothing", undefined]) assert.ok(!isFault(error));
+  for (const error of [new InvariantError("one is two"), new TypeError("x of undefined")]) assert.ok(isProgrammingError(error));
+  for (const error of [new Error("ECONNRESET"), "nothing", undefined]) assert.ok(!isProgrammingError(error));
 });

@@ -5,8 +5,8 @@
  * Never catch this error in order to continue. Rethrow it or exit the process.
  */
 export class InvariantError extends Error {
-  constructor(sentence: string) {
-    super(`broken invariant: ${sentence}`);
+  constructor(description: string) {
+    super(`broken invariant: ${description}`);
     this.name = "InvariantError";
   }
 }
@@ -19,20 +19,20 @@ export class InvariantError extends Error {
  *
  * @throws InvariantError if `condition` is false
  */
-export function invariant(condition: boolean, sentence: string): asserts condition {
-  if (!condition) throw new InvariantError(sentence);
+export function invariant(condition: boolean, description: string): asserts condition {
+  if (!condition) throw new InvariantError(description);
 }
 
 /** Throws an {@link InvariantError}. Marks code that can be reached only if an invariant is violated. */
-export function broken(sentence: string): never {
-  throw new InvariantError(sentence);
+export function unreachable(description: string): never {
+  throw new InvariantError(description);
 }
 
 /**
  * Whether an error can only have been caused by a bug. Code that recovers from expected errors, such as a lost
  * connection, must rethrow these so that the server shuts down.
  */
-export function isFault(error: unknown): boolean {
+export function isProgrammingError(error: unknown): boolean {
   const kinds = [InvariantError, TypeError, RangeError, ReferenceError];
   return kinds.some((kind) => error instanceof kind);
 }

@@ -1,7 +1,7 @@
 const POISON_BYTE = 0xa5;
 const POISON_INT = 0xa5a5a5a5 | 0;
 
-let isOn = false;
+let isEnabled = false;
 
 /**
  * Enables or disables poisoning for the entire process. When enabled, pooled memory is overwritten as soon as it is
@@ -9,10 +9,10 @@ let isOn = false;
  * because it is slow; the tests and the simulator enable it.
  */
 export function poisonFreedMemory(on: boolean): void {
-  isOn = on;
+  isEnabled = on;
 }
 
 /** Marks `memory[start, end)` as free, and overwrites it if poisoning is enabled. */
-export function freed(memory: Uint8Array | Int32Array, start = 0, end = memory.length): void {
-  if (isOn) memory.fill(memory instanceof Int32Array ? POISON_INT : POISON_BYTE, start, end);
+export function markFreed(memory: Uint8Array | Int32Array, start = 0, end = memory.length): void {
+  if (isEnabled) memory.fill(memory instanceof Int32Array ? POISON_INT : POISON_BYTE, start, end);
 }

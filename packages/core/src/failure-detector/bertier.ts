@@ -1,5 +1,5 @@
 import { ExpectedArrival } from "./expected-arrival.ts";
-import { type FailureDetector, type Tuning, timeUsed } from "./failure-detector.ts";
+import { type FailureDetector, type DetectorTuning, elapsedFraction } from "./failure-detector.ts";
 
 /** γ: the weight of the latest estimation error. */
 const GAIN = 0.1;
@@ -19,7 +19,7 @@ export class BertierDetector implements FailureDetector {
   #delayMs = 0;
   #variationMs = 0;
 
-  constructor(tuning: Tuning) {
+  constructor(tuning: DetectorTuning) {
     this.#expected = new ExpectedArrival(tuning);
     this.#marginMs = tuning.marginMs;
   }
@@ -33,7 +33,7 @@ export class BertierDetector implements FailureDetector {
   }
 
   suspicion(nowMs: number): number {
-    return timeUsed({ lastMs: this.#expected.lastMs, deadlineMs: this.deadline() }, nowMs);
+    return elapsedFraction({ lastMs: this.#expected.lastMs, deadlineMs: this.deadline() }, nowMs);
   }
 
   deadline(): number {

@@ -1,5 +1,5 @@
 import { ExpectedArrival } from "./expected-arrival.ts";
-import { type FailureDetector, type Tuning, timeUsed } from "./failure-detector.ts";
+import { type FailureDetector, type DetectorTuning, elapsedFraction } from "./failure-detector.ts";
 
 /**
  * The expected arrival time plus a constant margin: NFD-E of Chen, Toueg and Aguilera, "On the Quality of Service of
@@ -10,7 +10,7 @@ export class ChenDetector implements FailureDetector {
   readonly #expected: ExpectedArrival;
   readonly #marginMs: number;
 
-  constructor(tuning: Tuning) {
+  constructor(tuning: DetectorTuning) {
     this.#expected = new ExpectedArrival(tuning);
     this.#marginMs = tuning.marginMs;
   }
@@ -20,7 +20,7 @@ export class ChenDetector implements FailureDetector {
   }
 
   suspicion(nowMs: number): number {
-    return timeUsed({ lastMs: this.#expected.lastMs, deadlineMs: this.deadline() }, nowMs);
+    return elapsedFraction({ lastMs: this.#expected.lastMs, deadlineMs: this.deadline() }, nowMs);
   }
 
   deadline(): number {

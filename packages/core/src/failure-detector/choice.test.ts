@@ -2,18 +2,18 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { DETECTOR_KINDS, makeDetector, parseChoice } from "./choice.ts";
+import { DETECTOR_KINDS, createDetector, parseDetectorChoice } from "./choice.ts";
 import { phiOf } from "./normal-tail.ts";
 
 for (const kind of DETECTOR_KINDS) {
   test(`${kind}: the peer is not suspected before the first heartbeat`, () => {
-    const detector = makeDetector({ kind }, 100);
+    const detector = createDetector({ kind }, 100);
     assert.deepEqual([detector.suspicion(1e9), detector.deadline()], [0, Number.POSITIVE_INFINITY]);
   });
 
   test(`${kind}: suspicion never decreases between heartbeats, and reaches 1 at the deadline`, () => {
     const holds = (gapsMs: number[]) => {
-      const detector = makeDetector({ kind, window: 5 }, 100);
+      const detector = createDetector({ kind, window: 5 }, 100);
       let atMs = 1e9;
       for (const gapMs of gapsMs) {
         atMs += gapMs;
@@ -46,5 +46,5 @@ for (const [text, expected] of [
   ["chen window=1.5", { problem: "a whole number from 1 to 10000 for window" }],
   ["chen marginMs=", { problem: "a number from 0 to 3600000 for marginMs" }],
 ] as const) {
-  test(`reads "${text}"`, () => assert.deepEqual(parseChoice(text), expected));
+  test(`reads "${text}"`, () => assert.deepEqual(parseDetectorChoice(text), expected));
 }

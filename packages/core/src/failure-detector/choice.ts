@@ -1,7 +1,7 @@
 import { nearestName } from "../base/index.ts";
 import { BertierDetector } from "./bertier.ts";
 import { ChenDetector } from "./chen.ts";
-import type { FailureDetector, Tuning } from "./failure-detector.ts";
+import type { FailureDetector, DetectorTuning } from "./failure-detector.ts";
 import { FixedTimeout } from "./fixed.ts";
 import { HistogramDetector } from "./histogram.ts";
 import { PhiDetector } from "./phi.ts";
@@ -11,7 +11,7 @@ export const DETECTOR_KINDS = ["fixed", "chen", "bertier", "phi", "histogram"] a
 export type DetectorKind = (typeof DETECTOR_KINDS)[number];
 
 /** Selects a failure detector and its parameters. See docs/failure-detection.md. */
-export interface DetectorChoice extends Partial<Omit<Tuning, "intervalMs">> {
+export interface DetectorChoice extends Partial<Omit<DetectorTuning, "intervalMs">> {
   /** The failure detection algorithm. */
   readonly kind: DetectorKind;
   /** The number of heartbeats that the detector must receive before its verdict is used. Default 10. */
@@ -20,18 +20,18 @@ export interface DetectorChoice extends Partial<Omit<Tuning, "intervalMs">> {
 
 type Parameter = Exclude<keyof DetectorChoice, "kind">;
 
-const DETECTORS: Record<DetectorKind, { Detector: new (tuning: Tuning) => FailureDetector; own: Parameter[] }> = {
-  fixed: { Detector: FixedTimeout, own: [] },
-  chen: { Detector: ChenDetector, own: ["window"] },
-  bertier: { Detector: BertierDetector, own: ["window"] },
-  phi: { Detector: PhiDetector, own: ["window", "threshold"] },
-  histogram: { Detector: HistogramDetector, own: ["window", "quantile"] },
+const DETECTORS: Record<DetectorKind, { Detector: new (tuning: DetectorTuning) => FailureDetector; parameters: Parameter[] }> = {
+  fixed: { Detector: FixedTimeout, parameters: [] },
+  chen: { Detector: ChenDetector, parameters: ["window"] },
+  bertier: { Detector: BertierDetector, parameters: ["window"] },
+  phi: { Detector: PhiDetector, parameters: ["window", "threshold"] },
+  histogram: { Detector: HistogramDetector, parameters: ["window", "quantile"] },
 };
 
-const RANGES: Record<Parameter, { min: number; max: number; isWhole?: true }> = {
+const RANGES: Record<Parameter, { min: number; max: number; isInteger?: true }> = {
   marginMs: { min: 0, max: 3_600_000 },
-  warmUp: { min: 1, max: 10_000, isWhole: true },
-  window: { min: 1, max: 10_000, isWhole: true },
+  warmUp: { min: 1, max: 10_000, isInteger: true },
+  window: { min: 1, max: 10_000, isInteger: true },
   threshold: { min: 0.5, max: 100 },
   quantile: { min: 0.5, max: 1 },
 };
@@ -40,7 +40,7 @@ const RANGES: Record<Parameter, { min: number; max: number; isWhole?: true }> = 
  * Creates a detector for a peer that sends a heartbeat every `intervalMs`. `choice` must have passed
  * {@link validateDetectorChoice}.
  */
-export function makeDetector(choice: DetectorChoice, intervalMs: number): FailureDetector {
+export function createDetector(choice: DetectorChoice, intervalMs: number): FailureDetector {
   const { kind, marginMs = intervalMs / 2, window = 200, threshold = 8, quantile = 1 } = choice;
   return new DETECTORS[kind].Detector({ intervalMs, marginMs, window, threshold, quantile });
 }
@@ -49,28 +49,28 @@ export function makeDetector(choice: DetectorChoice, intervalMs: number): Failur
  * Validates a detector configuration. Returns undefined if it is valid, or else a phrase that describes the expected
  * value and can follow "write" in an error message.
  */
-export function choiceProblem(choice: DetectorChoice): string | undefined {
+export function validateDetectorChoice(choice: DetectorChoice): string | undefined {
   const { kind, ...given } = { ...choice };
   if (!DETECTOR_KINDS.includes(kind)) return `one of the kinds ${DETECTOR_KINDS.join(", ")}`;
-  const known: string[] = ["marginMs", "warmUp", ...DETECTORS[kind].own];
+  const known: string[] = ["marginMs", "warmUp", ...DETECTORS[kind].parameters];
   for (const [name, value] of Object.entries(given)) {
     if (value === undefined) continue;
     if (!known.includes(name)) return `${nearestName(name, known) ?? known.join(" or ")}: ${kind} has no ${name}`;
-    const { min, max, isWhole } = RANGES[name as Parameter];
-    const isGood = (isWhole ? Number.isInteger(value) : Number.isFinite(value)) && value >= min && value <= max;
-    if (!isGood) return `a ${isWhole ? "whole " : ""}number from ${min} to ${max} for ${name}`;
+    const { min, max, isInteger } = RANGES[name as Parameter];
+    const isValid = (isInteger ? Number.isInteger(value) : Number.isFinite(value)) && value >= min && value <= max;
+    if (!isValid) return `a ${isInteger ? "whole " : ""}number from ${min} to ${max} for ${name}`;
   }
   return undefined;
 }
 
 /** Parses a setting such as `phi` or `phi threshold=10 marginMs=200`. Parameters are separated by spaces or commas. */
-export function parseChoice(text: string): { value: DetectorChoice } | { problem: string } {
-  const [kind = "", ...words] = text.match(/[^\s,]+/g) ?? [];
-  const parameters = words.map((word) => {
-    const [name, number] = word.split(/=(.*)/);
+export function parseDetectorChoice(text: string): { value: DetectorChoice } | { problem: string } {
+  const [kind = "", ...assignments] = text.match(/[^\s,]+/g) ?? [];
+  const parameters = assignments.map((assignment) => {
+    const [name, number] = assignment.split(/=(.*)/);
     return [name, number ? Number(number) : Number.NaN];
   });
   const value = { kind: kind.toLowerCase(), ...Object.fromEntries(parameters) };
-  const problem = choiceProblem(value);
+  const problem = validateDetectorChoice(value);
   return problem === undefined ? { value } : { problem };
 }

@@ -1,14 +1,14 @@
 import type { DetectorChoice } from "./choice.ts";
 import { NEVER } from "./failure-detector.ts";
-import { Vigil } from "./vigil.ts";
+import { LivenessMonitor } from "./vigil.ts";
 
 /**
  * A server's liveness monitors, one per session or connection. They live in a WeakMap so that sessions and connections
  * need no field for this rarely used feature.
  */
-export class ClientVigils {
+export class ClientLivenessMonitors {
   readonly #choice: DetectorChoice;
-  readonly #vigils = new WeakMap<object, Vigil>();
+  readonly #monitors = new WeakMap<object, LivenessMonitor>();
 
   constructor(choice: DetectorChoice) {
     this.#choice = choice;
@@ -18,15 +18,15 @@ export class ClientVigils {
    * Records activity from a client. Returns how long the client may stay silent before it is suspected. During warm-up
    * this is its session timeout.
    */
-  heard(client: object, timeoutMs: number, nowMs: number): number {
+  recordActivity(client: object, timeoutMs: number, nowMs: number): number {
     // Every client library pings after at most a third of its session timeout.
     const intervalMs = timeoutMs / 3;
-    let vigil = this.#vigils.get(client);
-    if (vigil?.intervalMs !== intervalMs) {
-      vigil = new Vigil(this.#choice, intervalMs);
-      this.#vigils.set(client, vigil);
+    let monitor = this.#monitors.get(client);
+    if (monitor?.intervalMs !== intervalMs) {
+      monitor = new LivenessMonitor(this.#choice, intervalMs);
+      this.#monitors.set(client, monitor);
     }
-    vigil.heard(nowMs);
-    return vigil.deadlineMs === NEVER ? timeoutMs : vigil.deadlineMs - nowMs;
+    monitor.recordActivity(nowMs);
+    return monitor.deadlineMs === NEVER ? timeoutMs : monitor.deadlineMs - nowMs;
   }
 }

@@ -1,4 +1,4 @@
-import { NEVER, type Tuning } from "./failure-detector.ts";
+import { NEVER, type DetectorTuning } from "./failure-detector.ts";
 import { SlidingWindow } from "./sliding-window.ts";
 
 /**
@@ -11,7 +11,7 @@ export class ExpectedArrival {
   #dueMs = NEVER;
   #lastMs = NEVER;
 
-  constructor({ intervalMs, window }: Tuning) {
+  constructor({ intervalMs, window }: DetectorTuning) {
     this.#intervalMs = intervalMs;
     this.#lateness = new SlidingWindow(window);
   }

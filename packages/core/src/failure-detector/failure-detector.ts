@@ -16,7 +16,7 @@ export interface FailureDetector {
 }
 
 /** The parameters of all detectors. Each detector uses the ones that apply to it. */
-export interface Tuning {
+export interface DetectorTuning {
   /** The time between the peer's heartbeats. */
   readonly intervalMs: number;
   /**
@@ -41,7 +41,7 @@ export const NEVER = Number.POSITIVE_INFINITY;
  * The suspicion level of a binary detector: the elapsed fraction of the time between the last heartbeat and the
  * deadline.
  */
-export function timeUsed({ lastMs, deadlineMs }: { lastMs: number; deadlineMs: number }, nowMs: number): number {
+export function elapsedFraction({ lastMs, deadlineMs }: { lastMs: number; deadlineMs: number }, nowMs: number): number {
   if (deadlineMs === NEVER) return 0;
   return deadlineMs > lastMs ? Math.max(0, nowMs - lastMs) / (deadlineMs - lastMs) : 1;
 }

@@ -1,4 +1,4 @@
-import { type FailureDetector, NEVER, type Tuning, timeUsed } from "./failure-detector.ts";
+import { type FailureDetector, NEVER, type DetectorTuning, elapsedFraction } from "./failure-detector.ts";
 
 /**
  * A fixed timeout that restarts with each heartbeat, as in ZooKeeper. This is the "simple algorithm" of Chen, Toueg and
@@ -9,7 +9,7 @@ export class FixedTimeout implements FailureDetector {
   readonly #timeoutMs: number;
   #lastMs = NEVER;
 
-  constructor({ intervalMs, marginMs }: Tuning) {
+  constructor({ intervalMs, marginMs }: DetectorTuning) {
     this.#timeoutMs = intervalMs + marginMs;
   }
 
@@ -18,7 +18,7 @@ export class FixedTimeout implements FailureDetector {
   }
 
   suspicion(nowMs: number): number {
-    return timeUsed({ lastMs: this.#lastMs, deadlineMs: this.deadline() }, nowMs);
+    return elapsedFraction({ lastMs: this.#lastMs, deadlineMs: this.deadline() }, nowMs);
   }
 
   deadline(): number {

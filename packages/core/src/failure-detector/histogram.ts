@@ -1,4 +1,4 @@
-import { type FailureDetector, NEVER, type Tuning } from "./failure-detector.ts";
+import { type FailureDetector, NEVER, type DetectorTuning } from "./failure-detector.ts";
 import { SlidingWindow } from "./sliding-window.ts";
 
 /**
@@ -10,13 +10,13 @@ import { SlidingWindow } from "./sliding-window.ts";
  * Systems", SAC 2007.
  */
 export class HistogramDetector implements FailureDetector {
-  readonly #tuning: Tuning;
+  readonly #tuning: DetectorTuning;
   readonly #gaps: SlidingWindow;
   /** The samples of `#gaps` in ascending order. */
   readonly #sorted: number[] = [];
   #lastMs = NEVER;
 
-  constructor(tuning: Tuning) {
+  constructor(tuning: DetectorTuning) {
     this.#tuning = tuning;
     this.#gaps = new SlidingWindow(tuning.window);
   }
@@ -25,8 +25,8 @@ export class HistogramDetector implements FailureDetector {
     // The first heartbeat has no predecessor, so use the nominal interval.
     const gapMs = this.#lastMs === NEVER ? this.#tuning.intervalMs : atMs - this.#lastMs;
     this.#lastMs = atMs;
-    const forgotten = this.#gaps.add(gapMs);
-    if (forgotten !== undefined) this.#sorted.splice(this.#countUpTo(forgotten) - 1, 1);
+    const evicted = this.#gaps.add(gapMs);
+    if (evicted !== undefined) this.#sorted.splice(this.#countUpTo(evicted) - 1, 1);
     this.#sorted.splice(this.#countUpTo(gapMs), 0, gapMs);
   }
 

@@ -4,14 +4,14 @@
  */
 
 /** Below this many standard deviations the power series converges quickly. Above it, the continued fraction does. */
-const FAR = 3;
+const SERIES_LIMIT = 3;
 const TERMS = 40;
 
 /** Returns −log₁₀ of the probability that a sample lies more than `z` standard deviations above the mean. */
 export function phiOf(z: number): number {
   if (z < 0) return -Math.log1p(-(10 ** -phiOf(-z))) / Math.LN10;
   const logDensity = -(z * z + Math.log(2 * Math.PI)) / 2;
-  if (z < FAR) {
+  if (z < SERIES_LIMIT) {
     let series = 1;
     for (let n = TERMS; n > 0; n--) series = 1 + (series * z * z) / (2 * n + 1);
     return -Math.log10(0.5 - Math.exp(logDensity) * z * series);

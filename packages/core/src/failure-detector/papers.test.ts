@@ -4,16 +4,16 @@
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { type DetectorChoice, makeDetector } from "./choice.ts";
+import { type DetectorChoice, createDetector } from "./choice.ts";
 import { exponential, LOST, type Network, normal, trace } from "./testing/networks.ts";
 import { HOUR_MS, qualityOf } from "./testing/quality.ts";
 
 const seed = 702;
 
-function judgeOn(network: Network, intervalMs: number) {
+function evaluateOn(network: Network, intervalMs: number) {
   const heartbeats = trace(network, { intervalMs, count: 100_000, seed });
   return (choice: DetectorChoice) => {
-    const quality = qualityOf(makeDetector({ marginMs: 0, ...choice }, intervalMs), heartbeats);
+    const quality = qualityOf(createDetector({ marginMs: 0, ...choice }, intervalMs), heartbeats);
     return { ...quality, mistakes: (quality.mistakesPerHour * intervalMs) / HOUR_MS };
   };
 }
@@ -24,23 +24,23 @@ function assertNear(found: number, expected: number, share: number): void {
 
 const LOSS = 0.01;
 const DELAY_MS = 20;
-const onChens = judgeOn((chance) => () => (chance() < LOSS ? LOST : exponential(chance, DELAY_MS)), 1000);
-const onLan = judgeOn((chance) => () => 30 + 5 * normal(chance), 100);
-const onWan = judgeOn((chance) => () => (chance() < 0.004 ? LOST : 140 + 8 * normal(chance)), 100);
+const onChenNetwork = evaluateOn((uniform) => () => (uniform() < LOSS ? LOST : exponential(uniform, DELAY_MS)), 1000);
+const onLan = evaluateOn((uniform) => () => 30 + 5 * normal(uniform), 100);
+const onWan = evaluateOn((uniform) => () => (uniform() < 0.004 ? LOST : 140 + 8 * normal(uniform)), 100);
 
 for (const shiftMs of [40, 80, 500, 1020]) {
   test(`Chen, δ = ${shiftMs} ms: the mistake rate matches theorem 5, and a crash is detected after δ + η`, () => {
     const missing = (afterMs: number) => LOSS + (1 - LOSS) * Math.exp(-Math.max(0, afterMs) / DELAY_MS);
     const expected = (1 - missing(shiftMs + 1000)) * missing(shiftMs) * missing(shiftMs - 1000);
-    const { mistakes, detectionMs } = onChens({ kind: "chen", window: 32, marginMs: shiftMs - DELAY_MS });
+    const { mistakes, detectionMs } = onChenNetwork({ kind: "chen", window: 32, marginMs: shiftMs - DELAY_MS });
     assertNear(mistakes, expected, 0.12);
     assertNear(detectionMs, shiftMs + 1000, 0.001);
   });
 }
 
 test("a fixed timeout adds the longest delay to its detection time, and makes more mistakes than Chen's with the same margin", () => {
-  const fixed = onChens({ kind: "fixed", marginMs: 40 });
-  const chen = onChens({ kind: "chen", window: 32, marginMs: 40 });
+  const fixed = onChenNetwork({ kind: "fixed", marginMs: 40 });
+  const chen = onChenNetwork({ kind: "chen", window: 32, marginMs: 40 });
   // The difference of two exponential delays has a Laplace distribution.
   assertNear(fixed.mistakes, LOSS + Math.exp(-40 / DELAY_MS) / 2, 0.05);
   assert.ok(fixed.mistakes > 1.2 * chen.mistakes);
@@ -71,7 +71,7 @@ test("Bertier's detects sooner than Chen's with a safe margin, makes more mistak
 });
 
 test("with non-normal delays, the histogram keeps its configured mistake rate and phi does not", () => {
-  assertNear(onChens({ kind: "histogram", quantile: 0.9, window: 1000 }).mistakes, 0.1, 0.05);
-  assertNear(onChens({ kind: "histogram", quantile: 1, window: 999 }).mistakes, 0.001, 0.2);
-  assert.ok(onChens({ kind: "phi", threshold: 3, window: 999 }).mistakes > 0.009);
+  assertNear(onChenNetwork({ kind: "histogram", quantile: 0.9, window: 1000 }).mistakes, 0.1, 0.05);
+  assertNear(onChenNetwork({ kind: "histogram", quantile: 1, window: 999 }).mistakes, 0.001, 0.2);
+  assert.ok(onChenNetwork({ kind: "phi", threshold: 3, window: 999 }).mistakes > 0.009);
 });

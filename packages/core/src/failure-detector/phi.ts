@@ -1,4 +1,4 @@
-import { type FailureDetector, NEVER, type Tuning } from "./failure-detector.ts";
+import { type FailureDetector, NEVER, type DetectorTuning } from "./failure-detector.ts";
 import { deviationsOf, phiOf } from "./normal-tail.ts";
 import { SlidingWindow } from "./sliding-window.ts";
 
@@ -6,7 +6,7 @@ import { SlidingWindow } from "./sliding-window.ts";
  * A lower bound on the standard deviation. Timers are no more precise than this, however regular the heartbeats have
  * been.
  */
-const LEAST_DEVIATION_MS = 1;
+const MIN_DEVIATION_MS = 1;
 
 /**
  * An accrual detector that assumes normally distributed gaps between heartbeats. φ is −log₁₀ of the probability of a
@@ -15,12 +15,12 @@ const LEAST_DEVIATION_MS = 1;
  * See Hayashibara, Défago, Yared and Katayama, "The φ Accrual Failure Detector", SRDS 2004.
  */
 export class PhiDetector implements FailureDetector {
-  readonly #tuning: Tuning;
+  readonly #tuning: DetectorTuning;
   readonly #gaps: SlidingWindow;
   readonly #deviations: number;
   #lastMs = NEVER;
 
-  constructor(tuning: Tuning) {
+  constructor(tuning: DetectorTuning) {
     this.#tuning = tuning;
     this.#gaps = new SlidingWindow(tuning.window);
     this.#deviations = deviationsOf(tuning.threshold);
@@ -45,6 +45,6 @@ export class PhiDetector implements FailureDetector {
   }
 
   get #deviationMs(): number {
-    return Math.max(LEAST_DEVIATION_MS, this.#gaps.deviation);
+    return Math.max(MIN_DEVIATION_MS, this.#gaps.deviation);
   }
 }

@@ -29,13 +29,13 @@ export class SlidingWindow {
 
   /** Adds a sample. Returns the evicted sample if the window was full. */
   add(sample: number): number | undefined {
-    const forgotten = this.#samples[this.#next];
+    const evicted = this.#samples[this.#next];
     this.#samples[this.#next] = sample;
     this.#next = (this.#next + 1) % this.#capacity;
     const meanBefore = this.#mean;
-    const replaced = forgotten ?? meanBefore;
+    const replaced = evicted ?? meanBefore;
     this.#mean += (sample - replaced) / this.size;
     this.#squares += (sample - replaced) * (sample - this.#mean + replaced - meanBefore);
-    return forgotten;
+    return evicted;
   }
 }

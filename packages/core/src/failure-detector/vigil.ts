@@ -1,4 +1,4 @@
-import { type DetectorChoice, makeDetector } from "./choice.ts";
+import { type DetectorChoice, createDetector } from "./choice.ts";
 import { type FailureDetector, NEVER } from "./failure-detector.ts";
 
 const WARM_UP = 10;
@@ -6,9 +6,9 @@ const WARM_UP = 10;
  * The minimum fraction of an interval between two heartbeats, so that a slightly early ping still counts as a separate
  * heartbeat.
  */
-const EARLIEST = 0.9;
+const MIN_INTERVAL_FRACTION = 0.9;
 /** A response cannot arrive instantly, even if a detector without a margin predicts that. */
-const LEAST_SLACK_MS = 1;
+const MIN_SLACK_MS = 1;
 
 /**
  * Applies a failure detector to a ZooKeeper connection.
@@ -21,7 +21,7 @@ const LEAST_SLACK_MS = 1;
  * synthetic heartbeat, delayed by the worst lateness in that interval. The lateness that the detector tolerates for the
  * next heartbeat then applies to the next packet.
  */
-export class Vigil {
+export class LivenessMonitor {
   readonly intervalMs: number;
   readonly #detector: FailureDetector;
   #warmUp: number;
@@ -35,7 +35,7 @@ export class Vigil {
   /** @param intervalMs the time between pings on an idle connection */
   constructor(choice: DetectorChoice, intervalMs: number) {
     this.intervalMs = intervalMs;
-    this.#detector = makeDetector(choice, intervalMs);
+    this.#detector = createDetector(choice, intervalMs);
     this.#warmUp = choice.warmUp ?? WARM_UP;
   }
 
@@ -45,8 +45,8 @@ export class Vigil {
   }
 
   /** Records a packet from a peer that sends pings. The next packet is due within one interval. */
-  heard(nowMs: number): void {
-    this.answered(nowMs);
+  recordActivity(nowMs: number): void {
+    this.recordResponse(nowMs);
     this.#dueMs = nowMs + this.intervalMs;
   }
 
@@ -54,20 +54,20 @@ export class Vigil {
    * Records a ping sent to a peer that only responds. The response is timed from now, so a late ping does not count
    * against the peer.
    */
-  asked(nowMs: number): void {
+  recordPing(nowMs: number): void {
     this.#dueMs = Math.min(this.#dueMs, nowMs);
   }
 
   /** Records a packet from a peer that only responds. */
-  answered(nowMs: number): void {
+  recordResponse(nowMs: number): void {
     this.#worstMs = Math.max(this.#worstMs, nowMs - this.#dueMs);
     this.#dueMs = NEVER;
     if (nowMs < this.#learnAtMs) return;
-    this.#learnAtMs = nowMs + this.intervalMs * EARLIEST;
+    this.#learnAtMs = nowMs + this.intervalMs * MIN_INTERVAL_FRACTION;
     this.#beatMs += this.intervalMs + this.#worstMs;
     this.#worstMs = 0;
     this.#detector.heartbeat(this.#beatMs);
     if (--this.#warmUp > 0) return;
-    this.#slackMs = Math.max(LEAST_SLACK_MS, this.#detector.deadline() - this.#beatMs - this.intervalMs);
+    this.#slackMs = Math.max(MIN_SLACK_MS, this.#detector.deadline() - this.#beatMs - this.intervalMs);
   }
 }

@@ -1,5 +1,5 @@
 import { ProtocolError } from "./protocol-error.ts";
-import type { SpareMemory } from "./spare-memory.ts";
+import type { BufferPool } from "./spare-memory.ts";
 
 const EMPTY = new Uint8Array(0);
 
@@ -24,8 +24,8 @@ export class FrameBuffer {
   /** Largest payload accepted, in bytes. */
   maxFrameBytes: number;
   /** The name of the setting behind `maxFrameBytes`, for error messages. */
-  readonly #limit: string;
-  readonly #spare: SpareMemory | null;
+  readonly #limitName: string;
+  readonly #pool: BufferPool | null;
   /** bytes[#read, #filled) has not been consumed yet. */
   #read = 0;
   #filled = 0;
@@ -37,10 +37,10 @@ export class FrameBuffer {
   /**
    * @param pool supplies the buffers for fragmented frames. Pass it only if the caller keeps no reference to a frame.
    */
-  constructor(maxFrameBytes: number, limit = "jute.maxbuffer", spare: SpareMemory | null = null) {
+  constructor(maxFrameBytes: number, limitName = "jute.maxbuffer", pool: BufferPool | null = null) {
     this.maxFrameBytes = maxFrameBytes;
-    this.#limit = limit;
-    this.#spare = spare;
+    this.#limitName = limitName;
+    this.#pool = pool;
   }
 
   /** The number of bytes received but not yet consumed. */
@@ -55,7 +55,7 @@ export class FrameBuffer {
 
   /** Adds a received chunk. The caller must not modify it until its frames are consumed or `keep` is called. */
   append(chunk: Uint8Array): void {
-    if (this.pending === 0) return this.#lookAt(chunk);
+    if (this.pending === 0) return this.#borrow(chunk);
     if (this.#rest.length > 0) this.keep();
     let missing = this.#missing();
     // A complete frame is still waiting to be consumed.
@@ -74,17 +74,17 @@ export class FrameBuffer {
     const rest = this.#rest;
     this.#rest = EMPTY;
     if (rest.length > 0) this.#copy(rest, 0, rest.length);
-    else if (this.#filled === this.#read) this.#lookAt(EMPTY);
+    else if (this.#filled === this.#read) this.#borrow(EMPTY);
     else if (!this.#isCopy) this.#startCopy(0);
   }
 
   /** Discards all received bytes and releases their memory. */
   clear(): void {
-    this.#lookAt(EMPTY);
+    this.#borrow(EMPTY);
   }
 
-  #lookAt(chunk: Uint8Array): void {
-    this.#giveBack();
+  #borrow(chunk: Uint8Array): void {
+    this.#releaseCopy();
     this.bytes = chunk;
     this.#isCopy = false;
     this.#read = 0;
@@ -96,11 +96,11 @@ export class FrameBuffer {
    * Returns the number of bytes missing from the first frame: 0 if it is complete, infinity if its length is invalid.
    */
   #missing(): number {
-    const there = this.#filled - this.#read;
-    if (there < 4) return 4 - there;
+    const available = this.#filled - this.#read;
+    if (available < 4) return 4 - available;
     const size = this.#intAt(this.#read);
     if (size < 0 || size > this.maxFrameBytes) return Number.POSITIVE_INFINITY;
-    return Math.max(0, 4 + size - there);
+    return Math.max(0, 4 + size - available);
   }
 
   #copy(from: Uint8Array, start: number, size: number): void {
@@ -110,25 +110,25 @@ export class FrameBuffer {
   }
 
   /** Moves the unconsumed bytes to a new buffer with space for at least `extraBytes` more. */
-  #startCopy(more: number): void {
-    const there = this.#filled - this.#read;
-    const size = there + Math.max(more, Math.min(this.#missing() || there, there));
-    const grown = this.#spare === null ? new Uint8Array(size) : this.#spare.take(size);
+  #startCopy(extraBytes: number): void {
+    const available = this.#filled - this.#read;
+    const size = available + Math.max(extraBytes, Math.min(this.#missing() || available, available));
+    const grown = this.#pool === null ? new Uint8Array(size) : this.#pool.acquire(size);
     grown.set(this.bytes.subarray(this.#read, this.#filled));
-    this.#giveBack();
+    this.#releaseCopy();
     this.bytes = grown;
     this.#isCopy = true;
     this.#read = 0;
-    this.#filled = there;
+    this.#filled = available;
   }
 
-  #giveBack(): void {
-    if (this.#isCopy) this.#spare?.give(this.bytes);
+  #releaseCopy(): void {
+    if (this.#isCopy) this.#pool?.release(this.bytes);
   }
 
   /** Returns the next four bytes as an integer without consuming them, or undefined if they have not arrived yet. */
   peekInt(): number | undefined {
-    if (this.#read === this.#filled && this.#rest.length > 0) this.#lookAt(this.#rest);
+    if (this.#read === this.#filled && this.#rest.length > 0) this.#borrow(this.#rest);
     return this.#filled - this.#read < 4 ? undefined : this.#intAt(this.#read);
   }
 
@@ -146,7 +146,7 @@ export class FrameBuffer {
     const size = this.peekInt();
     if (size === undefined) return false;
     if (size < 0 || size > this.maxFrameBytes) {
-      throw new ProtocolError(`a frame of ${size} bytes; the limit (${this.#limit}) is ${this.maxFrameBytes}`);
+      throw new ProtocolError(`a frame of ${size} bytes; the limit (${this.#limitName}) is ${this.maxFrameBytes}`);
     }
     if (this.#filled - this.#read < 4 + size) return false;
     this.start = this.#read + 4;

@@ -90,15 +90,15 @@ test("a value is written correctly wherever the writer has to grow", () => {
     scheme: "ä",
     names: ["a"],
   };
-  const whole = encode(Everything, value);
-  for (let memory = 0; memory <= whole.length; memory++) {
+  const expectedBytes = encode(Everything, value);
+  for (let memory = 0; memory <= expectedBytes.length; memory++) {
     const writer = new Writer(memory);
     Everything.write(writer, value);
-    assert.equal(toHex(writer.copy()), toHex(whole), `initial capacity ${memory} bytes`);
+    assert.equal(toHex(writer.copy()), toHex(expectedBytes), `initial capacity ${memory} bytes`);
   }
 });
 
-const refused = [
+const invalidInputs = [
   { name: "a number beyond 2^53", codec: number, hex: "7fffffffffffffff" },
   { name: "a truncated int", codec: int, hex: "000000" },
   { name: "a string longer than the input", codec: ustring, hex: "0000000561" },
@@ -113,7 +113,7 @@ for (const hex of ["ffffffff", "fffffffe", "80000000"]) {
   });
 }
 
-for (const { name, codec, hex } of refused) {
+for (const { name, codec, hex } of invalidInputs) {
   test(`${name} is rejected`, () => {
     assert.throws(() => decode<unknown>(codec, fromHex(hex)), ProtocolError);
   });
@@ -143,19 +143,19 @@ test("frames are reassembled for any chunking, with a pausing consumer and reuse
         const stream = Buffer.concat(frames.flatMap((f) => [Buffer.from([0, 0, 0, f.length]), Buffer.from(f)]));
         const splitter = new FrameBuffer(64);
         const seen: Uint8Array[] = [];
-        const take = (most: number) => {
-          for (let i = 0; i < most && splitter.next(); i++)
+        const take = (maxFrames: number) => {
+          for (let i = 0; i < maxFrames && splitter.next(); i++)
             seen.push(splitter.bytes.slice(splitter.start, splitter.end));
         };
         for (let at = 0, turn = 0; at < stream.length; turn++) {
           const { size, taken } = turns[turn % turns.length] ?? { size: stream.length, taken: 1 };
-          const lent = new Uint8Array(stream.subarray(at, at + size));
+          const borrowed = new Uint8Array(stream.subarray(at, at + size));
           at += size;
-          splitter.append(lent);
+          splitter.append(borrowed);
           take(taken);
           if (turn % 3 === 0) take(Number.POSITIVE_INFINITY);
           splitter.keep();
-          lent.fill(0xa5);
+          borrowed.fill(0xa5);
         }
         take(Number.POSITIVE_INFINITY);
         assert.deepEqual(seen, frames);

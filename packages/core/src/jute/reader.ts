@@ -37,7 +37,7 @@ export class Reader {
    * Points this reader at all of `bytes`. This allocates nothing if `bytes` shares its ArrayBuffer with the previous
    * input.
    */
-  over(bytes: Uint8Array): void {
+  resetTo(bytes: Uint8Array): void {
     const { buffer, byteOffset } = bytes;
     if (this.view.buffer !== buffer || this.view.byteOffset !== 0) this.reset(new Uint8Array(buffer), 0, 0);
     this.offset = byteOffset;

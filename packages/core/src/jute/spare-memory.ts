@@ -1,7 +1,7 @@
-import { freed } from "../base/index.ts";
+import { markFreed } from "../base/index.ts";
 
 /** Smaller buffers are not worth pooling. */
-export const SPARE_MIN_BYTES = 4096;
+export const MIN_POOLED_BYTES = 4096;
 
 /**
  * A pool of reusable byte arrays. Allocating a large array often costs more than using it, because the operating system
@@ -9,7 +9,7 @@ export const SPARE_MIN_BYTES = 4096;
  *
  * Sizes are rounded up to eight size classes per power of two, so at most an eighth is wasted.
  */
-export class SpareMemory {
+export class BufferPool {
   readonly #limitBytes: number;
   readonly #free: (memory: Uint8Array) => void;
   readonly #bySize = new Map<number, Uint8Array[]>();
@@ -31,30 +31,30 @@ export class SpareMemory {
   }
 
   /** Returns a buffer of at least `bytes` bytes. It may contain data from its previous use. */
-  take(bytes: number): Uint8Array {
-    const size = spareSize(bytes);
-    const spare = this.#bySize.get(size)?.pop();
-    if (spare === undefined) return new Uint8Array(size);
+  acquire(bytes: number): Uint8Array {
+    const size = pooledSize(bytes);
+    const pooled = this.#bySize.get(size)?.pop();
+    if (pooled === undefined) return new Uint8Array(size);
     this.#bytes -= size;
-    return spare;
+    return pooled;
   }
 
   /** Returns a buffer to the pool. The caller must keep no reference to it. */
-  give(memory: Uint8Array): void {
-    freed(memory);
+  release(memory: Uint8Array): void {
+    markFreed(memory);
     const size = memory.length;
-    if (size < SPARE_MIN_BYTES || size !== spareSize(size)) return;
+    if (size < MIN_POOLED_BYTES || size !== pooledSize(size)) return;
     if (this.#bytes + size > this.#limitBytes) return this.#free(memory);
     this.#bytes += size;
-    const others = this.#bySize.get(size);
-    if (others === undefined) this.#bySize.set(size, [memory]);
-    else others.push(memory);
+    const sameSize = this.#bySize.get(size);
+    if (sameSize === undefined) this.#bySize.set(size, [memory]);
+    else sameSize.push(memory);
   }
 }
 
 /** Returns the length of the buffer that the pool allocates for a request of `bytes` bytes. */
-export function spareSize(bytes: number): number {
-  if (bytes < SPARE_MIN_BYTES) return bytes;
+export function pooledSize(bytes: number): number {
+  if (bytes < MIN_POOLED_BYTES) return bytes;
   const step = 2 ** (28 - Math.clz32(bytes - 1));
   return Math.ceil(bytes / step) * step;
 }

@@ -1,5 +1,5 @@
 import { copyOf } from "./copy.ts";
-import type { SpareMemory } from "./spare-memory.ts";
+import type { BufferPool } from "./spare-memory.ts";
 import { asciiWrite, utf8Length, utf8Write } from "./utf8.ts";
 
 /**
@@ -14,15 +14,15 @@ export class Writer {
   #view: DataView;
   #length = 0;
   readonly #firstGrowth: number;
-  readonly #spare: SpareMemory | null;
+  readonly #pool: BufferPool | null;
 
   /**
    * @param firstGrowth the minimum capacity after growing, for callers that know the likely size
    * @param pool supplies larger buffers and receives the outgrown ones
    */
-  constructor(initialBytes = 256, firstGrowth = 0, spare: SpareMemory | null = null) {
+  constructor(initialBytes = 256, firstGrowth = 0, pool: BufferPool | null = null) {
     this.#firstGrowth = firstGrowth;
-    this.#spare = spare;
+    this.#pool = pool;
     this.#bytes = new Uint8Array(initialBytes);
     this.#view = new DataView(this.#bytes.buffer);
   }
@@ -78,9 +78,9 @@ export class Writer {
 
   #grow(needed: number): void {
     const size = Math.max(needed, this.#bytes.length * 2, this.#firstGrowth);
-    const grown = this.#spare === null ? new Uint8Array(size) : this.#spare.take(size);
+    const grown = this.#pool === null ? new Uint8Array(size) : this.#pool.acquire(size);
     grown.set(this.#bytes.subarray(0, this.#length));
-    this.#spare?.give(this.#bytes);
+    this.#pool?.release(this.#bytes);
     this.#bytes = grown;
     this.#view = new DataView(grown.buffer);
   }

@@ -61,12 +61,12 @@ export function encodeElectionGreeting({ serverId, addresses }: ElectionGreeting
  */
 export function readElectionGreeting(reader: Reader): ElectionGreeting | undefined {
   const start = reader.offset;
-  const greeting = readWhole(reader);
+  const greeting = readIfComplete(reader);
   if (greeting === undefined) reader.offset = start;
   return greeting;
 }
 
-function readWhole(reader: Reader): ElectionGreeting | undefined {
+function readIfComplete(reader: Reader): ElectionGreeting | undefined {
   if (reader.remaining < 8) return undefined;
   const version = readServerId(reader);
   if (version >= 0) return { serverId: version, addresses: [] };

@@ -56,13 +56,13 @@ export function parseServerLine(id: number, line: string): Member | { readonly p
 
   const addresses: MemberAddress[] = [];
   const roles = new Set<Role>();
-  for (const one of serverPart.split("|")) {
-    const parts = splitHostAndPorts(one.trim());
+  for (const addressText of serverPart.split("|")) {
+    const parts = splitHostAndPorts(addressText.trim());
     const [quorum, election, role, ...rest] = parts?.rest ?? [];
     const quorumPort = readPort(quorum);
     const electionPort = readPort(election);
     if (parts === undefined || quorumPort === undefined || electionPort === undefined || rest.length > 0) {
-      return { problem: `"${one}" is not host:quorumPort:electionPort` };
+      return { problem: `"${addressText}" is not host:quorumPort:electionPort` };
     }
     if (quorumPort === electionPort) return { problem: "quorum and election port are the same" };
     if (role !== undefined) {
@@ -78,12 +78,12 @@ export function parseServerLine(id: number, line: string): Member | { readonly p
 
 /** Parses server IDs such as `1:2:3`. Returns undefined if any of them is not a number. */
 export function parseGroupLine(line: string): number[] | undefined {
-  const ids = line.split(":").map((part) => readWholeNumber(part.trim()));
+  const ids = line.split(":").map((part) => parseNonNegativeInteger(part.trim()));
   return ids.every((id) => id !== undefined) ? ids : undefined;
 }
 
 /** Parses a non-negative decimal integer up to 2^53 - 1. Returns undefined for anything else. */
-export function readWholeNumber(text: string | undefined): number | undefined {
+export function parseNonNegativeInteger(text: string | undefined): number | undefined {
   const value = text !== undefined && /^[0-9]+$/.test(text) ? Number(text) : undefined;
   return value !== undefined && Number.isSafeInteger(value) ? value : undefined;
 }
@@ -124,7 +124,7 @@ export function parseMembership(text: string): VersionedMembership | { readonly 
     const key = line.slice(0, Math.max(equals, 0)).trim();
     const value = line.slice(equals + 1).trim();
     const [kind, number = ""] = key.split(".");
-    const id = readWholeNumber(number);
+    const id = parseNonNegativeInteger(number);
     if (key === "version") {
       version = /^[0-9a-f]{1,16}$/i.test(value) ? Number.parseInt(value, 16) : Number.NaN;
       if (!Number.isSafeInteger(version)) return { problem: `"${line}" is not a valid hexadecimal version` };
@@ -159,11 +159,11 @@ function splitHostAndPorts(text: string): { host: string; rest: string[] } | und
 }
 
 function readPort(text: string | undefined): number | undefined {
-  const value = text === undefined ? undefined : readWholeNumber(text);
+  const value = text === undefined ? undefined : parseNonNegativeInteger(text);
   return value !== undefined && value <= 65_535 ? value : undefined;
 }
 
 function readRole(text: string): Role | undefined {
-  const word = text.toLowerCase();
-  return word === Role.participant || word === Role.observer ? word : undefined;
+  const lowercase = text.toLowerCase();
+  return lowercase === Role.participant || lowercase === Role.observer ? lowercase : undefined;
 }

@@ -95,22 +95,22 @@ test("recorded notifications decode correctly and re-encode to the same bytes", 
 });
 
 test("the shorter notifications of older servers are decoded", () => {
-  const whole = "00000000" + "0000000000000003" + "0000000200000005" + "0000000000000007" + "0000000000000009";
+  const fullPayload = "00000000" + "0000000000000003" + "0000000200000005" + "0000000000000007" + "0000000000000009";
   const older = { state: 0, leader: 3, zxid: p.makeZxid(2, 5), electionEpoch: 7, config: null };
-  assert.deepEqual(p.decodeNotification(bytes(whole).subarray(0, 28)), { ...older, peerEpoch: 2, version: 0 });
-  assert.deepEqual(p.decodeNotification(bytes(`${whole}00000002`)), { ...older, peerEpoch: 9, version: 0 });
-  const versionOne = p.decodeNotification(bytes(`${whole}0000000100000000`));
+  assert.deepEqual(p.decodeNotification(bytes(fullPayload).subarray(0, 28)), { ...older, peerEpoch: 2, version: 0 });
+  assert.deepEqual(p.decodeNotification(bytes(`${fullPayload}00000002`)), { ...older, peerEpoch: 9, version: 0 });
+  const versionOne = p.decodeNotification(bytes(`${fullPayload}0000000100000000`));
   assert.deepEqual(versionOne, { ...older, peerEpoch: 9, version: 1 });
 });
 
 test("notifications that are too short or have an unknown state or invalid length are rejected", () => {
-  const whole = "00000000" + "0000000000000003" + "0000000200000005" + "0000000000000007" + "0000000000000009";
+  const fullPayload = "00000000" + "0000000000000003" + "0000000200000005" + "0000000000000007" + "0000000000000009";
   const wrong = [
-    whole.slice(0, 54),
-    `00000004${whole.slice(8)}`,
-    `${whole}00000002ffffffff`,
-    `${whole}0000000200000001`,
-    `${whole}000000027fffffff00`,
+    fullPayload.slice(0, 54),
+    `00000004${fullPayload.slice(8)}`,
+    `${fullPayload}00000002ffffffff`,
+    `${fullPayload}0000000200000001`,
+    `${fullPayload}000000027fffffff00`,
   ];
   for (const text of wrong) assert.throws(() => p.decodeNotification(bytes(text)), ProtocolError, text);
 });
@@ -146,7 +146,7 @@ test("the data of every recorded quorum packet decodes and re-encodes to the sam
   }
 });
 
-function rewrite(kind: string, up: boolean, data: Uint8Array): Uint8Array | undefined {
+function rewrite(kind: string, isFromLearner: boolean, data: Uint8Array): Uint8Array | undefined {
   const reader = new Reader(data);
   switch (kind) {
     case "FOLLOWERINFO":
@@ -168,7 +168,7 @@ function rewrite(kind: string, up: boolean, data: Uint8Array): Uint8Array | unde
       return new Uint8Array(touches.flatMap((touch) => [...encode(p.SessionTouch, touch)]));
     }
     case "REVALIDATE":
-      return up
+      return isFromLearner
         ? encode(p.RevalidateRequest, p.RevalidateRequest.read(reader))
         : encode(p.RevalidateReply, p.RevalidateReply.read(reader));
     case "PROPOSAL":

@@ -165,4 +165,4 @@ export const WatcherEvent = record({ type: int, state: int, path: ustring });
 export type WatcherEvent = Infer<typeof WatcherEvent>;
 
 /** An empty body. */
-export const Nothing: Codec<undefined> = { write: () => undefined, read: () => undefined };
+export const EmptyBody: Codec<undefined> = { write: () => undefined, read: () => undefined };

@@ -7,7 +7,7 @@
  *
  * @see zookeeper.jute package txn; SerializeUtils for the legacy formats that must still be read
  */
-import { broken } from "../base/index.ts";
+import { unreachable } from "../base/index.ts";
 import {
   bool,
   bufferView,
@@ -85,7 +85,7 @@ export function assertEntryZxid(entry: Uint8Array, zxid: number, use: string): v
   const actual = entryZxid(entry);
   if (actual === zxid) return;
   const found = actual === -1 ? `it has only ${entry.length} bytes` : `its header says 0x${actual.toString(16)}`;
-  broken(`an entry ${use} carries its zxid: expected 0x${zxid.toString(16)}, but ${found}`);
+  unreachable(`an entry ${use} carries its zxid: expected 0x${zxid.toString(16)}, but ${found}`);
 }
 
 /** The tree's digest after a transaction (digest version 2): a 64-bit integer as two signed 32-bit halves. */

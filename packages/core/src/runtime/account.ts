@@ -1,7 +1,7 @@
 import { homedir, userInfo } from "node:os";
 
 /** Returns the user that this process runs as. The name is "<NA>" if the user database has no entry for it. */
-export function account(): { username: string; homedir: string } {
+export function currentUser(): { username: string; homedir: string } {
   try {
     return userInfo();
   } catch {

@@ -7,7 +7,7 @@ const FOR_MS = 0.15;
 /** An event loop whose idle turns take 3 µs. */
 class Loop {
   nowMs = 0;
-  looks = 0;
+  polls = 0;
   waiting: (() => void) | null = null;
   readonly poll = new BusyPoll({
     forMs: FOR_MS,
@@ -22,7 +22,7 @@ class Loop {
     const { waiting } = this;
     this.waiting = null;
     if (waiting === null) return;
-    this.looks++;
+    this.polls++;
     waiting();
   }
 
@@ -39,24 +39,24 @@ class Loop {
 test("polling continues between back-to-back requests and briefly after the last one", () => {
   const loop = new Loop();
   loop.inputs(50, 0.06);
-  loop.looks = 0;
+  loop.polls = 0;
   loop.inputs(100, 0.06);
-  assert.ok(loop.looks > 100 * 15, `${loop.looks} looks`);
-  loop.looks = 0;
+  assert.ok(loop.polls > 100 * 15, `${loop.polls} looks`);
+  loop.polls = 0;
   for (let i = 0; i < 1000; i++) loop.turn();
-  assert.ok(loop.looks > 40 && loop.looks <= 51, `${loop.looks} looks`);
+  assert.ok(loop.polls > 40 && loop.polls <= 51, `${loop.polls} looks`);
   assert.equal(loop.waiting, null);
 });
 
 test("infrequent requests cause no polling", () => {
   const loop = new Loop();
   loop.inputs(200, 1);
-  assert.equal(loop.looks, 0);
+  assert.equal(loop.polls, 0);
   loop.inputs(50, 0.06);
   loop.inputs(20, 1);
-  loop.looks = 0;
+  loop.polls = 0;
   loop.inputs(200, 1);
-  assert.equal(loop.looks, 0);
+  assert.equal(loop.polls, 0);
 });
 
 test("polling pauses for a second when another process needs the CPU", () => {
@@ -65,11 +65,11 @@ test("polling pauses for a second when another process needs the CPU", () => {
   assert.notEqual(loop.waiting, null);
   loop.turn();
   loop.turn(2);
-  loop.looks = 0;
+  loop.polls = 0;
   loop.inputs(1000, 0.06);
-  assert.equal(loop.looks, 0);
+  assert.equal(loop.polls, 0);
   loop.inputs(20_000, 0.06);
-  assert.ok(loop.looks > 0);
+  assert.ok(loop.polls > 0);
 });
 
 test("a turn that is long because it had work does not count as preemption", () => {

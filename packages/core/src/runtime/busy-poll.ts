@@ -7,7 +7,7 @@ const YIELD_MS = 1000;
 /** An interruption this long indicates CPU throttling, as when a container has used up its quota. */
 const THROTTLED_MS = 10;
 /** Each further throttling doubles the pause, up to this limit. */
-const LONGEST_YIELD_MS = 60_000;
+const MAX_YIELD_MS = 60_000;
 
 export interface BusyPollOptions {
   /**
@@ -32,7 +32,7 @@ export class BusyPoll {
   #lastInputMs = Number.NEGATIVE_INFINITY;
   #averageGapMs: number;
   #isPolling = false;
-  #lastLookMs = 0;
+  #lastPollMs = 0;
   #yieldUntilMs = Number.NEGATIVE_INFINITY;
   #throttledYieldMs = YIELD_MS;
 
@@ -51,20 +51,20 @@ export class BusyPoll {
     this.#lastInputMs = nowMs;
     if (this.#isPolling || this.#averageGapMs > forMs || nowMs < this.#yieldUntilMs) return;
     this.#isPolling = true;
-    this.#look(nowMs);
+    this.#schedulePoll(nowMs);
   }
 
-  #look(nowMs: number): void {
-    this.#lastLookMs = nowMs;
-    this.#options.defer(this.#again);
+  #schedulePoll(nowMs: number): void {
+    this.#lastPollMs = nowMs;
+    this.#options.defer(this.#onPoll);
   }
 
-  readonly #again = (): void => {
+  readonly #onPoll = (): void => {
     const { forMs, now } = this.#options;
     const nowMs = now();
-    const wasIdle = this.#lastInputMs < this.#lastLookMs;
-    if (wasIdle && nowMs - this.#lastLookMs > INTERRUPTED_MS) this.#interrupted(nowMs - this.#lastLookMs, nowMs);
-    if (nowMs - this.#lastInputMs <= forMs && nowMs >= this.#yieldUntilMs) this.#look(nowMs);
+    const wasIdle = this.#lastInputMs < this.#lastPollMs;
+    if (wasIdle && nowMs - this.#lastPollMs > INTERRUPTED_MS) this.#interrupted(nowMs - this.#lastPollMs, nowMs);
+    if (nowMs - this.#lastInputMs <= forMs && nowMs >= this.#yieldUntilMs) this.#schedulePoll(nowMs);
     else this.#isPolling = false;
   };
 
@@ -74,7 +74,7 @@ export class BusyPoll {
       return;
     }
     const isLongAgo = nowMs - this.#yieldUntilMs > 10 * this.#throttledYieldMs;
-    this.#throttledYieldMs = isLongAgo ? YIELD_MS : Math.min(2 * this.#throttledYieldMs, LONGEST_YIELD_MS);
+    this.#throttledYieldMs = isLongAgo ? YIELD_MS : Math.min(2 * this.#throttledYieldMs, MAX_YIELD_MS);
     this.#yieldUntilMs = nowMs + this.#throttledYieldMs;
   }
 }

@@ -19,7 +19,7 @@ import {
   VirtualClock,
 } from "./index.ts";
 
-const atOnce = <T>(promise: Promise<T>): Promise<T> => promise;
+const passThrough = <T>(promise: Promise<T>): Promise<T> => promise;
 const scratch = mkdtempSync(join(tmpdir(), "vivarium-runtime-"));
 after(() => rmSync(scratch, { recursive: true }));
 
@@ -32,13 +32,13 @@ clockContract("VirtualClock", () => {
 randomContract("NodeRandom", () => new NodeRandom());
 randomContract("SeededRandom", () => new SeededRandom(1));
 
-networkContract("NodeNetwork", () => ({ network: new NodeNetwork(), host: "127.0.0.1", settle: atOnce }));
+networkContract("NodeNetwork", () => ({ network: new NodeNetwork(), host: "127.0.0.1", settle: passThrough }));
 networkContract("NodeNetwork with zero-copy reads", () => {
-  return { network: new NodeNetwork(), host: "127.0.0.1", lendsInput: true, settle: atOnce };
+  return { network: new NodeNetwork(), host: "127.0.0.1", zeroCopyReads: true, settle: passThrough };
 });
 networkContract("MemoryNetwork with zero-copy reads", () => {
   const network = new MemoryNetwork({ clock: new NodeClock() });
-  return { network: network.host("10.0.0.1"), host: "10.0.0.1", lendsInput: true, settle: atOnce };
+  return { network: network.host("10.0.0.1"), host: "10.0.0.1", zeroCopyReads: true, settle: passThrough };
 });
 networkContract("MemoryNetwork", () => {
   const clock = new VirtualClock();
@@ -47,13 +47,13 @@ networkContract("MemoryNetwork", () => {
 });
 networkContract("MemoryNetwork without latency, in real time", () => {
   const network = new MemoryNetwork({ clock: new NodeClock() });
-  return { network: network.host("10.0.0.1"), host: "10.0.0.1", settle: atOnce };
+  return { network: network.host("10.0.0.1"), host: "10.0.0.1", settle: passThrough };
 });
 
 diskContract("NodeDisk", () => ({
   disk: new NodeDisk(),
   directory: mkdtempSync(join(scratch, "disk-")),
-  settle: atOnce,
+  settle: passThrough,
 }));
 diskContract("MemoryDisk", () => {
   const clock = new VirtualClock();

@@ -19,7 +19,7 @@ export function maxOpenFiles(): number {
 }
 
 /** With a limit below this, proportionally fewer descriptors are reserved. At most half are ever reserved. */
-const FEW_FILES = 256;
+const LOW_LIMIT = 256;
 
 /**
  * Returns the highest descriptor that a connection may have if `spareDescriptors` are to stay free. The operating
@@ -28,7 +28,7 @@ const FEW_FILES = 256;
 export function lastDescriptorFor(spareDescriptors: number): number {
   const limit = maxOpenFiles();
   if (limit === -1 || spareDescriptors === 0) return Number.POSITIVE_INFINITY;
-  const spare = spareDescriptors * Math.min(1, limit / FEW_FILES);
+  const spare = spareDescriptors * Math.min(1, limit / LOW_LIMIT);
   return limit - 1 - Math.floor(Math.min(spare, limit / 2));
 }
 

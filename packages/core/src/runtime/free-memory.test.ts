@@ -14,7 +14,7 @@ test("freed memory returns to the operating system without a garbage collection"
 });
 
 test("an array that shares its buffer is not freed", () => {
-  const whole = new Uint8Array(MEGABYTE);
-  freeMemory(whole.subarray(1));
-  assert.equal(whole.length, MEGABYTE);
+  const parent = new Uint8Array(MEGABYTE);
+  freeMemory(parent.subarray(1));
+  assert.equal(parent.length, MEGABYTE);
 });

@@ -1,7 +1,7 @@
 import type { MessagePort } from "node:worker_threads";
 
 /** A closed port. A message posted to it is destroyed immediately, together with the buffers that it transfers. */
-let nowhere: MessagePort | null = null;
+let discardPort: MessagePort | null = null;
 
 /**
  * Returns the memory of a large byte array to the operating system immediately. Otherwise that waits for a full garbage
@@ -12,8 +12,8 @@ let nowhere: MessagePort | null = null;
 export function freeMemory(bytes: Uint8Array): void {
   const { buffer, length } = bytes;
   if (!(buffer instanceof ArrayBuffer) || buffer.byteLength !== length) return;
-  nowhere ??= closedPort();
-  nowhere.postMessage(null, [buffer]);
+  discardPort ??= closedPort();
+  discardPort.postMessage(null, [buffer]);
 }
 
 function closedPort(): MessagePort {

@@ -28,24 +28,24 @@ function exchange(connection: Connection, onReady: () => void): void {
   };
 }
 
-async function given(own: Partial<HandshakeLimits> = {}) {
+async function setUp(overrides: Partial<HandshakeLimits> = {}) {
   const clock = new VirtualClock();
   const network = new MemoryNetwork({ clock });
   const { logger, records } = collectLogs();
-  const figures = { handshakesFailed: 0, handshakesRefused: 0 };
+  const metrics = { handshakesFailed: 0, handshakesRefused: 0 };
   const stage = new HandshakeStage({
     handshake: seven,
-    limits: { ...DEFAULT_HANDSHAKE_LIMITS, maxHandshakes: 3, handshakeTimeoutMs: 5000, ...own },
+    limits: { ...DEFAULT_HANDSHAKE_LIMITS, maxHandshakes: 3, handshakeTimeoutMs: 5000, ...overrides },
     clock,
     log: new LogThrottle({ logger, now: () => clock.monotonicMs() }),
-    figures,
+    metrics,
   });
-  const accepted: { connection: Connection; heard: number[] }[] = [];
+  const accepted: { connection: Connection; received: number[] }[] = [];
   const onConnection = (connection: Connection) => {
-    const heard: number[] = [];
-    connection.onData = (chunk) => void heard.push(...chunk);
+    const received: number[] = [];
+    connection.onData = (chunk) => void received.push(...chunk);
     connection.onClose = () => {};
-    accepted.push({ connection, heard });
+    accepted.push({ connection, received });
   };
   const listening = network.host(SERVER).listen({ port: PORT }, (connection) => {
     stage.accept(connection, () => onConnection(connection));
@@ -62,27 +62,27 @@ async function given(own: Partial<HandshakeLimits> = {}) {
     return end;
   };
   const problems = () => records.map(({ fields }) => fields?.["problem"]);
-  return { clock, network, stage, figures, accepted, connect, problems };
+  return { clock, network, stage, metrics, accepted, connect, problems };
 }
 
 test("data after the handshake is delivered, even in the same chunk", async () => {
-  const { clock, stage, accepted, connect } = await given();
+  const { clock, stage, accepted, connect } = await setUp();
   const client = await connect("10.0.0.9");
   assert.deepEqual([accepted.length, stage.size], [0, 1]);
   client.connection.write(Uint8Array.of(7, 1, 2));
   client.connection.write(Uint8Array.of(3));
   await clock.run(0);
-  assert.deepEqual([accepted[0]?.heard, stage.size], [[1, 2, 3], 0]);
+  assert.deepEqual([accepted[0]?.received, stage.size], [[1, 2, 3], 0]);
   await clock.run(10_000);
   assert.equal(client.error, undefined, "the timeout must not apply after the handshake");
 });
 
 test("an outgoing connection becomes ready after the handshake, or reports a timeout", async () => {
-  const { clock, network, stage, accepted } = await given();
+  const { clock, network, stage, accepted } = await setUp();
   const good = network.host("10.0.0.9").connect({ host: SERVER, port: PORT });
   good.onConnect = () => stage.dial(good, SERVER, () => good.write(Uint8Array.of(1)));
   await clock.run(0);
-  assert.deepEqual(accepted[0]?.heard, [1]);
+  assert.deepEqual(accepted[0]?.received, [1]);
 
   const silent = new MemoryNetwork({ clock });
   await clock.runUntil(silent.host(SERVER).listen({ port: PORT }, () => {}));
@@ -95,18 +95,18 @@ test("an outgoing connection becomes ready after the handshake, or reports a tim
 });
 
 test("a handshake that fails or times out closes its connection and logs the reason", async () => {
-  const { clock, stage, figures, accepted, connect, problems } = await given();
+  const { clock, stage, metrics, accepted, connect, problems } = await setUp();
   const wrong = await connect("10.0.0.8");
   await connect("10.0.0.9");
   wrong.connection.write(Uint8Array.of(8));
   await clock.run(5000);
   assert.deepEqual(problems(), ["unexpected byte 8", "no handshake within 5000 ms"]);
   assert.deepEqual([accepted.length, stage.size], [0, 0]);
-  assert.deepEqual(figures, { handshakesFailed: 2, handshakesRefused: 0 });
+  assert.deepEqual(metrics, { handshakesFailed: 2, handshakesRefused: 0 });
 });
 
 test("at the limit, a slow handshake is evicted for a new connection but recent ones are kept", async () => {
-  const { clock, stage, figures, accepted, connect, problems } = await given({ maxHandshakes: 3 });
+  const { clock, stage, metrics, accepted, connect, problems } = await setUp({ maxHandshakes: 3 });
   for (const host of ["10.0.1.1", "10.0.1.2", "10.0.1.3"]) await connect(host);
   await connect("10.0.0.8");
   assert.deepEqual(problems(), ["3 handshakes are already in progress"]);
@@ -116,13 +116,13 @@ test("at the limit, a slow handshake is evicted for a new connection but recent 
   await clock.run(0);
   assert.equal(problems()[1], "the handshake limit is reached, and this handshake was slow");
   assert.deepEqual([accepted.length, stage.size], [1, 2]);
-  assert.deepEqual(figures, { handshakesFailed: 2, handshakesRefused: 1 });
+  assert.deepEqual(metrics, { handshakesFailed: 2, handshakesRefused: 1 });
 });
 
 test("one address cannot exceed maxHandshakesPerAddress", async () => {
-  const { accepted, clock, connect, problems } = await given({
+  const { accepted, clock, connect, problems } = await setUp({
     maxHandshakesPerAddress: 2,
-    raisedBy: { all: "all", perAddress: "each" },
+    settingNames: { all: "all", perAddress: "each" },
   });
   for (let i = 0; i < 3; i++) await connect("10.0.0.8");
   const other = await connect("10.0.0.9");
@@ -135,7 +135,7 @@ test("one address cannot exceed maxHandshakesPerAddress", async () => {
 });
 
 test("close aborts the handshakes in progress without logging", async () => {
-  const { clock, stage, connect, problems } = await given();
+  const { clock, stage, connect, problems } = await setUp();
   const client = await connect("10.0.0.9");
   stage.close();
   await clock.run(10_000);
@@ -145,7 +145,7 @@ test("close aborts the handshakes in progress without logging", async () => {
 
 for (const fairHandshakeMs of [0, 1000]) {
   test(`a flood from one address does not keep another out, with ${fairHandshakeMs} ms for a handshake`, async () => {
-    const { accepted, clock, connect } = await given({ maxHandshakes: 3, fairHandshakeMs });
+    const { accepted, clock, connect } = await setUp({ maxHandshakes: 3, fairHandshakeMs });
     for (let i = 0; i < 3; i++) await connect("10.0.6.6");
     const client = await connect("10.0.0.9");
     for (let i = 0; i < 10; i++) await connect("10.0.6.6");

@@ -14,7 +14,7 @@ export interface HandshakeLimits {
   /** A handshake younger than this is not evicted for being slow. A legitimate client finishes within this time. */
   readonly fairHandshakeMs: number;
   /** The names of the settings behind the first two limits, for the log message when clients are refused. */
-  readonly raisedBy?: { readonly all: string; readonly perAddress: string };
+  readonly settingNames?: { readonly all: string; readonly perAddress: string };
 }
 
 export const DEFAULT_HANDSHAKE_LIMITS: HandshakeLimits = {
@@ -26,7 +26,7 @@ export const DEFAULT_HANDSHAKE_LIMITS: HandshakeLimits = {
 };
 
 /** Counters for the handshakes of accepted connections. */
-export interface HandshakeFigures {
+export interface HandshakeMetrics {
   /** Handshakes that did not complete, for any reason. */
   handshakesFailed: number;
   /** The failed handshakes that were refused because of a limit. */
@@ -38,10 +38,10 @@ export interface HandshakeStageOptions {
   readonly limits: HandshakeLimits;
   readonly clock: Clock;
   readonly log: LogThrottle;
-  readonly figures?: HandshakeFigures;
+  readonly metrics?: HandshakeMetrics;
 }
 
-interface UnderWay {
+interface PendingHandshake {
   readonly address: string;
   readonly sinceMs: number;
   readonly timer: Timer;
@@ -58,7 +58,7 @@ interface UnderWay {
 export class HandshakeStage implements Handshake {
   readonly #options: HandshakeStageOptions;
   /** Accepted connections with a handshake in progress, oldest first. */
-  readonly #underWay = new Map<Connection, UnderWay>();
+  readonly #pending = new Map<Connection, PendingHandshake>();
   readonly #perAddress = new Map<string, number>();
   readonly #pool = new FairPool<Connection>();
 
@@ -68,30 +68,30 @@ export class HandshakeStage implements Handshake {
 
   /** The number of accepted connections with a handshake in progress. */
   get size(): number {
-    return this.#underWay.size;
+    return this.#pending.size;
   }
 
   accept(connection: Connection, onReady: () => void): void {
-    const { handshake, figures } = this.#options;
-    const problem = this.#makeRoom(connection.remoteAddress);
+    const { handshake, metrics } = this.#options;
+    const problem = this.#acquireSlot(connection.remoteAddress);
     if (problem !== null) {
-      if (figures !== undefined) figures.handshakesRefused++;
+      if (metrics !== undefined) metrics.handshakesRefused++;
       this.#failed(connection, problem);
       return connection.destroy();
     }
-    let isOver = false;
+    let isFinished = false;
     const peer = connection.remoteAddress;
     connection.onClose = (error) => {
-      isOver = true;
+      isFinished = true;
       this.#end(connection);
       this.#failed({ remoteAddress: peer }, error && problemOf(error));
     };
     handshake.accept(connection, () => {
-      isOver = true;
+      isFinished = true;
       this.#end(connection);
       onReady();
     });
-    if (!isOver) this.#begin(connection);
+    if (!isFinished) this.#begin(connection);
   }
 
   dial(connection: Connection, host: string, onReady: () => void): void {
@@ -103,22 +103,22 @@ export class HandshakeStage implements Handshake {
       timer?.cancel();
       onReady();
     });
-    if (!isReady) timer = this.#limitTime(connection);
+    if (!isReady) timer = this.#startTimeout(connection);
   }
 
   /** Aborts the handshakes of accepted connections. Outgoing connections are closed by their owners. */
   close(): void {
-    for (const [connection, { timer }] of this.#underWay) {
+    for (const [connection, { timer }] of this.#pending) {
       timer.cancel();
       this.#pool.delete(connection);
       connection.onClose = () => {};
       connection.destroy();
     }
-    this.#underWay.clear();
+    this.#pending.clear();
     this.#perAddress.clear();
   }
 
-  #limitTime(connection: Connection): Timer {
+  #startTimeout(connection: Connection): Timer {
     const { clock, limits } = this.#options;
     const { handshakeTimeoutMs } = limits;
     const expire = () => connection.destroy(new Error(`no handshake within ${handshakeTimeoutMs} ms`));
@@ -128,16 +128,16 @@ export class HandshakeStage implements Handshake {
   #begin(connection: Connection): void {
     const { remoteAddress: address } = connection;
     const sinceMs = this.#options.clock.monotonicMs();
-    this.#underWay.set(connection, { address, sinceMs, timer: this.#limitTime(connection) });
+    this.#pending.set(connection, { address, sinceMs, timer: this.#startTimeout(connection) });
     this.#pool.add(connection, address);
     this.#perAddress.set(address, (this.#perAddress.get(address) ?? 0) + 1);
   }
 
   #end(connection: Connection): void {
-    const entry = this.#underWay.get(connection);
+    const entry = this.#pending.get(connection);
     if (entry === undefined) return;
     entry.timer.cancel();
-    this.#underWay.delete(connection);
+    this.#pending.delete(connection);
     this.#pool.delete(connection);
     const left = (this.#perAddress.get(entry.address) ?? 1) - 1;
     if (left === 0) this.#perAddress.delete(entry.address);
@@ -148,20 +148,20 @@ export class HandshakeStage implements Handshake {
    * Finds a slot for a new handshake, evicting another if necessary. Returns null on success, or the reason for
    * refusing it.
    */
-  #makeRoom(address: string): string | null {
-    const { maxHandshakes, maxHandshakesPerAddress, fairHandshakeMs, raisedBy } = this.#options.limits;
+  #acquireSlot(address: string): string | null {
+    const { maxHandshakes, maxHandshakesPerAddress, fairHandshakeMs, settingNames } = this.#options.limits;
     const advice = (setting?: string) =>
       setting === undefined ? "" : `; if these clients are legitimate, raise ${setting}`;
     const fromAddress = this.#perAddress.get(address) ?? 0;
     if (maxHandshakesPerAddress > 0 && fromAddress >= maxHandshakesPerAddress) {
-      return `${fromAddress} handshakes from this address are already in progress${advice(raisedBy?.perAddress)}`;
+      return `${fromAddress} handshakes from this address are already in progress${advice(settingNames?.perAddress)}`;
     }
-    if (maxHandshakes <= 0 || this.#underWay.size < maxHandshakes) return null;
+    if (maxHandshakes <= 0 || this.#pending.size < maxHandshakes) return null;
     const nowMs = this.#options.clock.monotonicMs();
-    const isSlow = (one: Connection) => nowMs - (this.#underWay.get(one)?.sinceMs ?? nowMs) >= fairHandshakeMs;
+    const isSlow = (candidate: Connection) => nowMs - (this.#pending.get(candidate)?.sinceMs ?? nowMs) >= fairHandshakeMs;
     const victim = this.#pool.evictFor(address, isSlow);
     if (victim === undefined)
-      return `${this.#underWay.size} handshakes are already in progress${advice(raisedBy?.all)}`;
+      return `${this.#pending.size} handshakes are already in progress${advice(settingNames?.all)}`;
     const problem = isSlow(victim)
       ? "the handshake limit is reached, and this handshake was slow"
       : "the handshake limit is reached, and its address has the most handshakes in progress";
@@ -172,8 +172,8 @@ export class HandshakeStage implements Handshake {
 
   /** @param problem null if the client simply disconnected, as TCP health checks do */
   #failed({ remoteAddress: client }: Pick<Connection, "remoteAddress">, problem: string | null): void {
-    const { log, figures } = this.#options;
-    if (figures !== undefined) figures.handshakesFailed++;
+    const { log, metrics } = this.#options;
+    if (metrics !== undefined) metrics.handshakesFailed++;
     if (problem === null) return;
     log.warn("a connection closed before its handshake completed", { client, problem });
   }

@@ -49,5 +49,5 @@ test("an IPv6 client is its /64 network, and an IPv4 client is its address in ei
     ["::ffff:10.0.0.1", "10.0.0.1", true],
     ["::ffff:10.0.0.1", "::ffff:10.0.0.2", false],
   ];
-  for (const [one, other, isSame] of pairs) assert.equal(clientKeyOf(one) === clientKeyOf(other), isSame, other);
+  for (const [first, second, isSame] of pairs) assert.equal(clientKeyOf(first) === clientKeyOf(second), isSame, second);
 });

@@ -41,10 +41,10 @@ export class ConnectionPool<Connection> {
    */
   add(connection: Connection, key: string, maxPerClient: number): Connection | undefined {
     const client = this.#clients.get(key) ?? { key, idle: new Set(), busy: new Set() };
-    const isAtShare = sizeOf(client) >= maxPerClient;
+    const isAtLimit = sizeOf(client) >= maxPerClient;
     let victim: Connection | undefined;
-    if (isAtShare || this.#owners.size >= this.#options.maxConnections) {
-      victim = isAtShare ? this.#victimOf(client) : this.#victimFor(client);
+    if (isAtLimit || this.#owners.size >= this.#options.maxConnections) {
+      victim = isAtLimit ? this.#victimOf(client) : this.#victimFor(client);
       if (victim === undefined) return connection;
       this.remove(victim);
     }
@@ -87,7 +87,7 @@ export class ConnectionPool<Connection> {
     return oldest(this.#options.alwaysAdmits && busy.size > idle.size ? busy : idle);
   }
 
-  #victimFor(newcomer: Client<Connection> | undefined): Connection | undefined {
+  #victimFor(requester: Client<Connection> | undefined): Connection | undefined {
     let largest: Client<Connection> | undefined;
     let largestWithIdle: Client<Connection> | undefined;
     for (const client of this.#clients.values()) {
@@ -99,7 +99,7 @@ export class ConnectionPool<Connection> {
     }
     if (largest === undefined) return undefined;
     if (this.#options.alwaysAdmits) return this.#victimOf(largest);
-    const ownSize = newcomer === undefined ? 0 : sizeOf(newcomer);
+    const ownSize = requester === undefined ? 0 : sizeOf(requester);
     if (sizeOf(largest) > ownSize + 1) return oldest(largest.idle) ?? oldest(largest.busy);
     // A client never takes a connection from one that has fewer.
     const donor = largestWithIdle !== undefined && sizeOf(largestWithIdle) >= ownSize ? largestWithIdle : undefined;

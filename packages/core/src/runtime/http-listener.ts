@@ -23,7 +23,7 @@ import { clientKeyOf } from "./http-client-key.ts";
 import { ConnectionPool, type ConnectionPoolOptions } from "./http-connection-pool.ts";
 import { type Logger, LogThrottle } from "./log/index.ts";
 import type { ListenOptions } from "./network.ts";
-import { listeningAddress, refused } from "./node-network.ts";
+import { listeningAddress, refuseForLackOfDescriptors } from "./node-network.ts";
 
 export interface HttpListenOptions
   extends Required<Pick<ListenOptions, "host" | "port" | "spareDescriptors">>,
@@ -217,7 +217,7 @@ class Connections {
     if (address === undefined) return void socket.destroy();
     const key = clientKeyOf(address);
     if (usesSpareDescriptor(socket, this.#lastDescriptor)) {
-      this.#onError(refused(socket));
+      this.#onError(refuseForLackOfDescriptors(socket));
       // Frees a descriptor for the client's next attempt.
       this.#pool.evictFor(key)?.socket.destroy();
       return;

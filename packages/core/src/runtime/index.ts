@@ -12,7 +12,7 @@ export {
   redactUrlsIn,
   splitMemory,
 } from "../base/index.ts";
-export { account } from "./account.ts";
+export { currentUser } from "./account.ts";
 export type { Clock, Timer, TimerOptions } from "./clock.ts";
 export {
   type CreateOptions,
@@ -30,7 +30,7 @@ export { freeMemory } from "./free-memory.ts";
 export { type Handshake, type Handshakes, plainHandshake, plainHandshakes } from "./handshake.ts";
 export {
   DEFAULT_HANDSHAKE_LIMITS,
-  type HandshakeFigures,
+  type HandshakeMetrics,
   type HandshakeLimits,
   HandshakeStage,
   type HandshakeStageOptions,
@@ -38,16 +38,16 @@ export {
 export { isSameOrigin } from "./http-browser-defences.ts";
 export { clientKeyOf } from "./http-client-key.ts";
 export { type HttpListener, type HttpListenOptions, hasUnknownHost, listenForHttp } from "./http-listener.ts";
-export { type Guest, InsideNetwork } from "./inside-network.ts";
-export { LifeClock } from "./life-clock.ts";
+export { type CallerOrigin, InProcessNetwork } from "./inside-network.ts";
+export { KillableClock } from "./life-clock.ts";
 export * from "./log/index.ts";
 export { type DiskOperation, MemoryDisk, type MemoryDiskOptions } from "./memory-disk.ts";
-export { boundlessMemory, type MemoryGauge, NodeMemoryGauge } from "./memory-gauge.ts";
+export { unlimitedMemory, type MemoryGauge, NodeMemoryGauge } from "./memory-gauge.ts";
 export { MemoryNetwork, type MemoryNetworkOptions } from "./memory-network.ts";
 export {
   type Connection,
   type ConnectOptions,
-  isEveryAddress,
+  isWildcardAddress,
   type Listener,
   type ListenOptions,
   type Network,
@@ -55,7 +55,7 @@ export {
   type Security,
   type StartTls,
   startTls,
-  takeBack,
+  poisonBorrowedChunk,
 } from "./network.ts";
 export { NodeClock } from "./node-clock.ts";
 export { holderOf, LOCK_FILE } from "./node-directory-lock.ts";

@@ -1,16 +1,16 @@
-import { broken } from "../base/index.ts";
+import { unreachable } from "../base/index.ts";
 import type { Clock, Timer } from "./clock.ts";
 
 /**
  * The clock of one run of a process, for servers that tests kill. Once `isKilled` is set its timers no longer fire,
  * while the underlying clock keeps running.
  */
-export class LifeClock implements Clock {
-  isOver = false;
+export class KillableClock implements Clock {
+  isKilled = false;
   /** How far each call of `monotonicMs` advances this clock, to simulate the time that computation takes. */
-  lookMs = 0;
+  advancePerReadMs = 0;
   /** Simulates a bug: the call of `monotonicMs` that counts this down to 0 throws an InvariantError. */
-  looksToFault = Number.POSITIVE_INFINITY;
+  readsUntilFault = Number.POSITIVE_INFINITY;
   #aheadMs = 0;
   readonly #clock: Clock;
 
@@ -19,8 +19,8 @@ export class LifeClock implements Clock {
   }
 
   monotonicMs(): number {
-    if (--this.looksToFault === 0) broken("a planted fault");
-    this.#aheadMs += this.lookMs;
+    if (--this.readsUntilFault === 0) unreachable("a planted fault");
+    this.#aheadMs += this.advancePerReadMs;
     return this.#clock.monotonicMs() + this.#aheadMs;
   }
 
@@ -30,7 +30,7 @@ export class LifeClock implements Clock {
 
   setTimer(delayMs: number, callback: () => void): Timer {
     return this.#clock.setTimer(delayMs, () => {
-      if (!this.isOver) callback();
+      if (!this.isKilled) callback();
     });
   }
 

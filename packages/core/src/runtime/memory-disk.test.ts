@@ -94,16 +94,16 @@ test("a slow sync completes after its delay, and never after a crash", async () 
   const { clock, disk, settle } = makeDisk();
   const file = await settle(disk.open("/a", "create"));
   disk.syncDelayMs = 100;
-  let answered = 0;
-  void file.datasync().then(() => answered++);
+  let completed = 0;
+  void file.datasync().then(() => completed++);
   await clock.run(99);
-  assert.equal(answered, 0);
+  assert.equal(completed, 0);
   await clock.run(1);
-  assert.equal(answered, 1);
-  void file.datasync().then(() => answered++);
+  assert.equal(completed, 1);
+  void file.datasync().then(() => completed++);
   disk.crash();
   await clock.run(1000);
-  assert.equal(answered, 1);
+  assert.equal(completed, 1);
 });
 
 test("setContent replaces, creates and deletes files durably, and contents returns copies", async () => {

@@ -45,7 +45,7 @@ export class MemoryDisk implements Disk {
   readonly #directories = new Map([["/", new MemoryDirectory()]]);
   readonly #locks = new Map<string, string>();
   /** Incremented by each kill or crash. Operations started in an earlier generation never complete. */
-  #life = 0;
+  #generation = 0;
 
   constructor(options: MemoryDiskOptions) {
     this.#clock = options.clock;
@@ -66,7 +66,7 @@ export class MemoryDisk implements Disk {
 
   /** Simulates killing the process while the machine keeps running. No written data is lost. */
   kill(): void {
-    this.#life++;
+    this.#generation++;
     this.#locks.clear();
   }
 
@@ -121,8 +121,8 @@ export class MemoryDisk implements Disk {
 
   readDirectory(path: string): Promise<string[]> {
     return this.perform("readDirectory", path, () => {
-      const here = resolve(path);
-      const below = [...this.#directories.keys()].filter((other) => other !== here && dirname(other) === here);
+      const absolutePath = resolve(path);
+      const below = [...this.#directories.keys()].filter((other) => other !== absolutePath && dirname(other) === absolutePath);
       return [...this.#directory(path).names(), ...below.map((other) => basename(other))];
     });
   }
@@ -157,19 +157,19 @@ export class MemoryDisk implements Disk {
   }
 
   #makeDirectory(path: string): void {
-    for (let here = resolve(path); !this.#directories.has(here); here = dirname(here)) {
-      this.#directories.set(here, new MemoryDirectory());
+    for (let absolutePath = resolve(path); !this.#directories.has(absolutePath); absolutePath = dirname(absolutePath)) {
+      this.#directories.set(absolutePath, new MemoryDirectory());
     }
   }
 
   removeDirectory(path: string): Promise<void> {
     return this.perform("removeDirectory", path, () => {
-      const here = resolve(path);
-      const isEmpty = this.#directory(here).names().next().done === true;
-      if (!isEmpty || [...this.#directories.keys()].some((other) => other !== here && dirname(other) === here)) {
+      const absolutePath = resolve(path);
+      const isEmpty = this.#directory(absolutePath).names().next().done === true;
+      if (!isEmpty || [...this.#directories.keys()].some((other) => other !== absolutePath && dirname(other) === absolutePath)) {
         throw failure("ENOTEMPTY", "rmdir", path);
       }
-      this.#directories.delete(here);
+      this.#directories.delete(absolutePath);
     });
   }
 
@@ -181,12 +181,12 @@ export class MemoryDisk implements Disk {
 
   lock(path: string, holder: string): Promise<DiskLock> {
     return this.perform("lock", path, () => {
-      const here = resolve(path);
-      this.#directory(here);
-      const other = this.#locks.get(here);
-      if (other !== undefined) throw new DirectoryLockedError(here, other);
-      this.#locks.set(here, holder);
-      return { release: async () => void this.#locks.delete(here) };
+      const absolutePath = resolve(path);
+      this.#directory(absolutePath);
+      const other = this.#locks.get(absolutePath);
+      if (other !== undefined) throw new DirectoryLockedError(absolutePath, other);
+      this.#locks.set(absolutePath, holder);
+      return { release: async () => void this.#locks.delete(absolutePath) };
     });
   }
 
@@ -209,10 +209,10 @@ export class MemoryDisk implements Disk {
     act: () => T,
     delayMs = operation === "read" ? this.readDelayMs : 0,
   ): Promise<T> {
-    const life = this.#life;
+    const generation = this.#generation;
     return new Promise((resolvePromise, reject) => {
-      const answer = (): void => {
-        if (life !== this.#life) return;
+      const complete = (): void => {
+        if (generation !== this.#generation) return;
         const code = this.fault(operation, path);
         if (code !== null) return reject(failure(code, operation, path));
         try {
@@ -221,13 +221,13 @@ export class MemoryDisk implements Disk {
           reject(error);
         }
       };
-      if (delayMs > 0) this.#clock.setTimer(delayMs, answer);
-      else this.#clock.defer(answer);
+      if (delayMs > 0) this.#clock.setTimer(delayMs, complete);
+      else this.#clock.defer(complete);
     });
   }
 
   /** @throws ENOSPC if `extra` more bytes do not fit. */
-  ensureRoom(extra: number, path: string): void {
+  ensureSpace(extra: number, path: string): void {
     if (this.capacityBytes === Number.POSITIVE_INFINITY) return;
     if (this.usedBytes + extra > this.capacityBytes) throw failure("ENOSPC", "write", path);
   }
@@ -257,7 +257,7 @@ class MemoryHandle implements DiskFile {
 
   write(bytes: Uint8Array, position: number): Promise<void> {
     return this.#disk.perform("write", this.path, () => {
-      this.#disk.ensureRoom(Math.max(0, position + bytes.length - this.#file.size), this.path);
+      this.#disk.ensureSpace(Math.max(0, position + bytes.length - this.#file.size), this.path);
       this.#file.write(bytes, position);
       this.#file.modifiedMs = this.#disk.nowMs();
     });

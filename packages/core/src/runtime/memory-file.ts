@@ -24,7 +24,7 @@ export class MemoryFile {
    * The previous content of sectors whose sync failed. The operating system has dropped those writes, so a later sync
    * does not persist them unless they are written again.
    */
-  readonly #doomed = new Map<number, Uint8Array>();
+  readonly #failedSectors = new Map<number, Uint8Array>();
   modifiedMs = 0;
 
   get size(): number {
@@ -34,7 +34,7 @@ export class MemoryFile {
   write(bytes: Uint8Array, position: number): void {
     const end = position + bytes.length;
     this.#remember(Math.min(position, this.#size), end);
-    this.#makeRoom(end);
+    this.#ensureCapacity(end);
     this.#bytes.set(bytes, position);
     this.#size = Math.max(this.#size, end);
   }
@@ -50,14 +50,14 @@ export class MemoryFile {
       this.#remember(size, this.#size);
       this.#bytes.fill(0, size, this.#size);
     }
-    this.#makeRoom(size);
+    this.#ensureCapacity(size);
     this.#size = size;
   }
 
   /** Replaces the whole content durably. */
   replace(content: Uint8Array): void {
     this.#bytes.fill(0);
-    this.#makeRoom(content.length);
+    this.#ensureCapacity(content.length);
     this.#bytes.set(content);
     this.#becomeDurable(content.length);
   }
@@ -74,7 +74,7 @@ export class MemoryFile {
     // A sync also covers all syncs that started before it, even abandoned ones.
     for (const earlier of this.#syncs) {
       this.#syncs.delete(earlier);
-      for (const sector of earlier.before.keys()) this.#doomed.delete(sector);
+      for (const sector of earlier.before.keys()) this.#failedSectors.delete(sector);
       if (earlier === sync) break;
     }
     this.#durableSize = sync.size;
@@ -82,7 +82,7 @@ export class MemoryFile {
 
   failSync(sync: PendingSync): void {
     this.#syncs.delete(sync);
-    for (const [sector, content] of sync.before) this.#doomed.set(sector, content);
+    for (const [sector, content] of sync.before) this.#failedSectors.set(sector, content);
   }
 
   /**
@@ -92,14 +92,14 @@ export class MemoryFile {
   crash(random: Random): void {
     const size = this.#size === this.#durableSize ? this.#size : this.#sizeAfterCrash(random);
     const syncing = [...this.#syncs].reverse().map((sync) => sync.before);
-    const fate = random.int(3);
-    for (const lost of [this.#before, ...syncing, this.#doomed]) {
+    const lossMode = random.int(3);
+    for (const lost of [this.#before, ...syncing, this.#failedSectors]) {
       for (const [sector, content] of lost) {
-        const isLost = fate === 0 || (fate === 1 && random.int(2) === 0);
+        const isLost = lossMode === 0 || (lossMode === 1 && random.int(2) === 0);
         if (isLost) this.#bytes.set(content, sector * SECTOR_BYTES);
       }
     }
-    this.#makeRoom(size);
+    this.#ensureCapacity(size);
     this.#bytes.fill(0, size);
     this.#becomeDurable(size);
   }
@@ -109,7 +109,7 @@ export class MemoryFile {
     this.#durableSize = size;
     this.#before = new Map();
     this.#syncs.clear();
-    this.#doomed.clear();
+    this.#failedSectors.clear();
   }
 
   #sizeAfterCrash(random: Random): number {
@@ -121,7 +121,7 @@ export class MemoryFile {
   }
 
   #remember(from: number, to: number): void {
-    this.#makeRoom(to);
+    this.#ensureCapacity(to);
     for (let sector = Math.floor(from / SECTOR_BYTES); sector * SECTOR_BYTES < to; sector++) {
       if (this.#before.has(sector)) continue;
       this.#before.set(sector, Buffer.from(this.#bytes.subarray(sector * SECTOR_BYTES, (sector + 1) * SECTOR_BYTES)));
@@ -129,7 +129,7 @@ export class MemoryFile {
   }
 
   /** Grows the buffer to hold `size` bytes, rounded up to a full sector. New space is zeroed. */
-  #makeRoom(size: number): void {
+  #ensureCapacity(size: number): void {
     const needed = Math.ceil(size / SECTOR_BYTES) * SECTOR_BYTES;
     if (needed <= this.#bytes.length) return;
     const grown = new Uint8Array(Math.max(needed, this.#bytes.length * 2));

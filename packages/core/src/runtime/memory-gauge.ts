@@ -40,7 +40,7 @@ const v8Collector: GarbageCollector = {
 };
 
 /** A gauge that reports unlimited memory, for servers that share a process, as in the simulator. */
-export const boundlessMemory: MemoryGauge = {
+export const unlimitedMemory: MemoryGauge = {
   totalBytes: Number.POSITIVE_INFINITY,
   heapBytes: Number.POSITIVE_INFINITY,
   residentBytes: () => 0,
@@ -48,13 +48,13 @@ export const boundlessMemory: MemoryGauge = {
 };
 
 /** How long `totalBytes` is cached. Reading it opens several files, but a container can be resized while it runs. */
-const TOTAL_GOOD_FOR_MS = 1000;
+const TOTAL_CACHE_MS = 1000;
 
 export class NodeMemoryGauge implements MemoryGauge {
   readonly collector: GarbageCollector = v8Collector;
   readonly #addressSpaceBytes: number;
   #totalBytes = 0;
-  #askedMs = Number.NEGATIVE_INFINITY;
+  #refreshedMs = Number.NEGATIVE_INFINITY;
 
   constructor() {
     this.#addressSpaceBytes = Number(find("/proc/self/limits", /^Max address space +([0-9]+) /m) ?? Infinity);
@@ -62,8 +62,8 @@ export class NodeMemoryGauge implements MemoryGauge {
 
   get totalBytes(): number {
     const nowMs = performance.now();
-    if (nowMs - this.#askedMs < TOTAL_GOOD_FOR_MS) return this.#totalBytes;
-    this.#askedMs = nowMs;
+    if (nowMs - this.#refreshedMs < TOTAL_CACHE_MS) return this.#totalBytes;
+    this.#refreshedMs = nowMs;
     // constrainedMemory() returns 0 if the limit is unknown, and a huge number if there is none.
     this.#totalBytes = Math.min(process.constrainedMemory() || Number.POSITIVE_INFINITY, totalmem());
     return this.#totalBytes;

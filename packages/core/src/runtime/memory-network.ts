@@ -5,7 +5,7 @@ import {
   type Listener,
   type ListenOptions,
   type Network,
-  takeBack,
+  poisonBorrowedChunk,
 } from "./network.ts";
 
 export interface MemoryNetworkOptions {
@@ -15,14 +15,14 @@ export interface MemoryNetworkOptions {
 }
 
 interface Endpoint {
-  readonly lendsInput: boolean;
+  readonly zeroCopyReads: boolean;
   readonly onConnection: (connection: Connection) => void;
 }
 
 /** `write` returns false once this many bytes are buffered. */
 const HIGH_WATER_BYTES = 64 * 1024;
 const FIRST_EPHEMERAL_PORT = 49152;
-const nothing = (): void => {};
+const noop = (): void => {};
 
 /**
  * An in-memory network for tests, with configurable latency, network partitions and connection resets. Bytes arrive in
@@ -53,10 +53,10 @@ export class MemoryNetwork {
   host(address: string, ...others: string[]): Network {
     const own = [address, ...others];
     const from = (to: string): string =>
-      own.reduce((best, next) => (common(next, to) > common(best, to) ? next : best));
+      own.reduce((best, next) => (commonPrefixLength(next, to) > commonPrefixLength(best, to) ? next : best));
     return {
       listen: (options, onConnection) => {
-        return this.#listen(own.find((one) => one === options.host) ?? address, options, onConnection);
+        return this.#listen(own.find((candidate) => candidate === options.host) ?? address, options, onConnection);
       },
       connect: (options) => this.#connect(from(options.host), options),
     };
@@ -110,43 +110,43 @@ export class MemoryNetwork {
     const port = options.port === 0 ? this.#nextPort++ : options.port;
     const key = `${address} ${port}`;
     if (this.#endpoints.has(key)) throw failure("EADDRINUSE", `${address}:${port} is in use`);
-    this.#endpoints.set(key, { onConnection, lendsInput: options.lendsInput ?? false });
+    this.#endpoints.set(key, { onConnection, zeroCopyReads: options.zeroCopyReads ?? false });
     return { host: address, port, close: async () => void this.#endpoints.delete(key) };
   }
 
   #connect(from: string, options: ConnectOptions): Connection {
     const { host, port, timeoutMs } = options;
-    const near = new MemoryConnection(this, { address: from, port: this.#nextPort++ }, options.lendsInput);
-    this.#connections.add(near);
+    const clientSide = new MemoryConnection(this, { address: from, port: this.#nextPort++ }, options.zeroCopyReads);
+    this.#connections.add(clientSide);
     const timeout =
       timeoutMs === undefined
         ? null
-        : this.clock.setTimer(timeoutMs, () => near.abort("ETIMEDOUT", `not connected after ${timeoutMs} ms`));
+        : this.clock.setTimer(timeoutMs, () => clientSide.abort("ETIMEDOUT", `not connected after ${timeoutMs} ms`));
     const arrive = (): void => {
-      if (near.isClosed || this.isCut(from, host) || this.isCut(host, from)) return;
+      if (clientSide.isClosed || this.isCut(from, host) || this.isCut(host, from)) return;
       timeout?.cancel();
       const endpoint = this.#endpoints.get(`${host} ${port}`);
-      if (endpoint === undefined) return near.abort("ECONNREFUSED", `connect ECONNREFUSED ${host}:${port}`);
-      const far = new MemoryConnection(this, { address: host, port }, endpoint.lendsInput);
-      this.#connections.add(far);
-      near.join(far);
-      far.join(near);
-      endpoint.onConnection(far);
-      if (!near.isClosed) near.onConnect();
+      if (endpoint === undefined) return clientSide.abort("ECONNREFUSED", `connect ECONNREFUSED ${host}:${port}`);
+      const serverSide = new MemoryConnection(this, { address: host, port }, endpoint.zeroCopyReads);
+      this.#connections.add(serverSide);
+      clientSide.join(serverSide);
+      serverSide.join(clientSide);
+      endpoint.onConnection(serverSide);
+      if (!clientSide.isClosed) clientSide.onConnect();
     };
     this.after(this.latencyMs(from, host) + this.latencyMs(host, from), arrive);
-    return near;
+    return clientSide;
   }
 }
 
 /** Returns the length of the common prefix of two addresses. */
-function common(one: string, other: string): number {
-  const at = [...one].findIndex((character, index) => character !== other[index]);
-  return at === -1 ? one.length : at;
+function commonPrefixLength(candidate: string, other: string): number {
+  const at = [...candidate].findIndex((character, index) => character !== other[index]);
+  return at === -1 ? candidate.length : at;
 }
 
 /** A chunk in transit. Null bytes mark the end of the stream. */
-interface Parcel {
+interface Segment {
   readonly bytes: Uint8Array | null;
   readonly arrivesMs: number;
 }
@@ -156,26 +156,26 @@ class MemoryConnection implements Connection {
   remotePort = 0;
   readonly localAddress: string;
   readonly localPort: number;
-  onConnect: () => void = nothing;
-  onData: (chunk: Uint8Array) => void = nothing;
-  onDrain: () => void = nothing;
+  onConnect: () => void = noop;
+  onData: (chunk: Uint8Array) => void = noop;
+  onDrain: () => void = noop;
   onEnd: () => void = () => this.end();
-  onClose: (error: Error | null) => void = nothing;
+  onClose: (error: Error | null) => void = noop;
   bufferedBytes = 0;
   isClosed = false;
   readonly #network: MemoryNetwork;
-  readonly #lendsInput: boolean;
+  readonly #zeroCopyReads: boolean;
   #peer: MemoryConnection | null = null;
   /** Chunks that were sent but not yet delivered. */
-  readonly #outgoing: Parcel[] = [];
+  readonly #outgoing: Segment[] = [];
   #paused = false;
   #wantsDrain = false;
   #ended = false;
   #peerEnded = false;
 
-  constructor(network: MemoryNetwork, local: { address: string; port: number }, lendsInput = false) {
+  constructor(network: MemoryNetwork, local: { address: string; port: number }, zeroCopyReads = false) {
     this.#network = network;
-    this.#lendsInput = lendsInput;
+    this.#zeroCopyReads = zeroCopyReads;
     this.localAddress = local.address;
     this.localPort = local.port;
   }
@@ -209,20 +209,20 @@ class MemoryConnection implements Connection {
   deliver(): void {
     const peer = this.#peer;
     if (peer === null) return;
-    for (let parcel = this.#outgoing[0]; parcel !== undefined; parcel = this.#outgoing[0]) {
+    for (let segment = this.#outgoing[0]; segment !== undefined; segment = this.#outgoing[0]) {
       if (this.isClosed || peer.isClosed || peer.#paused) return;
-      if (parcel.arrivesMs > this.#network.clock.monotonicMs()) return;
+      if (segment.arrivesMs > this.#network.clock.monotonicMs()) return;
       if (this.#network.isCut(this.localAddress, this.remoteAddress)) return;
       this.#outgoing.shift();
-      if (parcel.bytes === null) peer.#receiveEnd();
-      else this.#handOver(parcel.bytes, peer);
+      if (segment.bytes === null) peer.#receiveEnd();
+      else this.#deliverChunk(segment.bytes, peer);
     }
   }
 
-  #handOver(bytes: Uint8Array, peer: MemoryConnection): void {
+  #deliverChunk(bytes: Uint8Array, peer: MemoryConnection): void {
     this.bufferedBytes -= bytes.length;
     peer.onData(bytes);
-    if (peer.#lendsInput) takeBack(bytes);
+    if (peer.#zeroCopyReads) poisonBorrowedChunk(bytes);
     if (this.#wantsDrain && this.bufferedBytes === 0 && !this.isClosed) {
       this.#wantsDrain = false;
       this.onDrain();

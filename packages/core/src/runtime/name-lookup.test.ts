@@ -7,33 +7,33 @@ const at = (address: string): LookupAddress[] => [{ address, family: 4 }];
 const failure = (code: string): Error => Object.assign(new Error(code), { code });
 
 /** Creates a NameLookup whose resolver returns these results in order and then repeats the last one. */
-function asking(...answers: (LookupAddress[] | Error | "nothing")[]) {
-  const questions: string[] = [];
-  const ask = (host: string): Promise<LookupAddress[]> => {
-    questions.push(host);
+function lookupReturning(...answers: (LookupAddress[] | Error | "nothing")[]) {
+  const queries: string[] = [];
+  const resolver = (host: string): Promise<LookupAddress[]> => {
+    queries.push(host);
     const answer = answers.length > 1 ? answers.shift() : answers[0];
     if (answer === "nothing") return new Promise(() => {});
     return answer instanceof Error ? Promise.reject(answer) : Promise.resolve(answer ?? []);
   };
-  return { names: new NameLookup({ ask, patienceMs: 5 }), questions };
+  return { names: new NameLookup({ resolver, timeoutMs: 5 }), queries };
 }
 
 test("a name is resolved again on each lookup", async () => {
-  const { names } = asking(at("10.0.0.1"), at("10.0.0.2"));
+  const { names } = lookupReturning(at("10.0.0.1"), at("10.0.0.2"));
   assert.deepEqual(await names.addresses("zk1"), at("10.0.0.1"));
   assert.deepEqual(await names.addresses("zk1"), at("10.0.0.2"));
 });
 
 test("the last result is used while DNS is unavailable", async () => {
-  for (const trouble of ["nothing", failure("EAI_AGAIN"), failure("EAI_FAIL")] as const) {
-    const { names } = asking(at("10.0.0.1"), trouble);
+  for (const outage of ["nothing", failure("EAI_AGAIN"), failure("EAI_FAIL")] as const) {
+    const { names } = lookupReturning(at("10.0.0.1"), outage);
     await names.addresses("zk1");
-    assert.deepEqual(await names.addresses("zk1"), at("10.0.0.1"), String(trouble));
+    assert.deepEqual(await names.addresses("zk1"), at("10.0.0.1"), String(outage));
   }
 });
 
 test("a name that no longer exists fails, but a local name keeps its last address", async () => {
-  const { names } = asking(at("10.0.0.1"), failure("ENOTFOUND"));
+  const { names } = lookupReturning(at("10.0.0.1"), failure("ENOTFOUND"));
   await names.addresses("zk1");
   await assert.rejects(names.addresses("zk1"), /ENOTFOUND/);
   assert.deepEqual(await names.ownAddresses("zk1"), at("10.0.0.1"));
@@ -41,8 +41,8 @@ test("a name that no longer exists fails, but a local name keeps its last addres
 });
 
 test("only one query per name is in flight", async () => {
-  const { names, questions } = asking(at("10.0.0.1"), "nothing");
+  const { names, queries } = lookupReturning(at("10.0.0.1"), "nothing");
   await names.addresses("zk1");
   for (let i = 0; i < 3; i++) assert.deepEqual(await names.addresses("zk1"), at("10.0.0.1"));
-  assert.deepEqual(questions, ["zk1", "zk1"]);
+  assert.deepEqual(queries, ["zk1", "zk1"]);
 });

@@ -1,15 +1,15 @@
 import { ADDRCONFIG, type LookupAddress } from "node:dns";
 import { lookup } from "node:dns/promises";
 
-const PATIENCE_MS = 1000;
+const DEFAULT_TIMEOUT_MS = 1000;
 /** The error code for a name that does not exist. All other errors may be temporary. */
 const NO_SUCH_NAME = "ENOTFOUND";
 
 export interface NameLookupOptions {
   /** The resolver. Default: the operating system's. */
-  readonly ask?: (host: string) => Promise<LookupAddress[]>;
+  readonly resolver?: (host: string) => Promise<LookupAddress[]>;
   /** How long to wait for a query before using the last result. Default 1000. */
-  readonly patienceMs?: number;
+  readonly timeoutMs?: number;
 }
 
 /**
@@ -22,18 +22,18 @@ export interface NameLookupOptions {
  * If DNS reports that a name does not exist, the lookup fails, because its old address may now belong to another host.
  */
 export class NameLookup {
-  readonly #ask: (host: string) => Promise<LookupAddress[]>;
-  readonly #patienceMs: number;
-  readonly #underWay = new Map<string, Promise<LookupAddress[]>>();
+  readonly #resolver: (host: string) => Promise<LookupAddress[]>;
+  readonly #timeoutMs: number;
+  readonly #inFlight = new Map<string, Promise<LookupAddress[]>>();
   readonly #known = new Map<string, LookupAddress[]>();
 
   /** Like `net.connect`, the default resolver queries only the address families that this machine has. */
   constructor({
-    ask = (host) => lookup(host, { all: true, hints: ADDRCONFIG }),
-    patienceMs = PATIENCE_MS,
+    resolver = (host) => lookup(host, { all: true, hints: ADDRCONFIG }),
+    timeoutMs = DEFAULT_TIMEOUT_MS,
   }: NameLookupOptions = {}) {
-    this.#ask = ask;
-    this.#patienceMs = patienceMs;
+    this.#resolver = resolver;
+    this.#timeoutMs = timeoutMs;
   }
 
   /**
@@ -42,15 +42,15 @@ export class NameLookup {
    * @throws the resolver's error
    */
   async addresses(host: string): Promise<LookupAddress[]> {
-    const answer = this.#answer(host);
+    const result = this.#query(host);
     const known = this.#known.get(host);
-    if (known === undefined) return answer;
+    if (known === undefined) return result;
     let timer: NodeJS.Timeout | undefined;
-    const impatience = new Promise<LookupAddress[]>((resolve) => {
-      timer = setTimeout(() => resolve(known), this.#patienceMs);
+    const fallback = new Promise<LookupAddress[]>((resolve) => {
+      timer = setTimeout(() => resolve(known), this.#timeoutMs);
     });
     try {
-      return await Promise.race([answer, impatience]);
+      return await Promise.race([result, fallback]);
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code === NO_SUCH_NAME) throw error;
       return known;
@@ -71,16 +71,16 @@ export class NameLookup {
     });
   }
 
-  #answer(host: string): Promise<LookupAddress[]> {
-    const underWay = this.#underWay.get(host);
-    if (underWay !== undefined) return underWay;
-    const answer = this.#ask(host)
+  #query(host: string): Promise<LookupAddress[]> {
+    const inFlight = this.#inFlight.get(host);
+    if (inFlight !== undefined) return inFlight;
+    const result = this.#resolver(host)
       .then((addresses) => {
         this.#known.set(host, addresses);
         return addresses;
       })
-      .finally(() => this.#underWay.delete(host));
-    this.#underWay.set(host, answer);
-    return answer;
+      .finally(() => this.#inFlight.delete(host));
+    this.#inFlight.set(host, result);
+    return result;
   }
 }

@@ -52,7 +52,7 @@ export interface Connection {
   /** Set by the connection's handshake, if it had one. */
   security?: Security;
   /** True if the peer is in this process and enforces its own limits. */
-  readonly isInside?: boolean;
+  readonly isInProcess?: boolean;
 
   onConnect: () => void;
   /** Receives data. The callback may keep `chunk`, unless the connection uses `zeroCopyReads`. */
@@ -108,7 +108,7 @@ export interface ListenOptions {
    * Enables zero-copy reads, which saves an allocation per read. The chunk passed to `onData` is then borrowed: its
    * memory is reused as soon as the callback returns, so the callback must copy anything that it keeps. Default false.
    */
-  lendsInput?: boolean;
+  zeroCopyReads?: boolean;
   /**
    * How long the event loop busy-polls after input before it sleeps, while input keeps arriving that quickly. Ignored
    * without zero-copy reads or on a single CPU. Default 0.
@@ -137,7 +137,7 @@ export interface ConnectOptions {
   /** The local address to connect from. */
   localAddress?: string;
   /** See {@link ListenOptions.zeroCopyReads}. */
-  lendsInput?: boolean;
+  zeroCopyReads?: boolean;
 }
 
 export interface Network {
@@ -157,13 +157,13 @@ export function startTls(connection: Connection, start: StartTls): void {
  * Whether `host` is 0.0.0.0 or ::, in any notation. As in Java, both mean all IPv4 and IPv6 addresses of the machine.
  * Such an address is valid for listening but not for connecting.
  */
-export function isEveryAddress(host: string): boolean {
+export function isWildcardAddress(host: string): boolean {
   return /^(0+(\.0+){0,3}|[0:]*::?[0:]*)$/.test(host);
 }
 
 /**
  * Overwrites a borrowed chunk after `onData` returns, so that tests detect a use-after-free. For in-memory networks.
  */
-export function takeBack(lent: Uint8Array): void {
-  lent.fill(0xa5);
+export function poisonBorrowedChunk(chunk: Uint8Array): void {
+  chunk.fill(0xa5);
 }

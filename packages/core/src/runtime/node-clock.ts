@@ -21,7 +21,7 @@ export class NodeClock implements Clock {
 }
 
 /** Node.js fires a timer with a longer delay immediately, so longer delays are split into several timers. */
-const LONGEST_DELAY_MS = 2 ** 31 - 1;
+const MAX_DELAY_MS = 2 ** 31 - 1;
 
 class NodeTimer implements Timer {
   readonly #callback: () => void;
@@ -36,8 +36,8 @@ class NodeTimer implements Timer {
 
   #start(delayMs: number): void {
     this.#timeout =
-      delayMs > LONGEST_DELAY_MS
-        ? setTimeout(() => this.#start(delayMs - LONGEST_DELAY_MS), LONGEST_DELAY_MS)
+      delayMs > MAX_DELAY_MS
+        ? setTimeout(() => this.#start(delayMs - MAX_DELAY_MS), MAX_DELAY_MS)
         : setTimeout(this.#callback, Math.max(0, Math.ceil(delayMs)));
     if (this.#background) this.#timeout.unref();
   }

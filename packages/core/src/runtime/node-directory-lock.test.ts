@@ -32,8 +32,8 @@ for (const [where, prefix, skip] of [
       await new NodeDisk().lock(${JSON.stringify(directory)}, "vivarium server, port 2181");
       console.log("locked");
       setInterval(() => {}, 1000);`;
-    const [command = "", ...words] = [...prefix, process.execPath, "--input-type=module", "-e", program];
-    const other = spawn(command, words, { stdio: ["ignore", "pipe", "inherit"] });
+    const [command = "", ...args] = [...prefix, process.execPath, "--input-type=module", "-e", program];
+    const other = spawn(command, args, { stdio: ["ignore", "pipe", "inherit"] });
     t.after(() => other.kill("SIGKILL"));
     await once(other.stdout, "data");
     const disk = new NodeDisk();

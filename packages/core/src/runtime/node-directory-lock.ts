@@ -94,12 +94,12 @@ export async function holderOf(directory: string): Promise<{ pid: number; holder
 async function isListenedOn(directory: string): Promise<boolean> {
   const socket = net.connect(await socketName(directory));
   // EAGAIN means that the holder is paused and its listen backlog is full.
-  const isThere = await once(socket, "connect").then(
+  const isListening = await once(socket, "connect").then(
     () => true,
     ({ code }) => code === "EAGAIN",
   );
   socket.destroy();
-  return isThere;
+  return isListening;
 }
 
 function isOpened(file: string, exclusive: number): Promise<boolean> {

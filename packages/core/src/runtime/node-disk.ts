@@ -90,7 +90,7 @@ export class NodeDisk implements Disk {
   }
 }
 
-interface Writing {
+interface PendingWrite {
   readonly fd: number;
   readonly bytes: Uint8Array;
   readonly position: number;
@@ -142,7 +142,7 @@ class NodeFile implements DiskFile {
   }
 
   /** Writes the bytes from offset `from`, and continues after a partial write. */
-  #writeFrom(work: Writing, from: number): void {
+  #writeFrom(work: PendingWrite, from: number): void {
     const { fd, bytes, position, resolve, reject } = work;
     const left = bytes.length - from;
     fs.write(fd, bytes, from, left, position + from, (error, written) => {

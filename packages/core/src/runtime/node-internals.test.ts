@@ -21,7 +21,7 @@ for (const isEnabled of [true, false]) {
         connection.write(chunk.slice());
       };
     };
-    const listener = await network.listen({ host: "127.0.0.1", port: 0, lendsInput: true }, echo);
+    const listener = await network.listen({ host: "127.0.0.1", port: 0, zeroCopyReads: true }, echo);
     t.after(() => listener.close());
     for (const byte of [1, 2]) {
       const client = network.connect({ host: "127.0.0.1", port: listener.port });

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { networkInterfaces } from "node:os";
 import { test } from "node:test";
-import { isEveryAddress } from "./network.ts";
+import { isWildcardAddress } from "./network.ts";
 import { NodeNetwork } from "./node-network.ts";
 
 const addresses = Object.values(networkInterfaces()).flatMap((one) => (one ?? []).map(({ address }) => address));
@@ -24,8 +24,8 @@ for (const host of [undefined, "0.0.0.0", "::", "0:0:0:0:0:0:0:0"]) {
 }
 
 test("wildcard addresses are recognized in every notation", () => {
-  for (const host of ["0.0.0.0", "0", "::", "::0", "0:0:0:0:0:0:0:0"]) assert.ok(isEveryAddress(host), host);
-  for (const host of ["10.0.0.0", "::1", "localhost", "0.example", "fe80::"]) assert.ok(!isEveryAddress(host), host);
+  for (const host of ["0.0.0.0", "0", "::", "::0", "0:0:0:0:0:0:0:0"]) assert.ok(isWildcardAddress(host), host);
+  for (const host of ["10.0.0.0", "::1", "localhost", "0.example", "fe80::"]) assert.ok(!isWildcardAddress(host), host);
 });
 
 test("a host name is resolved, and an unknown name is reported as an error", async () => {

@@ -9,7 +9,7 @@ import { NameLookup } from "./name-lookup.ts";
 import {
   type Connection,
   type ConnectOptions,
-  isEveryAddress,
+  isWildcardAddress,
   type Listener,
   type ListenOptions,
   type Network,
@@ -18,7 +18,7 @@ import {
 import { reopenWithOnread } from "./node-internals.ts";
 
 const IPV4_IN_IPV6 = /^::ffff:(\d+\.\d+\.\d+\.\d+)$/i;
-const nothing = (): void => {};
+const noop = (): void => {};
 /** Shared by the entire process, like the operating system's limited capacity for lookups. */
 const names = new NameLookup();
 /** The `lookup` option of `net.connect`, which requests either all addresses, to try in turn, or only the first. */
@@ -49,9 +49,9 @@ function requireReusePort(): void {
  */
 export class NodeNetwork implements Network {
   async listen(options: ListenOptions, onConnection: (connection: Connection) => void): Promise<Listener> {
-    const { port, backlog, keepAlive = false, lendsInput = false, busyPollMs = 0, onError = nothing } = options;
+    const { port, backlog, keepAlive = false, zeroCopyReads = false, busyPollMs = 0, onError = noop } = options;
     if (options.reusePort) requireReusePort();
-    const isZeroCopy = lendsInput && CAN_SHARE_READ_BUFFER;
+    const isZeroCopy = zeroCopyReads && CAN_SHARE_READ_BUFFER;
     const poll = newBusyPoll(busyPollMs);
     const host = await listeningAddress(options.host);
     const lastDescriptor = lastDescriptorFor(options.spareDescriptors ?? 0);
@@ -59,7 +59,7 @@ export class NodeNetwork implements Network {
       { allowHalfOpen: true, noDelay: true, keepAlive, pauseOnConnect: isZeroCopy },
       (socket) => {
         acceptPriority.accepted();
-        if (usesSpareDescriptor(socket, lastDescriptor)) return onError(refused(socket));
+        if (usesSpareDescriptor(socket, lastDescriptor)) return onError(refuseForLackOfDescriptors(socket));
         onConnection(isZeroCopy ? acceptZeroCopy(socket, poll) : new NodeConnection(socket));
       },
     );
@@ -74,9 +74,9 @@ export class NodeNetwork implements Network {
   }
 
   connect(options: ConnectOptions): Connection {
-    const { host, port, localAddress, timeoutMs, lendsInput = false } = options;
+    const { host, port, localAddress, timeoutMs, zeroCopyReads = false } = options;
     const to = { host, port, localAddress, lookup, noDelay: true, allowHalfOpen: true };
-    if (!lendsInput || !CAN_SHARE_READ_BUFFER) return new NodeConnection(net.connect(to), timeoutMs);
+    if (!zeroCopyReads || !CAN_SHARE_READ_BUFFER) return new NodeConnection(net.connect(to), timeoutMs);
     const onread = readIntoSharedBuffer((chunk) => connection.onData(chunk));
     const connection: Connection = new NodeConnection(net.connect({ ...to, onread }), timeoutMs);
     return connection;
@@ -145,7 +145,7 @@ export class NodeTlsNetwork implements Pick<Network, "connect"> {
 }
 
 /** Closes a connection because file descriptors are running out, and returns the error to report. */
-export function refused(socket: net.Socket): Error {
+export function refuseForLackOfDescriptors(socket: net.Socket): Error {
   const from = plainAddress(socket.remoteAddress);
   socket.destroy();
   return new Error(
@@ -158,7 +158,7 @@ export function refused(socket: net.Socket): Error {
  * IPv6; "0.0.0.0" would be IPv4 only.
  */
 export async function listeningAddress(host: string | undefined): Promise<string | undefined> {
-  if (host === undefined || isEveryAddress(host)) return undefined;
+  if (host === undefined || isWildcardAddress(host)) return undefined;
   if (net.isIP(host) !== 0) return host;
   // A name may have both IPv4 and IPv6 addresses. Prefer IPv4, as Java does, because some peers know only that address.
   const addresses = await names.ownAddresses(host);
@@ -224,11 +224,11 @@ class NodeConnection implements Connection {
   remotePort = 0;
   localAddress = "";
   localPort = 0;
-  onConnect: () => void = nothing;
-  onData: (chunk: Uint8Array) => void = nothing;
-  onDrain: () => void = nothing;
+  onConnect: () => void = noop;
+  onData: (chunk: Uint8Array) => void = noop;
+  onDrain: () => void = noop;
   onEnd: () => void = () => this.end();
-  onClose: (error: Error | null) => void = nothing;
+  onClose: (error: Error | null) => void = noop;
   /** The outermost socket. It is null while an outgoing TLS connection waits for its certificate files. */
   #socket: net.Socket | null;
   #isSecure = false;

@@ -1,5 +1,5 @@
 import type { Random } from "../runtime/index.ts";
-import { makeVerifier, readVerifier, type ScramVerifier, saltOf } from "./scram-verifier.ts";
+import { createVerifier, readVerifier, type ScramVerifier, saltOf } from "./scram-verifier.ts";
 
 const SALT_BYTES = 16;
 
@@ -19,20 +19,20 @@ export interface Account {
  */
 export class Accounts {
   readonly #accounts = new Map<string, Account>();
-  readonly #nobodysPassword: string;
-  readonly #nobodysKey: Uint8Array;
-  readonly #nobodysVerifier: ScramVerifier;
+  readonly #dummyPassword: string;
+  readonly #dummySaltKey: Uint8Array;
+  readonly #dummyVerifier: ScramVerifier;
 
   /** @param secrets the password or verifier of each user. Hashing a password takes about a millisecond. */
   constructor(secrets: Iterable<readonly [user: string, secret: string]>, random: Pick<Random, "bytes">) {
-    this.#nobodysPassword = Buffer.from(random.bytes(18)).toString("base64");
-    this.#nobodysKey = random.bytes(32);
-    this.#nobodysVerifier = makeVerifier(this.#nobodysPassword, random.bytes(SALT_BYTES));
+    this.#dummyPassword = Buffer.from(random.bytes(18)).toString("base64");
+    this.#dummySaltKey = random.bytes(32);
+    this.#dummyVerifier = createVerifier(this.#dummyPassword, random.bytes(SALT_BYTES));
     for (const [user, secret] of secrets) {
       const verifier = readVerifier(secret);
       this.#accounts.set(user, {
-        password: verifier === undefined ? secret : this.#nobodysPassword,
-        scram: verifier ?? makeVerifier(secret, random.bytes(SALT_BYTES)),
+        password: verifier === undefined ? secret : this.#dummyPassword,
+        scram: verifier ?? createVerifier(secret, random.bytes(SALT_BYTES)),
       });
     }
   }
@@ -43,7 +43,7 @@ export class Accounts {
   of(user: string): Account {
     const account = this.#accounts.get(user);
     if (account !== undefined) return account;
-    const salt = saltOf(this.#nobodysKey, user);
-    return { password: this.#nobodysPassword, scram: { ...this.#nobodysVerifier, salt } };
+    const salt = saltOf(this.#dummySaltKey, user);
+    return { password: this.#dummyPassword, scram: { ...this.#dummyVerifier, salt } };
   }
 }

@@ -8,13 +8,13 @@ import { type SaslClient, SaslError, type SaslServer } from "./conversation.ts";
 import { DigestMd5Client, DigestMd5Server, digestResponse } from "./digest-md5.ts";
 import { readDirectives } from "./directives.ts";
 import { isScram, ScramClient, ScramServer } from "./scram.ts";
-import { makeVerifier, writeVerifier } from "./scram-verifier.ts";
+import { createVerifier, writeVerifier } from "./scram-verifier.ts";
 
 const random = new SeededRandom(7);
 const bytes = (text: string): Uint8Array => Buffer.from(text);
 const text = (token: Uint8Array | null): string => Buffer.from(token ?? []).toString();
-const at = { service: "zookeeper", host: "zk-sasl-md5", random };
-const hashed = writeVerifier(makeVerifier("hidden", random.bytes(16)));
+const endpoint = { service: "zookeeper", host: "zk-sasl-md5", random };
+const hashed = writeVerifier(createVerifier("hidden", random.bytes(16)));
 const accounts = new Accounts(
   [
     ["bob", "secret"],
@@ -28,22 +28,22 @@ const accounts = new Accounts(
 
 const mechanisms = {
   "DIGEST-MD5": {
-    client: (user: string, password: string): SaslClient => new DigestMd5Client({ ...at, user, password }),
-    server: (): SaslServer => new DigestMd5Server({ ...at, accounts }),
+    client: (user: string, password: string): SaslClient => new DigestMd5Client({ ...endpoint, user, password }),
+    server: (): SaslServer => new DigestMd5Server({ ...endpoint, accounts }),
   },
   "SCRAM-SHA-256": {
-    client: (user: string, password: string): SaslClient => new ScramClient({ ...at, user, password }),
+    client: (user: string, password: string): SaslClient => new ScramClient({ ...endpoint, user, password }),
     server: (): SaslServer => new ScramServer({ accounts, random }),
   },
 };
 
 /** Runs an exchange and returns the number of tokens that the client sent. */
-function converse(client: SaslClient, server: SaslServer): number {
+function runExchange(client: SaslClient, server: SaslServer): number {
   let token: Uint8Array | null = new Uint8Array(0);
   for (let tokens = 0; ; tokens++) {
-    const said = client.respond(token) as Uint8Array | null;
-    if (said === null) return tokens;
-    token = server.respond(said) ?? new Uint8Array(0);
+    const sent = client.respond(token) as Uint8Array | null;
+    if (sent === null) return tokens;
+    token = server.respond(sent) ?? new Uint8Array(0);
   }
 }
 
@@ -62,7 +62,7 @@ test("DIGEST-MD5: the example of RFC 2831, section 4", () => {
 
 test("SCRAM-SHA-256: the example of RFC 7677, section 3", () => {
   const nonce = { bytes: () => Buffer.from("rOprNGfwEbeRWgbNEkqO", "base64") };
-  const client = new ScramClient({ ...at, random: nonce, user: "user", password: "pencil" });
+  const client = new ScramClient({ ...endpoint, random: nonce, user: "user", password: "pencil" });
   assert.equal(text(client.respond(bytes(""))), "n,,n=user,r=rOprNGfwEbeRWgbNEkqO");
   const both = "rOprNGfwEbeRWgbNEkqO%hvYDpWUa2RaTCAfuxFIlj)hNlF$k0";
   const proof = client.respond(bytes(`r=${both},s=W22ZaJ0SNY7soEsUEjb6gQ==,i=4096`));
@@ -79,9 +79,9 @@ for (const [name, { client, server }] of Object.entries(mechanisms)) {
       ["名", '秘"密'],
       ["a,b=c", "x"],
     ] as const) {
-      const [one, other] = [client(user, password), server()];
-      assert.equal(converse(one, other), 2);
-      assert.deepEqual([one.isComplete, other.user], [true, user]);
+      const [saslClient, other] = [client(user, password), server()];
+      assert.equal(runExchange(saslClient, other), 2);
+      assert.deepEqual([saslClient.isComplete, other.user], [true, user]);
     }
   });
 
@@ -94,7 +94,7 @@ for (const [name, { client, server }] of Object.entries(mechanisms)) {
     ].map(([user = "", password = ""]) => {
       const other = server();
       try {
-        converse(client(user || "x", password), other);
+        runExchange(client(user || "x", password), other);
       } catch (error) {
         assert.equal(other.user, undefined);
         return error instanceof SaslError ? error.message : error;
@@ -105,7 +105,7 @@ for (const [name, { client, server }] of Object.entries(mechanisms)) {
   });
 
   test(`${name}: malformed tokens are rejected at every step`, () => {
-    const nonsense = [
+    const malformedTokens = [
       "",
       "\0",
       "=",
@@ -119,7 +119,7 @@ for (const [name, { client, server }] of Object.entries(mechanisms)) {
       "\xff\xfe",
     ];
     for (const first of ["", "n,,n=bob,r=abc"]) {
-      for (const second of nonsense) {
+      for (const second of malformedTokens) {
         const other = server();
         assert.throws(
           () => {
@@ -135,49 +135,49 @@ for (const [name, { client, server }] of Object.entries(mechanisms)) {
   });
 
   test(`${name}: a replayed exchange is rejected`, () => {
-    const [heard, fresh] = [server(), server()];
-    const said: Uint8Array[] = [];
-    const overheard: SaslServer = {
+    const [original, fresh] = [server(), server()];
+    const sent: Uint8Array[] = [];
+    const eavesdropper: SaslServer = {
       user: undefined,
       respond: (token) => {
-        said.push(token);
-        return heard.respond(token);
+        sent.push(token);
+        return original.respond(token);
       },
     };
-    converse(client("bob", "secret"), overheard);
-    fresh.respond(said[0] as Uint8Array);
-    assert.throws(() => fresh.respond(said[1] as Uint8Array), /does not match the challenge/);
-    assert.throws(() => heard.respond(said[1] as Uint8Array), /after the exchange completed/);
+    runExchange(client("bob", "secret"), eavesdropper);
+    fresh.respond(sent[0] as Uint8Array);
+    assert.throws(() => fresh.respond(sent[1] as Uint8Array), /does not match the challenge/);
+    assert.throws(() => original.respond(sent[1] as Uint8Array), /after the exchange completed/);
   });
 
   test(`${name}: the client rejects a server that does not know the password`, () => {
-    const one = client("bob", "other");
+    const saslClient = client("bob", "other");
     const impostor = server();
-    const challenge = impostor.respond(one.respond(new Uint8Array(0)) as Uint8Array) as Uint8Array;
-    one.respond(challenge);
-    for (const answer of ["rspauth=00", "v=AAAA", ""]) assert.throws(() => one.respond(bytes(answer)), SaslError);
-    assert.equal(one.isComplete, false);
+    const challenge = impostor.respond(saslClient.respond(new Uint8Array(0)) as Uint8Array) as Uint8Array;
+    saslClient.respond(challenge);
+    for (const answer of ["rspauth=00", "v=AAAA", ""]) assert.throws(() => saslClient.respond(bytes(answer)), SaslError);
+    assert.equal(saslClient.isComplete, false);
   });
 }
 
 test("a stored verifier works for SCRAM but not for DIGEST-MD5", () => {
   const { "DIGEST-MD5": digest, "SCRAM-SHA-256": scram } = mechanisms;
   const server = scram.server();
-  converse(scram.client("eve", "hidden"), server);
+  runExchange(scram.client("eve", "hidden"), server);
   assert.equal(server.user, "eve");
   for (const guess of ["hidden", hashed]) {
-    assert.throws(() => converse(digest.client("eve", guess), digest.server()), /wrong user or password/);
+    assert.throws(() => runExchange(digest.client("eve", guess), digest.server()), /wrong user or password/);
   }
-  assert.throws(() => converse(scram.client("eve", hashed), scram.server()), /wrong user or password/);
+  assert.throws(() => runExchange(scram.client("eve", hashed), scram.server()), /wrong user or password/);
 });
 
 test("SCRAM: the challenge for an unknown user looks normal and keeps its salt", () => {
-  const ask = (user: string) => text(new ScramServer({ accounts, random }).respond(bytes(`n,,n=${user},r=abc`)));
+  const challengeFor = (user: string) => text(new ScramServer({ accounts, random }).respond(bytes(`n,,n=${user},r=abc`)));
   const pattern = /^r=abc[^,]{24},s=([^,]{24}),i=4096$/;
-  const [bob, stranger, again, other] = ["bob", "carol", "carol", "dave"].map((user) => pattern.exec(ask(user))?.[1]);
-  assert.ok(bob !== undefined && stranger !== undefined);
-  assert.equal(stranger, again);
-  assert.notEqual(stranger, other);
+  const [bob, unknownUser, again, other] = ["bob", "carol", "carol", "dave"].map((user) => pattern.exec(challengeFor(user))?.[1]);
+  assert.ok(bob !== undefined && unknownUser !== undefined);
+  assert.equal(unknownUser, again);
+  assert.notEqual(unknownUser, other);
 });
 
 test("the directives that Java's server and clients write are parsed", () => {

@@ -18,9 +18,9 @@ export const FIPS_MODE_ADVICE =
   "Apache ZooKeeper 3.9.6 refuses DIGEST-MD5 in FIPS mode, which is its default: start it with -Dzookeeper.fips-mode=false, or use Kerberos";
 
 const NONCE_BYTES = 30;
-const FIRST_USE = "00000001";
+const FIRST_NONCE_COUNT = "00000001";
 
-export interface DigestProof {
+export interface DigestInputs {
   readonly user: string;
   readonly realm: string;
   readonly password: string;
@@ -39,18 +39,18 @@ const md5 = (...parts: readonly (string | Uint8Array)[]): Buffer => {
 };
 
 /** Encodes a name or password for hashing: as Latin-1 if possible, regardless of the charset on the wire. */
-function narrow(text: string): Buffer {
+function encodeForHash(text: string): Buffer {
   const isLatin = [...text].every((letter) => letter <= "\u00ff");
   return Buffer.from(text, isLatin ? "latin1" : "utf8");
 }
 
 /** Computes the client's `response`, or with `byServer` the server's `rspauth`. */
-export function digestResponse(proof: DigestProof, { byServer = false } = {}): string {
-  const { nonce, cnonce, uri, authzid } = proof;
-  const secret = md5(narrow(proof.user), ":", narrow(proof.realm), ":", narrow(proof.password));
+export function digestResponse(inputs: DigestInputs, { byServer = false } = {}): string {
+  const { nonce, cnonce, uri, authzid } = inputs;
+  const secret = md5(encodeForHash(inputs.user), ":", encodeForHash(inputs.realm), ":", encodeForHash(inputs.password));
   const a1 = md5(secret, `:${nonce}:${cnonce}`, authzid === undefined ? "" : `:${authzid}`).toString("hex");
   const a2 = md5(`${byServer ? "" : "AUTHENTICATE"}:${uri}`).toString("hex");
-  return md5(`${a1}:${nonce}:${FIRST_USE}:${cnonce}:auth:${a2}`).toString("hex");
+  return md5(`${a1}:${nonce}:${FIRST_NONCE_COUNT}:${cnonce}:auth:${a2}`).toString("hex");
 }
 
 function isSame(expected: string, given: string | undefined): boolean {
@@ -85,7 +85,7 @@ export class DigestMd5Server implements SaslServer {
   /** Responds to the first token with the challenge regardless of its content, as Java does. */
   respond(token: Uint8Array): Uint8Array {
     if (this.#user !== undefined) throw new SaslError("received a SASL token after the exchange completed");
-    if (this.#nonce !== undefined) return this.#judge(token, this.#nonce);
+    if (this.#nonce !== undefined) return this.#verify(token, this.#nonce);
     this.#nonce = newNonce(this.#options.random);
     return writeDirectives({
       realm: this.#options.host,
@@ -95,7 +95,7 @@ export class DigestMd5Server implements SaslServer {
     });
   }
 
-  #judge(token: Uint8Array, nonce: string): Uint8Array {
+  #verify(token: Uint8Array, nonce: string): Uint8Array {
     const { accounts, host, service } = this.#options;
     const given = readDirectives(token);
     const [user, cnonce] = [given.get("username"), given.get("cnonce")];
@@ -103,22 +103,22 @@ export class DigestMd5Server implements SaslServer {
     if (user === undefined || cnonce === undefined)
       throw new SaslError("the DIGEST-MD5 response is missing username or cnonce");
     const realm = given.get("realm") ?? "";
-    const isForUs =
+    const matchesChallenge =
       given.get("nonce") === nonce &&
-      given.get("nc") === FIRST_USE &&
+      given.get("nc") === FIRST_NONCE_COUNT &&
       (given.get("qop") ?? "auth") === "auth" &&
       realm === host &&
       uri.toLowerCase() === `${service}/${host}`;
-    if (!isForUs) {
+    if (!matchesChallenge) {
       throw new SaslError(
         `the DIGEST-MD5 response does not match the challenge (digest-uri "${uri}", realm "${realm}")`,
       );
     }
     const { password } = accounts.of(user);
-    const proof = { user, realm, password, nonce, cnonce, uri, authzid: given.get("authzid") };
-    if (!isSame(digestResponse(proof), given.get("response"))) throw new SaslError("wrong user or password");
+    const inputs = { user, realm, password, nonce, cnonce, uri, authzid: given.get("authzid") };
+    if (!isSame(digestResponse(inputs), given.get("response"))) throw new SaslError("wrong user or password");
     this.#user = user;
-    return writeDirectives({ rspauth: digestResponse(proof, { byServer: true }) });
+    return writeDirectives({ rspauth: digestResponse(inputs, { byServer: true }) });
   }
 }
 
@@ -133,7 +133,7 @@ export interface PasswordClientOptions {
 export class DigestMd5Client implements SaslClient {
   readonly mechanism = "DIGEST-MD5";
   readonly #options: PasswordClientOptions;
-  #proof: DigestProof | undefined;
+  #inputs: DigestInputs | undefined;
   #hasBegun = false;
   #isComplete = false;
 
@@ -151,29 +151,29 @@ export class DigestMd5Client implements SaslClient {
       return new Uint8Array(0);
     }
     const given = readDirectives(token);
-    if (this.#proof !== undefined) return this.#finish(given.get("rspauth"), this.#proof);
+    if (this.#inputs !== undefined) return this.#finish(given.get("rspauth"), this.#inputs);
     const nonce = given.get("nonce");
     if (nonce === undefined) throw new SaslError(`the server did not send a DIGEST-MD5 challenge. ${FIPS_MODE_ADVICE}`);
     const { user, password, host, service, random } = this.#options;
     const realm = given.get("realm") ?? host;
-    const proof = { user, realm, password, nonce, cnonce: newNonce(random), uri: `${service}/${host}` };
-    this.#proof = proof;
+    const inputs = { user, realm, password, nonce, cnonce: newNonce(random), uri: `${service}/${host}` };
+    this.#inputs = inputs;
     return writeDirectives({
       charset: "utf-8",
       username: user,
       realm,
       nonce,
-      nc: FIRST_USE,
-      cnonce: proof.cnonce,
-      "digest-uri": proof.uri,
+      nc: FIRST_NONCE_COUNT,
+      cnonce: inputs.cnonce,
+      "digest-uri": inputs.uri,
       maxbuf: "65536",
-      response: digestResponse(proof),
+      response: digestResponse(inputs),
       qop: "auth",
     });
   }
 
-  #finish(answer: string | undefined, proof: DigestProof): null {
-    if (!isSame(digestResponse(proof, { byServer: true }), answer)) {
+  #finish(answer: string | undefined, inputs: DigestInputs): null {
+    if (!isSame(digestResponse(inputs, { byServer: true }), answer)) {
       throw new SaslError("the server does not know the password");
     }
     this.#isComplete = true;

@@ -5,7 +5,7 @@ import { DigestMd5Server } from "./digest-md5.ts";
 import { Kerberos, type KerberosLogin } from "./gssapi/kerberos.ts";
 import { isScram, ScramServer } from "./scram.ts";
 
-export interface DoorOptions {
+export interface SaslServerFactoryOptions {
   /** Passwords or SCRAM verifiers by user. */
   readonly users: Iterable<readonly [user: string, secret: string]>;
   /** This server's Kerberos identity. If undefined, only passwords are accepted. */
@@ -16,7 +16,7 @@ export interface DoorOptions {
   readonly random: Pick<Random, "bytes">;
 }
 
-interface Mechanisms extends Omit<DoorOptions, "kerberos"> {
+interface Mechanisms extends Omit<SaslServerFactoryOptions, "kerberos"> {
   readonly accounts: Accounts;
   readonly kerberos: (() => SaslServer) | undefined;
 }
@@ -29,7 +29,7 @@ const GSSAPI_TAG = 0x60;
  * from the first token. SCRAM and Kerberos tokens are recognizable, and any other token gets a DIGEST-MD5 challenge, as
  * on Apache's servers.
  */
-export class Door {
+export class SaslServerFactory {
   readonly #mechanisms: Mechanisms;
   /** The default Kerberos realm of this machine, or "" if there is none. */
   readonly defaultRealm: string;
@@ -45,11 +45,11 @@ export class Door {
    * @throws KerberosMissingError if Kerberos is not installed
    * @throws SaslError if the keytab has no key for the principal
    */
-  static async open(options: DoorOptions): Promise<Door> {
+  static async open(options: SaslServerFactoryOptions): Promise<SaslServerFactory> {
     const accounts = new Accounts(options.users, options.random);
-    if (options.kerberos === undefined) return new Door({ ...options, accounts, kerberos: undefined }, "");
+    if (options.kerberos === undefined) return new SaslServerFactory({ ...options, accounts, kerberos: undefined }, "");
     const kerberos = await Kerberos.load();
-    return new Door({ ...options, accounts, kerberos: kerberos.acceptor(options.kerberos) }, kerberos.defaultRealm);
+    return new SaslServerFactory({ ...options, accounts, kerberos: kerberos.acceptor(options.kerberos) }, kerberos.defaultRealm);
   }
 
   /**

@@ -25,7 +25,7 @@ export function saltPassword(password: string, salt: Uint8Array, iterations: num
   return pbkdf2Sync(password.normalize("NFKC"), salt, iterations, KEY_BYTES, "sha256");
 }
 
-export function makeVerifier(password: string, salt: Uint8Array, iterations: number = ITERATIONS): ScramVerifier {
+export function createVerifier(password: string, salt: Uint8Array, iterations: number = ITERATIONS): ScramVerifier {
   const salted = saltPassword(password, salt, iterations);
   return { iterations, salt, storedKey: sha256(hmac(salted, "Client Key")), serverKey: hmac(salted, "Server Key") };
 }

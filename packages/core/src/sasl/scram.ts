@@ -29,7 +29,7 @@ function textOf(token: Uint8Array): string {
  * The client-first message: the GS2 header ("n,," or "y,,", optionally with an authorization ID), the user and the
  * nonce.
  */
-const FIRST = /^([ny],(?:a=([^,]*))?,)(n=([^,]+),r=([!-+\--~]+)(?:,.*)?)$/;
+const CLIENT_FIRST = /^([ny],(?:a=([^,]*))?,)(n=([^,]+),r=([!-+\--~]+)(?:,.*)?)$/;
 const readName = (text: string): string => text.replace(/=2C/g, ",").replace(/=3D/g, "=");
 const writeName = (text: string): string => text.replace(/=/g, "=3D").replace(/,/g, "=2C");
 
@@ -39,7 +39,7 @@ export function isScram(token: Uint8Array): boolean {
 }
 
 /** The server's state after it has sent its challenge. */
-interface Asked {
+interface ChallengeState {
   readonly user: string;
   readonly account: Account;
   readonly header: string;
@@ -51,7 +51,7 @@ interface Asked {
 export class ScramServer implements SaslServer {
   readonly #accounts: Accounts;
   readonly #random: Pick<Random, "bytes">;
-  #asked: Asked | undefined;
+  #challengeState: ChallengeState | undefined;
   #user: string | undefined;
 
   constructor({ accounts, random }: { accounts: Accounts; random: Pick<Random, "bytes"> }) {
@@ -66,34 +66,34 @@ export class ScramServer implements SaslServer {
   respond(token: Uint8Array): Uint8Array {
     if (this.#user !== undefined) throw new SaslError("received a SASL token after the exchange completed");
     const text = textOf(token);
-    return utf8(this.#asked === undefined ? this.#ask(text) : this.#judge(text, this.#asked));
+    return utf8(this.#challengeState === undefined ? this.#createChallenge(text) : this.#verify(text, this.#challengeState));
   }
 
-  #ask(text: string): string {
-    const [, header, actsAs, bare, name, clientNonce] = FIRST.exec(text) ?? [];
+  #createChallenge(text: string): string {
+    const [, header, authorizationId, bare, name, clientNonce] = CLIENT_FIRST.exec(text) ?? [];
     if (header === undefined || name === undefined) throw new SaslError("malformed SCRAM message");
-    if (actsAs !== undefined && actsAs !== name)
+    if (authorizationId !== undefined && authorizationId !== name)
       throw new SaslError("the authorization ID must be the same as the user name");
     const user = readName(name);
     const account = this.#accounts.of(user);
     const nonce = `${clientNonce}${newNonce(this.#random)}`;
     const { salt, iterations } = account.scram;
-    const question = `r=${nonce},s=${Buffer.from(salt).toString("base64")},i=${iterations}`;
-    this.#asked = { user, account, header, nonce, messages: `${bare},${question}` };
-    return question;
+    const challenge = `r=${nonce},s=${Buffer.from(salt).toString("base64")},i=${iterations}`;
+    this.#challengeState = { user, account, header, nonce, messages: `${bare},${challenge}` };
+    return challenge;
   }
 
-  #judge(text: string, { user, account, header, nonce, messages }: Asked): string {
-    const [, bare, binding, answered, proof] = /^(c=([^,]+),r=([^,]+)(?:,[^p].*)?),p=([^,]+)$/.exec(text) ?? [];
-    if (proof === undefined || answered !== nonce || binding !== Buffer.from(header).toString("base64")) {
+  #verify(text: string, { user, account, header, nonce, messages }: ChallengeState): string {
+    const [, bare, binding, echoedNonce, proof] = /^(c=([^,]+),r=([^,]+)(?:,[^p].*)?),p=([^,]+)$/.exec(text) ?? [];
+    if (proof === undefined || echoedNonce !== nonce || binding !== Buffer.from(header).toString("base64")) {
       throw new SaslError("the SCRAM response does not match the challenge");
     }
     const { storedKey, serverKey } = account.scram;
     const signed = `${messages},${bare}`;
     const sent = Buffer.from(proof, "base64");
     const signature = hmac(storedKey, signed);
-    const isRight = sent.length === signature.length && isSame(sha256(xor(sent, signature)), storedKey);
-    if (!isRight) throw new SaslError("wrong user or password");
+    const isValid = sent.length === signature.length && isSame(sha256(xor(sent, signature)), storedKey);
+    if (!isValid) throw new SaslError("wrong user or password");
     this.#user = user;
     return `v=${hmac(serverKey, signed).toString("base64")}`;
   }
@@ -122,21 +122,21 @@ export class ScramClient implements SaslClient {
       return utf8(`n,,${bare}`);
     }
     const text = textOf(token);
-    if (this.#expected === undefined) return utf8(this.#prove(text, this.#first));
+    if (this.#expected === undefined) return utf8(this.#createProof(text, this.#first));
     if (text !== this.#expected) throw new SaslError("the server does not know the password");
     this.#isComplete = true;
     return null;
   }
 
-  #prove(question: string, { nonce, bare }: { nonce: string; bare: string }): string {
-    const [, both = "", salt = "", count] = /^r=([^,]+),s=([^,]+),i=(\d+)/.exec(question) ?? [];
+  #createProof(challenge: string, { nonce, bare }: { nonce: string; bare: string }): string {
+    const [, combinedNonce = "", salt = "", count] = /^r=([^,]+),s=([^,]+),i=(\d+)/.exec(challenge) ?? [];
     if (count === undefined) {
       throw new SaslError(
         "the server does not support SCRAM-SHA-256; for Apache ZooKeeper, use the mechanism DIGEST-MD5",
       );
     }
     const iterations = Number(count);
-    if (!both.startsWith(nonce) || iterations > MAX_ITERATIONS) {
+    if (!combinedNonce.startsWith(nonce) || iterations > MAX_ITERATIONS) {
       throw new SaslError("the server's SCRAM challenge has the wrong nonce or too many iterations");
     }
     if (iterations < ITERATIONS) {
@@ -144,8 +144,8 @@ export class ScramClient implements SaslClient {
     }
     const salted = saltPassword(this.#options.password, Buffer.from(salt, "base64"), iterations);
     const clientKey = hmac(salted, "Client Key");
-    const last = `c=biws,r=${both}`;
-    const signed = `${bare},${question},${last}`;
+    const last = `c=biws,r=${combinedNonce}`;
+    const signed = `${bare},${challenge},${last}`;
     this.#expected = `v=${hmac(hmac(salted, "Server Key"), signed).toString("base64")}`;
     return `${last},p=${xor(clientKey, hmac(sha256(clientKey), signed)).toString("base64")}`;
   }

@@ -6,9 +6,9 @@
 export type Value = string | number | bigint | readonly string[];
 export type Fields = Readonly<Record<string, Value | undefined>>;
 
-export type Form = "json" | "javascript" | "xml" | "octet";
+export type Format = "json" | "javascript" | "xml" | "octet";
 
-const types: readonly (readonly [type: string, form: Form])[] = [
+const types: readonly (readonly [type: string, form: Format])[] = [
   ["application/json", "json"],
   ["application/javascript", "javascript"],
   ["application/xml", "xml"],
@@ -16,22 +16,22 @@ const types: readonly (readonly [type: string, form: Form])[] = [
 ];
 
 /** Returns the first supported and allowed format in `Accept`, or JSON if there is none. */
-export function formOf(accept: string | undefined, allowsJsonp = false): Form {
-  for (const one of (accept ?? "").split(",")) {
-    const found = types.find(([type]) => one.trim().startsWith(type));
+export function negotiateFormat(accept: string | undefined, allowsJsonp = false): Format {
+  for (const item of (accept ?? "").split(",")) {
+    const found = types.find(([type]) => item.trim().startsWith(type));
     if (found !== undefined && (allowsJsonp || found[1] !== "javascript")) return found[1];
   }
   return "json";
 }
 
-export function written(name: string, fields: Fields, form: Form, callback: string | undefined): string {
-  if (form === "xml") return `<?xml version="1.0" encoding="UTF-8" standalone="yes"?>${element(name, fields)}`;
+export function serialize(name: string, fields: Fields, format: Format, callback: string | undefined): string {
+  if (format === "xml") return `<?xml version="1.0" encoding="UTF-8" standalone="yes"?>${element(name, fields)}`;
   const json = jsonOf(fields);
-  return form === "javascript" ? `${callback ?? "callback"}(${json})` : json;
+  return format === "javascript" ? `${callback ?? "callback"}(${json})` : json;
 }
 
-export function contentTypeOf(form: Form): string {
-  return types.find(([, one]) => one === form)?.[0] ?? "application/json";
+export function contentTypeOf(format: Format): string {
+  return types.find(([, item]) => item === format)?.[0] ?? "application/json";
 }
 
 /** Writes 64-bit session IDs as JSON numbers, as Apache's implementation does. */
@@ -46,7 +46,7 @@ function element(name: string, fields: Fields): string {
   const inner = Object.entries(fields).flatMap(([field, value]) => {
     if (value === undefined) return [];
     if (typeof value !== "object") return [`<${field}>${escaped(String(value))}</${field}>`];
-    return [`<${field}>${value.map((one) => `<child>${escaped(one)}</child>`).join("")}</${field}>`];
+    return [`<${field}>${value.map((item) => `<child>${escaped(item)}</child>`).join("")}</${field}>`];
   });
   return `<${name}>${inner.join("")}</${name}>`;
 }

@@ -4,39 +4,39 @@ import { test } from "node:test";
 import { openBed } from "../testing/bed.ts";
 
 test("responses have the formats of Apache's REST interface", async (t) => {
-  const { ask, server, gateway } = await openBed(t, { allowsJsonp: true });
+  const { send, server, gateway } = await openBed(t, { allowsJsonp: true });
   await server.seed({ "/a": "<&>", "/a/b": "" });
   const uri = `http://127.0.0.1:${gateway.port}/znodes/v1/a`;
-  const children = await ask("GET", "/znodes/v1/a?view=children");
+  const children = await send("GET", "/znodes/v1/a?view=children");
   assert.deepEqual(await children.json(), { path: "/a", uri, child_uri_template: `${uri}/{child}`, children: ["b"] });
 
-  const xml = await ask("GET", "/znodes/v1/a?dataformat=utf8", { headers: { accept: "application/xml" } });
+  const xml = await send("GET", "/znodes/v1/a?dataformat=utf8", { headers: { accept: "application/xml" } });
   assert.match(
     await xml.text(),
     /^<\?xml .*\?><stat><path>\/a<\/path><uri>.*<dataUtf8>&lt;&amp;&gt;<\/dataUtf8><czxid>\d+</,
   );
   const script = { headers: { accept: "application/javascript" } };
   assert.match(
-    await (await ask("GET", "/znodes/v1/a?callback=f", script)).text(),
+    await (await send("GET", "/znodes/v1/a?callback=f", script)).text(),
     /^f\({"path":"\/a",.*"data64":"PCY\+"/,
   );
-  assert.match(await (await ask("GET", "/znodes/v1/a?callback=alert(1)", script)).text(), /^callback\(/);
+  assert.match(await (await send("GET", "/znodes/v1/a?callback=alert(1)", script)).text(), /^callback\(/);
   const octets = { headers: { accept: "application/octet-stream" } };
-  assert.equal(await (await ask("GET", "/znodes/v1/a", octets)).text(), "<&>");
-  assert.equal((await ask("HEAD", "/znodes/v1/a", octets)).status, 204);
-  assert.equal((await ask("HEAD", "/znodes/v1/a")).status, 200);
+  assert.equal(await (await send("GET", "/znodes/v1/a", octets)).text(), "<&>");
+  assert.equal((await send("HEAD", "/znodes/v1/a", octets)).status, 204);
+  assert.equal((await send("HEAD", "/znodes/v1/a")).status, 200);
 });
 
 test("without gateway.jsonp, a request for a script gets JSON", async (t) => {
-  const { ask } = await openBed(t);
+  const { send } = await openBed(t);
   for (const address of ["/znodes/v1/?callback=f", "/znodes/v1/?view=children", "/znodes/v1/none"]) {
-    const response = await ask("GET", address, { headers: { accept: "application/javascript" } });
+    const response = await send("GET", address, { headers: { accept: "application/javascript" } });
     assert.deepEqual([response.headers.get("content-type"), (await response.text())[0]], ["application/json", "{"]);
   }
 });
 
 test("errors have the status codes of Apache's REST interface", async (t) => {
-  const { ask, server, faults } = await openBed(t);
+  const { send, server, loggedErrors } = await openBed(t);
   await server.seed({ "/a": "", "/a/b": "" });
   const rows: [method: string, address: string, status: number][] = [
     ["GET", "/znodes/v1/none", 404],
@@ -52,7 +52,7 @@ test("errors have the status codes of Apache's REST interface", async (t) => {
     ["PUT", "/sessions/v1/none", 404],
   ];
   for (const [method, address, status] of rows) {
-    assert.equal((await ask(method, address)).status, status, `${method} ${address}`);
+    assert.equal((await send(method, address)).status, status, `${method} ${address}`);
   }
-  assert.deepEqual(faults(), []);
+  assert.deepEqual(loggedErrors(), []);
 });

@@ -12,7 +12,7 @@ const LIMITS = { entries: 1000, characters: 2 << 20 };
  */
 const MAX_DATA_BYTES = 64 << 10;
 /** The interval at which listeners are called without a change, so that idle streams can send a heartbeat. */
-const BEAT_MS = 15_000;
+const HEARTBEAT_MS = 15_000;
 /** The time per event-loop turn that may be spent notifying listeners. */
 const TURN_MS = 3;
 /** Events whose nodes have not been read yet. More are replaced by one `gap`. */
@@ -50,10 +50,10 @@ export class Feed {
   readonly #listeners = new Set<() => void>();
   /** Listeners that have not been notified yet. */
   readonly #due = new Set<() => void>();
-  #isStirred = false;
-  #isCalling = false;
-  #beat: Timer | undefined;
-  #isOver = false;
+  #needsNotify = false;
+  #isNotifying = false;
+  #heartbeat: Timer | undefined;
+  #isClosed = false;
 
   private constructor(zk: ZooKeeper, options: FeedOptions) {
     const { budget, owner, path } = options;
@@ -79,8 +79,8 @@ export class Feed {
       throw error;
     }
     feed.#journal = new Journal(zk.session.lastZxid ?? 0, LIMITS);
-    if (feed.#isOver) await feed.#watch.close();
-    else feed.#beat = feed.#nextBeat();
+    if (feed.#isClosed) await feed.#watch.close();
+    else feed.#heartbeat = feed.#scheduleHeartbeat();
     void feed.#readPending();
     return feed;
   }
@@ -90,8 +90,8 @@ export class Feed {
   }
 
   /** Whether the feed has ended. */
-  get isOver(): boolean {
-    return this.#isOver;
+  get isClosed(): boolean {
+    return this.#isClosed;
   }
 
   /** Calls `listener` when there may be new events, and at every heartbeat. Returns a function that unsubscribes. */
@@ -123,8 +123,8 @@ export class Feed {
     this.#isReading = true;
     try {
       for (let event = this.#pending.shift(); event !== undefined; event = this.#pending.shift()) {
-        const change = await this.#described(event);
-        if (this.#isOver) return;
+        const change = await this.#withNodeState(event);
+        if (this.#isClosed) return;
         this.#account.release(bytesOf(event));
         this.#journal.push(event.zxid ?? this.#zk.session.lastZxid ?? 0, JSON.stringify(change));
         // Readers that keep up take the event before the pool can drop it.
@@ -139,14 +139,14 @@ export class Feed {
     }
   }
 
-  async #described(event: Pending) {
+  async #withNodeState(event: Pending) {
     const { type, path } = event;
     if (type === "gap" || type === "deleted") return { type, path };
     try {
       const { data, stat } = await this.#zk.getData(path);
       if (stat.dataLength > LARGE_DATA_BYTES && stat.dataLength <= MAX_DATA_BYTES) {
         this.#account.charge(stat.dataLength);
-        await ownTurn();
+        await nextFreeTurn();
         this.#account.release(stat.dataLength);
       }
       return { type, path, stat: statJson(stat), ...(stat.dataLength > MAX_DATA_BYTES ? {} : dataJson(data)) };
@@ -157,27 +157,27 @@ export class Feed {
     }
   }
 
-  #nextBeat(): Timer {
+  #scheduleHeartbeat(): Timer {
     const beat = () => {
-      this.#beat = this.#nextBeat();
+      this.#heartbeat = this.#scheduleHeartbeat();
       this.#wake();
     };
-    return this.#zk.ports.clock.setTimer(BEAT_MS, beat, { background: true });
+    return this.#zk.environment.clock.setTimer(HEARTBEAT_MS, beat, { background: true });
   }
 
   #wake(): void {
-    this.#isStirred = true;
-    if (!this.#isCalling) this.#callSome();
+    this.#needsNotify = true;
+    if (!this.#isNotifying) this.#notifyBatch();
   }
 
   /**
    * Spreads notifications over several event-loop turns, so that thousands of readers cannot stall a server in the same
    * process.
    */
-  #callSome(): void {
-    const { clock } = this.#zk.ports;
-    if (this.#due.size === 0 && this.#isStirred) {
-      this.#isStirred = false;
+  #notifyBatch(): void {
+    const { clock } = this.#zk.environment;
+    if (this.#due.size === 0 && this.#needsNotify) {
+      this.#needsNotify = false;
       for (const listener of this.#listeners) this.#due.add(listener);
     }
     const untilMs = clock.monotonicMs() + TURN_MS;
@@ -186,13 +186,13 @@ export class Feed {
       listener();
       if (clock.monotonicMs() > untilMs) break;
     }
-    this.#isCalling = this.#due.size > 0 || this.#isStirred;
-    if (this.#isCalling) clock.defer(() => this.#callSome());
+    this.#isNotifying = this.#due.size > 0 || this.#needsNotify;
+    if (this.#isNotifying) clock.defer(() => this.#notifyBatch());
   }
 
   #end(): void {
-    this.#isOver = true;
-    this.#beat?.cancel();
+    this.#isClosed = true;
+    this.#heartbeat?.cancel();
     this.#pending.length = 0;
     this.#account.close();
     this.#options.journals.remove(this.#journal);
@@ -208,7 +208,7 @@ let lastTurn: Promise<unknown> = Promise.resolve();
  * Resolves for one caller per turn of the event loop, in FIFO order. One write can reach hundreds of feeds, and Node.js
  * accepts only one connection per turn, so encoding all their events at once would lock out new clients.
  */
-function ownTurn(): Promise<unknown> {
+function nextFreeTurn(): Promise<unknown> {
   lastTurn = lastTurn.then(() => new Promise(setImmediate));
   return lastTurn;
 }

@@ -21,5 +21,5 @@ test("a feed stays open while readers return within the linger time, and then cl
     leave();
   }
   await server.advance(31_000);
-  assert.deepEqual([feeds.isRead, first.feed.isOver], [false, true]);
+  assert.deepEqual([feeds.hasReaders, first.feed.isClosed], [false, true]);
 });

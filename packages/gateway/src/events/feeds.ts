@@ -10,7 +10,7 @@ const LINGER_MS = 30_000;
 /** The limit on feeds without readers, across all sessions. Each holds a watch on a server. */
 const MAX_LINGERING = 500;
 
-interface Place {
+interface FeedEntry {
   readonly feed: Promise<Feed>;
   readers: number;
   /** Closes the feed unless a reader returns first. */
@@ -35,13 +35,13 @@ export class FeedPool {
   readonly budget: MemoryBudget;
   readonly journals: JournalPool;
   /** Feeds without readers, oldest first, each with the function that ends it. */
-  readonly lingering = new Map<Place, () => void>();
-  readonly #seats: FairPool<{ readonly subscriber: Subscriber }>;
+  readonly lingering = new Map<FeedEntry, () => void>();
+  readonly #slots: FairPool<{ readonly subscriber: Subscriber }>;
 
   constructor({ maxStreams, maxJournalBytes, budget }: FeedLimits) {
     this.budget = budget;
     this.journals = new JournalPool(maxJournalBytes, budget);
-    this.#seats = new FairPool(maxStreams);
+    this.#slots = new FairPool(maxStreams);
   }
 
   /**
@@ -49,9 +49,9 @@ export class FeedPool {
    * @returns a function that releases the slot
    * @throws Problem 503
    */
-  takeSeat(subscriber: Subscriber): () => void {
-    if (this.#seats.isFull) {
-      const victim = this.#seats.evictFor(subscriber.client, { surplus: (seats) => seats.at(-1) });
+  acquireSlot(subscriber: Subscriber): () => void {
+    if (this.#slots.isFull) {
+      const victim = this.#slots.evictFor(subscriber.client, { surplus: (slots) => slots.at(-1) });
       if (victim === undefined) {
         throw new Problem(503, "Too many streams are open (gateway.maxStreams). Try again later.", {
           headers: { "retry-after": "10" },
@@ -59,9 +59,9 @@ export class FeedPool {
       }
       victim.subscriber.abort();
     }
-    const seat = { subscriber };
-    this.#seats.add(subscriber.client, seat);
-    return () => this.#seats.delete(seat);
+    const slot = { subscriber };
+    this.#slots.add(subscriber.client, slot);
+    return () => this.#slots.delete(slot);
   }
 }
 
@@ -71,7 +71,7 @@ export class FeedPool {
 export class Feeds {
   readonly #zk: ZooKeeper;
   readonly #pool: FeedPool;
-  readonly #places = new Map<string, Place>();
+  readonly #entries = new Map<string, FeedEntry>();
   #readers = 0;
 
   constructor(zk: ZooKeeper, pool: FeedPool) {
@@ -84,7 +84,7 @@ export class Feeds {
   }
 
   /** Whether any feed has a reader. A session without readers can be evicted unnoticed. */
-  get isRead(): boolean {
+  get hasReaders(): boolean {
     return this.#readers > 0;
   }
 
@@ -93,53 +93,53 @@ export class Feeds {
    * @throws Problem 503, or the error of `addWatch`
    */
   async join(path: string, recursive: boolean, subscriber: Subscriber): Promise<{ feed: Feed; leave: () => void }> {
-    const leaveSeat = this.#pool.takeSeat(subscriber);
+    const releaseSlot = this.#pool.acquireSlot(subscriber);
     const { budget, journals, lingering } = this.#pool;
     const key = `${recursive ? "all" : "one"} ${path}`;
-    const place = this.#places.get(key) ?? {
+    const entry = this.#entries.get(key) ?? {
       feed: Feed.open(this.#zk, { path, recursive, owner: subscriber.client, budget, journals }),
       readers: 0,
       end: undefined,
     };
-    this.#places.set(key, place);
-    place.readers++;
+    this.#entries.set(key, entry);
+    entry.readers++;
     this.#readers++;
-    place.end?.cancel();
-    lingering.delete(place);
-    let isHere = true;
+    entry.end?.cancel();
+    lingering.delete(entry);
+    let isSubscribed = true;
     const leave = () => {
-      if (!isHere) return;
-      isHere = false;
-      leaveSeat();
+      if (!isSubscribed) return;
+      isSubscribed = false;
+      releaseSlot();
       this.#readers--;
-      if (--place.readers === 0) this.#linger(key, place);
+      if (--entry.readers === 0) this.#linger(key, entry);
     };
     try {
-      const feed = await place.feed;
-      if (feed.isOver) this.#forget(key, place);
+      const feed = await entry.feed;
+      if (feed.isClosed) this.#forget(key, entry);
       return { feed, leave };
     } catch (error) {
-      this.#forget(key, place);
+      this.#forget(key, entry);
       leave();
       throw error;
     }
   }
 
-  #linger(key: string, place: Place): void {
+  #linger(key: string, entry: FeedEntry): void {
     const { lingering } = this.#pool;
     const end = () => {
-      place.end?.cancel();
-      lingering.delete(place);
-      this.#forget(key, place);
-      void place.feed.then((feed) => feed.close()).catch(() => undefined);
+      entry.end?.cancel();
+      lingering.delete(entry);
+      this.#forget(key, entry);
+      void entry.feed.then((feed) => feed.close()).catch(() => undefined);
     };
-    place.end = this.#zk.ports.clock.setTimer(LINGER_MS, end, { background: true });
-    lingering.set(place, end);
+    entry.end = this.#zk.environment.clock.setTimer(LINGER_MS, end, { background: true });
+    lingering.set(entry, end);
     if (lingering.size > MAX_LINGERING) lingering.values().next().value?.();
   }
 
   /** Removes the entry, unless a newer one has replaced it. */
-  #forget(key: string, place: Place): void {
-    if (this.#places.get(key) === place) this.#places.delete(key);
+  #forget(key: string, entry: FeedEntry): void {
+    if (this.#entries.get(key) === entry) this.#entries.delete(key);
   }
 }

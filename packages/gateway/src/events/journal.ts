@@ -10,7 +10,7 @@ export interface Entry {
   readonly bytes: Uint8Array;
 }
 
-interface KeptEntry extends Entry {
+interface StoredEntry extends Entry {
   /** The length of its JSON. */
   readonly characters: number;
 }
@@ -33,7 +33,7 @@ export interface JournalLimits {
  */
 export class Journal {
   readonly #limits: JournalLimits;
-  readonly #entries: KeptEntry[] = [];
+  readonly #entries: StoredEntry[] = [];
   #characters = 0;
   #sizeBytes = 0;
   #first = 0;
@@ -62,7 +62,7 @@ export class Journal {
 
   /** Drops the oldest entries until the rest fits. */
   trimTo(sizeBytes: number): void {
-    while (this.#sizeBytes > sizeBytes) this.#forget();
+    while (this.#sizeBytes > sizeBytes) this.#dropOldest();
   }
 
   push(zxid: number, json: string): void {
@@ -73,10 +73,10 @@ export class Journal {
     this.#entries.push({ id, bytes, characters: json.length });
     this.#sizeBytes += bytes.length + ENTRY_OVERHEAD_BYTES;
     this.#characters += json.length;
-    while (this.#entries.length > this.#limits.entries || this.#characters > this.#limits.characters) this.#forget();
+    while (this.#entries.length > this.#limits.entries || this.#characters > this.#limits.characters) this.#dropOldest();
   }
 
-  #forget(): void {
+  #dropOldest(): void {
     const entry = this.#entries.shift();
     if (entry === undefined) return;
     this.#first++;

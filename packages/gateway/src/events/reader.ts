@@ -27,11 +27,11 @@ export class Reader {
   }
 
   /** Whether `take` would return an event. */
-  get hasNews(): boolean {
+  get hasNext(): boolean {
     return this.#hasMissed || this.#position < this.feed.journal.end;
   }
 
-  missedNothing(): void {
+  clearGap(): void {
     this.#hasMissed = false;
   }
 

@@ -67,10 +67,10 @@ export class BufferPool {
     this.#freeBytes -= bytes;
   }
 
-  #makeSpace(asking: Client, bytes: number): boolean {
+  #makeSpace(requester: Client, bytes: number): boolean {
     while (bytes > this.#freeBytes) {
       const client = largest(this.#clients.values());
-      if (client === undefined || client.bytes <= asking.bytes + bytes) return false;
+      if (client === undefined || client.bytes <= requester.bytes + bytes) return false;
       largest(client.holders)?.abort();
     }
     return true;

@@ -4,10 +4,10 @@
  */
 import type { IncomingHttpHeaders } from "node:http";
 import { BlockList, isIP, type Socket } from "node:net";
-import type { Guest, Security } from "@vivarium/core/runtime";
+import type { CallerOrigin, Security } from "@vivarium/core/runtime";
 import { Problem } from "../problem.ts";
 
-export interface Caller extends Guest {
+export interface Caller extends CallerOrigin {
   /** Whether the caller uses HTTPS, to the gateway or to a trusted proxy. */
   readonly isSecure: boolean;
   /** Set if an untrusted peer claims to forward the request. `address` is then not that of the real caller. */
@@ -20,7 +20,7 @@ export interface Caller extends Guest {
 export const UNKNOWN_ADDRESS = "0.0.0.0";
 
 /** Returns the origin that ACLs are checked against. Clients behind an untrusted proxy do not inherit its address. */
-export function guestOf({ address, security, isRelayed }: Caller): Guest {
+export function originOf({ address, security, isRelayed }: Caller): CallerOrigin {
   return { address: isRelayed === true ? UNKNOWN_ADDRESS : address, security };
 }
 
@@ -50,7 +50,7 @@ export class Callers {
 
   /** @throws Problem 400 */
   of(socket: Socket, headers: IncomingHttpHeaders): Caller {
-    const peer = this.#peers.get(socket) ?? this.#meet(socket);
+    const peer = this.#peers.get(socket) ?? this.#identifyPeer(socket);
     const forwarded = headers["x-forwarded-for"];
     if (!peer.isProxy || forwarded === undefined) {
       const isRelayed = (forwarded ?? headers.forwarded ?? headers["x-real-ip"]) !== undefined;
@@ -63,7 +63,7 @@ export class Callers {
     return { address, security: undefined, isSecure: headers["x-forwarded-proto"] === "https" };
   }
 
-  #meet(socket: Socket) {
+  #identifyPeer(socket: Socket) {
     const address = plainAddress(socket.remoteAddress ?? "");
     const security = this.#securityOf(socket);
     const peer = { address, security, isSecure: security !== undefined, isProxy: this.isProxy(address) };

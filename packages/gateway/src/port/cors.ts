@@ -33,7 +33,7 @@ export const PREFLIGHT: Reply = {
  * Enforces a read-only console. The console is recognized by its same-origin requests.
  * @throws Problem 403
  */
-export function refuseConsole(headers: IncomingHttpHeaders): void {
+export function rejectConsoleWrite(headers: IncomingHttpHeaders): void {
   if (!isSameOrigin(headers)) return;
   throw new Problem(403, "The console is read-only. Set gateway.console=write to allow changes.", {
     members: { code: "READONLY" },

@@ -6,12 +6,12 @@ import type { BufferLease, BufferPool } from "./buffer-pool.ts";
 /**
  * The default Content Security Policy. Znode data may be untrusted HTML, which a browser must never run in this origin.
  */
-const NO_PAGE = "default-src 'none'; frame-ancestors 'none'; sandbox";
+const SANDBOX_POLICY = "default-src 'none'; frame-ancestors 'none'; sandbox";
 /** A response up to this size fits into the kernel's socket buffer, and is not counted. */
 const SMALL_BYTES = 16 << 10;
 /** The connection is closed if the client reads nothing of a large response for this long. */
 const STALLED_MS = 30_000;
-const NOTHING = Buffer.alloc(0);
+const EMPTY = Buffer.alloc(0);
 
 /** Shared by all exchanges of a gateway. */
 export interface BodyLimits {
@@ -56,7 +56,7 @@ export class Exchange {
    * @throws Problem 503
    */
   hold(bytes: number): void {
-    if (!this.#hold(bytes)) throw noRoom();
+    if (!this.#hold(bytes)) throw buffersFull();
   }
 
   /** @throws Problem 400, 413 or 503 */
@@ -67,46 +67,46 @@ export class Exchange {
     return new Promise((resolve, reject) => {
       // Use one buffer that doubles in size. A list of chunks would cost a hundred times the size of a body sent byte
       // by byte.
-      let body = NOTHING;
+      let body = EMPTY;
       let sizeBytes = 0;
       // The rest of the body is discarded. Closing the connection during the upload would hide the response from the
       // client.
       const refuse = (problem: Problem) => {
-        incoming.off("data", take);
+        incoming.off("data", onData);
         this.#lease?.release(body.length);
-        body = NOTHING;
+        body = EMPTY;
         reject(problem);
       };
-      const take = (chunk: Buffer) => {
+      const onData = (chunk: Buffer) => {
         const endBytes = sizeBytes + chunk.length;
         if (endBytes > maxBodyBytes) return refuse(tooLarge(maxBodyBytes));
         if (endBytes > body.length) {
           const capacity = Math.max(endBytes, Math.min(2 * body.length, declaredBytes));
-          if (!this.#hold(capacity - body.length)) return refuse(noRoom());
+          if (!this.#hold(capacity - body.length)) return refuse(buffersFull());
           body = Buffer.concat([body], capacity);
         }
         sizeBytes += chunk.copy(body, sizeBytes);
       };
-      incoming.on("data", take).once("end", () => resolve(body.subarray(0, sizeBytes)));
+      incoming.on("data", onData).once("end", () => resolve(body.subarray(0, sizeBytes)));
       if (declaredBytes > maxBodyBytes) refuse(tooLarge(maxBodyBytes));
       this.whenOver(() => incoming.readableEnded || refuse(new Problem(400, "The request body is incomplete.")));
     });
   }
 
   /** @param extraHeaders headers that do not depend on the reply */
-  send({ status, headers, body, stream, policy = NO_PAGE }: Reply, more: ReplyHeaders | undefined): void {
+  send({ status, headers, body, stream, policy = SANDBOX_POLICY }: Reply, extraHeaders: ReplyHeaders | undefined): void {
     const outgoing = this.#outgoing;
     const { method, socket } = this.#incoming;
     const sizeBytes = typeof body === "string" ? Buffer.byteLength(body) : (body?.length ?? 0);
     if (sizeBytes > SMALL_BYTES) {
       // After a write, a 503 would wrongly imply that it was not applied. Closing the connection leaves the outcome
       // unknown.
-      if (!this.#hold(sizeBytes)) return method === "GET" ? this.send(noRoom().toReply(), more) : this.abort();
+      if (!this.#hold(sizeBytes)) return method === "GET" ? this.send(buffersFull().toReply(), extraHeaders) : this.abort();
       outgoing.setTimeout(STALLED_MS);
     }
     const lines = ["x-content-type-options", "nosniff", "content-security-policy", policy];
     for (const name in headers) lines.push(name, headers[name] as string);
-    for (const name in more) lines.push(name, more[name] as string);
+    for (const name in extraHeaders) lines.push(name, extraHeaders[name] as string);
     if (stream === undefined && status !== 204 && status !== 304) lines.push("content-length", String(sizeBytes));
     // A stream ends when its connection closes. Without chunked encoding, all readers can share the same bytes.
     if (stream !== undefined) outgoing.useChunkedEncodingByDefault = false;
@@ -133,7 +133,7 @@ function tooLarge(maxBytes: number): Problem {
   return new Problem(413, `The body exceeds the maximum node size of ${maxBytes} bytes (jute.maxbuffer).`);
 }
 
-function noRoom(): Problem {
+function buffersFull(): Problem {
   const detail = "Too many large requests and responses are in flight (gateway.maxBufferedBytes). Try again later.";
   return new Problem(503, detail, { headers: { "retry-after": "5" } });
 }

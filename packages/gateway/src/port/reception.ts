@@ -8,28 +8,28 @@ import type { Reply } from "../reply.ts";
 import type { Caller, Callers } from "./callers.ts";
 import { corsHeaders, type Origins } from "./cors.ts";
 import { type BodyLimits, Exchange } from "./exchange.ts";
-import type { Shares } from "./shares.ts";
+import type { ClientLimits } from "./shares.ts";
 
 export type Env = { Bindings: HttpBindings };
-export type Page = (c: Context<Env>, exchange: Exchange, caller: Caller) => Reply | Promise<Reply>;
+export type RequestHandler = (c: Context<Env>, exchange: Exchange, caller: Caller) => Reply | Promise<Reply>;
 
-export interface ReceptionOptions {
+export interface MiddlewareOptions {
   readonly callers: Callers;
-  readonly shares: Shares;
+  readonly clientLimits: ClientLimits;
   readonly origins: Origins;
   readonly limits: BodyLimits;
   /** Called for unexpected errors. */
-  readonly onFault: (error: unknown, route: string) => void;
+  readonly onInternalError: (error: unknown, route: string) => void;
 }
 
 /**
  * The steps common to every request: identify the caller, apply the rate limit, run the handler, and send its reply or
  * error.
  */
-export class Reception {
-  readonly #options: ReceptionOptions;
+export class Middleware {
+  readonly #options: MiddlewareOptions;
 
-  constructor(options: ReceptionOptions) {
+  constructor(options: MiddlewareOptions) {
     this.#options = options;
   }
 
@@ -37,7 +37,7 @@ export class Reception {
    * Adapts a handler for Hono.
    * @param errorReply formats a problem for the API that the handler belongs to
    */
-  serve(page: Page, refusal: (problem: Problem, c: Context<Env>) => Reply) {
+  serve(handler: RequestHandler, errorReply: (problem: Problem, c: Context<Env>) => Reply) {
     const { limits, origins } = this.#options;
     return async (c: Context<Env>): Promise<Response> => {
       const { incoming, outgoing } = c.env;
@@ -46,9 +46,9 @@ export class Reception {
       try {
         const caller = this.#admit(incoming);
         exchange.client = clientKeyOf(caller.address);
-        reply = await page(c, exchange, caller);
+        reply = await handler(c, exchange, caller);
       } catch (error) {
-        reply = refusal(this.problemOf(error, c), c);
+        reply = errorReply(this.problemOf(error, c), c);
       }
       exchange.send(reply, corsHeaders(incoming.headers, origins));
       return RESPONSE_ALREADY_SENT;
@@ -57,9 +57,9 @@ export class Reception {
 
   /** @throws Problem 400 or 429 */
   #admit({ socket, headers }: IncomingMessage): Caller {
-    const { callers, shares } = this.#options;
+    const { callers, clientLimits } = this.#options;
     const caller = callers.of(socket, headers);
-    if (!shares.takeRequest(caller.address, performance.now())) {
+    if (!clientLimits.takeRequest(caller.address, performance.now())) {
       const detail = `${caller.address} has exceeded gateway.maxRequestsPerSecond. Retry in one second.`;
       throw new Problem(429, detail, { headers: { "retry-after": "1" } });
     }
@@ -69,7 +69,7 @@ export class Reception {
   /** Converts an error to a problem. An unexpected error is logged and becomes status 500. */
   problemOf(error: unknown, c: Context<Env>): Problem {
     const problem = problemOf(error);
-    if (problem === undefined) this.#options.onFault(error, `${c.req.method} ${c.req.path}`);
+    if (problem === undefined) this.#options.onInternalError(error, `${c.req.method} ${c.req.path}`);
     return problem ?? new Problem(500, "Internal error. See the gateway's log for details.");
   }
 }

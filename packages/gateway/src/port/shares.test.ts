@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Shares } from "./shares.ts";
+import { ClientLimits } from "./shares.ts";
 
 test("each client, or IPv6 /64 network, has its own request limit per second", () => {
-  const shares = new Shares({ maxRequestsPerSecond: 2 });
-  const asked: [address: string, atMs: number, isTaken: boolean][] = [
+  const limits = new ClientLimits({ maxRequestsPerSecond: 2 });
+  const requests: [address: string, atMs: number, isTaken: boolean][] = [
     ["10.0.0.1", 0, true],
     ["10.0.0.1", 1, true],
     ["10.0.0.1", 999, false],
@@ -16,12 +16,12 @@ test("each client, or IPv6 /64 network, has its own request limit per second", (
     ["2001:db8:0:1::1", 1000, true],
   ];
   assert.deepEqual(
-    asked.map(([address, atMs]) => [address, atMs, shares.takeRequest(address, atMs)]),
-    asked,
+    requests.map(([address, atMs]) => [address, atMs, limits.takeRequest(address, atMs)]),
+    requests,
   );
 });
 
 test("by default only remote clients have a connection limit", () => {
-  const shares = new Shares({});
-  assert.deepEqual([shares.maxConnectionsOf("127.0.0.1"), shares.maxConnectionsOf("10.0.0.1")], [Infinity, 1000]);
+  const limits = new ClientLimits({});
+  assert.deepEqual([limits.maxConnectionsOf("127.0.0.1"), limits.maxConnectionsOf("10.0.0.1")], [Infinity, 1000]);
 });

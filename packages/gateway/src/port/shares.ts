@@ -2,22 +2,22 @@ import { clientKeyOf } from "@vivarium/core/runtime";
 import { isLoopback } from "./callers.ts";
 
 /** For each limit, 0 means unlimited. The default is 1,000 for remote clients and unlimited for loopback clients. */
-export interface ShareLimits {
+export interface ClientLimitOptions {
   readonly maxRequestsPerSecond?: number | undefined;
   readonly maxConnectionsPerClient?: number | undefined;
 }
 
-const FOR_OTHER_MACHINES = 1000;
+const DEFAULT_REMOTE_LIMIT = 1000;
 const SECOND_MS = 1000;
 
 /** Per-client limits on the request rate and on concurrent connections. */
-export class Shares {
-  readonly #limits: ShareLimits;
+export class ClientLimits {
+  readonly #limits: ClientLimitOptions;
   /** Request counts for the current second. Clearing the map every second bounds its size. */
   readonly #requests = new Map<string, number>();
   #secondEndsMs = 0;
 
-  constructor(limits: ShareLimits) {
+  constructor(limits: ClientLimitOptions) {
     this.#limits = limits;
   }
 
@@ -36,11 +36,11 @@ export class Shares {
   }
 }
 
-const limitOf = (address: string, given: number | undefined): number =>
-  given ?? (isLoopback(address) ? 0 : FOR_OTHER_MACHINES);
+const limitOf = (address: string, configured: number | undefined): number =>
+  configured ?? (isLoopback(address) ? 0 : DEFAULT_REMOTE_LIMIT);
 
-function take(counts: Map<string, number>, address: string, given: number | undefined): boolean {
-  const limit = limitOf(address, given);
+function take(counts: Map<string, number>, address: string, configured: number | undefined): boolean {
+  const limit = limitOf(address, configured);
   if (limit === 0) return true;
   const client = clientKeyOf(address);
   const taken = counts.get(client) ?? 0;

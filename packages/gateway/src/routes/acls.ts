@@ -3,7 +3,7 @@
 import { type ACL, acl } from "@vivarium/client";
 import { z } from "zod";
 import { Problem } from "../problem.ts";
-import { jsonAnswer } from "../reply.ts";
+import { jsonReply } from "../reply.ts";
 import { route } from "../route.ts";
 
 const address = "/v1/acl";
@@ -28,25 +28,25 @@ export const aclJson = (entries: readonly ACL[]): z.output<typeof Entry>[] =>
 const read = route({
   method: "GET",
   address,
-  ofNode: true,
+  takesNodePath: true,
   summary: "Get the ACL of a node",
-  answers: { 200: { doc: "The ACL. Use its ETag for a conditional PUT.", schema: List } },
+  responses: { 200: { doc: "The ACL. Use its ETag for a conditional PUT.", schema: List } },
   async run({ zk, path }) {
     const { acl: entries, stat } = await zk.getACL(path);
-    return jsonAnswer({ acl: aclJson(entries) }, 200, { etag: `"${stat.aversion}"` });
+    return jsonReply({ acl: aclJson(entries) }, 200, { etag: `"${stat.aversion}"` });
   },
 });
 
 const write = route({
   method: "PUT",
   address,
-  ofNode: true,
+  takesNodePath: true,
   summary: "Replace the ACL of a node",
   body: List,
   headers: {
     "If-Match": { doc: "The expected ETag of the ACL. A mismatch fails with 412.", pattern: '^("\\d+"|\\*)$' },
   },
-  answers: { 204: { doc: "Replaced." } },
+  responses: { 204: { doc: "Replaced." } },
   async run({ zk, path, body, header }) {
     const stat = await zk.setACL(path, aclOf(body.acl), { version: versionOf(header("if-match")) });
     return { status: 204, headers: { etag: `"${stat.aversion}"` } };

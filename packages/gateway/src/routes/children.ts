@@ -4,15 +4,15 @@ import { NoAuthError, NoNodeError, type ZooKeeper } from "@vivarium/client";
 import { z } from "zod";
 import { childOf } from "../node-address.ts";
 import { dataJson, dataShape, StatSchema, statJson } from "../node-json.ts";
-import { jsonAnswer, type Reply } from "../reply.ts";
-import { consistency, flag, readAs, route, wholeNumber } from "../route.ts";
+import { jsonReply, type Reply } from "../reply.ts";
+import { consistency, flag, readWithConsistency, route, integerParameter } from "../route.ts";
 import { bytesOfNames, namesBelow } from "../walk.ts";
 import { aclJson, Entry } from "./acls.ts";
 
 /** A page ends once it holds this much znode data. */
 const FULL_PAGE_BYTES = 1 << 20;
 /** Bounds memory, because each read can return a megabyte. */
-const READS_AT_ONCE = 16;
+const MAX_CONCURRENT_READS = 16;
 /** The maximum size of a page that includes more than names. */
 const MAX_READS = 10_000;
 
@@ -28,12 +28,12 @@ const Child = z.object({
 const list = route({
   method: "GET",
   address: "/v1/children",
-  ofNode: true,
+  takesNodePath: true,
   summary: "List the children or descendants of a node",
   query: z.strictObject({
     consistency,
     recursive: flag.default(false).describe("List all descendants, parents before their children."),
-    limit: wholeNumber(1, 1_000_000)
+    limit: integerParameter(1, 1_000_000)
       .default(1000)
       .describe(
         `The maximum page size. A page is shorter if its data is large, and has at most ${MAX_READS} entries unless include=names.`,
@@ -44,7 +44,7 @@ const list = route({
       .default("names")
       .describe("stat adds each node's Stat. data adds the Stat and data. acl adds the Stat, data and ACL."),
   }),
-  answers: {
+  responses: {
     200: {
       doc: "Sorted by name. The page reflects all transactions up to the Zookeeper-Zxid header, which can be passed to /v1/events as `since`.",
       schema: z.object({
@@ -64,7 +64,7 @@ const list = route({
       recursive,
       limit: include === "names" ? limit : Math.min(limit, MAX_READS),
     };
-    const list = () => readAs({ zk, path }, query.consistency, () => namesBelow(zk, path, walk));
+    const list = () => readWithConsistency({ zk, path }, query.consistency, () => namesBelow(zk, path, walk));
     const { names, isAll } = await (recursive ? walks.run(exchange, list) : list());
     if (include === "names") {
       return pageOf(path, zxid, {
@@ -73,7 +73,7 @@ const list = route({
       });
     }
     hold(bytesOfNames(names));
-    const { children, read } = await described(zk, path, names, { include, hold });
+    const { children, read } = await readChildren(zk, path, names, { include, hold });
     return pageOf(path, zxid, { children, next: isAll && read === names.length ? undefined : names[read - 1] });
   },
 });
@@ -85,10 +85,10 @@ function pageOf(
   { children, next }: { children: readonly object[]; next: string | undefined },
 ): Reply {
   const page = { path, children, ...(next === undefined ? {} : { next }) };
-  return jsonAnswer(page, 200, { "zookeeper-zxid": String(zxid) });
+  return jsonReply(page, 200, { "zookeeper-zxid": String(zxid) });
 }
 
-interface Reading {
+interface ReadOptions {
   readonly include: Included;
   /** Charges memory to the request. Throws to abort it. */
   readonly hold: (bytes: number) => void;
@@ -103,18 +103,18 @@ function bytesOfChild({ text = "", base64 = "", acl = [] }: z.infer<typeof Child
 }
 
 /** Reads znodes until the page is full. `read` is the number of names consumed. */
-async function described(zk: ZooKeeper, path: string, names: readonly string[], { include, hold }: Reading) {
+async function readChildren(zk: ZooKeeper, path: string, names: readonly string[], { include, hold }: ReadOptions) {
   const describe = async (name: string) => {
-    const child = await describedChild(zk, path, name, include);
+    const child = await readChild(zk, path, name, include);
     if (child !== undefined) hold(bytesOfChild(child));
     return child;
   };
   const children: object[] = [];
   let read = 0;
   for (let sizeBytes = 0; read < names.length && sizeBytes < FULL_PAGE_BYTES; ) {
-    const some = names.slice(read, read + READS_AT_ONCE);
-    read += some.length;
-    for (const child of await Promise.all(some.map(describe))) {
+    const batch = names.slice(read, read + MAX_CONCURRENT_READS);
+    read += batch.length;
+    for (const child of await Promise.all(batch.map(describe))) {
       if (child === undefined) continue;
       children.push(child);
       if (include !== "stat") sizeBytes += child.stat?.dataLength ?? 0;
@@ -124,7 +124,7 @@ async function described(zk: ZooKeeper, path: string, names: readonly string[], 
 }
 
 /** Returns undefined if the child has been deleted, and only its name if the caller may not read it. */
-async function describedChild(
+async function readChild(
   zk: ZooKeeper,
   path: string,
   name: string,
@@ -133,8 +133,8 @@ async function describedChild(
   const child = childOf(path, name);
   try {
     if (include !== "stat") {
-      const [{ data, stat }, rights] = await Promise.all([zk.getData(child), include === "acl" && zk.getACL(child)]);
-      return { name, stat: statJson(stat), ...dataJson(data), ...(rights && { acl: aclJson(rights.acl) }) };
+      const [{ data, stat }, aclResult] = await Promise.all([zk.getData(child), include === "acl" && zk.getACL(child)]);
+      return { name, stat: statJson(stat), ...dataJson(data), ...(aclResult && { acl: aclJson(aclResult.acl) }) };
     }
     const stat = await zk.exists(child);
     return stat === null ? undefined : { name, stat: statJson(stat) };

@@ -1,10 +1,10 @@
 /** Routes that report on the servers and their clients, for the console and for monitoring scripts. */
 
 import { z } from "zod";
-import { guestOf } from "../port/callers.ts";
+import { originOf } from "../port/callers.ts";
 import { Problem } from "../problem.ts";
-import { jsonAnswer } from "../reply.ts";
-import { route, wholeNumber } from "../route.ts";
+import { jsonReply } from "../reply.ts";
+import { route, integerParameter } from "../route.ts";
 import { visiblePaths } from "../visible-paths.ts";
 
 const address = "/v1/ensemble";
@@ -29,7 +29,7 @@ const view = route({
   method: "GET",
   address,
   summary: "Get the members of the ensemble and their state",
-  answers: {
+  responses: {
     200: {
       doc: "Without a quorum, the response covers the servers in the gateway's connect string.",
       schema: z.object({
@@ -41,7 +41,7 @@ const view = route({
   },
   async run({ zk, servers }) {
     const { config, servers: seen, problems } = await servers.view(zk);
-    return jsonAnswer({ version: config?.version ?? null, servers: seen, problems });
+    return jsonReply({ version: config?.version ?? null, servers: seen, problems });
   },
 });
 
@@ -49,7 +49,7 @@ const metrics = route({
   method: "GET",
   address: `${address}/metrics`,
   summary: "Get the `mntr` metrics of each server",
-  answers: {
+  responses: {
     200: {
       doc: "The metrics are described in docs/metrics.md.",
       schema: z.object({
@@ -66,9 +66,9 @@ const metrics = route({
     },
   },
   async run({ zk, servers }) {
-    const { told, problems } = await servers.metrics(zk);
-    const all = [...told].map(([{ client, id }, counted]) => ({ client, id, metrics: counted }));
-    return jsonAnswer({ timestampMs: Date.now(), servers: all, problems });
+    const { results, problems } = await servers.metrics(zk);
+    const all = [...results].map(([{ client, id }, values]) => ({ client, id, metrics: values }));
+    return jsonReply({ timestampMs: Date.now(), servers: all, problems });
   },
 });
 
@@ -95,9 +95,9 @@ const clients = route({
       .string()
       .default("")
       .describe("Return only sessions whose ID, address or ephemeral node paths contain this text."),
-    limit: wholeNumber(1, 100_000).default(1000),
+    limit: integerParameter(1, 100_000).default(1000),
   }),
-  answers: {
+  responses: {
     200: {
       doc: "Sorted by the number of ephemeral nodes, descending.",
       schema: z.object({ total: z.int(), clients: z.array(Client), problems: Problems }),
@@ -115,7 +115,7 @@ const clients = route({
     );
     found.sort((a, b) => b.ephemerals.length - a.ephemerals.length);
     const shown = found.slice(0, limit).map((client) => ({ ...client, ephemerals: client.ephemerals.length }));
-    return jsonAnswer({ total: found.length, clients: shown, problems });
+    return jsonReply({ total: found.length, clients: shown, problems });
   },
 });
 
@@ -125,7 +125,7 @@ const client = route({
   method: "GET",
   address: `${address}/clients/{session}`,
   summary: "Get the ephemeral nodes and watches of a session",
-  answers: {
+  responses: {
     200: {
       doc: `At most ${MAX_PATHS} paths of each, and only those whose parent you may list.`,
       schema: z.object({
@@ -141,8 +141,8 @@ const client = route({
     const [{ clients: all, problems }, watched] = await Promise.all([servers.clients(zk), servers.watches(zk)]);
     const found = all.find(({ session }) => session === id);
     if (found === undefined) throw new Problem(404, `Session ${id} does not exist. ${problems.join(" ")}`.trim());
-    const watches = servers.here([...watched.told.values()].flatMap((paths) => paths.get(id) ?? []));
-    return jsonAnswer({
+    const watches = servers.toClientPaths([...watched.results.values()].flatMap((paths) => paths.get(id) ?? []));
+    return jsonReply({
       ...found,
       ephemerals: await visiblePaths(zk, found.ephemerals.slice(0, MAX_PATHS)),
       watches: await visiblePaths(zk, [...new Set(watches)].sort().slice(0, MAX_PATHS)),
@@ -151,25 +151,25 @@ const client = route({
   },
 });
 
-const end = route({
+const closeSession = route({
   method: "DELETE",
   address: `${address}/clients/{session}`,
   summary: "Close a client's session, which deletes its ephemeral nodes and releases its locks",
-  answers: {
+  responses: {
     204: { doc: "Closed. Requires the superuser, or an identity that the ACL of / names with all permissions." },
   },
   async run({ zk, servers, admin, parameter, authorization, caller }) {
     const query = { id: parameter("session") };
-    await admin.ask({
+    await admin.run({
       method: "POST",
       command: "close_session",
       query,
       authorization,
-      caller: guestOf(caller),
+      caller: originOf(caller),
     });
-    servers.askAgain(zk);
+    servers.invalidate(zk);
     return { status: 204 };
   },
 });
 
-export const ensembleRoutes = [view, metrics, clients, client, end];
+export const ensembleRoutes = [view, metrics, clients, client, closeSession];

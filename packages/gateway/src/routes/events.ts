@@ -6,8 +6,8 @@ import { eventStream } from "../events/event-stream.ts";
 import { type EventId, eventOf, formatEventId, parseEventId } from "../events/journal.ts";
 import { Reader } from "../events/reader.ts";
 import { Problem } from "../problem.ts";
-import { jsonAnswer } from "../reply.ts";
-import { type Asked, flag, route, wholeNumber } from "../route.ts";
+import { jsonReply } from "../reply.ts";
+import { type RouteContext, flag, route, integerParameter } from "../route.ts";
 
 const MAX_WAIT_S = 300;
 /** The maximum number of paths in one stream, which is more than the console displays at a time. */
@@ -16,7 +16,7 @@ const MAX_PATHS = 1000;
 const events = route({
   method: "GET",
   address: "/v1/events",
-  ofNode: true,
+  takesNodePath: true,
   summary: "Watch a node for changes",
   query: z.strictObject({
     recursive: flag.default(false).describe("Also watch all descendants."),
@@ -24,7 +24,7 @@ const events = route({
       .string()
       .optional()
       .describe("An event ID or zxid to resume after. By default, only new changes are reported."),
-    wait: wholeNumber(0, MAX_WAIT_S)
+    wait: integerParameter(0, MAX_WAIT_S)
       .optional()
       .describe("Long polling: wait up to this many seconds for a change, and return JSON instead of a stream."),
   }),
@@ -34,39 +34,39 @@ const events = route({
       pattern: "^\\d+(\\.\\d+)?$",
     },
   },
-  answers: {
+  responses: {
     200: {
       doc: "Event types: ready, created, dataChanged, childrenChanged, deleted and gap. After a gap, events were missed: read the nodes again.",
       contentType: "text/event-stream",
     },
   },
-  async run(asked) {
-    const { path, query, header } = asked;
+  async run(context) {
+    const { path, query, header } = context;
     const since = idOf(header("last-event-id") ?? query.since);
-    const reader = await readerOf(asked, { path, recursive: query.recursive, since });
+    const reader = await readerOf(context, { path, recursive: query.recursive, since });
     if (query.wait === undefined)
-      return eventStream([reader], { id: reader.id, event: { type: "ready", path } }, payerOf(asked));
-    await untilNews(asked, reader, query.wait * 1000);
+      return eventStream([reader], { id: reader.id, event: { type: "ready", path } }, chargeTargetOf(context));
+    await waitForEvent(context, reader, query.wait * 1000);
     const changes: unknown[] = [];
     for (let entry = reader.take(); entry !== undefined; entry = reader.take()) changes.push(eventOf(entry));
-    return jsonAnswer({ events: changes, next: formatEventId(reader.id) });
+    return jsonReply({ events: changes, next: formatEventId(reader.id) });
   },
 });
 
-type Asking = Pick<Asked<unknown, unknown>, "zk" | "feeds" | "exchange">;
+type StreamContext = Pick<RouteContext<unknown, unknown>, "zk" | "feeds" | "exchange">;
 
-const payerOf = ({ feeds, exchange }: Asking) => ({ budget: feeds.budget, client: exchange.client });
+const chargeTargetOf = ({ feeds, exchange }: StreamContext) => ({ budget: feeds.budget, client: exchange.client });
 
 /** Subscribes to a feed for the duration of the exchange. */
 async function readerOf(
-  { zk, feeds, exchange }: Asking,
+  { zk, feeds, exchange }: StreamContext,
   { path, recursive, since }: { path: string; recursive: boolean; since: EventId | undefined },
 ): Promise<Reader> {
   const { feed, leave } = await feeds.join(path, recursive, exchange);
   exchange.whenOver(leave);
   const reader = new Reader(feed, path, since);
   if (since !== undefined && reader.hasMissed && !recursive && (await isUnchanged(zk, path, since)))
-    reader.missedNothing();
+    reader.clearGap();
   return reader;
 }
 
@@ -90,21 +90,21 @@ async function isUnchanged(zk: ZooKeeper, path: string, { zxid }: EventId): Prom
   return stat !== null && stat.mzxid <= zxid && stat.pzxid <= zxid;
 }
 
-function untilNews({ zk, exchange }: Asking, reader: Reader, waitMs: number): Promise<void> {
+function waitForEvent({ zk, exchange }: StreamContext, reader: Reader, waitMs: number): Promise<void> {
   return new Promise((resolve) => {
-    const look = () => (reader.hasNews || reader.feed.isOver) && resolve();
-    const timer = zk.ports.clock.setTimer(waitMs, resolve);
-    const stopListening = reader.feed.listen(look);
+    const check = () => (reader.hasNext || reader.feed.isClosed) && resolve();
+    const timer = zk.environment.clock.setTimer(waitMs, resolve);
+    const stopListening = reader.feed.listen(check);
     exchange.whenOver(() => {
       timer.cancel();
       stopListening();
       resolve();
     });
-    look();
+    check();
   });
 }
 
-const allOf = (zxid: number): EventId => ({ zxid, nth: Number.POSITIVE_INFINITY });
+const endOfTransaction = (zxid: number): EventId => ({ zxid, nth: Number.POSITIVE_INFINITY });
 
 const eventsOfMany = route({
   method: "POST",
@@ -120,21 +120,21 @@ const eventsOfMany = route({
         "For each path, the Zookeeper-Zxid at which it was read. Later changes are replayed, or reported as a gap.",
       ),
   }),
-  answers: {
+  responses: {
     200: {
       doc: "The same events as for one node, except that ready has no path. Read the nodes again after the stream ends.",
       contentType: "text/event-stream",
     },
   },
-  async run(asked) {
-    const { zk, body } = asked;
+  async run(context) {
+    const { zk, body } = context;
     const readers = await Promise.all(
       [...new Set(body.paths)].map((path) => {
         const zxid = body.since[path];
-        return readerOf(asked, { path, recursive: false, since: zxid === undefined ? undefined : allOf(zxid) });
+        return readerOf(context, { path, recursive: false, since: zxid === undefined ? undefined : endOfTransaction(zxid) });
       }),
     );
-    return eventStream(readers, { id: allOf(zk.session.lastZxid ?? 0), event: { type: "ready" } }, payerOf(asked));
+    return eventStream(readers, { id: endOfTransaction(zk.session.lastZxid ?? 0), event: { type: "ready" } }, chargeTargetOf(context));
   },
 });
 

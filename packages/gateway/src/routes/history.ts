@@ -1,8 +1,8 @@
 /** The route that returns the change history of a znode from a server's transaction logs. */
 import { NoNodeError } from "@vivarium/client";
 import { z } from "zod";
-import { guestOf } from "../port/callers.ts";
-import { jsonAnswer } from "../reply.ts";
+import { originOf } from "../port/callers.ts";
+import { jsonReply } from "../reply.ts";
 import { route } from "../route.ts";
 
 const Value = z.object({ data: z.string().nullable(), encoding: z.literal("base64").optional() });
@@ -10,9 +10,9 @@ const Value = z.object({ data: z.string().nullable(), encoding: z.literal("base6
 const history = route({
   method: "GET",
   address: "/v1/history",
-  ofNode: true,
+  takesNodePath: true,
   summary: "Get the change history of a node",
-  answers: {
+  responses: {
     200: {
       doc: "The latest 200 changes, oldest first. Includes only changes that the ACL at the time allowed the caller to read.",
       schema: z.object({
@@ -39,11 +39,11 @@ const history = route({
     await zk.getData(path).catch((error) => {
       if (!(error instanceof NoNodeError)) throw error;
     });
-    const query = { path: servers.there(path) };
+    const query = { path: servers.toServerPath(path) };
     const { changes, problems } = await logReads.run(exchange, () =>
-      admin.ask({ method: "GET", command: "history", query, authorization, caller: guestOf(caller) }),
+      admin.run({ method: "GET", command: "history", query, authorization, caller: originOf(caller) }),
     );
-    return jsonAnswer({ path, changes, problems });
+    return jsonReply({ path, changes, problems });
   },
 });
 

@@ -1,21 +1,21 @@
 /** Routes that acquire, release and inspect distributed locks, with deadlock detection. */
 
 import { RequestTimeoutError, type ZooKeeper } from "@vivarium/client";
-import { ForeignNodeError, type Handle, inspectLocks, type LockReport, Mutex } from "@vivarium/recipes";
+import { ForeignNodeError, type LockHandle, inspectLocks, type LockReport, Mutex } from "@vivarium/recipes";
 import { z } from "zod";
 import { childOf } from "../node-address.ts";
 import { sessionText } from "../node-json.ts";
 import { Problem } from "../problem.ts";
-import { jsonAnswer } from "../reply.ts";
-import { flag, route, wholeNumber } from "../route.ts";
+import { jsonReply } from "../reply.ts";
+import { flag, route, integerParameter } from "../route.ts";
 import type { HeldSession } from "../sessions.ts";
 import { parentOf } from "../visible-paths.ts";
-import { AT_ONCE, areLeaves, bytesOfNames, visibleChildren } from "../walk.ts";
+import { BATCH_SIZE, areLeaves, bytesOfNames, visibleChildren } from "../walk.ts";
 
 const address = "/v1/locks";
 const MAX_WAIT_S = 300;
 /** The maximum number of znodes scanned in a recursive search for locks. */
-const MAX_LOOKED = 100_000;
+const MAX_SCANNED_NODES = 100_000;
 
 const Contender = z.object({
   path: z.string().describe("The contender's lock node."),
@@ -43,25 +43,25 @@ const Held = z.object({
 const read = route({
   method: "GET",
   address,
-  ofNode: true,
+  takesNodePath: true,
   summary: "Get the holders and waiters of a lock",
   query: z.strictObject({ recursive: flag.default(false).describe("Report all locks in the subtree.") }),
-  answers: { 200: { doc: "Covers every lock format that the recipes support.", schema: Report } },
+  responses: { 200: { doc: "Covers every lock format that the recipes support.", schema: Report } },
   run: ({ zk, path, query, walks, exchange }) =>
     walks.run(exchange, async () => {
-      if (!query.recursive) return jsonAnswer({ ...reportJson(await inspectLocks(zk, [path])), isComplete: true });
+      if (!query.recursive) return jsonReply({ ...reportJson(await inspectLocks(zk, [path])), isComplete: true });
       const { paths, isComplete } = await locksBelow(zk, path, (bytes) => exchange.hold(bytes));
-      return jsonAnswer({ ...reportJson(await inspectAll(zk, new Set(paths))), isComplete });
+      return jsonReply({ ...reportJson(await inspectAll(zk, new Set(paths))), isComplete });
     }),
 });
 
 const acquire = route({
   method: "POST",
   address,
-  ofNode: true,
+  takesNodePath: true,
   summary: "Acquire a lock for a session",
   query: z.strictObject({
-    wait: wholeNumber(0, MAX_WAIT_S)
+    wait: integerParameter(0, MAX_WAIT_S)
       .default(0)
       .describe("How many seconds to wait. Waiters acquire the lock in FIFO order."),
     holder: z
@@ -71,15 +71,15 @@ const acquire = route({
       .describe("The holder name shown to other clients. Defaults to the caller's address."),
   }),
   headers: { "Zookeeper-Session": { doc: "The lock is released when this session ends.", required: true } },
-  answers: { 200: { doc: "Acquired. If the lock is not available in time, the status is 409.", schema: Held } },
+  responses: { 200: { doc: "Acquired. If the lock is not available in time, the status is 409.", schema: Held } },
   async run({ zk, path, query, session, exchange, caller }) {
-    const { locks } = needed(session);
+    const { locks } = requireSession(session);
     const held = locks.get(path);
-    if (held?.isHeld === true) return jsonAnswer({ path: held.path, token: held.token });
+    if (held?.isHeld === true) return jsonReply({ path: held.path, token: held.token });
     const mutex = new Mutex(zk, path, { holder: query.holder ?? `${caller.address} via HTTP` });
-    const gone = new AbortController();
-    exchange.whenOver(() => gone.abort());
-    const handle = await taken(mutex, query.wait * 1000, gone.signal);
+    const disconnected = new AbortController();
+    exchange.whenOver(() => disconnected.abort());
+    const handle = await tryAcquire(mutex, query.wait * 1000, disconnected.signal);
     if (handle === null) {
       const [first] = await mutex.contenders();
       throw new Problem(409, `The lock is held by ${first?.holder ?? "another client"}.`, {
@@ -87,12 +87,12 @@ const acquire = route({
       });
     }
     locks.set(path, handle);
-    return jsonAnswer({ path: handle.path, token: handle.token });
+    return jsonReply({ path: handle.path, token: handle.token });
   },
 });
 
 /** Returns null on timeout or abort. */
-async function taken(mutex: Mutex, timeoutMs: number, signal: AbortSignal): Promise<Handle | null> {
+async function tryAcquire(mutex: Mutex, timeoutMs: number, signal: AbortSignal): Promise<LockHandle | null> {
   if (timeoutMs === 0) return mutex.tryAcquire();
   try {
     return await mutex.acquire({ timeoutMs, signal });
@@ -105,12 +105,12 @@ async function taken(mutex: Mutex, timeoutMs: number, signal: AbortSignal): Prom
 const release = route({
   method: "DELETE",
   address,
-  ofNode: true,
+  takesNodePath: true,
   summary: "Release a lock",
   headers: { "Zookeeper-Session": { doc: "The session that holds the lock.", required: true } },
-  answers: { 204: { doc: "Released." } },
+  responses: { 204: { doc: "Released." } },
   async run({ path, session }) {
-    const { locks } = needed(session);
+    const { locks } = requireSession(session);
     const handle = locks.get(path);
     if (handle === undefined) throw new Problem(409, `This session does not hold ${path}.`, { members: { path } });
     await handle.release();
@@ -119,7 +119,7 @@ const release = route({
   },
 });
 
-function needed(session: HeldSession | undefined): HeldSession {
+function requireSession(session: HeldSession | undefined): HeldSession {
   if (session !== undefined) return session;
   throw new Problem(
     400,
@@ -148,23 +148,23 @@ async function locksBelow(
   hold: (bytes: number) => void,
 ): Promise<{ paths: string[]; isComplete: boolean }> {
   const found = { paths: [] as string[], isComplete: true };
-  const places = [top];
-  const look = async (path: string) => {
+  const queue = [top];
+  const scan = async (path: string) => {
     const names = await visibleChildren(zk, path);
     const sequential = names.filter((name) => /\d{10}$/.test(name));
     if (await mayContend(zk, path, sequential)) found.paths.push(path);
     if (await areLeaves(zk, path, names.length)) return;
-    if (places.length + names.length > MAX_LOOKED) {
+    if (queue.length + names.length > MAX_SCANNED_NODES) {
       found.isComplete = false;
       return;
     }
     hold(bytesOfNames(names) + names.length * path.length);
-    for (const name of names) places.push(childOf(path, name));
+    for (const name of names) queue.push(childOf(path, name));
   };
-  for (let at = 0; at < places.length; ) {
-    const some = places.slice(at, at + AT_ONCE);
-    at += some.length;
-    await Promise.all(some.map(look));
+  for (let at = 0; at < queue.length; ) {
+    const batch = queue.slice(at, at + BATCH_SIZE);
+    at += batch.length;
+    await Promise.all(batch.map(scan));
   }
   found.paths.sort();
   return found;
@@ -175,13 +175,13 @@ async function locksBelow(
  * is ephemeral.
  */
 async function mayContend(zk: ZooKeeper, path: string, sequential: readonly string[]): Promise<boolean> {
-  const sample = sequential[AT_ONCE];
+  const sample = sequential[BATCH_SIZE];
   if (sample === undefined) return sequential.length > 0;
   return (await zk.exists(childOf(path, sample)))?.ephemeralOwner !== 0n;
 }
 
 function reportJson({ locks, deadlocks }: LockReport): Omit<z.output<typeof Report>, "isComplete"> {
-  const one = ({ path, kind, holder, sessionId, since }: LockReport["locks"][number]["holders"][number]) => ({
+  const contenderJson = ({ path, kind, holder, sessionId, since }: LockReport["locks"][number]["holders"][number]) => ({
     path,
     kind,
     holder,
@@ -190,9 +190,9 @@ function reportJson({ locks, deadlocks }: LockReport): Omit<z.output<typeof Repo
   });
   const held = locks.filter(({ holders }) => holders.some(({ sessionId }) => sessionId !== 0n));
   return {
-    locks: held.map(({ path, holders, waiting }) => ({ path, holders: holders.map(one), waiting: waiting.map(one) })),
-    deadlocks: deadlocks.map((circle) =>
-      circle.map(({ sessionId, holder, waitsFor }) => ({ session: sessionText(sessionId), holder, waitsFor })),
+    locks: held.map(({ path, holders, waiting }) => ({ path, holders: holders.map(contenderJson), waiting: waiting.map(contenderJson) })),
+    deadlocks: deadlocks.map((cycle) =>
+      cycle.map(({ sessionId, holder, waitsFor }) => ({ session: sessionText(sessionId), holder, waitsFor })),
     ),
   };
 }

@@ -2,7 +2,7 @@
 import { BadArgumentsError, UnimplementedError } from "@vivarium/client";
 import { z } from "zod";
 import { Problem } from "../problem.ts";
-import { jsonAnswer } from "../reply.ts";
+import { jsonReply } from "../reply.ts";
 import { route } from "../route.ts";
 
 const change = route({
@@ -15,7 +15,7 @@ const change = route({
     leader: z.int().min(0).optional().describe("The ID of the new leader. Not supported by Apache ZooKeeper."),
     version: z.int().min(0).optional().describe("The expected config version. A mismatch fails with 412."),
   }),
-  answers: {
+  responses: {
     200: {
       doc: "Reconfigured. Requires the write permission on /zookeeper/config.",
       schema: z.object({ version: z.number().nullable() }),
@@ -29,13 +29,13 @@ const change = route({
         ...(leader !== undefined && { leader }),
         ...(version !== undefined && { fromConfig: version }),
       });
-      return jsonAnswer({ version: config.version ?? null });
+      return jsonReply({ version: config.version ?? null });
     } catch (error) {
       if (error instanceof UnimplementedError) throw new Problem(409, "A standalone server cannot be reconfigured.");
       if (!(error instanceof BadArgumentsError)) throw error;
       throw new Problem(422, `The new membership is invalid; see the leader's log for the reason. ${error.message}`);
     } finally {
-      servers.askAgain(zk);
+      servers.invalidate(zk);
     }
   },
 });

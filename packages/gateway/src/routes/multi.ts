@@ -5,7 +5,7 @@ import { z } from "zod";
 import { NODE_PATH } from "../node-address.ts";
 import { dataOf, dataShape, StatSchema, statJson } from "../node-json.ts";
 import { Problem, problemOf } from "../problem.ts";
-import { jsonAnswer } from "../reply.ts";
+import { jsonReply } from "../reply.ts";
 import { route } from "../route.ts";
 import { aclOf, Entry } from "./acls.ts";
 import { kind, modeOf, ttlMs } from "./node-modes.ts";
@@ -36,7 +36,7 @@ const run = route({
   address: "/v1/multi",
   summary: "Apply several operations atomically",
   body: z.strictObject({ operations: z.array(Operation).min(1).max(MAX_OPERATIONS) }),
-  answers: {
+  responses: {
     200: {
       doc: "All operations were applied. On failure none is applied, and `index` identifies the failed one.",
       schema: z.object({
@@ -50,9 +50,9 @@ const run = route({
     const transaction: Transaction<unknown[]> = zk.multi();
     for (const operation of operations) add(transaction, operation, session !== undefined);
     const results = await transaction.commit().catch((error) => {
-      throw refusalOfEach(error, operations);
+      throw withOperationResults(error, operations);
     });
-    return jsonAnswer({ results: results.map((result, index) => told(result, operations[index]?.path ?? "")) });
+    return jsonReply({ results: results.map((result, index) => resultJson(result, operations[index]?.path ?? "")) });
   },
 });
 
@@ -60,9 +60,9 @@ const run = route({
  * Adds a result code per operation to a failure. As in ZooKeeper, earlier operations get OK and later ones
  * RUNTIMEINCONSISTENCY.
  */
-function refusalOfEach(error: unknown, operations: readonly { readonly path: string }[]): unknown {
+function withOperationResults(error: unknown, operations: readonly { readonly path: string }[]): unknown {
   const problem = problemOf(error);
-  const members = problem?.more.members ?? {};
+  const members = problem?.extras.members ?? {};
   const { index, code } = members;
   if (problem === undefined || typeof index !== "number") return error;
   const results = operations.map(({ path }, nth) => {
@@ -74,23 +74,23 @@ function refusalOfEach(error: unknown, operations: readonly { readonly path: str
 function add(transaction: Transaction<unknown[]>, operation: z.output<typeof Operation>, inSession: boolean): void {
   const { op } = operation;
   if (op === "create") {
-    const { kind: of, sequential, acl } = operation;
-    const mode = modeOf(of, { ttlMs: operation.ttlMs, isSequential: sequential, inSession });
+    const { kind: nodeKind, sequential, acl } = operation;
+    const mode = modeOf(nodeKind, { ttlMs: operation.ttlMs, isSequential: sequential, inSession });
     transaction.create(operation.path, dataOf(operation), {
       ...mode,
       ...(acl === undefined ? {} : { acl: aclOf(acl) }),
     });
     return;
   }
-  const wanted = operation.version === undefined ? {} : { version: operation.version };
-  if (op === "set") transaction.setData(operation.path, dataOf(operation), wanted);
-  else if (op === "delete") transaction.delete(operation.path, wanted);
-  else transaction.check(operation.path, wanted);
+  const versionOption = operation.version === undefined ? {} : { version: operation.version };
+  if (op === "set") transaction.setData(operation.path, dataOf(operation), versionOption);
+  else if (op === "delete") transaction.delete(operation.path, versionOption);
+  else transaction.check(operation.path, versionOption);
 }
 
-function told(result: unknown, asked: string) {
-  if (result === undefined) return { path: asked };
-  const { path: created = asked, stat } =
+function resultJson(result: unknown, requestedPath: string) {
+  if (result === undefined) return { path: requestedPath };
+  const { path: created = requestedPath, stat } =
     "stat" in (result as object) ? (result as CreateResult) : { stat: result as Stat };
   return { path: created, stat: statJson(stat) };
 }

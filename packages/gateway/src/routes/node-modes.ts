@@ -30,22 +30,22 @@ const modes = { persistent: CreateMode.PERSISTENT, ephemeral: CreateMode.EPHEMER
  * @throws Problem 422 for an invalid combination
  */
 export function modeOf(
-  of: Kind,
-  more: { ttlMs?: number | undefined; isSequential?: boolean; inSession: boolean },
+  nodeKind: Kind,
+  options: { ttlMs?: number | undefined; isSequential?: boolean; inSession: boolean },
 ): { mode: CreateMode; ttlMs?: number } {
-  const { ttlMs: ttl, isSequential = false, inSession } = more;
-  if (of === "ephemeral" && !inSession) {
+  const { ttlMs: ttl, isSequential = false, inSession } = options;
+  if (nodeKind === "ephemeral" && !inSession) {
     throw new Problem(
       422,
       "An ephemeral node needs a session: open one at /v1/sessions and send its ID in the Zookeeper-Session header.",
     );
   }
   if (ttl !== undefined) {
-    if (of !== "persistent") throw new Problem(422, `Only persistent nodes have a ttlMs, not ${of} ones.`);
+    if (nodeKind !== "persistent") throw new Problem(422, `Only persistent nodes have a ttlMs, not ${nodeKind} ones.`);
     const mode = isSequential ? CreateMode.PERSISTENT_SEQUENTIAL_WITH_TTL : CreateMode.PERSISTENT_WITH_TTL;
     return { mode, ttlMs: ttl };
   }
-  if (!isSequential) return { mode: modes[of] };
-  if (of === "container") throw new Problem(422, "A container node cannot be sequential.");
-  return { mode: of === "ephemeral" ? CreateMode.EPHEMERAL_SEQUENTIAL : CreateMode.PERSISTENT_SEQUENTIAL };
+  if (!isSequential) return { mode: modes[nodeKind] };
+  if (nodeKind === "container") throw new Problem(422, "A container node cannot be sequential.");
+  return { mode: nodeKind === "ephemeral" ? CreateMode.EPHEMERAL_SEQUENTIAL : CreateMode.PERSISTENT_SEQUENTIAL };
 }

@@ -2,12 +2,12 @@
 
 import { type CreateResult, NoNodeError } from "@vivarium/client";
 import { z } from "zod";
-import { ifAbsent, ifMatches, isKnown, wantsNone } from "../conditions.ts";
-import { addressOf, childOf, NODE_PATH } from "../node-address.ts";
+import { ifAbsent, ifMatches, matchesEtag, isCreateOnly } from "../conditions.ts";
+import { nodeUrl, childOf, NODE_PATH } from "../node-address.ts";
 import { dataJson, etagOf, statHeaders, statJson, statText } from "../node-json.ts";
 import { Problem } from "../problem.ts";
 import type { Reply } from "../reply.ts";
-import { bytesRoute, consistency, flag, readAs, route, wholeNumber } from "../route.ts";
+import { bytesRoute, consistency, flag, readWithConsistency, route, integerParameter } from "../route.ts";
 import { kind, MAX_TTL_MS, modeOf } from "./node-modes.ts";
 
 const address = "/v1/nodes";
@@ -15,9 +15,9 @@ const ifMatch = {
   doc: "The expected ETag of the node, or * for any. A mismatch fails with 412 and returns the current Stat.",
   pattern: '^("\\d+\\.\\d+"|\\*)$',
 };
-const makes = {
+const createParameters = {
   kind,
-  ttlMs: wholeNumber(1, MAX_TTL_MS)
+  ttlMs: integerParameter(1, MAX_TTL_MS)
     .optional()
     .describe(
       "Time to live of a new persistent node: without children, it is deleted after this many milliseconds without a change.",
@@ -28,7 +28,7 @@ const makes = {
 const read = route({
   method: "GET",
   address,
-  ofNode: true,
+  takesNodePath: true,
   summary: "Get the data and Stat of a node",
   query: z.strictObject({ consistency }),
   headers: {
@@ -37,12 +37,12 @@ const read = route({
     },
     "If-None-Match": { doc: "The ETag of a cached copy. If it is still current, the status is 304." },
   },
-  answers: {
+  responses: {
     200: { doc: "The data; ETag and Znode-Stat describe it.", contentType: "application/octet-stream" },
     304: { doc: "Unchanged." },
   },
   async run({ zk, path, query, header }) {
-    const { data, stat } = await readAs({ zk, path }, query.consistency, () => zk.getData(path));
+    const { data, stat } = await readWithConsistency({ zk, path }, query.consistency, () => zk.getData(path));
     const wantsJson = header("accept")?.includes("application/json") === true;
     const headers = {
       "content-type": wantsJson ? "application/json" : "application/octet-stream",
@@ -51,7 +51,7 @@ const read = route({
       "cache-control": "no-cache",
       vary: "accept",
     };
-    if (isKnown(header("if-none-match"), stat)) return { status: 304, headers };
+    if (matchesEtag(header("if-none-match"), stat)) return { status: 304, headers };
     const body = wantsJson ? JSON.stringify({ path, stat: statJson(stat), ...dataJson(data) }) : data;
     return { status: 200, headers, body };
   },
@@ -60,14 +60,14 @@ const read = route({
 const write = bytesRoute({
   method: "PUT",
   address,
-  ofNode: true,
+  takesNodePath: true,
   summary: "Set the data of a node, creating the node if necessary",
-  query: z.strictObject(makes),
+  query: z.strictObject(createParameters),
   headers: {
     "If-Match": ifMatch,
     "If-None-Match": { doc: "With *, only create the node. If it exists, the status is 412.", pattern: "^\\*$" },
   },
-  answers: { 201: { doc: "Created." }, 204: { doc: "Updated." } },
+  responses: { 201: { doc: "Created." }, 204: { doc: "Updated." } },
   async run({ zk, path, query, body, header, session }) {
     const ifMatch = header("if-match");
     if (ifMatch !== undefined) {
@@ -78,8 +78,8 @@ const write = bytesRoute({
       ...modeOf(query.kind, { ...query, inSession: session !== undefined }),
       makeParents: query.parents,
     };
-    if (wantsNone(header("if-none-match"))) {
-      return made(await ifAbsent(zk, path, () => zk.create(path, body, options)));
+    if (isCreateOnly(header("if-none-match"))) {
+      return createdReply(await ifAbsent(zk, path, () => zk.create(path, body, options)));
     }
     try {
       // Try the update first, because it does not need the create permission on the parent.
@@ -89,14 +89,14 @@ const write = bytesRoute({
     }
     const result = await zk.create(path, body, { ...options, orSet: true });
     const isNew = result.stat.version === 0 && result.stat.mzxid === result.stat.czxid;
-    return isNew ? made(result) : { status: 204, headers: statHeaders(result.stat) };
+    return isNew ? createdReply(result) : { status: 204, headers: statHeaders(result.stat) };
   },
 });
 
 const append = bytesRoute({
   method: "POST",
   address,
-  ofNode: true,
+  takesNodePath: true,
   summary: "Create a sequential child",
   query: z.strictObject({
     prefix: z
@@ -104,28 +104,28 @@ const append = bytesRoute({
       .meta({ pattern: NODE_PATH.prefix })
       .default("")
       .describe("The part of the name before the sequence number."),
-    ...makes,
+    ...createParameters,
   }),
-  answers: { 201: { doc: "Created. The Location header has the node's URL." } },
+  responses: { 201: { doc: "Created. The Location header has the node's URL." } },
   async run({ zk, path, query, body, session }) {
     const options = {
       ...modeOf(query.kind, { ...query, inSession: session !== undefined, isSequential: true }),
       makeParents: query.parents,
     };
-    return made(await zk.create(childOf(path, query.prefix), body, options));
+    return createdReply(await zk.create(childOf(path, query.prefix), body, options));
   },
 });
 
 const remove = route({
   method: "DELETE",
   address,
-  ofNode: true,
+  takesNodePath: true,
   summary: "Delete a node",
   query: z.strictObject({
     recursive: flag.default(false).describe("Also delete all descendants. A missing node is not an error."),
   }),
   headers: { "If-Match": ifMatch },
-  answers: { 204: { doc: "Deleted." } },
+  responses: { 204: { doc: "Deleted." } },
   async run({ zk, path, query, header, walks, exchange }) {
     const ifMatch = header("if-match");
     if (query.recursive) {
@@ -141,8 +141,8 @@ const remove = route({
   },
 });
 
-function made({ path, stat }: CreateResult): Reply {
-  return { status: 201, headers: { location: addressOf(address, path), ...statHeaders(stat) } };
+function createdReply({ path, stat }: CreateResult): Reply {
+  return { status: 201, headers: { location: nodeUrl(address, path), ...statHeaders(stat) } };
 }
 
 export const nodeRoutes = [read, write, append, remove];

@@ -1,9 +1,9 @@
 /** Routes that manage ZooKeeper sessions for HTTP clients, which need them for ephemeral nodes and locks. */
 
 import { z } from "zod";
-import { jsonAnswer } from "../reply.ts";
+import { jsonReply } from "../reply.ts";
 import { route } from "../route.ts";
-import { sessionOver } from "../sessions.ts";
+import { sessionExpired } from "../sessions.ts";
 
 const address = "/v1/sessions";
 const Session = z.object({
@@ -23,14 +23,14 @@ const open = route({
       .default(30_000)
       .describe("The session expires after this long without a heartbeat."),
   }),
-  answers: { 201: { doc: "Opened.", schema: Session } },
+  responses: { 201: { doc: "Opened.", schema: Session } },
   async run({ body: { timeoutMs }, sessions, accounts, authorization, caller, exchange }) {
     const { id } = await sessions.open(
       exchange.client,
-      () => accounts.openOwn(authorization, caller, timeoutMs),
+      () => accounts.openDedicated(authorization, caller, timeoutMs),
       timeoutMs,
     );
-    return jsonAnswer({ id, timeoutMs }, 201, { location: `${address}/${id}`, "cache-control": "no-store" });
+    return jsonReply({ id, timeoutMs }, 201, { location: `${address}/${id}`, "cache-control": "no-store" });
   },
 });
 
@@ -38,9 +38,9 @@ const heartbeat = route({
   method: "PUT",
   address: `${address}/{id}`,
   summary: "Send a heartbeat, which extends the session by timeoutMs",
-  answers: { 204: { doc: "Extended." } },
+  responses: { 204: { doc: "Extended." } },
   async run({ parameter, sessions }) {
-    if (!sessions.heartbeat(parameter("id"))) throw sessionOver();
+    if (!sessions.heartbeat(parameter("id"))) throw sessionExpired();
     return { status: 204 };
   },
 });
@@ -49,9 +49,9 @@ const close = route({
   method: "DELETE",
   address: `${address}/{id}`,
   summary: "Close a session and delete its ephemeral nodes",
-  answers: { 204: { doc: "Closed." } },
+  responses: { 204: { doc: "Closed." } },
   async run({ parameter, sessions }) {
-    if (!(await sessions.close(parameter("id")))) throw sessionOver();
+    if (!(await sessions.close(parameter("id")))) throw sessionExpired();
     return { status: 204 };
   },
 });

@@ -2,11 +2,11 @@
 import type { ZooKeeper } from "@vivarium/client";
 import { z } from "zod";
 import { Problem } from "../problem.ts";
-import { jsonAnswer } from "../reply.ts";
+import { jsonReply } from "../reply.ts";
 import { route } from "../route.ts";
 
 const address = "/v1/sign-in";
-const Visitor = z.object({
+const SignInStatus = z.object({
   user: z.string().nullable().describe("Null if no user is signed in. Only `world` and `ip` ACL entries then apply."),
   isWritable: z.boolean().describe("Whether the console may change nodes."),
   isConnected: z.boolean().describe("Whether the gateway is connected to a server."),
@@ -15,16 +15,16 @@ const Visitor = z.object({
 });
 
 /** How long to wait for a connecting session before reporting it as disconnected. */
-const PATIENCE_MS = 1500;
-const NEVER_KEPT = { "cache-control": "no-store" };
+const CONNECT_TIMEOUT_MS = 1500;
+const NO_STORE = { "cache-control": "no-store" };
 
-const who = route({
+const getStatus = route({
   method: "GET",
   address,
   summary: "Get the sign-in status of this browser",
-  answers: { 200: { doc: "The current user and the console's settings.", schema: Visitor } },
+  responses: { 200: { doc: "The current user and the console's settings.", schema: SignInStatus } },
   async run({ zk, signIns, cookies, console, caller }) {
-    const isConnected = await zk.connected({ timeoutMs: PATIENCE_MS }).then(
+    const isConnected = await zk.connected({ timeoutMs: CONNECT_TIMEOUT_MS }).then(
       () => true,
       () => zk.state === "authFailed",
     );
@@ -33,7 +33,7 @@ const who = route({
     const user = signIns.find(cookies)?.user ?? null;
     const certificate = caller.security?.certificate?.subject ?? null;
     const { isWritable = false, ensembles = [] } = console ?? {};
-    return jsonAnswer({ user, certificate, isConnected, isWritable, ensembles }, 200, NEVER_KEPT);
+    return jsonReply({ user, certificate, isConnected, isWritable, ensembles }, 200, NO_STORE);
   },
 });
 
@@ -53,20 +53,20 @@ const signIn = route({
     }),
     z.strictObject({ token: z.string().min(1).max(16_000) }),
   ]),
-  answers: { 204: { doc: "Sets an HttpOnly cookie. ZooKeeper's ACLs determine the permissions of the identity." } },
+  responses: { 204: { doc: "Sets an HttpOnly cookie. ZooKeeper's ACLs determine the permissions of the identity." } },
   async run({ signIns, body, accounts, caller, exchange }) {
     const authorization =
       "token" in body
         ? `Bearer ${body.token}`
         : `Basic ${Buffer.from(`${body.user}:${body.password}`).toString("base64")}`;
-    const user = "token" in body ? await bearerOf(accounts.of(authorization, caller).zk) : body.user;
+    const user = "token" in body ? await tokenUserOf(accounts.of(authorization, caller).zk) : body.user;
     const cookie = signIns.open(exchange.client, { user, authorization }, caller.isSecure);
-    return { status: 204, headers: { "set-cookie": cookie, ...NEVER_KEPT } };
+    return { status: 204, headers: { "set-cookie": cookie, ...NO_STORE } };
   },
 });
 
 /** Asks the server to validate the token, and returns its user name. */
-async function bearerOf(zk: ZooKeeper): Promise<string> {
+async function tokenUserOf(zk: ZooKeeper): Promise<string> {
   const user = (await zk.whoAmI()).find(({ authScheme }) => authScheme === "token")?.user;
   if (typeof user === "string") return user;
   throw new Problem(401, "The token is invalid or has expired. Get a new one.");
@@ -77,10 +77,10 @@ const signOut = route({
   address,
   isSafe: true,
   summary: "Sign out",
-  answers: { 204: { doc: "The sign-in and its cookie are removed." } },
+  responses: { 204: { doc: "The sign-in and its cookie are removed." } },
   async run({ signIns, cookies }) {
-    return { status: 204, headers: { "set-cookie": signIns.close(cookies), ...NEVER_KEPT } };
+    return { status: 204, headers: { "set-cookie": signIns.close(cookies), ...NO_STORE } };
   },
 });
 
-export const signInRoutes = [who, signIn, signOut];
+export const signInRoutes = [getStatus, signIn, signOut];

@@ -7,9 +7,9 @@ import { type Gateway, type GatewayOptions, openGateway } from "../index.ts";
 export interface Bed {
   readonly server: TestServer;
   readonly gateway: Gateway;
-  readonly faults: () => readonly string[];
+  readonly loggedErrors: () => readonly string[];
   /** Sends a request to the gateway. `address` is the URL path with its query. */
-  ask(method: string, address: string, options?: Omit<RequestInit, "method">): Promise<Response>;
+  send(method: string, address: string, options?: Omit<RequestInit, "method">): Promise<Response>;
 }
 
 export async function openBed(t: TestContext, options: Partial<GatewayOptions> = {}): Promise<Bed> {
@@ -23,13 +23,13 @@ export async function openBed(t: TestContext, options: Partial<GatewayOptions> =
   return {
     server,
     gateway,
-    faults: () => records.filter(({ level }) => level === "error").map(({ message }) => message),
-    ask: (method, address, more) => fetch(`http://127.0.0.1:${gateway.port}${address}`, { method, ...more }),
+    loggedErrors: () => records.filter(({ level }) => level === "error").map(({ message }) => message),
+    send: (method, address, init) => fetch(`http://127.0.0.1:${gateway.port}${address}`, { method, ...init }),
   };
 }
 
 /** Extracts the status, error code and content type of an error response. */
-export async function refusalOf(response: Response): Promise<{ status: number; code?: unknown; type: string | null }> {
+export async function errorOf(response: Response): Promise<{ status: number; code?: unknown; type: string | null }> {
   const { code } = (await response.json()) as { code?: unknown };
   return { status: response.status, code, type: response.headers.get("content-type") };
 }

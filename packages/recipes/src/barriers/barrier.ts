@@ -1,5 +1,5 @@
 import { type ACL, NodeExistsError, type WaitOptions, type ZooKeeper } from "@vivarium/client";
-import { FOREVER, patiently, persist, persistIfThere, persistUnless } from "@vivarium/client/internal";
+import { NO_TIMEOUT, withDeadline, retryOnConnectionLoss, retryIgnoringNoNode, retryIgnoring } from "@vivarium/client/internal";
 import { until } from "../core/until.ts";
 
 /**
@@ -32,8 +32,8 @@ export class Barrier {
    * @throws NoAuthError
    */
   async set(): Promise<void> {
-    const options = { makeParents: true, ...this.#acl, ...FOREVER };
-    await persistUnless([NodeExistsError], () => this.#zk.create(this.path, null, options));
+    const options = { makeParents: true, ...this.#acl, ...NO_TIMEOUT };
+    await retryIgnoring([NodeExistsError], () => this.#zk.create(this.path, null, options));
   }
 
   /**
@@ -41,7 +41,7 @@ export class Barrier {
    * @throws NoAuthError, NotEmptyError
    */
   async remove(): Promise<void> {
-    await persistIfThere(() => this.#zk.delete(this.path, FOREVER));
+    await retryIgnoringNoNode(() => this.#zk.delete(this.path, NO_TIMEOUT));
   }
 
   /**
@@ -50,9 +50,9 @@ export class Barrier {
    */
   async wait(options: WaitOptions = {}): Promise<void> {
     const { path } = this;
-    await patiently(this.#zk, options, { op: "wait", path }, async (deadline) => {
+    await withDeadline(this.#zk, options, { op: "wait", path }, async (deadline) => {
       // The connected server may lag behind and not yet know of a barrier that was just set.
-      await deadline.wait(persist(() => this.#zk.sync(path, FOREVER)));
+      await deadline.wait(retryOnConnectionLoss(() => this.#zk.sync(path, NO_TIMEOUT)));
       await until(this.#zk, deadline, async (reader) => ((await reader.data(path)) === null ? true : undefined));
     });
   }

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { CodecError, RequestTimeoutError, type ZooKeeper } from "@vivarium/client";
-import { Barrier, CountdownLatch, DoubleBarrier, EvictedError, type Inside, LatchDeletedError } from "../index.ts";
-import { leftIn, recipeTest } from "../testing/recipe-test.ts";
+import { Barrier, CountdownLatch, DoubleBarrier, EvictedError, type BarrierMembership, LatchDeletedError } from "../index.ts";
+import { remainingEphemerals, recipeTest } from "../testing/recipe-test.ts";
 
 const PATH = "/barriers/import";
 
@@ -66,7 +66,7 @@ recipeTest(
     await barrier.remove();
     await waiting;
     const both = await server.advanceUntil(Promise.all([entering, rounds.enter()]));
-    await server.advanceUntil(Promise.all(both.map((inside) => inside.leave())));
+    await server.advanceUntil(Promise.all(both.map((membership) => membership.leave())));
   },
 );
 
@@ -79,15 +79,15 @@ recipeTest("all enter together and leave together, round after round", async ({ 
     for (let round = 1; round <= 5; round++) {
       for (let left = (at * round) % 3; left > 0; left--) await zk.exists("/");
       entering++;
-      const inside = await barrier.enter();
+      const membership = await barrier.enter();
       assert.ok(entering >= 3 * round, `entered round ${round} after ${entering}`);
       leaving++;
-      await inside.leave();
+      await membership.leave();
       assert.ok(leaving >= 3 * round, `left round ${round} after ${leaving}`);
     }
   };
   await server.advanceUntil(Promise.all(clients.map(takePart)));
-  assert.deepEqual(leftIn(server), []);
+  assert.deepEqual(remainingEphemerals(server), []);
 });
 
 recipeTest(
@@ -103,25 +103,25 @@ recipeTest(
     await assertPending(first);
     const both = await server.advanceUntil(Promise.all([first, barrier.enter()]));
     assert.equal(await server.advanceUntil(lost), "SessionExpiredError");
-    await Promise.all(both.map((inside) => inside.leave()));
+    await Promise.all(both.map((membership) => membership.leave()));
   },
 );
 
 recipeTest("a surplus member waits for the next round", async ({ server, zk, assertPending }) => {
   const barrier = new DoubleBarrier(zk, PATH, { members: 2 });
-  const inside = await server.advanceUntil(Promise.all([barrier.enter(), barrier.enter()]));
+  const membership = await server.advanceUntil(Promise.all([barrier.enter(), barrier.enter()]));
   const third = barrier.enter();
   await assertPending(third);
   const next = await server.advanceUntil(Promise.all([third, barrier.enter()]));
-  await Promise.all([...inside, ...next].map((each: Inside) => each.leave()));
+  await Promise.all([...membership, ...next].map((each: BarrierMembership) => each.leave()));
 });
 
 // Curator blocked forever here (CURATOR-536) and leaked its node (CURATOR-80).
 recipeTest("a member that times out in leave() has still left", async ({ server, zk }) => {
   const barrier = new DoubleBarrier(zk, PATH, { members: 2 });
-  const [one, two] = (await Promise.all([barrier.enter(), barrier.enter()])) as [Inside, Inside];
+  const [one, two] = (await Promise.all([barrier.enter(), barrier.enter()])) as [BarrierMembership, BarrierMembership];
   await assert.rejects(server.advanceUntil(one.leave({ timeoutMs: 500 })), RequestTimeoutError);
-  assert.equal(leftIn(server).length, 1);
+  assert.equal(remainingEphemerals(server).length, 1);
   await server.advanceUntil(two.leave());
 });
 
@@ -131,14 +131,14 @@ for (const fault of ["dropNextReply", "dropNextRequest"] as const) {
     server[fault]("multi");
     const both = await server.advanceUntil(Promise.all([barrier.enter(), barrier.enter()]));
     server[fault]("delete");
-    await server.advanceUntil(Promise.all(both.map((inside) => inside.leave())));
+    await server.advanceUntil(Promise.all(both.map((membership) => membership.leave())));
   });
 }
 
 recipeTest("enter() fails with EvictedError if the member's node is deleted", async ({ server, zk, assertPending }) => {
   const entering = new DoubleBarrier(zk, PATH, { members: 2 }).enter().catch((error) => error);
   await assertPending(entering);
-  const [path = ""] = leftIn(server);
+  const [path = ""] = remainingEphemerals(server);
   await zk.delete(path);
   const error = await entering;
   assert.ok(error instanceof EvictedError && error.path === path, String(error));

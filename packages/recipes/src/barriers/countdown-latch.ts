@@ -1,5 +1,5 @@
 import type { WaitOptions, ZooKeeper } from "@vivarium/client";
-import { FOREVER, patiently, persist } from "@vivarium/client/internal";
+import { NO_TIMEOUT, withDeadline, retryOnConnectionLoss } from "@vivarium/client/internal";
 import { RecipeError } from "../core/errors.ts";
 import { until } from "../core/until.ts";
 import { AtomicLong } from "../counters/atomic-long.ts";
@@ -38,7 +38,7 @@ export class LatchDeletedError extends RecipeError {
  */
 export class CountdownLatch {
   readonly #zk: ZooKeeper;
-  readonly #left: AtomicLong;
+  readonly #remaining: AtomicLong;
 
   /**
    * Sends no request.
@@ -48,12 +48,12 @@ export class CountdownLatch {
   constructor(zk: ZooKeeper, path: string, { count }: { count: number }) {
     if (!(Number.isSafeInteger(count) && count > 0)) throw new TypeError(`count is ${count}; it must be 1 or more`);
     this.#zk = zk;
-    this.#left = new AtomicLong(zk, path, { format: "kazoo", initial: count });
+    this.#remaining = new AtomicLong(zk, path, { format: "kazoo", initial: count });
   }
 
   /** The path of the latch node. */
   get path(): string {
-    return this.#left.path;
+    return this.#remaining.path;
   }
 
   /**
@@ -62,12 +62,12 @@ export class CountdownLatch {
    * @throws The same errors as {@link AtomicValue.update}.
    */
   countDown(options?: WaitOptions): Promise<number> {
-    return this.#left.update((remaining) => Math.max(0, remaining - 1), options);
+    return this.#remaining.update((remaining) => Math.max(0, remaining - 1), options);
   }
 
   /** Returns the remaining count. */
   remaining(options?: WaitOptions): Promise<number> {
-    return this.#left.get(options);
+    return this.#remaining.get(options);
   }
 
   /**
@@ -76,15 +76,15 @@ export class CountdownLatch {
    */
   async wait(options: WaitOptions = {}): Promise<void> {
     const { path } = this;
-    let isKnown = false;
-    await patiently(this.#zk, options, { op: "wait", path }, async (deadline) => {
-      await deadline.wait(persist(() => this.#zk.sync(path, FOREVER)));
+    let hasExisted = false;
+    await withDeadline(this.#zk, options, { op: "wait", path }, async (deadline) => {
+      await deadline.wait(retryOnConnectionLoss(() => this.#zk.sync(path, NO_TIMEOUT)));
       await until(this.#zk, deadline, async (reader) => {
         // The node does not exist until the first countDown().
         const found =
           (await reader.data(path)) ?? ((await reader.stat(path)) === null ? null : await reader.data(path));
-        if (found === null && isKnown) throw new LatchDeletedError(path);
-        isKnown = found !== null;
+        if (found === null && hasExisted) throw new LatchDeletedError(path);
+        hasExisted = found !== null;
         return found !== null && (await decimal.decode(found.data, path)) === 0 ? true : undefined;
       });
     });

@@ -1,18 +1,18 @@
 import { BadVersionError, NoNodeError, type WaitOptions, type ZooKeeper } from "@vivarium/client";
-import { FOREVER, type Patience, patiently, persist, persistUnless, untilConnected } from "@vivarium/client/internal";
-import type { ContestOptions } from "../core/contest.ts";
+import { NO_TIMEOUT, type Deadline, withDeadline, retryOnConnectionLoss, retryIgnoring, untilConnected } from "@vivarium/client/internal";
+import type { LockOptions } from "../core/contest.ts";
 import { EvictedError } from "../core/errors.ts";
-import { Handle } from "../core/handle.ts";
+import { LockHandle } from "../core/handle.ts";
 import { DEFAULT_HOLDER } from "../core/holder.ts";
-import { Line, type Place } from "../core/line.ts";
-import { distance, type Member, NodeNames } from "../core/node-names.ts";
-import { joinWith } from "../core/turn.ts";
+import { WaitQueue, type OwnNode } from "../core/line.ts";
+import { compareSequence, type Member, NodeNames } from "../core/node-names.ts";
+import { joinWithDeadline } from "../core/turn.ts";
 import { until } from "../core/until.ts";
 
 const NAMES = new NodeNames({ curator: { member: "member-" } });
 
 /** Options for {@link DoubleBarrier}. */
-export interface DoubleBarrierOptions extends Pick<ContestOptions, "holder" | "acl" | "stopAt"> {
+export interface DoubleBarrierOptions extends Pick<LockOptions, "holder" | "acl" | "stopAt"> {
   /** The number of members in a round, at least 1. All processes must use the same value. */
   members: number;
 }
@@ -39,7 +39,7 @@ export interface DoubleBarrierOptions extends Pick<ContestOptions, "holder" | "a
  * await barrier.run(() => console.log("all three members have arrived"));
  */
 export class DoubleBarrier {
-  readonly #queue: Line;
+  readonly #queue: WaitQueue;
   readonly #options: DoubleBarrierOptions;
 
   /**
@@ -50,7 +50,7 @@ export class DoubleBarrier {
     const { members, acl } = options;
     if (!(Number.isSafeInteger(members) && members > 0))
       throw new TypeError(`members is ${members}; it must be 1 or more`);
-    this.#queue = new Line(zk, path, { names: NAMES, acl });
+    this.#queue = new WaitQueue(zk, path, { names: NAMES, acl });
     this.#options = options;
   }
 
@@ -58,34 +58,34 @@ export class DoubleBarrier {
    * Joins the barrier and waits for the other members. A caller that times out or aborts is no longer counted.
    * @throws AbortError, RequestTimeoutError, SessionExpiredError, EvictedError, ForeignNodeError, NoAuthError
    */
-  enter(options: WaitOptions = {}): Promise<Inside> {
+  enter(options: WaitOptions = {}): Promise<BarrierMembership> {
     const queue = this.#queue;
     const request = { kind: "member", data: this.#options.holder ?? DEFAULT_HOLDER };
-    return patiently(queue.zk, options, { op: "enter", path: queue.path }, async (deadline) => {
+    return withDeadline(queue.zk, options, { op: "enter", path: queue.path }, async (deadline) => {
       for (;;) {
-        const { ownNode } = await joinWith(deadline, queue, request);
-        const inside = await this.#pass(ownNode, deadline).catch((error) => {
+        const { ownNode } = await joinWithDeadline(deadline, queue, request);
+        const membership = await this.#waitForRound(ownNode, deadline).catch((error) => {
           queue.leave(ownNode.path).catch(() => undefined);
           throw error;
         });
-        if (inside !== null) return inside;
+        if (membership !== null) return membership;
         queue.leave(ownNode.path).catch(() => undefined);
       }
     });
   }
 
   /** Enters the barrier, runs `work`, leaves the barrier, and returns the result of `work`. */
-  async run<T>(work: (inside: Inside) => T | Promise<T>, options?: WaitOptions): Promise<T> {
-    const inside = await this.enter(options);
+  async run<T>(work: (membership: BarrierMembership) => T | Promise<T>, options?: WaitOptions): Promise<T> {
+    const membership = await this.enter(options);
     try {
-      return await work(inside);
+      return await work(membership);
     } finally {
-      await inside.leave();
+      await membership.leave();
     }
   }
 
   /** Waits for the round to start. Returns null if the member's node belongs to a replaced session. */
-  async #pass(ownNode: Place, deadline: Patience): Promise<Inside | null> {
+  async #waitForRound(ownNode: OwnNode, deadline: Deadline): Promise<BarrierMembership | null> {
     const queue = this.#queue;
     for (;;) {
       const last = await until(queue.zk, deadline, async (reader) => {
@@ -94,30 +94,30 @@ export class DoubleBarrier {
           const [begun, own] = await Promise.all([reader.data(queue.path), reader.data(ownNode.path)]);
           if (begun === null || own === null) throw new EvictedError(ownNode.path);
           const last = NAMES.parse(begun.data?.toString() ?? "");
-          if (last !== undefined && distance(ownNode, last) <= 0) return last;
-          const waiting = (await queue.members()).filter((member) => last === undefined || distance(member, last) > 0);
+          if (last !== undefined && compareSequence(ownNode, last) <= 0) return last;
+          const waiting = (await queue.members()).filter((member) => last === undefined || compareSequence(member, last) > 0);
           if (waiting.length < this.#options.members) return undefined;
-          await this.#begin(waiting, begun.stat.version);
+          await this.#startRound(waiting, begun.stat.version);
         }
       });
       if (last === null) return null;
-      const handle = Handle.take(queue, ownNode, this.#options);
-      if (handle !== null) return new Inside(queue, handle, last);
+      const handle = LockHandle.take(queue, ownNode, this.#options);
+      if (handle !== null) return new BarrierMembership(queue, handle, last);
       await deadline.wait(untilConnected(queue.zk));
     }
   }
 
   /** Tries to start a round. The caller's next read shows whether this succeeded or lost a race. */
-  async #begin(waiting: readonly Member[], version: number): Promise<void> {
+  async #startRound(waiting: readonly Member[], version: number): Promise<void> {
     const { zk, path } = this.#queue;
-    const last = waiting.reduce((a, b) => (distance(a, b) > 0 ? a : b));
-    const written = await persistUnless([NoNodeError, BadVersionError], () => {
+    const last = waiting.reduce((a, b) => (compareSequence(a, b) > 0 ? a : b));
+    const written = await retryIgnoring([NoNodeError, BadVersionError], () => {
       const tx = zk.multi();
       for (const member of waiting) tx.check(this.#queue.pathOf(member));
-      return tx.setData(path, last.name, { version }).commit(FOREVER);
+      return tx.setData(path, last.name, { version }).commit(NO_TIMEOUT);
     });
     // The connected server may lag behind the one that rejected the transaction.
-    if (written === null) await persist(() => zk.sync(path, FOREVER));
+    if (written === null) await retryOnConnectionLoss(() => zk.sync(path, NO_TIMEOUT));
   }
 }
 
@@ -128,14 +128,14 @@ export class DoubleBarrier {
  * const membership = await new DoubleBarrier(zk, "/jobs/import", { members: 3 }).enter();
  * await membership.leave({ timeoutMs: 60_000 });
  */
-export class Inside implements AsyncDisposable {
-  readonly #queue: Line;
-  readonly #handle: Handle;
+export class BarrierMembership implements AsyncDisposable {
+  readonly #queue: WaitQueue;
+  readonly #handle: LockHandle;
   readonly #last: Member;
   #left: Promise<void> | undefined;
 
   /** @internal */
-  constructor(queue: Line, handle: Handle, last: Member) {
+  constructor(queue: WaitQueue, handle: LockHandle, last: Member) {
     this.#queue = queue;
     this.#handle = handle;
     this.#last = last;
@@ -168,13 +168,13 @@ export class Inside implements AsyncDisposable {
   /** The first member leaves last, and all others watch only its node. This avoids a herd effect. */
   async #leave(options: WaitOptions): Promise<void> {
     const { zk, path } = this.#queue;
-    const leaving = patiently(zk, options, { op: "leave", path }, async (deadline) => {
+    const leaving = withDeadline(zk, options, { op: "leave", path }, async (deadline) => {
       const isOwn = ({ name }: Member): boolean => this.#handle.path.endsWith(`/${name}`);
-      const [first] = await deadline.wait(this.#begun());
+      const [first] = await deadline.wait(this.#remainingMembers());
       if (first === undefined || !isOwn(first)) await deadline.wait(this.#handle.release());
       await until(zk, deadline, async (reader) => {
         for (;;) {
-          const begun = await this.#begun();
+          const begun = await this.#remainingMembers();
           const awaited = begun[0] !== undefined && isOwn(begun[0]) ? begun.slice(1).at(-1) : begun[0];
           if (awaited === undefined) return true;
           if ((await reader.data(this.#queue.pathOf(awaited))) !== null) return undefined;
@@ -185,8 +185,8 @@ export class Inside implements AsyncDisposable {
   }
 
   /** Returns the members of this round that have not left yet, in order. */
-  async #begun(): Promise<Member[]> {
+  async #remainingMembers(): Promise<Member[]> {
     const members = await this.#queue.members();
-    return members.filter((member) => distance(member, this.#last) <= 0).sort(distance);
+    return members.filter((member) => compareSequence(member, this.#last) <= 0).sort(compareSequence);
   }
 }

@@ -1,8 +1,8 @@
 import type { WaitOptions, ZooKeeper } from "@vivarium/client";
-import { Patience } from "@vivarium/client/internal";
+import { Deadline } from "@vivarium/client/internal";
 import type { NodeChange } from "./changes/differences.ts";
 import { type CacheOptions, Mirror } from "./mirror.ts";
-import { Selection } from "./selection.ts";
+import { CacheSelection } from "./selection.ts";
 
 /**
  * Receives the changes of each new view, except the first. A node that was deleted and re-created is reported as a
@@ -28,7 +28,7 @@ export abstract class Cache<T> implements AsyncDisposable {
   /** The in-memory copy behind the views. */
   protected readonly mirror: Mirror<T>;
   readonly #listeners = new Set<CacheListener>();
-  readonly #viewers = new Set<() => void>();
+  readonly #viewListeners = new Set<() => void>();
   /** The number of views published so far. @internal */
   views = 0;
   #running: Promise<void> | undefined;
@@ -37,13 +37,13 @@ export abstract class Cache<T> implements AsyncDisposable {
   protected constructor(zk: ZooKeeper, path: string, depth: number, options: CacheOptions<T>) {
     this.#zk = zk;
     this.path = path;
-    this.mirror = new Mirror(zk, path, { ...options, depth, onView: (changes) => this.#tell(changes) });
+    this.mirror = new Mirror(zk, path, { ...options, depth, onView: (changes) => this.#publish(changes) });
   }
 
   /** Starts loading the cache in the background. Does nothing if it has already started. */
   start(): void {
     if (this.#running !== undefined) return;
-    this.#running = this.mirror.run().finally(() => this.#tellViewers());
+    this.#running = this.mirror.run().finally(() => this.#notifyViewListeners());
     // Avoid an unhandled rejection. Callers that ignore `ended` still see the failure through `isCurrent`.
     this.#running.catch(() => undefined);
   }
@@ -62,16 +62,16 @@ export abstract class Cache<T> implements AsyncDisposable {
   async ready(options: WaitOptions = {}): Promise<this> {
     this.start();
     if (this.views > 0) return this;
-    const deadline = new Patience(this.#zk, options, { op: "ready", path: this.path });
+    const deadline = new Deadline(this.#zk, options, { op: "ready", path: this.path });
     let stop = (): void => undefined;
-    const begun = new Promise<void>((resolve, reject) => {
+    const firstView = new Promise<void>((resolve, reject) => {
       stop = this.onView(() => {
         if (this.views > 0) resolve();
       });
       this.ended.then(() => reject(new Error(`the cache of ${this.path} is closed`)), reject);
     });
     try {
-      await deadline.wait(begun);
+      await deadline.wait(firstView);
       return this;
     } finally {
       stop();
@@ -111,17 +111,17 @@ export abstract class Cache<T> implements AsyncDisposable {
   }
 
   /** Registers a callback for every view, including the first, and for the end of the cache. @internal */
-  onView(viewer: () => void): () => void {
-    this.#viewers.add(viewer);
-    return () => this.#viewers.delete(viewer);
+  onView(listener: () => void): () => void {
+    this.#viewListeners.add(listener);
+    return () => this.#viewListeners.delete(listener);
   }
 
   /**
    * Derives an observable value from the cache, for example `select((cache) => cache.get("/a")?.data)`. See
    * {@link CacheSelection}.
    */
-  select<S>(choose: (cache: this) => S): Selection<S> {
-    return new Selection(this, () => choose(this));
+  select<S>(choose: (cache: this) => S): CacheSelection<S> {
+    return new CacheSelection(this, () => choose(this));
   }
 
   /** Stops updating the cache. The last view remains readable. */
@@ -135,14 +135,14 @@ export abstract class Cache<T> implements AsyncDisposable {
     return this.close();
   }
 
-  #tell(changes: readonly NodeChange[]): void {
+  #publish(changes: readonly NodeChange[]): void {
     this.views++;
     if (changes.length > 0) for (const listener of [...this.#listeners]) safely(() => listener(changes));
-    this.#tellViewers();
+    this.#notifyViewListeners();
   }
 
-  #tellViewers(): void {
-    for (const viewer of [...this.#viewers]) safely(viewer);
+  #notifyViewListeners(): void {
+    for (const listener of [...this.#viewListeners]) safely(listener);
   }
 }
 

@@ -3,7 +3,7 @@ import { acl, CodecError, CreateMode, json, NoAuthError, SessionExpiredError, te
 import { ChildrenCache, NodeCache, type NodeChange, TreeCache } from "./index.ts";
 import { cacheTest } from "./testing/cache-test.ts";
 
-function told(changes: NodeChange[]): string[] {
+function drainChanges(changes: NodeChange[]): string[] {
   return changes.splice(0).map(({ type, path, observed }) => `${type} ${path}${observed ? "" : " ?"}`);
 }
 
@@ -20,7 +20,7 @@ cacheTest("a tree cache loads all nodes and tracks their changes", async ({ serv
   await zk.delete("/app/a");
   await zk.setData("/other", "y");
   await advance();
-  assert.deepEqual(told(changes), ["created /app/b/d", "deleted /app/a"]);
+  assert.deepEqual(drainChanges(changes), ["created /app/b/d", "deleted /app/a"]);
   const { path, data, czxid, version, ephemeralOwner } = cache.get("/app/b/d") ?? assert.fail();
   assert.deepEqual([path, data, czxid, version, ephemeralOwner], ["/app/b/d", "4", stat.czxid, 0, 0n]);
   assert.equal(cache.has("/app/a"), false);
@@ -71,7 +71,7 @@ cacheTest(
     await zk.setData("/app/set", "2");
     assert.equal(cache.isCurrent, false);
     await advance(3000);
-    assert.deepEqual(told(changes).sort(), [
+    assert.deepEqual(drainChanges(changes).sort(), [
       "created /app/again ?",
       "dataChanged /app/set ?",
       "deleted /app/again ?",

@@ -6,7 +6,7 @@ export interface Column<T> {
   set(row: number, value: T | undefined): void;
   clear(row: number): void;
   /** Releases spare capacity. */
-  fit(): void;
+  shrinkToFit(): void;
 }
 
 /** Returns a copy of a typed array with a different length. */
@@ -35,46 +35,46 @@ export class ValueColumn<T> implements Column<T> {
     this.#values[row] = undefined;
   }
 
-  fit(): void {}
+  shrinkToFit(): void {}
 }
 
 /** The factor by which a full column grows. */
 export const GROWTH = 1.5;
 const NO_DATA = -1;
-const REFUSED = -2;
-const FIRST_BYTES = 4096;
-const FIRST_ROWS = 16;
+const UNREADABLE = -2;
+const INITIAL_BYTES = 4096;
+const INITIAL_ROWS = 16;
 
 /**
  * Stores raw node data contiguously in one buffer. Replaced data leaves a hole. When the buffer is full, it is
  * compacted and, if necessary, enlarged.
  */
 export class ByteColumn implements Column<Buffer | null> {
-  #bytes: Buffer = Buffer.alloc(FIRST_BYTES);
+  #bytes: Buffer = Buffer.alloc(INITIAL_BYTES);
   #end = 0;
   #used = 0;
-  #starts = new Uint32Array(FIRST_ROWS);
+  #starts = new Uint32Array(INITIAL_ROWS);
   /**
    * The size of each row in bytes. NO_DATA stands for null (which differs from empty), and UNREADABLE for undefined.
    */
-  #sizes = new Int32Array(FIRST_ROWS).fill(NO_DATA);
+  #sizes = new Int32Array(INITIAL_ROWS).fill(NO_DATA);
   #rows = 0;
 
   /** Returns a copy, because compaction moves the stored bytes. */
   get(row: number): Buffer | null | undefined {
     const start = this.#starts[row] ?? 0;
     const size = this.#sizes[row] ?? NO_DATA;
-    if (size < 0) return size === REFUSED ? undefined : null;
+    if (size < 0) return size === UNREADABLE ? undefined : null;
     return Buffer.from(this.#bytes.subarray(start, start + size));
   }
 
   set(row: number, value: Buffer | null | undefined): void {
-    if (row >= this.#sizes.length) this.#resize(Math.max(FIRST_ROWS, Math.ceil(row * GROWTH)));
+    if (row >= this.#sizes.length) this.#resize(Math.max(INITIAL_ROWS, Math.ceil(row * GROWTH)));
     this.#rows = Math.max(this.#rows, row + 1);
     this.clear(row);
-    if (value === undefined) this.#sizes[row] = REFUSED;
+    if (value === undefined) this.#sizes[row] = UNREADABLE;
     if (value === null || value === undefined) return;
-    if (this.#end + value.length > this.#bytes.length) this.#makeRoom(value.length);
+    if (this.#end + value.length > this.#bytes.length) this.#reserve(value.length);
     this.#bytes.set(value, this.#end);
     this.#starts[row] = this.#end;
     this.#sizes[row] = value.length;
@@ -95,18 +95,18 @@ export class ByteColumn implements Column<Buffer | null> {
     if (rows > before) this.#sizes.fill(NO_DATA, before);
   }
 
-  fit(): void {
+  shrinkToFit(): void {
     this.#resize(this.#rows);
-    this.#move(this.#used);
+    this.#compact(this.#used);
   }
 
-  #makeRoom(sizeBytes: number): void {
+  #reserve(sizeBytes: number): void {
     const needed = this.#used + sizeBytes;
     const isFull = needed * 2 > this.#bytes.length;
-    this.#move(isFull ? Math.ceil(needed * GROWTH) : this.#bytes.length);
+    this.#compact(isFull ? Math.ceil(needed * GROWTH) : this.#bytes.length);
   }
 
-  #move(sizeBytes: number): void {
+  #compact(sizeBytes: number): void {
     const next = Buffer.allocUnsafeSlow(sizeBytes);
     let end = 0;
     for (const [row, size] of this.#sizes.entries()) {

@@ -1,11 +1,11 @@
 import { type DataCodec, type LostEvent, NoAuthError, type WatchEvent, type ZooKeeper } from "@vivarium/client";
-import { FOREVER, isReplaced, persist } from "@vivarium/client/internal";
+import { NO_TIMEOUT, isSessionReplaced, retryOnConnectionLoss } from "@vivarium/client/internal";
 import type { NodeChange } from "./changes/differences.ts";
 import { differences } from "./changes/differences.ts";
 import { ByteColumn, type Column, ValueColumn } from "./columns.ts";
 import { NodeReader } from "./node-reader.ts";
 import { NodeTable } from "./node-table.ts";
-import { type Reading, type Step, Timeline } from "./timeline.ts";
+import { type ReadResult, type Step, Timeline } from "./timeline.ts";
 
 /** Options common to all caches. */
 export interface CacheOptions<T> {
@@ -55,7 +55,7 @@ export class Mirror<T> {
   readonly #path: string;
   readonly #options: MirrorOptions<T>;
   readonly #reader: NodeReader<T>;
-  #shown: Copy<T>;
+  #published: Copy<T>;
   /** A reloaded copy that has not been published yet. */
   #next: Copy<T> | null = null;
   #timeline = new Timeline<T>();
@@ -66,7 +66,7 @@ export class Mirror<T> {
   /** Removes the watch, or cancels its registration if that is still in flight. */
   readonly #stop = new AbortController();
   /** The monotonic time since which the view may be stale, or null while it is current. */
-  #behindSinceMs: number | null = null;
+  #staleSinceMs: number | null = null;
   #isAwake = false;
   #wake: () => void = () => undefined;
 
@@ -77,29 +77,29 @@ export class Mirror<T> {
     this.#path = path;
     this.#options = options;
     this.#reader = new NodeReader(zk, { codec, maxReads });
-    this.#shown = this.#emptyCopy();
+    this.#published = this.#emptyCopy();
   }
 
   get nodes(): NodeTable<T> {
-    return this.#shown.nodes;
+    return this.#published.nodes;
   }
 
   get problems(): ReadonlyMap<string, Error> {
-    return this.#shown.problems;
+    return this.#published.problems;
   }
 
   get isCurrent(): boolean {
-    return this.zxid > 0 && this.#behindSinceMs === null && !this.#isOver;
+    return this.zxid > 0 && this.#staleSinceMs === null && !this.#isEnded;
   }
 
   /** An upper bound on the staleness of the view, in milliseconds. */
   get staleMs(): number {
     if (this.zxid === 0) return Number.POSITIVE_INFINITY;
-    return this.#behindSinceMs === null ? this.#silentMs : this.#nowMs - this.#behindSinceMs;
+    return this.#staleSinceMs === null ? this.#silentMs : this.#nowMs - this.#staleSinceMs;
   }
 
   get #nowMs(): number {
-    return this.#zk.ports.clock.monotonicMs();
+    return this.#zk.environment.clock.monotonicMs();
   }
 
   /** The time since the client sent the last packet that the server responded to. */
@@ -118,7 +118,7 @@ export class Mirror<T> {
    */
   async run(): Promise<void> {
     const stopListening = this.#zk.onSessionEvent(({ type }) => {
-      if (type === "suspended") this.#fallBehind();
+      if (type === "suspended") this.#markStale();
     });
     try {
       await this.#follow();
@@ -131,18 +131,18 @@ export class Mirror<T> {
 
   async #follow(): Promise<void> {
     const zk = this.#zk;
-    const listener = (event: WatchEvent | LostEvent): void => this.#hear(event);
+    const listener = (event: WatchEvent | LostEvent): void => this.#onWatchEvent(event);
     const recursive = this.#options.depth > 0;
     const { signal } = this.#stop;
-    const watch = await persist(() => zk.addWatch(this.#path, { recursive, listener, signal, ...FOREVER }));
+    const watch = await retryOnConnectionLoss(() => zk.addWatch(this.#path, { recursive, listener, signal, ...NO_TIMEOUT }));
     try {
-      while (!this.#isOver) {
+      while (!this.#isEnded) {
         try {
-          if (this.zxid === 0 || this.#hasGap) await this.#readAnew();
+          if (this.zxid === 0 || this.#hasGap) await this.#reload();
           await this.#catchUp();
-          await this.#news();
+          await this.#waitForEvent();
         } catch (error) {
-          if (!isReplaced(zk, error)) throw error;
+          if (!isSessionReplaced(zk, error)) throw error;
           this.#hasGap = true;
         }
       }
@@ -159,13 +159,13 @@ export class Mirror<T> {
     this.#wakeUp();
   }
 
-  get #isOver(): boolean {
+  get #isEnded(): boolean {
     return this.#isStopped || this.#isLost;
   }
 
-  #hear(event: WatchEvent | LostEvent): void {
+  #onWatchEvent(event: WatchEvent | LostEvent): void {
     if (event.type === "childrenChanged" || this.#levelOf(event.path) > this.#options.depth) return;
-    this.#fallBehind();
+    this.#markStale();
     if (event.type === "lost") this.#isLost = true;
     else if (event.type === "gap") this.#hasGap = true;
     else this.#timeline.push(event);
@@ -179,8 +179,8 @@ export class Mirror<T> {
     return level;
   }
 
-  #fallBehind(): void {
-    this.#behindSinceMs ??= this.#nowMs - this.#silentMs;
+  #markStale(): void {
+    this.#staleSinceMs ??= this.#nowMs - this.#silentMs;
     this.#wakeUp();
   }
 
@@ -189,7 +189,7 @@ export class Mirror<T> {
     this.#wake();
   }
 
-  async #news(): Promise<void> {
+  async #waitForEvent(): Promise<void> {
     if (!this.#isAwake) {
       await new Promise<void>((resolve) => {
         this.#wake = resolve;
@@ -198,20 +198,20 @@ export class Mirror<T> {
     this.#isAwake = false;
   }
 
-  get #isVain(): boolean {
-    return this.#hasGap || this.#isOver;
+  get #shouldAbandonReads(): boolean {
+    return this.#hasGap || this.#isEnded;
   }
 
-  async #readAnew(): Promise<void> {
+  async #reload(): Promise<void> {
     this.#hasGap = false;
     this.#next = null;
     this.#timeline = new Timeline();
     const copy = this.#emptyCopy();
-    const found = (path: string, reading: Reading<T> | null): Promise<void> | undefined => {
+    const found = (path: string, reading: ReadResult<T> | null): Promise<void> | undefined => {
       if (reading === null) return undefined;
       const { mzxid, pzxid } = reading.stat;
       copy.since = Math.max(copy.since, mzxid, pzxid);
-      set(copy, path, this.#asShown(path, reading));
+      set(copy, path, this.#reuseValue(path, reading));
       if (reading.stat.numChildren === 0 || this.#levelOf(path) >= this.#options.depth) return undefined;
       return this.#reader.childrenOf(path).then((names) => {
         // join() creates a flat string. With a template literal, V8 would also retain the parts.
@@ -219,16 +219,16 @@ export class Mirror<T> {
       });
     };
     const paths = [this.#path];
-    const isComplete = await this.#reader.readAll(paths, found, () => this.#isVain);
+    const isComplete = await this.#reader.readAll(paths, found, () => this.#shouldAbandonReads);
     if (!isComplete) return;
-    copy.nodes.fit();
+    copy.nodes.shrinkToFit();
     this.#timeline.begin(copy.nodes);
     this.#next = copy;
   }
 
   /** Reuses the published value of an unchanged node, so that its object identity is stable. */
-  #asShown(path: string, reading: Reading<T>): Reading<T> {
-    const { nodes } = this.#shown;
+  #reuseValue(path: string, reading: ReadResult<T>): ReadResult<T> {
+    const { nodes } = this.#published;
     const { stat, problem } = reading;
     const { codec, keepLast = false } = this.#options;
     const isSame = nodes.czxid(path) === stat.czxid && nodes.mzxid(path) === stat.mzxid;
@@ -242,27 +242,27 @@ export class Mirror<T> {
    */
   async #catchUp(): Promise<void> {
     const timeline = this.#timeline;
-    while (!this.#isVain) {
-      const asked = timeline.pushed;
+    while (!this.#shouldAbandonReads) {
+      const pushedAtRequest = timeline.pushed;
       const seen = this.#zk.session.lastZxid ?? 0;
-      const answer = (path: string, reading: Reading<T> | null): undefined => {
-        timeline.answer(path, reading, asked);
+      const onResult = (path: string, reading: ReadResult<T> | null): undefined => {
+        timeline.recordRead(path, reading, pushedAtRequest);
       };
-      const { wanted } = timeline;
-      if (wanted.length === 0) await this.#ask();
-      else await this.#reader.readAll(wanted, answer, () => this.#isVain);
-      if (this.#isVain) return;
-      const steps = timeline.take(asked);
-      if (steps !== null) this.#show(steps, timeline.length === 0 ? seen : 0);
+      const { pathsToRead } = timeline;
+      if (pathsToRead.length === 0) await this.#roundTrip();
+      else await this.#reader.readAll(pathsToRead, onResult, () => this.#shouldAbandonReads);
+      if (this.#shouldAbandonReads) return;
+      const steps = timeline.take(pushedAtRequest);
+      if (steps !== null) this.#publish(steps, timeline.length === 0 ? seen : 0);
       if (timeline.length > 0) continue;
-      if (this.#zk.state === "connected") this.#behindSinceMs = null;
+      if (this.#zk.state === "connected") this.#staleSinceMs = null;
       return;
     }
   }
 
-  async #ask(): Promise<void> {
+  async #roundTrip(): Promise<void> {
     try {
-      await persist(() => this.#zk.exists(this.#path, FOREVER));
+      await retryOnConnectionLoss(() => this.#zk.exists(this.#path, NO_TIMEOUT));
     } catch (error) {
       // A NoAuth response serves the purpose as well as any other.
       if (!(error instanceof NoAuthError)) throw error;
@@ -270,20 +270,20 @@ export class Mirror<T> {
   }
 
   /** Publishes a view. `seen` is a zxid up to which the subtree is known to have no further changes. */
-  #show(steps: readonly Step<T>[], seen: number): void {
+  #publish(steps: readonly Step<T>[], seen: number): void {
     const next = this.#next;
     const isFirst = this.zxid === 0;
-    const before = this.#shown;
+    const before = this.#published;
     this.#next = null;
-    if (next !== null) this.#shown = next;
-    let changes = apply(this.#shown, steps, this.#options.keepLast);
+    if (next !== null) this.#published = next;
+    let changes = apply(this.#published, steps, this.#options.keepLast);
     if (next !== null) changes = isFirst ? [] : differences(before.nodes, next.nodes);
     this.zxid = Math.max(next?.since ?? this.zxid, seen, steps.at(-1)?.zxid ?? 0);
     if (next !== null || changes.length > 0) this.#options.onView(changes);
   }
 }
 
-function set<T>({ nodes, problems }: Copy<T>, path: string, { data, stat, problem }: Reading<T>): void {
+function set<T>({ nodes, problems }: Copy<T>, path: string, { data, stat, problem }: ReadResult<T>): void {
   nodes.set(path, data, stat);
   if (problem !== undefined) problems.set(path, problem);
   else if (problems.size > 0) problems.delete(path);
@@ -299,8 +299,8 @@ function apply<T>(copy: Copy<T>, steps: readonly Step<T>[], keepsLast = false): 
       if (copy.nodes.delete(path)) changes.push({ type: "deleted", ...change });
     } else if (reading !== undefined) {
       changes.push({ type: copy.nodes.has(path) ? "dataChanged" : "created", ...change });
-      const isRefused = keepsLast && reading.problem !== undefined;
-      set(copy, path, isRefused ? { ...reading, data: copy.nodes.get(path)?.data } : reading);
+      const keepsOldValue = keepsLast && reading.problem !== undefined;
+      set(copy, path, keepsOldValue ? { ...reading, data: copy.nodes.get(path)?.data } : reading);
     }
   }
   return changes;

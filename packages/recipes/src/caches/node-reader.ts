@@ -7,8 +7,8 @@ import {
   type Stat,
   type ZooKeeper,
 } from "@vivarium/client";
-import { FOREVER, persist } from "@vivarium/client/internal";
-import type { Reading } from "./timeline.ts";
+import { NO_TIMEOUT, retryOnConnectionLoss } from "@vivarium/client/internal";
+import type { ReadResult } from "./timeline.ts";
 
 export interface ReaderOptions<T> {
   readonly codec: DataCodec<T> | undefined;
@@ -16,7 +16,7 @@ export interface ReaderOptions<T> {
 }
 
 /** The placeholder Stat of a node that exists but is not readable. */
-const HIDDEN: Stat = {
+const UNREADABLE_STAT: Stat = {
   czxid: -1,
   mzxid: -1,
   ctime: 0,
@@ -31,7 +31,7 @@ const HIDDEN: Stat = {
 };
 
 /** Receives each result. If it returns a promise, `readAll` waits for it. */
-type Found<T> = (path: string, reading: Reading<T> | null) => Promise<void> | undefined;
+type ResultHandler<T> = (path: string, reading: ReadResult<T> | null) => Promise<void> | undefined;
 
 /** Reads many nodes concurrently. An invalid or unreadable node does not affect the others. */
 export class NodeReader<T> {
@@ -50,15 +50,15 @@ export class NodeReader<T> {
    * true.
    * @throws SessionExpiredError, or any other error that is not specific to one node
    */
-  readAll(paths: string[], found: Found<T>, isVain: () => boolean): Promise<boolean> {
+  readAll(paths: string[], found: ResultHandler<T>, shouldStop: () => boolean): Promise<boolean> {
     return new Promise((resolve, reject) => {
-      let underWay = 0;
-      const goOn = (): void => {
+      let inFlight = 0;
+      const sendMore = (): void => {
         // Refill in batches. Sending one request per response would cost a packet each.
-        const room = underWay <= this.#maxReads / 2 ? this.#maxReads : 0;
-        while (underWay < room && paths.length > 0 && !isVain()) {
+        const limit = inFlight <= this.#maxReads / 2 ? this.#maxReads : 0;
+        while (inFlight < limit && paths.length > 0 && !shouldStop()) {
           const path = paths.pop() as string;
-          underWay++;
+          inFlight++;
           this.#read(path)
             .then((reading) => found(path, reading))
             .then(next, (error) => {
@@ -67,29 +67,29 @@ export class NodeReader<T> {
               next();
             });
         }
-        if (isVain()) resolve(false);
-        else if (underWay === 0) resolve(true);
+        if (shouldStop()) resolve(false);
+        else if (inFlight === 0) resolve(true);
       };
       const next = (): void => {
-        underWay--;
-        goOn();
+        inFlight--;
+        sendMore();
       };
-      goOn();
+      sendMore();
     });
   }
 
-  #read(path: string): Promise<Reading<T> | null> {
-    return this.#zk.getData(path, FOREVER).then(
-      (reading) => (this.#codec === undefined ? (reading as Reading<T>) : this.#decode(path, reading, this.#codec)),
+  #read(path: string): Promise<ReadResult<T> | null> {
+    return this.#zk.getData(path, NO_TIMEOUT).then(
+      (reading) => (this.#codec === undefined ? (reading as ReadResult<T>) : this.#decode(path, reading, this.#codec)),
       (error) => {
         if (error instanceof NoNodeError) return null;
-        if (error instanceof NoAuthError) return { data: undefined, stat: HIDDEN, problem: error };
+        if (error instanceof NoAuthError) return { data: undefined, stat: UNREADABLE_STAT, problem: error };
         throw error;
       },
     );
   }
 
-  async #decode(path: string, { data, stat }: Reading<Buffer | null>, codec: DataCodec<T>): Promise<Reading<T>> {
+  async #decode(path: string, { data, stat }: ReadResult<Buffer | null>, codec: DataCodec<T>): Promise<ReadResult<T>> {
     try {
       return { data: await codec.decode(data ?? null, path), stat };
     } catch (cause) {
@@ -105,7 +105,7 @@ export class NodeReader<T> {
    */
   async childrenOf(path: string): Promise<string[]> {
     try {
-      return (await persist(() => this.#zk.getChildren(path, FOREVER))).children;
+      return (await retryOnConnectionLoss(() => this.#zk.getChildren(path, NO_TIMEOUT))).children;
     } catch (error) {
       if (error instanceof NoNodeError || error instanceof NoAuthError) return [];
       throw error;

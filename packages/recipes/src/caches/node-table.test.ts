@@ -20,7 +20,7 @@ test("nodes keep their data, metadata and children when rows are reused", () => 
     for (let step = 1; step <= 1000; step++) {
       const parent = parents[int(parents.length)] ?? "/r";
       const path = int(20) === 0 ? parent : `${parent}/${NAMES[int(NAMES.length)]}`;
-      if (int(100) === 0) table.fit();
+      if (int(100) === 0) table.shrinkToFit();
       if (int(3) === 0) {
         assert.equal(table.delete(path), model.has(path), `seed ${seed}`);
         for (const each of [...model.keys()]) if (each === path || each.startsWith(`${path}/`)) model.delete(each);

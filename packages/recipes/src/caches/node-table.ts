@@ -16,7 +16,7 @@ export interface CachedNode<T> extends Pick<Stat, (typeof NUMBERS)[number] | "ep
 const NUMBERS = ["czxid", "mzxid", "ctime", "mtime", "version"] as const;
 
 const NONE = -1;
-const FIRST_ROWS = 16;
+const INITIAL_ROWS = 16;
 
 /**
  * Stores the nodes of a cache in columns of typed arrays. A node costs its path, its data and about 60 bytes, and has
@@ -28,10 +28,10 @@ export class NodeTable<T> {
   readonly #free: number[] = [];
   readonly #paths: string[] = [];
   /** The NUMBERS fields in row-major order. */
-  #numbers = new Float64Array(FIRST_ROWS * NUMBERS.length);
-  #owners = new BigInt64Array(FIRST_ROWS);
+  #numbers = new Float64Array(INITIAL_ROWS * NUMBERS.length);
+  #owners = new BigInt64Array(INITIAL_ROWS);
   /** Four row numbers per row: parent, first child, next sibling and previous sibling. */
-  #links = new Int32Array(FIRST_ROWS * 4);
+  #links = new Int32Array(INITIAL_ROWS * 4);
 
   constructor(data: Column<T>) {
     this.#data = data;
@@ -117,9 +117,9 @@ export class NodeTable<T> {
   }
 
   /** Releases spare capacity. Call it after the initial load. */
-  fit(): void {
-    this.#resize(Math.max(FIRST_ROWS, this.#paths.length));
-    this.#data.fit();
+  shrinkToFit(): void {
+    this.#resize(Math.max(INITIAL_ROWS, this.#paths.length));
+    this.#data.shrinkToFit();
   }
 
   #resize(rows: number): void {

@@ -4,7 +4,7 @@ export interface SelectionSource {
   start(): void;
   /** The number of views published so far. */
   readonly views: number;
-  onView(viewer: () => void): () => void;
+  onView(listener: () => void): () => void;
 }
 
 /**
@@ -18,7 +18,7 @@ export interface SelectionSource {
  * const port = cache.select((view) => view.get("/config/port")?.data);
  * for await (const value of port) console.log(value);
  */
-export class Selection<S> implements AsyncIterable<S> {
+export class CacheSelection<S> implements AsyncIterable<S> {
   readonly #source: SelectionSource;
   readonly #choose: () => S;
   #value: S | undefined;
@@ -50,12 +50,12 @@ export class Selection<S> implements AsyncIterable<S> {
    * unsubscribes.
    */
   readonly subscribe = (listener: () => void): (() => void) => {
-    let told = this.getSnapshot();
+    let last = this.getSnapshot();
     this.#source.start();
     return this.#source.onView(() => {
       const value = this.getSnapshot();
-      if (value === told) return;
-      told = value;
+      if (value === last) return;
+      last = value;
       listener();
     });
   };
@@ -68,24 +68,24 @@ export class Selection<S> implements AsyncIterable<S> {
   async *values({ signal }: { signal?: AbortSignal | undefined } = {}): AsyncGenerator<S, void, undefined> {
     const source = this.#source;
     source.start();
-    let isOver = false;
+    let isEnded = false;
     let wake = (): void => undefined;
     const end = (): void => {
-      isOver = true;
+      isEnded = true;
       wake();
     };
     const stop = source.onView(() => wake());
     signal?.addEventListener("abort", end, { once: true });
     source.ended.then(end, end);
     try {
-      for (let told: { value: S } | undefined; signal?.aborted !== true; ) {
+      for (let last: { value: S } | undefined; signal?.aborted !== true; ) {
         const value = this.getSnapshot();
-        if (source.views > 0 && (told === undefined || told.value !== value)) {
-          told = { value };
+        if (source.views > 0 && (last === undefined || last.value !== value)) {
+          last = { value };
           yield value;
           continue;
         }
-        if (isOver) return await source.ended;
+        if (isEnded) return await source.ended;
         await new Promise<void>((resolve) => {
           wake = resolve;
         });

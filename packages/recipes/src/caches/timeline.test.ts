@@ -5,10 +5,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { NodeEvent, Stat } from "@vivarium/client";
-import { type Reading, Timeline } from "./timeline.ts";
+import { type ReadResult, Timeline } from "./timeline.ts";
 
 /** A small seeded random number generator, so that failures are reproducible. */
-function dice(seed: number): (below: number) => number {
+function createRng(seed: number): (below: number) => number {
   let state = seed;
   return (below) => {
     state = (Math.imul(state, 1103515245) + 12345) >>> 0;
@@ -35,7 +35,7 @@ class Server {
   }
 
   /** A transaction of one or two writes. */
-  write(int: Int, tellsZxid: boolean): void {
+  write(int: Int, sendsZxid: boolean): void {
     const mzxid = ++this.zxid;
     for (let left = 1 + int(2); left > 0; left--) {
       const path = `/${"abc"[int(3)]}`;
@@ -43,12 +43,12 @@ class Server {
       const type = node === undefined ? "created" : int(3) === 0 ? "deleted" : "dataChanged";
       if (type === "deleted") this.nodes.delete(path);
       else this.nodes.set(path, { czxid: node?.czxid ?? mzxid, mzxid });
-      this.events.push({ type, path, zxid: tellsZxid ? mzxid : null });
+      this.events.push({ type, path, zxid: sendsZxid ? mzxid : null });
     }
     this.history.add(textOf(this.nodes));
   }
 
-  read(path: string): Reading<string> | null {
+  read(path: string): ReadResult<string> | null {
     const node = this.nodes.get(path);
     return node === undefined ? null : { data: "", stat: node as Stat };
   }
@@ -70,28 +70,28 @@ class Follower {
     this.#server = server;
   }
 
-  hear(count = Number.POSITIVE_INFINITY): void {
+  receive(count = Number.POSITIVE_INFINITY): void {
     for (const event of this.#server.events.splice(0, count)) this.timeline.push(event);
   }
 
   /** `meanwhile` is called between the reads, before the responses arrive. */
   catchUp(int: Int, meanwhile: () => void): boolean {
     const { timeline } = this;
-    const asked = timeline.pushed;
-    const answers = timeline.wanted.map((path) => {
+    const pushedAtRequest = timeline.pushed;
+    const responses = timeline.pathsToRead.map((path) => {
       meanwhile();
       return { path, reading: this.#server.read(path), events: this.#server.events.length };
     });
-    let heard = 0;
-    for (const { path, reading, events } of answers) {
+    let received = 0;
+    for (const { path, reading, events } of responses) {
       // Later events may arrive in the same packet.
-      const next = Math.min(this.#server.events.length, events - heard + int(2));
-      this.hear(next);
-      heard += next;
-      timeline.answer(path, reading, asked);
+      const next = Math.min(this.#server.events.length, events - received + int(2));
+      this.receive(next);
+      received += next;
+      timeline.recordRead(path, reading, pushedAtRequest);
     }
-    if (answers.length === 0) this.hear();
-    const steps = timeline.take(asked);
+    if (responses.length === 0) this.receive();
+    const steps = timeline.take(pushedAtRequest);
     for (const { type, path, reading, isOld } of steps ?? []) {
       if (isOld) continue;
       if (type === "deleted" || reading === null) this.view.delete(path);
@@ -101,31 +101,31 @@ class Follower {
   }
 }
 
-for (const tellsZxid of [true, false]) {
-  test(`every view equals a past state of the tree${tellsZxid ? "" : ", even if events have no zxid"}`, () => {
+for (const sendsZxid of [true, false]) {
+  test(`every view equals a past state of the tree${sendsZxid ? "" : ", even if events have no zxid"}`, () => {
     for (let seed = 1; seed <= 5000; seed++) {
-      const int = dice(seed);
+      const int = createRng(seed);
       const server = new Server(int);
       const follower = new Follower(server);
       const { view, timeline } = follower;
       const write = (): void => {
-        if (int(2) === 0) server.write(int, tellsZxid);
+        if (int(2) === 0) server.write(int, sendsZxid);
       };
       for (const path of ["/a", "/b", "/c"]) {
         write();
         const found = server.read(path);
-        follower.hear();
+        follower.receive();
         if (found !== null) view.set(path, found.stat);
       }
       timeline.begin({ czxid: (path) => view.get(path)?.czxid ?? 0, mzxid: (path) => view.get(path)?.mzxid ?? 0 });
       for (let rounds = 0; rounds < 8; rounds++) {
         write();
-        follower.hear(int(4));
+        follower.receive(int(4));
         if (!follower.catchUp(int, write)) continue;
         assert.ok(server.history.has(textOf(view)), `seed ${seed}: the tree was never in state ${textOf(view)}`);
       }
       for (let rounds = 0; rounds < 3; rounds++) {
-        follower.hear();
+        follower.receive();
         follower.catchUp(int, () => undefined);
       }
       assert.equal(timeline.length, 0, `seed ${seed}`);
@@ -136,19 +136,19 @@ for (const tellsZxid of [true, false]) {
 
 test("a node that is written faster than it can be read does not block updates of other nodes", () => {
   const timeline = new Timeline<string>();
-  const read = (path: string, mzxid: number, asked: number): void =>
-    timeline.answer(path, { data: "", stat: { czxid: 1, mzxid } as Stat }, asked);
+  const read = (path: string, mzxid: number, pushedAtRequest: number): void =>
+    timeline.recordRead(path, { data: "", stat: { czxid: 1, mzxid } as Stat }, pushedAtRequest);
   let zxid = 1;
   let shown = 0;
   for (let round = 0; round < 20; round++) {
-    const asked = timeline.pushed;
-    const { wanted } = timeline;
-    const other = wanted.filter((path) => path !== "/hot");
+    const pushedAtRequest = timeline.pushed;
+    const { pathsToRead } = timeline;
+    const other = pathsToRead.filter((path) => path !== "/hot");
     timeline.push({ type: "dataChanged", path: `/other-${round}`, zxid: ++zxid });
     timeline.push({ type: "dataChanged", path: "/hot", zxid: ++zxid });
-    for (const path of other) read(path, 2 * Number(path.slice("/other-".length)) + 2, asked);
-    if (wanted.includes("/hot")) read("/hot", zxid, asked);
-    shown += timeline.take(asked)?.length ?? 0;
+    for (const path of other) read(path, 2 * Number(path.slice("/other-".length)) + 2, pushedAtRequest);
+    if (pathsToRead.includes("/hot")) read("/hot", zxid, pushedAtRequest);
+    shown += timeline.take(pushedAtRequest)?.length ?? 0;
   }
   assert.ok(shown > 30, `${shown}`);
 });

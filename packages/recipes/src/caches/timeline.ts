@@ -1,6 +1,6 @@
 import type { NodeEvent, Stat } from "@vivarium/client";
 
-export interface Reading<T> {
+export interface ReadResult<T> {
   readonly data: T | undefined;
   readonly stat: Stat;
   /** The error that explains why `data` is undefined. */
@@ -13,11 +13,11 @@ export interface Step<T> {
   /** Null if the server sent no zxid (before 3.9). */
   readonly zxid: number | null;
   /** The node after this step: null if it had been deleted again, undefined if not known yet. */
-  reading: Reading<T> | null | undefined;
+  reading: ReadResult<T> | null | undefined;
   /** True if the initial load already reflects this step. */
   isOld: boolean;
   /** The number of steps pushed before this one. */
-  readonly place: number;
+  readonly position: number;
 }
 
 /**
@@ -54,7 +54,7 @@ export class Timeline<T> {
   }
 
   push({ type, path, zxid }: NodeEvent): void {
-    const step: Step<T> = { type, path, zxid, reading: undefined, isOld: false, place: this.#pushed++ };
+    const step: Step<T> = { type, path, zxid, reading: undefined, isOld: false, position: this.#pushed++ };
     this.#steps.push(step);
     const others = this.#byPath.get(path);
     if (others === undefined) this.#byPath.set(path, [step]);
@@ -71,7 +71,7 @@ export class Timeline<T> {
   }
 
   /** The paths that need to be read. */
-  get wanted(): string[] {
+  get pathsToRead(): string[] {
     const paths: string[] = [];
     for (const [path, steps] of this.#byPath) {
       const last = steps.at(-1);
@@ -87,11 +87,11 @@ export class Timeline<T> {
    * If no event matches its mzxid, the result is attached to the last event before the request. It may be newer than
    * that event, but then another event follows.
    */
-  answer(path: string, reading: Reading<T> | null, asked: number): void {
+  recordRead(path: string, reading: ReadResult<T> | null, pushedAtRequest: number): void {
     const steps = this.#byPath.get(path) ?? [];
     const exact = steps.findLast(({ zxid }) => zxid !== null && zxid === reading?.stat.mzxid);
-    const before = steps.findLast(({ place }) => place < asked);
-    const isDeletedLater = reading === null && steps.some(({ type, place }) => type === "deleted" && place >= asked);
+    const before = steps.findLast(({ position }) => position < pushedAtRequest);
+    const isDeletedLater = reading === null && steps.some(({ type, position }) => type === "deleted" && position >= pushedAtRequest);
     const step = exact ?? (isDeletedLater ? undefined : before);
     if (step !== undefined) step.reading = reading;
   }
@@ -99,16 +99,16 @@ export class Timeline<T> {
   /**
    * Removes and returns the steps up to the latest consistent view, or returns null if there is none yet. The caller
    * must apply them together.
-   * @param asked The value of `pushed` when the last completed request was sent. The transactions of those steps are
+   * @param pushedAtRequest The value of `pushed` when the last completed request was sent. The transactions of those steps are
    *   complete.
    */
-  take(asked: number): Step<T>[] | null {
+  take(pushedAtRequest: number): Step<T>[] | null {
     const open = new Set<string>();
     let end = this.#floor === 0 ? 0 : -1;
     for (const [index, step] of this.#steps.entries()) {
       if (isKnown(step)) open.delete(step.path);
       else open.add(step.path);
-      if (open.size === 0 && index + 1 >= this.#floor && this.#isBoundary(index, asked)) end = index + 1;
+      if (open.size === 0 && index + 1 >= this.#floor && this.#isBoundary(index, pushedAtRequest)) end = index + 1;
     }
     if (end === -1) return null;
     this.#floor = 0;
@@ -122,10 +122,10 @@ export class Timeline<T> {
     return taken;
   }
 
-  #isBoundary(index: number, asked: number): boolean {
-    const { zxid = null, place = 0 } = this.#steps[index] ?? {};
+  #isBoundary(index: number, pushedAtRequest: number): boolean {
+    const { zxid = null, position = 0 } = this.#steps[index] ?? {};
     const next = this.#steps[index + 1];
-    if (next === undefined) return place < asked;
+    if (next === undefined) return position < pushedAtRequest;
     return zxid !== null && next.zxid !== null && next.zxid !== zxid;
   }
 }

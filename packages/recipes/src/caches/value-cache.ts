@@ -1,5 +1,5 @@
 import { Cache } from "./cache.ts";
-import type { Selection } from "./selection.ts";
+import type { CacheSelection } from "./selection.ts";
 
 /**
  * The base class of caches that expose a single observable value, with the same interface as {@link CacheSelection}.
@@ -12,7 +12,7 @@ export abstract class ValueCache<T, Value> extends Cache<T> implements AsyncIter
   /** Computes the value from the current view. */
   protected abstract choose(): Value;
 
-  readonly #value: Selection<Value> = this.select((cache) => cache.choose());
+  readonly #value: CacheSelection<Value> = this.select((cache) => cache.choose());
   /** Returns the current value; see {@link CacheSelection.getSnapshot}. */
   readonly getSnapshot = this.#value.getSnapshot;
   /** Registers a listener for changes of the value; see {@link CacheSelection.subscribe}. */

@@ -21,49 +21,49 @@ const limits: StandardSchema<unknown, Limits> = {
 const options = { codec: schema(limits), initial: { connections: 1 }, unit: "host-1" };
 
 recipeTest("a configuration always has a valid value", async ({ zk, connect, advance }) => {
-  const mine = new Configuration(await connect(), "/config/limits", options);
-  assert.deepEqual(mine.value, { connections: 1 });
-  await mine.ready();
+  const config = new Configuration(await connect(), "/config/limits", options);
+  assert.deepEqual(config.value, { connections: 1 });
+  await config.ready();
   await new Configuration(zk, "/config/limits", options).set({ connections: 2 });
   await advance();
-  assert.deepEqual(mine.value, { connections: 2 });
+  assert.deepEqual(config.value, { connections: 2 });
   await zk.setData("/config/limits", '{"connections":"many"}');
   await advance();
-  assert.deepEqual(mine.value, { connections: 2 });
-  const problem = mine.problems.get("/config/limits");
+  assert.deepEqual(config.value, { connections: 2 });
+  const problem = config.problems.get("/config/limits");
   assert.ok(problem instanceof CodecError && /connections: must be a whole number/.test(problem.message), `${problem}`);
-  await assert.rejects(mine.set({ connections: 1.5 }), CodecError);
-  await mine.set({ connections: 3 });
+  await assert.rejects(config.set({ connections: 1.5 }), CodecError);
+  await config.set({ connections: 3 });
   await advance();
-  assert.deepEqual([mine.value, mine.problems.size], [{ connections: 3 }, 0]);
-  await mine.close();
+  assert.deepEqual([config.value, config.problems.size], [{ connections: 3 }, 0]);
+  await config.close();
 });
 
 recipeTest("a rollout grows monotonically, and set() completes it atomically", async ({ zk, connect, advance }) => {
-  const mine = await new Configuration(await connect(), "/limits", options).ready();
+  const config = await new Configuration(await connect(), "/limits", options).ready();
   const admin = new Configuration(zk, "/limits", options);
   const users = Array.from({ length: 1000 }, (_, at) => `user-${at}`);
-  const having = (): Set<string> => new Set(users.filter((user) => mine.valueFor(user).connections === 9));
+  const usersWithNewValue = (): Set<string> => new Set(users.filter((user) => config.valueFor(user).connections === 9));
   let before = new Set<string>();
   for (const percent of [10, 50]) {
     await admin.rollOut({ connections: 9 }, { percent });
     await advance();
-    const now = having();
+    const now = usersWithNewValue();
     assert.ok(Math.abs(now.size - percent * 10) < 50, `${now.size} of 1000 have it at ${percent} %`);
     for (const user of before) assert.ok(now.has(user), `${user} lost the new value`);
     before = now;
   }
-  assert.deepEqual(mine.rollout, { value: { connections: 9 }, percent: 50 });
-  const fallen: number[] = [];
-  mine.onChange(() => fallen.push(having().size));
+  assert.deepEqual(config.rollout, { value: { connections: 9 }, percent: 50 });
+  const counts: number[] = [];
+  config.onChange(() => counts.push(usersWithNewValue().size));
   await admin.set({ connections: 9 });
   await advance();
-  assert.deepEqual([fallen, mine.rollout], [[1000], null]);
+  assert.deepEqual([counts, config.rollout], [[1000], null]);
   await assert.rejects(admin.rollOut({ connections: 1 }, { percent: 101 }), RangeError);
   await zk.create("/limits/rollout", "5");
   await advance();
-  assert.deepEqual([having().size, [...mine.problems.keys()]], [1000, ["/limits/rollout"]]);
-  await mine.close();
+  assert.deepEqual([usersWithNewValue().size, [...config.problems.keys()]], [1000, ["/limits/rollout"]]);
+  await config.close();
 });
 
 recipeTest("feature flags", async ({ zk, connect, advance }) => {

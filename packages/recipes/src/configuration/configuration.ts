@@ -1,9 +1,9 @@
 import { hostname } from "node:os";
 import { CodecError, type Data, type DataCodec, type WaitOptions, type ZooKeeper } from "@vivarium/client";
-import { FOREVER, persist } from "@vivarium/client/internal";
+import { NO_TIMEOUT, retryOnConnectionLoss } from "@vivarium/client/internal";
 import { ValueCache } from "../caches/index.ts";
 import { bytesOf, encodeFor } from "../core/codec.ts";
-import { isAmong } from "../core/hash.ts";
+import { isInPercentage } from "../core/hash.ts";
 import { type OptimisticTransaction, transact } from "../transactions/transact.ts";
 
 /** Options for {@link Configuration}. */
@@ -66,7 +66,7 @@ export class Configuration<T> extends ValueCache<Rollout<T>, T> {
   /** Returns the value for a rollout unit, such as a user id. The result is the same in every process. */
   valueFor(unit: string): T {
     const { rollout } = this;
-    if (rollout !== null && isAmong(rollout.percent, this.path, unit)) return rollout.value;
+    if (rollout !== null && isInPercentage(rollout.percent, this.path, unit)) return rollout.value;
     return this.#part(this.path)?.value ?? this.#options.initial;
   }
 
@@ -116,8 +116,8 @@ export class Configuration<T> extends ValueCache<Rollout<T>, T> {
   }
 
   async #write(work: (tx: OptimisticTransaction) => Promise<void>, options?: WaitOptions): Promise<void> {
-    const above = this.path.slice(0, this.path.lastIndexOf("/"));
-    if (above !== "") await persist(() => this.#zk.ensurePath(above, FOREVER));
+    const parent = this.path.slice(0, this.path.lastIndexOf("/"));
+    if (parent !== "") await retryOnConnectionLoss(() => this.#zk.ensurePath(parent, NO_TIMEOUT));
     await transact(this.#zk, work, options);
   }
 

@@ -1,10 +1,10 @@
 import { childPath, type DataCodec, json, type WaitOptions, type ZooKeeper } from "@vivarium/client";
 import { ChildrenCache } from "../caches/index.ts";
-import { isAmong } from "../core/hash.ts";
+import { isInPercentage } from "../core/hash.ts";
 import { AtomicValue } from "../counters/atomic-value.ts";
 
 /** The state of a feature flag: on or off for all units, or on for a percentage with exceptions. */
-export type Flag =
+export type FeatureFlag =
   | boolean
   | {
       /** The percentage of units with the feature on, from 0 to 100. Default 0. Raising it only adds units. */
@@ -15,7 +15,7 @@ export type Flag =
       readonly off?: readonly string[];
     };
 
-const codec: DataCodec<Flag> = {
+const codec: DataCodec<FeatureFlag> = {
   encode: (flag) => {
     check(flag);
     return JSON.stringify(flag);
@@ -27,7 +27,7 @@ const codec: DataCodec<Flag> = {
   },
 };
 
-function check(flag: unknown): asserts flag is Flag {
+function check(flag: unknown): asserts flag is FeatureFlag {
   if (typeof flag === "boolean") return;
   const { percent = 0, on = [], off = [] } = (flag ?? { percent: Number.NaN }) as Record<string, unknown>;
   const isPercent = typeof percent === "number" && percent >= 0 && percent <= 100;
@@ -48,14 +48,14 @@ function check(flag: unknown): asserts flag is Flag {
  * await flags.set("newCheckout", { percent: 25 });
  * if (flags.isOn("newCheckout", "user-1")) console.log("new checkout");
  */
-export class FeatureFlags<Name extends string = string> extends ChildrenCache<Flag> {
+export class FeatureFlags<Name extends string = string> extends ChildrenCache<FeatureFlag> {
   readonly #zk: ZooKeeper;
-  readonly #defaults: Readonly<Record<Name, Flag>>;
+  readonly #defaults: Readonly<Record<Name, FeatureFlag>>;
 
   /**
    * Sends no request; call `ready` to load the flags. `defaults` lists every flag with its state until it is first set.
    */
-  constructor(zk: ZooKeeper, path: string, defaults: Readonly<Record<Name, Flag>>) {
+  constructor(zk: ZooKeeper, path: string, defaults: Readonly<Record<Name, FeatureFlag>>) {
     // A typo must not switch a feature. Invalid data leaves the flag unchanged and is reported in `problems`.
     super(zk, path, { codec, keepLast: true });
     this.#zk = zk;
@@ -76,14 +76,14 @@ export class FeatureFlags<Name extends string = string> extends ChildrenCache<Fl
     if (typeof flag === "boolean") return flag;
     const { percent = 0, on = [], off = [] } = flag;
     if (unit === undefined) return percent === 100 && off.length === 0;
-    return !off.includes(unit) && (on.includes(unit) || isAmong(percent, name, unit));
+    return !off.includes(unit) && (on.includes(unit) || isInPercentage(percent, name, unit));
   }
 
   /**
    * Sets a flag for all processes.
    * @throws CodecError if `flag` is invalid; nothing is written
    */
-  async set(name: Name, flag: Flag, options?: WaitOptions): Promise<void> {
-    await new AtomicValue<Flag>(this.#zk, childPath(this.path, name), { codec, initial: false }).set(flag, options);
+  async set(name: Name, flag: FeatureFlag, options?: WaitOptions): Promise<void> {
+    await new AtomicValue<FeatureFlag>(this.#zk, childPath(this.path, name), { codec, initial: false }).set(flag, options);
   }
 }

@@ -38,7 +38,7 @@ export class RecipeError extends Error {
  */
 export type LossReason = "suspended" | "session" | "deleted" | "released";
 
-const LOSSES: Readonly<Record<LossReason, string>> = {
+const LOSS_MESSAGES: Readonly<Record<LossReason, string>> = {
   suspended: "the connection was lost, so exclusive ownership is no longer certain",
   session: "its session has ended or may have expired",
   deleted: "its node was deleted",
@@ -46,7 +46,7 @@ const LOSSES: Readonly<Record<LossReason, string>> = {
 };
 
 /** Whether an ACL denied a delete. The node then blocks other clients until its session ends. */
-export function isStuck(error: unknown): boolean {
+export function isDeleteDenied(error: unknown): boolean {
   return error instanceof NoAuthError && error.op === "delete";
 }
 
@@ -67,7 +67,7 @@ export class NotHeldError extends RecipeError {
 
   /** Creates the error for the formerly held node at `path`. */
   constructor(path: string, reason: LossReason) {
-    super(path, `${path} is no longer held: ${LOSSES[reason]}`);
+    super(path, `${path} is no longer held: ${LOSS_MESSAGES[reason]}`);
     this.reason = reason;
   }
 }

@@ -1,6 +1,6 @@
 import { type CallOptions, NoNodeError, type ZooKeeper } from "@vivarium/client";
 import { NotHeldError } from "./errors.ts";
-import { type Build, commitBehind } from "./hidden-front.ts";
+import { type TransactionBuilder, commitWithPrefix } from "./hidden-front.ts";
 
 /**
  * Commits a transaction only if all `held` lock nodes still exist.
@@ -9,13 +9,13 @@ import { type Build, commitBehind } from "./hidden-front.ts";
 export async function guarded<Results extends readonly unknown[]>(
   zk: ZooKeeper,
   held: readonly string[],
-  build: Build<Results>,
+  build: TransactionBuilder<Results>,
   options?: CallOptions,
 ): Promise<Results> {
   const prefix = zk.multi();
   for (const path of held) prefix.check(path);
   try {
-    return await commitBehind(prefix, build, options);
+    return await commitWithPrefix(prefix, build, options);
   } catch (error) {
     const index = error instanceof NoNodeError ? error.index : undefined;
     const lost = index !== undefined && index < 0 ? held.at(index) : undefined;

@@ -1,13 +1,13 @@
 import { type CallOptions, NoNodeError, type SessionEvent, type Transaction, type ZooKeeper } from "@vivarium/client";
-import { FOREVER, persist } from "@vivarium/client/internal";
+import { NO_TIMEOUT, retryOnConnectionLoss } from "@vivarium/client/internal";
 import { type LossReason, NotHeldError } from "./errors.ts";
 import { guarded } from "./guarded.ts";
-import type { Line, Place } from "./line.ts";
-import { asksToRelease } from "./revocation.ts";
-import { traceTurn } from "./turn-trace.ts";
+import type { WaitQueue, OwnNode } from "./line.ts";
+import { isRevocationRequest } from "./revocation.ts";
+import { traceLock } from "./turn-trace.ts";
 
 /** Options that control when a {@link LockHandle} counts as lost. */
-export interface HandleOptions {
+export interface LockHandleOptions {
   /**
    * When to treat the handle as lost during a disconnection. `"suspicion"`: immediately. `"loss"` (the default): when
    * only a tenth of the session timeout remains according to the local clock.
@@ -19,28 +19,28 @@ export interface HandleOptions {
 const MARGIN = 0.1;
 
 /** The controllers behind a handle's signals, created on first use. */
-interface News {
+interface Signals {
   readonly lost: AbortController;
   /** Aborted when another client requests revocation. */
   readonly revocation: AbortController;
 }
 
 /** The state of one held node, shared by one or more handles. */
-class Holding {
-  readonly queue: Line;
-  readonly ownNode: Place;
+class HeldNode {
+  readonly queue: WaitQueue;
+  readonly ownNode: OwnNode;
   handles = 0;
   /** Set once the node is lost. */
   lost: NotHeldError | undefined;
-  readonly options: HandleOptions;
+  readonly options: LockHandleOptions;
   readonly #stopListening: () => void;
   #timer: { cancel(): void } | undefined;
   readonly #sinceMs: number;
-  #isOver = false;
-  #news: News | undefined;
+  #isEnded = false;
+  #signals: Signals | undefined;
 
-  constructor(queue: Line, ownNode: Place, options: HandleOptions) {
-    this.#sinceMs = queue.zk.ports.clock.monotonicMs();
+  constructor(queue: WaitQueue, ownNode: OwnNode, options: LockHandleOptions) {
+    this.#sinceMs = queue.zk.environment.clock.monotonicMs();
     this.queue = queue;
     this.ownNode = ownNode;
     this.options = options;
@@ -51,13 +51,13 @@ class Holding {
    * Starts watching the node for deletion and revocation. This is lazy, so that a briefly held lock that only guards a
    * write needs no watch.
    */
-  observe(): News {
-    if (this.#news === undefined) {
-      this.#news = { lost: new AbortController(), revocation: new AbortController() };
-      if (this.lost !== undefined) this.#news.lost.abort(this.lost);
-      else if (!this.#isOver) this.#watch();
+  observe(): Signals {
+    if (this.#signals === undefined) {
+      this.#signals = { lost: new AbortController(), revocation: new AbortController() };
+      if (this.lost !== undefined) this.#signals.lost.abort(this.lost);
+      else if (!this.#isEnded) this.#watch();
     }
-    return this.#news;
+    return this.#signals;
   }
 
   /**
@@ -94,19 +94,19 @@ class Holding {
   #loseIn(ms: number): void {
     this.#timer?.cancel();
     if (ms <= 0) this.lose("session");
-    else this.#timer = this.queue.zk.ports.clock.setTimer(ms, () => this.lose("session"), { background: true });
+    else this.#timer = this.queue.zk.environment.clock.setTimer(ms, () => this.lose("session"), { background: true });
   }
 
   /** All reads share this listener, so that the client deduplicates their watches. */
-  readonly #onNews = (): void => {
+  readonly #onWatchEvent = (): void => {
     if (this.handles > 0) this.#watch();
   };
 
   #watch(): void {
     const { zk } = this.queue;
-    persist(() => zk.getData(this.ownNode.path, { watch: this.#onNews, ...FOREVER })).then(
+    retryOnConnectionLoss(() => zk.getData(this.ownNode.path, { watch: this.#onWatchEvent, ...NO_TIMEOUT })).then(
       ({ data }) => {
-        if (asksToRelease(data)) this.#news?.revocation.abort();
+        if (isRevocationRequest(data)) this.#signals?.revocation.abort();
       },
       (error) => {
         if (error instanceof NoNodeError && this.handles > 0) this.lose("deleted");
@@ -127,7 +127,7 @@ class Holding {
     } catch (error) {
       this.handles++;
       // Watch events were ignored during the write, so read the node again.
-      if (this.#news !== undefined && !this.#isOver) this.#watch();
+      if (this.#signals !== undefined && !this.#isEnded) this.#watch();
       throw error;
     }
   }
@@ -135,21 +135,21 @@ class Holding {
   lose(reason: LossReason): void {
     this.lost ??= new NotHeldError(this.ownNode.path, reason);
     this.end("lost", this.lost);
-    this.#news?.lost.abort(this.lost);
+    this.#signals?.lost.abort(this.lost);
   }
 
   /** Ends the hold. Only the first call has an effect, because a lost handle may still be released. */
   end(event: "released" | "lost" = "released", error?: NotHeldError): void {
-    if (this.#isOver) return;
-    this.#isOver = true;
+    if (this.#isEnded) return;
+    this.#isEnded = true;
     this.#timer?.cancel();
     this.#stopListening();
     const { queue, ownNode } = this;
-    traceTurn(event, { queue, kind: ownNode.kind, node: ownNode.path, sinceMs: this.#sinceMs, error });
+    traceLock(event, { queue, kind: ownNode.kind, node: ownNode.path, sinceMs: this.#sinceMs, error });
   }
 }
 
-function isCertain({ state, session, sessionRemainingMs }: ZooKeeper, { sessionId }: Place): boolean {
+function isCertain({ state, session, sessionRemainingMs }: ZooKeeper, { sessionId }: OwnNode): boolean {
   return (state === "connected" || state === "suspended") && session.id === sessionId && sessionRemainingMs > 0;
 }
 
@@ -168,19 +168,19 @@ function isCertain({ state, session, sessionRemainingMs }: ZooKeeper, { sessionI
  *   await lock.release();
  * }
  */
-export class Handle implements AsyncDisposable {
-  readonly #node: Holding;
+export class LockHandle implements AsyncDisposable {
+  readonly #node: HeldNode;
   #released: Promise<void> | undefined;
 
-  private constructor(node: Holding) {
+  private constructor(node: HeldNode) {
     this.#node = node;
     node.handles++;
   }
 
   /** Creates a handle, or returns null if the node's session may no longer be the client's current one. @internal */
-  static take(queue: Line, ownNode: Place, options: HandleOptions): Handle | null {
+  static take(queue: WaitQueue, ownNode: OwnNode, options: LockHandleOptions): LockHandle | null {
     if (queue.zk.state !== "connected" || !isCertain(queue.zk, ownNode)) return null;
-    return new Handle(new Holding(queue, ownNode, options));
+    return new LockHandle(new HeldNode(queue, ownNode, options));
   }
 
   /** The path of the held node. */
@@ -243,9 +243,9 @@ export class Handle implements AsyncDisposable {
    * Returns another handle on the same node. The node is deleted when all of its handles are released.
    * @throws NotHeldError
    */
-  share(): Handle {
+  share(): LockHandle {
     this.assertHeld();
-    return new Handle(this.#node);
+    return new LockHandle(this.#node);
   }
 
   /**
@@ -253,12 +253,12 @@ export class Handle implements AsyncDisposable {
    * @internal
    * @throws NotHeldError, or TypeError if other handles share the node
    */
-  async exchange(make: (ownNode: Place) => Promise<Place>): Promise<Handle> {
+  async exchange(make: (ownNode: OwnNode) => Promise<OwnNode>): Promise<LockHandle> {
     const { queue, ownNode, options, handles } = this.#node;
     this.assertHeld();
     if (handles > 1) throw new TypeError(`${handles} handles share ${ownNode.path}; release all others first`);
     const next = await this.#node.endIn(async () => {
-      const taken = Handle.take(queue, await make(ownNode), options);
+      const taken = LockHandle.take(queue, await make(ownNode), options);
       if (taken === null) throw new NotHeldError(ownNode.path, "session");
       return taken;
     });

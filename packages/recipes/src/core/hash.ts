@@ -14,6 +14,6 @@ export function hash(text: string): number {
  * Whether `unit` (such as a user or host) falls within `percent` of all units. Raising the percentage only adds units,
  * and each `topic` selects different ones.
  */
-export function isAmong(percent: number, topic: string, unit: string): boolean {
+export function isInPercentage(percent: number, topic: string, unit: string): boolean {
   return hash(`${topic}\0${unit}`) < (percent / 100) * 2 ** 32;
 }

@@ -1,7 +1,7 @@
 import { type CallOptions, RequestError, type Transaction } from "@vivarium/client";
 
 /** Adds the caller's operations to a transaction and returns it. */
-export type Build<Results extends readonly unknown[]> = (tx: Transaction) => Transaction<Results>;
+export type TransactionBuilder<Results extends readonly unknown[]> = (tx: Transaction) => Transaction<Results>;
 
 /**
  * Appends the operations of `build` to `prefix` and commits the transaction. The prefix (a lock check or a journal
@@ -9,9 +9,9 @@ export type Build<Results extends readonly unknown[]> = (tx: Transaction) => Tra
  * @throws The error of the failing operation. Index 0 is the first operation of `build`, and prefix operations have
  *   negative indexes (-1 is the last).
  */
-export async function commitBehind<Results extends readonly unknown[]>(
+export async function commitWithPrefix<Results extends readonly unknown[]>(
   prefix: Transaction<readonly unknown[]>,
-  build: Build<Results>,
+  build: TransactionBuilder<Results>,
   options?: CallOptions,
 ): Promise<Results> {
   const hidden = prefix.size;

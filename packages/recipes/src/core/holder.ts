@@ -1,9 +1,9 @@
 import { hostname } from "node:os";
 import process from "node:process";
 import type { GetDataResult } from "@vivarium/client";
-import { FOREVER, persistIfThere } from "@vivarium/client/internal";
-import type { Line } from "./line.ts";
-import { distance, type Member } from "./node-names.ts";
+import { NO_TIMEOUT, retryIgnoringNoNode } from "@vivarium/client/internal";
+import type { WaitQueue } from "./line.ts";
+import { compareSequence, type Member } from "./node-names.ts";
 
 /** A holder of, or waiter for, a lock, lease or leadership. */
 export interface Contender<Kind extends string = string> {
@@ -25,11 +25,11 @@ export interface Contender<Kind extends string = string> {
 export const DEFAULT_HOLDER = `${hostname()}/${process.pid}`;
 
 /** Returns all contenders in queue order, omitting those that leave while they are being read. */
-export async function contendersOf<Kind extends string>(queue: Line<Kind>): Promise<Contender<Kind>[]> {
-  const members = (await queue.members()).sort(distance);
+export async function contendersOf<Kind extends string>(queue: WaitQueue<Kind>): Promise<Contender<Kind>[]> {
+  const members = (await queue.members()).sort(compareSequence);
   const found = await Promise.all(
     members.map(async (member) => {
-      const node = await persistIfThere(() => queue.zk.getData(queue.pathOf(member), FOREVER));
+      const node = await retryIgnoringNoNode(() => queue.zk.getData(queue.pathOf(member), NO_TIMEOUT));
       return node === null ? [] : [contenderAt(queue, member, node)];
     }),
   );
@@ -38,7 +38,7 @@ export async function contendersOf<Kind extends string>(queue: Line<Kind>): Prom
 
 /** Builds a contender from a queue member and its node. */
 export function contenderAt<Kind extends string>(
-  queue: Line<Kind>,
+  queue: WaitQueue<Kind>,
   member: Member<Kind>,
   { data, stat }: GetDataResult,
 ): Contender<Kind> {

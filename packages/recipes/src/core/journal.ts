@@ -6,14 +6,14 @@ import {
   RequestError,
   type ZooKeeper,
 } from "@vivarium/client";
-import { FOREVER, persist } from "@vivarium/client/internal";
-import { type Build, commitBehind } from "./hidden-front.ts";
+import { NO_TIMEOUT, retryOnConnectionLoss } from "@vivarium/client/internal";
+import { type TransactionBuilder, commitWithPrefix } from "./hidden-front.ts";
 import { perClient } from "./per-client.ts";
 
 /** The parent of all journal markers. */
 export const JOURNAL_PATH = "/vivarium/journal";
 
-interface Mark {
+interface Marker {
   readonly path: string;
   readonly sessionId: bigint;
   version: number;
@@ -34,7 +34,7 @@ const MAX_VERSION = 2 ** 30;
  */
 class Journal {
   readonly #zk: ZooKeeper;
-  readonly #free: Mark[] = [];
+  readonly #free: Marker[] = [];
 
   constructor(zk: ZooKeeper) {
     this.#zk = zk;
@@ -45,9 +45,9 @@ class Journal {
    * @returns The results, or null if the transaction was applied but its response was lost.
    * @throws The error of the failing operation, with its `index`; nothing is written.
    */
-  async commit<Results extends readonly unknown[]>(build: Build<Results>): Promise<Results | null> {
+  async commit<Results extends readonly unknown[]>(build: TransactionBuilder<Results>): Promise<Results | null> {
     for (;;) {
-      const marker = this.#free.pop() ?? (await this.#makeMark());
+      const marker = this.#free.pop() ?? (await this.#createMarker());
       const outcome = await this.#commitWith(marker, build);
       if (outcome !== "markGone" && marker.version < MAX_VERSION) this.#free.push(marker);
       if (outcome === "applied") return null;
@@ -57,12 +57,12 @@ class Journal {
   }
 
   async #commitWith<Results extends readonly unknown[]>(
-    marker: Mark,
-    build: Build<Results>,
+    marker: Marker,
+    build: TransactionBuilder<Results>,
   ): Promise<Results | "applied" | "notApplied" | "markGone" | Error> {
     const prefix = this.#zk.multi().setData(marker.path, null, { version: marker.version });
     try {
-      const results = await commitBehind(prefix, build, FOREVER);
+      const results = await commitWithPrefix(prefix, build, NO_TIMEOUT);
       marker.version++;
       return results;
     } catch (error) {
@@ -78,9 +78,9 @@ class Journal {
    * Determines whether a transaction was applied. After the sync it can no longer be in flight, unless the session was
    * replaced.
    */
-  async #determineOutcome(marker: Mark, error: RequestError): Promise<"applied" | "notApplied"> {
+  async #determineOutcome(marker: Marker, error: RequestError): Promise<"applied" | "notApplied"> {
     const zk = this.#zk;
-    const [, stat] = await persist(() => Promise.all([zk.sync(marker.path, FOREVER), zk.exists(marker.path, FOREVER)]));
+    const [, stat] = await retryOnConnectionLoss(() => Promise.all([zk.sync(marker.path, NO_TIMEOUT), zk.exists(marker.path, NO_TIMEOUT)]));
     if (stat === null) throw error;
     if (stat.version !== marker.version) {
       marker.version = stat.version;
@@ -90,28 +90,28 @@ class Journal {
     // The abandoned session is still alive on the servers. Deleting its marker ensures that the transaction can never
     // be applied.
     try {
-      await zk.delete(marker.path, { version: marker.version, ...FOREVER });
+      await zk.delete(marker.path, { version: marker.version, ...NO_TIMEOUT });
       return "notApplied";
-    } catch (refusal) {
-      if (refusal instanceof BadVersionError) return "applied";
+    } catch (deleteError) {
+      if (deleteError instanceof BadVersionError) return "applied";
       throw error;
     }
   }
 
-  async #makeMark(): Promise<Mark> {
+  async #createMarker(): Promise<Marker> {
     const zk = this.#zk;
-    const path = `${JOURNAL_PATH}/${Buffer.from(zk.ports.random.bytes(16)).toString("hex")}`;
+    const path = `${JOURNAL_PATH}/${Buffer.from(zk.environment.random.bytes(16)).toString("hex")}`;
     for (;;) {
       try {
-        const { stat } = await persist(() => zk.create(path, null, { mode: CreateMode.EPHEMERAL, ...FOREVER }));
+        const { stat } = await retryOnConnectionLoss(() => zk.create(path, null, { mode: CreateMode.EPHEMERAL, ...NO_TIMEOUT }));
         return { path, sessionId: stat.ephemeralOwner, version: 0 };
       } catch (error) {
         if (error instanceof NodeExistsError) {
           // The previous attempt created the node, but its response was lost.
-          const stat = await persist(() => zk.exists(path, FOREVER));
+          const stat = await retryOnConnectionLoss(() => zk.exists(path, NO_TIMEOUT));
           if (stat !== null) return { path, sessionId: stat.ephemeralOwner, version: 0 };
         } else if (!(error instanceof NoNodeError)) throw error;
-        await persist(() => zk.ensurePath(JOURNAL_PATH, { mode: CreateMode.CONTAINER, ...FOREVER }));
+        await retryOnConnectionLoss(() => zk.ensurePath(JOURNAL_PATH, { mode: CreateMode.CONTAINER, ...NO_TIMEOUT }));
       }
     }
   }

@@ -8,13 +8,13 @@ import {
   SessionExpiredError,
   type ZooKeeper,
 } from "@vivarium/client";
-import { FOREVER, isReplaced, persist, persistIfThere } from "@vivarium/client/internal";
-import { MAX_PARENTS_MADE, makeContainer } from "./container.ts";
+import { NO_TIMEOUT, isSessionReplaced, retryOnConnectionLoss, retryIgnoringNoNode } from "@vivarium/client/internal";
+import { MAX_PARENT_CREATIONS, createContainer } from "./container.ts";
 import { ForeignNodeError } from "./errors.ts";
 import { type Member, NodeNames } from "./node-names.ts";
 
 /** This client's node in a wait queue. */
-export interface Place<Kind extends string = string> extends Member<Kind> {
+export interface OwnNode<Kind extends string = string> extends Member<Kind> {
   readonly path: string;
   /** The fencing token: the node's czxid. It keeps increasing even if the parent is deleted and re-created. */
   readonly token: number;
@@ -22,16 +22,16 @@ export interface Place<Kind extends string = string> extends Member<Kind> {
 }
 
 export interface Joined<Kind extends string> {
-  readonly ownNode: Place<Kind>;
+  readonly ownNode: OwnNode<Kind>;
   /** The children right after joining, or null if they are not known. */
   readonly children: readonly string[] | null;
 }
 
-export interface LineOptions<Kind extends string> {
+export interface WaitQueueOptions<Kind extends string> {
   names: NodeNames<Kind>;
   acl?: ACL[] | undefined;
   /** The data of the parent node, if this client creates it. */
-  note?: string | undefined;
+  parentData?: string | undefined;
 }
 
 /**
@@ -48,20 +48,20 @@ export interface LineOptions<Kind extends string> {
  *
  * @see https://zookeeper.apache.org/doc/current/recipes.html#sc_recipes_Locks
  */
-export class Line<Kind extends string = string> {
+export class WaitQueue<Kind extends string = string> {
   readonly zk: ZooKeeper;
   readonly path: string;
   readonly names: NodeNames<Kind>;
   /** The ACL in the form of create options. */
   readonly acl: { acl?: ACL[] };
-  readonly #note: string | undefined;
+  readonly #parentData: string | undefined;
 
-  constructor(zk: ZooKeeper, path: string, { names, acl, note }: LineOptions<Kind>) {
+  constructor(zk: ZooKeeper, path: string, { names, acl, parentData }: WaitQueueOptions<Kind>) {
     this.zk = zk;
     this.path = path;
     this.names = names;
     this.acl = acl === undefined ? {} : { acl };
-    this.#note = note;
+    this.#parentData = parentData;
   }
 
   pathOf({ name }: Member): string {
@@ -70,34 +70,34 @@ export class Line<Kind extends string = string> {
 
   /** Creates a node at the end of the queue. It cannot be cancelled; see the class invariant. */
   async join(kind: Kind, data: Data): Promise<Joined<Kind>> {
-    for (let parentsMade = 0; ; ) {
-      const marker = this.names.marker(this.zk.ports.random, this.zk.session.id);
+    for (let parentCreations = 0; ; ) {
+      const marker = this.names.marker(this.zk.environment.random, this.zk.session.id);
       // The two requests are pipelined on one connection, so the listing includes the new node and costs no extra round
       // trip.
       const [created, listed] = await Promise.allSettled([
         this.#create(`${this.path}/${marker}${this.names.textOf(kind)}`, data),
-        this.zk.getChildren(this.path, FOREVER),
+        this.zk.getChildren(this.path, NO_TIMEOUT),
       ]);
       if (created.status === "fulfilled") {
         const children = listed.status === "fulfilled" ? listed.value.children : null;
-        return { ownNode: this.#placeOf(created.value, kind), children };
+        return { ownNode: this.#toOwnNode(created.value, kind), children };
       }
       const error = created.reason;
-      if (error instanceof NoNodeError && parentsMade < MAX_PARENTS_MADE) {
-        await makeContainer(this.zk, this.path, this.#note);
-        parentsMade++;
+      if (error instanceof NoNodeError && parentCreations < MAX_PARENT_CREATIONS) {
+        await createContainer(this.zk, this.path, this.#parentData);
+        parentCreations++;
       } else if (error instanceof ConnectionLossError) {
         const found = await this.#find(marker);
-        if (found !== undefined) return { ownNode: this.#placeOf(found, kind), children: null };
-      } else if (!isReplaced(this.zk, error)) throw error;
+        if (found !== undefined) return { ownNode: this.#toOwnNode(found, kind), children: null };
+      } else if (!isSessionReplaced(this.zk, error)) throw error;
     }
   }
 
   #create(path: string, data: Data): Promise<CreateResult> {
-    return this.zk.create(path, data, { mode: CreateMode.EPHEMERAL_SEQUENTIAL, ...this.acl, ...FOREVER });
+    return this.zk.create(path, data, { mode: CreateMode.EPHEMERAL_SEQUENTIAL, ...this.acl, ...NO_TIMEOUT });
   }
 
-  #placeOf({ path, stat }: CreateResult, kind: Kind): Place<Kind> {
+  #toOwnNode({ path, stat }: CreateResult, kind: Kind): OwnNode<Kind> {
     const name = path.slice(path.lastIndexOf("/") + 1);
     const sequence = this.names.parse(name)?.sequence ?? 0;
     return { path, name, kind, sequence, token: stat.czxid, sessionId: stat.ephemeralOwner };
@@ -106,25 +106,25 @@ export class Line<Kind extends string = string> {
   /** Finds the node of a create whose response was lost. After the sync, the create can no longer be in flight. */
   async #find(marker: string): Promise<CreateResult | undefined> {
     try {
-      const children = await persist(() => this.#childrenAfterSync());
+      const children = await retryOnConnectionLoss(() => this.#childrenAfterSync());
       const name = children.find((each) => each.startsWith(marker));
       if (name === undefined) return undefined;
       const path = `${this.path}/${name}`;
-      const stat = await persist(() => this.zk.exists(path, FOREVER));
+      const stat = await retryOnConnectionLoss(() => this.zk.exists(path, NO_TIMEOUT));
       if (stat === null || stat.ephemeralOwner === this.zk.session.id)
         return stat === null ? undefined : { path, stat };
       // The node belongs to the previous session and would block the queue until that session expires.
       await this.leave(path);
     } catch (error) {
-      if (!(error instanceof NoNodeError || isReplaced(this.zk, error))) throw error;
+      if (!(error instanceof NoNodeError || isSessionReplaced(this.zk, error))) throw error;
     }
     return undefined;
   }
 
   async #childrenAfterSync(): Promise<string[]> {
     const [, { children }] = await Promise.all([
-      this.zk.sync(this.path, FOREVER),
-      this.zk.getChildren(this.path, FOREVER),
+      this.zk.sync(this.path, NO_TIMEOUT),
+      this.zk.getChildren(this.path, NO_TIMEOUT),
     ]);
     return children;
   }
@@ -134,7 +134,7 @@ export class Line<Kind extends string = string> {
    * @throws ForeignNodeError
    */
   async members(): Promise<Member<Kind>[]> {
-    const found = await persistIfThere(() => this.zk.getChildren(this.path, FOREVER));
+    const found = await retryIgnoringNoNode(() => this.zk.getChildren(this.path, NO_TIMEOUT));
     return this.membersOf(found?.children ?? []);
   }
 
@@ -156,12 +156,12 @@ export class Line<Kind extends string = string> {
   async leave(path: string): Promise<void> {
     for (;;) {
       try {
-        await persist(() => this.zk.delete(path, FOREVER));
+        await retryOnConnectionLoss(() => this.zk.delete(path, NO_TIMEOUT));
         return;
       } catch (error) {
         if (error instanceof NoNodeError) return;
         // The abandoned session may still be alive on the servers, so delete the node from the new session.
-        if (isReplaced(this.zk, error)) continue;
+        if (isSessionReplaced(this.zk, error)) continue;
         if (error instanceof SessionExpiredError) return;
         throw error;
       }

@@ -1,16 +1,16 @@
 import type { Random } from "@vivarium/client";
 
 /** A node naming scheme: that of Curator (the default), kazoo, Apache ZooKeeper's bundled recipes, or go-zookeeper. */
-export type Format = "curator" | "kazoo" | "zookeeper" | "go";
+export type NodeNameFormat = "curator" | "kazoo" | "zookeeper" | "go";
 
 /** The text before the sequence number, for each kind of node. */
 export type KindNames<Kind extends string> = Readonly<Record<Kind, string>>;
 
 /** The names of one recipe in each format that it supports. */
 export type RecipeNames<Kind extends string> = Readonly<{ curator: KindNames<Kind> }> &
-  Readonly<Partial<Record<Format, KindNames<Kind>>>>;
+  Readonly<Partial<Record<NodeNameFormat, KindNames<Kind>>>>;
 
-const MARKERS: Readonly<Record<Format, (guid: string, sessionId: bigint) => string>> = {
+const MARKERS: Readonly<Record<NodeNameFormat, (guid: string, sessionId: bigint) => string>> = {
   curator: (guid) => `_c_${guid.replace(/^(.{8})(.{4})(.{4})(.{4})/, "$1-$2-$3-$4-")}-`,
   kazoo: (guid) => guid,
   zookeeper: (guid, sessionId) => `x-${BigInt.asIntN(64, sessionId)}-${guid}`,
@@ -34,7 +34,7 @@ export function digitsOf({ sequence }: Member): string {
 }
 
 /** Compares by sequence number, allowing for overflow. Negative if `a` is ahead of `b`, positive if it is behind. */
-export function distance(a: Member, b: Member): number {
+export function compareSequence(a: Member, b: Member): number {
   return (a.sequence - b.sequence) | 0;
 }
 
@@ -51,12 +51,12 @@ export function distance(a: Member, b: Member): number {
  *   ZNodeName in ZooKeeper's recipes
  */
 export class NodeNames<Kind extends string> {
-  readonly format: Format;
+  readonly format: NodeNameFormat;
   readonly #kinds: KindNames<Kind>;
   readonly #patterns: readonly (readonly [Kind, RegExp])[];
 
   /** @throws TypeError if the recipe does not support the format */
-  constructor(recipe: RecipeNames<Kind>, format: Format = "curator") {
+  constructor(recipe: RecipeNames<Kind>, format: NodeNameFormat = "curator") {
     const kinds = recipe[format];
     if (kinds === undefined) {
       throw new TypeError(`format is "${format}"; this recipe supports ${Object.keys(recipe).join(", ")}`);

@@ -1,17 +1,17 @@
 import type { ZooKeeper } from "@vivarium/client";
-import { FOREVER, persistIfThere } from "@vivarium/client/internal";
+import { NO_TIMEOUT, retryIgnoringNoNode } from "@vivarium/client/internal";
 
 /**
  * The data written to a holder's node to ask for a release, as in Curator's `Revoker`. Revocation is cooperative. To
  * force a release, delete the node, which makes the holder's guarded writes fail.
  */
-const WORD = "__REVOKE__";
+const REVOKE_MESSAGE = "__REVOKE__";
 
 /** Asks the holder of a node to release it. Returns false if the node no longer exists. */
-export async function askToRelease(zk: ZooKeeper, path: string): Promise<boolean> {
-  return (await persistIfThere(() => zk.setData(path, WORD, FOREVER))) !== null;
+export async function requestRevocation(zk: ZooKeeper, path: string): Promise<boolean> {
+  return (await retryIgnoringNoNode(() => zk.setData(path, REVOKE_MESSAGE, NO_TIMEOUT))) !== null;
 }
 
-export function asksToRelease(data: Buffer | null): boolean {
-  return data !== null && data.toString("latin1") === WORD;
+export function isRevocationRequest(data: Buffer | null): boolean {
+  return data !== null && data.toString("latin1") === REVOKE_MESSAGE;
 }

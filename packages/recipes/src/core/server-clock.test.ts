@@ -8,10 +8,10 @@ recipeTest("the server clock is accurate even if it is first read while disconne
   await zk.ensurePath("/vivarium/clock");
   server.disconnect(client);
   server.pause();
-  const asked = serverClockOf(client).nowMs();
+  const reading = serverClockOf(client).nowMs();
   await advance(3000);
   server.resume();
-  const nowMs = await server.advanceUntil(asked);
+  const nowMs = await server.advanceUntil(reading);
   const { mtime } = await zk.setData("/vivarium/clock", null);
   assert.ok(Math.abs(nowMs - mtime) < 20, `${nowMs - mtime} ms`);
 });
@@ -21,9 +21,9 @@ recipeTest(
   async ({ server, connect, advance }) => {
     const client = await connect({ renewSession: true });
     server.dropNextRequest("setData");
-    const asked = serverClockOf(client).nowMs();
+    const reading = serverClockOf(client).nowMs();
     await advance();
     await server.expireSession(client);
-    assert.ok((await server.advanceUntil(asked)) > 0);
+    assert.ok((await server.advanceUntil(reading)) > 0);
   },
 );

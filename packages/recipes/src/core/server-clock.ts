@@ -1,10 +1,10 @@
 import { ConnectionLossError, NoNodeError, type ZooKeeper } from "@vivarium/client";
-import { FOREVER, isReplaced, untilConnected } from "@vivarium/client/internal";
+import { NO_TIMEOUT, isSessionReplaced, untilConnected } from "@vivarium/client/internal";
 import { perClient } from "./per-client.ts";
 
 const CLOCK_PATH = "/vivarium/clock";
 /** How often the offset is measured again, because clocks drift and leaders change. */
-const READ_AGAIN_MS = 60_000;
+const REFRESH_INTERVAL_MS = 60_000;
 
 /**
  * Estimates the time on the leader's clock, so that recipes are immune to clock skew between clients. It reads the
@@ -24,8 +24,8 @@ export class ServerClock {
    * @throws SessionExpiredError, NoAuthError
    */
   async nowMs(): Promise<number> {
-    const { clock } = this.#zk.ports;
-    if (this.#offset === undefined || clock.monotonicMs() - this.#readAtMs > READ_AGAIN_MS) {
+    const { clock } = this.#zk.environment;
+    if (this.#offset === undefined || clock.monotonicMs() - this.#readAtMs > REFRESH_INTERVAL_MS) {
       this.#readAtMs = clock.monotonicMs();
       this.#offset = this.#read();
       this.#offset.catch(() => {
@@ -38,18 +38,18 @@ export class ServerClock {
 
   async #read(): Promise<number> {
     const zk = this.#zk;
-    const { clock } = zk.ports;
+    const { clock } = zk.environment;
     for (let isMissing = false; ; ) {
       try {
-        if (isMissing) await zk.ensurePath(CLOCK_PATH, FOREVER);
+        if (isMissing) await zk.ensurePath(CLOCK_PATH, NO_TIMEOUT);
         // Connect before starting the measurement, because waiting for a connection would distort the round-trip time.
         if (zk.state !== "connected") await untilConnected(zk);
         const sentMs = clock.monotonicMs();
-        const { mtime } = await zk.setData(CLOCK_PATH, null, FOREVER);
+        const { mtime } = await zk.setData(CLOCK_PATH, null, NO_TIMEOUT);
         return mtime - (sentMs + clock.monotonicMs()) / 2;
       } catch (error) {
         isMissing = error instanceof NoNodeError;
-        if (!(isMissing || error instanceof ConnectionLossError || isReplaced(zk, error))) throw error;
+        if (!(isMissing || error instanceof ConnectionLossError || isSessionReplaced(zk, error))) throw error;
       }
     }
   }

@@ -1,43 +1,43 @@
-import type { Patience } from "@vivarium/client/internal";
+import type { Deadline } from "@vivarium/client/internal";
 
-interface UnderWay<T> {
+interface Flight<T> {
   readonly result: Promise<T>;
   readonly stop: AbortController;
-  wanted: number;
+  waiters: number;
 }
 
 /**
  * Runs one operation on behalf of all concurrent callers. A caller that times out or aborts does not affect the others.
  * The operation is aborted when no callers remain.
  */
-export class Shared<T> {
+export class SingleFlight<T> {
   readonly #work: (signal: AbortSignal) => Promise<T>;
-  #underWay: UnderWay<T> | undefined;
+  #inFlight: Flight<T> | undefined;
 
   constructor(work: (signal: AbortSignal) => Promise<T>) {
     this.#work = work;
   }
 
-  async get(deadline: Patience): Promise<T> {
+  async get(deadline: Deadline): Promise<T> {
     deadline.check();
-    this.#underWay ??= this.#begin();
-    const mine = this.#underWay;
-    mine.wanted++;
+    this.#inFlight ??= this.#begin();
+    const flight = this.#inFlight;
+    flight.waiters++;
     try {
-      return await deadline.wait(mine.result);
+      return await deadline.wait(flight.result);
     } finally {
-      mine.wanted--;
+      flight.waiters--;
       // Later callers need a fresh result.
-      if (this.#underWay === mine && mine.wanted === 0) this.#underWay = undefined;
-      if (mine.wanted === 0) mine.stop.abort();
+      if (this.#inFlight === flight && flight.waiters === 0) this.#inFlight = undefined;
+      if (flight.waiters === 0) flight.stop.abort();
     }
   }
 
-  #begin(): UnderWay<T> {
+  #begin(): Flight<T> {
     const stop = new AbortController();
     const result = this.#work(stop.signal).finally(() => {
-      if (this.#underWay?.result === result) this.#underWay = undefined;
+      if (this.#inFlight?.result === result) this.#inFlight = undefined;
     });
-    return { result, stop, wanted: 0 };
+    return { result, stop, waiters: 0 };
   }
 }

@@ -7,7 +7,7 @@ import { NotHeldError } from "./errors.ts";
  * Returns a controller that aborts, with the same reason, as soon as one of `causes` does. Aborting it removes its
  * listeners from them.
  */
-export function stopWith(causes: readonly (AbortSignal | undefined)[]): AbortController {
+export function linkedAbortController(causes: readonly (AbortSignal | undefined)[]): AbortController {
   const stop = new AbortController();
   // Any number of tasks may listen, so disable the listener leak warning.
   setMaxListeners(0, stop.signal);
@@ -19,7 +19,7 @@ export function stopWith(causes: readonly (AbortSignal | undefined)[]): AbortCon
 }
 
 /** Resolves when the signal is aborted. */
-export function fired(signal: AbortSignal): Promise<void> {
+export function untilAborted(signal: AbortSignal): Promise<void> {
   return new Promise((resolve) => {
     signal.addEventListener("abort", () => resolve(), { once: true });
     if (signal.aborted) resolve();
@@ -44,7 +44,7 @@ export function pause(clock: Clock, ms: number, signal: AbortSignal | undefined)
  * Whether a task's error only means that it was stopped: a lost lock, the abort reason, or an error caused by that
  * reason.
  */
-export function isStopped(error: unknown, { aborted, reason }: AbortSignal): boolean {
+export function isCancellation(error: unknown, { aborted, reason }: AbortSignal): boolean {
   if (error instanceof NotHeldError) return true;
   return aborted && (error === reason || (error instanceof Error && error.cause === reason));
 }

@@ -1,30 +1,30 @@
-import type { Patience } from "@vivarium/client/internal";
+import type { Deadline } from "@vivarium/client/internal";
 
-interface Waiting<Ask, Result> {
-  readonly ask: Ask;
+interface PendingWrite<Input, Result> {
+  readonly input: Input;
   readonly resolve: (result: Result) => void;
   readonly reject: (error: unknown) => void;
 }
 
-export interface TogetherOptions<Ask, Result> {
+export interface WriteBatcherOptions<Input, Result> {
   /**
    * Writes a batch in order and returns the outcome of each request. If it throws, all requests fail with that error.
    */
-  write(asks: readonly Ask[]): Promise<PromiseSettledResult<Result>[]>;
+  write(inputs: readonly Input[]): Promise<PromiseSettledResult<Result>[]>;
   /** Returns how many of the pending requests to write next, at least 1. It may wait. Default: all. */
-  choose?(asks: () => readonly Ask[]): Promise<number>;
+  batchSize?(inputs: () => readonly Input[]): Promise<number>;
 }
 
 /**
  * Batches the writes of concurrent callers (group commit). Requests that arrive while a write is in flight go into the
  * next batch. Callers of one instance thus never conflict, and a thousand concurrent calls cost only a few requests.
  */
-export class Together<Ask, Result> {
-  readonly #options: TogetherOptions<Ask, Result>;
-  #waiting: Waiting<Ask, Result>[] = [];
+export class WriteBatcher<Input, Result> {
+  readonly #options: WriteBatcherOptions<Input, Result>;
+  #waiting: PendingWrite<Input, Result>[] = [];
   #isWriting = false;
 
-  constructor(options: TogetherOptions<Ask, Result>) {
+  constructor(options: WriteBatcherOptions<Input, Result>) {
     this.#options = options;
   }
 
@@ -32,11 +32,11 @@ export class Together<Ask, Result> {
    * Queues a request. If the deadline passes before its batch starts, nothing is written. After that, the write
    * continues.
    */
-  async add(ask: Ask, deadline: Patience): Promise<Result> {
+  async add(input: Input, deadline: Deadline): Promise<Result> {
     deadline.check();
-    let own: Waiting<Ask, Result> | undefined;
+    let own: PendingWrite<Input, Result> | undefined;
     const written = new Promise<Result>((resolve, reject) => {
-      own = { ask, resolve, reject };
+      own = { input, resolve, reject };
       this.#waiting.push(own);
     });
     void this.#writeAll();
@@ -56,14 +56,14 @@ export class Together<Ask, Result> {
   }
 
   async #writeNext(): Promise<void> {
-    const { write, choose } = this.#options;
-    let chosen: Waiting<Ask, Result>[] | undefined;
+    const { write, batchSize } = this.#options;
+    let chosen: PendingWrite<Input, Result>[] | undefined;
     try {
       const count =
-        choose === undefined ? this.#waiting.length : await choose(() => this.#waiting.map(({ ask }) => ask));
+        batchSize === undefined ? this.#waiting.length : await batchSize(() => this.#waiting.map(({ input }) => input));
       chosen = this.#waiting.splice(0, count);
       if (chosen.length === 0) return;
-      const outcomes = await write(chosen.map(({ ask }) => ask));
+      const outcomes = await write(chosen.map(({ input }) => input));
       for (const [at, { resolve, reject }] of chosen.entries()) {
         const outcome = outcomes[at];
         if (outcome?.status === "fulfilled") resolve(outcome.value);

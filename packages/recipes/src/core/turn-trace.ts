@@ -1,14 +1,14 @@
 import { channel } from "node:diagnostics_channel";
-import type { Line } from "./line.ts";
+import type { WaitQueue } from "./line.ts";
 
 /**
  * The name of the `node:diagnostics_channel` that receives a {@link LockTrace} whenever this process acquires, fails to
  * acquire, releases or loses a lock, lease or leadership. Nothing is computed unless the channel has subscribers.
  */
-export const TURN_CHANNEL = "vivarium.recipes.lock";
+export const LOCK_CHANNEL = "vivarium.recipes.lock";
 
 /** A message on the {@link LOCK_CHANNEL} diagnostics channel. */
-export interface TurnTrace {
+export interface LockTrace {
   /** What happened. `gaveUp` means that the attempt ended without acquiring. */
   readonly event: "acquired" | "gaveUp" | "released" | "lost";
   /** The path of the lock, semaphore or election. */
@@ -23,18 +23,18 @@ export interface TurnTrace {
   readonly error: unknown;
 }
 
-const turns = channel(TURN_CHANNEL);
+const lockChannel = channel(LOCK_CHANNEL);
 
-export interface Traced {
-  readonly queue: Line;
+export interface TraceDetails {
+  readonly queue: WaitQueue;
   readonly kind: string;
   readonly node?: string | undefined;
   readonly sinceMs: number;
   readonly error?: unknown;
 }
 
-export function traceTurn(event: TurnTrace["event"], { queue, kind, node, sinceMs, error }: Traced): void {
-  if (!turns.hasSubscribers) return;
-  const tookMs = queue.zk.ports.clock.monotonicMs() - sinceMs;
-  turns.publish({ event, path: queue.path, kind, node, tookMs, error } satisfies TurnTrace);
+export function traceLock(event: LockTrace["event"], { queue, kind, node, sinceMs, error }: TraceDetails): void {
+  if (!lockChannel.hasSubscribers) return;
+  const tookMs = queue.zk.environment.clock.monotonicMs() - sinceMs;
+  lockChannel.publish({ event, path: queue.path, kind, node, tookMs, error } satisfies LockTrace);
 }

@@ -6,40 +6,40 @@
  * client's current session can acquire. After a session is replaced, the waiter rejoins at the end of the queue.
  */
 import type { Data, WaitOptions } from "@vivarium/client";
-import { type Patience, patiently, untilConnected } from "@vivarium/client/internal";
+import { type Deadline, withDeadline, untilConnected } from "@vivarium/client/internal";
 import { EvictedError } from "./errors.ts";
-import { Handle, type HandleOptions } from "./handle.ts";
-import type { Joined, Line } from "./line.ts";
-import { distance, type Member } from "./node-names.ts";
-import { traceTurn } from "./turn-trace.ts";
-import { type Look, until } from "./until.ts";
+import { LockHandle, type LockHandleOptions } from "./handle.ts";
+import type { Joined, WaitQueue } from "./line.ts";
+import { compareSequence, type Member } from "./node-names.ts";
+import { traceLock } from "./turn-trace.ts";
+import { type WatchingReader, until } from "./until.ts";
 
 /**
  * Determines what blocks `own`: a specific member, `"anyChange"` to wait for any change of the queue, or null if
  * nothing does.
  */
-export type Rule<Kind extends string> = (
+export type BlockingRule<Kind extends string> = (
   members: readonly Member<Kind>[],
   own: Member<Kind>,
 ) => Member<Kind> | "anyChange" | null;
 
 /** Returns a rule that waits for the nearest predecessor for which `blocks` is true. */
-export function behind<Kind extends string>(blocks: (ahead: Member<Kind>) => boolean): Rule<Kind> {
+export function nearestPredecessor<Kind extends string>(blocks: (ahead: Member<Kind>) => boolean): BlockingRule<Kind> {
   return (members, own) => {
     let nearest: Member<Kind> | null = null;
     for (const member of members) {
-      if (distance(member, own) >= 0 || !blocks(member)) continue;
-      if (nearest === null || distance(member, nearest) > 0) nearest = member;
+      if (compareSequence(member, own) >= 0 || !blocks(member)) continue;
+      if (nearest === null || compareSequence(member, nearest) > 0) nearest = member;
     }
     return nearest;
   };
 }
 
-export interface TurnRequest<Kind extends string> extends WaitOptions, HandleOptions {
+export interface AcquireRequest<Kind extends string> extends WaitOptions, LockHandleOptions {
   kind: Kind;
   /** The data of the node, which other clients can read. */
   data: Data;
-  rule: Rule<Kind>;
+  rule: BlockingRule<Kind>;
   /** If false, return null instead of waiting. Default true. */
   waits?: boolean;
 }
@@ -48,40 +48,40 @@ export interface TurnRequest<Kind extends string> extends WaitOptions, HandleOpt
  * Joins the queue and waits until `request.rule` reports no blocker.
  * @throws AbortError, RequestTimeoutError, SessionExpiredError, EvictedError, ForeignNodeError, NoAuthError
  */
-export async function takeTurn<Kind extends string>(
-  queue: Line<Kind>,
-  request: TurnRequest<Kind>,
-): Promise<Handle | null> {
-  const traced = { queue, kind: request.kind, sinceMs: queue.zk.ports.clock.monotonicMs() };
+export async function acquireInQueue<Kind extends string>(
+  queue: WaitQueue<Kind>,
+  request: AcquireRequest<Kind>,
+): Promise<LockHandle | null> {
+  const traced = { queue, kind: request.kind, sinceMs: queue.zk.environment.clock.monotonicMs() };
   try {
     const operation = { op: "acquire", path: queue.path };
-    const handle = await patiently(queue.zk, request, operation, (deadline) => waitForTurn(queue, request, deadline));
-    traceTurn(handle === null ? "gaveUp" : "acquired", { ...traced, node: handle?.path });
+    const handle = await withDeadline(queue.zk, request, operation, (deadline) => joinAndWait(queue, request, deadline));
+    traceLock(handle === null ? "gaveUp" : "acquired", { ...traced, node: handle?.path });
     return handle;
   } catch (error) {
-    traceTurn("gaveUp", { ...traced, error });
+    traceLock("gaveUp", { ...traced, error });
     throw error;
   }
 }
 
-async function waitForTurn<Kind extends string>(
-  queue: Line<Kind>,
-  request: TurnRequest<Kind>,
-  deadline: Patience,
-): Promise<Handle | null> {
+async function joinAndWait<Kind extends string>(
+  queue: WaitQueue<Kind>,
+  request: AcquireRequest<Kind>,
+  deadline: Deadline,
+): Promise<LockHandle | null> {
   for (;;) {
     deadline.check();
-    const joined = await joinWith(deadline, queue, request);
-    const outcome = await stayInLine(queue, joined, request, deadline);
+    const joined = await joinWithDeadline(deadline, queue, request);
+    const outcome = await waitInQueue(queue, joined, request, deadline);
     if (outcome !== "joinAgain") return outcome;
   }
 }
 
 /** Joins the queue. If the deadline passes first, the node is deleted in the background once it has been created. */
-export async function joinWith<Kind extends string>(
-  deadline: Patience,
-  queue: Line<Kind>,
-  { kind, data }: Pick<TurnRequest<Kind>, "kind" | "data">,
+export async function joinWithDeadline<Kind extends string>(
+  deadline: Deadline,
+  queue: WaitQueue<Kind>,
+  { kind, data }: Pick<AcquireRequest<Kind>, "kind" | "data">,
 ): Promise<Joined<Kind>> {
   const joining = queue.join(kind, data);
   try {
@@ -92,26 +92,26 @@ export async function joinWith<Kind extends string>(
   }
 }
 
-async function stayInLine<Kind extends string>(
-  queue: Line<Kind>,
+async function waitInQueue<Kind extends string>(
+  queue: WaitQueue<Kind>,
   { ownNode, children }: Joined<Kind>,
-  request: TurnRequest<Kind>,
-  deadline: Patience,
-): Promise<Handle | null | "joinAgain"> {
+  request: AcquireRequest<Kind>,
+  deadline: Deadline,
+): Promise<LockHandle | null | "joinAgain"> {
   const { zk } = queue;
-  const isOurs = (): boolean => ownNode.sessionId === zk.session.id;
+  const isCurrentSession = (): boolean => ownNode.sessionId === zk.session.id;
   let first = children;
-  const look = async (reader: Look): Promise<Handle | null | "joinAgain" | undefined> => {
+  const evaluate = async (reader: WatchingReader): Promise<LockHandle | null | "joinAgain" | undefined> => {
     let members = first === null ? await queue.members() : queue.membersOf(first);
     first = null;
     for (let isWatched = false; ; ) {
       deadline.check();
       // The node of an abandoned session may still exist on the servers, but it must not acquire.
-      if (!isOurs()) return "joinAgain";
+      if (!isCurrentSession()) return "joinAgain";
       if (!members.some(({ name }) => name === ownNode.name)) throw new EvictedError(ownNode.path);
       const awaited = request.rule(members, ownNode);
       if (awaited === null) {
-        const handle = Handle.take(queue, ownNode, request);
+        const handle = LockHandle.take(queue, ownNode, request);
         if (handle !== null) return handle;
         await untilConnected(zk);
       } else if (request.waits === false) return null;
@@ -125,14 +125,14 @@ async function stayInLine<Kind extends string>(
     }
   };
   // A failure is ignored, because the node is deleted at the latest when its session ends.
-  const leaveBehind = (): void => void queue.leave(ownNode.path).catch(() => undefined);
+  const leaveInBackground = (): void => void queue.leave(ownNode.path).catch(() => undefined);
   try {
-    const outcome = await until(zk, deadline, look);
+    const outcome = await until(zk, deadline, evaluate);
     if (outcome === null) await queue.leave(ownNode.path);
-    if (outcome === "joinAgain") leaveBehind();
+    if (outcome === "joinAgain") leaveInBackground();
     return outcome;
   } catch (error) {
-    leaveBehind();
+    leaveInBackground();
     throw error;
   }
 }

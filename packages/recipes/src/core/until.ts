@@ -3,10 +3,10 @@
  * watches survive reconnections, and a replaced session also counts as a change.
  */
 import type { GetDataResult, Stat, Timer, WatchListener, ZooKeeper } from "@vivarium/client";
-import { FOREVER, isReplaced, Patience, persist, persistIfThere, type Wanted } from "@vivarium/client/internal";
+import { NO_TIMEOUT, isSessionReplaced, Deadline, retryOnConnectionLoss, retryIgnoringNoNode, type DeadlineContext } from "@vivarium/client/internal";
 
 /** Reads nodes with watches, and calls `wake` when any of them changes. */
-export class Look {
+export class WatchingReader {
   readonly #zk: ZooKeeper;
   readonly #watch: WatchListener;
   readonly #wake: () => void;
@@ -21,35 +21,35 @@ export class Look {
 
   /** Reads a node's data. Returns null and sets no watch if the node does not exist. */
   data(path: string): Promise<GetDataResult | null> {
-    return persistIfThere(() => this.#zk.getData(path, this.#watching(path)));
+    return retryIgnoringNoNode(() => this.#zk.getData(path, this.#watching(path)));
   }
 
   /** Reads a node's Stat. Returns null and watches for its creation if the node does not exist. */
   stat(path: string): Promise<Stat | null> {
-    return persist(() => this.#zk.exists(path, this.#watching(path)));
+    return retryOnConnectionLoss(() => this.#zk.exists(path, this.#watching(path)));
   }
 
   /** Lists a node's children. Returns an empty array and watches for its creation if the node does not exist. */
   async children(path: string): Promise<string[]> {
     for (;;) {
-      const found = await persistIfThere(() => this.#zk.getChildren(path, this.#watching(path)));
+      const found = await retryIgnoringNoNode(() => this.#zk.getChildren(path, this.#watching(path)));
       if (found !== null) return found.children;
       if ((await this.stat(path)) === null) return [];
     }
   }
 
   /** Wakes the waiter after `afterMs` milliseconds, even if nothing changes. */
-  again(afterMs: number): void {
+  wakeAfter(afterMs: number): void {
     this.#timer?.cancel();
-    this.#timer = this.#zk.ports.clock.setTimer(afterMs, this.#wake);
+    this.#timer = this.#zk.environment.clock.setTimer(afterMs, this.#wake);
   }
 
   #watching(path: string) {
     this.#paths.add(path);
-    return { watch: this.#watch, ...FOREVER };
+    return { watch: this.#watch, ...NO_TIMEOUT };
   }
 
-  forget(): void {
+  dispose(): void {
     this.#timer?.cancel();
     for (const path of this.#paths) this.#zk.unwatch(path, this.#watch);
   }
@@ -61,8 +61,8 @@ export class Look {
  */
 export async function until<T>(
   zk: ZooKeeper,
-  deadline: Patience,
-  look: (reader: Look) => Promise<T | undefined>,
+  deadline: Deadline,
+  evaluate: (reader: WatchingReader) => Promise<T | undefined>,
 ): Promise<T> {
   for (;;) {
     deadline.check();
@@ -73,18 +73,18 @@ export async function until<T>(
     const stop = zk.onSessionEvent((event) => {
       if (event.type === "connected" && !event.resumed) wake();
     });
-    const reader = new Look(zk, wake);
-    const looking = look(reader);
+    const reader = new WatchingReader(zk, wake);
+    const evaluation = evaluate(reader);
     try {
-      const found = await deadline.wait(looking);
+      const found = await deadline.wait(evaluation);
       if (found !== undefined) return found;
       await deadline.wait(changed);
     } catch (error) {
-      if (!isReplaced(zk, error)) throw error;
+      if (!isSessionReplaced(zk, error)) throw error;
     } finally {
       stop();
-      const forget = (): void => reader.forget();
-      looking.then(forget, forget);
+      const forget = (): void => reader.dispose();
+      evaluation.then(forget, forget);
     }
   }
 }
@@ -93,15 +93,15 @@ export async function until<T>(
  * Yields successive results of `until`. Ends when `signal` is aborted or the loop exits.
  * @throws The error of `evaluate`.
  */
-export async function* following<T>(
+export async function* watchResults<T>(
   zk: ZooKeeper,
   signal: AbortSignal | undefined,
-  operation: Wanted,
-  look: (reader: Look) => Promise<T | undefined>,
+  operation: DeadlineContext,
+  evaluate: (reader: WatchingReader) => Promise<T | undefined>,
 ): AsyncGenerator<T, void, undefined> {
-  const deadline = new Patience(zk, { signal }, operation);
+  const deadline = new Deadline(zk, { signal }, operation);
   try {
-    for (;;) yield await until(zk, deadline, look);
+    for (;;) yield await until(zk, deadline, evaluate);
   } catch (error) {
     if (signal?.aborted !== true) throw error;
   } finally {

@@ -7,12 +7,12 @@ import {
   type WaitOptions,
   type ZooKeeper,
 } from "@vivarium/client";
-import { FOREVER, patiently, persist, persistIfThere } from "@vivarium/client/internal";
+import { NO_TIMEOUT, withDeadline, retryOnConnectionLoss, retryIgnoringNoNode } from "@vivarium/client/internal";
 import { bytesOf, encodeFor } from "../core/codec.ts";
 import { withParent } from "../core/container.ts";
 import { journalOf } from "../core/journal.ts";
-import { Together } from "../core/together.ts";
-import { following } from "../core/until.ts";
+import { WriteBatcher } from "../core/together.ts";
+import { watchResults } from "../core/until.ts";
 import { type OptimisticTransaction, transact } from "../transactions/transact.ts";
 
 /** Options for {@link AtomicValue}. */
@@ -26,7 +26,7 @@ export interface AtomicValueOptions<T> {
 type Change<T> = (current: T) => T;
 
 /** The node's state as last read or written, and the time of that access. */
-interface Known {
+interface KnownState {
   readonly data: Data;
   readonly version: number;
   readonly atMs: number;
@@ -53,8 +53,8 @@ export class AtomicValue<T> {
   readonly #zk: ZooKeeper;
   readonly #codec: DataCodec<T>;
   readonly #initial: T;
-  readonly #changes: Together<Change<T>, T>;
-  #written: Known | undefined;
+  readonly #changes: WriteBatcher<Change<T>, T>;
+  #written: KnownState | undefined;
 
   /** Sends no request. The node is created by the first update. */
   constructor(zk: ZooKeeper, path: string, { codec, initial }: AtomicValueOptions<T>) {
@@ -62,7 +62,7 @@ export class AtomicValue<T> {
     this.path = path;
     this.#codec = codec;
     this.#initial = initial;
-    this.#changes = new Together({ write: (changes) => this.#write(changes) });
+    this.#changes = new WriteBatcher({ write: (changes) => this.#write(changes) });
   }
 
   /**
@@ -72,9 +72,9 @@ export class AtomicValue<T> {
   get(options: WaitOptions = {}): Promise<T> {
     const { path } = this;
     const reading = { op: "get", path };
-    return patiently(this.#zk, options, reading, async (deadline) => {
-      const sync = persist(() => this.#zk.sync(path, FOREVER));
-      const found = persistIfThere(() => this.#zk.getData(path, FOREVER));
+    return withDeadline(this.#zk, options, reading, async (deadline) => {
+      const sync = retryOnConnectionLoss(() => this.#zk.sync(path, NO_TIMEOUT));
+      const found = retryIgnoringNoNode(() => this.#zk.getData(path, NO_TIMEOUT));
       return this.#decode((await deadline.wait(Promise.all([found, sync])))[0]?.data);
     });
   }
@@ -92,12 +92,12 @@ export class AtomicValue<T> {
    */
   update(change: Change<T>, options: WaitOptions = {}): Promise<T> {
     const operation = { op: "update", path: this.path };
-    return patiently(this.#zk, options, operation, (deadline) => this.#changes.add(change, deadline));
+    return withDeadline(this.#zk, options, operation, (deadline) => this.#changes.add(change, deadline));
   }
 
   async #write(changes: readonly Change<T>[]): Promise<PromiseSettledResult<T>[]> {
-    const known = this.#whatWasWritten() ?? (await this.#read());
-    const outcomes = known === null ? null : await this.#writeOver(known, changes);
+    const known = this.#takeLastWritten() ?? (await this.#read());
+    const outcomes = known === null ? null : await this.#tryFastWrite(known, changes);
     if (outcomes !== null) return outcomes;
     const parent = this.path.slice(0, this.path.lastIndexOf("/")) || "/";
     const write = async (tx: OptimisticTransaction): Promise<PromiseSettledResult<T>[]> => {
@@ -111,30 +111,30 @@ export class AtomicValue<T> {
   }
 
   /** Returns the last written state if it is recent. It is consumed, so that a conflict leads to a fresh read. */
-  #whatWasWritten(): Known | null {
+  #takeLastWritten(): KnownState | null {
     const written = this.#written;
     this.#written = undefined;
     return written === undefined || this.#isOld(written) ? null : written;
   }
 
-  #isOld({ atMs }: Known): boolean {
-    return this.#zk.ports.clock.monotonicMs() - atMs > KNOWN_FOR_MS;
+  #isOld({ atMs }: KnownState): boolean {
+    return this.#zk.environment.clock.monotonicMs() - atMs > KNOWN_FOR_MS;
   }
 
-  async #read(): Promise<Known | null> {
-    const found = await persistIfThere(() => this.#zk.getData(this.path, FOREVER));
-    return found === null ? null : this.#knownAs(found.data, found.stat);
+  async #read(): Promise<KnownState | null> {
+    const found = await retryIgnoringNoNode(() => this.#zk.getData(this.path, NO_TIMEOUT));
+    return found === null ? null : this.#toKnownState(found.data, found.stat);
   }
 
-  #knownAs(data: Data, { version }: Stat): Known {
-    return { data, version, atMs: this.#zk.ports.clock.monotonicMs() };
+  #toKnownState(data: Data, { version }: Stat): KnownState {
+    return { data, version, atMs: this.#zk.environment.clock.monotonicMs() };
   }
 
   /**
    * The fast path: one write conditional on the known version. Returns null and writes nothing if that state may be
    * stale.
    */
-  async #writeOver(known: Known, changes: readonly Change<T>[]): Promise<PromiseSettledResult<T>[] | null> {
+  async #tryFastWrite(known: KnownState, changes: readonly Change<T>[]): Promise<PromiseSettledResult<T>[] | null> {
     const { path } = this;
     const { version } = known;
     const { outcomes, data = known.data } = this.#changeAll(changes, await this.#decode(known.data));
@@ -144,7 +144,7 @@ export class AtomicValue<T> {
       if (isSame(data, known.data)) await journalOf(this.#zk).commit((tx) => tx.check(path, { version }));
       else {
         const results = await journalOf(this.#zk).commit((tx) => tx.setData(path, data, { version }));
-        if (results !== null) this.#written = this.#knownAs(data, results[0]);
+        if (results !== null) this.#written = this.#toKnownState(data, results[0]);
       }
       return outcomes;
     } catch (error) {
@@ -203,7 +203,7 @@ export class AtomicValue<T> {
    */
   async *values({ signal }: { signal?: AbortSignal } = {}): AsyncGenerator<T, void, undefined> {
     let seen: number | undefined;
-    const changed = following(this.#zk, signal, { op: "values", path: this.path }, async (reader) => {
+    const changed = watchResults(this.#zk, signal, { op: "values", path: this.path }, async (reader) => {
       const node = (await reader.data(this.path)) ?? ((await reader.stat(this.path)) === null ? MISSING : undefined);
       return node?.stat.mzxid === seen ? undefined : node;
     });

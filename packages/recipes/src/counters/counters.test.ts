@@ -30,12 +30,12 @@ recipeTest("consecutive increments take one request each and see writes by other
   const { server, zk, advance } = context;
   const client = await context.connect();
   const counter = new AtomicLong(client, PATH);
-  const requestsFor = async (wanted: number): Promise<number> => {
+  const requestsFor = async (expected: number): Promise<number> => {
     const before = client.counters.requests;
-    assert.equal(await server.advanceUntil(counter.increment()), wanted);
+    assert.equal(await server.advanceUntil(counter.increment()), expected);
     return client.counters.requests - before;
   };
-  for (const wanted of [1, 2]) await requestsFor(wanted);
+  for (const expected of [1, 2]) await requestsFor(expected);
   assert.deepEqual([await requestsFor(3), await requestsFor(4)], [1, 1]);
   await zk.setData(PATH, Buffer.from("0000000000000010", "hex"));
   await requestsFor(17);
@@ -147,8 +147,8 @@ recipeTest("ids are unique, and most need no request", async ({ server, connect 
   const clients = [await connect(), await connect()];
   const blocks = clients.map((zk) => new IdBlocks(zk, "/ids", { size: 100 }));
   const before = clients.map(({ counters }) => counters.requests);
-  const asked = Array.from({ length: 400 }, (_, at) => (blocks[at % 2] as IdBlocks).next());
-  const ids = await server.advanceUntil(Promise.all(asked));
+  const pending = Array.from({ length: 400 }, (_, at) => (blocks[at % 2] as IdBlocks).next());
+  const ids = await server.advanceUntil(Promise.all(pending));
   assert.equal(new Set(ids).size, 400);
   assert.deepEqual([Math.min(...ids), Math.max(...ids)], [0, 399]);
   const requests = clients.map(({ counters }, at) => counters.requests - (before[at] ?? 0));

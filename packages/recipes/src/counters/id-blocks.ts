@@ -1,6 +1,6 @@
 import type { WaitOptions, ZooKeeper } from "@vivarium/client";
-import { patiently } from "@vivarium/client/internal";
-import { Shared } from "../core/shared.ts";
+import { withDeadline } from "@vivarium/client/internal";
+import { SingleFlight } from "../core/shared.ts";
 import { AtomicLong, type CounterOptions } from "./atomic-long.ts";
 
 /** Options for {@link IdBlocks}. */
@@ -25,7 +25,7 @@ export class IdBlocks {
   readonly #size: number;
   #next = 0;
   #end = 0;
-  readonly #taking = new Shared(() => this.#take());
+  readonly #taking = new SingleFlight(() => this.#take());
 
   /**
    * Sends no request.
@@ -44,7 +44,7 @@ export class IdBlocks {
    */
   async next(options: WaitOptions = {}): Promise<number> {
     if (this.#next < this.#end) return this.#next++;
-    return patiently(this.#zk, options, { op: "next", path: this.#counter.path }, async (deadline) => {
+    return withDeadline(this.#zk, options, { op: "next", path: this.#counter.path }, async (deadline) => {
       while (this.#next >= this.#end) await this.#taking.get(deadline);
       return this.#next++;
     });

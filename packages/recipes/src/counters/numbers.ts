@@ -17,7 +17,7 @@ export function bigEndian(sizeBytes: 4 | 8): DataCodec<number> {
     },
     decode: (data, path) => {
       if (data?.length !== sizeBytes) throw notANumber(path, data, `${sizeBytes} bytes, big-endian`);
-      return exact(sizeBytes === 4 ? data.readInt32BE() : data.readBigInt64BE(), path);
+      return toSafeInteger(sizeBytes === 4 ? data.readInt32BE() : data.readBigInt64BE(), path);
     },
   };
 }
@@ -31,11 +31,11 @@ export const decimal: DataCodec<number> = {
   decode: (data, path) => {
     const text = data?.toString("latin1") ?? "";
     if (!/^-?\d+$/.test(text)) throw notANumber(path, data, "decimal digits");
-    return exact(BigInt(text), path);
+    return toSafeInteger(BigInt(text), path);
   },
 };
 
-function exact(value: number | bigint, path: string): number {
+function toSafeInteger(value: number | bigint, path: string): number {
   if (Number.isSafeInteger(Number(value))) return Number(value);
   throw new CodecError(
     path,
@@ -49,10 +49,10 @@ function checkRange(value: number, limit: number): void {
   }
 }
 
-function notANumber(path: string, data: Buffer | null, wanted: string): CodecError {
+function notANumber(path: string, data: Buffer | null, expected: string): CodecError {
   const remedy = "check the path and the format option";
   return new CodecError(
     path,
-    `${data?.length ?? 0} bytes of data are not a number in the expected format (${wanted}); ${remedy}`,
+    `${data?.length ?? 0} bytes of data are not a number in the expected format (${expected}); ${remedy}`,
   );
 }

@@ -27,10 +27,10 @@ recipeTest("the rate limit applies across all processes", async ({ server, zk, c
 
 recipeTest("a caller that cannot get permits in time consumes none", async ({ server, zk, advance }) => {
   const limiter = new RateLimiter(zk, PATH, { limit: 1, perMs: 1000 });
-  const ask = (): Promise<boolean> => server.advanceUntil(limiter.tryAcquire());
-  assert.deepEqual([await ask(), await ask(), await ask()], [true, false, false]);
+  const tryAcquire = (): Promise<boolean> => server.advanceUntil(limiter.tryAcquire());
+  assert.deepEqual([await tryAcquire(), await tryAcquire(), await tryAcquire()], [true, false, false]);
   await assert.rejects(server.advanceUntil(limiter.acquire(3, { timeoutMs: 2000 })), RequestTimeoutError);
   await advance(1000);
-  assert.deepEqual([await ask(), await ask()], [true, false]);
+  assert.deepEqual([await tryAcquire(), await tryAcquire()], [true, false]);
   assert.throws(() => new RateLimiter(zk, PATH, { limit: 0 }), /limit is 0; it must be more than 0/);
 });

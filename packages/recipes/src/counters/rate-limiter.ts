@@ -1,5 +1,5 @@
 import { ErrorCode, RequestTimeoutError, type WaitOptions, type ZooKeeper } from "@vivarium/client";
-import { patiently } from "@vivarium/client/internal";
+import { withDeadline } from "@vivarium/client/internal";
 import { serverClockOf } from "../core/server-clock.ts";
 import { AtomicValue } from "./atomic-value.ts";
 import { decimal } from "./numbers.ts";
@@ -33,7 +33,7 @@ const MICROS = 1000;
  */
 export class RateLimiter {
   readonly #zk: ZooKeeper;
-  readonly #passedAt: AtomicValue<number>;
+  readonly #arrivalTime: AtomicValue<number>;
   readonly #stepMicros: number;
   readonly #burst: number;
 
@@ -47,7 +47,7 @@ export class RateLimiter {
         throw new TypeError(`${name} is ${value}; it must be more than 0`);
     }
     this.#zk = zk;
-    this.#passedAt = new AtomicValue(zk, path, { codec: decimal, initial: 0 });
+    this.#arrivalTime = new AtomicValue(zk, path, { codec: decimal, initial: 0 });
     this.#stepMicros = Math.max(1, Math.round((perMs * MICROS) / limit));
     this.#burst = burst;
   }
@@ -67,30 +67,30 @@ export class RateLimiter {
    * @throws The same errors as {@link AtomicValue.update}.
    */
   async acquire(permits = 1, options: WaitOptions = {}): Promise<void> {
-    const { path } = this.#passedAt;
+    const { path } = this.#arrivalTime;
     const { timeoutMs = Number.POSITIVE_INFINITY, signal } = options;
     const waitMs = await this.#take(permits, timeoutMs, options);
     if (waitMs === null) {
       const detail = `${permits} permits are not available within ${timeoutMs} ms; none were taken`;
       throw new RequestTimeoutError(ErrorCode.REQUESTTIMEOUT, { op: "acquire", path, detail });
     }
-    await patiently(this.#zk, { signal }, { op: "acquire", path }, (deadline) => deadline.sleep(waitMs));
+    await withDeadline(this.#zk, { signal }, { op: "acquire", path }, (deadline) => deadline.sleep(waitMs));
   }
 
   /**
    * Reserves permits and returns the wait in milliseconds. Reserves nothing and returns null if it would exceed
    * `maxWaitMs`.
    */
-  async #take(permits: number, mostMs: number, options: WaitOptions): Promise<number | null> {
+  async #take(permits: number, maxWaitMs: number, options: WaitOptions): Promise<number | null> {
     if (!(Number.isSafeInteger(permits) && permits > 0))
       throw new TypeError(`permits is ${permits}; it must be 1 or more`);
     const nowMicros = (await serverClockOf(this.#zk).nowMs()) * MICROS;
     let waitMs: number | null = null;
-    await this.#passedAt.update((passedAt) => {
-      const next = Math.max(passedAt, nowMicros) + permits * this.#stepMicros;
+    await this.#arrivalTime.update((arrivalTime) => {
+      const next = Math.max(arrivalTime, nowMicros) + permits * this.#stepMicros;
       const wait = Math.max(0, next - nowMicros - this.#burst * this.#stepMicros) / MICROS;
-      waitMs = wait <= mostMs ? wait : null;
-      return waitMs === null ? passedAt : next;
+      waitMs = wait <= maxWaitMs ? wait : null;
+      return waitMs === null ? arrivalTime : next;
     }, options);
     return waitMs;
   }

@@ -8,7 +8,7 @@ import {
   ServiceDiscovery,
   type ServiceInstance,
   sticky,
-  urlOf,
+  serviceUrl,
   zoneFirst,
 } from "../index.ts";
 import { recipeTest } from "../testing/recipe-test.ts";
@@ -58,10 +58,10 @@ test("instances round-trip through Curator's JSON format", async () => {
 test("URLs are built as in Curator", async () => {
   const [, [written] = [""]] = WRITTEN;
   const instance = await instanceCodec({}).decode(Buffer.from(written), "/s/api/i");
-  assert.equal(urlOf(instance), "https://10.0.0.1:8080");
-  assert.equal(urlOf({ ...instance, uriSpec: null }), "https://10.0.0.1:8443");
+  assert.equal(serviceUrl(instance), "https://10.0.0.1:8080");
+  assert.equal(serviceUrl({ ...instance, uriSpec: null }), "https://10.0.0.1:8443");
   assert.equal(
-    urlOf({ ...instance, uriSpec: "{scheme}://{ name }.{domain}/{[}{id}{]}" }, { domain: "x" }),
+    serviceUrl({ ...instance, uriSpec: "{scheme}://{ name }.{domain}/{[}{id}{]}" }, { domain: "x" }),
     "https://api.x/{id-1}",
   );
 });
@@ -90,7 +90,7 @@ recipeTest(
       payload: { zone: "eu" },
     });
     await advance();
-    assert.equal(urlOf(api.pick()), "http://10.0.0.7:80");
+    assert.equal(serviceUrl(api.pick()), "http://10.0.0.7:80");
     await registration.update({ payload: { zone: "us" } });
     // The instance is registered again in the new session, with the updated payload (CURATOR-181).
     await server.expireSession(other);

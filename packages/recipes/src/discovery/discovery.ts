@@ -1,12 +1,12 @@
 import { childPath, type StandardSchema, type WaitOptions, type ZooKeeper } from "@vivarium/client";
-import { persistIfThere } from "@vivarium/client/internal";
+import { retryIgnoringNoNode } from "@vivarium/client/internal";
 import { PersistentNode } from "../groups/persistent-node.ts";
-import { type KeptNode, LastingNode } from "./lasting-node.ts";
-import { Service, type ServiceOptions } from "./service.ts";
+import { type RegistrationNode, StaticNode } from "./lasting-node.ts";
+import { ServiceProvider, type ServiceProviderOptions } from "./service.ts";
 import { type InstanceCodec, instanceCodec, type ServiceInstance } from "./service-instance.ts";
 
 /** Options for {@link ServiceDiscovery}. */
-export interface DiscoveryOptions<T> {
+export interface ServiceDiscoveryOptions<T> {
   /** Validates payloads on write and read. Instances with an invalid payload appear in the provider's `problems`. */
   payload?: StandardSchema<unknown, T> | undefined;
   /** The Java class into which Curator clients deserialize the payload, such as "com.example.Meta". Default: a map. */
@@ -19,7 +19,7 @@ export interface DiscoveryOptions<T> {
  * A "DYNAMIC" instance (the default `serviceType`) is ephemeral. "STATIC" and "PERMANENT" instances remain until they
  * are closed or deleted, which suits services that cannot register themselves.
  */
-export type NewInstance<T> = Pick<ServiceInstance<T>, "name"> &
+export type ServiceInstanceInit<T> = Pick<ServiceInstance<T>, "name"> &
   Partial<ServiceInstance<T>> & { serviceType?: Exclude<ServiceInstance["serviceType"], "DYNAMIC_SEQUENTIAL"> };
 
 /**
@@ -30,13 +30,13 @@ export type NewInstance<T> = Pick<ServiceInstance<T>, "name"> &
  * await registration.update({ enabled: false });
  * await registration.close();
  */
-export class Registration<T> implements AsyncDisposable {
-  readonly #node: KeptNode;
+export class ServiceRegistration<T> implements AsyncDisposable {
+  readonly #node: RegistrationNode;
   readonly #codec: InstanceCodec<T>;
   #instance: ServiceInstance<T>;
 
   /** @internal */
-  constructor(node: KeptNode, codec: InstanceCodec<T>, instance: ServiceInstance<T>) {
+  constructor(node: RegistrationNode, codec: InstanceCodec<T>, instance: ServiceInstance<T>) {
     this.#node = node;
     this.#codec = codec;
     this.#instance = instance;
@@ -93,7 +93,7 @@ export class ServiceDiscovery<T = unknown> {
   readonly #codec: InstanceCodec<T>;
 
   /** Sends no request. `path` corresponds to Curator's base path. */
-  constructor(zk: ZooKeeper, path: string, options: DiscoveryOptions<T> = {}) {
+  constructor(zk: ZooKeeper, path: string, options: ServiceDiscoveryOptions<T> = {}) {
     this.#zk = zk;
     this.path = path;
     this.#codec = instanceCodec(options);
@@ -105,8 +105,8 @@ export class ServiceDiscovery<T = unknown> {
    * @throws TypeError if the name or id is not a valid node name
    * @throws The same errors as {@link PersistentNode.ready}.
    */
-  async register(instance: NewInstance<T>, options?: WaitOptions): Promise<Registration<T>> {
-    const { clock, random } = this.#zk.ports;
+  async register(instance: ServiceInstanceInit<T>, options?: WaitOptions): Promise<ServiceRegistration<T>> {
+    const { clock, random } = this.#zk.environment;
     const full: ServiceInstance<T> = {
       id: Buffer.from(random.bytes(16)).toString("hex"),
       address: null,
@@ -123,16 +123,16 @@ export class ServiceDiscovery<T = unknown> {
     const data = this.#codec.encode(full);
     if (full.serviceType === "DYNAMIC") {
       const node = await new PersistentNode(this.#zk, path, data).readyOrClosed(options);
-      return new Registration(node, this.#codec, full);
+      return new ServiceRegistration(node, this.#codec, full);
     }
-    const node = new LastingNode(this.#zk, path);
+    const node = new StaticNode(this.#zk, path);
     await node.set(data, options);
-    return new Registration(node, this.#codec, full);
+    return new ServiceRegistration(node, this.#codec, full);
   }
 
   /** Returns the sorted names of the services under the base path. */
   async names(): Promise<string[]> {
-    return (await persistIfThere(() => this.#zk.getChildren(this.path)))?.children.sort() ?? [];
+    return (await retryIgnoringNoNode(() => this.#zk.getChildren(this.path)))?.children.sort() ?? [];
   }
 
   /** Returns the enabled instances of a service. For repeated lookups, use {@link ServiceDiscovery.service}. */
@@ -146,7 +146,7 @@ export class ServiceDiscovery<T = unknown> {
   }
 
   /** Returns a provider that caches the instances of a service. Call its `start` or `ready` method before use. */
-  service(name: string, options: ServiceOptions<T> = {}): Service<T> {
-    return new Service(this.#zk, childPath(this.path, name), this.#codec, options);
+  service(name: string, options: ServiceProviderOptions<T> = {}): ServiceProvider<T> {
+    return new ServiceProvider(this.#zk, childPath(this.path, name), this.#codec, options);
   }
 }

@@ -1,15 +1,15 @@
 import type { Data, WaitOptions, ZooKeeper } from "@vivarium/client";
-import { FOREVER, patiently, persist, persistIfThere } from "@vivarium/client/internal";
+import { NO_TIMEOUT, withDeadline, retryOnConnectionLoss, retryIgnoringNoNode } from "@vivarium/client/internal";
 import { withParent } from "../core/container.ts";
 import type { PersistentNode } from "../groups/persistent-node.ts";
 
 /** The node operations that a registration needs. */
-export type KeptNode = Pick<PersistentNode, "close" | "ended"> & {
+export type RegistrationNode = Pick<PersistentNode, "close" | "ended"> & {
   set(data: Data, options?: WaitOptions): Promise<void>;
 };
 
 /** The node of a STATIC or PERMANENT service instance. It outlives the session and remains until it is deleted. */
-export class LastingNode implements KeptNode {
+export class StaticNode implements RegistrationNode {
   /** Never settles, because the node needs no maintenance. */
   readonly ended = new Promise<void>(() => undefined);
   readonly #zk: ZooKeeper;
@@ -26,13 +26,13 @@ export class LastingNode implements KeptNode {
    */
   async set(data: Data, options: WaitOptions = {}): Promise<void> {
     const [zk, path] = [this.#zk, this.#path];
-    const write = () => persist(() => zk.create(path, data, { orSet: true, ...FOREVER }));
-    await patiently(zk, options, { op: "register", path }, (deadline) =>
+    const write = () => retryOnConnectionLoss(() => zk.create(path, data, { orSet: true, ...NO_TIMEOUT }));
+    await withDeadline(zk, options, { op: "register", path }, (deadline) =>
       deadline.wait(withParent(zk, path.slice(0, path.lastIndexOf("/")), write)),
     );
   }
 
   async close(): Promise<void> {
-    await persistIfThere(() => this.#zk.delete(this.#path, FOREVER));
+    await retryIgnoringNoNode(() => this.#zk.delete(this.#path, NO_TIMEOUT));
   }
 }

@@ -32,11 +32,11 @@ interface UriPart {
 }
 
 /** An instance as it is serialized in its node. */
-interface Written extends Omit<ServiceInstance, "uriSpec"> {
+interface SerializedInstance extends Omit<ServiceInstance, "uriSpec"> {
   readonly uriSpec: { readonly parts: readonly UriPart[] } | null;
 }
 
-const text = json<Partial<Written>>();
+const text = json<Partial<SerializedInstance>>();
 
 /**
  * Returns the codec for the JSON format of curator-x-discovery:
@@ -128,7 +128,7 @@ function withClass(payload: unknown, name: string | undefined): unknown {
  * const api = await new ServiceDiscovery(zk, "/services").service("api").ready();
  * await fetch(serviceUrl(api.pick()));
  */
-export function urlOf(instance: ServiceInstance, variables: Readonly<Record<string, string | number>> = {}): string {
+export function serviceUrl(instance: ServiceInstance, variables: Readonly<Record<string, string | number>> = {}): string {
   const { name, id, address, port, sslPort, registrationTimeUTC, serviceType, uriSpec } = instance;
   const values: Record<string, string | number | null> = {
     scheme: sslPort === null ? "http" : "https",

@@ -1,16 +1,16 @@
 import type { ZooKeeper } from "@vivarium/client";
-import { ChildrenCache, type Selection } from "../caches/index.ts";
+import { ChildrenCache, type CacheSelection } from "../caches/index.ts";
 import { RecipeError } from "../core/errors.ts";
 import type { InstanceCodec, ServiceInstance } from "./service-instance.ts";
-import { roundRobin, type Strategy } from "./strategies.ts";
+import { roundRobin, type ProviderStrategy } from "./strategies.ts";
 
 /** Options for {@link ServiceDiscovery.service}. */
-export interface ServiceOptions<T> {
+export interface ServiceProviderOptions<T> {
   /**
    * Selects an instance: `roundRobin()` (the default), `randomInstance()`, `sticky()`, `zoneFirst(zone)`, or a custom
    * function.
    */
-  strategy?: Strategy<T> | undefined;
+  strategy?: ProviderStrategy<T> | undefined;
   /** The number of errors after which an instance is excluded. Default 2, as in Curator. */
   maxErrors?: number | undefined;
   /** How long an instance is excluded, in milliseconds from the first of those errors. Default 30,000. */
@@ -54,15 +54,15 @@ interface Failures {
  * const response = await api.run((instance) => fetch(serviceUrl(instance)));
  * console.log(response.status);
  */
-export class Service<T> extends ChildrenCache<ServiceInstance<T>> {
+export class ServiceProvider<T> extends ChildrenCache<ServiceInstance<T>> {
   readonly #zk: ZooKeeper;
-  readonly #strategy: Strategy<T>;
+  readonly #strategy: ProviderStrategy<T>;
   readonly #maxErrors: number;
   readonly #exclusionMs: number;
   /** Keyed by object identity, so an instance that is updated or registered again starts without failures. */
   readonly #failures = new WeakMap<ServiceInstance<T>, Failures>();
   /** Computed once per change rather than on every `pick`. */
-  readonly #enabled: Selection<readonly ServiceInstance<T>[]> = this.select(({ entries }) =>
+  readonly #enabled: CacheSelection<readonly ServiceInstance<T>[]> = this.select(({ entries }) =>
     [...entries.values()].filter(({ enabled }) => enabled),
   );
 
@@ -71,7 +71,7 @@ export class Service<T> extends ChildrenCache<ServiceInstance<T>> {
     zk: ZooKeeper,
     path: string,
     codec: InstanceCodec<T>,
-    { strategy = roundRobin(), maxErrors = 2, exclusionMs = 30_000 }: ServiceOptions<T>,
+    { strategy = roundRobin(), maxErrors = 2, exclusionMs = 30_000 }: ServiceProviderOptions<T>,
   ) {
     super(zk, path, { codec });
     this.#zk = zk;
@@ -92,8 +92,8 @@ export class Service<T> extends ChildrenCache<ServiceInstance<T>> {
   pick(): ServiceInstance<T> {
     const { instances } = this;
     if (instances.length === 0) throw new NoInstanceError(this.path, this.zxid > 0);
-    const healthy = instances.filter((instance) => !this.#isLeftOut(instance));
-    return this.#strategy(healthy.length === 0 ? instances : healthy, (below) => this.#zk.ports.random.int(below));
+    const healthy = instances.filter((instance) => !this.#isExcluded(instance));
+    return this.#strategy(healthy.length === 0 ? instances : healthy, (below) => this.#zk.environment.random.int(below));
   }
 
   /**
@@ -113,20 +113,20 @@ export class Service<T> extends ChildrenCache<ServiceInstance<T>> {
   /** Records an error for an instance that `pick` returned. */
   noteError(instance: ServiceInstance<T>): void {
     const failures = this.#failures.get(instance);
-    if (failures !== undefined && !this.#isPast(failures)) failures.count++;
+    if (failures !== undefined && !this.#hasExpired(failures)) failures.count++;
     else this.#failures.set(instance, { count: 1, sinceMs: this.#nowMs });
   }
 
-  #isLeftOut(instance: ServiceInstance<T>): boolean {
+  #isExcluded(instance: ServiceInstance<T>): boolean {
     const failures = this.#failures.get(instance);
-    return failures !== undefined && failures.count >= this.#maxErrors && !this.#isPast(failures);
+    return failures !== undefined && failures.count >= this.#maxErrors && !this.#hasExpired(failures);
   }
 
-  #isPast({ sinceMs }: Failures): boolean {
+  #hasExpired({ sinceMs }: Failures): boolean {
     return this.#nowMs - sinceMs >= this.#exclusionMs;
   }
 
   get #nowMs(): number {
-    return this.#zk.ports.clock.monotonicMs();
+    return this.#zk.environment.clock.monotonicMs();
   }
 }

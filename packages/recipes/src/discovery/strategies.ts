@@ -4,7 +4,7 @@ import type { ServiceInstance } from "./service-instance.ts";
 /**
  * Selects one of `instances`, which is non-empty and sorted by id. `randomInt(n)` returns an integer from 0 to n - 1.
  */
-export type Strategy<T = unknown> = (
+export type ProviderStrategy<T = unknown> = (
   instances: readonly ServiceInstance<T>[],
   randomInt: (below: number) => number,
 ) => ServiceInstance<T>;
@@ -17,7 +17,7 @@ const at = <T>(instances: readonly T[], index: number): T => instances[index % i
  * @example
  * new ServiceDiscovery(zk, "/services").service("api", { strategy: roundRobin() });
  */
-export function roundRobin<T>(): Strategy<T> {
+export function roundRobin<T>(): ProviderStrategy<T> {
   let last = "";
   return (instances) => {
     const next = at(
@@ -38,7 +38,7 @@ export function roundRobin<T>(): Strategy<T> {
  * @example
  * new ServiceDiscovery(zk, "/services").service("api", { strategy: randomInstance() });
  */
-export function randomInstance<T>(): Strategy<T> {
+export function randomInstance<T>(): ProviderStrategy<T> {
   return (instances, randomInt) => at(instances, randomInt(instances.length));
 }
 
@@ -49,7 +49,7 @@ export function randomInstance<T>(): Strategy<T> {
  * @example
  * new ServiceDiscovery(zk, "/services").service("api", { strategy: sticky() });
  */
-export function sticky<T>(next: Strategy<T> = randomInstance()): Strategy<T> {
+export function sticky<T>(next: ProviderStrategy<T> = randomInstance()): ProviderStrategy<T> {
   let chosen: string | undefined;
   return (instances, randomInt) => {
     const instance = instances.find(({ id }) => id === chosen) ?? next(instances, randomInt);
@@ -72,8 +72,8 @@ export function zoneFirst<T>(
   {
     next = roundRobin(),
     zoneOf = zoneInPayload,
-  }: { next?: Strategy<T>; zoneOf?: (instance: ServiceInstance<T>) => unknown } = {},
-): Strategy<T> {
+  }: { next?: ProviderStrategy<T>; zoneOf?: (instance: ServiceInstance<T>) => unknown } = {},
+): ProviderStrategy<T> {
   return (instances, randomInt) => {
     const near = instances.filter((instance) => zoneOf(instance) === zone);
     return next(near.length === 0 ? instances : near, randomInt);

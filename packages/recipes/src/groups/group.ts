@@ -40,7 +40,7 @@ export class Group extends ChildrenCache<string> {
    */
   async join(name: string, data = "", options?: WaitOptions): Promise<PersistentNode> {
     const isParty = this.#options.format === "kazoo";
-    const nodeName = isParty ? `${Buffer.from(this.#zk.ports.random.bytes(16)).toString("hex")}${PARTY}` : name;
+    const nodeName = isParty ? `${Buffer.from(this.#zk.environment.random.bytes(16)).toString("hex")}${PARTY}` : name;
     const path = childPath(this.path, nodeName);
     return new PersistentNode(this.#zk, path, isParty ? name : data, this.#options).readyOrClosed(options);
   }

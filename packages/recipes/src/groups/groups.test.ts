@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { NoAuthError, READ_ACL_UNSAFE, SessionExpiredError } from "@vivarium/client";
-import { Group, Mutex, NoTtlError, PersistentNode, SetPartitioner, TtlNode } from "../index.ts";
+import { Group, Mutex, TtlDisabledError, PersistentNode, SetPartitioner, TtlNode } from "../index.ts";
 import { recipeTest } from "../testing/recipe-test.ts";
-import { shareOf } from "./shares.ts";
+import { assignedItems } from "./shares.ts";
 
 recipeTest(
   "a persistent node is re-created in a new session with its latest data",
@@ -146,7 +146,7 @@ recipeTest("members of a kazoo party store their names as node data", async ({ s
 
 test("assignments are balanced and complete, and a new member moves few items", () => {
   const items = Array.from({ length: 100 }, (_, at) => `item-${at}`);
-  const sharesOf = (members: string[]) => members.map((member) => shareOf(member, members, items));
+  const sharesOf = (members: string[]) => members.map((member) => assignedItems(member, members, items));
   for (const members of [["a"], ["a", "b"], ["a", "b", "c"], ["c", "a", "b", "d", "e", "f", "g"]]) {
     const shares = sharesOf(members);
     assert.deepEqual(shares.flatMap((share) => [...share]).sort(), [...items].sort());
@@ -267,5 +267,5 @@ recipeTest(
 
 recipeTest("the error names the required setting if the servers do not support TTL nodes", async ({ zk }) => {
   const start = new TtlNode(zk, "/n", null, { ttlMs: 1000 }).start();
-  await assert.rejects(start, (error) => error instanceof NoTtlError && /extendedTypesEnabled/.test(error.message));
+  await assert.rejects(start, (error) => error instanceof TtlDisabledError && /extendedTypesEnabled/.test(error.message));
 });

@@ -9,10 +9,10 @@ import {
   type WaitOptions,
   type ZooKeeper,
 } from "@vivarium/client";
-import { FOREVER, isOver, isReplaced, Patience, persist, persistUnless } from "@vivarium/client/internal";
-import { makeContainer } from "../core/container.ts";
-import { isStuck } from "../core/errors.ts";
-import { Look } from "../core/until.ts";
+import { NO_TIMEOUT, isClientTerminated, isSessionReplaced, Deadline, retryOnConnectionLoss, retryIgnoring } from "@vivarium/client/internal";
+import { createContainer } from "../core/container.ts";
+import { isDeleteDenied } from "../core/errors.ts";
+import { WatchingReader } from "../core/until.ts";
 
 /** Options for {@link PersistentNode}. */
 export interface PersistentNodeOptions {
@@ -21,8 +21,8 @@ export interface PersistentNodeOptions {
 }
 
 /** The minimum interval between creations, in case another client keeps deleting the node. */
-const REST_MS = 1000;
-const OVERTAKEN = [NoNodeError, BadVersionError];
+const RECREATE_INTERVAL_MS = 1000;
+const CONFLICT_ERRORS = [NoNodeError, BadVersionError];
 
 /**
  * An ephemeral node that is re-created after session renewal or deletion, until it is closed. Corresponds to Curator's
@@ -47,10 +47,10 @@ export class PersistentNode implements AsyncDisposable {
   #data: Data;
   /** Incremented by each `set`. #writtenRevision is the revision that the node contains. */
   #desiredRevision = 1;
-  #written = 0;
+  #writtenRevision = 0;
   /** The czxid of the node while this session owns it, otherwise 0. */
   #token = 0;
-  #madeAtMs = Number.NEGATIVE_INFINITY;
+  #createdAtMs = Number.NEGATIVE_INFINITY;
   readonly #sessions = new Set<bigint>();
   #isClosing = false;
   #running: Promise<void> | undefined;
@@ -74,7 +74,7 @@ export class PersistentNode implements AsyncDisposable {
   /** Starts creating and maintaining the node in the background. Does nothing if it has already started. */
   start(): void {
     if (this.#running !== undefined) return;
-    this.#running = this.#run().finally(() => this.#tellSettled());
+    this.#running = this.#run().finally(() => this.#notifySettled());
     this.#running.catch(() => undefined);
   }
 
@@ -90,16 +90,16 @@ export class PersistentNode implements AsyncDisposable {
    */
   async ready(options: WaitOptions = {}): Promise<this> {
     this.start();
-    const deadline = new Patience(this.#zk, options, { op: "ready", path: this.path });
-    const wanted = this.#desiredRevision;
-    const over = this.ended.then(() => {
+    const deadline = new Deadline(this.#zk, options, { op: "ready", path: this.path });
+    const revision = this.#desiredRevision;
+    const closed = this.ended.then(() => {
       throw new Error(`${this.path} is no longer maintained: the PersistentNode was closed`);
     });
-    over.catch(() => undefined);
+    closed.catch(() => undefined);
     try {
-      while (this.#written < wanted || this.#token === 0) {
+      while (this.#writtenRevision < revision || this.#token === 0) {
         const settled = new Promise<void>((resolve) => this.#settled.push(resolve));
-        await deadline.wait(Promise.race([over, settled]));
+        await deadline.wait(Promise.race([closed, settled]));
       }
       return this;
     } finally {
@@ -133,7 +133,7 @@ export class PersistentNode implements AsyncDisposable {
     this.#isClosing = true;
     this.#wakeUp();
     await this.#running?.catch((error) => {
-      if (isStuck(error)) throw error;
+      if (isDeleteDenied(error)) throw error;
     });
   }
 
@@ -147,8 +147,8 @@ export class PersistentNode implements AsyncDisposable {
     this.#wake();
   }
 
-  #tellSettled(): void {
-    for (const tell of this.#settled.splice(0)) tell();
+  #notifySettled(): void {
+    for (const notify of this.#settled.splice(0)) notify();
   }
 
   async #run(): Promise<void> {
@@ -156,28 +156,28 @@ export class PersistentNode implements AsyncDisposable {
     const stop = zk.onSessionEvent((event) => {
       if (event.type !== "connected" || !event.resumed) this.#wakeUp();
     });
-    const look = new Look(zk, () => this.#wakeUp());
+    const reader = new WatchingReader(zk, () => this.#wakeUp());
     try {
       while (!this.#isClosing) {
         this.#isAwake = false;
         try {
-          if (await this.#step(look)) await this.#news();
+          if (await this.#step(reader)) await this.#waitForEvent();
         } catch (error) {
-          if (!isReplaced(zk, error)) throw error;
+          if (!isSessionReplaced(zk, error)) throw error;
         }
       }
     } finally {
       this.#token = 0;
       stop();
-      look.forget();
-      if (!isOver(zk)) await this.#remove();
+      reader.dispose();
+      if (!isClientTerminated(zk)) await this.#remove();
     }
   }
 
-  async #news(waitMs = Number.POSITIVE_INFINITY): Promise<void> {
+  async #waitForEvent(waitMs = Number.POSITIVE_INFINITY): Promise<void> {
     if (this.#isAwake) return;
     await new Promise<void>((resolve) => {
-      const { clock } = this.#zk.ports;
+      const { clock } = this.#zk.environment;
       const timer = waitMs < Number.POSITIVE_INFINITY ? clock.setTimer(waitMs, resolve) : undefined;
       this.#wake = () => {
         timer?.cancel();
@@ -187,11 +187,11 @@ export class PersistentNode implements AsyncDisposable {
   }
 
   /** Takes one step towards the desired state. Returns true if there is nothing to do until the next event. */
-  async #step(look: Look): Promise<boolean> {
-    const found = await look.data(this.path);
+  async #step(reader: WatchingReader): Promise<boolean> {
+    const found = await reader.data(this.path);
     if (found === null) {
       this.#token = 0;
-      await this.#make();
+      await this.#create();
       return false;
     }
     const { ephemeralOwner, version, czxid } = found.stat;
@@ -201,58 +201,58 @@ export class PersistentNode implements AsyncDisposable {
       await this.#deleteOld(found.stat);
       return false;
     }
-    if (this.#written < this.#desiredRevision) {
-      const wanted = this.#desiredRevision;
+    if (this.#writtenRevision < this.#desiredRevision) {
+      const revision = this.#desiredRevision;
       const data = this.#data;
-      await persistUnless(OVERTAKEN, () => this.#zk.setData(this.path, data, { version, ...FOREVER }));
-      this.#written = wanted;
+      await retryIgnoring(CONFLICT_ERRORS, () => this.#zk.setData(this.path, data, { version, ...NO_TIMEOUT }));
+      this.#writtenRevision = revision;
       return false;
     }
     this.#token = czxid;
-    this.#tellSettled();
+    this.#notifySettled();
     return true;
   }
 
-  async #make(): Promise<void> {
+  async #create(): Promise<void> {
     const zk = this.#zk;
-    const { clock } = zk.ports;
-    const restMs = this.#madeAtMs + REST_MS - clock.monotonicMs();
-    if (restMs > 0 && this.#sessions.has(zk.session.id)) {
+    const { clock } = zk.environment;
+    const delayMs = this.#createdAtMs + RECREATE_INTERVAL_MS - clock.monotonicMs();
+    if (delayMs > 0 && this.#sessions.has(zk.session.id)) {
       this.#isAwake = false;
-      await this.#news(restMs);
-      if (this.#isClosing || clock.monotonicMs() < this.#madeAtMs + REST_MS) return;
+      await this.#waitForEvent(delayMs);
+      if (this.#isClosing || clock.monotonicMs() < this.#createdAtMs + RECREATE_INTERVAL_MS) return;
     }
-    const wanted = this.#desiredRevision;
-    const options = { mode: CreateMode.EPHEMERAL, ...this.#acl, ...FOREVER };
+    const revision = this.#desiredRevision;
+    const options = { mode: CreateMode.EPHEMERAL, ...this.#acl, ...NO_TIMEOUT };
     if (zk.session.id !== 0n) this.#sessions.add(zk.session.id);
     // If the response is lost, the node found later may have older data, so it must be written again.
-    this.#written = 0;
+    this.#writtenRevision = 0;
     try {
-      const { stat } = await persist(() => zk.create(this.path, this.#data, options));
+      const { stat } = await retryOnConnectionLoss(() => zk.create(this.path, this.#data, options));
       this.#sessions.add(stat.ephemeralOwner);
-      this.#madeAtMs = clock.monotonicMs();
-      this.#written = wanted;
+      this.#createdAtMs = clock.monotonicMs();
+      this.#writtenRevision = revision;
     } catch (error) {
-      if (error instanceof NoNodeError) await makeContainer(zk, this.path.slice(0, this.path.lastIndexOf("/")));
+      if (error instanceof NoNodeError) await createContainer(zk, this.path.slice(0, this.path.lastIndexOf("/")));
       else if (!(error instanceof NodeExistsError)) throw error;
     }
   }
 
   /** A conflicting change or deletion is ignored, because the next step detects it. */
   async #deleteOld({ version }: Stat): Promise<void> {
-    await persistUnless(OVERTAKEN, () => this.#zk.delete(this.path, { version, ...FOREVER }));
+    await retryIgnoring(CONFLICT_ERRORS, () => this.#zk.delete(this.path, { version, ...NO_TIMEOUT }));
   }
 
   /** Deletes the node if one of this client's sessions owns it. */
   async #remove(): Promise<void> {
     for (;;) {
       try {
-        const stat = await persist(() => this.#zk.exists(this.path, FOREVER));
+        const stat = await retryOnConnectionLoss(() => this.#zk.exists(this.path, NO_TIMEOUT));
         if (stat === null || !this.#sessions.has(stat.ephemeralOwner)) return;
         await this.#deleteOld(stat);
       } catch (error) {
-        if (isStuck(error)) throw error;
-        if (!isReplaced(this.#zk, error)) return;
+        if (isDeleteDenied(error)) throw error;
+        if (!isSessionReplaced(this.#zk, error)) return;
       }
     }
   }

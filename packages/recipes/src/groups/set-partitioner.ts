@@ -1,10 +1,10 @@
 import { AbortError, type ZooKeeper } from "@vivarium/client";
 import { EvictedError } from "../core/errors.ts";
-import type { Handle } from "../core/handle.ts";
-import { fired, isStopped, stopWith } from "../core/stop.ts";
+import type { LockHandle } from "../core/handle.ts";
+import { untilAborted, isCancellation, linkedAbortController } from "../core/stop.ts";
 import { Mutex } from "../locks/mutex.ts";
 import { Group } from "./group.ts";
-import { shareOf } from "./shares.ts";
+import { assignedItems } from "./shares.ts";
 
 /** Options for {@link SetPartitioner}. */
 export interface SetPartitionerOptions {
@@ -16,7 +16,7 @@ export interface SetPartitionerOptions {
  * Processes one item. `stop` is aborted when the item is reassigned, `lock` is lost, or `run` is aborted. A task that
  * returns earlier keeps the item until then.
  */
-export type ItemWork = (item: string, lock: Handle, stop: AbortSignal) => void | Promise<void>;
+export type PartitionTask = (item: string, lock: LockHandle, stop: AbortSignal) => void | Promise<void>;
 
 interface Task {
   readonly stop: AbortController;
@@ -56,7 +56,7 @@ export class SetPartitioner {
     this.#zk = zk;
     this.path = path;
     this.#items = [...items];
-    this.name = name ?? Buffer.from(zk.ports.random.bytes(8)).toString("hex");
+    this.name = name ?? Buffer.from(zk.environment.random.bytes(8)).toString("hex");
   }
 
   /** The items that this member currently holds. */
@@ -70,22 +70,22 @@ export class SetPartitioner {
    * @throws The error of `work`, unless it was caused by `stop`.
    * @throws SessionExpiredError if the session ends and is not renewed
    */
-  async run(work: ItemWork, { signal }: { signal?: AbortSignal | undefined } = {}): Promise<void> {
-    const over = stopWith([signal]);
+  async run(work: PartitionTask, { signal }: { signal?: AbortSignal | undefined } = {}): Promise<void> {
+    const shutdown = linkedAbortController([signal]);
     const tasks = new Map<string, Task>();
     const group = new Group(this.#zk, `${this.path}/members`);
     let failure: { error: unknown } | undefined;
     const fail = (error: unknown): void => {
-      if (!over.signal.aborted) failure = { error };
-      over.abort(error);
+      if (!shutdown.signal.aborted) failure = { error };
+      shutdown.abort(error);
     };
-    const share = group.select(({ names }) => [...shareOf(this.name, names, this.#items)]);
-    const joined = group.join(this.name, "", { signal: over.signal });
+    const assignment = group.select(({ names }) => [...assignedItems(this.name, names, this.#items)]);
+    const joined = group.join(this.name, "", { signal: shutdown.signal });
     try {
       await joined;
-      for await (const mine of share.values({ signal: over.signal })) {
-        for (const [item, { stop }] of tasks) if (!mine.includes(item)) stop.abort();
-        for (const item of mine) {
+      for await (const assigned of assignment.values({ signal: shutdown.signal })) {
+        for (const [item, { stop }] of tasks) if (!assigned.includes(item)) stop.abort();
+        for (const item of assigned) {
           if (tasks.get(item)?.stop.signal.aborted === false) continue;
           const stop = new AbortController();
           const before = tasks.get(item)?.done;
@@ -96,7 +96,7 @@ export class SetPartitioner {
     } catch (error) {
       fail(error);
     } finally {
-      over.abort();
+      shutdown.abort();
       for (const { stop } of tasks.values()) stop.abort();
       await Promise.all([...tasks.values()].map(({ done }) => done));
       const member = await joined.catch(() => undefined);
@@ -105,7 +105,7 @@ export class SetPartitioner {
     if (failure !== undefined) throw failure.error;
   }
 
-  async #workOn(item: string, work: ItemWork, moved: AbortSignal): Promise<void> {
+  async #workOn(item: string, work: PartitionTask, moved: AbortSignal): Promise<void> {
     const mutex = new Mutex(this.#zk, `${this.path}/locks/${encodeURIComponent(item)}`, { holder: this.name });
     while (!moved.aborted) {
       try {
@@ -117,15 +117,15 @@ export class SetPartitioner {
     }
   }
 
-  async #workWith(item: string, lock: Handle, work: ItemWork, moved: AbortSignal): Promise<void> {
-    const stop = stopWith([lock.signal, moved]);
+  async #workWith(item: string, lock: LockHandle, work: PartitionTask, moved: AbortSignal): Promise<void> {
+    const stop = linkedAbortController([lock.signal, moved]);
     const { signal } = stop;
     this.#held.add(item);
     try {
       await work(item, lock, signal);
-      await fired(signal);
+      await untilAborted(signal);
     } catch (error) {
-      if (!isStopped(error, signal)) throw error;
+      if (!isCancellation(error, signal)) throw error;
     } finally {
       this.#held.delete(item);
       stop.abort();

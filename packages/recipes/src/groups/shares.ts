@@ -6,8 +6,8 @@ import { hash } from "../core/hash.ts";
  * rounded up.
  * @see https://en.wikipedia.org/wiki/Rendezvous_hashing
  */
-export function shareOf(own: string, members: readonly string[], items: readonly string[]): Set<string> {
-  const mine = new Set<string>();
+export function assignedItems(own: string, members: readonly string[], items: readonly string[]): Set<string> {
+  const assigned = new Set<string>();
   const limit = Math.ceil(items.length / members.length);
   const loads = new Map(members.map((member) => [member, 0]));
   for (const item of [...new Set(items)].sort()) {
@@ -22,7 +22,7 @@ export function shareOf(own: string, members: readonly string[], items: readonly
     }
     if (best === undefined) continue;
     loads.set(best, (loads.get(best) ?? 0) + 1);
-    if (best === own) mine.add(item);
+    if (best === own) assigned.add(item);
   }
-  return mine;
+  return assigned;
 }

@@ -1,6 +1,6 @@
 import { CreateMode, type Data, NoNodeError, UnimplementedError, type ZooKeeper } from "@vivarium/client";
-import { FOREVER, isReplaced, persist, persistIfThere } from "@vivarium/client/internal";
-import { makeContainer } from "../core/container.ts";
+import { NO_TIMEOUT, isSessionReplaced, retryOnConnectionLoss, retryIgnoringNoNode } from "@vivarium/client/internal";
+import { createContainer } from "../core/container.ts";
 import { RecipeError } from "../core/errors.ts";
 
 /** Options for {@link TtlNode}. */
@@ -16,11 +16,11 @@ export interface TtlNodeOptions {
  * try {
  *   await new TtlNode(zk, "/jobs/last", "17", { ttlMs: 60_000 }).start();
  * } catch (error) {
- *   if (!(error instanceof NoTtlError)) throw error;
+ *   if (!(error instanceof TtlDisabledError)) throw error;
  *   console.error(error.message);
  * }
  */
-export class NoTtlError extends RecipeError {
+export class TtlDisabledError extends RecipeError {
   /** Creates the error for the node at `path`. */
   constructor(path: string, options: ErrorOptions) {
     super(path, `${path} cannot have a time to live: set extendedTypesEnabled=true on all servers`, options);
@@ -72,11 +72,11 @@ export class TtlNode implements AsyncDisposable {
    */
   async start(): Promise<this> {
     if (this.#touching !== undefined || this.#timer !== undefined || this.#isClosed) return this;
-    await this.#touchAndGoOn();
+    await this.#touchAndReschedule();
     return this;
   }
 
-  async #touchAndGoOn(): Promise<void> {
+  async #touchAndReschedule(): Promise<void> {
     this.#timer = undefined;
     this.#touching = this.#touch();
     try {
@@ -85,10 +85,10 @@ export class TtlNode implements AsyncDisposable {
       this.#touching = undefined;
     }
     if (this.#isClosed) return;
-    this.#timer = this.#zk.ports.clock.setTimer(
+    this.#timer = this.#zk.environment.clock.setTimer(
       this.#ttlMs / TOUCHES_PER_TTL,
       // If a refresh fails, the node expires after its TTL, as intended.
-      () => void this.#touchAndGoOn().catch(() => undefined),
+      () => void this.#touchAndReschedule().catch(() => undefined),
       { background: true },
     );
   }
@@ -98,21 +98,21 @@ export class TtlNode implements AsyncDisposable {
     const child = `${this.path}/touch`;
     while (!this.#isClosed) {
       try {
-        if ((await persistIfThere(() => zk.setData(child, null, FOREVER))) !== null) return;
-        await makeContainer(zk, this.path, this.#data);
-        await this.#makeChild(child);
+        if ((await retryIgnoringNoNode(() => zk.setData(child, null, NO_TIMEOUT))) !== null) return;
+        await createContainer(zk, this.path, this.#data);
+        await this.#createChild(child);
       } catch (error) {
-        if (!isReplaced(zk, error)) throw error;
+        if (!isSessionReplaced(zk, error)) throw error;
       }
     }
   }
 
-  async #makeChild(child: string): Promise<void> {
-    const options = { mode: CreateMode.PERSISTENT_WITH_TTL, ttlMs: this.#ttlMs, orSet: true, ...FOREVER };
+  async #createChild(child: string): Promise<void> {
+    const options = { mode: CreateMode.PERSISTENT_WITH_TTL, ttlMs: this.#ttlMs, orSet: true, ...NO_TIMEOUT };
     try {
-      await persist(() => this.#zk.create(child, null, options));
+      await retryOnConnectionLoss(() => this.#zk.create(child, null, options));
     } catch (error) {
-      if (error instanceof UnimplementedError) throw new NoTtlError(this.path, { cause: error });
+      if (error instanceof UnimplementedError) throw new TtlDisabledError(this.path, { cause: error });
       if (!(error instanceof NoNodeError)) throw error;
     }
   }
@@ -127,7 +127,7 @@ export class TtlNode implements AsyncDisposable {
   async close(): Promise<void> {
     this.stopRefreshing();
     await this.#touching?.catch(() => undefined);
-    await this.#zk.deleteSubtree(this.path, FOREVER);
+    await this.#zk.deleteSubtree(this.path, NO_TIMEOUT);
   }
 
   /** Calls `close`, for use with `await using`. */

@@ -32,7 +32,7 @@ recipeTest(
     const errors: unknown[] = [];
     const job = async (tick: Date): Promise<void> => {
       ticks.push(tick.getTime());
-      await new Promise<void>((resolve) => void zk.ports.clock.setTimer(2500, resolve));
+      await new Promise<void>((resolve) => void zk.environment.clock.setTimer(2500, resolve));
       throw new Error("no");
     };
     const next = (after: Date): Date => new Date((Math.floor(after.getTime() / 1000) + 1) * 1000);

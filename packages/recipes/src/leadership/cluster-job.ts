@@ -1,10 +1,10 @@
 import { AbortError, type ZooKeeper } from "@vivarium/client";
-import { isReplaced, type Patience, patiently } from "@vivarium/client/internal";
+import { isSessionReplaced, type Deadline, withDeadline } from "@vivarium/client/internal";
 import { serverClockOf } from "../core/server-clock.ts";
 import { AtomicLong } from "../counters/atomic-long.ts";
 
 /** When a job runs: at a fixed interval, or at times computed by a function, for example from a cron expression. */
-export type Schedule =
+export type JobSchedule =
   | {
       /** The interval in milliseconds. Ticks fall on its multiples since the Unix epoch. */
       readonly everyMs: number;
@@ -34,16 +34,16 @@ export interface ClusterJobOptions {
  */
 export class ClusterJob {
   readonly #zk: ZooKeeper;
-  readonly #taken: AtomicLong;
+  readonly #lastClaimed: AtomicLong;
   readonly #next: (afterMs: number) => number;
 
   /**
    * Sends no request. All processes must use the same schedule.
    * @throws TypeError if `everyMs` is not a positive integer
    */
-  constructor(zk: ZooKeeper, path: string, schedule: Schedule) {
+  constructor(zk: ZooKeeper, path: string, schedule: JobSchedule) {
     this.#zk = zk;
-    this.#taken = new AtomicLong(zk, path, { format: "kazoo" });
+    this.#lastClaimed = new AtomicLong(zk, path, { format: "kazoo" });
     if ("next" in schedule) this.#next = (afterMs) => schedule.next(new Date(afterMs)).getTime();
     else {
       const { everyMs } = schedule;
@@ -59,12 +59,12 @@ export class ClusterJob {
    * @throws SessionExpiredError if the session ends and is not renewed
    */
   async run(job: (tick: Date) => unknown, { signal, onError }: ClusterJobOptions = {}): Promise<void> {
-    const operation = { op: "run", path: this.#taken.path };
-    const running = patiently(this.#zk, { signal }, operation, async (deadline) => {
+    const operation = { op: "run", path: this.#lastClaimed.path };
+    const running = withDeadline(this.#zk, { signal }, operation, async (deadline) => {
       for (let lastMs = 0; signal?.aborted !== true; ) {
         const tickMs = await this.#nextTick(lastMs, deadline);
         lastMs = tickMs;
-        if (!(await this.#take(tickMs, deadline))) continue;
+        if (!(await this.#claim(tickMs, deadline))) continue;
         try {
           await job(new Date(tickMs));
         } catch (error) {
@@ -79,7 +79,7 @@ export class ClusterJob {
   }
 
   /** Waits for the next tick and returns its time. */
-  async #nextTick(lastMs: number, deadline: Patience): Promise<number> {
+  async #nextTick(lastMs: number, deadline: Deadline): Promise<number> {
     const tickMs = this.#next(Math.max(await deadline.wait(this.#now()), lastMs));
     if (!(tickMs > lastMs))
       throw new TypeError(`the schedule returned ${new Date(tickMs)}; expected a time after ${new Date(lastMs)}`);
@@ -97,18 +97,18 @@ export class ClusterJob {
   /**
    * Tries to claim a tick. If the outcome is unknown, returns false, so the tick may be skipped but never runs twice.
    */
-  async #take(tickMs: number, deadline: Patience): Promise<boolean> {
+  async #claim(tickMs: number, deadline: Deadline): Promise<boolean> {
     let isClaimed = false;
     try {
       await deadline.wait(
-        this.#taken.update((lastClaimed) => {
+        this.#lastClaimed.update((lastClaimed) => {
           isClaimed = lastClaimed < tickMs;
           return Math.max(lastClaimed, tickMs);
         }),
       );
       return isClaimed;
     } catch (error) {
-      if (isReplaced(this.#zk, error)) return false;
+      if (isSessionReplaced(this.#zk, error)) return false;
       throw error;
     }
   }

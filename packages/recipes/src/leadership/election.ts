@@ -1,10 +1,10 @@
 import type { WaitOptions, ZooKeeper } from "@vivarium/client";
-import { Contest, type ContestOptions } from "../core/contest.ts";
-import type { Handle } from "../core/handle.ts";
+import { LockInternals, type LockOptions } from "../core/contest.ts";
+import type { LockHandle } from "../core/handle.ts";
 import { type Contender, contenderAt } from "../core/holder.ts";
-import { distance, type RecipeNames } from "../core/node-names.ts";
-import { behind } from "../core/turn.ts";
-import { following, type Look } from "../core/until.ts";
+import { compareSequence, type RecipeNames } from "../core/node-names.ts";
+import { nearestPredecessor } from "../core/turn.ts";
+import { watchResults, type WatchingReader } from "../core/until.ts";
 
 export type CandidateNames = RecipeNames<"candidate">;
 
@@ -19,11 +19,11 @@ export type CandidateNames = RecipeNames<"candidate">;
  * for await (const leader of election.leaders()) console.log(leader?.holder);
  */
 export class Election {
-  readonly #internals: Contest<"candidate">;
+  readonly #internals: LockInternals<"candidate">;
 
   /** Use {@link LeaderSelector} or {@link LeaderLatch.election} to obtain an election. */
-  constructor(zk: ZooKeeper, path: string, names: CandidateNames, options: ContestOptions) {
-    this.#internals = new Contest(zk, path, names, options);
+  constructor(zk: ZooKeeper, path: string, names: CandidateNames, options: LockOptions) {
+    this.#internals = new LockInternals(zk, path, names, options);
   }
 
   /** The path of the election. */
@@ -35,8 +35,8 @@ export class Election {
    * Becomes a candidate and waits until it is the leader. Release the returned handle to resign.
    * @throws The same errors as {@link Lock.acquire}.
    */
-  campaign(options: WaitOptions = {}): Promise<Handle> {
-    return this.#internals.enter({ kind: "candidate", rule: behind(() => true) }, options) as Promise<Handle>;
+  campaign(options: WaitOptions = {}): Promise<LockHandle> {
+    return this.#internals.enter({ kind: "candidate", rule: nearestPredecessor(() => true) }, options) as Promise<LockHandle>;
   }
 
   /** Returns all candidates in order. The first one is the leader. */
@@ -46,7 +46,7 @@ export class Election {
 
   /** Asks the leader to resign by aborting its `revocationSignal`. Returns false if there is no leader. */
   requestHandOver(): Promise<boolean> {
-    return this.#internals.askFirst();
+    return this.#internals.revokeFirst();
   }
 
   /**
@@ -56,25 +56,25 @@ export class Election {
   async *leaders({ signal }: { signal?: AbortSignal } = {}): AsyncGenerator<Contender | null, void, undefined> {
     const { zk } = this.#internals.queue;
     const operation = { op: "leaders", path: this.path };
-    let told: string | null | undefined;
-    for await (const { leader } of following(zk, signal, operation, (reader) => this.#leaderAfter(told, reader))) {
-      told = leader?.path ?? null;
+    let lastReported: string | null | undefined;
+    for await (const { leader } of watchResults(zk, signal, operation, (reader) => this.#leaderAfter(lastReported, reader))) {
+      lastReported = leader?.path ?? null;
       yield leader;
     }
   }
 
   /** Returns the current leader, or undefined if it is still the one reported last. */
-  async #leaderAfter(told: string | null | undefined, reader: Look): Promise<{ leader: Contender | null } | undefined> {
+  async #leaderAfter(lastReported: string | null | undefined, reader: WatchingReader): Promise<{ leader: Contender | null } | undefined> {
     const { queue } = this.#internals;
     for (;;) {
       let members = await queue.members();
       if (members.length === 0) members = queue.membersOf(await reader.children(queue.path));
-      const [first] = members.sort(distance);
+      const [first] = members.sort(compareSequence);
       const node = first === undefined ? null : await reader.data(queue.pathOf(first));
       // The node was deleted between the two reads, so retry.
       if (first !== undefined && node === null) continue;
       const leader = first === undefined || node === null ? null : contenderAt(queue, first, node);
-      return (leader?.path ?? null) === told ? undefined : { leader };
+      return (leader?.path ?? null) === lastReported ? undefined : { leader };
     }
   }
 }

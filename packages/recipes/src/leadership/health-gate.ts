@@ -2,7 +2,7 @@ import type { Clock, Timer } from "@vivarium/client";
 import { pause } from "../core/stop.ts";
 
 /** Health check options for leader election. */
-export interface Health {
+export interface HealthCheckOptions {
   /**
    * Returns whether this process is fit to lead. Called before each candidacy, and every `healthCheckMs` while leading.
    */
@@ -14,10 +14,10 @@ export interface Health {
 /** Runs the health check that keeps an unhealthy process from becoming or remaining the leader. */
 export class HealthGate {
   readonly #clock: Clock;
-  readonly #healthy: Health["healthy"];
+  readonly #healthy: HealthCheckOptions["healthy"];
   readonly #everyMs: number;
 
-  constructor(clock: Clock, { healthy, healthCheckMs = 5000 }: Health) {
+  constructor(clock: Clock, { healthy, healthCheckMs = 5000 }: HealthCheckOptions) {
     if (!(healthCheckMs > 0)) throw new TypeError(`healthCheckMs is ${healthCheckMs}; it must be more than 0`);
     this.#clock = clock;
     this.#healthy = healthy;
@@ -25,7 +25,7 @@ export class HealthGate {
   }
 
   /** A check that throws counts as unhealthy. */
-  async #ask(): Promise<boolean> {
+  async #isHealthy(): Promise<boolean> {
     try {
       return this.#healthy === undefined || (await this.#healthy());
     } catch {
@@ -34,24 +34,24 @@ export class HealthGate {
   }
 
   /** Resolves when the process is healthy or the signal is aborted. */
-  async open(signal: AbortSignal | undefined): Promise<void> {
-    while (signal?.aborted !== true && !(await this.#ask())) await pause(this.#clock, this.#everyMs, signal);
+  async untilHealthy(signal: AbortSignal | undefined): Promise<void> {
+    while (signal?.aborted !== true && !(await this.#isHealthy())) await pause(this.#clock, this.#everyMs, signal);
   }
 
   /** Calls `listener` once when the process becomes unhealthy. Returns a function that stops the checks. */
-  whenClosed(tell: (reason: Error) => void): () => void {
+  onUnhealthy(listener: (reason: Error) => void): () => void {
     if (this.#healthy === undefined) return () => undefined;
     let timer: Timer | undefined;
-    let isOver = false;
+    let isStopped = false;
     const check = async (): Promise<void> => {
-      const isHealthy = await this.#ask();
-      if (isOver) return;
+      const isHealthy = await this.#isHealthy();
+      if (isStopped) return;
       if (isHealthy) timer = this.#clock.setTimer(this.#everyMs, check, { background: true });
-      else tell(new Error("the health check of this process failed"));
+      else listener(new Error("the health check of this process failed"));
     };
     timer = this.#clock.setTimer(this.#everyMs, check, { background: true });
     return () => {
-      isOver = true;
+      isStopped = true;
       timer?.cancel();
     };
   }

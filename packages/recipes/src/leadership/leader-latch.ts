@@ -1,8 +1,8 @@
 import type { WaitOptions, ZooKeeper } from "@vivarium/client";
-import { Patience } from "@vivarium/client/internal";
-import { isStuck } from "../core/errors.ts";
-import type { Handle } from "../core/handle.ts";
-import { fired } from "../core/stop.ts";
+import { Deadline } from "@vivarium/client/internal";
+import { isDeleteDenied } from "../core/errors.ts";
+import type { LockHandle } from "../core/handle.ts";
+import { untilAborted } from "../core/stop.ts";
 import type { CandidateNames } from "./election.ts";
 import { type LeaderOptions, LeaderSelector } from "./leader-selector.ts";
 
@@ -24,8 +24,8 @@ export class LeaderLatch implements AsyncDisposable {
   readonly election: LeaderSelector;
   readonly #zk: ZooKeeper;
   readonly #stop = new AbortController();
-  readonly #listeners = new Set<(leadership: Handle | null) => void>();
-  #leadership: Handle | null = null;
+  readonly #listeners = new Set<(leadership: LockHandle | null) => void>();
+  #leadership: LockHandle | null = null;
   #ended: Promise<void> | undefined;
 
   /** Sends no request. Call `start` or `waitForLeadership` to join the election. */
@@ -51,13 +51,13 @@ export class LeaderLatch implements AsyncDisposable {
     return this.#ended ?? Promise.resolve();
   }
 
-  async #lead(leadership: Handle, stop: AbortSignal): Promise<void> {
-    this.#tell(leadership);
-    await fired(stop);
-    this.#tell(null);
+  async #lead(leadership: LockHandle, stop: AbortSignal): Promise<void> {
+    this.#setLeadership(leadership);
+    await untilAborted(stop);
+    this.#setLeadership(null);
   }
 
-  #tell(leadership: Handle | null): void {
+  #setLeadership(leadership: LockHandle | null): void {
     this.#leadership = leadership;
     for (const listener of [...this.#listeners]) listener(leadership);
   }
@@ -68,7 +68,7 @@ export class LeaderLatch implements AsyncDisposable {
   }
 
   /** The handle for guarded writes and the fencing token, or null if this process is not the leader. */
-  get leadership(): Handle | null {
+  get leadership(): LockHandle | null {
     return this.isLeader ? this.#leadership : null;
   }
 
@@ -76,7 +76,7 @@ export class LeaderLatch implements AsyncDisposable {
    * Registers a listener that receives the handle when this process gains leadership, and null when it loses it.
    * Returns a function that removes the listener.
    */
-  onChange(listener: (leadership: Handle | null) => void): () => void {
+  onChange(listener: (leadership: LockHandle | null) => void): () => void {
     this.#listeners.add(listener);
     return () => this.#listeners.delete(listener);
   }
@@ -85,19 +85,19 @@ export class LeaderLatch implements AsyncDisposable {
    * Starts the latch and waits until this process is the leader.
    * @throws AbortError, RequestTimeoutError, or the error that `ended` rejects with
    */
-  async waitForLeadership(options: WaitOptions = {}): Promise<Handle> {
+  async waitForLeadership(options: WaitOptions = {}): Promise<LockHandle> {
     const { leadership } = this;
     if (leadership !== null) return leadership;
-    const deadline = new Patience(this.#zk, options, { op: "waitForLeadership", path: this.election.path });
+    const deadline = new Deadline(this.#zk, options, { op: "waitForLeadership", path: this.election.path });
     let stop = (): void => undefined;
-    const begun = new Promise<Handle>((resolve, reject) => {
+    const elected = new Promise<LockHandle>((resolve, reject) => {
       stop = this.onChange((next) => next !== null && resolve(next));
       const ended = (): void => reject(new Error(`the latch at ${this.election.path} is closed`));
       this.start();
       this.ended.then(ended, reject);
     });
     try {
-      return await deadline.wait(begun);
+      return await deadline.wait(elected);
     } finally {
       stop();
       deadline.stop();
@@ -111,7 +111,7 @@ export class LeaderLatch implements AsyncDisposable {
   async close(): Promise<void> {
     this.#stop.abort();
     await this.#ended?.catch((error) => {
-      if (isStuck(error)) throw error;
+      if (isDeleteDenied(error)) throw error;
     });
   }
 

@@ -1,10 +1,10 @@
 import type { ZooKeeper } from "@vivarium/client";
-import type { ContestOptions } from "../core/contest.ts";
-import { EvictedError, isStuck } from "../core/errors.ts";
-import type { Handle } from "../core/handle.ts";
-import { isStopped, stopWith } from "../core/stop.ts";
+import type { LockOptions } from "../core/contest.ts";
+import { EvictedError, isDeleteDenied } from "../core/errors.ts";
+import type { LockHandle } from "../core/handle.ts";
+import { isCancellation, linkedAbortController } from "../core/stop.ts";
 import { type CandidateNames, Election } from "./election.ts";
-import { type Health, HealthGate } from "./health-gate.ts";
+import { type HealthCheckOptions, HealthGate } from "./health-gate.ts";
 
 const NAMES: CandidateNames = {
   curator: { candidate: "lock-" },
@@ -12,13 +12,13 @@ const NAMES: CandidateNames = {
 };
 
 /** Options for {@link LeaderSelector} and {@link LeaderLatch}. */
-export interface LeaderOptions extends ContestOptions, Health {}
+export interface LeaderOptions extends LockOptions, HealthCheckOptions {}
 
 /**
  * The task that a leader runs. `stop` is aborted when leadership is lost, a handover is requested, the health check
  * fails, or `run` is aborted.
  */
-export type Work = (leadership: Handle, stop: AbortSignal) => void | Promise<void>;
+export type LeaderTask = (leadership: LockHandle, stop: AbortSignal) => void | Promise<void>;
 
 /**
  * Runs a task whenever this process is the leader. When the task returns, the process resigns and rejoins the election.
@@ -43,7 +43,7 @@ export class LeaderSelector extends Election {
    */
   constructor(zk: ZooKeeper, path: string, options: LeaderOptions = {}, names = NAMES) {
     super(zk, path, names, options);
-    this.#gate = new HealthGate(zk.ports.clock, options);
+    this.#gate = new HealthGate(zk.environment.clock, options);
   }
 
   /**
@@ -53,27 +53,27 @@ export class LeaderSelector extends Election {
    * @throws SessionExpiredError if the session ends and is not renewed
    * @throws NoAuthError if an ACL denies creating or deleting the candidate's node
    */
-  async run(work: Work, { signal }: { signal?: AbortSignal } = {}): Promise<void> {
-    const isOver = (): boolean => signal?.aborted === true;
-    while (!isOver()) {
+  async run(work: LeaderTask, { signal }: { signal?: AbortSignal } = {}): Promise<void> {
+    const isAborted = (): boolean => signal?.aborted === true;
+    while (!isAborted()) {
       try {
-        await this.#gate.open(signal);
+        await this.#gate.untilHealthy(signal);
         const leadership = await this.campaign({ signal });
         await this.#lead(leadership, work, signal);
       } catch (error) {
         // If the candidate's node was deleted, rejoin the election.
-        if (isStuck(error) || !(isOver() || error instanceof EvictedError)) throw error;
+        if (isDeleteDenied(error) || !(isAborted() || error instanceof EvictedError)) throw error;
       }
     }
   }
 
-  async #lead(leadership: Handle, work: Work, signal: AbortSignal | undefined): Promise<void> {
-    const stop = stopWith([leadership.signal, leadership.revocationSignal, signal]);
-    const stopChecking = this.#gate.whenClosed((reason) => stop.abort(reason));
+  async #lead(leadership: LockHandle, work: LeaderTask, signal: AbortSignal | undefined): Promise<void> {
+    const stop = linkedAbortController([leadership.signal, leadership.revocationSignal, signal]);
+    const stopChecking = this.#gate.onUnhealthy((reason) => stop.abort(reason));
     try {
       await work(leadership, stop.signal);
     } catch (error) {
-      if (!isStopped(error, stop.signal)) throw error;
+      if (!isCancellation(error, stop.signal)) throw error;
     } finally {
       stopChecking();
       // Remove the listeners from signals that outlive this term.

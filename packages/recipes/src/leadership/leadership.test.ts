@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { SessionExpiredError } from "@vivarium/client";
-import { type Handle, LeaderLatch, LeaderSelector } from "../index.ts";
+import { type LockHandle, LeaderLatch, LeaderSelector } from "../index.ts";
 import { recipeTest } from "../testing/recipe-test.ts";
 
 const PATH = "/leader/report";
 
 /** A leader task that runs until it is stopped. */
-const untilStopped = (_: Handle, stop: AbortSignal): Promise<void> =>
+const untilStopped = (_: LockHandle, stop: AbortSignal): Promise<void> =>
   new Promise((resolve) => stop.addEventListener("abort", () => resolve(), { once: true }));
 
 recipeTest("closing the leading latch passes leadership to the next one", async ({ zk, connect, advance }) => {
@@ -33,8 +33,8 @@ recipeTest(
   "a latch loses leadership when its session expires, and rejoins in the renewed session",
   async ({ server, connect, advance }) => {
     const renewing = new LeaderLatch(await connect({ renewSession: true }), PATH);
-    const lasting = await connect();
-    const finite = new LeaderLatch(lasting, PATH);
+    const nonRenewing = await connect();
+    const finite = new LeaderLatch(nonRenewing, PATH);
     const { token } = await renewing.waitForLeadership();
     finite.start();
     await advance();
@@ -45,7 +45,7 @@ recipeTest(
     assert.ok(next.token > token);
     await advance(1000);
     assert.equal(renewing.isLeader, false);
-    await server.expireSession(lasting);
+    await server.expireSession(nonRenewing);
     await assert.rejects(server.advanceUntil(finite.ended), SessionExpiredError);
     const again = await server.advanceUntil(renewing.waitForLeadership());
     assert.deepEqual([finite.isLeader, again.token > next.token], [false, true]);
@@ -74,9 +74,9 @@ recipeTest("the leader resigns when a handover is requested", async ({ zk, conne
 recipeTest("leaders() yields each leader", async ({ zk, connect, advance }) => {
   const observer = new LeaderSelector(await connect(), PATH);
   const controller = new AbortController();
-  const heard: (string | undefined)[] = [];
+  const leaders: (string | undefined)[] = [];
   const listening = (async () => {
-    for await (const leader of observer.leaders({ signal: controller.signal })) heard.push(leader?.holder);
+    for await (const leader of observer.leaders({ signal: controller.signal })) leaders.push(leader?.holder);
   })();
   await advance();
   const first = await new LeaderSelector(zk, PATH, { holder: "first" }).campaign();
@@ -88,7 +88,7 @@ recipeTest("leaders() yields each leader", async ({ zk, connect, advance }) => {
   await advance();
   controller.abort();
   await listening;
-  assert.deepEqual(heard, [undefined, "first", "second", undefined]);
+  assert.deepEqual(leaders, [undefined, "first", "second", undefined]);
 });
 
 recipeTest("only a healthy process is the leader", async ({ server, zk, connect, advance }) => {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { subscribe, unsubscribe } from "node:diagnostics_channel";
-import { inspectLocks, Mutex, ReadWriteLock, TURN_CHANNEL, type TurnTrace } from "../index.ts";
+import { inspectLocks, Mutex, ReadWriteLock, LOCK_CHANNEL, type LockTrace } from "../index.ts";
 import { recipeTest } from "../testing/recipe-test.ts";
 
 recipeTest("holders and waiters are reported for every format", async ({ zk, connect, advance }) => {
@@ -34,7 +34,7 @@ recipeTest("a deadlock is detected", async ({ server, zk, connect, advance }) =>
   await advance();
   const { deadlocks } = await inspectLocks(zk, paths);
   assert.deepEqual(
-    deadlocks.map((circle) => circle.map(({ holder, waitsFor }) => `${holder} ${waitsFor}`).sort()),
+    deadlocks.map((cycle) => cycle.map(({ holder, waitsFor }) => `${holder} ${waitsFor}`).sort()),
     [["task 0 /l/b", "task 1 /l/c", "task 2 /l/a"]],
   );
   await server.advanceUntil(Promise.allSettled(waiting));
@@ -42,12 +42,12 @@ recipeTest("a deadlock is detected", async ({ server, zk, connect, advance }) =>
 });
 
 recipeTest("lock events are published on the diagnostics channel", async ({ server, zk, connect, advance }) => {
-  const heard: string[] = [];
+  const received: string[] = [];
   const listener = (message: unknown): void => {
-    const { event, path, kind, tookMs } = message as TurnTrace;
-    heard.push(`${event} ${kind} ${path} ${tookMs}`);
+    const { event, path, kind, tookMs } = message as LockTrace;
+    received.push(`${event} ${kind} ${path} ${tookMs}`);
   };
-  subscribe(TURN_CHANNEL, listener);
+  subscribe(LOCK_CHANNEL, listener);
   try {
     const mutex = new Mutex(zk, "/l/m");
     const first = await mutex.acquire();
@@ -61,8 +61,8 @@ recipeTest("lock events are published on the diagnostics channel", async ({ serv
     await advance();
     await second.release();
   } finally {
-    unsubscribe(TURN_CHANNEL, listener);
+    unsubscribe(LOCK_CHANNEL, listener);
   }
-  const turns = ["acquired lock /l/m 0", "gaveUp lock /l/m 300", "released lock /l/m 500", "acquired lock /l/m 200"];
-  assert.deepEqual(heard, [...turns, "lost lock /l/m 0"]);
+  const expected = ["acquired lock /l/m 0", "gaveUp lock /l/m 300", "released lock /l/m 500", "acquired lock /l/m 200"];
+  assert.deepEqual(received, [...expected, "lost lock /l/m 0"]);
 });

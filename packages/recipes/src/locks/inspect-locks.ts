@@ -1,6 +1,6 @@
 import type { ZooKeeper } from "@vivarium/client";
 import { type Contender, contendersOf } from "../core/holder.ts";
-import { Line } from "../core/line.ts";
+import { WaitQueue } from "../core/line.ts";
 import { NodeNames } from "../core/node-names.ts";
 
 /** Regular expressions for the node names of all formats. The first match wins. */
@@ -19,7 +19,7 @@ export interface InspectedLock {
 }
 
 /** A participant in a deadlock. It waits for a lock that the next participant in the cycle holds. */
-export interface Owner {
+export interface DeadlockParticipant {
   /** The participant's session. */
   readonly sessionId: bigint;
   /** The participant's holder id; see {@link LockOptions.holder}. */
@@ -33,7 +33,7 @@ export interface LockReport {
   /** One entry for each inspected path. */
   readonly locks: readonly InspectedLock[];
   /** The cycles in the wait-for graph, each listed once. */
-  readonly deadlocks: readonly (readonly Owner[])[];
+  readonly deadlocks: readonly (readonly DeadlockParticipant[])[];
 }
 
 /**
@@ -49,8 +49,8 @@ export interface LockReport {
  */
 export async function inspectLocks(zk: ZooKeeper, paths: readonly string[]): Promise<LockReport> {
   const locks: InspectedLock[] = [];
-  for (const path of paths) locks.push(inspect(path, await contendersOf(new Line(zk, path, { names: NAMES }))));
-  return { locks, deadlocks: circlesIn(locks) };
+  for (const path of paths) locks.push(inspect(path, await contendersOf(new WaitQueue(zk, path, { names: NAMES }))));
+  return { locks, deadlocks: findCycles(locks) };
 }
 
 function inspect(path: string, contenders: readonly Contender[]): InspectedLock {
@@ -62,12 +62,12 @@ function inspect(path: string, contenders: readonly Contender[]): InspectedLock 
 const ownerOf = ({ sessionId, holder }: Pick<Contender, "sessionId" | "holder">): string => `${sessionId} ${holder}`;
 
 interface Wait {
-  readonly owner: Owner;
+  readonly owner: DeadlockParticipant;
   /** The holders of the awaited lock. */
   readonly on: readonly string[];
 }
 
-function circlesIn(locks: readonly InspectedLock[]): Owner[][] {
+function findCycles(locks: readonly InspectedLock[]): DeadlockParticipant[][] {
   const waits = new Map<string, Wait[]>();
   for (const { path, holders, waiting } of locks) {
     for (const { sessionId, holder } of waiting) {
@@ -76,18 +76,18 @@ function circlesIn(locks: readonly InspectedLock[]): Owner[][] {
       waits.set(key, [...(waits.get(key) ?? []), wait]);
     }
   }
-  const circles: Owner[][] = [];
+  const cycles: DeadlockParticipant[][] = [];
   const done = new Set<string>();
-  const follow = (key: string, way: { key: string; owner: Owner }[]): void => {
-    const from = way.findIndex((step) => step.key === key);
+  const follow = (key: string, trail: { key: string; owner: DeadlockParticipant }[]): void => {
+    const from = trail.findIndex((step) => step.key === key);
     if (from !== -1) {
-      circles.push(way.slice(from).map(({ owner }) => owner));
+      cycles.push(trail.slice(from).map(({ owner }) => owner));
       return;
     }
     if (done.has(key)) return;
-    for (const { owner, on } of waits.get(key) ?? []) for (const next of on) follow(next, [...way, { key, owner }]);
+    for (const { owner, on } of waits.get(key) ?? []) for (const next of on) follow(next, [...trail, { key, owner }]);
     done.add(key);
   };
   for (const key of waits.keys()) follow(key, []);
-  return circles;
+  return cycles;
 }

@@ -1,13 +1,13 @@
 import type { WaitOptions } from "@vivarium/client";
-import type { Contest, Entry } from "../core/contest.ts";
-import type { Handle } from "../core/handle.ts";
+import type { LockInternals, LockMode } from "../core/contest.ts";
+import type { LockHandle } from "../core/handle.ts";
 import type { Contender } from "../core/holder.ts";
 import { Lock } from "./lock.ts";
 
 /** Options for acquiring a {@link FairLock}. */
 export interface AcquireOptions extends WaitOptions {
   /** A held handle of the same lock, for reentrant acquisition. The new handle shares its node without waiting. */
-  within?: Handle | undefined;
+  within?: LockHandle | undefined;
 }
 
 /**
@@ -18,15 +18,15 @@ export interface AcquireOptions extends WaitOptions {
  * const lock: FairLock = new ReadWriteLock(zk, "/locks/table").write;
  * console.log(await lock.contenders());
  */
-export class LineLock<Kind extends string = string> extends Lock<Handle, AcquireOptions> {
-  readonly #internals: Contest<Kind>;
-  readonly #entry: Entry<Kind>;
+export class FairLock<Kind extends string = string> extends Lock<LockHandle, AcquireOptions> {
+  readonly #internals: LockInternals<Kind>;
+  readonly #mode: LockMode<Kind>;
 
   /** Use {@link Mutex} or {@link ReadWriteLock} to create a lock. */
-  constructor(internals: Contest<Kind>, entry: Entry<Kind>) {
+  constructor(internals: LockInternals<Kind>, mode: LockMode<Kind>) {
     super();
     this.#internals = internals;
-    this.#entry = entry;
+    this.#mode = mode;
   }
 
   /** The path of the lock. */
@@ -34,11 +34,11 @@ export class LineLock<Kind extends string = string> extends Lock<Handle, Acquire
     return this.#internals.queue.path;
   }
 
-  protected async take({ within, ...options }: AcquireOptions = {}, waits: boolean): Promise<Handle | null> {
-    if (within === undefined) return this.#internals.enter(this.#entry, options, waits);
+  protected async take({ within, ...options }: AcquireOptions = {}, waits: boolean): Promise<LockHandle | null> {
+    if (within === undefined) return this.#internals.enter(this.#mode, options, waits);
     const { queue } = this.#internals;
     const name = within.path.startsWith(`${queue.path}/`) ? within.path.slice(queue.path.length + 1) : "";
-    if (queue.names.parse(name)?.kind !== this.#entry.kind)
+    if (queue.names.parse(name)?.kind !== this.#mode.kind)
       throw new TypeError(`within holds ${within.path}, not this lock`);
     return within.share();
   }
@@ -50,6 +50,6 @@ export class LineLock<Kind extends string = string> extends Lock<Handle, Acquire
 
   /** Asks the holder to release the lock by aborting its `revocationSignal`. Returns false if the lock is free. */
   revoke(): Promise<boolean> {
-    return this.#internals.askFirst();
+    return this.#internals.revokeFirst();
   }
 }

@@ -1,5 +1,5 @@
 import type { WaitOptions } from "@vivarium/client";
-import type { Handle } from "../core/handle.ts";
+import type { LockHandle } from "../core/handle.ts";
 
 /**
  * The base class of {@link Mutex}, {@link Semaphore}, {@link MultiLock} and the halves of a {@link ReadWriteLock}.
@@ -9,7 +9,7 @@ import type { Handle } from "../core/handle.ts";
  * await lock.run((held) => console.log("fencing token", held.token));
  */
 export abstract class Lock<
-  Held extends { release(): Promise<void> } = Handle,
+  Held extends { release(): Promise<void> } = LockHandle,
   Options extends WaitOptions = WaitOptions,
 > {
   /** Acquires the lock. Returns null only if `waits` is false and the lock is not free. */

@@ -6,11 +6,11 @@ import { recipeTest } from "../testing/recipe-test.ts";
 recipeTest("callers that list the same locks in different orders do not deadlock", async ({ zk, connect }) => {
   const one = new MultiLock(zk, ["/l/a", "/l/b", "/l/a"]);
   const two = new MultiLock(await connect(), ["/l/b", "/l/a"]);
-  let inside = 0;
+  let active = 0;
   const work = async (): Promise<void> => {
-    assert.equal(++inside, 1);
+    assert.equal(++active, 1);
     await zk.exists("/");
-    inside--;
+    active--;
   };
   await Promise.all(Array.from({ length: 10 }, (_, at) => (at % 2 === 0 ? one : two).run(work)));
 });

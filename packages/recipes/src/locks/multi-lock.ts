@@ -1,7 +1,7 @@
 import type { CallOptions, Transaction, WaitOptions, ZooKeeper } from "@vivarium/client";
-import type { ContestOptions } from "../core/contest.ts";
+import type { LockOptions } from "../core/contest.ts";
 import { guarded } from "../core/guarded.ts";
-import type { Handle } from "../core/handle.ts";
+import type { LockHandle } from "../core/handle.ts";
 import { Lock } from "./lock.ts";
 import { Mutex } from "./mutex.ts";
 
@@ -13,15 +13,15 @@ import { Mutex } from "./mutex.ts";
  * console.log(locks.handles.map(({ token }) => token));
  * await locks.release();
  */
-export class MultiHandle implements AsyncDisposable {
+export class MultiLockHandle implements AsyncDisposable {
   /** One handle for each distinct path, sorted by path. */
-  readonly handles: readonly Handle[];
+  readonly handles: readonly LockHandle[];
   /** Aborted when any of the locks is lost. */
   readonly signal: AbortSignal;
   readonly #zk: ZooKeeper;
 
   /** @internal */
-  constructor(zk: ZooKeeper, handles: readonly Handle[]) {
+  constructor(zk: ZooKeeper, handles: readonly LockHandle[]) {
     this.#zk = zk;
     this.handles = handles;
     this.signal = firstOf(handles.map(({ signal }) => signal));
@@ -61,22 +61,22 @@ export class MultiHandle implements AsyncDisposable {
  * const accounts = new MultiLock(zk, ["/locks/alice", "/locks/bob"]);
  * await accounts.run((locks) => locks.guard((tx) => tx.setData("/alice", "0").setData("/bob", "10")));
  */
-export class MultiLock extends Lock<MultiHandle> {
+export class MultiLock extends Lock<MultiLockHandle> {
   readonly #zk: ZooKeeper;
   readonly #mutexes: readonly Mutex[];
 
   /** Sends no request. `options` apply to each {@link Mutex}. */
-  constructor(zk: ZooKeeper, paths: readonly string[], options: ContestOptions = {}) {
+  constructor(zk: ZooKeeper, paths: readonly string[], options: LockOptions = {}) {
     super();
     this.#zk = zk;
     this.#mutexes = [...new Set(paths)].sort().map((path) => new Mutex(zk, path, options));
   }
 
-  protected async take({ signal, timeoutMs }: WaitOptions = {}, waits: boolean): Promise<MultiHandle | null> {
-    const { clock } = this.#zk.ports;
+  protected async take({ signal, timeoutMs }: WaitOptions = {}, waits: boolean): Promise<MultiLockHandle | null> {
+    const { clock } = this.#zk.environment;
     const endMs = clock.monotonicMs() + (timeoutMs ?? Number.POSITIVE_INFINITY);
-    const handles: Handle[] = [];
-    let all: MultiHandle | null = null;
+    const handles: LockHandle[] = [];
+    let all: MultiLockHandle | null = null;
     try {
       for (const mutex of this.#mutexes) {
         const options = { signal, timeoutMs: endMs - clock.monotonicMs() };
@@ -86,7 +86,7 @@ export class MultiLock extends Lock<MultiHandle> {
       }
       // An earlier lock may have been lost while waiting for a later one.
       for (const handle of handles) handle.assertHeld();
-      all = new MultiHandle(this.#zk, handles);
+      all = new MultiLockHandle(this.#zk, handles);
       return all;
     } finally {
       if (all === null) await Promise.all(handles.map((handle) => handle.release()));

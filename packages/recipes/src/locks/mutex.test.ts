@@ -7,7 +7,7 @@ import {
   RequestTimeoutError,
   SessionExpiredError,
 } from "@vivarium/client";
-import { EvictedError, ForeignNodeError, type Handle, Mutex, NotHeldError } from "../index.ts";
+import { EvictedError, ForeignNodeError, type LockHandle, Mutex, NotHeldError } from "../index.ts";
 import { recipeTest } from "../testing/recipe-test.ts";
 
 const PATH = "/locks/report";
@@ -15,14 +15,14 @@ const PATH = "/locks/report";
 recipeTest("a mutex has one holder at a time, in FIFO order", async ({ connect, advance }) => {
   const order: number[] = [];
   const clients = [await connect(), await connect()];
-  let inside = 0;
+  let active = 0;
   const all = Array.from({ length: 10 }, async (_, at) => {
     const zk = clients[at % 2] as (typeof clients)[0];
     await new Mutex(zk, PATH).run(async (lock) => {
       order.push(lock.token);
-      assert.equal(++inside, 1);
+      assert.equal(++active, 1);
       await zk.exists("/");
-      inside--;
+      active--;
     });
   });
   await advance();
@@ -41,7 +41,7 @@ recipeTest("a release wakes only one waiter", async ({ server, zk, advance }) =>
   await advance();
   const before = zk.counters.requests;
   await lock.release();
-  const next = (await waiting[0]) as Handle;
+  const next = (await waiting[0]) as LockHandle;
   await advance();
   // The requests are the delete, the next waiter's listing, and the read of its node.
   assert.ok(zk.counters.requests - before <= 4, `${zk.counters.requests - before} requests`);
@@ -82,10 +82,10 @@ recipeTest("a cancelled acquire leaves no node, whenever it is cancelled", async
     for (const isFree of [true, false]) {
       const holder = isFree ? null : await mutex.acquire();
       const controller = new AbortController();
-      const asking = mutex.acquire({ signal: controller.signal });
+      const acquiring = mutex.acquire({ signal: controller.signal });
       for (let left = steps; left > 0; left--) await new Promise<void>((resolve) => clock.defer(resolve));
       controller.abort();
-      const outcome = await asking.catch((error) => error);
+      const outcome = await acquiring.catch((error) => error);
       if (outcome instanceof Error) assert.ok(outcome instanceof AbortError, String(outcome));
       else await outcome.release();
       outcomes.add(`${isFree ? "free" : "held"}: ${outcome instanceof Error ? "cancelled" : "acquired"}`);
@@ -227,13 +227,13 @@ recipeTest(
   async ({ server, zk, connect, advance }) => {
     const holder = await new Mutex(zk, PATH).acquire();
     const renewing = await connect({ renewSession: true });
-    const lasting = await connect();
+    const nonRenewing = await connect();
     const waiting = new Mutex(renewing, PATH).acquire();
-    const failing = new Mutex(lasting, PATH).acquire();
+    const failing = new Mutex(nonRenewing, PATH).acquire();
     await advance();
     const { id } = renewing.session;
     await server.expireSession(renewing);
-    await server.expireSession(lasting);
+    await server.expireSession(nonRenewing);
     await assert.rejects(server.advanceUntil(failing), SessionExpiredError);
     await advance(1000);
     assert.equal(server.leaks().ephemerals.length, 2);
@@ -259,12 +259,12 @@ recipeTest("a waiter fails with EvictedError when the lock's path is deleted", a
 recipeTest(
   "nodes of another format are rejected, and non-sequential nodes are ignored",
   async ({ server, zk, advance }) => {
-    const ours = new Mutex(zk, PATH);
-    const theirs = new Mutex(zk, PATH, { format: "kazoo" });
-    await ours.run(async () => undefined);
+    const curatorMutex = new Mutex(zk, PATH);
+    const kazooMutex = new Mutex(zk, PATH, { format: "kazoo" });
+    await curatorMutex.run(async () => undefined);
     await zk.create(`${PATH}/readme`, "what this lock is for");
-    const lock = await theirs.acquire();
-    await assert.rejects(ours.acquire(), (error) => error instanceof ForeignNodeError && error.path === lock.path);
+    const lock = await kazooMutex.acquire();
+    await assert.rejects(curatorMutex.acquire(), (error) => error instanceof ForeignNodeError && error.path === lock.path);
     await advance();
     assert.deepEqual(server.leaks().ephemerals, [lock.path]);
     await lock.release();
@@ -338,8 +338,8 @@ recipeTest("waiters fail with ClosedError when their client closes", async ({ se
   const waiting = new Mutex(closing, PATH).acquire();
   await advance();
   const closed = closing.close();
-  const asking = new Mutex(closing, PATH).acquire();
-  await Promise.all([assert.rejects(waiting, ClosedError), assert.rejects(asking, ClosedError)]);
+  const acquiring = new Mutex(closing, PATH).acquire();
+  await Promise.all([assert.rejects(waiting, ClosedError), assert.rejects(acquiring, ClosedError)]);
   await closed;
   assert.deepEqual(server.leaks().ephemerals, [lock.path]);
   await lock.release();

@@ -1,8 +1,8 @@
 import type { ZooKeeper } from "@vivarium/client";
-import { Contest, type ContestOptions } from "../core/contest.ts";
+import { LockInternals, type LockOptions } from "../core/contest.ts";
 import type { RecipeNames } from "../core/node-names.ts";
-import { behind } from "../core/turn.ts";
-import { LineLock } from "./line-lock.ts";
+import { nearestPredecessor } from "../core/turn.ts";
+import { FairLock } from "./line-lock.ts";
 
 const NAMES: RecipeNames<"lock"> = {
   curator: { lock: "lock-" },
@@ -27,12 +27,12 @@ const NAMES: RecipeNames<"lock"> = {
  * const mutex = new Mutex(zk, "/locks/report");
  * await mutex.run((lock) => lock.guard((tx) => tx.setData("/report", "done")), { timeoutMs: 5000 });
  */
-export class Mutex extends LineLock<"lock"> {
+export class Mutex extends FairLock<"lock"> {
   /**
    * Sends no request. The node at `path` is created on demand as a container, which the server deletes when it is
    * unused.
    */
-  constructor(zk: ZooKeeper, path: string, options: ContestOptions = {}) {
-    super(new Contest(zk, path, NAMES, options), { kind: "lock", rule: behind(() => true) });
+  constructor(zk: ZooKeeper, path: string, options: LockOptions = {}) {
+    super(new LockInternals(zk, path, NAMES, options), { kind: "lock", rule: nearestPredecessor(() => true) });
   }
 }

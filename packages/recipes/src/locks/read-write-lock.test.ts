@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { type Handle, Mutex, NotHeldError, ReadWriteLock } from "../index.ts";
+import { type LockHandle, Mutex, NotHeldError, ReadWriteLock } from "../index.ts";
 import { recipeTest } from "../testing/recipe-test.ts";
 
 const PATH = "/locks/table";
@@ -75,7 +75,7 @@ recipeTest("a failed downgrade changes nothing", async ({ zk, connect, advance }
 
 recipeTest("a waiting writer is woken only by the last reader ahead of it", async ({ zk, advance }) => {
   const lock = new ReadWriteLock(zk, PATH);
-  const readers: Handle[] = [];
+  const readers: LockHandle[] = [];
   for (let left = 10; left > 0; left--) readers.push(await lock.read.acquire());
   const writing = lock.write.acquire();
   await advance();

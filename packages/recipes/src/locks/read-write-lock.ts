@@ -1,12 +1,12 @@
 import { CreateMode, NodeExistsError, NoNodeError, type ZooKeeper } from "@vivarium/client";
-import { FOREVER, persist } from "@vivarium/client/internal";
-import { Contest, type ContestOptions } from "../core/contest.ts";
+import { NO_TIMEOUT, retryOnConnectionLoss } from "@vivarium/client/internal";
+import { LockInternals, type LockOptions } from "../core/contest.ts";
 import { NotHeldError } from "../core/errors.ts";
-import type { Handle } from "../core/handle.ts";
-import type { Place } from "../core/line.ts";
+import type { LockHandle } from "../core/handle.ts";
+import type { OwnNode } from "../core/line.ts";
 import { digitsOf, type RecipeNames } from "../core/node-names.ts";
-import { behind } from "../core/turn.ts";
-import { LineLock } from "./line-lock.ts";
+import { nearestPredecessor } from "../core/turn.ts";
+import { FairLock } from "./line-lock.ts";
 
 type Kind = "read" | "write";
 
@@ -32,19 +32,19 @@ const NAMES: RecipeNames<Kind> = {
  */
 export class ReadWriteLock {
   /** The shared lock. */
-  readonly read: LineLock<Kind>;
+  readonly read: FairLock<Kind>;
   /** The exclusive lock. */
-  readonly write: LineLock<Kind>;
-  readonly #internals: Contest<Kind>;
+  readonly write: FairLock<Kind>;
+  readonly #internals: LockInternals<Kind>;
 
   /**
    * Sends no request.
    * @throws TypeError if the format is neither "curator" nor "kazoo"
    */
-  constructor(zk: ZooKeeper, path: string, options: ContestOptions = {}) {
-    this.#internals = new Contest(zk, path, NAMES, options);
-    this.read = new LineLock(this.#internals, { kind: "read", rule: behind(({ kind }) => kind === "write") });
-    this.write = new LineLock(this.#internals, { kind: "write", rule: behind(() => true) });
+  constructor(zk: ZooKeeper, path: string, options: LockOptions = {}) {
+    this.#internals = new LockInternals(zk, path, NAMES, options);
+    this.read = new FairLock(this.#internals, { kind: "read", rule: nearestPredecessor(({ kind }) => kind === "write") });
+    this.write = new FairLock(this.#internals, { kind: "write", rule: nearestPredecessor(() => true) });
   }
 
   /**
@@ -54,7 +54,7 @@ export class ReadWriteLock {
    * @throws NotHeldError if the write lock was lost
    * @throws TypeError if `writer` is not a handle of `write`, or other handles share its node
    */
-  downgrade(writer: Handle): Promise<Handle> {
+  downgrade(writer: LockHandle): Promise<LockHandle> {
     return writer.exchange((ownNode) => this.#replace(ownNode));
   }
 
@@ -62,16 +62,16 @@ export class ReadWriteLock {
    * Replaces the writer's node with a reader's node that has the same sequence number. The fencing token stays the
    * writer's, because a new token would exceed those of the writers already waiting.
    */
-  async #replace(writer: Place): Promise<Place> {
+  async #replace(writer: OwnNode): Promise<OwnNode> {
     const { queue, holder } = this.#internals;
     const { zk, names } = queue;
     const own = names.parse(writer.name);
     if (own?.kind !== "write") throw new TypeError(`${writer.path} is not a write lock of ${queue.path}`);
-    const name = names.marker(zk.ports.random, writer.sessionId) + names.textOf("read") + digitsOf(own);
+    const name = names.marker(zk.environment.random, writer.sessionId) + names.textOf("read") + digitsOf(own);
     const path = `${queue.path}/${name}`;
     const options = { mode: CreateMode.EPHEMERAL, ...queue.acl };
     try {
-      await persist(() => zk.multi().create(path, holder, options).delete(writer.path).commit(FOREVER));
+      await retryOnConnectionLoss(() => zk.multi().create(path, holder, options).delete(writer.path).commit(NO_TIMEOUT));
     } catch (error) {
       if (error instanceof NoNodeError) throw new NotHeldError(writer.path, "deleted");
       // NodeExists means that the previous attempt succeeded but its response was lost.

@@ -9,15 +9,15 @@ recipeTest(
   "leases never exceed the limit, and a released lease goes to the next waiter",
   async ({ server, zk, connect }) => {
     const pools = [new Semaphore(zk, PATH, { limit: 3 }), new Semaphore(await connect(), PATH, { limit: 3 })];
-    let inside = 0;
-    let most = 0;
+    let active = 0;
+    let maxActive = 0;
     const work = async (): Promise<void> => {
-      most = Math.max(most, ++inside);
+      maxActive = Math.max(maxActive, ++active);
       await new Promise<void>((resolve) => server.clientOptions.clock.setTimer(100, resolve));
-      inside--;
+      active--;
     };
     await server.advanceUntil(Promise.all(Array.from({ length: 12 }, (_, at) => pools[at % 2]?.run(work))));
-    assert.equal(most, 3);
+    assert.equal(maxActive, 3);
     assert.equal(server.clientOptions.clock.monotonicMs(), 400);
   },
 );
@@ -48,10 +48,10 @@ recipeTest("a cancelled acquire leaves no node, whenever it is cancelled", async
   const outcomes = new Set<string>();
   for (let steps = 0; steps < 45; steps++) {
     const controller = new AbortController();
-    const asking = pool.acquire({ signal: controller.signal });
+    const acquiring = pool.acquire({ signal: controller.signal });
     for (let left = steps; left > 0; left--) await new Promise<void>((resolve) => clock.defer(resolve));
     controller.abort();
-    const outcome = await asking.catch((error) => error);
+    const outcome = await acquiring.catch((error) => error);
     outcomes.add(outcome instanceof AbortError ? "cancelled" : "acquired");
     if (outcome instanceof Error) assert.ok(outcome instanceof AbortError, String(outcome));
     else await outcome.release();

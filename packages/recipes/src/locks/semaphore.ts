@@ -1,17 +1,17 @@
 import type { WaitOptions, ZooKeeper } from "@vivarium/client";
-import { FOREVER, persistIfThere } from "@vivarium/client/internal";
-import { Contest, type ContestOptions } from "../core/contest.ts";
+import { NO_TIMEOUT, retryIgnoringNoNode } from "@vivarium/client/internal";
+import { LockInternals, type LockOptions } from "../core/contest.ts";
 import { RecipeError } from "../core/errors.ts";
-import type { Handle } from "../core/handle.ts";
+import type { LockHandle } from "../core/handle.ts";
 import type { Contender } from "../core/holder.ts";
-import { distance, type Member, type RecipeNames } from "../core/node-names.ts";
+import { compareSequence, type Member, type RecipeNames } from "../core/node-names.ts";
 import { Lock } from "./lock.ts";
 import { Mutex } from "./mutex.ts";
 
 const NAMES: RecipeNames<"lease"> = { curator: { lease: "lease-" } };
 
 /** Options for {@link Semaphore}. */
-export interface SemaphoreOptions extends ContestOptions {
+export interface SemaphoreOptions extends LockOptions {
   /** The maximum number of leases, at least 1. All processes must use the same value. */
   limit: number;
 }
@@ -49,8 +49,8 @@ export class LimitMismatchError extends RecipeError {}
 export class Semaphore extends Lock {
   /** The maximum number of leases. */
   readonly limit: number;
-  readonly #turns: Mutex;
-  readonly #leases: Contest<"lease">;
+  readonly #mutex: Mutex;
+  readonly #leases: LockInternals<"lease">;
 
   /**
    * Sends no request.
@@ -60,31 +60,31 @@ export class Semaphore extends Lock {
     super();
     if (!(Number.isSafeInteger(limit) && limit > 0)) throw new TypeError(`limit is ${limit}; it must be 1 or more`);
     this.limit = limit;
-    this.#turns = new Mutex(zk, `${path}/locks`, options);
-    this.#leases = new Contest(zk, `${path}/leases`, NAMES, { ...options, note: String(limit) });
+    this.#mutex = new Mutex(zk, `${path}/locks`, options);
+    this.#leases = new LockInternals(zk, `${path}/leases`, NAMES, { ...options, parentData: String(limit) });
   }
 
   /** Acquires a lease. `tryAcquire` also returns null while another client is in the middle of acquiring one. */
-  protected async take(options: WaitOptions = {}, waits: boolean): Promise<Handle | null> {
-    const { clock } = this.#leases.queue.zk.ports;
+  protected async take(options: WaitOptions = {}, waits: boolean): Promise<LockHandle | null> {
+    const { clock } = this.#leases.queue.zk.environment;
     const endMs = clock.monotonicMs() + (options.timeoutMs ?? Number.POSITIVE_INFINITY);
-    const turn = await (waits ? this.#turns.acquire(options) : this.#turns.tryAcquire(options));
-    if (turn === null) return null;
+    const lock = await (waits ? this.#mutex.acquire(options) : this.#mutex.tryAcquire(options));
+    if (lock === null) return null;
     try {
       await this.#checkLimit();
       const rule = (members: readonly Member<"lease">[], own: Member<"lease">) =>
-        members.filter((member) => distance(member, own) < 0).length < this.limit ? null : "anyChange";
+        members.filter((member) => compareSequence(member, own) < 0).length < this.limit ? null : "anyChange";
       const left = { ...options, timeoutMs: endMs - clock.monotonicMs() };
       return await this.#leases.enter({ kind: "lease", rule }, left, waits);
     } finally {
-      await turn.release();
+      await lock.release();
     }
   }
 
   /** Checks the stored limit. Curator stores none, so an empty node is accepted. */
   async #checkLimit(): Promise<void> {
     const { zk, path } = this.#leases.queue;
-    const data = (await persistIfThere(() => zk.getData(path, FOREVER)))?.data?.toString() ?? "";
+    const data = (await retryIgnoringNoNode(() => zk.getData(path, NO_TIMEOUT)))?.data?.toString() ?? "";
     if (!/^\d+$/.test(data) || Number(data) === this.limit) return;
     const remedy = `use the same limit everywhere, or write "${this.limit}" into ${path} to change it for all clients`;
     throw new LimitMismatchError(

@@ -1,8 +1,8 @@
 import { CodecError, type WaitOptions, type ZooKeeper } from "@vivarium/client";
-import { FOREVER, Patience, patiently, persist } from "@vivarium/client/internal";
-import { Shared } from "../core/shared.ts";
-import { Together } from "../core/together.ts";
-import { type Look, until } from "../core/until.ts";
+import { NO_TIMEOUT, Deadline, withDeadline, retryOnConnectionLoss } from "@vivarium/client/internal";
+import { SingleFlight } from "../core/shared.ts";
+import { WriteBatcher } from "../core/together.ts";
+import { type WatchingReader, until } from "../core/until.ts";
 import { type Entry, type EntryNames, inOrder } from "./entry-names.ts";
 import { EntryStore, type NewEntry, type StoreOptions } from "./entry-store.ts";
 import type { QueueItem } from "./item.ts";
@@ -18,10 +18,10 @@ export interface QueueOptions<T> extends StoreOptions<T> {
 }
 
 /** The size limit of one batch, chosen to stay well below jute.maxbuffer. */
-const MOST_BYTES_AT_ONCE = 256 * 1024;
-const MOST_AT_ONCE = 500;
+const MAX_BATCH_BYTES = 256 * 1024;
+const MAX_BATCH_ENTRIES = 500;
 /** The number of entries taken from one listing. It bounds how long a released entry can be overlooked. */
-const MOST_FROM_ONE_LIST = 100;
+const MAX_CANDIDATES = 100;
 /** After a collision, a consumer picks at random among up to this many entries, which reduces contention. */
 const SPREAD = 8;
 
@@ -31,11 +31,11 @@ export abstract class BaseQueue<T> {
   readonly path: string;
   protected readonly store: EntryStore<T>;
   readonly #maxItems: number;
-  readonly #puts: Together<NewEntry, undefined>;
+  readonly #puts: WriteBatcher<NewEntry, undefined>;
   /** The entries that were unlocked in the last listing, in order. */
   #candidates: Entry[] = [];
   /** Waiting consumers share one listing. Otherwise each of them would list all entries after every change. */
-  readonly #look: Shared<true>;
+  readonly #sharedRefresh: SingleFlight<true>;
   /** Entries that could not be decoded. Each is reported once and then skipped by this instance. */
   readonly #unreadable = new Set<string>();
 
@@ -46,13 +46,13 @@ export abstract class BaseQueue<T> {
     this.path = path;
     this.store = new EntryStore(zk, path, names, options);
     this.#maxItems = maxItems;
-    this.#look = new Shared((signal) =>
-      patiently(zk, { signal }, { op: "take", path }, (deadline) =>
-        until(zk, deadline, async (reader) => ((await this.look(reader)) ? true : undefined)),
+    this.#sharedRefresh = new SingleFlight((signal) =>
+      withDeadline(zk, { signal }, { op: "take", path }, (deadline) =>
+        until(zk, deadline, async (reader) => ((await this.refreshCandidates(reader)) ? true : undefined)),
       ),
     );
-    this.#puts = new Together({
-      choose: (asks) => this.#choose(asks),
+    this.#puts = new WriteBatcher({
+      batchSize: (pending) => this.#batchSize(pending),
       write: async (entries) => {
         await this.store.put(entries);
         return entries.map(() => ({ status: "fulfilled", value: undefined }));
@@ -63,29 +63,29 @@ export abstract class BaseQueue<T> {
   protected add(value: T, entry: Omit<NewEntry, "body">, options: WaitOptions): Promise<void> {
     const body = this.store.bodyOf(value);
     const operation = { op: "put", path: this.path };
-    return patiently(this.store.zk, options, operation, (deadline) => this.#puts.add({ ...entry, body }, deadline));
+    return withDeadline(this.store.zk, options, operation, (deadline) => this.#puts.add({ ...entry, body }, deadline));
   }
 
   /** Waits for free capacity, and returns how many entries fit into both the queue and one transaction. */
-  async #choose(asks: () => readonly NewEntry[]): Promise<number> {
+  async #batchSize(pending: () => readonly NewEntry[]): Promise<number> {
     const { zk, path } = this.store;
-    const room = await until(zk, new Patience(zk, {}, { op: "put", path }), async (reader) => {
-      const room = this.#maxItems - ((await reader.stat(path))?.numChildren ?? 0);
-      if (room > 0) return room;
+    const capacity = await until(zk, new Deadline(zk, {}, { op: "put", path }), async (reader) => {
+      const capacity = this.#maxItems - ((await reader.stat(path))?.numChildren ?? 0);
+      if (capacity > 0) return capacity;
       return (await reader.children(path)).length < this.#maxItems ? 1 : undefined;
     });
     let sizeBytes = 0;
-    const fitting = asks().findIndex(({ body }, at) => {
+    const fitting = pending().findIndex(({ body }, at) => {
       sizeBytes += body?.length ?? 0;
-      return at > 0 && sizeBytes > MOST_BYTES_AT_ONCE;
+      return at > 0 && sizeBytes > MAX_BATCH_BYTES;
     });
-    return Math.min(room, MOST_AT_ONCE, fitting === -1 ? Number.POSITIVE_INFINITY : fitting);
+    return Math.min(capacity, MAX_BATCH_ENTRIES, fitting === -1 ? Number.POSITIVE_INFINITY : fitting);
   }
 
   /** Returns the number of entries, including those that are taken but not done. */
   async size(): Promise<number> {
     const { zk, path } = this.store;
-    return (await persist(() => zk.exists(path, FOREVER)))?.numChildren ?? 0;
+    return (await retryOnConnectionLoss(() => zk.exists(path, NO_TIMEOUT)))?.numChildren ?? 0;
   }
 
   /**
@@ -94,11 +94,11 @@ export abstract class BaseQueue<T> {
    * @throws ForeignNodeError, AbortError, RequestTimeoutError, SessionExpiredError, NoAuthError
    */
   take(options: WaitOptions = {}): Promise<QueueItem<T>> {
-    return patiently(this.store.zk, options, { op: "take", path: this.path }, async (deadline) => {
+    return withDeadline(this.store.zk, options, { op: "take", path: this.path }, async (deadline) => {
       for (;;) {
-        const item = await this.takeSeen(deadline);
+        const item = await this.takeCandidate(deadline);
         if (item !== null) return item;
-        await this.#look.get(deadline);
+        await this.#sharedRefresh.get(deadline);
       }
     });
   }
@@ -109,25 +109,25 @@ export abstract class BaseQueue<T> {
    */
   tryTake(options: WaitOptions = {}): Promise<QueueItem<T> | null> {
     const { zk } = this.store;
-    return patiently(zk, options, { op: "take", path: this.path }, async (deadline) => {
-      const item = await this.takeSeen(deadline);
+    return withDeadline(zk, options, { op: "take", path: this.path }, async (deadline) => {
+      const item = await this.takeCandidate(deadline);
       if (item !== null) return item;
-      await until(zk, deadline, (reader) => this.look(reader));
-      return this.takeSeen(deadline);
+      await until(zk, deadline, (reader) => this.refreshCandidates(reader));
+      return this.takeCandidate(deadline);
     });
   }
 
   /** Lists the available entries. Returns false if there are none. @internal */
-  async look(reader: Look): Promise<boolean> {
-    this.#candidates = (await this.#free(reader)).slice(0, MOST_FROM_ONE_LIST);
+  async refreshCandidates(reader: WatchingReader): Promise<boolean> {
+    this.#candidates = (await this.#free(reader)).slice(0, MAX_CANDIDATES);
     return this.#candidates.length > 0;
   }
 
   /** Takes an entry from the last listing. Returns null if none of them is still available. @internal */
-  async takeSeen(deadline: Patience): Promise<QueueItem<T> | null> {
+  async takeCandidate(deadline: Deadline): Promise<QueueItem<T> | null> {
     for (let misses = 0; this.#candidates.length > 0; misses++) {
       const spread = this.isStrict ? 1 : Math.min(misses + 1, SPREAD, this.#candidates.length);
-      const [entry] = this.#candidates.splice(this.store.zk.ports.random.int(spread), 1);
+      const [entry] = this.#candidates.splice(this.store.zk.environment.random.int(spread), 1);
       const item = entry === undefined ? null : await this.#takeOne(entry, deadline);
       // An entry with a higher priority may have arrived since the listing.
       if (item !== null && this.isStrict) this.#candidates = [];
@@ -136,7 +136,7 @@ export abstract class BaseQueue<T> {
     return null;
   }
 
-  async #takeOne(entry: Entry, deadline: Patience): Promise<QueueItem<T> | null> {
+  async #takeOne(entry: Entry, deadline: Deadline): Promise<QueueItem<T> | null> {
     const taking = this.store.take(entry);
     try {
       return await deadline.wait(taking);
@@ -144,7 +144,7 @@ export abstract class BaseQueue<T> {
       taking
         .then(
           (item) => item?.release(),
-          (refusal) => refusal instanceof CodecError && this.#unreadable.add(entry.name),
+          (takeError) => takeError instanceof CodecError && this.#unreadable.add(entry.name),
         )
         .catch(() => undefined);
       throw error;
@@ -152,7 +152,7 @@ export abstract class BaseQueue<T> {
   }
 
   /** Returns the available entries in order, and sets watches that fire when there may be more. */
-  async #free(reader: Look): Promise<Entry[]> {
+  async #free(reader: WatchingReader): Promise<Entry[]> {
     const entries = this.store.entriesOf(await reader.children(this.store.path));
     if (entries.length === 0) return [];
     const taken = new Set(await reader.children(this.store.locksPath));
@@ -161,13 +161,13 @@ export abstract class BaseQueue<T> {
   }
 
   /** Removes the matching entries that are not taken, and returns their number. */
-  protected async removeAll(isMeant: (entry: Entry) => boolean): Promise<number> {
+  protected async removeAll(matches: (entry: Entry) => boolean): Promise<number> {
     const { zk } = this.store;
-    const free = await until(zk, new Patience(zk, {}, { op: "remove", path: this.path }), (reader) =>
+    const free = await until(zk, new Deadline(zk, {}, { op: "remove", path: this.path }), (reader) =>
       this.#free(reader),
     );
     let removed = 0;
-    for (const entry of free.filter(isMeant)) {
+    for (const entry of free.filter(matches)) {
       const item = await this.store.take(entry);
       if (item === null) continue;
       await item.done();
@@ -182,7 +182,7 @@ export abstract class BaseQueue<T> {
   }
 
   /** Filters the entries down to those that may be taken now. */
-  protected ready(entries: Entry[], _reader: Look): Entry[] | Promise<Entry[]> {
+  protected ready(entries: Entry[], _reader: WatchingReader): Entry[] | Promise<Entry[]> {
     return entries;
   }
 

@@ -1,11 +1,11 @@
 import type { WaitOptions, ZooKeeper } from "@vivarium/client";
 import { type ServerClock, serverClockOf } from "../core/server-clock.ts";
-import type { Look } from "../core/until.ts";
+import type { WatchingReader } from "../core/until.ts";
 import { BaseQueue, type QueueOptions } from "./base-queue.ts";
 import { DELAY, type Entry } from "./entry-names.ts";
 
 /** Options for {@link DelayQueue.put}. */
-export interface PutLaterOptions extends WaitOptions {
+export interface DelayedPutOptions extends WaitOptions {
   /** When the item becomes available: a delay in milliseconds, or a date. */
   delay: number | Date;
 }
@@ -34,7 +34,7 @@ export class DelayQueue<T> extends BaseQueue<T> {
    * @throws TypeError if `delay` is invalid
    * @throws The same errors as {@link Queue.put}.
    */
-  async put(value: T, { delay, ...options }: PutLaterOptions): Promise<void> {
+  async put(value: T, { delay, ...options }: DelayedPutOptions): Promise<void> {
     const dueMs = delay instanceof Date ? delay.getTime() : (await this.#clock.nowMs()) + delay;
     if (!(dueMs >= 0 && dueMs <= Number.MAX_SAFE_INTEGER)) {
       throw new TypeError(`delay is ${delay}; it must be milliseconds from now, or a Date`);
@@ -42,12 +42,12 @@ export class DelayQueue<T> extends BaseQueue<T> {
     await this.add(value, { rank: Math.round(dueMs) }, options);
   }
 
-  protected override async ready(entries: Entry[], reader: Look): Promise<Entry[]> {
+  protected override async ready(entries: Entry[], reader: WatchingReader): Promise<Entry[]> {
     const nowMs = await this.#clock.nowMs();
     const next = entries.findIndex(({ rank }) => rank > nowMs);
     const first = entries[next];
     if (first === undefined) return entries;
-    reader.again(first.rank - nowMs);
+    reader.wakeAfter(first.rank - nowMs);
     return entries.slice(0, next);
   }
 }

@@ -13,7 +13,7 @@
  * @see Curator's DistributedQueue, DistributedIdQueue, DistributedPriorityQueue and DistributedDelayQueue, and
  *   kazoo/recipe/queue.py
  */
-import { distance, type Member } from "../core/node-names.ts";
+import { compareSequence, type Member } from "../core/node-names.ts";
 
 /** The node layout of a queue: that of Curator, kazoo's `LockingQueue`, or Apache ZooKeeper's bundled recipes. */
 export type QueueFormat = "curator" | "kazoo" | "zookeeper";
@@ -79,5 +79,5 @@ export function parseEntry({ pattern, rankOf }: EntryNames, name: string): Entry
 
 /** Orders entries by rank and then by sequence number, allowing for overflow. */
 export function inOrder(a: Entry, b: Entry): number {
-  return a.rank - b.rank || distance(a, b);
+  return a.rank - b.rank || compareSequence(a, b);
 }

@@ -1,19 +1,19 @@
 import { type ACL, CreateMode, type Data, type DataCodec, NodeExistsError, type ZooKeeper } from "@vivarium/client";
-import { FOREVER, isReplaced, persistIfThere } from "@vivarium/client/internal";
+import { NO_TIMEOUT, isSessionReplaced, retryIgnoringNoNode } from "@vivarium/client/internal";
 import { encodeFor } from "../core/codec.ts";
 import { withParent } from "../core/container.ts";
 import { ForeignNodeError } from "../core/errors.ts";
-import { Handle, type HandleOptions } from "../core/handle.ts";
+import { LockHandle, type LockHandleOptions } from "../core/handle.ts";
 import { DEFAULT_HOLDER } from "../core/holder.ts";
 import { journalOf } from "../core/journal.ts";
-import { Line } from "../core/line.ts";
+import { WaitQueue } from "../core/line.ts";
 import { NodeNames } from "../core/node-names.ts";
 import { unwrap, wrap } from "./entry-body.ts";
 import { type Entry, type EntryNames, parseEntry, type QueueFormat } from "./entry-names.ts";
 import { QueueItem } from "./item.ts";
 
 /** Options for how a queue stores its entries and locks. */
-export interface StoreOptions<T> extends HandleOptions {
+export interface StoreOptions<T> extends LockHandleOptions {
   /** Encodes the values: the client's `text`, `json()` or `schema(…)`, or a custom codec. */
   codec: DataCodec<T>;
   /** The node layout, which determines the library that the queue interoperates with. Default "curator". */
@@ -52,7 +52,7 @@ export class EntryStore<T> {
   readonly locksPath: string;
   readonly #names: EntryNames;
   readonly #options: StoreOptions<T>;
-  readonly #locks: Line;
+  readonly #locks: WaitQueue;
   readonly #acl: { acl?: ACL[] };
 
   constructor(zk: ZooKeeper, path: string, names: EntryNames, options: StoreOptions<T>) {
@@ -63,7 +63,7 @@ export class EntryStore<T> {
     this.locksPath = isKazoo ? `${path}/taken` : (lockPath ?? `${path}-locks`);
     this.#names = names;
     this.#options = options;
-    this.#locks = new Line(zk, this.locksPath, { names: LOCKS });
+    this.#locks = new WaitQueue(zk, this.locksPath, { names: LOCKS });
     this.#acl = acl === undefined ? {} : { acl };
   }
 
@@ -82,14 +82,14 @@ export class EntryStore<T> {
     const options = { mode: CreateMode.PERSISTENT_SEQUENTIAL, ...this.#acl };
     await withParent(this.zk, this.path, () =>
       journalOf(this.zk).commit((tx) => {
-        for (const { body, ...entry } of entries) tx.create(this.#pathBefore(entry), body, options);
+        for (const { body, ...entry } of entries) tx.create(this.#pathPrefix(entry), body, options);
         return tx;
       }),
     );
   }
 
   /** Returns the path of a new entry without its sequence number. */
-  #pathBefore(entry: { rank: number; id?: string | undefined }): string {
+  #pathPrefix(entry: { rank: number; id?: string | undefined }): string {
     return `${this.path}/${this.#names.prefix(entry)}`;
   }
 
@@ -125,22 +125,22 @@ export class EntryStore<T> {
         throw error;
       }
     } catch (error) {
-      if (isReplaced(this.zk, error)) return null;
+      if (isSessionReplaced(this.zk, error)) return null;
       throw error;
     }
   }
 
-  async #lock({ name }: Entry): Promise<Handle | null> {
+  async #lock({ name }: Entry): Promise<LockHandle | null> {
     const { zk } = this;
     const path = `${this.locksPath}/${name}`;
     // The random marker identifies the lock as this client's if the response to the create is lost.
-    const mark = Buffer.from(zk.ports.random.bytes(8)).toString("hex");
-    const data = `${this.#options.holder ?? DEFAULT_HOLDER} ${mark}`;
-    const options = { mode: CreateMode.EPHEMERAL, idempotent: true, ...this.#acl, ...FOREVER };
+    const marker = Buffer.from(zk.environment.random.bytes(8)).toString("hex");
+    const data = `${this.#options.holder ?? DEFAULT_HOLDER} ${marker}`;
+    const options = { mode: CreateMode.EPHEMERAL, idempotent: true, ...this.#acl, ...NO_TIMEOUT };
     try {
       const { stat } = await withParent(this.zk, this.locksPath, () => zk.create(path, data, options));
       const ownNode = { path, name, kind: "entry", sequence: 0, token: stat.czxid, sessionId: stat.ephemeralOwner };
-      const handle = Handle.take(this.#locks, ownNode, this.#options);
+      const handle = LockHandle.take(this.#locks, ownNode, this.#options);
       if (handle === null) await this.#locks.leave(path);
       return handle;
     } catch (error) {
@@ -149,13 +149,13 @@ export class EntryStore<T> {
     }
   }
 
-  async #read(entry: Entry, lock: Handle): Promise<QueueItem<T> | null> {
+  async #read(entry: Entry, lock: LockHandle): Promise<QueueItem<T> | null> {
     const { zk } = this;
     const path = `${this.path}/${entry.name}`;
-    const found = await persistIfThere(() => zk.getData(path, FOREVER));
+    const found = await retryIgnoringNoNode(() => zk.getData(path, NO_TIMEOUT));
     if (found === null) return null;
     const body = found.data;
     const value = await this.#options.codec.decode(this.#isWrapped ? unwrap(body, path) : body, path);
-    return new QueueItem(value, { zk, path, entry, body, again: this.#pathBefore(entry) }, lock);
+    return new QueueItem(value, { zk, path, entry, body, requeuePrefix: this.#pathPrefix(entry) }, lock);
   }
 }

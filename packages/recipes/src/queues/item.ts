@@ -7,7 +7,7 @@ import {
   type ZooKeeper,
 } from "@vivarium/client";
 import { NotHeldError } from "../core/errors.ts";
-import type { Handle } from "../core/handle.ts";
+import type { LockHandle } from "../core/handle.ts";
 import { withIndex } from "../core/hidden-front.ts";
 import { journalOf } from "../core/journal.ts";
 import type { Entry } from "./entry-names.ts";
@@ -19,7 +19,7 @@ export interface ItemSource {
   /** The raw data of the entry's node. */
   readonly body: Data;
   /** The path prefix for a new entry with the same rank and id. */
-  readonly again: string;
+  readonly requeuePrefix: string;
 }
 
 /**
@@ -36,10 +36,10 @@ export class QueueItem<T> implements AsyncDisposable {
   /** The id given to {@link Queue.put}, if any. */
   readonly id: string | undefined;
   readonly #source: ItemSource;
-  readonly #lock: Handle;
+  readonly #lock: LockHandle;
 
   /** @internal */
-  constructor(value: T, source: ItemSource, lock: Handle) {
+  constructor(value: T, source: ItemSource, lock: LockHandle) {
     this.value = value;
     this.id = source.entry.id;
     this.#source = source;
@@ -76,8 +76,8 @@ export class QueueItem<T> implements AsyncDisposable {
    * @throws NotHeldError
    */
   requeue(): Promise<void> {
-    const { again, body } = this.#source;
-    return this.#end((tx) => tx.create(again, body, { mode: CreateMode.PERSISTENT_SEQUENTIAL }));
+    const { requeuePrefix, body } = this.#source;
+    return this.#end((tx) => tx.create(requeuePrefix, body, { mode: CreateMode.PERSISTENT_SEQUENTIAL }));
   }
 
   /** Unlocks the item and leaves it at its position in the queue. Does nothing after `done`. */
@@ -92,11 +92,11 @@ export class QueueItem<T> implements AsyncDisposable {
 
   #end(build: (tx: Transaction) => unknown): Promise<void> {
     const { zk, path } = this.#source;
-    const ours = [this.#lock.path, path];
+    const ownPaths = [this.#lock.path, path];
     return this.#lock.releaseIn(async () => {
       try {
         await journalOf(zk).commit((tx) => {
-          for (const each of ours) tx.delete(each);
+          for (const each of ownPaths) tx.delete(each);
           build(tx);
           return tx;
         });
@@ -104,8 +104,8 @@ export class QueueItem<T> implements AsyncDisposable {
         // The lock ended with the session and nothing was written, so report NotHeldError.
         if (error instanceof SessionExpiredError && !error.mayHaveHappened) this.#lock.assertHeld();
         if (!(error instanceof NoNodeError) || error.index === undefined) throw error;
-        const lost = ours[error.index];
-        throw lost === undefined ? withIndex(error, error.index - ours.length) : new NotHeldError(lost, "deleted");
+        const lost = ownPaths[error.index];
+        throw lost === undefined ? withIndex(error, error.index - ownPaths.length) : new NotHeldError(lost, "deleted");
       }
     });
   }

@@ -1,7 +1,7 @@
 import { AbortError, CodecError, type WaitOptions, type ZooKeeper } from "@vivarium/client";
-import { isReplaced } from "@vivarium/client/internal";
+import { isSessionReplaced } from "@vivarium/client/internal";
 import { NotHeldError } from "../core/errors.ts";
-import { pause, stopWith } from "../core/stop.ts";
+import { pause, linkedAbortController } from "../core/stop.ts";
 import type { QueueItem } from "./item.ts";
 
 /** Options for the `process` method of a queue. */
@@ -26,7 +26,7 @@ export async function processItems<T>(
   work: (value: T, item: QueueItem<T>) => unknown,
   { signal, concurrency = 1, onError, pauseMs = 1000 }: ProcessOptions<T>,
 ): Promise<void> {
-  const stop = stopWith([signal]);
+  const stop = linkedAbortController([signal]);
   const workOn = async (): Promise<void> => {
     while (!stop.signal.aborted) {
       let item: QueueItem<T> | null = null;
@@ -38,12 +38,12 @@ export async function processItems<T>(
       } catch (error) {
         if (error instanceof AbortError && item === null && stop.signal.aborted) return;
         // The lock is gone, so another consumer may have the item.
-        if (error instanceof NotHeldError || isReplaced(zk, error)) continue;
+        if (error instanceof NotHeldError || isSessionReplaced(zk, error)) continue;
         // If requeueing is denied or the lock is lost, only release the item.
         await item?.requeue().catch(() => item?.release());
         if (onError === undefined || (item === null && !(error instanceof CodecError))) throw error;
         onError(error, item);
-        await pause(zk.ports.clock, pauseMs, stop.signal);
+        await pause(zk.environment.clock, pauseMs, stop.signal);
       }
     }
   };

@@ -17,7 +17,7 @@ import {
   type QueueItem,
   ShardedQueue,
 } from "../index.ts";
-import { leftIn, recipeTest } from "../testing/recipe-test.ts";
+import { remainingEphemerals, recipeTest } from "../testing/recipe-test.ts";
 
 const PATH = "/queues/mail";
 const codec = text;
@@ -91,7 +91,7 @@ for (const fault of ["dropNextReply", "dropNextRequest"] as const) {
     const item = await server.advanceUntil(queue.take());
     server[fault]("multi");
     await server.advanceUntil(item.done());
-    assert.deepEqual([item.value, await queue.size(), leftIn(server)], ["a", 1, []]);
+    assert.deepEqual([item.value, await queue.size(), remainingEphemerals(server)], ["a", 1, []]);
   });
 }
 
@@ -108,7 +108,7 @@ recipeTest("a cancelled take leaves no lock, whenever it is cancelled", async ({
     outcomes.add(outcome.constructor.name);
     if (!(outcome instanceof Error)) await outcome.release();
     await advance();
-    assert.deepEqual(leftIn(server), [], `after ${steps} steps`);
+    assert.deepEqual(remainingEphemerals(server), [], `after ${steps} steps`);
   }
   assert.deepEqual([...outcomes].sort(), ["AbortError", "QueueItem"]);
 });
@@ -286,7 +286,7 @@ recipeTest("a failed item is retried later and does not block the others", async
   await queue.put("x");
   const failing = queue.process(() => Promise.reject(new Error("no")), { concurrency: 3 });
   await assert.rejects(server.advanceUntil(failing), /^Error: no$/);
-  assert.deepEqual([await queue.size(), leftIn(server)], [1, []]);
+  assert.deepEqual([await queue.size(), remainingEphemerals(server)], [1, []]);
 });
 
 recipeTest("a sharded queue adds shards as it grows and deletes empty ones", async ({ server, zk, connect }) => {

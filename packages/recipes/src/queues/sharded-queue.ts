@@ -1,7 +1,7 @@
 import { NoNodeError, NotEmptyError, type WaitOptions, type ZooKeeper } from "@vivarium/client";
-import { FOREVER, patiently, persist, persistIfThere } from "@vivarium/client/internal";
-import { Shared } from "../core/shared.ts";
-import { type Look, until } from "../core/until.ts";
+import { NO_TIMEOUT, withDeadline, retryOnConnectionLoss, retryIgnoringNoNode } from "@vivarium/client/internal";
+import { SingleFlight } from "../core/shared.ts";
+import { type WatchingReader, until } from "../core/until.ts";
 import type { QueueOptions } from "./base-queue.ts";
 import type { QueueItem } from "./item.ts";
 import { type ProcessOptions, processItems } from "./process-items.ts";
@@ -42,10 +42,10 @@ export class ShardedQueue<T> {
   readonly #shards = new Map<number, Queue<T>>();
   /** The shard that receives puts, and the number of puts left before its size is checked again. */
   #target = { number: 0, left: 0 };
-  readonly #newTarget = new Shared(() => this.#findTarget());
+  readonly #newTarget = new SingleFlight(() => this.#findTarget());
   /** The shard that items are taken from. */
   #source: Queue<T> | undefined;
-  readonly #newSource: Shared<Queue<T>>;
+  readonly #newSource: SingleFlight<Queue<T>>;
 
   /**
    * Sends no request.
@@ -60,8 +60,8 @@ export class ShardedQueue<T> {
     this.path = path;
     this.#options = options;
     this.#shardItems = shardItems;
-    this.#newSource = new Shared((signal) =>
-      patiently(zk, { signal }, { op: "take", path }, (deadline) =>
+    this.#newSource = new SingleFlight((signal) =>
+      withDeadline(zk, { signal }, { op: "take", path }, (deadline) =>
         until(zk, deadline, (reader) => this.#findSource(reader)),
       ),
     );
@@ -87,7 +87,7 @@ export class ShardedQueue<T> {
    * @throws The same errors as {@link Queue.put}.
    */
   put(value: T, options: WaitOptions = {}): Promise<void> {
-    return patiently(this.#zk, options, { op: "put", path: this.path }, async (deadline) => {
+    return withDeadline(this.#zk, options, { op: "put", path: this.path }, async (deadline) => {
       while (this.#target.left <= 0) await this.#newTarget.get(deadline);
       this.#target.left--;
       await deadline.wait(this.#shard(this.#target.number).put(value));
@@ -99,16 +99,16 @@ export class ShardedQueue<T> {
    */
   async #findTarget(): Promise<void> {
     let number = numbersIn(await this.#children()).at(-1) ?? 0;
-    let room = this.#shardItems - (await this.#shard(number).size());
-    if (room <= 0) {
+    let capacity = this.#shardItems - (await this.#shard(number).size());
+    if (capacity <= 0) {
       number++;
-      room = this.#shardItems;
+      capacity = this.#shardItems;
     }
-    this.#target = { number, left: Math.ceil(room / 10) };
+    this.#target = { number, left: Math.ceil(capacity / 10) };
   }
 
   async #children(): Promise<string[]> {
-    return (await persistIfThere(() => this.#zk.getChildren(this.path, FOREVER)))?.children ?? [];
+    return (await retryIgnoringNoNode(() => this.#zk.getChildren(this.path, NO_TIMEOUT)))?.children ?? [];
   }
 
   /** Returns the number of entries in all shards, including those that are taken but not done. */
@@ -122,20 +122,20 @@ export class ShardedQueue<T> {
    * @throws The same errors as {@link Queue.take}.
    */
   take(options: WaitOptions = {}): Promise<QueueItem<T>> {
-    return patiently(this.#zk, options, { op: "take", path: this.path }, async (deadline) => {
+    return withDeadline(this.#zk, options, { op: "take", path: this.path }, async (deadline) => {
       for (;;) {
-        const item = await this.#source?.takeSeen(deadline);
+        const item = await this.#source?.takeCandidate(deadline);
         if (item !== null && item !== undefined) return item;
         this.#source = await this.#newSource.get(deadline);
       }
     });
   }
 
-  async #findSource(reader: Look): Promise<Queue<T> | undefined> {
+  async #findSource(reader: WatchingReader): Promise<Queue<T> | undefined> {
     const numbers = numbersIn(await reader.children(this.path));
     for (const number of numbers) {
       const shard = this.#shard(number);
-      if (await shard.look(reader)) return shard;
+      if (await shard.refreshCandidates(reader)) return shard;
       if (number !== numbers.at(-1)) await this.#removeIfEmpty(number);
     }
     return undefined;
@@ -145,8 +145,8 @@ export class ShardedQueue<T> {
     const path = this.#pathOf(number);
     try {
       if ((await this.#shard(number).size()) > 0) return;
-      await persist(() =>
-        this.#zk.multi().delete(`${path}/taken`).delete(`${path}/entries`).delete(path).commit(FOREVER),
+      await retryOnConnectionLoss(() =>
+        this.#zk.multi().delete(`${path}/taken`).delete(`${path}/entries`).delete(path).commit(NO_TIMEOUT),
       );
       this.#shards.delete(number);
     } catch (error) {

@@ -16,7 +16,7 @@ const WORKERS = 64;
 /** Fewer locks than workers, so that most acquisitions have to wait. */
 const LOCKS = 16;
 /** The allowed heap growth per acquisition. A leaked lock would cost hundreds of bytes. */
-const MOST_BYTES_EACH = 4;
+const MAX_BYTES_PER_LOCK = 4;
 const HOUR_MS = 3_600_000;
 
 setFlagsFromString("--expose-gc");
@@ -52,5 +52,5 @@ await server.stop();
 // Skip the warm-up, during which caches fill and code is compiled.
 const [, , from = 0] = heaps;
 const bytesEach = ((heaps.at(-1) ?? 0) - from) / (total * 0.7);
-console.log(`heap growth after warm-up: ${bytesEach.toFixed(2)} bytes per lock (limit ${MOST_BYTES_EACH})`);
-process.exitCode = bytesEach <= MOST_BYTES_EACH ? 0 : 1;
+console.log(`heap growth after warm-up: ${bytesEach.toFixed(2)} bytes per lock (limit ${MAX_BYTES_PER_LOCK})`);
+process.exitCode = bytesEach <= MAX_BYTES_PER_LOCK ? 0 : 1;

@@ -16,7 +16,7 @@ export interface TestContext {
 }
 
 /** Returns the existing ephemeral nodes, except journal markers, which live as long as their session. */
-export function leftIn(server: TestServer): string[] {
+export function remainingEphemerals(server: TestServer): string[] {
   return server.leaks().ephemerals.filter((path) => !path.startsWith(JOURNAL_PATH));
 }
 
@@ -44,7 +44,7 @@ export function recipeTest(
     try {
       await run({ server, zk: await connect(), connect, advance, assertPending });
       await advance();
-      assert.deepEqual(server.isUp ? leftIn(server) : [], []);
+      assert.deepEqual(server.isUp ? remainingEphemerals(server) : [], []);
     } finally {
       await server.stop();
     }

@@ -11,11 +11,11 @@ import {
   type WaitOptions,
   type ZooKeeper,
 } from "@vivarium/client";
-import { FOREVER, type Patience, patiently, persist } from "@vivarium/client/internal";
+import { NO_TIMEOUT, type Deadline, withDeadline, retryOnConnectionLoss } from "@vivarium/client/internal";
 import { RecipeError } from "../core/errors.ts";
 import { journalOf } from "../core/journal.ts";
 
-const LOOK_AGAIN_MS = 10;
+const RECHECK_AFTER_MS = 10;
 
 /** One operation of the multi. If a check fails, a node that was read has changed. */
 interface Step {
@@ -34,7 +34,7 @@ interface Step {
  */
 export class OptimisticTransaction {
   readonly #zk: ZooKeeper;
-  readonly #deadline: Patience;
+  readonly #deadline: Deadline;
   readonly #reads = new Map<string, Promise<GetDataResult | null>>();
   readonly #checks: Step[] = [];
   readonly #writes: Step[] = [];
@@ -43,7 +43,7 @@ export class OptimisticTransaction {
   #seenAtMs = 0;
 
   /** @internal */
-  constructor(zk: ZooKeeper, deadline: Patience) {
+  constructor(zk: ZooKeeper, deadline: Deadline) {
     this.#zk = zk;
     this.#deadline = deadline;
   }
@@ -63,9 +63,9 @@ export class OptimisticTransaction {
 
   async #read(path: string): Promise<GetDataResult | null> {
     try {
-      const found = await persist(() => this.#zk.getData(path, FOREVER));
+      const found = await retryOnConnectionLoss(() => this.#zk.getData(path, NO_TIMEOUT));
       const { version } = found.stat;
-      if (this.#seen.size === 0) this.#seenAtMs = this.#zk.ports.clock.monotonicMs();
+      if (this.#seen.size === 0) this.#seenAtMs = this.#zk.environment.clock.monotonicMs();
       this.#seen.set(path, found.stat);
       // The server treats version -1 as "any version".
       if (version === -1)
@@ -82,7 +82,7 @@ export class OptimisticTransaction {
   /** ZooKeeper has no check for a missing node, so create and delete it within the transaction instead. */
   async #checkMissing(path: string): Promise<void> {
     const parent = path.slice(0, path.lastIndexOf("/")) || "/";
-    if (parent !== "/" && (await persist(() => this.#zk.exists(parent, FOREVER))) === null) {
+    if (parent !== "/" && (await retryOnConnectionLoss(() => this.#zk.exists(parent, NO_TIMEOUT))) === null) {
       await this.#checkMissing(parent);
       return;
     }
@@ -112,11 +112,11 @@ export class OptimisticTransaction {
    * Whether a node that was read has been deleted and re-created. The server checks only versions, which may match, so
    * this compares czxids if the reads are not recent.
    */
-  async #wereMadeAgain(): Promise<boolean> {
+  async #wasAnyRecreated(): Promise<boolean> {
     const zk = this.#zk;
-    if (zk.ports.clock.monotonicMs() - this.#seenAtMs < LOOK_AGAIN_MS) return false;
+    if (zk.environment.clock.monotonicMs() - this.#seenAtMs < RECHECK_AFTER_MS) return false;
     const seen = [...this.#seen];
-    const now = await Promise.all(seen.map(([path]) => persist(() => zk.exists(path, FOREVER))));
+    const now = await Promise.all(seen.map(([path]) => retryOnConnectionLoss(() => zk.exists(path, NO_TIMEOUT))));
     return seen.some(([, { czxid }], at) => now[at]?.czxid !== czxid);
   }
 
@@ -125,13 +125,13 @@ export class OptimisticTransaction {
     await Promise.all(this.#reads.values());
     const steps = [...this.#checks, ...this.#writes];
     if (steps.length === 0) return true;
-    if (await this.#deadline.wait(this.#wereMadeAgain())) return false;
-    const made = journalOf(this.#zk).commit((tx) => {
+    if (await this.#deadline.wait(this.#wasAnyRecreated())) return false;
+    const committed = journalOf(this.#zk).commit((tx) => {
       for (const { add } of steps) add(tx);
       return tx;
     });
     try {
-      await this.#deadline.wait(made);
+      await this.#deadline.wait(committed);
       return true;
     } catch (error) {
       const hasChanged =
@@ -143,7 +143,7 @@ export class OptimisticTransaction {
 }
 
 /** The maximum backoff. A conflict means that another client made progress, so backoff only serves fairness. */
-const LONGEST_PAUSE_MS = 50;
+const MAX_BACKOFF_MS = 50;
 
 /**
  * Runs a read-modify-write function as an optimistic transaction, like the software transactional memory in etcd's
@@ -168,15 +168,15 @@ export function transact<T>(
   work: (tx: OptimisticTransaction) => T | Promise<T>,
   options: WaitOptions = {},
 ): Promise<T> {
-  return patiently(zk, options, { op: "transact", path: "/" }, async (deadline) => {
+  return withDeadline(zk, options, { op: "transact", path: "/" }, async (deadline) => {
     for (let conflicts = 0; ; conflicts++) {
       deadline.check();
       const tx = new OptimisticTransaction(zk, deadline);
       const result = await work(tx);
       if (await tx.commit()) return result;
       // The connected server may lag behind the one that detected the conflict.
-      await deadline.wait(persist(() => zk.sync("/", FOREVER)));
-      await deadline.sleep(zk.ports.random.int(Math.min(LONGEST_PAUSE_MS, 2 ** Math.min(conflicts, 10))));
+      await deadline.wait(retryOnConnectionLoss(() => zk.sync("/", NO_TIMEOUT)));
+      await deadline.sleep(zk.environment.random.int(Math.min(MAX_BACKOFF_MS, 2 ** Math.min(conflicts, 10))));
     }
   });
 }

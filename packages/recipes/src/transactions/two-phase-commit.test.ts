@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { CodecError, NodeExistsError } from "@vivarium/client";
-import { NotAskedError, TwoPhaseCommit } from "../index.ts";
+import { NotParticipantError, TwoPhaseCommit } from "../index.ts";
 import { recipeTest } from "../testing/recipe-test.ts";
 
 const PATH = "/commits/order-17";
@@ -8,11 +8,11 @@ const SITES = ["billing", "stock"];
 
 recipeTest("all commit when all have voted yes", async ({ server, zk, connect, assertPending }) => {
   const site = new TwoPhaseCommit<{ amount: number }>(await connect(), PATH);
-  const asked = site.proposal();
-  await assertPending(asked);
+  const proposal = site.proposal();
+  await assertPending(proposal);
   const commit = new TwoPhaseCommit<{ amount: number }>(zk, PATH);
   const decided = [commit.propose(SITES, { amount: 3 })];
-  assert.deepEqual(await asked, { amount: 3 });
+  assert.deepEqual(await proposal, { amount: 3 });
   decided.push(site.vote("billing"));
   await assertPending(Promise.race(decided));
   server.dropNextReply("create");
@@ -51,7 +51,7 @@ recipeTest("votes by non-participants and invalid proposals are rejected", async
   await assert.rejects(commit.vote("stock"), /stock cannot vote on \/commits\/order-17: nothing is proposed there/);
   const decided = commit.propose(["billing"], 1);
   assert.equal(await commit.proposal(), 1);
-  await assert.rejects(commit.vote("stock"), (error) => error instanceof NotAskedError && error.path === PATH);
+  await assert.rejects(commit.vote("stock"), (error) => error instanceof NotParticipantError && error.path === PATH);
   await assert.rejects(commit.propose(["billing"], 2), NodeExistsError);
   await assert.rejects(commit.propose([], 2), TypeError);
   assert.deepEqual([await commit.abort(), await decided], ["abort", "abort"]);

@@ -7,12 +7,12 @@ import {
   type WaitOptions,
   type ZooKeeper,
 } from "@vivarium/client";
-import { FOREVER, patiently, persist, persistIfThere, persistUnless } from "@vivarium/client/internal";
+import { NO_TIMEOUT, withDeadline, retryOnConnectionLoss, retryIgnoringNoNode, retryIgnoring } from "@vivarium/client/internal";
 import { RecipeError } from "../core/errors.ts";
-import { type Look, until } from "../core/until.ts";
+import { type WatchingReader, until } from "../core/until.ts";
 
 /** The outcome of a {@link TwoPhaseCommit}. */
-export type Decision = "commit" | "abort";
+export type CommitDecision = "commit" | "abort";
 
 /**
  * The site is not a participant of the proposal, or the proposal does not exist.
@@ -21,11 +21,11 @@ export type Decision = "commit" | "abort";
  * try {
  *   await new TwoPhaseCommit(zk, "/commits/order-17").vote("billing");
  * } catch (error) {
- *   if (!(error instanceof NotAskedError)) throw error;
+ *   if (!(error instanceof NotParticipantError)) throw error;
  *   console.warn("nothing to vote on at", error.path);
  * }
  */
-export class NotAskedError extends RecipeError {}
+export class NotParticipantError extends RecipeError {}
 
 interface Proposal {
   readonly sites: readonly string[];
@@ -78,17 +78,17 @@ export class TwoPhaseCommit<T = unknown> {
    * @throws NodeExistsError if a different proposal exists at the path
    * @throws SessionExpiredError, NoAuthError
    */
-  async propose(sites: readonly string[], data: T, options: WaitOptions = {}): Promise<Decision> {
-    const asked = [...new Set(sites)];
-    if (asked.length === 0 || asked.some((site) => !/^[^/]+$/.test(site))) {
+  async propose(sites: readonly string[], data: T, options: WaitOptions = {}): Promise<CommitDecision> {
+    const participants = [...new Set(sites)];
+    if (participants.length === 0 || participants.some((site) => !/^[^/]+$/.test(site))) {
       throw new TypeError(`sites are ${JSON.stringify(sites)}; name at least one, without /`);
     }
-    const proposal = JSON.stringify({ sites: asked, data } satisfies Proposal);
+    const proposal = JSON.stringify({ sites: participants, data } satisfies Proposal);
     try {
-      await persist(() => this.#zk.create(this.path, proposal, { makeParents: true, ...FOREVER }));
+      await retryOnConnectionLoss(() => this.#zk.create(this.path, proposal, { makeParents: true, ...NO_TIMEOUT }));
     } catch (error) {
       if (!(error instanceof NodeExistsError)) throw error;
-      const { data: found } = await persist(() => this.#zk.getData(this.path, FOREVER));
+      const { data: found } = await retryOnConnectionLoss(() => this.#zk.getData(this.path, NO_TIMEOUT));
       if (found?.toString() !== proposal) throw error;
     }
     return this.#decide(options);
@@ -99,7 +99,7 @@ export class TwoPhaseCommit<T = unknown> {
    * @throws CodecError, AbortError, RequestTimeoutError
    */
   async proposal(options: WaitOptions = {}): Promise<T> {
-    const { data } = await patiently(this.#zk, options, { op: "proposal", path: this.path }, (deadline) =>
+    const { data } = await withDeadline(this.#zk, options, { op: "proposal", path: this.path }, (deadline) =>
       until(this.#zk, deadline, async (reader) =>
         (await reader.stat(this.path)) === null ? undefined : ((await this.#read(reader)) ?? undefined),
       ),
@@ -112,30 +112,30 @@ export class TwoPhaseCommit<T = unknown> {
    * unless a decision exists. Repeating the call after a crash returns the same decision.
    * @throws NotParticipantError, SessionExpiredError, NoAuthError
    */
-  async vote(site: string, options: WaitOptions = {}): Promise<Decision> {
-    const proposal = await this.#read({ data: (path) => persistIfThere(() => this.#zk.getData(path, FOREVER)) });
+  async vote(site: string, options: WaitOptions = {}): Promise<CommitDecision> {
+    const proposal = await this.#read({ data: (path) => retryIgnoringNoNode(() => this.#zk.getData(path, NO_TIMEOUT)) });
     if (proposal?.sites.includes(site) !== true) {
       const problem =
         proposal === null
           ? "nothing is proposed there: wait for `proposal()`"
           : `the participants are ${proposal.sites.join(", ")}`;
-      throw new NotAskedError(this.path, `${site} cannot vote on ${this.path}: ${problem}`);
+      throw new NotParticipantError(this.path, `${site} cannot vote on ${this.path}: ${problem}`);
     }
-    await this.#make(`yes-${site}`, null);
+    await this.#createOnce(`yes-${site}`, null);
     return this.#decide(options);
   }
 
   /** Votes no, which aborts the transaction unless it is already decided. Returns the final decision. */
-  async abort(): Promise<Decision> {
-    return this.#settle("abort");
+  async abort(): Promise<CommitDecision> {
+    return this.#recordDecision("abort");
   }
 
   /** Deletes the transaction's nodes. Call it after every site has applied the decision. */
   forget(): Promise<void> {
-    return this.#zk.deleteSubtree(this.path, FOREVER);
+    return this.#zk.deleteSubtree(this.path, NO_TIMEOUT);
   }
 
-  async #read(reader: Pick<Look, "data">): Promise<Proposal | null> {
+  async #read(reader: Pick<WatchingReader, "data">): Promise<Proposal | null> {
     const found = await reader.data(this.path);
     if (found === null) return null;
     const proposal = (await json<Proposal>().decode(found.data, this.path)) as Partial<Proposal> | null;
@@ -144,34 +144,34 @@ export class TwoPhaseCommit<T = unknown> {
     return proposal as Proposal;
   }
 
-  async #decide(options: WaitOptions): Promise<Decision> {
-    const look = async (reader: Look): Promise<Decision | undefined> => {
+  async #decide(options: WaitOptions): Promise<CommitDecision> {
+    const evaluate = async (reader: WatchingReader): Promise<CommitDecision | undefined> => {
       const proposal = await this.#read(reader);
       if (proposal === null)
-        throw new NotAskedError(this.path, `${this.path} was deleted before all participants learned the decision`);
-      const made = new Set(await reader.children(this.path));
-      if (made.has("decision")) return "abort";
-      return proposal.sites.every((site) => made.has(`yes-${site}`)) ? "commit" : undefined;
+        throw new NotParticipantError(this.path, `${this.path} was deleted before all participants learned the decision`);
+      const children = new Set(await reader.children(this.path));
+      if (children.has("decision")) return "abort";
+      return proposal.sites.every((site) => children.has(`yes-${site}`)) ? "commit" : undefined;
     };
     const operation = { op: "decide", path: this.path };
-    const decision = await patiently(this.#zk, options, operation, (deadline) => until(this.#zk, deadline, look)).catch(
-      (error): Decision => {
+    const decision = await withDeadline(this.#zk, options, operation, (deadline) => until(this.#zk, deadline, evaluate)).catch(
+      (error): CommitDecision => {
         if (error instanceof AbortError || error instanceof RequestTimeoutError) return "abort";
         throw error;
       },
     );
-    return this.#settle(decision);
+    return this.#recordDecision(decision);
   }
 
   /** Records the decision unless one exists, and returns the final decision. */
-  async #settle(decision: Decision): Promise<Decision> {
-    await this.#make("decision", decision);
-    const { data } = await persist(() => this.#zk.getData(`${this.path}/decision`, FOREVER));
+  async #recordDecision(decision: CommitDecision): Promise<CommitDecision> {
+    await this.#createOnce("decision", decision);
+    const { data } = await retryOnConnectionLoss(() => this.#zk.getData(`${this.path}/decision`, NO_TIMEOUT));
     return data?.toString() === "commit" ? "commit" : "abort";
   }
 
   /** Creates a child unless it exists. The first create wins, so a retry after a lost response is safe. */
-  async #make(name: string, data: string | null): Promise<void> {
-    await persistUnless([NodeExistsError], () => this.#zk.create(`${this.path}/${name}`, data, FOREVER));
+  async #createOnce(name: string, data: string | null): Promise<void> {
+    await retryIgnoring([NodeExistsError], () => this.#zk.create(`${this.path}/${name}`, data, NO_TIMEOUT));
   }
 }

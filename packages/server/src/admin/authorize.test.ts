@@ -43,7 +43,7 @@ async function start(t: TestContext, settings: Record<string, string>, rootAcl?:
 }
 
 /** The primary names of the commands that respond with one of `statuses`. Every alias and HEAD must agree. */
-async function answering(bed: Bed, statuses: readonly number[], authorization?: string): Promise<string[]> {
+async function commandsWithStatus(bed: Bed, statuses: readonly number[], authorization?: string): Promise<string[]> {
   const headers = authorization === undefined ? {} : { authorization };
   const found: string[] = [];
   for (const { names, method = "GET" } of allCommands) {
@@ -51,9 +51,9 @@ async function answering(bed: Bed, statuses: readonly number[], authorization?: 
     const requests = [...names.map((name) => [name, method]), ...(method === "GET" ? [[names[0], "HEAD"]] : [])];
     for (const [name, sent = method] of requests) {
       // Arguments that make an authorized command return at once.
-      const answer = await bed.ask(`/commands/${name}?seconds=0&streaming=false`, { method: sent, headers });
-      await answer.arrayBuffer();
-      results.add(statuses.includes(answer.status));
+      const response = await bed.request(`/commands/${name}?seconds=0&streaming=false`, { method: sent, headers });
+      await response.arrayBuffer();
+      results.add(statuses.includes(response.status));
     }
     assert.equal(results.size, 1, names[0]);
     if (results.has(true)) found.push(names[0]);
@@ -117,16 +117,16 @@ for (const { title, settings = {}, rootAcl, denied } of cases) {
   test(title, async (t) => {
     const bed = await start(t, settings, rootAcl);
     for (const [authorization, commands] of denied) {
-      assert.deepEqual(await answering(bed, [401, 403], authorization), commands.toSorted(), authorization);
+      assert.deepEqual(await commandsWithStatus(bed, [401, 403], authorization), commands.toSorted(), authorization);
     }
   });
 }
 
 test("admin.snapshot.enabled and admin.restore.enabled disable every command that exports or replaces data", async (t) => {
   const noExport = await start(t, { "admin.snapshot.enabled": "false" });
-  assert.deepEqual(await answering(noExport, [503], SUPER), ["files", "history", "snapshot"]);
+  assert.deepEqual(await commandsWithStatus(noExport, [503], SUPER), ["files", "history", "snapshot"]);
   const noRestore = await start(t, { "admin.restore.enabled": "false" });
-  assert.deepEqual(await answering(noRestore, [503], SUPER), ["restore"]);
+  assert.deepEqual(await commandsWithStatus(noRestore, [503], SUPER), ["restore"]);
 });
 
 test("a four-letter word needs the required authentication exactly if its admin command does", async (t) => {
@@ -137,8 +137,8 @@ test("a four-letter word needs the required authentication exactly if its admin 
     const { server } = await start(t, settings);
     for (const word of words) {
       // A server that accepts stmk closes the connection, because the mask is missing.
-      const answer = await fourLetterWord(`127.0.0.1:${server.address.port}`, word).catch(() => "");
-      assert.equal(/requires authentication/.test(answer), isEnforced && restricted.includes(word), word);
+      const response = await fourLetterWord(`127.0.0.1:${server.address.port}`, word).catch(() => "");
+      assert.equal(/requires authentication/.test(response), isEnforced && restricted.includes(word), word);
     }
   }
 });
@@ -150,8 +150,8 @@ test("where roles are in use, only the superuser may run privileged commands", a
   });
   await zk.create("/zookeeper/roles", JSON.stringify({ all: { members: ["world:anyone"], paths: { "/**": "r" } } }));
   await zk.close();
-  assert.deepEqual(await answering(bed, [401, 403], "digest alice:secret"), PRIVILEGED.toSorted());
-  assert.deepEqual(await answering(bed, [401, 403], SUPER), []);
+  assert.deepEqual(await commandsWithStatus(bed, [401, 403], "digest alice:secret"), PRIVILEGED.toSorted());
+  assert.deepEqual(await commandsWithStatus(bed, [401, 403], SUPER), []);
 });
 
 async function statusThroughGateway({ admin }: Bed, name: string, caller: Partial<Caller> = {}): Promise<number> {

@@ -13,7 +13,7 @@ import { type Id, Perms } from "@vivarium/core/protocol";
 import type { PeerCertificate } from "@vivarium/core/runtime";
 import type { ServerConfig } from "../config/index.ts";
 import { requiredSchemes, type ServerInService } from "../service/index.ts";
-import { type Access, type Answer, type Authorized, refused } from "./commands/command.ts";
+import { type Access, type CommandResponse, type Authorized, errorResponse } from "./commands/command.ts";
 
 /** The party that calls a command. Through the gateway it is the gateway's caller, never the gateway. */
 export interface Caller {
@@ -33,23 +33,23 @@ export async function authorize(
   { name, access }: { readonly name: string; readonly access: Access },
   caller: Caller,
   { server, config }: { readonly server: ServerInService | null; readonly config: ServerConfig },
-): Promise<Authorized | Answer> {
+): Promise<Authorized | CommandResponse> {
   const isPrivileged = isForAdministrators(access);
   const required = isPrivileged || config.enforceAuthCommands ? requiredSchemes(config) : null;
   if (!isPrivileged && (required === null || isPublic(access))) return { ids: [] };
-  if (server === null) return refused(200, NOT_SERVING);
+  if (server === null) return errorResponse(200, NOT_SERVING);
 
   const ids = await idsOf(server, caller);
-  if (ids === undefined) return refused(401, "Not authenticated");
-  if (required !== null && !meetsRequirement(ids, required)) return refused(401, authenticationRequired(required));
+  if (ids === undefined) return errorResponse(401, "Not authenticated");
+  if (required !== null && !meetsRequirement(ids, required)) return errorResponse(401, authenticationRequired(required));
   if (!isPrivileged) return { ids };
 
   const isFilteredForCaller = caller.via === "gateway" && access.filtersByAcl === true;
   const refusal = isFilteredForCaller ? undefined : refuseNonAdministrator(server, access, caller, ids);
   if (refusal !== undefined) return refusal;
-  if (access.exposes === "data" && !config.adminSnapshotEnabled) return refused(503, "admin.snapshot.enabled is false");
-  if (access.changes === "data" && !config.adminRestoreEnabled) return refused(503, "admin.restore.enabled is false");
-  server.audit?.commanded(name, ids, caller.address);
+  if (access.exposes === "data" && !config.adminSnapshotEnabled) return errorResponse(503, "admin.snapshot.enabled is false");
+  if (access.changes === "data" && !config.adminRestoreEnabled) return errorResponse(503, "admin.restore.enabled is false");
+  server.audit?.recordAdminCommand(name, ids, caller.address);
   return { ids };
 }
 
@@ -84,26 +84,26 @@ function refuseNonAdministrator(
   { origin }: Access,
   { via, credentials, unknownHost }: Caller,
   ids: readonly Id[],
-): Answer | undefined {
-  if (via === "admin port" && credentials === undefined) return refused(401, "Auth info is missing for the command");
+): CommandResponse | undefined {
+  if (via === "admin port" && credentials === undefined) return errorResponse(401, "Auth info is missing for the command");
   if (isSuperuser(ids)) return undefined;
   const { auth, tree } = server;
   // These commands bypass roles, so only a caller that roles do not restrict may run them.
-  if (tree.roles !== null && !auth.isUnlimited(ids)) return refused(403, "Not authorized");
+  if (tree.roles !== null && !auth.isUnlimited(ids)) return errorResponse(403, "Not authorized");
   const acl = tree.acls.get(tree.nodes.aclId(tree.nodes.findPath("/")));
   const isAdministrator = (grants: (permission: number) => boolean) => ALL_PERMISSIONS.every(grants);
-  if (!isAdministrator((permission) => auth.checkACL(acl, permission, ids))) return refused(403, "Not authorized");
+  if (!isAdministrator((permission) => auth.checkACL(acl, permission, ids))) return errorResponse(403, "Not authorized");
 
   /** Unlike `checkACL`, this ignores world:anyone, an empty ACL and skipACL. */
   const isNamedByAcl = (candidates: readonly Id[]) =>
     isAdministrator((permission) =>
       acl.some(({ perms, id }) => (perms & permission) !== 0 && candidates.some((own) => matches(server, own, id))),
     );
-  if (origin === "vivarium" && !isNamedByAcl(ids)) return refused(403, WORLD_IS_NOT_ENOUGH);
+  if (origin === "vivarium" && !isNamedByAcl(ids)) return errorResponse(403, WORLD_IS_NOT_ENOUGH);
   // A page that has rebound its name to this server has the browser's address, but no secret.
   if (unknownHost !== undefined && !isNamedByAcl(ids.filter(({ scheme }) => scheme !== "ip"))) {
     const advice = "send the credentials of an administrator, or add the name to http.allowedHosts";
-    return refused(403, `Not authorized: ${unknownHost} is not a known name of this server; ${advice}`);
+    return errorResponse(403, `Not authorized: ${unknownHost} is not a known name of this server; ${advice}`);
   }
   return undefined;
 }

@@ -11,9 +11,9 @@ import { startBed } from "./testing/bed.ts";
 
 test("a caller that does not read a large response is shed", { timeout: 60_000 }, async (t) => {
   const budget = new MemoryBudget(1 << 20);
-  const pages = new Hono<{ Bindings: HttpBindings }>().use(chargeResponses(budget));
-  pages.get("/", (c) => c.body(new Uint8Array(32 << 20)));
-  const server = createServer(getRequestListener(pages.fetch, { overrideGlobalObjects: false })).listen(0, "127.0.0.1");
+  const router = new Hono<{ Bindings: HttpBindings }>().use(chargeResponses(budget));
+  router.get("/", (c) => c.body(new Uint8Array(32 << 20)));
+  const server = createServer(getRequestListener(router.fetch, { overrideGlobalObjects: false })).listen(0, "127.0.0.1");
   await once(server, "listening");
   const caller = connect((server.address() as AddressInfo).port, "127.0.0.1").on("error", () => {});
   t.after(() => {
@@ -28,7 +28,7 @@ test("a caller that does not read a large response is shed", { timeout: 60_000 }
 
 test("admin commands are charged to the server's budget, and probes are answered when it is exhausted", async (t) => {
   const bed = await startBed(t, { bufferMemoryLimit: "1000" });
-  await assert.rejects(bed.ask("/commands/ruok"));
-  assert.equal(bed.server.facts().budget.shedCountOf("admin"), 1);
-  assert.equal((await bed.ask("/livez")).status, 200);
+  await assert.rejects(bed.request("/commands/ruok"));
+  assert.equal(bed.server.status().budget.shedCountOf("admin"), 1);
+  assert.equal((await bed.request("/livez")).status, 200);
 });

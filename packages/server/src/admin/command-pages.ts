@@ -12,33 +12,33 @@ import type { ServerConfig } from "../config/index.ts";
 import type { Caller } from "./authorize.ts";
 import type { CommandRunner } from "./command-runner.ts";
 import { allCommands, commandsByName } from "./commands/all-commands.ts";
-import { jsonPage } from "./json-page.ts";
+import { jsonResponse } from "./json-page.ts";
 
 type Env = { Bindings: HttpBindings };
 
 /** The routes below `admin.commandURL`. */
-export function commandPages(commands: CommandRunner, config: ServerConfig): Hono<Env> {
+export function commandRoutes(commands: CommandRunner, config: ServerConfig): Hono<Env> {
   const path = config.adminCommandUrl;
-  const pages = new Hono<Env>();
+  const router = new Hono<Env>();
   const links = listOfCommands(path);
-  for (const index of [path, `${path}/`]) pages.get(index, (c) => c.html(links));
-  pages.on(["GET", "POST"], `${path}/*`, async (c) => {
+  for (const index of [path, `${path}/`]) router.get(index, (c) => c.html(links));
+  router.on(["GET", "POST"], `${path}/*`, async (c) => {
     const name = decoded(c.req.path.slice(path.length + 1));
     if (name === undefined) return c.text("the URL has invalid percent-encoding", 400);
-    const answer = await commands.run({
+    const response = await commands.run({
       name,
       method: c.req.method === "POST" ? "POST" : "GET",
       query: new URL(c.req.url).searchParams,
       body: c.req.raw.body,
       caller: await callerOf(config, c),
     });
-    const { status = 200, headers = {}, data, stream } = answer;
+    const { status = 200, headers = {}, data, stream } = response;
     if (stream !== undefined) return c.body(stream, 200, { "content-type": "application/octet-stream", ...headers });
     const { error = null, ...rest } = data ?? {};
-    return jsonPage({ ...rest, command: name, error }, { status, headers });
+    return jsonResponse({ ...rest, command: name, error }, { status, headers });
   });
-  pages.all(`${path}/*`, (c) => c.body(null, 405, { allow: "GET, HEAD, POST" }));
-  return pages;
+  router.all(`${path}/*`, (c) => c.body(null, 405, { allow: "GET, HEAD, POST" }));
+  return router;
 }
 
 /**

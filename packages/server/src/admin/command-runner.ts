@@ -1,7 +1,7 @@
 import type { RunningServer } from "../service/index.ts";
 import { authorize, type Caller, NOT_SERVING } from "./authorize.ts";
 import { commandsByName } from "./commands/all-commands.ts";
-import { type Answer, type Asked, refused } from "./commands/command.ts";
+import { type CommandResponse, type CommandContext, errorResponse } from "./commands/command.ts";
 import { RateLimit } from "./rate-limit.ts";
 
 export interface CommandRequest {
@@ -15,26 +15,26 @@ export interface CommandRequest {
 
 /** Looks up an admin command, authorizes its caller and runs it. The admin port and the gateway both go through here. */
 export class CommandRunner {
-  readonly #shared: Pick<Asked, "running" | "limits" | "traffic">;
+  readonly #shared: Pick<CommandContext, "running" | "limits" | "traffic">;
 
-  constructor(running: RunningServer, traffic: Asked["traffic"]) {
-    const { adminIntervalMs } = running.facts().config;
+  constructor(running: RunningServer, traffic: CommandContext["traffic"]) {
+    const { adminIntervalMs } = running.status().config;
     const limits = { snapshot: new RateLimit(adminIntervalMs / 1000), restore: new RateLimit(adminIntervalMs) };
     this.#shared = { running, limits, traffic };
   }
 
-  async run({ name, method, query, body = null, caller }: CommandRequest): Promise<Answer> {
+  async run({ name, method, query, body = null, caller }: CommandRequest): Promise<CommandResponse> {
     const command = commandsByName.get(name);
-    if (command === undefined) return refused(200, `Unknown command: ${name}`);
+    if (command === undefined) return errorResponse(200, `Unknown command: ${name}`);
     const expected = command.method ?? "GET";
-    if (method !== expected) return refused(405, `${name} requires the ${expected} method`);
-    const facts = this.#shared.running.facts();
-    const verdict = await authorize({ name, access: command.access }, caller, facts);
-    if (!("ids" in verdict)) return verdict;
-    const asked = { ...this.#shared, facts, query, body, caller: verdict };
-    if (command.always) return { data: await command.run(asked) };
-    const { server } = facts;
-    if (server === null) return refused(200, NOT_SERVING);
-    return "respond" in command ? command.respond(server, asked) : { data: await command.run(server, asked) };
+    if (method !== expected) return errorResponse(405, `${name} requires the ${expected} method`);
+    const status = this.#shared.running.status();
+    const authorization = await authorize({ name, access: command.access }, caller, status);
+    if (!("ids" in authorization)) return authorization;
+    const context = { ...this.#shared, status, query, body, caller: authorization };
+    if (command.always) return { data: await command.run(context) };
+    const { server } = status;
+    if (server === null) return errorResponse(200, NOT_SERVING);
+    return "respond" in command ? command.respond(server, context) : { data: await command.run(server, context) };
   }
 }

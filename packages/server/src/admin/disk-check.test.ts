@@ -20,6 +20,6 @@ test("a hanging disk is reported, and repeated checks block only one thread", {
     openSync(pipe, constants.O_RDONLY | constants.O_NONBLOCK);
     rmSync(directory, { recursive: true, force: true });
   });
-  for (let asked = 0; asked < 8; asked++) assert.match((await check.problem()) ?? "", /did not complete within/);
+  for (let attempt = 0; attempt < 8; attempt++) assert.match((await check.problem()) ?? "", /did not complete within/);
   assert.deepEqual(await readdir(directory), readdirSync(directory), "the thread pool is still usable");
 });

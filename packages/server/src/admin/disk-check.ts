@@ -31,8 +31,8 @@ export class DiskCheck {
         this.#writing = null;
       });
       const problem = `a test write to ${this.#directory} did not complete within ${timeoutMs} ms`;
-      const late = sleep(timeoutMs, problem, { ref: false });
-      this.#last = { atMs: nowMs, problem: Promise.race([this.#writing, late]) };
+      const timeout = sleep(timeoutMs, problem, { ref: false });
+      this.#last = { atMs: nowMs, problem: Promise.race([this.#writing, timeout]) };
     }
     return this.#last.problem;
   }

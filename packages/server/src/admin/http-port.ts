@@ -17,7 +17,7 @@ export interface HttpPortOptions extends Pick<HttpListenOptions, "changesState" 
   /** The port to listen on, or 0 for any free port. */
   readonly port: number;
   readonly config: ServerConfig;
-  readonly pages: Hono<{ Bindings: HttpBindings }>;
+  readonly router: Hono<{ Bindings: HttpBindings }>;
   /** Enables HTTPS. Closed with the port. */
   readonly https?: Https | undefined;
 }
@@ -27,12 +27,12 @@ export interface HttpPortOptions extends Pick<HttpListenOptions, "changesState" 
  *
  * @throws the listener's error, such as EADDRINUSE
  */
-export async function openHttpPort({ config, pages, https, ...options }: HttpPortOptions): Promise<HttpListener> {
+export async function openHttpPort({ config, router, https, ...options }: HttpPortOptions): Promise<HttpListener> {
   try {
     const listener = await listenForHttp({
       ...options,
       // `hostname` stands in for a missing Host header, as in the HTTP/1.0 checks of load balancers.
-      handle: getRequestListener(pages.fetch, { overrideGlobalObjects: false, hostname: "localhost" }),
+      handle: getRequestListener(router.fetch, { overrideGlobalObjects: false, hostname: "localhost" }),
       tls: https,
       maxConnections: config.adminMaxConnections,
       maxConnectionsOf: () => config.adminMaxConnectionsPerClient,

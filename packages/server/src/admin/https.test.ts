@@ -22,30 +22,30 @@ const superUser = {
   "X509AuthenticationProvider.superUser": "CN=bob,O=Example,DC=org",
 };
 
-type Question = RequestOptions & { readonly as?: string; readonly body?: Uint8Array };
+type TestRequest = RequestOptions & { readonly as?: string; readonly body?: Uint8Array };
 
 /** Returns the status and body of the response, or "closed" if the connection fails. */
-function ask(bed: Bed, address: string, { as, body, ...options }: Question = {}): Promise<[number, string] | "closed"> {
+function send(bed: Bed, address: string, { as, body, ...options }: TestRequest = {}): Promise<[number, string] | "closed"> {
   const [protocol, path] = address.split(":") as [string, string];
   const own = as === undefined ? {} : { key: read(as), cert: read(as) };
   const to = { host: "127.0.0.1", port: bed.admin.adminPort, path, agent: false, ...options };
   return new Promise((resolve) => {
-    const question =
+    const request =
       protocol === "https"
         ? askSecurely({ ...to, servername: "localhost", ca: read("ca.pem"), ...own })
         : askPlainly(to);
-    question.on("error", () => resolve("closed"));
-    question.on("response", async (answer) => resolve([answer.statusCode ?? 0, await text(answer)]));
-    question.end(body);
+    request.on("error", () => resolve("closed"));
+    request.on("response", async (response) => resolve([response.statusCode ?? 0, await text(response)]));
+    request.end(body);
   });
 }
 
-const problems = ({ lines }: Bed) => lines.flatMap(({ fields }) => String(fields["problem"] ?? []));
+const problems = ({ logs }: Bed) => logs.flatMap(({ fields }) => String(fields["problem"] ?? []));
 
 test("admin.forceHttps rejects plain HTTP and logs the fix", async (t) => {
   const bed = await startBed(t, { ...stores, "admin.forceHttps": "true" });
-  assert.equal((await ask(bed, "https:/commands/ruok"))[0], 200);
-  assert.equal(await ask(bed, "http:/commands/ruok"), "closed");
+  assert.equal((await send(bed, "https:/commands/ruok"))[0], 200);
+  assert.equal(await send(bed, "http:/commands/ruok"), "closed");
   assert.match(String(problems(bed)), /plain HTTP, but this port accepts only HTTPS: use an https:/);
 });
 
@@ -54,30 +54,30 @@ test("admin.portUnification serves HTTP and HTTPS on one port, and counts plain 
   // A body larger than the first packet shows that the bytes read for TLS detection are neither lost nor reordered.
   const body = new Uint8Array(3_000_000).fill(65);
   for (const protocol of ["https", "http"]) {
-    assert.equal((await ask(bed, `${protocol}:/commands/ruok`))[0], 200);
-    const refused = await ask(bed, `${protocol}:/commands/restore`, { method: "POST", body });
+    assert.equal((await send(bed, `${protocol}:/commands/ruok`))[0], 200);
+    const refused = await send(bed, `${protocol}:/commands/restore`, { method: "POST", body });
     assert.match(String(refused), /^401,.*Auth info is missing/s);
   }
-  assert.equal(bed.server.facts().stats.plainToAdmin, 2);
+  assert.equal(bed.server.status().stats.plainToAdmin, 2);
 });
 
 test("admin.needClientAuth requires a trusted certificate, whose subject is used for ACLs", async (t) => {
   const settings = { ...stores, ...superUser, "admin.forceHttps": "true", "admin.needClientAuth": "true" };
   const bed = await startBed(t, settings);
   const headers = { authorization: "x509" };
-  assert.equal(await ask(bed, "https:/commands/ruok"), "closed");
-  assert.equal(await ask(bed, "https:/commands/ruok", { as: "untrusted.pem" }), "closed");
+  assert.equal(await send(bed, "https:/commands/ruok"), "closed");
+  assert.equal(await send(bed, "https:/commands/ruok", { as: "untrusted.pem" }), "closed");
   assert.match(
     String(problems(bed)),
     /no certificate, but admin\.needClientAuth requires one,its certificate is not trusted/,
   );
   // Repeat, because closing the socket underneath TLS used to crash the process only occasionally.
   for (let i = 0; i < 20; i++) {
-    for (const who of [{}, { as: "untrusted.pem" }])
-      assert.equal(await ask(bed, "https:/commands/ruok", who), "closed");
+    for (const identity of [{}, { as: "untrusted.pem" }])
+      assert.equal(await send(bed, "https:/commands/ruok", identity), "closed");
   }
-  assert.equal((await ask(bed, "https:/commands/ruok", { as: "bob.pem" }))[0], 200);
-  assert.equal((await ask(bed, "https:/commands/snapshot?streaming=false", { as: "bob.pem", headers }))[0], 200);
+  assert.equal((await send(bed, "https:/commands/ruok", { as: "bob.pem" }))[0], 200);
+  assert.equal((await send(bed, "https:/commands/snapshot?streaming=false", { as: "bob.pem", headers }))[0], 200);
 });
 
 test("an unfinished TLS handshake does not block shutdown", async (t) => {
@@ -85,7 +85,7 @@ test("an unfinished TLS handshake does not block shutdown", async (t) => {
   const { connect } = await import("node:net");
   const silent = connect(bed.admin.adminPort ?? 0, "127.0.0.1");
   await new Promise((resolve) => silent.write(new Uint8Array([22, 3, 1]), resolve));
-  assert.equal((await ask(bed, "https:/livez"))[0], 200);
+  assert.equal((await send(bed, "https:/livez"))[0], 200);
   const closed = new Promise((resolve) => silent.once("close", resolve));
   silent.on("error", () => {});
   await bed.admin.close();
@@ -100,8 +100,8 @@ test("an unusable key store disables the admin server, but the server keeps runn
   for (const [settings, problem] of broken) {
     const bed = await startBed(t, { ...settings, "admin.forceHttps": "true" });
     assert.equal(bed.admin.adminPort, undefined);
-    assert.ok(bed.server.facts().server);
+    assert.ok(bed.server.status().server);
     assert.match(String(problems(bed)), problem);
-    assert.match(bed.lines.find(({ level }) => level === "error")?.message ?? "", /cannot initialize TLS/);
+    assert.match(bed.logs.find(({ level }) => level === "error")?.message ?? "", /cannot initialize TLS/);
   }
 });

@@ -5,7 +5,7 @@ import { json } from "./json.ts";
 const TURN_CHARACTERS = 64 << 10;
 
 /** Creates a JSON response. A short one is sent at once, and a long one is streamed with backpressure. */
-export function jsonPage(
+export function jsonResponse(
   value: unknown,
   options: { status?: number; headers?: Readonly<Record<string, string>> } = {},
 ): Response {

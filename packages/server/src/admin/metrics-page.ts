@@ -5,29 +5,29 @@
 
 import { escapeControls } from "@vivarium/core/runtime";
 import { collectDefaultMetrics, type Metric as PrometheusMetric, Registry } from "prom-client";
-import { type Distribution, type Figure, figuresOf, Recent, type Sample, type ServerFacts } from "../service/index.ts";
+import { type Distribution, type Metric, collectMetrics, RecentQuantiles, type Sample, type ServerStatus } from "../service/index.ts";
 
-export interface MetricsPage {
+export interface PrometheusExporter {
   readonly contentType: string;
   text(): Promise<string>;
 }
 
-export interface MetricsPageOptions {
-  facts(): ServerFacts;
+export interface PrometheusExporterOptions {
+  status(): ServerStatus;
   /** Whether to include the Node.js process metrics. */
-  readonly ofProcess: boolean;
+  readonly includesProcessMetrics: boolean;
 }
 
-export function metricsPage({ facts, ofProcess }: MetricsPageOptions): MetricsPage {
+export function prometheusExporter({ status, includesProcessMetrics }: PrometheusExporterOptions): PrometheusExporter {
   const process = new Registry();
-  if (ofProcess) collectDefaultMetrics({ register: process });
-  const recent = new Recent();
+  if (includesProcessMetrics) collectDefaultMetrics({ register: process });
+  const recent = new RecentQuantiles();
   return {
     contentType: process.contentType,
     async text() {
       const registry = new Registry();
-      for (const figure of figuresOf(facts())) registry.registerMetric(asMetric(figure, recent));
-      const parts = [await registry.metrics(), ofProcess ? await process.metrics() : ""];
+      for (const metric of collectMetrics(status())) registry.registerMetric(asMetric(metric, recent));
+      const parts = [await registry.metrics(), includesProcessMetrics ? await process.metrics() : ""];
       return parts.filter((part) => part !== "").join("\n");
     },
   };
@@ -40,10 +40,10 @@ interface Value {
 }
 
 /** Adapts a metric's current values for a `prom-client` registry. */
-function asMetric(figure: Figure, recent: Recent): PrometheusMetric {
-  const { name, kind: type, unit } = figure;
-  const help = unit === "ms" || unit === "bytes" ? `${figure.help} In ${unit}.` : figure.help;
-  const values = figure.kind === "summary" ? summaryValues(figure, recent) : figure.samples.map(plainValue);
+function asMetric(metric: Metric, recent: RecentQuantiles): PrometheusMetric {
+  const { name, kind: type, unit } = metric;
+  const help = unit === "ms" || unit === "bytes" ? `${metric.help} In ${unit}.` : metric.help;
+  const values = metric.kind === "summary" ? summaryValues(metric, recent) : metric.samples.map(plainValue);
   // The metric classes of prom-client keep their own values. A registry needs only `name` and `get`.
   return { name, get: async () => ({ name, type, help, values, aggregator: "sum" }) } as unknown as PrometheusMetric;
 }
@@ -54,7 +54,7 @@ function plainValue(sample: Sample<number>): Value {
   return { value: sample.value, labels: labelsOf(sample) };
 }
 
-function summaryValues({ name, samples, isDetailed }: Figure & { kind: "summary" }, recent: Recent): Value[] {
+function summaryValues({ name, samples, isDetailed }: Metric & { kind: "summary" }, recent: RecentQuantiles): Value[] {
   const parts = isDetailed ? [0.5, 0.9, 0.99] : [0.5];
   const nowMs = performance.now();
   return samples.flatMap((sample: Sample<Distribution>) => {

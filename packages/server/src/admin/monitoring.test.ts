@@ -6,19 +6,19 @@ import { test } from "node:test";
 import { parser } from "@prometheus-io/lezer-promql";
 import { collectDefaultMetrics, Registry } from "prom-client";
 import { parse } from "yaml";
-import { figureRows } from "../service/index.ts";
+import { metricDefinitions } from "../service/index.ts";
 
 const read = (name: string) =>
   readFileSync(new URL(`../../../../examples/monitoring/${name}`, import.meta.url), "utf8");
 
-const figures = new Map(
-  Object.values(figureRows)
+const serverMetrics = new Map(
+  Object.values(metricDefinitions)
     .flat()
-    .map(({ described }) => [described.name, described]),
+    .map(({ description }) => [description.name, description]),
 );
 const process = new Registry();
 collectDefaultMetrics({ register: process });
-const ofProcess = new Set(process.getMetricsAsArray().map(({ name }) => name));
+const processMetrics = new Set(process.getMetricsAsArray().map(({ name }) => name));
 
 interface Selector {
   readonly metric: string;
@@ -47,10 +47,10 @@ function checkExpression(expression: string): void {
   const selectors = selectorsIn(expression);
   assert.notEqual(selectors.length, 0, expression);
   for (const { metric, quantile } of selectors) {
-    const figure = figures.get(metric);
-    assert.ok(figure !== undefined || ofProcess.has(metric) || metric === "up", `the server does not export ${metric}`);
-    if (figure?.kind !== "summary") assert.equal(quantile, undefined, expression);
-    else assert.ok((figure.isDetailed ? ["0.5", "0.9", "0.99"] : ["0.5"]).includes(quantile ?? ""), expression);
+    const definition = serverMetrics.get(metric);
+    assert.ok(definition !== undefined || processMetrics.has(metric) || metric === "up", `the server does not export ${metric}`);
+    if (definition?.kind !== "summary") assert.equal(quantile, undefined, expression);
+    else assert.ok((definition.isDetailed ? ["0.5", "0.9", "0.99"] : ["0.5"]).includes(quantile ?? ""), expression);
   }
 }
 

@@ -39,9 +39,9 @@ test("every command responds under each of its names", async (t) => {
   for (const { names, method = "GET", access } of allCommands) {
     if (method !== "GET" || isForAdministrators(access)) continue;
     for (const name of names) {
-      const answer = await bed.ask(`/commands/${name}`);
-      assert.deepEqual([answer.status, answer.headers.get("content-type")], [200, "application/json"], name);
-      const { command, error } = (await answer.json()) as { command: string; error: string | null };
+      const response = await bed.request(`/commands/${name}`);
+      assert.deepEqual([response.status, response.headers.get("content-type")], [200, "application/json"], name);
+      const { command, error } = (await response.json()) as { command: string; error: string | null };
       const expected = { set_trace_mask: /requires/, stmk: /requires/, leader: /not initialized/, lead: /not init/ }[
         name
       ];
@@ -49,7 +49,7 @@ test("every command responds under each of its names", async (t) => {
       assert.match(String(error), expected ?? /^null$/, name);
     }
   }
-  const list = await (await bed.ask("/commands")).text();
+  const list = await (await bed.request("/commands")).text();
   assert.equal(list.match(/<a href/g)?.length, allCommands.length);
 });
 
@@ -61,35 +61,35 @@ test("an unknown command and a wrong method are reported", async (t) => {
     ["/commands/ruok", "POST", 405, /requires the GET method/],
   ];
   for (const [path, method, status, error] of cases) {
-    const answer = await bed.ask(path, { method });
-    assert.equal(answer.status, status);
-    assert.match(((await answer.json()) as { error: string }).error, error);
+    const response = await bed.request(path, { method });
+    assert.equal(response.status, status);
+    assert.match(((await response.json()) as { error: string }).error, error);
   }
-  assert.equal((await bed.ask("/commands/ruok", { method: "DELETE" })).status, 405);
-  assert.equal((await bed.ask("/elsewhere")).status, 404);
-  assert.equal((await bed.ask("/commands/%E0%A4%A", {})).status, 400);
+  assert.equal((await bed.request("/commands/ruok", { method: "DELETE" })).status, 405);
+  assert.equal((await bed.request("/elsewhere")).status, 404);
+  assert.equal((await bed.request("/commands/%E0%A4%A", {})).status, 400);
 });
 
 test("secrets in the configuration are redacted", async (t) => {
   const bed = await start(t, superUser);
   for (const name of ["icfg", "sysp"]) {
-    const text = await (await bed.ask(`/commands/${name}`)).text();
+    const text = await (await bed.request(`/commands/${name}`)).text();
     assert.match(text, /superDigest/);
     assert.doesNotMatch(text, /D\/InIHSb7yEEbrWz8b9l71RjZJU/);
   }
 });
 
 test("a loading server is live but not ready, a serving one is both, and a stopped one is neither", async (t) => {
-  const bed = await start(t, {}, async ({ ask }) => {
-    assert.equal((await ask("/livez")).status, 200);
-    const answer = await ask("/readyz");
-    assert.equal(answer.status, 503);
-    assert.equal(((await answer.json()) as { serving: string }).serving, "the server is loading its data");
-    const { error } = (await (await ask("/commands/stat")).json()) as { error: string };
+  const bed = await start(t, {}, async ({ request }) => {
+    assert.equal((await request("/livez")).status, 200);
+    const response = await request("/readyz");
+    assert.equal(response.status, 503);
+    assert.equal(((await response.json()) as { serving: string }).serving, "the server is loading its data");
+    const { error } = (await (await request("/commands/stat")).json()) as { error: string };
     assert.equal(error, "This ZooKeeper instance is not currently serving requests");
-    assert.equal((await ask("/commands/monitor")).status, 200);
+    assert.equal((await request("/commands/monitor")).status, 200);
   });
-  assert.deepEqual(await (await bed.ask("/readyz")).json(), {
+  assert.deepEqual(await (await bed.request("/readyz")).json(), {
     ok: true,
     server: null,
     serving: null,
@@ -97,7 +97,7 @@ test("a loading server is live but not ready, a serving one is both, and a stopp
     disk: null,
   });
   await bed.server.stop();
-  for (const path of ["/livez", "/readyz"]) assert.equal((await bed.ask(path)).status, 503, path);
+  for (const path of ["/livez", "/readyz"]) assert.equal((await bed.request(path)).status, 503, path);
 });
 
 test("a member without a quorum is alive and not ready", async (t) => {
@@ -111,10 +111,10 @@ test("a member without a quorum is alive and not ready", async (t) => {
     "server.2": "127.0.0.1:1:2",
     "server.3": "127.0.0.1:3:4",
   });
-  const answer = await bed.ask("/readyz");
-  const { serving } = (await answer.json()) as { serving: string };
-  assert.deepEqual([answer.status, serving], [503, "the server is not serving because it has no leader"]);
-  assert.equal((await bed.ask("/livez")).status, 200);
+  const response = await bed.request("/readyz");
+  const { serving } = (await response.json()) as { serving: string };
+  assert.deepEqual([response.status, serving], [503, "the server is not serving because it has no leader"]);
+  assert.equal((await bed.request("/livez")).status, 200);
 });
 
 test("a quarantined member is alive and not ready, and its metrics say why", async (t) => {
@@ -123,21 +123,21 @@ test("a quarantined member is alive and not ready, and its metrics say why", asy
   await writeFile(join(dataDir, "version-2", "digestAlarm"), "state=quarantined\nzxid=0x7\ncause=quorum\n");
   const lines = { "server.1": "127.0.0.1:5:6", "server.2": "127.0.0.1:1:2", "server.3": "127.0.0.1:3:4" };
   const bed = await start(t, { dataDir, initLimit: "5", syncLimit: "2", ...lines });
-  const answer = await bed.ask("/readyz");
-  assert.equal(answer.status, 503);
-  assert.match(((await answer.json()) as { serving: string }).serving, /quarantined because a quorum agreed/);
-  assert.equal((await bed.ask("/livez")).status, 200);
-  assert.match(await (await bed.ask("/metrics")).text(), /^digest_quarantined 1$/m);
+  const response = await bed.request("/readyz");
+  assert.equal(response.status, 503);
+  assert.match(((await response.json()) as { serving: string }).serving, /quarantined because a quorum agreed/);
+  assert.equal((await bed.request("/livez")).status, 200);
+  assert.match(await (await bed.request("/metrics")).text(), /^digest_quarantined 1$/m);
 });
 
 test("Prometheus metrics are served on the metrics port and on the admin port", async (t) => {
   const className = "org.apache.zookeeper.metrics.prometheus.PrometheusMetricsProvider";
   const provider = { "metricsProvider.className": className, "metricsProvider.httpPort": "0" };
   const bed = await start(t, { ...provider, "metricsProvider.httpHost": "127.0.0.1" });
-  const pages = [bed.ask("/metrics"), fetch(`http://127.0.0.1:${bed.admin.metricsPort}/metrics`)];
-  for (const page of await Promise.all(pages)) {
-    assert.match(page.headers.get("content-type") ?? "", /^text\/plain; version=0\.0\.4/);
-    const text = await page.text();
+  const responses = [bed.request("/metrics"), fetch(`http://127.0.0.1:${bed.admin.metricsPort}/metrics`)];
+  for (const response of await Promise.all(responses)) {
+    assert.match(response.headers.get("content-type") ?? "", /^text\/plain; version=0\.0\.4/);
+    const text = await response.text();
     assert.match(text, /^znode_count 5$/m);
     assert.match(text, /^# TYPE fsynctime summary$/m);
     assert.match(text, /^readlatency\{quantile="0\.99"\} Nan$/m);
@@ -146,22 +146,22 @@ test("Prometheus metrics are served on the metrics port and on the admin port", 
 });
 
 test("a port conflict disables the admin server, but the server keeps running", async (t) => {
-  const stranger = createServer();
-  t.after(() => stranger.close());
-  const bed = await start(t, { "admin.serverPort": String(await portOf(stranger)) });
+  const occupant = createServer();
+  t.after(() => occupant.close());
+  const bed = await start(t, { "admin.serverPort": String(await portOf(occupant)) });
   assert.equal(bed.admin.adminPort, undefined);
-  assert.ok(bed.server.facts().server);
-  assert.match(bed.lines.find(({ level }) => level === "error")?.message ?? "", /choose another admin\.serverPort/);
+  assert.ok(bed.server.status().server);
+  assert.match(bed.logs.find(({ level }) => level === "error")?.message ?? "", /choose another admin\.serverPort/);
 });
 
-const everything = { authorization: "digest super:test" };
+const asSuperuser = { authorization: "digest super:test" };
 
 test("restoring a downloaded snapshot discards later writes", async (t) => {
   const bed = await start(t, { ...superUser, "admin.rateLimiterIntervalInMS": "0" });
   const zk = await connect(`127.0.0.1:${bed.server.address.port}`);
   t.after(() => zk.close());
   await zk.create("/kept", "x");
-  const taken = await bed.ask("/commands/snapshot", { headers: everything });
+  const taken = await bed.request("/commands/snapshot", { headers: asSuperuser });
   const snapshot = new Uint8Array(await taken.arrayBuffer());
   assert.deepEqual(
     [taken.status, taken.headers.get("last_zxid"), taken.headers.get("snapshot_size")],
@@ -169,7 +169,7 @@ test("restoring a downloaded snapshot discards later writes", async (t) => {
   );
   await zk.create("/lost");
   const post = (body: Uint8Array<ArrayBuffer>) =>
-    bed.ask("/commands/restore", { method: "POST", headers: everything, body });
+    bed.request("/commands/restore", { method: "POST", headers: asSuperuser, body });
   assert.equal((await post(snapshot.slice(0, 200))).status, 500);
   assert.notEqual(await zk.exists("/lost"), null, "a corrupt snapshot changes nothing");
   const restored = await post(snapshot);
@@ -182,7 +182,7 @@ test("restoring a downloaded snapshot discards later writes", async (t) => {
 
 test("privileged commands require all permissions on the root, and are rate limited", async (t) => {
   const bed = await start(t, superUser);
-  const status = async (init: RequestInit) => (await bed.ask("/commands/snapshot?streaming=false", init)).status;
+  const status = async (init: RequestInit) => (await bed.request("/commands/snapshot?streaming=false", init)).status;
   assert.equal(await status({}), 401);
   for (const authorization of ["digest", "unknown x", "digest a:b c"])
     assert.equal(await status({ headers: { authorization } }), 401, authorization);
@@ -190,14 +190,14 @@ test("privileged commands require all permissions on the root, and are rate limi
   t.after(() => zk.close());
   await zk.setACL("/", [{ perms: Perms.READ, id: { scheme: "world", id: "anyone" } }]);
   assert.equal(await status({ headers: { authorization: "digest a:b" } }), 403);
-  assert.deepEqual([await status({ headers: everything }), await status({ headers: everything })], [200, 429]);
+  assert.deepEqual([await status({ headers: asSuperuser }), await status({ headers: asSuperuser })], [200, 429]);
 });
 
 test("shed closes the requested percentage of connections and rejects invalid bodies", async (t) => {
   const bed = await start(t, superUser);
   const shed = async (body: string) => {
-    const answer = await bed.ask("/commands/shed", { method: "POST", headers: everything, body });
-    return [answer.status, ((await answer.json()) as { connections_shed?: number }).connections_shed];
+    const response = await bed.request("/commands/shed", { method: "POST", headers: asSuperuser, body });
+    return [response.status, ((await response.json()) as { connections_shed?: number }).connections_shed];
   };
   const zk = await connect(`127.0.0.1:${bed.server.address.port}`);
   t.after(() => zk.close());
@@ -211,12 +211,12 @@ test("shed closes the requested percentage of connections and rejects invalid bo
 test("learner_master requires a server ID, and works only on an observer", async (t) => {
   const bed = await start(t, superUser);
   const status = async (query: string, headers: Record<string, string>) =>
-    (await bed.ask(`/commands/learner_master${query}`, { method: "POST", headers })).status;
+    (await bed.request(`/commands/learner_master${query}`, { method: "POST", headers })).status;
   assert.deepEqual(
-    [await status("?id=2", {}), await status("", everything), await status("?id=x", everything)],
+    [await status("?id=2", {}), await status("", asSuperuser), await status("?id=x", asSuperuser)],
     [401, 400, 400],
   );
-  assert.equal(await status("?id=2", everything), 409);
+  assert.equal(await status("?id=2", asSuperuser), 409);
 });
 
 test("metrics are exported to an OpenTelemetry collector, and an outage is logged once", async (t) => {
@@ -227,9 +227,9 @@ test("metrics are exported to an OpenTelemetry collector, and an outage is logge
   const taken = new Promise<{ url: string | undefined; body: string }>((resolve) => {
     collector.on("request", async (request, response) => {
       const body = await text(request);
-      const isTaken = refusals >= 2 && body.includes("znode_count");
-      response.writeHead(isTaken ? 200 : 400, { "content-type": "application/json" }).end("{}");
-      if (isTaken) resolve({ url: request.url, body });
+      const isAccepted = refusals >= 2 && body.includes("znode_count");
+      response.writeHead(isAccepted ? 200 : 400, { "content-type": "application/json" }).end("{}");
+      if (isAccepted) resolve({ url: request.url, body });
       else refusals++;
     });
   });
@@ -238,7 +238,7 @@ test("metrics are exported to an OpenTelemetry collector, and an outage is logge
   const { url, body } = await taken;
   assert.equal(url, "/v1/metrics");
   assert.equal(
-    bed.lines.filter(({ message }) => message.endsWith("cannot export metrics to the OpenTelemetry collector")).length,
+    bed.logs.filter(({ message }) => message.endsWith("cannot export metrics to the OpenTelemetry collector")).length,
     1,
   );
   const metrics = JSON.parse(body).resourceMetrics[0].scopeMetrics[0].metrics as { name: string }[];
@@ -253,16 +253,16 @@ test("the files command serves byte ranges of data files, and no other files", a
   const zk = await connect(`127.0.0.1:${bed.server.address.port}`);
   t.after(() => zk.close());
   await zk.create("/kept", "x");
-  const ask = (query: string, headers = everything) => bed.ask(`/commands/files${query}`, { headers });
-  assert.equal((await bed.ask("/commands/files")).status, 401);
+  const ask = (query: string, headers = asSuperuser) => bed.request(`/commands/files${query}`, { headers });
+  assert.equal((await bed.request("/commands/files")).status, 401);
   const all = { last_zxid: "0x2", files: ["log.1", "snapshot.0"], command: "files", error: null };
   assert.deepEqual(await (await ask("")).json(), all);
   assert.deepEqual(await (await ask("?sync=true")).json(), { ...all, latest_zxid: "0x2" });
   const log = await ask("?name=log.1");
-  const whole = Buffer.from(await log.arrayBuffer());
-  assert.equal(whole.subarray(0, 4).toString(), "ZKLG");
-  assert.ok(Number(log.headers.get("file_size")) >= whole.length);
-  assert.deepEqual(Buffer.from(await (await ask("?name=log.1&from=2&bytes=5")).arrayBuffer()), whole.subarray(2, 7));
+  const contents = Buffer.from(await log.arrayBuffer());
+  assert.equal(contents.subarray(0, 4).toString(), "ZKLG");
+  assert.ok(Number(log.headers.get("file_size")) >= contents.length);
+  assert.deepEqual(Buffer.from(await (await ask("?name=log.1&from=2&bytes=5")).arrayBuffer()), contents.subarray(2, 7));
   for (const [query, status] of [
     ["?name=log.7", 404],
     ["?name=../../etc/passwd", 400],

@@ -6,16 +6,16 @@ import type { RunningServer } from "../service/index.ts";
 import type { Https } from "../tls/index.ts";
 import type { Traffic } from "../traffic/index.ts";
 import { chargeResponses } from "./charge-responses.ts";
-import { changesState, commandPages } from "./command-pages.ts";
+import { changesState, commandRoutes } from "./command-pages.ts";
 import { CommandRunner } from "./command-runner.ts";
 import { DiskCheck } from "./disk-check.ts";
 import { type HttpPortOptions, openHttpPort } from "./http-port.ts";
-import { jsonPage } from "./json-page.ts";
-import type { MetricsPage } from "./metrics-page.ts";
-import { paced } from "./pace.ts";
-import { type Findings, Probes } from "./probes.ts";
+import { jsonResponse } from "./json-page.ts";
+import type { PrometheusExporter } from "./metrics-page.ts";
+import { throttleRequests } from "./pace.ts";
+import { type CheckResults, Probes } from "./probes.ts";
 
-type Pages = Hono<{ Bindings: HttpBindings }>;
+type Router = Hono<{ Bindings: HttpBindings }>;
 
 export interface Admin {
   /** Undefined if the port is disabled or could not be opened. */
@@ -33,62 +33,62 @@ export interface Admin {
  * @param traffic the request sampler; without it, the `top` command and tracing are unavailable
  */
 export async function openAdmin(server: RunningServer, logger: Logger, traffic?: Traffic): Promise<Admin> {
-  const { config } = server.facts();
-  const page = pageOnDemand(server);
+  const { config } = server.status();
+  const exporter = lazyExporter(server);
   // A scrape is certain, so load the library now instead of stalling clients later.
-  if (config.metricsProvider === "prometheus") await page();
+  if (config.metricsProvider === "prometheus") await exporter();
   const commands = new CommandRunner(server, traffic);
   const admin =
     config.adminEnabled &&
-    (await opened("admin server", "admin.serverPort", logger, {
+    (await tryOpenPort("admin server", "admin.serverPort", logger, {
       host: config.adminHost,
       port: config.adminPort,
       config,
       healthCheckPaths: ["/livez", "/readyz"],
       changesState: ({ url = "" }) => changesState(url, config.adminCommandUrl),
-      pages: withMetrics(adminPages(server, commands), page),
+      router: withMetrics(adminRouter(server, commands), exporter),
       https: () => httpsOf(server, logger),
     }));
   const metrics =
     config.metricsProvider === "prometheus" &&
-    (await opened("metrics for Prometheus", "metricsProvider.httpPort", logger, {
+    (await tryOpenPort("metrics for Prometheus", "metricsProvider.httpPort", logger, {
       host: config.metricsHost,
       port: config.metricsPort,
       config,
-      pages: withMetrics(
-        new Hono<{ Bindings: HttpBindings }>().use(chargeResponses(server.facts().budget), paced()),
-        page,
+      router: withMetrics(
+        new Hono<{ Bindings: HttpBindings }>().use(chargeResponses(server.status().budget), throttleRequests()),
+        exporter,
       ),
     }));
   const { otlpEndpoint: endpoint, otlpIntervalMs: intervalMs } = config;
   const otlp =
     endpoint === undefined
       ? undefined
-      : (await import("./otlp.ts")).exportByOtlp({ endpoint, intervalMs, logger, facts: () => server.facts() });
+      : (await import("./otlp.ts")).exportByOtlp({ endpoint, intervalMs, logger, status: () => server.status() });
   const spans =
     endpoint === undefined || !config.otlpTraces || traffic === undefined
       ? undefined
-      : (await import("./otlp-spans.ts")).exportSpans(traffic, { endpoint, logger, facts: () => server.facts() });
+      : (await import("./otlp-spans.ts")).exportSpans(traffic, { endpoint, logger, status: () => server.status() });
   const ports = [admin, metrics].map((port) => port || undefined);
   return {
     adminPort: ports[0]?.port,
     metricsPort: ports[1]?.port,
     commands: admin ? commands : undefined,
     async close() {
-      await Promise.all([otlp, spans, ...ports].map((one) => one?.close()));
+      await Promise.all([otlp, spans, ...ports].map((resource) => resource?.close()));
     },
   };
 }
 
-async function opened(
+async function tryOpenPort(
   what: string,
   setting: string,
   logger: Logger,
   options: Omit<HttpPortOptions, "logger" | "https"> & { readonly https?: () => Promise<Https | undefined> },
 ): Promise<HttpListener | undefined> {
-  const { host, pages } = options;
+  const { host, router } = options;
   const log = new LogThrottle({ logger, now: () => performance.now() });
-  pages.onError((error, c) => {
+  router.onError((error, c) => {
     log.error(`${what}: internal error; please report it`, { path: c.req.path, error });
     return c.text("internal error; see the server's log for details", 500);
   });
@@ -98,8 +98,8 @@ async function opened(
     return port;
   } catch (error) {
     const { port } = options;
-    const why = error instanceof ConfigError ? "cannot initialize TLS" : `cannot listen; choose another ${setting}`;
-    logger.error(`${what} disabled: ${why}. Clients are still served`, {
+    const reason = error instanceof ConfigError ? "cannot initialize TLS" : `cannot listen; choose another ${setting}`;
+    logger.error(`${what} disabled: ${reason}. Clients are still served`, {
       host,
       port,
       problem: (error as Error).message,
@@ -110,7 +110,7 @@ async function opened(
 
 /** Sets up HTTPS if it is configured. The tls module is loaded only in that case. */
 async function httpsOf(server: RunningServer, logger: Logger): Promise<Https | undefined> {
-  const { config, stats } = server.facts();
+  const { config, stats } = server.status();
   if (!config.adminForceHttps && !config.adminPortUnification) return undefined;
   const { Https } = await import("../tls/index.ts");
   return Https.open({
@@ -118,41 +118,41 @@ async function httpsOf(server: RunningServer, logger: Logger): Promise<Https | u
     logger,
     clock: new NodeClock(),
     allowsPlain: !config.adminForceHttps,
-    certificateNeededBy: config.adminNeedClientAuth ? "admin.needClientAuth" : null,
+    certificateRequiredBy: config.adminNeedClientAuth ? "admin.needClientAuth" : null,
     onPlain: () => stats.plainToAdmin++,
   });
 }
 
-function adminPages(server: RunningServer, commands: CommandRunner): Pages {
-  const { config } = server.facts();
+function adminRouter(server: RunningServer, commands: CommandRunner): Router {
+  const { config } = server.status();
   const probes = new Probes(server, new DiskCheck(config.dataLogDir));
-  const pages: Pages = new Hono();
-  pages.get("/livez", () => findingsPage(probes.live()));
-  pages.get("/readyz", async () => findingsPage(await probes.ready()));
+  const router: Router = new Hono();
+  router.get("/livez", () => healthResponse(probes.live()));
+  router.get("/readyz", async () => healthResponse(await probes.ready()));
   // The health checks are registered first, so they bypass the memory budget and the throttle.
-  pages.use(chargeResponses(server.facts().budget), paced());
-  return pages.route("/", commandPages(commands, config));
+  router.use(chargeResponses(server.status().budget), throttleRequests());
+  return router.route("/", commandRoutes(commands, config));
 }
 
-function findingsPage(findings: Findings): Response {
-  const isWell = Object.values(findings).every((problem) => problem === null);
-  return jsonPage({ ok: isWell, ...findings }, { status: isWell ? 200 : 503 });
+function healthResponse(findings: CheckResults): Response {
+  const isHealthy = Object.values(findings).every((problem) => problem === null);
+  return jsonResponse({ ok: isHealthy, ...findings }, { status: isHealthy ? 200 : 503 });
 }
 
-function withMetrics(pages: Pages, page: () => Promise<MetricsPage>): Pages {
-  return pages.get("/metrics", async (c) => {
-    const { contentType, text } = await page();
+function withMetrics(router: Router, exporter: () => Promise<PrometheusExporter>): Router {
+  return router.get("/metrics", async (c) => {
+    const { contentType, text } = await exporter();
     return c.body(await text(), 200, { "content-type": contentType });
   });
 }
 
 /** Returns a function that loads the Prometheus exporter on first use. */
-function pageOnDemand(server: RunningServer): () => Promise<MetricsPage> {
-  let page: Promise<MetricsPage> | undefined;
+function lazyExporter(server: RunningServer): () => Promise<PrometheusExporter> {
+  let exporter: Promise<PrometheusExporter> | undefined;
   return () => {
-    page ??= import("./metrics-page.ts").then(({ metricsPage }) =>
-      metricsPage({ facts: () => server.facts(), ofProcess: server.facts().config.metricsOfProcess }),
+    exporter ??= import("./metrics-page.ts").then(({ prometheusExporter }) =>
+      prometheusExporter({ status: () => server.status(), includesProcessMetrics: server.status().config.metricsOfProcess }),
     );
-    return page;
+    return exporter;
   };
 }

@@ -42,7 +42,7 @@ async function trace(t: TestContext, settings: Record<string, string>, isTraced:
   return { own: own.getFinishedSpans(), sent };
 }
 
-const told = ({ attributes }: SentSpan, name: string) => attributes.find(({ key }) => key === name)?.value.stringValue;
+const attributeOf = ({ attributes }: SentSpan, name: string) => attributes.find(({ key }) => key === name)?.value.stringValue;
 
 test("a request's span is a child of its client's", async (t) => {
   const { own, sent } = await trace(t, {}, true);
@@ -51,7 +51,7 @@ test("a request's span is a child of its client's", async (t) => {
     own.map((span) => [span.spanContext().traceId, span.spanContext().spanId]),
   );
   const outcomes = (await sent).map(
-    (span) => `${told(span, "zookeeper.path")} ${told(span, "db.response.status_code")}`,
+    (span) => `${attributeOf(span, "zookeeper.path")} ${attributeOf(span, "db.response.status_code")}`,
   );
   assert.deepEqual(outcomes, ["/a OK", "/none NONODE"]);
 });
@@ -59,7 +59,7 @@ test("a request's span is a child of its client's", async (t) => {
 test("otlp.sampleRate traces the requests of clients that send no trace context", async (t) => {
   const { sent } = await trace(t, { "otlp.sampleRate": "1" }, false);
   assert.deepEqual(
-    (await sent).map((span) => span.parentSpanId ?? told(span, "zookeeper.path")),
+    (await sent).map((span) => span.parentSpanId ?? attributeOf(span, "zookeeper.path")),
     ["/a", "/none", "/"],
   );
 });

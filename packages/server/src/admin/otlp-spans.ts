@@ -7,7 +7,7 @@ import { ErrorCode, errorName } from "@vivarium/core/protocol";
 import { redactUrl } from "@vivarium/core/runtime";
 import { VIVARIUM_VERSION } from "../service/index.ts";
 import type { RequestSpan, Traffic } from "../traffic/index.ts";
-import { LAST_WORDS_MS, type OtlpExport, type OtlpOptions, resourceOf, TIMEOUT_MS } from "./otlp.ts";
+import { FINAL_EXPORT_TIMEOUT_MS, type OtlpExport, type OtlpOptions, resourceOf, TIMEOUT_MS } from "./otlp.ts";
 
 type Options = Omit<OtlpOptions, "intervalMs">;
 
@@ -20,14 +20,14 @@ export function exportSpans(traffic: Traffic, options: Options): OtlpExport {
   let tracer: Tracer | undefined;
   traffic.sendSpans((span) => {
     // Created lazily, because the client port is known only once the server is serving.
-    tracer ??= new BasicTracerProvider({ resource: resourceOf(options.facts()), spanProcessors: [batches] }).getTracer(
+    tracer ??= new BasicTracerProvider({ resource: resourceOf(options.status()), spanProcessors: [batches] }).getTracer(
       "vivarium",
       VIVARIUM_VERSION,
     );
     record(tracer, span);
   });
   return {
-    close: () => Promise.race([batches.shutdown().catch(() => {}), sleep(LAST_WORDS_MS, undefined, { ref: false })]),
+    close: () => Promise.race([batches.shutdown().catch(() => {}), sleep(FINAL_EXPORT_TIMEOUT_MS, undefined, { ref: false })]),
   };
 }
 
@@ -37,17 +37,17 @@ function exporterTo({ endpoint, logger }: Options): SpanExporter {
     url: `${endpoint.replace(/\/$/, "")}/v1/traces`,
     timeoutMillis: TIMEOUT_MS,
   });
-  let isAway = false;
+  let isFailing = false;
   return {
     export: (spans, done) =>
       exporter.export(spans, (result) => {
-        const isRefused = result.code !== ExportResultCode.SUCCESS;
-        if (isRefused && !isAway)
+        const hasFailed = result.code !== ExportResultCode.SUCCESS;
+        if (hasFailed && !isFailing)
           logger.warn("cannot export traces to the OpenTelemetry collector", {
             endpoint: redactUrl(endpoint),
             problem: result.error?.message,
           });
-        isAway = isRefused;
+        isFailing = hasFailed;
         done(result);
       }),
     shutdown: () => exporter.shutdown(),

@@ -6,11 +6,11 @@ import { OTLPMetricExporter } from "@opentelemetry/exporter-metrics-otlp-http";
 import { resourceFromAttributes } from "@opentelemetry/resources";
 import { AggregationTemporality, DataPointType, type MetricData } from "@opentelemetry/sdk-metrics";
 import { type Logger, redactUrl } from "@vivarium/core/runtime";
-import { type Figure, figuresOf, type Sample, type ServerFacts, VIVARIUM_VERSION } from "../service/index.ts";
+import { type Metric, collectMetrics, type Sample, type ServerStatus, VIVARIUM_VERSION } from "../service/index.ts";
 
 export const TIMEOUT_MS = 5000;
 /** How long shutdown waits for the final export. */
-export const LAST_WORDS_MS = 1000;
+export const FINAL_EXPORT_TIMEOUT_MS = 1000;
 /** The histogram bucket boundaries, used for every unit. */
 const BOUNDARIES = [1, 2, 5, 10, 20, 50, 100, 200, 500, 1000, 2000, 5000, 10_000, 60_000];
 
@@ -19,7 +19,7 @@ export interface OtlpOptions {
   readonly endpoint: string;
   readonly intervalMs: number;
   readonly logger: Logger;
-  facts(): ServerFacts;
+  status(): ServerStatus;
 }
 
 export interface OtlpExport {
@@ -31,31 +31,31 @@ export interface OtlpExport {
  * Exports the metrics periodically to an OpenTelemetry collector, using OTLP over HTTP with JSON. A collector outage is
  * logged once. Nothing is buffered, because the counters are cumulative.
  */
-export function exportByOtlp({ endpoint, intervalMs, logger, facts }: OtlpOptions): OtlpExport {
+export function exportByOtlp({ endpoint, intervalMs, logger, status }: OtlpOptions): OtlpExport {
   const exporter = new OTLPMetricExporter({
     url: `${endpoint.replace(/\/$/, "")}/v1/metrics`,
     timeoutMillis: TIMEOUT_MS,
   });
   const startTime = millisToHrTime(Date.now());
-  let isAway = false;
+  let isFailing = false;
   let isSending = false;
   const send = () =>
     new Promise<void>((resolve) => {
       const times = { startTime, endTime: millisToHrTime(Date.now()) };
-      const metrics = [...figuresOf(facts())].map((figure) => asMetricData(figure, times));
+      const metrics = [...collectMetrics(status())].map((metric) => asMetricData(metric, times));
       const scope = { name: "vivarium", version: VIVARIUM_VERSION };
-      exporter.export({ resource: resourceOf(facts()), scopeMetrics: [{ scope, metrics }] }, ({ code, error }) => {
-        const isRefused = code !== ExportResultCode.SUCCESS;
-        if (isRefused && !isAway)
+      exporter.export({ resource: resourceOf(status()), scopeMetrics: [{ scope, metrics }] }, ({ code, error }) => {
+        const hasFailed = code !== ExportResultCode.SUCCESS;
+        if (hasFailed && !isFailing)
           logger.warn("cannot export metrics to the OpenTelemetry collector", {
             endpoint: redactUrl(endpoint),
             problem: error?.message,
           });
-        if (!isRefused && isAway)
+        if (!hasFailed && isFailing)
           logger.info("exporting metrics to the OpenTelemetry collector works again", {
             endpoint: redactUrl(endpoint),
           });
-        isAway = isRefused;
+        isFailing = hasFailed;
         resolve();
       });
     });
@@ -69,14 +69,14 @@ export function exportByOtlp({ endpoint, intervalMs, logger, facts }: OtlpOption
   return {
     async close() {
       clearInterval(timer);
-      if (!isAway) await Promise.race([send(), sleep(LAST_WORDS_MS)]);
+      if (!isFailing) await Promise.race([send(), sleep(FINAL_EXPORT_TIMEOUT_MS)]);
       // Do not wait for exports in flight; they are abandoned when the process exits.
       exporter.shutdown().catch(() => {});
     },
   };
 }
 
-export function resourceOf({ serverId, clientPort }: ServerFacts) {
+export function resourceOf({ serverId, clientPort }: ServerStatus) {
   return resourceFromAttributes({
     "service.name": "zookeeper",
     "service.version": VIVARIUM_VERSION,
@@ -90,25 +90,25 @@ interface Times {
   readonly endTime: HrTime;
 }
 
-function asMetricData(figure: Figure, times: Times): MetricData {
-  const { name, help: description, unit } = figure;
+function asMetricData(metric: Metric, times: Times): MetricData {
+  const { name, help: description, unit } = metric;
   const descriptor = { name: `zookeeper.${name}`, description, unit: unitOf(unit), valueType: ValueType.DOUBLE };
   const common = { descriptor, aggregationTemporality: AggregationTemporality.CUMULATIVE };
   const pointOf = <T>({ key }: Sample<unknown>, value: T) => ({
     ...times,
-    attributes: figure.keyedBy === undefined || key === undefined ? {} : { [figure.keyedBy]: key },
+    attributes: metric.keyedBy === undefined || key === undefined ? {} : { [metric.keyedBy]: key },
     value,
   });
-  if (figure.kind === "summary") {
-    const dataPoints = figure.samples.map((sample) => {
+  if (metric.kind === "summary") {
+    const dataPoints = metric.samples.map((sample) => {
       const { count, total: sum, min, max } = sample.value;
       const buckets = { boundaries: BOUNDARIES, counts: sample.value.histogram(BOUNDARIES) };
       return pointOf(sample, { buckets, count, sum, min, max });
     });
     return { ...common, dataPointType: DataPointType.HISTOGRAM, dataPoints };
   }
-  const dataPoints = figure.samples.map((sample) => pointOf(sample, sample.value));
-  if (figure.kind === "gauge") return { ...common, dataPointType: DataPointType.GAUGE, dataPoints };
+  const dataPoints = metric.samples.map((sample) => pointOf(sample, sample.value));
+  if (metric.kind === "gauge") return { ...common, dataPointType: DataPointType.GAUGE, dataPoints };
   return { ...common, dataPointType: DataPointType.SUM, isMonotonic: true, dataPoints };
 }
 

@@ -2,30 +2,30 @@ import assert from "node:assert/strict";
 import { EventEmitter } from "node:events";
 import { test } from "node:test";
 import { Hono } from "hono";
-import { paced } from "./pace.ts";
+import { throttleRequests } from "./pace.ts";
 
 test("in a burst, one request starts at once, a hundred wait, and the rest are rejected", async () => {
   let begun = 0;
-  const pages = new Hono().use(paced()).get("/", (c) => c.text(String(++begun)));
-  const answers = Array.from({ length: 105 }, () => pages.request("/"));
-  await answers.at(-1);
+  const router = new Hono().use(throttleRequests()).get("/", (c) => c.text(String(++begun)));
+  const responses = Array.from({ length: 105 }, () => router.request("/"));
+  await responses.at(-1);
   assert.equal(begun, 1);
-  const statuses = (await Promise.all(answers)).map(({ status }) => status);
+  const statuses = (await Promise.all(responses)).map(({ status }) => status);
   assert.deepEqual(statuses, [...new Array(101).fill(200), 429, 429, 429, 429]);
 });
 
 test("clients take turns, and a request whose connection has closed is not run", async () => {
   const order: string[] = [];
-  const pages = new Hono().use(paced()).get("/:name", (c) => c.text(String(order.push(c.req.param("name")))));
+  const router = new Hono().use(throttleRequests()).get("/:name", (c) => c.text(String(order.push(c.req.param("name")))));
   const send = (name: string, remoteAddress: string, outgoing = new EventEmitter()) =>
-    pages.request(`/${name}`, {}, { incoming: { socket: { remoteAddress } }, outgoing });
+    router.request(`/${name}`, {}, { incoming: { socket: { remoteAddress } }, outgoing });
   const abandoned = new EventEmitter();
-  const answers = [
+  const responses = [
     ...["a1", "a2", "a3", "a4"].map((name) => send(name, "10.0.0.1")),
     send("b1", "10.0.0.2"),
     send("c1", "10.0.0.3", abandoned),
   ];
   abandoned.emit("close");
-  await Promise.all(answers);
+  await Promise.all(responses);
   assert.deepEqual(order, ["a1", "a2", "b1", "a3", "a4"]);
 });

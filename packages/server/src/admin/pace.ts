@@ -3,9 +3,9 @@ import { clientKeyOf } from "@vivarium/core/runtime";
 import type { MiddlewareHandler } from "hono";
 
 /** The pause after a request as a multiple of its duration, which limits requests to 20% of event-loop time. */
-const REST_PER_WORK = 4;
+const PAUSE_FACTOR = 4;
 /** Caps the pause, because the measured duration may include a suspension of the process. */
-const MAX_REST_MS = 200;
+const MAX_PAUSE_MS = 200;
 /** The maximum number of waiting requests per client. */
 const MAX_WAITING = 100;
 
@@ -16,7 +16,7 @@ const MAX_WAITING = 100;
  *
  * A request leaves the queue when its connection closes, so the port's connection limit bounds the queue.
  */
-export function paced(): MiddlewareHandler<{ Bindings: HttpBindings }> {
+export function throttleRequests(): MiddlewareHandler<{ Bindings: HttpBindings }> {
   /** By client, in the order of their turns. No set is empty. */
   const waiting = new Map<string, Set<() => void>>();
   let isBusy = false;
@@ -50,7 +50,7 @@ export function paced(): MiddlewareHandler<{ Bindings: HttpBindings }> {
     const startMs = performance.now();
     // When scheduled from a microtask, `nextTick` runs after all following microtasks, so it measures the handler's
     // synchronous work.
-    process.nextTick(() => setTimeout(startNext, Math.min(MAX_REST_MS, REST_PER_WORK * (performance.now() - startMs))));
+    process.nextTick(() => setTimeout(startNext, Math.min(MAX_PAUSE_MS, PAUSE_FACTOR * (performance.now() - startMs))));
     return next();
   };
 }

@@ -1,8 +1,8 @@
-import type { RunningServer, ServerFacts } from "../service/index.ts";
+import type { RunningServer, ServerStatus } from "../service/index.ts";
 import type { DiskCheck } from "./disk-check.ts";
 
 /** The result of each check: null if it passed, otherwise the reason for the failure. */
-export type Findings = Readonly<Record<string, string | null>>;
+export type CheckResults = Readonly<Record<string, string | null>>;
 
 /**
  * The health checks. `/livez` (liveness) passes while the process responds and the server has not stopped. `/readyz`
@@ -12,33 +12,33 @@ export type Findings = Readonly<Record<string, string | null>>;
 export class Probes {
   readonly #server: RunningServer;
   readonly #disk: DiskCheck;
-  #hasEnded = false;
+  #hasStopped = false;
 
   constructor(server: RunningServer, disk: DiskCheck) {
     this.#server = server;
     this.#disk = disk;
     const ended = () => {
-      this.#hasEnded = true;
+      this.#hasStopped = true;
     };
     server.stopped.then(ended, ended);
   }
 
-  live(): Findings {
-    return { server: this.#hasEnded ? "the server has stopped" : null };
+  live(): CheckResults {
+    return { server: this.#hasStopped ? "the server has stopped" : null };
   }
 
-  async ready(): Promise<Findings> {
-    const facts = this.#server.facts();
+  async ready(): Promise<CheckResults> {
+    const status = this.#server.status();
     return {
       ...this.live(),
-      serving: serving(facts),
-      lag: lag(facts),
-      disk: facts.server && (await this.#disk.problem()),
+      serving: serving(status),
+      lag: lag(status),
+      disk: status.server && (await this.#disk.problem()),
     };
   }
 }
 
-function serving({ server, serverState, ensemble, outOfService }: ServerFacts): string | null {
+function serving({ server, serverState, ensemble, outOfService }: ServerStatus): string | null {
   if (outOfService !== undefined) return outOfService;
   if (server === null)
     return ensemble === undefined
@@ -47,7 +47,7 @@ function serving({ server, serverState, ensemble, outOfService }: ServerFacts): 
   return serverState === "read-only" ? "the server has no quorum and serves only reads" : null;
 }
 
-function lag({ ensemble, config }: ServerFacts): string | null {
+function lag({ ensemble, config }: ServerStatus): string | null {
   const lagMs = ensemble?.lagMs ?? 0;
   return lagMs > config.adminMaxLagMs ? `the server has been behind its leader for ${Math.round(lagMs)} ms` : null;
 }

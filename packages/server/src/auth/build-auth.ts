@@ -14,7 +14,7 @@ import {
 } from "../tree/index.ts";
 import { IpProvider } from "./ip-provider.ts";
 import { loadAuthProviders } from "./load-auth-providers.ts";
-import { SaslLogins, warnOfPasswords } from "./sasl-logins.ts";
+import { SaslLogins, warnAboutDigestMd5 } from "./sasl-logins.ts";
 import { SessionPasswords } from "./session-passwords.ts";
 
 /** A server's client authentication: the built-in and configured ACL schemes, SASL, and session passwords. */
@@ -27,11 +27,11 @@ export interface ServerAuth {
 
 export interface BuildAuthOptions {
   readonly config: ServerConfig;
-  readonly ports: { readonly clock: Clock; readonly random: Random };
+  readonly environment: { readonly clock: Clock; readonly random: Random };
   readonly logger: Logger;
 }
 
-export async function buildAuth({ config, ports, logger }: BuildAuthOptions): Promise<ServerAuth> {
+export async function buildAuth({ config, environment, logger }: BuildAuthOptions): Promise<ServerAuth> {
   const providers: AuthProvider[] = [new IpProvider()];
   if (config.digestAuthEnabled) {
     const hash = (bytes: Uint8Array) => createHash(config.digestAlgorithm).update(bytes).digest();
@@ -48,15 +48,15 @@ export async function buildAuth({ config, ports, logger }: BuildAuthOptions): Pr
   }
   if (config.tokens.keys !== undefined) {
     const { TokenProvider } = await import("./token-provider.ts");
-    providers.push(await TokenProvider.open(config, { clock: ports.clock, logger }));
+    providers.push(await TokenProvider.open(config, { clock: environment.clock, logger }));
   }
   providers.push(...(await loadAuthProviders(config, logger)));
   const registry = new AuthRegistry(providers, { skipAcl: config.skipAcl });
   const sessionPasswords = await SessionPasswords.open(config);
   const login = config.clientLogin;
   if (login === undefined) return { registry, sasl: undefined, sessionPasswords };
-  warnOfPasswords(login, logger);
-  return { registry, sasl: await openLogins(login, { config, random: ports.random }), sessionPasswords };
+  warnAboutDigestMd5(login, logger);
+  return { registry, sasl: await openLogins(login, { config, random: environment.random }), sessionPasswords };
 }
 
 /** @throws ConfigError if Kerberos is not installed, or the keytab has no key for the principal */

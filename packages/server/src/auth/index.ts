@@ -5,5 +5,5 @@ export { NO_AUDIT, openAudit } from "./audit/open-audit.ts";
 export { type BuildAuthOptions, buildAuth, type ServerAuth } from "./build-auth.ts";
 export { IpProvider, ipId } from "./ip-provider.ts";
 export type { AuthProviderModule } from "./load-auth-providers.ts";
-export { ProofEnds } from "./proof-ends.ts";
+export { CredentialExpiry } from "./proof-ends.ts";
 export type { SessionPasswordStatus, SessionPasswords } from "./session-passwords.ts";

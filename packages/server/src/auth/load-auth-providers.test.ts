@@ -52,11 +52,11 @@ test("the error names a module that is missing, broken or not a provider", async
     ["./unset.mjs", /failed to initialize: Error: no key/],
     ["./throws.mjs", /cannot be loaded: broken/],
   ];
-  for (const [module, wanted] of cases) {
+  for (const [module, expected] of cases) {
     const config = { authProviders: [{ key: "7", module }], given: new Map<string, string>(), file: "zoo.cfg" };
     await assert.rejects(
       loadAuthProviders(config, silentLogger, directory),
-      (error) => error instanceof ConfigError && wanted.test(error.message),
+      (error) => error instanceof ConfigError && expected.test(error.message),
       module,
     );
   }
@@ -82,8 +82,8 @@ test("a provider that throws or returns a promise authenticates no client and le
     const [x] = await loadAuthProviders(config, logger, directory);
     assert.ok(x);
     const auth = new TextEncoder().encode("hush");
-    const answers = [x.authenticate(auth, { remoteAddress: "" }), x.isValid("hush"), x.matches("hush", "hush")];
-    assert.deepEqual(answers, [undefined, false, false], module);
+    const results = [x.authenticate(auth, { remoteAddress: "" }), x.isValid("hush"), x.matches("hush", "hush")];
+    assert.deepEqual(results, [undefined, false, false], module);
     assert.equal(await x.authenticateAsync?.(auth, { remoteAddress: "" }), undefined);
   }
   assert.equal(records.length, 4);

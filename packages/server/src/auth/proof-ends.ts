@@ -1,20 +1,20 @@
 import type { Id } from "@vivarium/core/protocol";
 import type { Clock, Timer } from "@vivarium/core/runtime";
-import type { Proof } from "../tree/index.ts";
+import type { AuthResult } from "../tree/index.ts";
 
 /** Expiry is rechecked at this interval, because the wall clock can change and timers have a maximum delay. */
-const LONGEST_WAIT_MS = 60 * 60 * 1000;
+const MAX_TIMER_MS = 60 * 60 * 1000;
 
-interface Ends {
+interface ConnectionExpiry {
   /** The expiry time of each identity. */
   readonly untilMs: Map<string, number>;
   timer: Timer | null;
 }
 
-export interface ProofEndsOptions<Connection extends object> {
+export interface CredentialExpiryOptions<Connection extends object> {
   readonly clock: Clock;
   /** Called when one of the connection's identities expires. */
-  over(connection: Connection): void;
+  onExpired(connection: Connection): void;
 }
 
 /**
@@ -22,23 +22,23 @@ export interface ProofEndsOptions<Connection extends object> {
  * for months. Authenticating again extends an identity. Otherwise the connection is closed, and the client reconnects
  * to its session and authenticates again.
  */
-export class ProofEnds<Connection extends object> {
-  readonly #options: ProofEndsOptions<Connection>;
-  readonly #connections = new Map<Connection, Ends>();
+export class CredentialExpiry<Connection extends object> {
+  readonly #options: CredentialExpiryOptions<Connection>;
+  readonly #connections = new Map<Connection, ConnectionExpiry>();
 
-  constructor(options: ProofEndsOptions<Connection>) {
+  constructor(options: CredentialExpiryOptions<Connection>) {
     this.#options = options;
   }
 
-  proven(connection: Connection, { ids, untilMs }: Proof): void {
+  track(connection: Connection, { ids, untilMs }: AuthResult): void {
     if (untilMs === undefined) return;
-    let ends = this.#connections.get(connection);
-    if (ends === undefined) {
-      ends = { untilMs: new Map(), timer: null };
-      this.#connections.set(connection, ends);
+    let expiry = this.#connections.get(connection);
+    if (expiry === undefined) {
+      expiry = { untilMs: new Map(), timer: null };
+      this.#connections.set(connection, expiry);
     }
-    for (const id of ids) ends.untilMs.set(nameOf(id), Math.max(untilMs, ends.untilMs.get(nameOf(id)) ?? 0));
-    this.#wait(connection, ends);
+    for (const id of ids) expiry.untilMs.set(nameOf(id), Math.max(untilMs, expiry.untilMs.get(nameOf(id)) ?? 0));
+    this.#wait(connection, expiry);
   }
 
   /** Stops tracking a closed connection. */
@@ -47,13 +47,13 @@ export class ProofEnds<Connection extends object> {
     this.#connections.delete(connection);
   }
 
-  #wait(connection: Connection, ends: Ends): void {
-    const { clock, over } = this.#options;
-    ends.timer?.cancel();
-    const leftMs = Math.min(...ends.untilMs.values()) - clock.wallMs();
-    if (leftMs <= 0) return over(connection);
-    const waitMs = Math.min(leftMs, LONGEST_WAIT_MS);
-    ends.timer = clock.setTimer(waitMs, () => this.#wait(connection, ends), { background: true });
+  #wait(connection: Connection, expiry: ConnectionExpiry): void {
+    const { clock, onExpired } = this.#options;
+    expiry.timer?.cancel();
+    const leftMs = Math.min(...expiry.untilMs.values()) - clock.wallMs();
+    if (leftMs <= 0) return onExpired(connection);
+    const waitMs = Math.min(leftMs, MAX_TIMER_MS);
+    expiry.timer = clock.setTimer(waitMs, () => this.#wait(connection, expiry), { background: true });
   }
 }
 

@@ -9,15 +9,15 @@ import { sessionPassword } from "@vivarium/core/protocol";
 import { SeededRandom, silentLogger, VirtualClock } from "@vivarium/core/runtime";
 import { parseConfig } from "../config/index.ts";
 import { buildAuth } from "./build-auth.ts";
-import { ProofEnds } from "./proof-ends.ts";
+import { CredentialExpiry } from "./proof-ends.ts";
 
 function authWith(settings: Record<string, string> = {}) {
   const overrides = Object.entries({ dataDir: "/data", clientPort: "2181", ...settings }).map(([name, value]) => ({
     name,
     value,
   }));
-  const ports = { clock: new VirtualClock(), random: new SeededRandom(1) };
-  return buildAuth({ config: parseConfig({ overrides }).config, ports, logger: silentLogger });
+  const environment = { clock: new VirtualClock(), random: new SeededRandom(1) };
+  return buildAuth({ config: parseConfig({ overrides }).config, environment, logger: silentLogger });
 }
 
 async function fileWith(t: TestContext, name: string, text: string): Promise<string> {
@@ -41,7 +41,7 @@ test("a short session secret is refused", async (t) => {
 test("session 0 has no valid password", async () => {
   const { sessionPasswords } = await authWith();
   assert.deepEqual(
-    [0n, 1n].map((id) => sessionPasswords.isRight(id, sessionPassword(id))),
+    [0n, 1n].map((id) => sessionPasswords.verify(id, sessionPassword(id))),
     [false, true],
   );
 });
@@ -63,13 +63,13 @@ test("a plug-in authenticates only if it sets isAuthenticated and returns a list
 test("a connection ends when the first of its identities expires", async () => {
   const clock = new VirtualClock();
   let ended = 0;
-  const ends = new ProofEnds({ clock, over: () => ended++ });
+  const expiry = new CredentialExpiry({ clock, onExpired: () => ended++ });
   const connection = {};
   for (const [id, lastsMs] of [
     ["admin", 1000],
     ["guest", 60_000],
   ] as const) {
-    ends.proven(connection, { ids: [{ scheme: "token", id }], untilMs: clock.wallMs() + lastsMs });
+    expiry.track(connection, { ids: [{ scheme: "token", id }], untilMs: clock.wallMs() + lastsMs });
   }
   await clock.run(999);
   assert.equal(ended, 0);

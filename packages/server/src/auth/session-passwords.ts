@@ -84,7 +84,7 @@ export class SessionPasswords {
     return this.#issued(sessionId);
   }
 
-  isRight(sessionId: bigint, password: Uint8Array | null): boolean {
+  verify(sessionId: bigint, password: Uint8Array | null): boolean {
     if (sessionId === 0n || password?.length !== PASSWORD_BYTES) return false;
     return this.#accepted.some((derive) => timingSafeEqual(derive(sessionId), password));
   }

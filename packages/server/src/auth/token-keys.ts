@@ -14,33 +14,33 @@ export interface TokenKeysOptions {
 export class TokenKeys {
   readonly #options: TokenKeysOptions;
   #keys: JWTVerifyGetKey;
-  #seen: string;
+  #fileVersion: string;
   /** Concurrent callers share one check, so that a hung disk cannot exhaust the thread pool. */
-  #look: Promise<void> | null = null;
+  #pendingCheck: Promise<void> | null = null;
 
-  private constructor(options: TokenKeysOptions, keys: JWTVerifyGetKey, seen: string) {
+  private constructor(options: TokenKeysOptions, keys: JWTVerifyGetKey, fileVersion: string) {
     this.#options = options;
     this.#keys = keys;
-    this.#seen = seen;
+    this.#fileVersion = fileVersion;
   }
 
   /** @throws Error if the file is unreadable or invalid */
   static async open(options: TokenKeysOptions): Promise<TokenKeys> {
-    const seen = await signatureOf(options.file);
-    return new TokenKeys(options, await readKeys(options.file), seen);
+    const fileVersion = await fileVersionOf(options.file);
+    return new TokenKeys(options, await readKeys(options.file), fileVersion);
   }
 
   async current(): Promise<JWTVerifyGetKey> {
-    this.#look ??= this.#lookAgain().finally(() => (this.#look = null));
-    await this.#look;
+    this.#pendingCheck ??= this.#reloadIfChanged().finally(() => (this.#pendingCheck = null));
+    await this.#pendingCheck;
     return this.#keys;
   }
 
-  async #lookAgain(): Promise<void> {
+  async #reloadIfChanged(): Promise<void> {
     const { file, warn } = this.#options;
-    const seen = await signatureOf(file);
-    if (seen === this.#seen) return;
-    this.#seen = seen;
+    const fileVersion = await fileVersionOf(file);
+    if (fileVersion === this.#fileVersion) return;
+    this.#fileVersion = fileVersion;
     try {
       this.#keys = await readKeys(file);
     } catch (error) {
@@ -63,7 +63,7 @@ async function readKeys(file: string): Promise<JWTVerifyGetKey> {
 }
 
 /** Returns a string that changes whenever the file does. */
-async function signatureOf(file: string): Promise<string> {
+async function fileVersionOf(file: string): Promise<string> {
   const info = await stat(file).catch(() => null);
   return info === null ? "missing" : `${info.ino} ${info.mtimeMs} ${info.size}`;
 }

@@ -2,7 +2,7 @@ import type { Id } from "@vivarium/core/protocol";
 import type { Clock, Logger } from "@vivarium/core/runtime";
 import { errors, type JWTPayload, type JWTVerifyGetKey, type JWTVerifyOptions, jwtVerify } from "jose";
 import { ConfigError, type ServerConfig, type TokenSettings } from "../config/index.ts";
-import type { AuthProvider, Proof } from "../tree/index.ts";
+import type { AuthProvider, AuthResult } from "../tree/index.ts";
 import { TokenKeys } from "./token-keys.ts";
 
 /** Longer tokens are rejected without being parsed. */
@@ -54,7 +54,7 @@ export class TokenProvider implements AuthProvider {
   }
 
   /** @throws Error with the reason for the rejection. The message never quotes the token. */
-  async authenticateAsync(auth: Uint8Array): Promise<Proof> {
+  async authenticateAsync(auth: Uint8Array): Promise<AuthResult> {
     if (auth.length > MAX_TOKEN_BYTES)
       throw new Error(`the token has ${auth.length} bytes; the limit is ${MAX_TOKEN_BYTES}`);
     const { settings, keys, clock } = this.#options;
@@ -71,14 +71,14 @@ export class TokenProvider implements AuthProvider {
       return { ids: this.#idsOf(payload), untilMs: ((payload.exp ?? 0) + clockTolerance) * 1000 };
     } catch (error) {
       if (error instanceof errors.JWTExpired && settings.ignoreExpired) return { ids: [] };
-      throw explained(error);
+      throw translateError(error);
     }
   }
 
   #idsOf(payload: JWTPayload): Id[] {
     const { claims, superUser } = this.#options.settings;
     const names = claims.flatMap((claim, index) => {
-      const values = textsOf(payload, claim);
+      const values = claimValues(payload, claim);
       if (index > 0) return values.map((value) => `${claim}=${value}`);
       const [name] = values;
       if (name === undefined || name === "") throw new Error(`the token has no claim ${claim}, which names its user`);
@@ -116,8 +116,8 @@ async function verify(token: string, keys: JWTVerifyGetKey, options: JWTVerifyOp
     for await (const key of error) {
       try {
         return await jwtVerify(token, key, options);
-      } catch (refusal) {
-        if (!(refusal instanceof errors.JWSSignatureVerificationFailed)) throw refusal;
+      } catch (failure) {
+        if (!(failure instanceof errors.JWSSignatureVerificationFailed)) throw failure;
       }
     }
     throw new errors.JWKSNoMatchingKey();
@@ -128,17 +128,17 @@ async function verify(token: string, keys: JWTVerifyGetKey, options: JWTVerifyOp
  * Returns the string values of a claim, given by its literal name ("https://example.com/groups") or a dotted path
  * ("realm_access.roles").
  */
-function textsOf(payload: JWTPayload, claim: string): string[] {
+function claimValues(payload: JWTPayload, claim: string): string[] {
   let value: unknown = payload;
   for (const part of Object.hasOwn(payload, claim) ? [claim] : claim.split(".")) {
-    const isThere = typeof value === "object" && value !== null && Object.hasOwn(value, part);
-    value = isThere ? (value as Record<string, unknown>)[part] : undefined;
+    const exists = typeof value === "object" && value !== null && Object.hasOwn(value, part);
+    value = exists ? (value as Record<string, unknown>)[part] : undefined;
   }
   return [value].flat().filter((one) => typeof one === "string");
 }
 
 /** Replaces common jose errors with messages that refer to the server's settings. */
-function explained(error: unknown): unknown {
+function translateError(error: unknown): unknown {
   if (error instanceof errors.JWKSNoMatchingKey) return new Error("the token is not signed by any key in token.jwks");
   if (error instanceof errors.JWTExpired) return new Error("the token has expired; the client must send a new one");
   if (error instanceof errors.JOSEAlgNotAllowed)

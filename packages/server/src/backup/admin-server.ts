@@ -36,22 +36,22 @@ export class AdminServer {
    * it.
    */
   async smallFile(name: string): Promise<Uint8Array | null> {
-    const answer = await this.ask(`files?name=${name}`, [400, 404]);
-    const bytes = new Uint8Array(await answer.arrayBuffer().catch(this.brokeOff));
-    return answer.ok ? bytes : null;
+    const response = await this.request(`files?name=${name}`, [400, 404]);
+    const bytes = new Uint8Array(await response.arrayBuffer().catch(this.throwInterrupted));
+    return response.ok ? bytes : null;
   }
 
   /** Runs a command and returns its JSON response, or null if the command is unknown. @throws BackupError */
-  async json<Answer>(command: string): Promise<Answer | null> {
-    const answer = (await (await this.ask(command)).json().catch(() => null)) as { error?: unknown } | null;
-    const error = answer?.error;
-    if (error === null) return answer as Answer;
+  async json<Body>(command: string): Promise<Body | null> {
+    const response = (await (await this.request(command)).json().catch(() => null)) as { error?: unknown } | null;
+    const error = response?.error;
+    if (error === null) return response as Body;
     if (typeof error !== "string" || error.startsWith("Unknown command")) return null;
     throw new BackupError(`${this.url} returned an error: ${error}`, "Try another server, or try again later.");
   }
 
   /** Throws the error for a response body that ended prematurely. */
-  readonly brokeOff = (error: Error): never => {
+  readonly throwInterrupted = (error: Error): never => {
     throw new BackupError(`The response from ${this.url} was interrupted: ${error.message}`, "Try again.");
   };
 
@@ -59,32 +59,32 @@ export class AdminServer {
    * @param tolerated error statuses that are returned instead of thrown
    * @throws BackupError if the server is unreachable or refuses
    */
-  async ask(command: string, tolerated: readonly number[] = command === "files" ? [404] : []): Promise<Response> {
-    const answer = await fetch(`${this.#commands}/${command}`, { headers: this.#headers }).catch((error: Error) => {
+  async request(command: string, tolerated: readonly number[] = command === "files" ? [404] : []): Promise<Response> {
+    const response = await fetch(`${this.#commands}/${command}`, { headers: this.#headers }).catch((error: Error) => {
       const { message } = (error.cause ?? error) as Error;
       throw new BackupError(
         `${this.url} is unreachable: ${message}`,
         "Specify the admin server (admin.enableServer=true, admin.serverPort=8080), not the client port.",
       );
     });
-    if (answer.ok || tolerated.includes(answer.status)) return answer;
+    if (response.ok || tolerated.includes(response.status)) return response;
     // Commands explain a refusal in `error`, the HTTP listener in `detail`.
-    const body = (await answer.json().catch(() => null)) as { error?: string | null; detail?: string } | null;
+    const body = (await response.json().catch(() => null)) as { error?: string | null; detail?: string } | null;
     const error = body?.error ?? body?.detail ?? null;
-    const advice = ADVICE[answer.status] ?? "Check the server's log for details.";
+    const advice = ADVICE[response.status] ?? "Check the server's log for details.";
     throw new BackupError(
-      `${this.url} refused the request (${answer.status}${error === null ? "" : `: ${error}`})`,
+      `${this.url} refused the request (${response.status}${error === null ? "" : `: ${error}`})`,
       advice,
     );
   }
 }
 
-const WHO =
+const AUTH_ADVICE =
   "Pass --auth-file with a file that holds USER:PASSWORD of the superuser, or of a user that the ACL of / names with all permissions. A new server has neither: see docs/operate.md#create-a-superuser.";
 const ADVICE: Readonly<Record<number, string>> = {
   400: "See --help for the options.",
-  401: WHO,
-  403: WHO,
+  401: AUTH_ADVICE,
+  403: AUTH_ADVICE,
   421: "Use a name that the server knows: see docs/operate.md#host-names-and-browsers.",
   503: "Use a member that has a quorum. A backup over HTTP also needs admin.snapshot.enabled=true on that server.",
   429: "Try again later. For snapshots, admin.rateLimiterIntervalInMS sets the minimum interval.",

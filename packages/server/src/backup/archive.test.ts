@@ -1,13 +1,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { collectLogs, VirtualClock } from "@vivarium/core/runtime";
-import { Archive, type ArchiveOptions, BackupFolder, endOf, findMoment, loadBackup, originOf } from "./index.ts";
+import { Archive, type ArchiveOptions, BackupFolder, endOf, findRestorePoint, loadBackup, originOf } from "./index.ts";
 import { newDisk, SmallServer, START_MS } from "./testing/small-server.ts";
 
 const HOUR_MS = 60 * 60 * 1000;
 
 /** Starts a server whose archive runs once per second of a virtual clock. */
-async function begin(options: Partial<ArchiveOptions> = {}) {
+async function startArchive(options: Partial<ArchiveOptions> = {}) {
   const disk = newDisk();
   const server = await SmallServer.start(disk);
   const clock = new VirtualClock({ wallMs: START_MS });
@@ -43,7 +43,7 @@ async function begin(options: Partial<ArchiveOptions> = {}) {
 }
 
 test("each run archives the new writes, and every point in time can be restored", async () => {
-  const { server, archive, run, backups, clock } = await begin();
+  const { server, archive, run, backups, clock } = await startArchive();
   for (let i = 0; i < 4; i++) {
     await server.create(3);
     await run();
@@ -59,7 +59,7 @@ test("each run archives the new writes, and every point in time can be restored"
   }
   await run();
   for (const zxid of [server.zxid, server.zxid - 2]) {
-    const { backup, through } = await findMoment(await backups(), { zxid });
+    const { backup, through } = await findRestorePoint(await backups(), { zxid });
     assert.equal((await loadBackup(backup, through)).tree.digest(), server.digests.get(zxid));
   }
   await archive.close();
@@ -67,7 +67,7 @@ test("each run archives the new writes, and every point in time can be restored"
 
 test("an unavailable folder is retried, and the failure is logged once", async () => {
   let isMounted = false;
-  const bed = await begin({
+  const bed = await startArchive({
     openFolder: async () => {
       if (!isMounted) throw new Error("nothing is mounted");
       return new BackupFolder({ disk: bed.disk, path: "/archive", key: null });
@@ -86,7 +86,7 @@ test("an unavailable folder is retried, and the failure is logged once", async (
 });
 
 test("closing aborts a copy in progress and releases the folder", async () => {
-  const { disk, server, archive, clock, backups } = await begin();
+  const { disk, server, archive, clock, backups } = await startArchive();
   await server.create(3);
   clock.advance(1000);
   await archive.close();

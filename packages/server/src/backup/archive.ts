@@ -1,4 +1,4 @@
-import { isFault } from "@vivarium/core/base";
+import { isProgrammingError } from "@vivarium/core/base";
 import { type Clock, type DiskLock, type Logger, LogThrottle, type Timer } from "@vivarium/core/runtime";
 import { listSnapshots } from "../storage/index.ts";
 import type { Backup } from "./backup.ts";
@@ -35,7 +35,7 @@ export class Archive {
   /** Throttled, because a persistent failure would otherwise be logged on every run. */
   readonly #log: LogThrottle;
   readonly #closing = new AbortController();
-  #held: { readonly folder: BackupFolder; readonly lock: DiskLock } | null = null;
+  #locked: { readonly folder: BackupFolder; readonly lock: DiskLock } | null = null;
   #timer: Timer;
   #running: Promise<void> = Promise.resolve();
 
@@ -51,7 +51,7 @@ export class Archive {
     this.#timer.cancel();
     this.#closing.abort();
     await this.#running;
-    await this.#held?.lock.release();
+    await this.#locked?.lock.release();
   }
 
   #schedule(): Timer {
@@ -71,7 +71,7 @@ export class Archive {
         onArchived?.(manifest.checkedMs);
       }
     } catch (error) {
-      if (isFault(error)) throw error;
+      if (isProgrammingError(error)) throw error;
       if (this.#closing.signal.aborted) return;
       onFailure?.();
       this.#log.warn(`archiving failed and will be retried: ${(error as Error).message}`);
@@ -81,11 +81,11 @@ export class Archive {
 
   async #archive(origin: Origin): Promise<Backup> {
     const { clock, logger, retention } = this.#options;
-    const { folder } = await this.#hold();
+    const { folder } = await this.#lockFolder();
     const { backup, isNew } = await takeBackup({
       folder,
       origin,
-      isFull: await this.#isDue(folder, origin),
+      isFull: await this.#isFullBackupDue(folder, origin),
       nowMs: () => clock.wallMs(),
       signal: this.#closing.signal,
       onNotice: (message) => this.#log.warn(message),
@@ -99,16 +99,16 @@ export class Archive {
     return backup;
   }
 
-  async #hold() {
-    if (this.#held === null) {
+  async #lockFolder() {
+    if (this.#locked === null) {
       const folder = await this.#options.openFolder();
-      this.#held = { folder, lock: await folder.lock("the archive of a vivarium server") };
+      this.#locked = { folder, lock: await folder.lock("the archive of a vivarium server") };
     }
-    return this.#held;
+    return this.#locked;
   }
 
   /** Whether to start a new backup. An idle server has no newer snapshot, so its backup is continued indefinitely. */
-  async #isDue(folder: BackupFolder, origin: Origin): Promise<boolean> {
+  async #isFullBackupDue(folder: BackupFolder, origin: Origin): Promise<boolean> {
     const { clock, renewalMs } = this.#options;
     const newest = (await folder.backups(() => {})).at(0);
     if (newest === undefined || clock.wallMs() - newest.manifest.begunMs < renewalMs) return false;

@@ -1,6 +1,6 @@
 import { basename, join } from "node:path";
 import { DirectoryLockedError, type Disk, type DiskLock } from "@vivarium/core/runtime";
-import { Backup, type BackupPlace, MANIFEST_FILE } from "./backup.ts";
+import { Backup, type BackupLocation, MANIFEST_FILE } from "./backup.ts";
 import { BackupError, DamageError } from "./backup-error.ts";
 import type { BackupKey } from "./backup-key.ts";
 
@@ -60,7 +60,7 @@ export class BackupFolder {
     const backups: Backup[] = [];
     for (const name of await this.#names()) {
       try {
-        const backup = await Backup.read(this.#place(name));
+        const backup = await Backup.read(this.#location(name));
         if (backup !== null) backups.push(backup);
         else if (!(await this.#isUnfinished(name)))
           throw new DamageError(`${join(this.path, name)} has no ${MANIFEST_FILE}`);
@@ -73,37 +73,37 @@ export class BackupFolder {
   }
 
   /** Creates the directory for a new backup. */
-  async newPlace(nowMs: number): Promise<BackupPlace> {
+  async newLocation(nowMs: number): Promise<BackupLocation> {
     const time = new Date(nowMs).toISOString().replace(/[-:]|\.\d+/g, "");
     // Names must sort in creation order, even if the clock was set back.
     const [newest = "", number = 1] = (await this.#names())[0]?.split("-") ?? [];
     const name = time > newest ? time : `${newest}-${Number(number) + 1}`;
     await this.#disk.makeDirectory(join(this.path, name));
-    await this.#mark(name);
+    await this.#markUnfinished(name);
     await this.#disk.syncDirectory(this.path);
-    return this.#place(name);
+    return this.#location(name);
   }
 
   /** Removes the marker file. Call it after the new backup's manifest has been written. */
-  async finish({ path }: BackupPlace): Promise<void> {
+  async finish({ path }: BackupLocation): Promise<void> {
     await this.#disk.unlink(join(path, UNFINISHED));
   }
 
   /** Removes the directory of a failed backup. If that fails too, the next run removes it. */
-  async abandon({ path }: BackupPlace): Promise<void> {
+  async abandon({ path }: BackupLocation): Promise<void> {
     await this.#clear(basename(path)).catch(() => {});
   }
 
   /** Deletes a backup. The manifest is removed first, so a partly deleted backup is never listed. */
   async remove({ path }: Backup): Promise<void> {
     const name = basename(path);
-    await this.#mark(name);
+    await this.#markUnfinished(name);
     await this.#disk.unlink(join(path, MANIFEST_FILE));
     await this.#disk.syncDirectory(path);
     await this.#clear(name);
   }
 
-  async #mark(name: string): Promise<void> {
+  async #markUnfinished(name: string): Promise<void> {
     const path = join(this.path, name);
     const file = await this.#disk.open(join(path, UNFINISHED), "create");
     await file.close();
@@ -118,7 +118,7 @@ export class BackupFolder {
   async #clear(name: string): Promise<void> {
     const path = join(this.path, name);
     const files = await this.#disk.readDirectory(path);
-    for (const file of files.filter((one) => one !== UNFINISHED)) await this.#disk.unlink(join(path, file));
+    for (const file of files.filter((entry) => entry !== UNFINISHED)) await this.#disk.unlink(join(path, file));
     if (files.includes(UNFINISHED)) await this.#disk.unlink(join(path, UNFINISHED));
     await this.#disk.removeDirectory(path);
   }
@@ -137,7 +137,7 @@ export class BackupFolder {
     return names.filter((name) => NAME.test(name)).sort((a, b) => b.localeCompare(a, "en", { numeric: true }));
   }
 
-  #place(name: string): BackupPlace {
+  #location(name: string): BackupLocation {
     return { disk: this.#disk, path: join(this.path, name), key: this.key };
   }
 }

@@ -35,7 +35,7 @@ export class BackupKey {
     return this.#derive(salt, `file ${name}`);
   }
 
-  seal(text: string): string {
+  sign(text: string): string {
     return createHmac("sha256", this.#derive("", "manifest")).update(text).digest("hex");
   }
 

@@ -10,7 +10,7 @@ import {
   BackupFolder,
   BackupKey,
   endOf,
-  findMoment,
+  findRestorePoint,
   loadBackup,
   originOf,
   restoreDirectory,
@@ -49,8 +49,8 @@ async function backUp(disk: Disk, { isFull = false, key = null, from = "/data", 
 }
 
 function backupsOf(disk: Disk, key: BackupKey | null = null): Promise<Backup[]> {
-  const broken = (problem: Error) => assert.fail(problem);
-  return new BackupFolder({ disk, path: "/backups", key }).backups(broken);
+  const failOnProblem = (problem: Error) => assert.fail(problem);
+  return new BackupFolder({ disk, path: "/backups", key }).backups(failOnProblem);
 }
 
 for (const [name, secret] of [
@@ -79,12 +79,12 @@ for (const [name, secret] of [
 
     const backups = await backupsOf(disk, secret);
     for (const [zxid, digest] of server.digests) {
-      const place = await findMoment(backups, { zxid });
-      const { tree } = await loadBackup(place.backup, place.through);
+      const target = await findRestorePoint(backups, { zxid });
+      const { tree } = await loadBackup(target.backup, target.through);
       assert.equal(tree.digest(), digest, zxidHex(zxid));
       assert.equal(tree.lastProcessedZxid, zxid);
     }
-    const at = (seconds: number) => findMoment(backups, { timeMs: START_MS + 1000 * seconds });
+    const at = (seconds: number) => findRestorePoint(backups, { timeMs: START_MS + 1000 * seconds });
     assert.equal((await at(7.5)).through, 0x100000007);
     assert.equal((await at(12)).through, 0x10000000c);
     await assert.rejects(at(0.5), /No backup holds 2026-01-01T00:00:00.500Z/);
@@ -103,7 +103,7 @@ test("a second full backup leaves no gap after the first", async () => {
   assert.equal((await backUp(disk, { isFull: true })).isNew, true);
   const backups = await backupsOf(disk);
   assert.equal(backups.length, 2);
-  for (const zxid of server.digests.keys()) await findMoment(backups, { zxid });
+  for (const zxid of server.digests.keys()) await findRestorePoint(backups, { zxid });
 });
 
 test("a new backup is started and the old one kept if the log was purged in between", async () => {
@@ -128,16 +128,16 @@ test("a new backup is started and the old one kept if the log was purged in betw
 
 test("data of another ensemble is refused and leaves no files behind", async () => {
   const disk = newDisk();
-  const ours = await SmallServer.start(disk);
-  await ours.create(4);
-  await ours.storage.takeSnapshot(ours.tree.snapshotSource());
+  const original = await SmallServer.start(disk);
+  await original.create(4);
+  await original.storage.takeSnapshot(original.tree.snapshotSource());
   await backUp(disk);
-  const theirs = await SmallServer.start(disk, "/theirs");
-  theirs.nowMs += 77;
-  await theirs.create(3);
-  await theirs.storage.takeSnapshot(theirs.tree.snapshotSource());
+  const unrelated = await SmallServer.start(disk, "/theirs");
+  unrelated.nowMs += 77;
+  await unrelated.create(3);
+  await unrelated.storage.takeSnapshot(unrelated.tree.snapshotSource());
   await assert.rejects(backUp(disk, { from: "/theirs" }), /none of the oldest nodes is the same/);
-  await theirs.create(3);
+  await unrelated.create(3);
   for (const isFull of [false, true]) {
     await assert.rejects(backUp(disk, { from: "/theirs", isFull }), /another ensemble than \/theirs/);
   }
@@ -150,7 +150,7 @@ test("both histories of a rolled-back server can be restored", async () => {
   const server = await SmallServer.start(disk);
   await server.create(9);
   await backUp(disk, { nowMs: server.nowMs });
-  const { tree } = await loadBackup((await findMoment(await backupsOf(disk))).backup, 0x100000005);
+  const { tree } = await loadBackup((await findRestorePoint(await backupsOf(disk))).backup, 0x100000005);
   // A rollback by copying files reuses the same zxids; `restore` would start a later epoch.
   const again = await SmallServer.resume(disk, "/new", tree, server.nowMs);
   await again.storage.takeSnapshot(tree.snapshotSource());
@@ -162,7 +162,7 @@ test("both histories of a rolled-back server can be restored", async () => {
     [8.5, server.digests.get(0x100000008)],
     [15.5, again.digests.get(0x10000000b)],
   ] as const) {
-    const { backup, through } = await findMoment(backups, { timeMs: START_MS + 1000 * seconds });
+    const { backup, through } = await findRestorePoint(backups, { timeMs: START_MS + 1000 * seconds });
     assert.equal((await loadBackup(backup, through)).tree.digest(), digest, `second ${seconds}`);
   }
 });
@@ -172,14 +172,14 @@ test("a truncated log is backed up to its last complete record, and continued la
   const server = await SmallServer.start(disk);
   await server.create(4);
   const log = "/data/version-2/log.100000001";
-  const whole = await contentOf(disk, log);
-  for (let bytes = 0; bytes < whole.length; bytes += 11) {
+  const complete = await contentOf(disk, log);
+  for (let bytes = 0; bytes < complete.length; bytes += 11) {
     const target = newDisk();
-    await write(disk, log, whole.subarray(0, bytes));
+    await write(disk, log, complete.subarray(0, bytes));
     const { backup } = await backUp(target, { source: disk });
     const end = endOf(backup.manifest);
     if (end > 0) assert.equal((await loadBackup(backup, end)).tree.digest(), server.digests.get(end));
-    await write(disk, log, whole);
+    await write(disk, log, complete);
     const next = await backUp(target, { source: disk });
     assert.equal(endOf(next.backup.manifest), server.zxid, `${bytes} bytes`);
     // Without a transaction nothing shows that the log continues the snapshot.
@@ -193,7 +193,7 @@ test("leftovers of an interrupted run are removed, but a backup that lost its ma
   await server.create(4);
   const { backup } = await backUp(disk);
   const folder = new BackupFolder({ disk, path: "/backups", key: null });
-  await folder.newPlace(START_MS + 9000);
+  await folder.newLocation(START_MS + 9000);
   await disk.rename(join(backup.path, "backup.json"), "/kept");
   await (await folder.lock("a test")).release();
   const problems: string[] = [];
@@ -211,8 +211,8 @@ test("each kind of damage is detected and reported", async () => {
   const manifest = join(backup.path, "backup.json");
   const log = join(backup.path, "log.100000001");
   const load = async (secret: BackupKey | null = key) => {
-    const place = await findMoment(await backupsOf(disk, secret));
-    await loadBackup(place.backup, place.through);
+    const target = await findRestorePoint(await backupsOf(disk, secret));
+    await loadBackup(target.backup, target.through);
   };
   await load();
   const damages: [path: string, change: (bytes: Buffer) => Buffer, said: RegExp][] = [
@@ -222,10 +222,10 @@ test("each kind of damage is detected and reported", async () => {
     [manifest, (bytes) => bytes.subarray(0, 99), /backup.json is damaged: it is not a JSON object/],
     [manifest, (bytes) => Buffer.from(bytes.toString().replace(/"version": 1/, '"version": 2')), /has format 2/],
   ];
-  for (const [path, change, said] of damages) {
+  for (const [path, change, expectedError] of damages) {
     const before = await contentOf(disk, path);
     await write(disk, path, change(Buffer.from(before)));
-    await assert.rejects(load(), said);
+    await assert.rejects(load(), expectedError);
     await write(disk, path, before);
   }
   await assert.rejects(load(otherKey), /backup.json was changed after it was written|another key/);
@@ -249,7 +249,7 @@ test("a crash at any point leaves existing backups intact, and the next run succ
     );
     target.crash();
     target.fault = () => null;
-    for (const { backup, through } of await Promise.all((await backupsOf(target)).map((one) => findMoment([one])))) {
+    for (const { backup, through } of await Promise.all((await backupsOf(target)).map((one) => findRestorePoint([one])))) {
       assert.equal((await loadBackup(backup, through)).tree.digest(), server.digests.get(through));
     }
     const next = await backUp(target, { source: disk });
@@ -274,7 +274,7 @@ test("a restored data directory starts in a later epoch", async () => {
   const server = await SmallServer.start(disk);
   await server.create(9);
   await backUp(disk);
-  const { backup, through } = await findMoment(await backupsOf(disk), { zxid: 0x100000007 });
+  const { backup, through } = await findRestorePoint(await backupsOf(disk), { zxid: 0x100000007 });
   const { tree } = await loadBackup(backup, through);
   const restore = (dataDir: string) => restoreDirectory({ disk, clock, dataDir, tree, lastEpoch: 4 });
   const restored = await restore("/new");
@@ -326,9 +326,9 @@ test("new ensembles with empty snapshots are distinguished by their logs", async
   const disk = newDisk();
   await (await SmallServer.start(disk)).create(3);
   await backUp(disk);
-  const theirs = await SmallServer.start(disk, "/theirs");
-  theirs.nowMs += 77;
-  await theirs.create(4);
+  const unrelated = await SmallServer.start(disk, "/theirs");
+  unrelated.nowMs += 77;
+  await unrelated.create(4);
   await assert.rejects(backUp(disk, { from: "/theirs" }), /another ensemble/);
 });
 
@@ -351,7 +351,7 @@ test("an unencrypted backup is refused with a key, and an encrypted folder is re
   const server = await SmallServer.start(disk);
   await server.create(3);
   await backUp(disk);
-  const { backup, through } = await findMoment(await backupsOf(disk, key));
+  const { backup, through } = await findRestorePoint(await backupsOf(disk, key));
   await assert.rejects(loadBackup(backup, through), /is not encrypted/);
   await backUp(disk, { key });
   await assert.rejects(backUp(disk), /are encrypted/);

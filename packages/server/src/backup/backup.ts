@@ -5,12 +5,12 @@ import { fileChunks, readSmallFile, writeFileAtomically } from "../storage/index
 import { BackupError, DamageError } from "./backup-error.ts";
 import type { BackupKey } from "./backup-key.ts";
 import { type Manifest, manifestText, readManifest, type StoredFile } from "./manifest.ts";
-import { FilePart, ReadOnlyDisk } from "./read-only-disk.ts";
-import { SealedFile, sealed } from "./sealed-file.ts";
+import { FilePrefix, ReadOnlyDisk } from "./read-only-disk.ts";
+import { EncryptedFile, sealed } from "./sealed-file.ts";
 
 export const MANIFEST_FILE = "backup.json";
 
-export interface BackupPlace {
+export interface BackupLocation {
   readonly disk: Disk;
   readonly path: string;
   /** The key that encrypts new files and decrypts existing ones; null for no encryption. */
@@ -27,25 +27,25 @@ export interface BackupPlace {
  */
 export class Backup extends ReadOnlyDisk {
   readonly path: string;
-  readonly #place: BackupPlace;
+  readonly #location: BackupLocation;
   #manifest: Manifest;
 
   /**
    * Returns null if the directory has no manifest.
    * @throws BackupError if the manifest is invalid or was signed with another key
    */
-  static async read(place: BackupPlace): Promise<Backup | null> {
-    const { disk, path, key } = place;
+  static async read(location: BackupLocation): Promise<Backup | null> {
+    const { disk, path, key } = location;
     const file = join(path, MANIFEST_FILE);
     const text = await readSmallFile(disk, file);
     if (text === null) return null;
-    return new Backup(place, readManifest(text, file, key && ((content) => key.seal(content))));
+    return new Backup(location, readManifest(text, file, key && ((content) => key.sign(content))));
   }
 
-  constructor(place: BackupPlace, manifest: Manifest) {
+  constructor(location: BackupLocation, manifest: Manifest) {
     super();
-    this.path = place.path;
-    this.#place = place;
+    this.path = location.path;
+    this.#location = location;
     this.#manifest = manifest;
   }
 
@@ -60,8 +60,8 @@ export class Backup extends ReadOnlyDisk {
 
   /** Atomically replaces the manifest. */
   async commit(manifest: Manifest): Promise<void> {
-    const { disk, path, key } = this.#place;
-    const text = manifestText(manifest, key && ((content) => key.seal(content)));
+    const { disk, path, key } = this.#location;
+    const text = manifestText(manifest, key && ((content) => key.sign(content)));
     await writeFileAtomically(disk, join(path, MANIFEST_FILE), Buffer.from(text).toString("latin1"));
     this.#manifest = manifest;
   }
@@ -77,7 +77,7 @@ export class Backup extends ReadOnlyDisk {
 
   /** Opens a file of the backup, decrypting it if necessary. @throws BackupError if the key is missing or wrong */
   async open(path: string): Promise<DiskFile> {
-    const { disk, key } = this.#place;
+    const { disk, key } = this.#location;
     const { keyId } = this.#manifest;
     if (keyId !== null && key?.id !== keyId) throw wrongKey(this.path, key);
     // Otherwise an attacker could replace a signed backup with an unsigned one.
@@ -88,8 +88,8 @@ export class Backup extends ReadOnlyDisk {
       );
     const name = path.slice(this.path.length + 1);
     const stored = this.#files.find((file) => file.name === name);
-    const file = new FilePart(await disk.open(path, "read"), stored?.bytes);
-    return keyId === null || key === null ? file : SealedFile.open(file, key, name);
+    const file = new FilePrefix(await disk.open(path, "read"), stored?.bytes);
+    return keyId === null || key === null ? file : EncryptedFile.open(file, key, name);
   }
 
   /**
@@ -98,18 +98,18 @@ export class Backup extends ReadOnlyDisk {
    * @throws DamageError if the existing content does not match `before`; BackupError if the disk is full
    */
   async store(name: string, chunks: AsyncIterable<Uint8Array>, before: StoredFile | null = null): Promise<StoredFile> {
-    const { disk, path } = this.#place;
+    const { disk, path } = this.#location;
     try {
       const file = await disk.open(join(path, name), before === null ? "create" : "update");
       try {
         const hash = createHash("sha256");
         let bytes = before?.bytes ?? 0;
         if (before !== null) {
-          await this.#prove(file, before, hash);
+          await this.#verify(file, before, hash);
           // An interrupted run may have left more.
           await file.truncate(bytes);
         }
-        for await (const chunk of await this.#sealed(chunks, name, before && file)) {
+        for await (const chunk of await this.#encrypt(chunks, name, before && file)) {
           hash.update(chunk);
           await file.write(chunk, bytes);
           bytes += chunk.length;
@@ -126,35 +126,35 @@ export class Backup extends ReadOnlyDisk {
     }
   }
 
-  async #sealed(chunks: AsyncIterable<Uint8Array>, name: string, file: DiskFile | null) {
-    const { key } = this.#place;
+  async #encrypt(chunks: AsyncIterable<Uint8Array>, name: string, file: DiskFile | null) {
+    const { key } = this.#location;
     return key === null
       ? chunks
-      : sealed(chunks, { key, name, before: file && (await SealedFile.open(file, key, name)) });
+      : sealed(chunks, { key, name, before: file && (await EncryptedFile.open(file, key, name)) });
   }
 
   /** Deletes a file that will not be added to the manifest. */
   discard(name: string): Promise<void> {
-    return this.#place.disk.unlink(join(this.path, name));
+    return this.#location.disk.unlink(join(this.path, name));
   }
 
   /** Verifies a file's length and checksum. Needs no key. @throws DamageError */
   async check(stored: StoredFile): Promise<void> {
     const path = join(this.path, stored.name);
-    if ((await this.#place.disk.stat(path)) === null) throw new DamageError(`${path} is missing`);
-    const file = await this.#place.disk.open(path, "read");
+    if ((await this.#location.disk.stat(path)) === null) throw new DamageError(`${path} is missing`);
+    const file = await this.#location.disk.open(path, "read");
     try {
-      await this.#prove(file, stored, createHash("sha256"));
+      await this.#verify(file, stored, createHash("sha256"));
     } finally {
       await file.close();
     }
   }
 
   /** @param hash is updated with the file's content */
-  async #prove(file: DiskFile, { bytes, sha256 }: StoredFile, hash: Hash): Promise<void> {
+  async #verify(file: DiskFile, { bytes, sha256 }: StoredFile, hash: Hash): Promise<void> {
     const found = await file.size();
     if (found < bytes) throw new DamageError(`${file.path} is damaged: it has ${found} bytes, expected ${bytes}`);
-    for await (const chunk of fileChunks(new FilePart(file, bytes))) hash.update(chunk);
+    for await (const chunk of fileChunks(new FilePrefix(file, bytes))) hash.update(chunk);
     if (hash.copy().digest("hex") !== sha256)
       throw new DamageError(
         `${file.path} is damaged: SHA-256 mismatch (expected ${sha256}, got ${hash.copy().digest("hex")})`,

@@ -14,9 +14,9 @@ import {
 import {
   applyRetention,
   BackupFolder,
-  findMoment,
+  findRestorePoint,
   loadBackup,
-  type Moment,
+  type RestorePoint,
   type Origin,
   type OriginStatus,
   originOf,
@@ -63,8 +63,8 @@ class Site {
     return this.folder.backups((problem) => assert.fail(problem));
   }
 
-  async restore(moment?: Moment) {
-    const { backup, through, warnings } = await findMoment(await this.backups(), moment);
+  async restore(point?: RestorePoint) {
+    const { backup, through, warnings } = await findRestorePoint(await this.backups(), point);
     const { tree } = await loadBackup(backup, through);
     return { zxid: tree.lastProcessedZxid, digest: tree.digest(), warnings: warnings.join("\n") };
   }
@@ -96,8 +96,8 @@ async function snapSync(follower: SmallServer, leader: SmallServer): Promise<Sma
 /** A running server that is in sync with its leader. */
 function running(site: Site, dataDir: string, { tree }: SmallServer): Origin {
   const server = { latestCommitted: async () => tree.lastProcessedZxid };
-  const facts = () => ({ server, serverState: "follower", lastSafe: tree.lastProcessedZxid });
-  return originOfServer(site.disk, { dataDir }, facts) ?? assert.fail();
+  const status = () => ({ server, serverState: "follower", lastSafe: tree.lastProcessedZxid });
+  return originOfServer(site.disk, { dataDir }, status) ?? assert.fail();
 }
 
 for (const isArchive of [false, true]) {
@@ -253,8 +253,8 @@ test("clusters that share a folder are not chained, confused or displaced", asyn
   assert.equal((await site.backUp("/b")).isNew, true, "its log has the transaction with which the backup of A ends");
   await a.create(4);
   assert.equal((await site.backUp("/a")).isNew, false);
-  for (const moment of [{ zxid: 0x100000007 }, { timeMs: START_MS + 7500 }]) {
-    await assert.rejects(site.restore(moment), /is ambiguous.*--backup NAME.*cluster b+\n.*cluster a+/s);
+  for (const point of [{ zxid: 0x100000007 }, { timeMs: START_MS + 7500 }]) {
+    await assert.rejects(site.restore(point), /is ambiguous.*--backup NAME.*cluster b+\n.*cluster a+/s);
   }
   assert.equal((await site.restore({ zxid: 0x100000004 })).digest, a.digests.get(0x100000004));
   const [olderOfB] = await site.backups();

@@ -99,7 +99,7 @@ export function continuesHistory(before: Backup, landmarks: readonly string[], n
   const { manifest, path } = before;
   const { originName } = next;
   const end = endOf(manifest);
-  const sharesNodes = landmarks.length === 0 || landmarks.some((one) => next.landmarks.includes(one));
+  const sharesNodes = landmarks.length === 0 || landmarks.some((landmark) => next.landmarks.includes(landmark));
   if (!sharesNodes) {
     // The same cluster can delete all its old nodes, but only with further transactions.
     if (manifest.clusterId === next.cluster?.id && next.end > end) return false;

@@ -10,7 +10,7 @@ export { latestBackup } from "./histories.ts";
 export { type LiveOrigin, liveOrigin } from "./live-origin.ts";
 export { type LoadedBackup, loadBackup } from "./load-backup.ts";
 export { endOf, type Manifest } from "./manifest.ts";
-export { findMoment, type Moment, type PlaceInTime, rangeOf } from "./moment.ts";
+export { findRestorePoint, type RestorePoint, type ResolvedRestorePoint, rangeOf } from "./moment.ts";
 export { type Origin, type OriginStatus, originOf, originOfServer } from "./origin.ts";
 export { restoreDirectory, writePlainSnapshot } from "./restore-directory.ts";
 export { applyRetention, type Retention } from "./retention.ts";

@@ -35,12 +35,12 @@ export interface LiveOrigin extends Origin {
 export async function liveOrigin(url: string, authorization: string | null): Promise<LiveOrigin> {
   const server = new AdminServer(url, authorization);
   const listed = await server.list();
-  if (listed === null) return snapshotOf(server);
+  if (listed === null) return downloadSnapshot(server);
   const through = async () => (await server.list())?.lastZxid ?? 0;
   const disk = new RemoteDisk(server);
-  const place = { name: server.url, disk, snapshots: server.url, logs: server.url };
+  const location = { name: server.url, disk, snapshots: server.url, logs: server.url };
   return {
-    ...place,
+    ...location,
     through,
     status: () => server.status(),
     isSnapshotOnly: false,
@@ -111,7 +111,7 @@ class RemoteFile extends ReadOnlyFile {
   async read(target: Uint8Array, position: number): Promise<number> {
     let filled = 0;
     while (filled < target.length) {
-      const piece = await this.#ask(position + filled, target.length - filled);
+      const piece = await this.#fetchRange(position + filled, target.length - filled);
       if (piece.length === 0) break;
       target.set(piece, filled);
       filled += piece.length;
@@ -119,14 +119,14 @@ class RemoteFile extends ReadOnlyFile {
     return filled;
   }
 
-  async #ask(from: number, bytes: number): Promise<Uint8Array> {
-    const answer = await this.#server.ask(`files?name=${this.#name}&from=${from}&bytes=${bytes}`);
-    this.#size = Number(answer.headers.get("file_size"));
-    return new Uint8Array(await answer.arrayBuffer().catch(this.#server.brokeOff));
+  async #fetchRange(from: number, bytes: number): Promise<Uint8Array> {
+    const response = await this.#server.request(`files?name=${this.#name}&from=${from}&bytes=${bytes}`);
+    this.#size = Number(response.headers.get("file_size"));
+    return new Uint8Array(await response.arrayBuffer().catch(this.#server.throwInterrupted));
   }
 
   async size(): Promise<number> {
-    if (this.#size === -1) await this.#ask(0, 0);
+    if (this.#size === -1) await this.#fetchRange(0, 0);
     return this.#size;
   }
 
@@ -134,23 +134,23 @@ class RemoteFile extends ReadOnlyFile {
 }
 
 /** Downloads a new snapshot to a temporary directory, and names it after the last transaction that it may contain. */
-async function snapshotOf(server: AdminServer): Promise<LiveOrigin> {
+async function downloadSnapshot(server: AdminServer): Promise<LiveOrigin> {
   const directory = await mkdtemp(join(tmpdir(), "vivarium-backup-"));
   const close = () => rm(directory, { recursive: true, force: true });
   try {
     const requestedMs = Date.now();
-    const answer = await server.ask("snapshot?streaming=true");
-    if (!answer.headers.has("last_zxid"))
+    const response = await server.request("snapshot?streaming=true");
+    if (!response.headers.has("last_zxid"))
       throw new BackupError(
         `${server.url} did not return a snapshot`,
         "Specify the admin server of a running ZooKeeper 3.9 or later, or its data directory.",
       );
-    const zxid = Number(answer.headers.get("last_zxid"));
+    const zxid = Number(response.headers.get("last_zxid"));
     const path = join(directory, "taken");
     await pipeline(
-      Readable.fromWeb(answer.body as ReadableStream),
+      Readable.fromWeb(response.body as ReadableStream),
       createWriteStream(path, { mode: FileMode.secretFile }),
-    ).catch(server.brokeOff);
+    ).catch(server.throwInterrupted);
     const origin = originOf(new NodeDisk(), { dataDir: directory });
     const { wholeFrom } = await surveySnapshot(origin.disk, { path, zxid, compression: Compression.none });
     const last = wholeFrom ?? zxid;
@@ -159,12 +159,12 @@ async function snapshotOf(server: AdminServer): Promise<LiveOrigin> {
       last === zxid
         ? null
         : `Clients wrote while this snapshot was taken, so transactions 0x${zxidHex(zxid + 1)} to 0x${zxidHex(last)} may be only partly included. Back up the data directory for an exact copy.`;
-    const place = { name: server.url, snapshots: directory, logs: directory };
+    const location = { name: server.url, snapshots: directory, logs: directory };
     // A follower can lag behind its leader; the other roles have every acknowledged write.
     const role = await server.json<{ server_stats?: { server_state?: string } }>("server_stats");
     const isAuthoritative = ["leader", "standalone"].includes(role?.server_stats?.server_state ?? "");
     const status = async () => ({ committed: last, latest: isAuthoritative ? last : null, requestedMs });
-    return { ...origin, ...place, status, isSnapshotOnly: true, notice, close };
+    return { ...origin, ...location, status, isSnapshotOnly: true, notice, close };
   } catch (error) {
     await close();
     throw error;

@@ -24,20 +24,20 @@ export async function loadBackup(backup: Backup, through: Zxid, onFile = (_: str
     onFile(file.name);
     await backup.check(file);
   }
-  let differsAt: Zxid | null = null;
+  let mismatchZxid: Zxid | null = null;
   const options = {
     extendedTypes: true,
     emulate353Ttl: false,
     digest: true,
     onDigestMismatch: (zxid: Zxid) => {
-      differsAt ??= zxid;
+      mismatchZxid ??= zxid;
     },
   };
   try {
     const tree = await loadSnapshot(backup, new SnapshotLoader(options, snapshot.zxid));
     const replayed = await replay(backup, tree, through);
-    if (differsAt !== null) {
-      const problem = `${backup.path}: digest mismatch after transaction 0x${zxidHex(differsAt)}; the restored tree differs from the server's`;
+    if (mismatchZxid !== null) {
+      const problem = `${backup.path}: digest mismatch after transaction 0x${zxidHex(mismatchZxid)}; the restored tree differs from the server's`;
       throw new DamageError(problem);
     }
     if (tree.lastProcessedZxid !== through) {
@@ -57,7 +57,7 @@ export async function loadBackup(backup: Backup, through: Zxid, onFile = (_: str
 
 async function loadSnapshot(backup: Backup, loader: SnapshotLoader): Promise<DataTree> {
   const { name, zxid } = backup.manifest.snapshot;
-  const extension = Object.values(Compression).find((one) => one !== "" && name.endsWith(`.${one}`));
+  const extension = Object.values(Compression).find((suffix) => suffix !== "" && name.endsWith(`.${suffix}`));
   const file = { path: `${backup.path}/${name}`, zxid, compression: extension ?? Compression.none };
   await readSnapshot(backup, file, loader);
   return loader.finish();

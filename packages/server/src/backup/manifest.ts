@@ -102,8 +102,8 @@ function snapshotFields({ zxid, wholeFrom, latestMs, znodes, ...file }: StoredSn
   return { ...file, zxid: zxidText(zxid), wholeFrom: zxidText(wholeFrom), latest: timeText(latestMs), znodes };
 }
 
-function lastFields({ zxid, timeMs, ...place }: LogMark) {
-  return { zxid: zxidText(zxid), time: timeText(timeMs), ...place };
+function lastFields({ zxid, timeMs, ...position }: LogMark) {
+  return { zxid: zxidText(zxid), time: timeText(timeMs), ...position };
 }
 
 /**
@@ -198,9 +198,9 @@ class Fields {
     this.#values = value as Record<string, unknown>;
   }
 
-  #take<T>(name: string, what: string, value: T | undefined): T {
+  #require<T>(name: string, expected: string, value: T | undefined): T {
     if (value === undefined)
-      throw new ProtocolError(`${name} should be ${what}, not ${JSON.stringify(this.#values[name])}`);
+      throw new ProtocolError(`${name} should be ${expected}, not ${JSON.stringify(this.#values[name])}`);
     return value;
   }
 
@@ -215,30 +215,30 @@ class Fields {
 
   text(name: string): string {
     const value = this.#values[name];
-    return this.#take(name, "a string", typeof value === "string" ? value : undefined);
+    return this.#require(name, "a string", typeof value === "string" ? value : undefined);
   }
 
   texts(name: string): string[] {
     const value = this.#values[name];
-    const isList = Array.isArray(value) && value.every((one) => typeof one === "string");
-    return this.#take(name, "a list of strings", isList ? (value as string[]) : undefined);
+    const isList = Array.isArray(value) && value.every((item) => typeof item === "string");
+    return this.#require(name, "a list of strings", isList ? (value as string[]) : undefined);
   }
 
   count(name: string): number {
     const value = this.#values[name];
     const isCount = Number.isSafeInteger(value) && (value as number) >= 0;
-    return this.#take(name, "a non-negative integer", isCount ? (value as number) : undefined);
+    return this.#require(name, "a non-negative integer", isCount ? (value as number) : undefined);
   }
 
   zxid(name: string): Zxid {
     const value = this.text(name);
     const zxid = /^0x[0-9a-f]{1,16}$/.test(value) ? Number(value) : Number.NaN;
-    return this.#take(name, "a zxid", Number.isSafeInteger(zxid) ? zxid : undefined);
+    return this.#require(name, "a zxid", Number.isSafeInteger(zxid) ? zxid : undefined);
   }
 
   time(name: string): number {
     const ms = Date.parse(this.text(name));
-    return this.#take(name, "a time", Number.isNaN(ms) ? undefined : ms);
+    return this.#require(name, "a time", Number.isNaN(ms) ? undefined : ms);
   }
 
   object(name: string): Fields {
@@ -247,6 +247,6 @@ class Fields {
 
   objects(name: string): Fields[] {
     const value = this.#values[name];
-    return this.#take(name, "a list", Array.isArray(value) ? value : undefined).map((one) => new Fields(one));
+    return this.#require(name, "a list", Array.isArray(value) ? value : undefined).map((item) => new Fields(item));
   }
 }

@@ -8,9 +8,9 @@ import { loadBackup } from "./load-backup.ts";
 import { endOf } from "./manifest.ts";
 
 /** A zxid, or a time in milliseconds since the Unix epoch by the leaders' clocks. */
-export type Moment = { readonly zxid: Zxid } | { readonly timeMs: number };
+export type RestorePoint = { readonly zxid: Zxid } | { readonly timeMs: number };
 
-export interface PlaceInTime {
+export interface ResolvedRestorePoint {
   readonly backup: Backup;
   /** The last transaction to apply. The backup has it in its log, or it is the zxid of its snapshot. */
   readonly through: Zxid;
@@ -18,27 +18,27 @@ export interface PlaceInTime {
   readonly warnings: readonly string[];
 }
 
-type Candidate = Omit<PlaceInTime, "warnings">;
+type Candidate = Omit<ResolvedRestorePoint, "warnings">;
 
 /**
  * @param backups newest first
- * @param moment default: the end of the latest backup
+ * @param point default: the end of the latest backup
  * @throws BackupError if no backup holds exactly this point, if histories disagree about it, or if it was never committed
  */
-export async function findMoment(backups: readonly Backup[], moment?: Moment): Promise<PlaceInTime> {
+export async function findRestorePoint(backups: readonly Backup[], point?: RestorePoint): Promise<ResolvedRestorePoint> {
   const latest = latestBackup(backups);
   if (latest === undefined)
     throw new BackupError("There is no backup to restore from", "Create one first; see vivarium backup --help.");
   const warnings: string[] = [];
   const found =
-    moment === undefined
+    point === undefined
       ? { backup: latest, through: endOf(latest.manifest) }
-      : await onlyCandidate(backups, moment, warnings);
-  if (moment === undefined) warnings.push(...alternativesTo(latest, backups));
+      : await onlyCandidate(backups, point, warnings);
+  if (point === undefined) warnings.push(...alternativesTo(latest, backups));
   const { committed, last, snapshot } = found.backup.manifest;
-  if (committed === null && moment !== undefined && "timeMs" in moment) {
+  if (committed === null && point !== undefined && "timeMs" in point) {
     const lastMs = last?.timeMs ?? snapshot.latestMs;
-    if (moment.timeMs > lastMs) {
+    if (point.timeMs > lastMs) {
       warnings.push(
         `${found.backup.path} was taken by an older Vivarium, which did not check that the server was up to date. Writes after ${timeText(lastMs)} may be missing.`,
       );
@@ -62,7 +62,7 @@ function alternativesTo(latest: Backup, backups: readonly Backup[]): string[] {
       `Using ${latest.path}: it has later transactions than ${newest.path}; --backup NAME selects another.`,
     );
   }
-  const ahead = history.find((one) => isAheadOf(one, latest));
+  const ahead = history.find((backup) => isAheadOf(backup, latest));
   if (ahead !== undefined) {
     warnings.push(
       `The older backup ${ahead.path} has later transactions than ${latest.path}; --backup NAME selects it.`,
@@ -72,24 +72,24 @@ function alternativesTo(latest: Backup, backups: readonly Backup[]): string[] {
 }
 
 /** Each history yields at most one candidate, and all candidates must have the same state. */
-async function onlyCandidate(backups: readonly Backup[], moment: Moment, warnings: string[]): Promise<Candidate> {
+async function onlyCandidate(backups: readonly Backup[], point: RestorePoint, warnings: string[]): Promise<Candidate> {
   const candidates: Candidate[] = [];
   for (const history of byHistory(backups)) {
-    const candidate = await candidateIn(history, moment, warnings);
+    const candidate = await candidateIn(history, point, warnings);
     if (candidate !== null) candidates.push(candidate);
   }
   const [first, ...others] = candidates;
   if (first === undefined) {
-    const gaps = "zxid" in moment ? "\nA range has gaps where the epoch changes; `vivarium log dump` lists a log." : "";
+    const gaps = "zxid" in point ? "\nA range has gaps where the epoch changes; `vivarium log dump` lists a log." : "";
     throw new BackupError(
-      `No backup holds ${textOf(moment)}`,
+      `No backup holds ${textOf(point)}`,
       `Available backups:\n${backups.map(rangeOf).join("\n")}${gaps}`,
     );
   }
   for (const other of others) {
     if (other.through === first.through && (await digestOf(other)) === (await digestOf(first))) continue;
     throw new BackupError(
-      `${textOf(moment)} is ambiguous: backups of different histories hold different states for it`,
+      `${textOf(point)} is ambiguous: backups of different histories hold different states for it`,
       `Choose one with --backup NAME:\n${candidates.map(({ backup }) => rangeOf(backup)).join("\n")}`,
     );
   }
@@ -101,12 +101,12 @@ async function digestOf({ backup, through }: Candidate): Promise<bigint> {
 }
 
 /** The newest backup of a history that holds the point. A damaged one is skipped only if another holds it. */
-async function candidateIn(history: readonly Backup[], moment: Moment, warnings: string[]): Promise<Candidate | null> {
+async function candidateIn(history: readonly Backup[], point: RestorePoint, warnings: string[]): Promise<Candidate | null> {
   let damage: DamageError | null = null;
   for (const backup of history) {
     try {
-      const through = "zxid" in moment ? moment.zxid : await lastAt(backup, moment.timeMs);
-      if (through === null || through < backup.manifest.snapshot.wholeFrom || !(await has(backup, through))) continue;
+      const through = "zxid" in point ? point.zxid : await lastAt(backup, point.timeMs);
+      if (through === null || through < backup.manifest.snapshot.wholeFrom || !(await containsZxid(backup, through))) continue;
       if (damage !== null) warnings.push(`${damage.problem}. Using ${backup.path}.`);
       return { backup, through };
     } catch (error) {
@@ -122,7 +122,7 @@ async function candidateIn(history: readonly Backup[], moment: Moment, warnings:
  * Whether the backup contains a zxid. Checking the range is not enough, because an epoch can end at any counter.
  * @throws DamageError
  */
-async function has(backup: Backup, zxid: Zxid): Promise<boolean> {
+async function containsZxid(backup: Backup, zxid: Zxid): Promise<boolean> {
   const { snapshot, logs } = backup.manifest;
   if (zxid === snapshot.zxid) return true;
   const log = logs.find(({ first, through }) => first <= zxid && zxid <= through);
@@ -155,7 +155,7 @@ async function checkCommitted(backups: readonly Backup[], { backup, through }: C
   for (const newer of backups.slice(0, backups.indexOf(backup))) {
     const { manifest } = newer;
     if (manifest.history !== history || manifest.snapshot.zxid > through || endOf(manifest) < through) continue;
-    const isKept = await has(newer, through).catch((error: Error) => {
+    const isKept = await containsZxid(newer, through).catch((error: Error) => {
       if (error instanceof DamageError) return null;
       throw error;
     });
@@ -176,8 +176,8 @@ async function checkCommitted(backups: readonly Backup[], { backup, through }: C
 
 const timeText = (ms: number) => new Date(ms).toISOString();
 
-function textOf(moment: Moment): string {
-  return "zxid" in moment ? `transaction 0x${zxidHex(moment.zxid)}` : timeText(moment.timeMs);
+function textOf(point: RestorePoint): string {
+  return "zxid" in point ? `transaction 0x${zxidHex(point.zxid)}` : timeText(point.timeMs);
 }
 
 /** Describes in one line which zxids and times a backup can restore. */

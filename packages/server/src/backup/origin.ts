@@ -28,14 +28,14 @@ export interface Origin {
   status?(): Promise<OriginStatus | null>;
 }
 
-interface DataPlace {
+interface DataLocation {
   readonly dataDir: string;
   readonly dataLogDir?: string;
 }
 
 /** The files of an Apache or Vivarium server, running or not. */
-export function originOf(disk: Disk, place: DataPlace): Origin {
-  const { dataDir, snapshots, logs } = new DataDirectories(place);
+export function originOf(disk: Disk, location: DataLocation): Origin {
+  const { dataDir, snapshots, logs } = new DataDirectories(location);
   return { name: dataDir, disk, snapshots, logs, through: async () => Number.POSITIVE_INFINITY };
 }
 
@@ -47,19 +47,19 @@ export interface ArchivedServer {
 }
 
 /** The server in this process as an origin; null while it has no quorum, because its log may then be truncated. */
-export function originOfServer(disk: Disk, place: DataPlace, facts: () => ArchivedServer): Origin | null {
-  const { server, serverState, lastSafe } = facts();
+export function originOfServer(disk: Disk, location: DataLocation, getStatus: () => ArchivedServer): Origin | null {
+  const { server, serverState, lastSafe } = getStatus();
   if (server === null || serverState === "read-only") return null;
   let committed = lastSafe;
   const through = async () => {
-    const now = facts();
+    const now = getStatus();
     // Between terms, lastSafe includes the uncommitted tail of the log.
     if (now.server === server) committed = now.lastSafe;
     return committed;
   };
   const status = async () => {
-    const latest = facts().server === server ? await server.latestCommitted() : null;
+    const latest = getStatus().server === server ? await server.latestCommitted() : null;
     return { committed: await through(), latest };
   };
-  return { ...originOf(disk, place), through, status };
+  return { ...originOf(disk, location), through, status };
 }

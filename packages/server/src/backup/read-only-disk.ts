@@ -1,7 +1,7 @@
-import { broken } from "@vivarium/core/base";
+import { unreachable } from "@vivarium/core/base";
 import type { Disk, DiskFile, DiskLock, FileInfo } from "@vivarium/core/runtime";
 
-const refuse = () => broken("these files are read-only");
+const refuse = () => unreachable("these files are read-only");
 
 export abstract class ReadOnlyFile implements DiskFile {
   abstract readonly path: string;
@@ -16,7 +16,7 @@ export abstract class ReadOnlyFile implements DiskFile {
 }
 
 /** A view of the first bytes of a file. */
-export class FilePart extends ReadOnlyFile {
+export class FilePrefix extends ReadOnlyFile {
   readonly path: string;
   readonly #file: DiskFile;
   readonly #bytes: number;

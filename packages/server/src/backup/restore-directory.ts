@@ -2,7 +2,7 @@
  * Restores a tree into a new data directory, as a single snapshot that is written atomically. Each member of an
  * ensemble is restored from the same tree.
  */
-import { broken } from "@vivarium/core/base";
+import { unreachable } from "@vivarium/core/base";
 import type { SnapshotSource } from "@vivarium/core/protocol";
 import type { Clock, Disk } from "@vivarium/core/runtime";
 import {
@@ -39,8 +39,8 @@ const LEFTOVERS = new Set([CLUSTER_ID_FILE, "acceptedEpoch"].flatMap((name) => [
  */
 export async function restoreDirectory(options: RestoreDirectoryOptions): Promise<NewHistory> {
   const { disk, clock, dataDir, dataLogDir, tree, lastEpoch, epochIncrement, keepSessions } = options;
-  const place = dataLogDir === undefined ? { dataDir } : { dataDir, dataLogDir };
-  const directories = await DataDirectories.open({ disk, ...place, autoCreate: true, holder: "vivarium restore" });
+  const location = dataLogDir === undefined ? { dataDir } : { dataDir, dataLogDir };
+  const directories = await DataDirectories.open({ disk, ...location, autoCreate: true, holder: "vivarium restore" });
   try {
     const { snapshots, logs } = directories;
     for (const directory of new Set([snapshots, logs])) {
@@ -69,16 +69,16 @@ export async function restoreDirectory(options: RestoreDirectoryOptions): Promis
 /** Writes an uncompressed snapshot file, atomically and durably. @throws StorageError */
 export async function writePlainSnapshot(
   source: SnapshotSource,
-  place: { disk: Disk; clock: Clock; directory: string },
+  location: { disk: Disk; clock: Clock; directory: string },
 ): Promise<SnapshotFile> {
   const file = await writeSnapshot(source, {
-    ...place,
+    ...location,
     compression: Compression.none,
     lastProcessedZxid: true,
     // Hexadecimal, so that the next attempt or the server removes an unfinished file.
     unfinishedSuffix: "0",
     signal: new AbortController().signal,
-    onWhole: () => {},
+    onComplete: () => {},
   });
-  return file ?? broken("the snapshot was aborted although its signal never fires");
+  return file ?? unreachable("the snapshot was aborted although its signal never fires");
 }

@@ -5,7 +5,7 @@ import { buffer } from "node:stream/consumers";
 import { test } from "node:test";
 import { DamageError } from "./backup-error.ts";
 import { BackupKey } from "./backup-key.ts";
-import { SealedFile, sealed } from "./sealed-file.ts";
+import { EncryptedFile, sealed } from "./sealed-file.ts";
 import { newDisk } from "./testing/small-server.ts";
 
 const key = new BackupKey(Buffer.from("0123456789abcdef0123456789abcdef"), "key");
@@ -13,14 +13,14 @@ const NAME = "log.1";
 const HEADER_BYTES = 24;
 const CHUNK_BYTES = 1024 * 1024;
 
-function encrypt(plain: Buffer, before: SealedFile | null = null): Promise<Buffer> {
+function encrypt(plain: Buffer, before: EncryptedFile | null = null): Promise<Buffer> {
   return buffer(Readable.from(sealed(Readable.from([plain]), { key, name: NAME, before })));
 }
 
-async function open(bytes: Uint8Array, name = NAME): Promise<SealedFile> {
+async function open(bytes: Uint8Array, name = NAME): Promise<EncryptedFile> {
   const file = await newDisk().open("/file", "create");
   await file.write(bytes, 0);
-  return SealedFile.open(file, key, name);
+  return EncryptedFile.open(file, key, name);
 }
 
 async function decrypt(bytes: Uint8Array, name = NAME): Promise<string> {

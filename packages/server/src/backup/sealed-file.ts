@@ -26,17 +26,17 @@ const CHUNK_HEADER_BYTES = 4 + NONCE_BYTES;
 const TAG_BYTES = 16;
 const CIPHER = "aes-256-gcm";
 
-export interface SealOptions {
+export interface EncryptOptions {
   readonly key: BackupKey;
   readonly name: string;
   /** The existing file when appending; null for a new file. */
-  readonly before: SealedFile | null;
+  readonly before: EncryptedFile | null;
 }
 
 /** Encrypts a stream, and yields the bytes to append to the file. */
 export async function* sealed(
   chunks: AsyncIterable<Uint8Array>,
-  { key, name, before }: SealOptions,
+  { key, name, before }: EncryptOptions,
 ): AsyncGenerator<Uint8Array, void, void> {
   const salt = before?.salt ?? randomBytes(SALT_BYTES);
   if (before === null) yield Buffer.concat([MAGIC, salt]);
@@ -44,12 +44,12 @@ export async function* sealed(
   let at = before === null ? 0 : await before.size();
   const chunk = Buffer.alloc(MAX_CHUNK_BYTES);
   let filled = 0;
-  const seal = (): Uint8Array => {
+  const encryptChunk = (): Uint8Array => {
     const header = Buffer.alloc(CHUNK_HEADER_BYTES);
     header.writeUInt32BE(filled);
     const nonce = randomBytes(NONCE_BYTES);
     nonce.copy(header, 4);
-    const cipher = createCipheriv(CIPHER, fileKey, nonce).setAAD(placeOf(at));
+    const cipher = createCipheriv(CIPHER, fileKey, nonce).setAAD(offsetAad(at));
     const content = Buffer.concat([
       header,
       cipher.update(chunk.subarray(0, filled)),
@@ -66,14 +66,14 @@ export async function* sealed(
       chunk.set(part, filled);
       filled += part.length;
       taken += part.length;
-      if (filled === MAX_CHUNK_BYTES) yield seal();
+      if (filled === MAX_CHUNK_BYTES) yield encryptChunk();
     }
   }
-  if (filled > 0) yield seal();
+  if (filled > 0) yield encryptChunk();
 }
 
 /** Encodes a chunk's plaintext offset as additional authenticated data. */
-function placeOf(at: number): Uint8Array {
+function offsetAad(at: number): Uint8Array {
   const bytes = Buffer.alloc(8);
   bytes.writeDoubleBE(at);
   return bytes;
@@ -88,7 +88,7 @@ interface Chunk {
 }
 
 /** A decrypted, read-only view of an encrypted file. */
-export class SealedFile extends ReadOnlyFile {
+export class EncryptedFile extends ReadOnlyFile {
   readonly path: string;
   readonly salt: Uint8Array;
   readonly #file: DiskFile;
@@ -99,14 +99,14 @@ export class SealedFile extends ReadOnlyFile {
   #current = { at: 0, bytes: new Uint8Array(0) };
 
   /** @throws BackupError */
-  static async open(file: DiskFile, key: BackupKey, name: string): Promise<SealedFile> {
+  static async open(file: DiskFile, key: BackupKey, name: string): Promise<EncryptedFile> {
     const header = Buffer.alloc(HEADER_BYTES);
     const count = await file.read(header, 0);
     const chunks = await chunksOf(file);
     if (count < HEADER_BYTES || !header.subarray(0, MAGIC.length).equals(MAGIC) || chunks === null) {
       throw new DamageError(`${file.path} is not a valid encrypted file`);
     }
-    return new SealedFile(file, key, name, header.subarray(MAGIC.length), chunks);
+    return new EncryptedFile(file, key, name, header.subarray(MAGIC.length), chunks);
   }
 
   private constructor(file: DiskFile, key: BackupKey, name: string, salt: Uint8Array, chunks: readonly Chunk[]) {
@@ -147,7 +147,7 @@ export class SealedFile extends ReadOnlyFile {
     const end = sealed.length - TAG_BYTES;
     try {
       const decipher = createDecipheriv(CIPHER, this.#key, sealed.subarray(4, CHUNK_HEADER_BYTES));
-      decipher.setAAD(placeOf(at)).setAuthTag(sealed.subarray(end));
+      decipher.setAAD(offsetAad(at)).setAuthTag(sealed.subarray(end));
       return Buffer.concat([decipher.update(sealed.subarray(CHUNK_HEADER_BYTES, end)), decipher.final()]);
     } catch (error) {
       throw new DamageError(`${this.path} was changed after it was written`, error);

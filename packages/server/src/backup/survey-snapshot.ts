@@ -9,7 +9,7 @@ const TWO_POW_32 = 0x1_0000_0000;
 /** The offset of mtime in a persisted Stat, after czxid, mzxid and ctime. */
 const MTIME_AT = 24;
 
-export interface Survey {
+export interface SnapshotSummary {
   /** See `StoredSnapshot.wholeFrom`. Null if the snapshot does not record its last zxid. */
   readonly wholeFrom: Zxid | null;
   readonly znodes: number;
@@ -35,7 +35,7 @@ export async function surveySnapshot(
   disk: Disk,
   file: SnapshotFile,
   counts = (_path: string) => true,
-): Promise<Survey> {
+): Promise<SnapshotSummary> {
   const oldest = new OldestNodes();
   let digestZxid = 0;
   let lastChangeMs = 0;
@@ -49,7 +49,7 @@ export async function surveySnapshot(
       const { view, statAt } = node;
       const mtime = view.getInt32(statAt + MTIME_AT) * TWO_POW_32 + view.getUint32(statAt + MTIME_AT + 4);
       lastChangeMs = Math.max(lastChangeMs, mtime);
-      oldest.see(node, counts);
+      oldest.add(node, counts);
     },
   });
   const wholeFrom =
@@ -89,7 +89,7 @@ class OldestNodes {
   #youngest: Zxid = Number.POSITIVE_INFINITY;
 
   /** Called for millions of nodes, so it rejects most of them without allocating. */
-  see(node: SnapshotNode, counts: (path: string) => boolean): void {
+  add(node: SnapshotNode, counts: (path: string) => boolean): void {
     const { view, statAt } = node;
     const czxid = view.getInt32(statAt) * TWO_POW_32 + view.getUint32(statAt + 4);
     if (czxid >= this.#youngest || czxid === 0) return;

@@ -13,14 +13,14 @@ import {
   logPartChunks,
   type SnapshotFile,
 } from "../storage/index.ts";
-import { Backup, type BackupPlace } from "./backup.ts";
+import { Backup, type BackupLocation } from "./backup.ts";
 import { BackupError, DamageError } from "./backup-error.ts";
 import type { BackupFolder } from "./backup-folder.ts";
 import { continuesHistory, isOtherCluster, predecessorOf, type Successor } from "./histories.ts";
 import { endOf, type Manifest, type StoredFile, type StoredLog } from "./manifest.ts";
 import type { Origin } from "./origin.ts";
 import { inspectSource, type LogSuffix, readSuffix, type Source } from "./source-log.ts";
-import { firstCreated, landmarkOf, type Survey, surveySnapshot } from "./survey-snapshot.ts";
+import { firstCreated, landmarkOf, type SnapshotSummary, surveySnapshot } from "./survey-snapshot.ts";
 
 export interface TakeBackupOptions {
   /** Locked by the caller. */
@@ -81,19 +81,19 @@ export async function takeBackup(options: TakeBackupOptions): Promise<TakenBacku
   }
   const run = { ...options, source: await inspectSource(origin, nowMs()) };
   const backup = predecessorOf(backups, run.source.cluster);
-  if (backup === undefined) return begin(run, undefined);
+  if (backup === undefined) return startFullBackup(run, undefined);
   const link = await findLink(backup, run);
   if (isFull) {
-    const begun = await begin(run, { backup, link });
+    const started = await startFullBackup(run, { backup, link });
     // Extend the previous backup, so that every point between the two can be restored.
-    if (link.isLinked) await continueBackup(backup, link.mark, run, endOf(begun.backup.manifest));
-    return begun;
+    if (link.isLinked) await continueBackup(backup, link.mark, run, endOf(started.backup.manifest));
+    return started;
   }
   const continued = link.isLinked ? await continueBackup(backup, link.mark, run) : link.reason;
   if (typeof continued !== "string") return continued;
-  const begun = await begin(run, { backup, link });
+  const started = await startFullBackup(run, { backup, link });
   onNotice(`${backup.path} cannot be continued, so a new backup was started: ${continued}.`);
-  return begun;
+  return started;
 }
 
 async function findLink({ manifest }: Backup, { folder, origin, source }: Run): Promise<Link> {
@@ -103,8 +103,8 @@ async function findLink({ manifest }: Backup, { folder, origin, source }: Run): 
     return unlinked(`the server now has another history, of cluster ${source.cluster?.id}`);
   if (keyId !== (folder.key?.id ?? null)) return unlinked("it has a different encryption key");
   if (last === null) {
-    const isThere = (await listSnapshots(origin.disk, origin.snapshots)).some(({ zxid }) => zxid === snapshot.zxid);
-    return isThere ? { isLinked: true, mark: null } : unlinked("the server no longer has its snapshot");
+    const hasSnapshot = (await listSnapshots(origin.disk, origin.snapshots)).some(({ zxid }) => zxid === snapshot.zxid);
+    return hasSnapshot ? { isLinked: true, mark: null } : unlinked("the server no longer has its snapshot");
   }
   const name = `transaction 0x${zxidHex(last.zxid)}, the last one in the backup`;
   const mark = await findTransaction(origin.disk, origin.logs, last.zxid, last);
@@ -147,7 +147,7 @@ async function continueBackup(
       logs,
       last: parts.at(-1)?.last ?? from,
     });
-    return { backup, isNew: false, bytes: sumOf(logs) - sumOf(manifest.logs), isCurrent };
+    return { backup, isNew: false, bytes: totalBytesOf(logs) - totalBytesOf(manifest.logs), isCurrent };
   } catch (error) {
     if (error instanceof DamagedDataError && (await hasSnapshotAfter(run.origin, after))) {
       // Normally the gap of a SNAP sync. If the newest snapshot does not cover it, the new backup fails too.
@@ -168,20 +168,20 @@ function coveredUntil(coveredMs: number, { parts, isCurrent }: LogSuffix, { requ
   return Math.max(coveredMs, isCurrent ? requestedMs : 0, ...parts.map(({ latestMs }) => latestMs));
 }
 
-async function begin(run: Run, before: Predecessor | undefined): Promise<TakenBackup> {
+async function startFullBackup(run: Run, before: Predecessor | undefined): Promise<TakenBackup> {
   const { folder, nowMs } = run;
-  const place = await folder.newPlace(nowMs());
+  const location = await folder.newLocation(nowMs());
   try {
-    const taken = await fill(place, before, run);
-    await folder.finish(place);
+    const taken = await writeFullBackup(location, before, run);
+    await folder.finish(location);
     return taken;
   } catch (error) {
-    await folder.abandon(place);
+    await folder.abandon(location);
     throw error;
   }
 }
 
-async function fill(place: BackupPlace, before: Predecessor | undefined, run: Run): Promise<TakenBackup> {
+async function writeFullBackup(location: BackupLocation, before: Predecessor | undefined, run: Run): Promise<TakenBackup> {
   const { folder, origin, source, nowMs } = run;
   const empty: Manifest = {
     origin: origin.name,
@@ -196,7 +196,7 @@ async function fill(place: BackupPlace, before: Predecessor | undefined, run: Ru
     landmarks: [],
     keyId: folder.key?.id ?? null,
   };
-  const backup = new Backup(place, empty);
+  const backup = new Backup(location, empty);
   const { file, stored, survey } = await storeSnapshot(backup, run);
   // The only snapshot of a new ensemble is empty.
   const oldest = survey.oldest.length > 0 ? survey.oldest : await firstCreated(origin, file.zxid);
@@ -214,9 +214,9 @@ async function fill(place: BackupPlace, before: Predecessor | undefined, run: Ru
   }
   const last = parts.at(-1)?.last ?? known;
   const lastChangeMs = last?.timeMs ?? survey.lastChangeMs;
-  const facts = { landmarks, end, lastChangeMs, isCurrent };
+  const successor = { landmarks, end, lastChangeMs, isCurrent };
   const history =
-    before === undefined ? empty.history : ((await inheritedHistory(before, facts, run)) ?? basename(place.path));
+    before === undefined ? empty.history : ((await inheritedHistory(before, successor, run)) ?? basename(location.path));
   const logs = await storeLogs(backup, parts, run);
   // The earliest time at which the snapshot's state is known to have been reached.
   const latestMs = known?.timeMs ?? parts[0]?.earliestMs ?? (isCurrent ? source.requestedMs : begunMs);
@@ -231,23 +231,23 @@ async function fill(place: BackupPlace, before: Predecessor | undefined, run: Ru
     last,
     landmarks,
   });
-  return { backup, isNew: true, bytes: stored.bytes + sumOf(logs), isCurrent };
+  return { backup, isNew: true, bytes: stored.bytes + totalBytesOf(logs), isCurrent };
 }
 
 /** The history of the predecessor if the new backup continues it, or else null. @throws BackupError, see `continuesHistory` */
 async function inheritedHistory(
   { backup, link }: Predecessor,
-  facts: Pick<Successor, "landmarks" | "end" | "lastChangeMs" | "isCurrent">,
+  successor: Pick<Successor, "landmarks" | "end" | "lastChangeMs" | "isCurrent">,
   { folder, origin, source }: Run,
 ): Promise<string | null> {
   const { history, landmarks, keyId, snapshot } = backup.manifest;
   // A shared transaction is stronger evidence than the oldest nodes, which may all have been deleted since.
-  if (link.isLinked && link.mark !== null && facts.end >= link.mark.zxid) return history;
+  if (link.isLinked && link.mark !== null && successor.end >= link.mark.zxid) return history;
   // A backup that started before the first node was created has its oldest nodes in its log.
   const isInLog = landmarks.length === 0 && keyId === (folder.key?.id ?? null);
   const logged = isInLog ? await firstCreated({ disk: backup, logs: backup.path }, snapshot.zxid) : [];
   const isSame = continuesHistory(backup, [...landmarks, ...logged.map(landmarkOf)], {
-    ...facts,
+    ...successor,
     originName: origin.name,
     cluster: source.cluster,
     syncedEpoch: Math.max(source.currentEpoch ?? 0, zxidEpoch(source.status?.committed ?? 0)),
@@ -264,10 +264,10 @@ async function storeSnapshot(backup: Backup, options: TakeBackupOptions) {
     try {
       const name = basename(file.path);
       const stored = await backup.store(name, chunksOf(file, options));
-      const survey: Survey = await surveySnapshot(backup, { ...file, path: `${backup.path}/${name}` });
+      const survey: SnapshotSummary = await surveySnapshot(backup, { ...file, path: `${backup.path}/${name}` });
       return { file, stored, survey };
     } catch (error) {
-      if (!(error instanceof ProtocolError) && !isOfZlib(error)) throw error;
+      if (!(error instanceof ProtocolError) && !isZlibError(error)) throw error;
       await backup.discard(basename(file.path));
       onNotice(`${file.path} is not usable (${(error as Error).message}); trying the previous snapshot.`);
     }
@@ -278,7 +278,7 @@ async function storeSnapshot(backup: Backup, options: TakeBackupOptions) {
   );
 }
 
-const isOfZlib = (error: unknown) => String((error as { code?: unknown }).code).startsWith("Z_");
+const isZlibError = (error: unknown) => String((error as { code?: unknown }).code).startsWith("Z_");
 
 async function* chunksOf({ path }: SnapshotFile, { origin, onProgress, signal }: TakeBackupOptions) {
   const file = await origin.disk.open(path, "read");
@@ -303,30 +303,30 @@ async function storeLogs(backup: Backup, parts: readonly LogPart[], options: Tak
   for (const part of parts) {
     signal?.throwIfAborted();
     const { first, last, earliestMs, latestMs } = part;
-    const news = { first, through: last.zxid, earliestMs, latestMs };
+    const added = { first, through: last.zxid, earliestMs, latestMs };
     const chunks = logPartChunks(origin.disk, part);
     const before = logs.at(-1);
     if (before === undefined || before.bytes >= MAX_LOG_BYTES) {
-      logs.push({ ...(await backup.store(`log.${zxidHex(first)}`, behindHeader(chunks))), ...news });
+      logs.push({ ...(await backup.store(`log.${zxidHex(first)}`, withLogHeader(chunks))), ...added });
     } else {
-      logs.splice(-1, 1, { ...(await backup.store(before.name, chunks, before)), ...joined(before, news) });
+      logs.splice(-1, 1, { ...(await backup.store(before.name, chunks, before)), ...mergeRanges(before, added) });
     }
   }
   return logs;
 }
 
-async function* behindHeader(records: AsyncIterable<Uint8Array>) {
+async function* withLogHeader(records: AsyncIterable<Uint8Array>) {
   yield logHeader();
   yield* records;
 }
 
-function joined(before: Omit<StoredLog, keyof StoredFile>, news: Omit<StoredLog, keyof StoredFile>) {
+function mergeRanges(before: Omit<StoredLog, keyof StoredFile>, added: Omit<StoredLog, keyof StoredFile>) {
   return {
     first: before.first,
-    through: news.through,
-    earliestMs: Math.min(before.earliestMs, news.earliestMs),
-    latestMs: Math.max(before.latestMs, news.latestMs),
+    through: added.through,
+    earliestMs: Math.min(before.earliestMs, added.earliestMs),
+    latestMs: Math.max(before.latestMs, added.latestMs),
   };
 }
 
-const sumOf = (files: readonly { readonly bytes: number }[]) => files.reduce((sum, { bytes }) => sum + bytes, 0);
+const totalBytesOf = (files: readonly { readonly bytes: number }[]) => files.reduce((sum, { bytes }) => sum + bytes, 0);

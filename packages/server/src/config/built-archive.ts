@@ -1,7 +1,7 @@
 // Settings for continuous archiving (docs/backup.md). Apache ZooKeeper has no equivalent.
 
-import { integer, kept, word } from "./kinds.ts";
-import { built, optional } from "./setting.ts";
+import { integer, retention, word } from "./kinds.ts";
+import { withDefault, optional } from "./setting.ts";
 
 export const archiveSettings = {
   archiveFolder: optional("archive.folder", {
@@ -9,13 +9,13 @@ export const archiveSettings = {
     kind: word("path"),
     doc: "Enables continuous archiving: the server copies its snapshots and transaction log to this directory, in the format of vivarium backup. Each server needs a separate directory.",
   }),
-  archiveIntervalMs: built("archive.interval", {
+  archiveIntervalMs: withDefault("archive.interval", {
     form: "property",
     kind: integer({ min: 10, unit: "ms" }),
     default: "10000",
     doc: "Interval at which new transactions are copied to the archive.",
   }),
-  archiveRenewalMs: built("archive.renewal", {
+  archiveRenewalMs: withDefault("archive.renewal", {
     form: "property",
     kind: integer({ min: 10, unit: "ms" }),
     default: "86400000",
@@ -23,7 +23,7 @@ export const archiveSettings = {
   }),
   archiveKept: optional("archive.keep", {
     form: "property",
-    kind: kept,
+    kind: retention,
     doc: "Retention of archived backups: a count (7 keeps the latest seven) or a number of days (14d keeps what a point-in-time restore of the last 14 days needs). If unset, all backups are kept.",
   }),
   archiveKeyFile: optional("archive.keyFile", {

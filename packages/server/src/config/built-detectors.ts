@@ -1,12 +1,12 @@
 // Settings for failure detectors (docs/failure-detection.md). Apache ZooKeeper has no equivalent.
 
-import { DETECTOR_KINDS, type DetectorChoice, parseChoice } from "@vivarium/core/failure-detector";
+import { DETECTOR_KINDS, type DetectorChoice, parseDetectorChoice } from "@vivarium/core/failure-detector";
 import type { Kind } from "./kinds.ts";
 import { optional } from "./setting.ts";
 
 const kind: Kind<DetectorChoice> = {
   label: `${DETECTOR_KINDS.join(", ")}; followed by name=number options`,
-  parse: parseChoice,
+  parse: parseDetectorChoice,
 };
 
 export const detectorSettings = {

@@ -2,7 +2,7 @@
 // QuorumCnxManager.
 
 import { decimal, flag, hexadecimalZxid, integer, strictFlag, word, yesNo } from "./kinds.ts";
-import { built, optional } from "./setting.ts";
+import { withDefault, optional } from "./setting.ts";
 
 // The range is validated only in an ensemble, because Apache's standalone server accepts any number.
 const ticks = integer({ unit: "ticks" });
@@ -23,25 +23,25 @@ export const ensembleSettings = {
     kind: integer({ min: 0, unit: "ticks" }),
     doc: "Time allowed for a follower or observer to open its connection to the leader. If unset or 0, initLimit applies.",
   }),
-  quorumListenOnAllIps: built("quorumListenOnAllIPs", {
+  quorumListenOnAllIps: withDefault("quorumListenOnAllIPs", {
     form: "zoo.cfg",
     kind: strictFlag,
     default: "false",
     doc: "Binds the quorum and election ports to all local addresses instead of the address in the server line.",
   }),
-  multiAddressEnabled: built("multiAddress.enabled", {
+  multiAddressEnabled: withDefault("multiAddress.enabled", {
     form: "both",
     kind: strictFlag,
     default: "false",
     doc: "Allows several addresses per server, as in server.1=a.zk1:2888:3888|b.zk1:2888:3888. Must be the same on all servers.",
   }),
-  reachabilityCheckEnabled: built("multiAddress.reachabilityCheckEnabled", {
+  reachabilityCheckEnabled: withDefault("multiAddress.reachabilityCheckEnabled", {
     form: "both",
     kind: strictFlag,
     default: "true",
     doc: "During an election, tries all addresses of a server that does not respond at the current one.",
   }),
-  reachabilityCheckTimeoutMs: built("multiAddress.reachabilityCheckTimeoutMs", {
+  reachabilityCheckTimeoutMs: withDefault("multiAddress.reachabilityCheckTimeoutMs", {
     form: "both",
     kind: integer({ min: 1, unit: "ms" }),
     default: "1000",
@@ -52,9 +52,9 @@ export const ensembleSettings = {
     kind: word("file"),
     doc: "Oracle file for an ensemble of two voters. While the file starts with 1, this server may form a quorum without the other.",
   }),
-  syncEnabled: built("syncEnabled", {
+  syncEnabled: withDefault("syncEnabled", {
     form: "both",
-    also: ["observer.syncEnabled"],
+    aliases: ["observer.syncEnabled"],
     kind: strictFlag,
     default: "true",
     doc: "In Apache ZooKeeper, whether observers write the transaction log and snapshots. Vivarium's observers always do, which costs little and speeds up restarts.",
@@ -64,49 +64,49 @@ export const ensembleSettings = {
     kind: word("file"),
     doc: "File that contains the server.N, group.N and weight.N lines instead of zoo.cfg. With reconfigEnabled, the server writes that file and updates this setting.",
   }),
-  membershipVersion: built("version", {
+  membershipVersion: withDefault("version", {
     form: "zoo.cfg",
     kind: hexadecimalZxid,
     default: "0",
     doc: "Membership version: the zxid of the reconfiguration that created it. The suffix of a dynamic configuration file's name also sets it.",
   }),
-  commitLogCount: built("commitLogCount", {
+  commitLogCount: withDefault("commitLogCount", {
     form: "property",
     kind: integer({ atLeast: 500 }),
     default: "500",
     doc: "Number of recent transactions kept in memory to sync followers and observers. The minimum is 500.",
   }),
-  maxEpochJump: built("maxEpochJump", {
+  maxEpochJump: withDefault("maxEpochJump", {
     form: "property",
     kind: integer({ min: 1 }),
     default: "10000",
     doc: "A leader refuses a learner whose accepted epoch is more than this above its own. A server ignores a candidate that is more than twice this ahead, but follows an established leader at any epoch.",
   }),
-  snapshotSizeFactor: built("snapshotSizeFactor", {
+  snapshotSizeFactor: withDefault("snapshotSizeFactor", {
     form: "property",
     kind: decimal(),
     default: "0.33",
     doc: "The leader syncs a follower or observer from the transaction log if the missing part is at most this fraction of the tree's size, and sends a snapshot otherwise. A negative value always sends a snapshot.",
   }),
-  maxConcurrentSnapSyncs: built("leader.maxConcurrentSnapSyncs", {
+  maxConcurrentSnapSyncs: withDefault("leader.maxConcurrentSnapSyncs", {
     form: "property",
     kind: integer({ min: 1 }),
     default: "10",
     doc: "Maximum number of concurrent snapshot syncs. At the limit, observers are disconnected and retry later.",
   }),
-  maxConcurrentDiffSyncs: built("leader.maxConcurrentDiffSyncs", {
+  maxConcurrentDiffSyncs: withDefault("leader.maxConcurrentDiffSyncs", {
     form: "property",
     kind: integer({ min: 1 }),
     default: "100",
     doc: "Maximum number of concurrent incremental (DIFF) syncs. At the limit, observers are disconnected and retry later.",
   }),
-  minNotificationIntervalMs: built("fastleader.minNotificationInterval", {
+  minNotificationIntervalMs: withDefault("fastleader.minNotificationInterval", {
     form: "property",
     kind: integer({ min: 1, unit: "ms" }),
     default: "200",
     doc: "Initial delay before an unanswered election notification is resent.",
   }),
-  maxNotificationIntervalMs: built("fastleader.maxNotificationInterval", {
+  maxNotificationIntervalMs: withDefault("fastleader.maxNotificationInterval", {
     form: "property",
     kind: integer({ min: 1, unit: "ms" }),
     default: "60000",
@@ -117,73 +117,73 @@ export const ensembleSettings = {
     kind: integer({ max: 65_535 }),
     doc: "Port on which followers serve observers, to offload the leader. Must be the same on all servers. If unset or 0, observers connect to the leader.",
   }),
-  observerMasterSizeLimit: built("observerMaster.sizeLimit", {
+  observerMasterSizeLimit: withDefault("observerMaster.sizeLimit", {
     form: "property",
     kind: integer({ min: 0, unit: "bytes" }),
     default: "33554432",
     doc: "With observerMasterPort, the total size of recent transactions kept in memory for observers. At least commitLogCount transactions are always kept.",
   }),
-  observerReconnectDelayMs: built("observer.reconnectDelayMs", {
+  observerReconnectDelayMs: withDefault("observer.reconnectDelayMs", {
     form: "property",
     kind: integer({ min: 0, unit: "ms" }),
     default: "0",
     doc: "Maximum random delay before an observer reconnects, so that observers do not all reconnect at once.",
   }),
-  observerElectionDelayMs: built("observer.election.DelayMs", {
+  observerElectionDelayMs: withDefault("observer.election.DelayMs", {
     form: "property",
     kind: integer({ min: 0, unit: "ms" }),
     default: "200",
     doc: "Maximum random delay before an observer starts looking for the leader.",
   }),
-  leaderServes: built("leaderServes", {
+  leaderServes: withDefault("leaderServes", {
     form: "property",
-    kind: yesNo({ unlessSaid: true }),
+    kind: yesNo({ fallback: true }),
     default: "yes",
     doc: "Whether the leader accepts client connections.",
   }),
-  readOnlyModeEnabled: built("readonlymode.enabled", {
+  readOnlyModeEnabled: withDefault("readonlymode.enabled", {
     form: "unprefixed",
     kind: flag,
     default: "false",
     doc: "Lets a member without a quorum serve read-only clients. Also enables the four-letter word `isro`.",
   }),
-  joinExistingCluster: built("joinExistingCluster", {
+  joinExistingCluster: withDefault("joinExistingCluster", {
     form: "both",
     kind: strictFlag,
     default: "false",
     doc: "A member that starts without data never votes or starts a new cluster until it has copied the data from a leader. No effect once it has data.",
   }),
-  autoRepair: built("repair.automatic", {
+  autoRepair: withDefault("repair.automatic", {
     form: "both",
     kind: strictFlag,
     default: "true",
     doc: "A member with corrupt files moves them to dataDir/quarantine and copies the data from the leader. If false, it refuses to start.",
   }),
-  repairMaxAttempts: built("repair.maxAttempts", {
+  repairMaxAttempts: withDefault("repair.maxAttempts", {
     form: "both",
     kind: integer({ min: 1 }),
     default: "3",
     doc: "Maximum number of automatic repairs within repair.attemptWindowMs. Beyond it, a member with corrupt files refuses to start.",
   }),
-  repairAttemptWindowMs: built("repair.attemptWindowMs", {
+  repairAttemptWindowMs: withDefault("repair.attemptWindowMs", {
     form: "both",
     kind: integer({ min: 1, unit: "ms" }),
     default: "86400000",
     doc: "How long an automatic repair counts towards repair.maxAttempts.",
   }),
-  cnxTimeoutMs: built("cnxTimeout", {
+  cnxTimeoutMs: withDefault("cnxTimeout", {
     form: "property",
     kind: integer({ min: 1, unit: "ms" }),
     default: "5000",
     doc: "Timeout for opening an election connection to another server.",
   }),
-  electionPortBindRetry: built("electionPortBindRetry", {
+  electionPortBindRetry: withDefault("electionPortBindRetry", {
     form: "property",
     kind: integer({ min: 0 }),
     default: "3",
     doc: "Number of attempts, one per second, to bind the election port. 0 means unlimited. Attempts continue without limit while the server's host name does not resolve.",
   }),
-  peerTcpKeepAlive: built("tcpKeepAlive", {
+  peerTcpKeepAlive: withDefault("tcpKeepAlive", {
     form: "property",
     kind: flag,
     default: "false",

@@ -1,21 +1,21 @@
 // Settings for the HTTP gateway, embedded in a server or standalone. Apache ZooKeeper has no equivalent.
 
-import { choice, host, integer, type Kind, list, namedPlaces, port, strictFlag } from "./kinds.ts";
-import { built, optional } from "./setting.ts";
+import { choice, host, integer, type Kind, list, ensembleLinks, port, strictFlag } from "./kinds.ts";
+import { withDefault, optional } from "./setting.ts";
 
 const limit = integer({ min: 1 });
-const share = integer({ min: 0 });
+const perClientLimit = integer({ min: 0 });
 
 /** A list whose items must all match `form`. */
-function listOf(form: RegExp, wanted: string): Kind<readonly string[]> {
+function listOf(form: RegExp, expected: string): Kind<readonly string[]> {
   const parse = (text: string) => {
     const parsed = list.parse(text);
-    return "value" in parsed && parsed.value.every((word) => form.test(word)) ? parsed : { problem: wanted };
+    return "value" in parsed && parsed.value.every((item) => form.test(item)) ? parsed : { problem: expected };
   };
   return { label: list.label, parse };
 }
 
-const sites = listOf(/^https?:\/\/[^\s/*]+$/, "origins without a path, such as https://console.example.com");
+const origins = listOf(/^https?:\/\/[^\s/*]+$/, "origins without a path, such as https://console.example.com");
 const networks = listOf(
   /^((25[0-5]|2[0-4]\d|1?\d?\d)(\.(?=\d)|(?=\/|$))){4}(\/(3[0-2]|[12]?\d))?$|^[\da-f]*:[\da-f:]+(\/\d{1,3})?$/i,
   "IP addresses or networks, such as 127.0.0.1, 10.0.0.0/8",
@@ -27,55 +27,55 @@ export const gatewaySettings = {
     kind: port,
     doc: "Enables the HTTP gateway on this port (docs/http.md). The option --http sets it.",
   }),
-  gatewayHost: built("gateway.address", {
+  gatewayHost: withDefault("gateway.address", {
     form: "property",
     kind: host,
     default: "127.0.0.1",
     doc: "Address that the gateway listens on.",
   }),
-  gatewayHttps: built("gateway.https", {
+  gatewayHttps: withDefault("gateway.https", {
     form: "property",
     kind: strictFlag,
     default: "false",
     doc: "Serves HTTPS, using ssl.keyStore, ssl.trustStore and ssl.clientAuth. In an embedded gateway, a caller's certificate becomes its x509 identity.",
   }),
-  gatewayProxies: built("gateway.trustedProxies", {
+  gatewayProxies: withDefault("gateway.trustedProxies", {
     form: "property",
     kind: networks,
     default: "",
     doc: "Addresses or networks of the proxies whose X-Forwarded-For and X-Forwarded-Proto headers are trusted.",
   }),
-  gatewayPassesAddresses: built("gateway.passAddresses", {
+  gatewayPassesAddresses: withDefault("gateway.passAddresses", {
     form: "property",
     kind: strictFlag,
     default: "false",
     doc: "In an embedded gateway, passes each caller's address to ip ACLs and the audit log. Each address then counts towards gateway.maxIdentities. If false, callers other than 127.0.0.1 and ::1 appear as 0.0.0.0.",
   }),
-  gatewayConsole: built("gateway.console", {
+  gatewayConsole: withDefault("gateway.console", {
     form: "property",
     kind: choice({ off: "off", read: "read", write: "write" } as const),
     default: "read",
     doc: "Mode of the web console at /console/: off, read (read-only), or write (can modify nodes). See docs/console.md.",
   }),
-  gatewayEnsembles: built("gateway.ensembles", {
+  gatewayEnsembles: withDefault("gateway.ensembles", {
     form: "property",
-    kind: namedPlaces,
+    kind: ensembleLinks,
     default: "",
     doc: "Ensembles listed in the console: the name of this ensemble, and NAME=URL for the gateway of each other one. Example: production, staging=https://zk.staging.example.com.",
   }),
-  gatewayOrigins: built("gateway.allowedOrigins", {
+  gatewayOrigins: withDefault("gateway.allowedOrigins", {
     form: "property",
-    kind: sites,
+    kind: origins,
     default: "",
     doc: "Origins that may call the gateway from a browser (CORS). Example: https://console.example.com.",
   }),
-  gatewayJsonp: built("gateway.jsonp", {
+  gatewayJsonp: withDefault("gateway.jsonp", {
     form: "property",
     kind: strictFlag,
     default: "false",
     doc: "Enables JSONP responses under /znodes/v1. In a browser that ignores Cross-Origin-Resource-Policy, any site can then read nodes.",
   }),
-  gatewayMaxConnections: built("gateway.maxConnections", {
+  gatewayMaxConnections: withDefault("gateway.maxConnections", {
     form: "property",
     kind: limit,
     default: "10000",
@@ -83,39 +83,39 @@ export const gatewaySettings = {
   }),
   gatewayMaxConnectionsPerClient: optional("gateway.maxConnectionsPerClient", {
     form: "property",
-    kind: share,
+    kind: perClientLimit,
     doc: "Maximum number of open HTTP connections per client address. 0 means no limit. If unset: 1000 for remote clients, and no limit for local ones.",
   }),
   gatewayMaxRequestsPerSecond: optional("gateway.maxRequestsPerSecond", {
     form: "property",
-    kind: share,
+    kind: perClientLimit,
     doc: "Maximum request rate per client address. Excess requests receive status 429. 0 means no limit. If unset: 1000 for remote clients, and no limit for local ones.",
   }),
-  gatewayMaxBufferedBytes: built("gateway.maxBufferedBytes", {
+  gatewayMaxBufferedBytes: withDefault("gateway.maxBufferedBytes", {
     form: "property",
     kind: limit,
     default: "134217728",
     doc: "Maximum total size of in-flight requests and responses larger than 16 KiB. Excess requests receive status 503.",
   }),
-  gatewayMaxJournalBytes: built("gateway.maxJournalBytes", {
+  gatewayMaxJournalBytes: withDefault("gateway.maxJournalBytes", {
     form: "property",
     kind: limit,
     default: "33554432",
     doc: "Maximum total size of the recent events kept for event streams, capped at an eighth of bufferMemoryLimit. A reader that needs older events receives a gap event.",
   }),
-  gatewayMaxWalks: built("gateway.maxWalks", {
+  gatewayMaxWalks: withDefault("gateway.maxWalks", {
     form: "property",
     kind: limit,
     default: "8",
     doc: "Maximum number of concurrent recursive listings, recursive deletes and lock reports. One client address may use half of them. Excess requests wait.",
   }),
-  gatewayMaxStreams: built("gateway.maxStreams", {
+  gatewayMaxStreams: withDefault("gateway.maxStreams", {
     form: "property",
     kind: limit,
     default: "8000",
     doc: "Maximum number of open event streams. At the limit, the address with the most streams loses one, or receives status 503.",
   }),
-  gatewayMaxSessions: built("gateway.maxSessions", {
+  gatewayMaxSessions: withDefault("gateway.maxSessions", {
     form: "property",
     kind: limit,
     default: "1000",

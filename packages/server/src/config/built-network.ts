@@ -1,8 +1,8 @@
 // Settings for listeners, connections, timeouts and load limits. Each key is the name of a ServerConfig field. See
 // Apache's NIOServerCnxnFactory, BlueThrottle, RequestThrottler and ZooKeeperServer.
 
-import { bytesOrShare, decimal, flag, host, integer, port, strictFlag } from "./kinds.ts";
-import { built, optional } from "./setting.ts";
+import { bytesOrPercentage, decimal, flag, host, integer, port, strictFlag } from "./kinds.ts";
+import { withDefault, optional } from "./setting.ts";
 
 export const listenerSettings = {
   clientPort: optional("clientPort", {
@@ -15,55 +15,55 @@ export const listenerSettings = {
     kind: host,
     doc: "Address to listen on for client connections. If unset, 0.0.0.0 or ::, the server listens on all IPv4 and IPv6 addresses. Without a zoo.cfg, the default is 127.0.0.1.",
   }),
-  clientPortListenBacklog: built("clientPortListenBacklog", {
+  clientPortListenBacklog: withDefault("clientPortListenBacklog", {
     form: "zoo.cfg",
     kind: integer({ min: -1 }),
     default: "-1",
     doc: "Length of the TCP accept queue of the client port. -1 uses the platform's default.",
   }),
-  reusePort: built("reusePort", {
+  reusePort: withDefault("reusePort", {
     form: "property",
     kind: flag,
     default: "false",
     doc: "Lets members of one ensemble on the same machine share a client port (SO_REUSEPORT). The kernel distributes clients among them. Requires Linux and Node.js 22.12 or later. Vivarium only.",
   }),
-  clientTcpKeepAlive: built("clientTcpKeepAlive", {
+  clientTcpKeepAlive: withDefault("clientTcpKeepAlive", {
     form: "property",
     kind: flag,
     default: "false",
     doc: "Enables TCP keep-alive on client connections.",
   }),
-  busyPollMicros: built("busyPollMicros", {
+  busyPollMicros: withDefault("busyPollMicros", {
     form: "property",
     kind: integer({ min: 0, unit: "µs" }),
     default: "150",
     doc: "While requests arrive within this interval of each other, the server busy-polls this long for the next one before it sleeps. This lowers latency and raises CPU usage. 0 disables it. Vivarium only.",
   }),
-  useNodeInternals: built("useNodeInternals", {
+  useNodeInternals: withDefault("useNodeInternals", {
     form: "property",
     kind: flag,
     default: "true",
     doc: "Uses undocumented Node.js APIs for zero-copy reads and to count file descriptors. Set it to false if a new version of Node.js breaks them: the whole process then uses only documented APIs, which are slower, and `busyPollMicros` has no effect. Vivarium only.",
   }),
-  maxClientCnxns: built("maxClientCnxns", {
+  maxClientCnxns: withDefault("maxClientCnxns", {
     form: "zoo.cfg",
     kind: integer({ min: -1 }),
     default: "60",
     doc: "Maximum number of concurrent connections per client address. Excess connections are closed. 0 or less means no limit.",
   }),
-  maxCnxns: built("maxCnxns", {
+  maxCnxns: withDefault("maxCnxns", {
     form: "property",
     kind: integer({ min: -1 }),
     default: "0",
     doc: "Maximum total number of client connections. At the limit, a new connection replaces one that has no session, or one from the address with the most connections. 0 or less means no limit.",
   }),
-  spareFileDescriptors: built("spareFileDescriptors", {
+  spareFileDescriptors: withDefault("spareFileDescriptors", {
     form: "property",
     kind: integer({ min: 32 }),
     default: "64",
     doc: "Number of file descriptors, out of the process limit (ulimit -n), that client connections cannot use. They are reserved for data files and for other servers, whose connections in turn leave 32 free. The reserve is smaller if the process limit is below 256. Vivarium only.",
   }),
-  sessionlessCnxnTimeoutMs: built("nio.sessionlessCnxnTimeout", {
+  sessionlessCnxnTimeoutMs: withDefault("nio.sessionlessCnxnTimeout", {
     form: "property",
     kind: integer({ min: 1, unit: "ms" }),
     default: "10000",
@@ -72,31 +72,31 @@ export const listenerSettings = {
 };
 
 export const timeSettings = {
-  tickTimeMs: built("tickTime", {
+  tickTimeMs: withDefault("tickTime", {
     form: "zoo.cfg",
     kind: integer({ min: 1, unit: "ms" }),
     default: "3000",
     doc: "Length of a tick, the basic time unit. Session expiry is rounded up to a tick, and initLimit and syncLimit are measured in ticks.",
   }),
-  minSessionTimeoutMs: built("minSessionTimeout", {
+  minSessionTimeoutMs: withDefault("minSessionTimeout", {
     form: "zoo.cfg",
     kind: integer({ min: -1, unit: "ms" }),
     default: "-1",
     doc: "Minimum session timeout that a client can negotiate. -1 means 2 times tickTime.",
   }),
-  maxSessionTimeoutMs: built("maxSessionTimeout", {
+  maxSessionTimeoutMs: withDefault("maxSessionTimeout", {
     form: "zoo.cfg",
     kind: integer({ min: -1, unit: "ms" }),
     default: "-1",
     doc: "Maximum session timeout that a client can negotiate. -1 means 20 times tickTime.",
   }),
-  localSessionsEnabled: built("localSessionsEnabled", {
+  localSessionsEnabled: withDefault("localSessionsEnabled", {
     form: "zoo.cfg",
     kind: strictFlag,
     default: "false",
     doc: "Enables local sessions, which are known only to one server and need no quorum write. They cannot own ephemeral nodes or move to another server. Has no effect on a standalone server.",
   }),
-  localSessionsUpgradingEnabled: built("localSessionsUpgradingEnabled", {
+  localSessionsUpgradingEnabled: withDefault("localSessionsUpgradingEnabled", {
     form: "zoo.cfg",
     kind: strictFlag,
     default: "false",
@@ -105,115 +105,115 @@ export const timeSettings = {
 };
 
 export const requestSettings = {
-  maxBufferBytes: built("jute.maxbuffer", {
+  maxBufferBytes: withDefault("jute.maxbuffer", {
     form: "unprefixed",
     kind: integer({ min: 1024, unit: "bytes" }),
     default: "1048575",
     doc: "Maximum size of a client request, and therefore of a znode. Set the same value on clients.",
   }),
-  globalOutstandingLimit: built("globalOutstandingLimit", {
+  globalOutstandingLimit: withDefault("globalOutstandingLimit", {
     form: "property",
     kind: integer({ min: 1 }),
     default: "1000",
     doc: "Maximum number of requests in flight. Above it, the server stops reading from client connections (backpressure).",
   }),
-  globalOutstandingBytes: built("globalOutstandingBytes", {
+  globalOutstandingBytes: withDefault("globalOutstandingBytes", {
     form: "property",
     kind: integer({ min: 1, unit: "bytes" }),
     default: "16777216",
     doc: "Maximum total size of the large writes (above 16 KiB) that this server has in flight. Further large writes wait. Capped at an eighth of `bufferMemoryLimit`. Vivarium only.",
   }),
-  maxUnflushedBytes: built("maxUnflushedBytes", {
+  maxUnflushedBytes: withDefault("maxUnflushedBytes", {
     form: "property",
     kind: integer({ min: 1, unit: "bytes" }),
     default: "536870912",
     doc: "Maximum size of the transactions waiting to be written to disk, including those delayed while a reconfiguration is persisted. Above it, the member leaves the ensemble until its log is written, then rejoins. Vivarium only.",
   }),
-  largeRequestThresholdBytes: built("largeRequestThreshold", {
+  largeRequestThresholdBytes: withDefault("largeRequestThreshold", {
     form: "property",
     kind: integer({ min: -1, unit: "bytes" }),
     default: "-1",
     doc: "Size above which a request counts towards largeRequestMaxBytes. -1 disables the check.",
   }),
-  largeRequestMaxBytes: built("largeRequestMaxBytes", {
+  largeRequestMaxBytes: withDefault("largeRequestMaxBytes", {
     form: "property",
     kind: integer({ min: 0, unit: "bytes" }),
     default: "104857600",
     doc: "Maximum total size of the large requests in flight. A request that exceeds it closes its connection.",
   }),
-  multiReadMaxBytes: built("multiReadMaxBytes", {
+  multiReadMaxBytes: withDefault("multiReadMaxBytes", {
     form: "property",
     kind: integer({ min: 0, unit: "bytes" }),
     default: "33554432",
     doc: "Maximum response size of a multiRead. If it is exceeded while operations remain, the request fails with MARSHALLINGERROR. Capped at a quarter of `bufferMemoryLimit`.",
   }),
-  getChildrenMaxBytes: built("getChildrenMaxBytes", {
+  getChildrenMaxBytes: withDefault("getChildrenMaxBytes", {
     form: "property",
     kind: integer({ min: 0, unit: "bytes" }),
     default: "134217728",
     doc: "Maximum response size of getChildren. A larger response fails with MARSHALLINGERROR. Capped at a quarter of `bufferMemoryLimit`. Vivarium only.",
   }),
-  memoryLimit: built("memoryLimit", {
+  memoryLimit: withDefault("memoryLimit", {
     form: "property",
-    kind: bytesOrShare,
+    kind: bytesOrPercentage,
     default: "90%",
     doc: "Memory limit of the process. `bufferMemoryLimit` and 45% (at most 256 MiB) for garbage are reserved. When the rest is used, writes that grow the tree fail with QUOTAEXCEEDED. A percentage refers to the machine's memory, or to the cgroup limit if that is lower. 0 means no limit. Vivarium only.",
   }),
-  bufferMemoryLimit: built("bufferMemoryLimit", {
+  bufferMemoryLimit: withDefault("bufferMemoryLimit", {
     form: "property",
-    kind: bytesOrShare,
+    kind: bytesOrPercentage,
     default: "15%",
     doc: "Memory budget for all buffers that clients, HTTP callers and other members can grow, including watches. When it is exhausted, the largest consumer is disconnected. A percentage refers to `memoryLimit`, with a minimum of 32 MiB. 0 means no limit. Vivarium only.",
   }),
-  replicationMemoryLimit: built("replicationMemoryLimit", {
+  replicationMemoryLimit: withDefault("replicationMemoryLimit", {
     form: "property",
-    kind: bytesOrShare,
+    kind: bytesOrPercentage,
     default: "50%",
     doc: "Part of the memory budget from which an ensemble member sizes its replication buffers: the committed log, the queues of lagging learners, transactions waiting for the disk, and writes in flight. A percentage refers to `bufferMemoryLimit`. With 0, only the fixed limits apply. Vivarium only.",
   }),
-  authMaxPacketBytes: built("auth.maxPacketBytes", {
+  authMaxPacketBytes: withDefault("auth.maxPacketBytes", {
     form: "property",
     kind: integer({ min: 1024, unit: "bytes" }),
     default: "131072",
     doc: "Maximum size of an `auth` packet. A larger packet fails with AUTHFAILED before it is parsed. Vivarium only.",
   }),
-  authBytesPerSecond: built("auth.bytesPerSecond", {
+  authBytesPerSecond: withDefault("auth.bytesPerSecond", {
     form: "property",
     kind: integer({ min: 0, unit: "bytes" }),
     default: "2097152",
     doc: "Rate limit for the `auth` and SASL packets of all connections. Each packet counts as its size plus 1 KiB. Excess packets wait, except for the first 24 KiB per connection and minute. 0 means no limit. Vivarium only.",
   }),
-  watchMemoryLimit: built("watchMemoryLimit", {
+  watchMemoryLimit: withDefault("watchMemoryLimit", {
     form: "property",
-    kind: bytesOrShare,
+    kind: bytesOrPercentage,
     default: "40%",
     doc: "Memory limit for watches, which take about 200 bytes each. Above it, the connection with the most watches is closed. A percentage refers to the Node.js heap (`--max-old-space-size`). 0 means no limit. Vivarium only.",
   }),
-  treeHeapLimit: built("treeHeapLimit", {
+  treeHeapLimit: withDefault("treeHeapLimit", {
     form: "property",
-    kind: bytesOrShare,
+    kind: bytesOrPercentage,
     default: "25%",
     doc: "Memory limit for distinct ACLs and quotas. Above it, creating a new one fails with QUOTAEXCEEDED. A percentage refers to the Node.js heap. 0 means no limit. Vivarium only.",
   }),
-  requestThrottleMaxRequests: built("request_throttle_max_requests", {
+  requestThrottleMaxRequests: withDefault("request_throttle_max_requests", {
     form: "property",
     kind: integer({ min: -1 }),
     default: "0",
     doc: "Number of requests in flight above which new requests are delayed. 0 or less disables request throttling.",
   }),
-  requestThrottleDropStale: built("request_throttle_drop_stale", {
+  requestThrottleDropStale: withDefault("request_throttle_drop_stale", {
     form: "property",
     kind: flag,
     default: "true",
     doc: "Drops requests that became stale while they were throttled, and closes their connections.",
   }),
-  requestStaleLatencyCheck: built("request_stale_latency_check", {
+  requestStaleLatencyCheck: withDefault("request_stale_latency_check", {
     form: "property",
     kind: flag,
     default: "false",
     doc: "Treats a request as stale if it has waited longer than its session timeout.",
   }),
-  throttledOpWaitTimeMs: built("throttled_op_wait_time", {
+  throttledOpWaitTimeMs: withDefault("throttled_op_wait_time", {
     form: "property",
     kind: integer({ min: 0, unit: "ms" }),
     default: "0",
@@ -222,67 +222,67 @@ export const requestSettings = {
 };
 
 export const connectionThrottleSettings = {
-  connectionThrottleTokens: built("connection_throttle_tokens", {
+  connectionThrottleTokens: withDefault("connection_throttle_tokens", {
     form: "property",
     kind: integer({ min: -1 }),
     default: "0",
     doc: "Capacity of the token bucket that limits the rate of new connections. A connection is refused when the bucket is empty. 0 or less disables connection throttling.",
   }),
-  connectionThrottleFillTimeMs: built("connection_throttle_fill_time", {
+  connectionThrottleFillTimeMs: withDefault("connection_throttle_fill_time", {
     form: "property",
     kind: integer({ min: 1, unit: "ms" }),
     default: "1",
     doc: "Interval at which the token bucket is refilled.",
   }),
-  connectionThrottleFillCount: built("connection_throttle_fill_count", {
+  connectionThrottleFillCount: withDefault("connection_throttle_fill_count", {
     form: "property",
     kind: integer({ min: 0 }),
     default: "1",
     doc: "Number of tokens added to the bucket every connection_throttle_fill_time.",
   }),
-  connectionThrottleFreezeTimeMs: built("connection_throttle_freeze_time", {
+  connectionThrottleFreezeTimeMs: withDefault("connection_throttle_freeze_time", {
     form: "property",
     kind: integer({ min: -1, unit: "ms" }),
     default: "-1",
     doc: "Interval at which the probability of dropping a connection is adjusted. -1 disables random dropping.",
   }),
-  connectionThrottleDropIncrease: built("connection_throttle_drop_increase", {
+  connectionThrottleDropIncrease: withDefault("connection_throttle_drop_increase", {
     form: "property",
     kind: decimal({ min: 0, max: 1 }),
     default: "0.02",
     doc: "Amount by which the drop probability increases when the bucket is empty.",
   }),
-  connectionThrottleDropDecrease: built("connection_throttle_drop_decrease", {
+  connectionThrottleDropDecrease: withDefault("connection_throttle_drop_decrease", {
     form: "property",
     kind: decimal({ min: 0, max: 1 }),
     default: "0.002",
     doc: "Amount by which the drop probability decreases when the bucket is filled to connection_throttle_decrease_ratio.",
   }),
-  connectionThrottleDecreaseRatio: built("connection_throttle_decrease_ratio", {
+  connectionThrottleDecreaseRatio: withDefault("connection_throttle_decrease_ratio", {
     form: "property",
     kind: decimal({ min: 0, max: 1 }),
     default: "0",
     doc: "Fraction of the bucket's capacity at which the drop probability starts to decrease.",
   }),
-  connectionThrottleWeightEnabled: built("connection_throttle_weight_enabled", {
+  connectionThrottleWeightEnabled: withDefault("connection_throttle_weight_enabled", {
     form: "property",
     kind: flag,
     default: "false",
     doc: "Charges each connection the weight of its session type instead of one token.",
   }),
-  connectionThrottleGlobalSessionWeight: built("connection_throttle_global_session_weight", {
+  connectionThrottleGlobalSessionWeight: withDefault("connection_throttle_global_session_weight", {
     form: "property",
     kind: integer({ min: 1 }),
     default: "3",
     doc: "Number of tokens that a new global session costs.",
   }),
-  connectionThrottleRenewSessionWeight: built("connection_throttle_renew_session_weight", {
+  connectionThrottleRenewSessionWeight: withDefault("connection_throttle_renew_session_weight", {
     form: "property",
     kind: integer({ min: 1 }),
     default: "2",
     doc: "Number of tokens that reconnecting to a session costs.",
   }),
-  connectionThrottleLocalSessionWeight: built("connection_throttle_local_session_weight", {
+  connectionThrottleLocalSessionWeight: withDefault("connection_throttle_local_session_weight", {
     form: "property",
     kind: integer({ min: 1 }),
     default: "1",

@@ -1,30 +1,30 @@
 // Settings for monitoring: the pause monitor, metrics, OpenTelemetry and the admin server.
 
 import { decimal, flag, host, integer, type Kind, list, port, strictFlag, word } from "./kinds.ts";
-import { built, optional } from "./setting.ts";
+import { withDefault, optional } from "./setting.ts";
 
 const milliseconds = integer({ min: 0, unit: "ms" });
 
 export const pauseSettings = {
-  pauseMonitor: built("jvm.pause.monitor", {
+  pauseMonitor: withDefault("jvm.pause.monitor", {
     form: "zoo.cfg",
     kind: strictFlag,
     default: "false",
     doc: "Enables the pause monitor, which reports process pauses in the log and in the metric jvm_pause_time_ms.",
   }),
-  pauseMonitorIntervalMs: built("jvm.pause.sleep.time.ms", {
+  pauseMonitorIntervalMs: withDefault("jvm.pause.sleep.time.ms", {
     form: "zoo.cfg",
     kind: integer({ min: 1, unit: "ms" }),
     default: "500",
     doc: "Interval at which the pause monitor checks for a pause.",
   }),
-  pauseInfoMs: built("jvm.pause.info-threshold.ms", {
+  pauseInfoMs: withDefault("jvm.pause.info-threshold.ms", {
     form: "zoo.cfg",
     kind: milliseconds,
     default: "1000",
     doc: "Pauses longer than this are logged at level info.",
   }),
-  pauseWarnMs: built("jvm.pause.warn-threshold.ms", {
+  pauseWarnMs: withDefault("jvm.pause.warn-threshold.ms", {
     form: "zoo.cfg",
     kind: milliseconds,
     default: "10000",
@@ -50,25 +50,25 @@ const metricsProvider: Kind<"default" | "none" | "prometheus"> = {
 };
 
 export const metricsSettings = {
-  metricsProvider: built("metricsProvider.className", {
+  metricsProvider: withDefault("metricsProvider.className", {
     form: "zoo.cfg",
     kind: metricsProvider,
     default: "org.apache.zookeeper.metrics.impl.DefaultMetricsProvider",
     doc: "Metrics provider. org.apache.zookeeper.metrics.prometheus.PrometheusMetricsProvider enables the Prometheus endpoint /metrics.",
   }),
-  metricsHost: built("metricsProvider.httpHost", {
+  metricsHost: withDefault("metricsProvider.httpHost", {
     form: "zoo.cfg",
     kind: host,
     default: "0.0.0.0",
     doc: "Address that the Prometheus endpoint listens on.",
   }),
-  metricsPort: built("metricsProvider.httpPort", {
+  metricsPort: withDefault("metricsProvider.httpPort", {
     form: "zoo.cfg",
     kind: port,
     default: "7000",
     doc: "Port of the Prometheus endpoint.",
   }),
-  metricsOfProcess: built("metricsProvider.exportJvmInfo", {
+  metricsOfProcess: withDefault("metricsProvider.exportJvmInfo", {
     form: "zoo.cfg",
     kind: strictFlag,
     default: "true",
@@ -88,19 +88,19 @@ export const otlpSettings = {
     kind: collectorUrl,
     doc: "URL of an OpenTelemetry collector that receives metrics and traces by OTLP over HTTP. Example: http://127.0.0.1:4318. Vivarium only.",
   }),
-  otlpIntervalMs: built("otlp.interval", {
+  otlpIntervalMs: withDefault("otlp.interval", {
     form: "property",
     kind: integer({ min: 100, unit: "ms" }),
     default: "60000",
     doc: "Interval at which metrics are exported to the collector. Vivarium only.",
   }),
-  otlpTraces: built("otlp.traces", {
+  otlpTraces: withDefault("otlp.traces", {
     form: "property",
     kind: strictFlag,
     default: "true",
     doc: "Records a server span for each request that the client traces, as a child of the client's span. Vivarium only.",
   }),
-  otlpSampleRate: built("otlp.sampleRate", {
+  otlpSampleRate: withDefault("otlp.sampleRate", {
     form: "property",
     kind: decimal({ min: 0, max: 1 }),
     default: "0",
@@ -109,97 +109,97 @@ export const otlpSettings = {
 };
 
 export const adminSettings = {
-  adminEnabled: built("admin.enableServer", {
+  adminEnabled: withDefault("admin.enableServer", {
     form: "property",
     kind: flag,
     default: "false",
     doc: "Enables the HTTP admin server, which serves commands, the probes /livez and /readyz, and /metrics. Before version 3.10, Apache's default is true.",
   }),
-  adminHost: built("admin.serverAddress", {
+  adminHost: withDefault("admin.serverAddress", {
     form: "property",
     kind: host,
     default: "0.0.0.0",
     doc: "Address that the admin server listens on.",
   }),
-  adminPort: built("admin.serverPort", {
+  adminPort: withDefault("admin.serverPort", {
     form: "property",
     kind: port,
     default: "8080",
     doc: "Port of the admin server. If the port is in use, the server logs this and runs without an admin server.",
   }),
-  adminCommandUrl: built("admin.commandURL", {
+  adminCommandUrl: withDefault("admin.commandURL", {
     form: "property",
     kind: word("path"),
     default: "/commands",
     doc: "URL path prefix of the admin commands.",
   }),
-  adminIdleTimeoutMs: built("admin.idleTimeout", {
+  adminIdleTimeoutMs: withDefault("admin.idleTimeout", {
     form: "property",
     kind: milliseconds,
     default: "30000",
     doc: "Time after which an idle admin connection is closed.",
   }),
-  adminMaxConnections: built("admin.maxConnections", {
+  adminMaxConnections: withDefault("admin.maxConnections", {
     form: "property",
     kind: integer({ min: 1 }),
     default: "256",
     doc: "Maximum number of open connections on the admin port, and separately on the metrics port. At the limit, a connection of the client with the most connections is closed. Vivarium only.",
   }),
-  adminMaxConnectionsPerClient: built("admin.maxConnectionsPerClient", {
+  adminMaxConnectionsPerClient: withDefault("admin.maxConnectionsPerClient", {
     form: "property",
     kind: integer({ min: 1 }),
     default: "128",
     doc: "Maximum number of admin or metrics connections per IPv4 address or IPv6 /64 network. At the limit, a new connection replaces an older one from that client. Vivarium only.",
   }),
-  httpAllowedHosts: built("http.allowedHosts", {
+  httpAllowedHosts: withDefault("http.allowedHosts", {
     form: "property",
     kind: list,
     default: "",
     doc: "Additional host names that the admin, metrics and gateway ports accept, separated by commas, such as zk.example.com or *.example.com. Unknown names are refused to prevent DNS rebinding; * accepts all. Vivarium only.",
   }),
-  adminForceHttps: built("admin.forceHttps", {
+  adminForceHttps: withDefault("admin.forceHttps", {
     form: "property",
     kind: flag,
     default: "false",
     doc: "Makes the admin server accept only HTTPS, using the ssl.quorum key store and trust store.",
   }),
-  adminPortUnification: built("admin.portUnification", {
+  adminPortUnification: withDefault("admin.portUnification", {
     form: "property",
     kind: flag,
     default: "false",
     doc: "Makes the admin server accept both HTTPS and HTTP on its port.",
   }),
-  adminNeedClientAuth: built("admin.needClientAuth", {
+  adminNeedClientAuth: withDefault("admin.needClientAuth", {
     form: "property",
     kind: flag,
     default: "false",
     doc: "Requires HTTPS clients of the admin server to present a certificate that ssl.quorum.trustStore.location trusts.",
   }),
-  adminSnapshotEnabled: built("admin.snapshot.enabled", {
+  adminSnapshotEnabled: withDefault("admin.snapshot.enabled", {
     form: "property",
     kind: flag,
     default: "true",
     doc: "Enables the admin command snapshot.",
   }),
-  adminRestoreEnabled: built("admin.restore.enabled", {
+  adminRestoreEnabled: withDefault("admin.restore.enabled", {
     form: "property",
     kind: flag,
     default: "true",
     doc: "Enables the admin command restore.",
   }),
-  adminIntervalMs: built("admin.rateLimiterIntervalInMS", {
+  adminIntervalMs: withDefault("admin.rateLimiterIntervalInMS", {
     form: "property",
     kind: milliseconds,
     default: "300000",
     doc: "Minimum interval between two restore commands. The minimum interval between two snapshot commands is a thousandth of this, as in Apache ZooKeeper.",
   }),
-  adminTrustsForwardedFor: built("IPAuthenticationProvider.usexforwardedfor", {
+  adminTrustsForwardedFor: withDefault("IPAuthenticationProvider.usexforwardedfor", {
     form: "property",
     kind: flag,
     default: "false",
     doc: "Uses the last address in the X-Forwarded-For header as the client's address. Enable it only if the admin server is behind a proxy.",
   }),
-  adminMaxLagMs: built("admin.maxLag", {
+  adminMaxLagMs: withDefault("admin.maxLag", {
     form: "property",
     kind: milliseconds,
     default: "10000",

@@ -3,7 +3,7 @@
 
 import { flag, lowerCaseFlag, strictFlag, text, word } from "./kinds.ts";
 import { nameRules } from "./principal.ts";
-import { built, optional } from "./setting.ts";
+import { withDefault, optional } from "./setting.ts";
 
 export const saslSettings = {
   jaasFile: optional("java.security.auth.login.config", {
@@ -11,19 +11,19 @@ export const saslSettings = {
     kind: word("file"),
     doc: "Path of the JAAS file, whose Server section lists the SASL users. If unset, SASL is disabled.",
   }),
-  saslServerSection: built("sasl.serverconfig", {
+  saslServerSection: withDefault("sasl.serverconfig", {
     form: "property",
     kind: word("name"),
     default: "Server",
     doc: "Name of the JAAS section that is used to authenticate clients.",
   }),
-  saslRequired: built("sessionRequireClientSASLAuth", {
+  saslRequired: withDefault("sessionRequireClientSASLAuth", {
     form: "property",
     kind: flag,
     default: "false",
     doc: "Serves only clients that have authenticated with SASL. Takes precedence over enforce.auth.enabled.",
   }),
-  saslFailuresAllowed: built("allowSaslFailedClients", {
+  saslFailuresAllowed: withDefault("allowSaslFailedClients", {
     form: "property",
     kind: flag,
     default: "false",
@@ -39,19 +39,19 @@ export const saslSettings = {
     kind: text("id"),
     doc: "An ID that matches every authenticated user when it is used in a sasl ACL.",
   }),
-  saslNameRules: built("security.auth_to_local", {
+  saslNameRules: withDefault("security.auth_to_local", {
     form: "property",
     kind: nameRules,
     default: "DEFAULT",
     doc: "Rules that map Kerberos principals to short names, in the auth_to_local syntax of Hadoop and krb5.conf.",
   }),
-  saslRemovesHost: built("kerberos.removeHostFromPrincipal", {
+  saslRemovesHost: withDefault("kerberos.removeHostFromPrincipal", {
     form: "property",
     kind: lowerCaseFlag,
     default: "false",
     doc: "Omits the host of a Kerberos principal from its sasl ID.",
   }),
-  saslRemovesRealm: built("kerberos.removeRealmFromPrincipal", {
+  saslRemovesRealm: withDefault("kerberos.removeRealmFromPrincipal", {
     form: "property",
     kind: lowerCaseFlag,
     default: "false",
@@ -60,37 +60,37 @@ export const saslSettings = {
 };
 
 export const quorumSaslSettings = {
-  quorumSaslEnabled: built("quorum.auth.enableSasl", {
+  quorumSaslEnabled: withDefault("quorum.auth.enableSasl", {
     form: "zoo.cfg",
     kind: strictFlag,
     default: "false",
     doc: "Enables SASL authentication between servers. This is step 1 of 3 in a rolling migration.",
   }),
-  quorumLearnerRequiresSasl: built("quorum.auth.learnerRequireSasl", {
+  quorumLearnerRequiresSasl: withDefault("quorum.auth.learnerRequireSasl", {
     form: "zoo.cfg",
     kind: strictFlag,
     default: "false",
     doc: "Makes this server authenticate to the servers it connects to. Step 2: set it once all servers have quorum.auth.enableSasl.",
   }),
-  quorumServerRequiresSasl: built("quorum.auth.serverRequireSasl", {
+  quorumServerRequiresSasl: withDefault("quorum.auth.serverRequireSasl", {
     form: "zoo.cfg",
     kind: strictFlag,
     default: "false",
     doc: "Makes this server reject servers that do not authenticate. Step 3: set it once all servers have quorum.auth.learnerRequireSasl.",
   }),
-  quorumServerSection: built("quorum.auth.server.saslLoginContext", {
+  quorumServerSection: withDefault("quorum.auth.server.saslLoginContext", {
     form: "zoo.cfg",
     kind: word("name"),
     default: "QuorumServer",
     doc: "Name of the JAAS section that is used to authenticate other servers.",
   }),
-  quorumLearnerSection: built("quorum.auth.learner.saslLoginContext", {
+  quorumLearnerSection: withDefault("quorum.auth.learner.saslLoginContext", {
     form: "zoo.cfg",
     kind: word("name"),
     default: "QuorumLearner",
     doc: "Name of the JAAS section with the credentials that this server presents to other servers.",
   }),
-  quorumServicePrincipal: built("quorum.auth.kerberos.servicePrincipal", {
+  quorumServicePrincipal: withDefault("quorum.auth.kerberos.servicePrincipal", {
     form: "zoo.cfg",
     kind: word("principal"),
     default: "zkquorum/localhost",

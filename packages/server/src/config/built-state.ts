@@ -2,7 +2,7 @@
 // FileTxnLog, FileTxnSnapLog and SyncRequestProcessor.
 
 import { choice, flag, integer, list, strictFlag, text, word, yesNo } from "./kinds.ts";
-import { built, optional } from "./setting.ts";
+import { withDefault, optional } from "./setting.ts";
 
 const maxKib = Math.floor(Number.MAX_SAFE_INTEGER / 1024);
 
@@ -17,103 +17,103 @@ export const storageSettings = {
     kind: word("directory"),
     doc: "Directory for the transaction log. A dedicated disk makes writes faster. If unset, dataDir is used.",
   }),
-  datadirAutocreate: built("datadir.autocreate", {
+  datadirAutocreate: withDefault("datadir.autocreate", {
     form: "property",
     kind: flag,
     default: "true",
     doc: "Creates missing data directories. If false, the server refuses to start when one is missing.",
   }),
-  dbAutocreate: built("db.autocreate", {
+  dbAutocreate: withDefault("db.autocreate", {
     form: "property",
     kind: flag,
     default: "true",
     doc: "Creates a new database when the data directory is empty. If false, this requires a file named initialize in dataLogDir.",
   }),
-  preAllocBytes: built("preAllocSize", {
+  preAllocBytes: withDefault("preAllocSize", {
     form: "property",
     kind: integer({ min: -maxKib, max: maxKib, unit: "KiB", scale: 1024 }),
     default: "65536",
     doc: "Size of the blocks in which transaction log files are preallocated. 0 or less disables preallocation.",
   }),
-  forceSync: built("forceSync", {
+  forceSync: withDefault("forceSync", {
     form: "property",
-    kind: yesNo({ unlessSaid: true }),
+    kind: yesNo({ fallback: true }),
     default: "yes",
     doc: "Syncs the transaction log to disk before a write is acknowledged. With no, a power failure can lose acknowledged writes.",
   }),
-  watermarkIntervalMs: built("watermarkInterval", {
+  watermarkIntervalMs: withDefault("watermarkInterval", {
     form: "property",
     kind: integer({ min: 1, unit: "ms" }),
     default: "1000",
     doc: "Maximum delay before the watermark file records a write as durable. After a crash, corruption within this last interval cannot be distinguished from an interrupted write. Vivarium only.",
   }),
-  truncatedLogRetainCount: built("truncatedLogRetainCount", {
+  truncatedLogRetainCount: withDefault("truncatedLogRetainCount", {
     form: "property",
     kind: integer({ min: 1 }),
     default: "10",
     doc: "Number of log tails truncated during recovery that are kept in dataLogDir/truncated-logs. Vivarium only.",
   }),
-  fsyncWarningThresholdMs: built("fsync.warningthresholdms", {
+  fsyncWarningThresholdMs: withDefault("fsync.warningthresholdms", {
     form: "property",
     kind: integer({ min: 0, unit: "ms" }),
     default: "1000",
     doc: "A transaction log fsync that takes longer than this is logged as a warning.",
   }),
-  flushDelayMs: built("flushDelay", {
+  flushDelayMs: withDefault("flushDelay", {
     form: "property",
     kind: integer({ min: 0, unit: "ms" }),
     default: "0",
     doc: "Time that a write may wait for other writes to share its fsync (group commit). 0 means no wait.",
   }),
-  maxBatchSize: built("maxBatchSize", {
+  maxBatchSize: withDefault("maxBatchSize", {
     form: "property",
     kind: integer({ min: 1 }),
     default: "1000",
     doc: "Maximum number of writes per transaction log flush.",
   }),
-  snapCount: built("snapCount", {
+  snapCount: withDefault("snapCount", {
     form: "property",
     kind: integer({ atLeast: 2 }),
     default: "100000",
     doc: "Number of transactions between snapshots. The actual number is chosen at random between half of this value and this value.",
   }),
-  snapSizeLimitBytes: built("snapSizeLimitInKb", {
+  snapSizeLimitBytes: withDefault("snapSizeLimitInKb", {
     form: "property",
     kind: integer({ min: -maxKib, max: maxKib, unit: "KiB", scale: 1024 }),
     default: "4194304",
     doc: "Amount of transaction log between snapshots, randomized like snapCount. 0 or less means no size limit.",
   }),
-  txnLogSizeLimitBytes: built("txnLogSizeLimitInKb", {
+  txnLogSizeLimitBytes: withDefault("txnLogSizeLimitInKb", {
     form: "property",
     kind: integer({ min: -maxKib, max: maxKib, unit: "KiB", scale: 1024 }),
     default: "-1",
     doc: "Size at which a new transaction log file is started, regardless of snapshots. 0 or less means no limit.",
   }),
-  snapshotCompression: built("snapshot.compression.method", {
+  snapshotCompression: withDefault("snapshot.compression.method", {
     form: "property",
     kind: choice<"" | "gz" | "snappy">({ "": "", gz: "gz", snappy: "snappy" }),
     default: "",
     doc: "Compression of new snapshots. Existing snapshots are read according to their file extension.",
   }),
-  snapshotTrustEmpty: built("snapshot.trust.empty", {
+  snapshotTrustEmpty: withDefault("snapshot.trust.empty", {
     form: "property",
     kind: flag,
     default: "false",
     doc: "Allows starting from transaction logs without a snapshot. Use it only to upgrade from 3.4, and disable it afterwards.",
   }),
-  serializeLastProcessedZxid: built("serializeLastProcessedZxid.enabled", {
+  serializeLastProcessedZxid: withDefault("serializeLastProcessedZxid.enabled", {
     form: "property",
     kind: flag,
     default: "true",
     doc: "Writes the last applied zxid into snapshots.",
   }),
-  autopurgeSnapRetainCount: built("autopurge.snapRetainCount", {
+  autopurgeSnapRetainCount: withDefault("autopurge.snapRetainCount", {
     form: "zoo.cfg",
     kind: integer({ atLeast: 3 }),
     default: "3",
     doc: "Number of snapshots that autopurge keeps, together with their transaction logs. The minimum is 3.",
   }),
-  autopurgePurgeIntervalHours: built("autopurge.purgeInterval", {
+  autopurgePurgeIntervalHours: withDefault("autopurge.purgeInterval", {
     form: "zoo.cfg",
     kind: integer({ unit: "hours" }),
     default: "0",
@@ -122,73 +122,73 @@ export const storageSettings = {
 };
 
 export const treeSettings = {
-  digestEnabled: built("digest.enabled", {
+  digestEnabled: withDefault("digest.enabled", {
     form: "property",
     kind: flag,
     default: "true",
     doc: "Maintains a digest of the data tree and writes it to the log and snapshots, to detect replicas that diverge.",
   }),
-  digestOnMismatch: built("digest.onMismatch", {
+  digestOnMismatch: withDefault("digest.onMismatch", {
     form: "property",
     kind: choice<"compare" | "log">({ compare: "compare", log: "log" }),
     default: "compare",
     doc: "Action on a digest mismatch. With compare, an alarm is raised and the members compare recomputed digests; a member that disagrees with a quorum stops serving. With log, the mismatch is only logged and counted, as in Apache ZooKeeper, and an existing alarm is discarded. Vivarium only.",
   }),
-  digestCompareIntervalMs: built("digest.compareIntervalMs", {
+  digestCompareIntervalMs: withDefault("digest.compareIntervalMs", {
     form: "property",
     kind: integer({ min: 0, unit: "ms" }),
     default: "10000",
     doc: "Minimum interval between two digest comparisons of the same members. The interval is also at least ten times as long as the leader took to recompute its digest. Vivarium only.",
   }),
-  digestCompareTimeoutMs: built("digest.compareTimeoutMs", {
+  digestCompareTimeoutMs: withDefault("digest.compareTimeoutMs", {
     form: "property",
     kind: integer({ min: 1, unit: "ms" }),
     default: "120000",
     doc: "Time that the leader waits for the members to recompute their digests. Vivarium only.",
   }),
-  closeSessionTxnEnabled: built("closeSessionTxn.enabled", {
+  closeSessionTxnEnabled: withDefault("closeSessionTxn.enabled", {
     form: "property",
     kind: flag,
     default: "true",
     doc: "Lists the deleted ephemeral nodes in the transaction that closes a session. Vivarium always does this.",
   }),
-  enforceQuota: built("enforceQuota", {
+  enforceQuota: withDefault("enforceQuota", {
     form: "property",
     kind: flag,
     default: "false",
     doc: "Rejects writes that exceed a hard quota, and logs writes that exceed a soft quota.",
   }),
-  ephemeralNodesTotalByteLimit: built("ephemeralNodes.total.byte.limit", {
+  ephemeralNodesTotalByteLimit: withDefault("ephemeralNodes.total.byte.limit", {
     form: "property",
     kind: integer({ min: -1, unit: "bytes" }),
     default: "62914560",
     doc: "Maximum total size of the paths of one session's ephemeral nodes, counting 4 extra bytes per path. Further creates fail. Closing a session sends all its paths in one packet, and servers accept packets of up to 64 MiB or twice jute.maxbuffer. -1 means no limit.",
   }),
-  extendedTypesEnabled: built("extendedTypesEnabled", {
+  extendedTypesEnabled: withDefault("extendedTypesEnabled", {
     form: "property",
     kind: flag,
     default: "false",
     doc: "Enables TTL znodes.",
   }),
-  emulate353TtlNodes: built("emulate353TTLNodes", {
+  emulate353TtlNodes: withDefault("emulate353TTLNodes", {
     form: "property",
     kind: flag,
     default: "false",
     doc: "Reads TTL znodes in the encoding of release 3.5.3.",
   }),
-  containerCheckIntervalMs: built("znode.container.checkIntervalMs", {
+  containerCheckIntervalMs: withDefault("znode.container.checkIntervalMs", {
     form: "unprefixed",
     kind: integer({ min: 1, unit: "ms" }),
     default: "60000",
     doc: "Interval at which the server checks for empty containers and expired TTL znodes.",
   }),
-  containerMaxPerMinute: built("znode.container.maxPerMinute", {
+  containerMaxPerMinute: withDefault("znode.container.maxPerMinute", {
     form: "unprefixed",
     kind: integer({ min: 1 }),
     default: "10000",
     doc: "Maximum number of containers and TTL znodes deleted per minute.",
   }),
-  containerMaxNeverUsedIntervalMs: built("znode.container.maxNeverUsedIntervalMs", {
+  containerMaxNeverUsedIntervalMs: withDefault("znode.container.maxNeverUsedIntervalMs", {
     form: "unprefixed",
     kind: integer({ min: 0, unit: "ms" }),
     default: "0",
@@ -197,7 +197,7 @@ export const treeSettings = {
 };
 
 export const auditSettings = {
-  auditEnabled: built("audit.enable", {
+  auditEnabled: withDefault("audit.enable", {
     form: "property",
     kind: flag,
     default: "false",
@@ -208,19 +208,19 @@ export const auditSettings = {
     kind: word("file"),
     doc: "Path of the audit log. If unset, audit events go to the server log. Vivarium only; Apache configures this in logback.xml.",
   }),
-  auditFormat: built("audit.format", {
+  auditFormat: withDefault("audit.format", {
     form: "property",
     kind: choice<"apache" | "json">({ apache: "apache", json: "json" }),
     default: "apache",
     doc: "Format of the audit file: Apache's text format, or one JSON object per line. Vivarium only.",
   }),
-  auditMaxFileBytes: built("audit.maxFileSizeInKb", {
+  auditMaxFileBytes: withDefault("audit.maxFileSizeInKb", {
     form: "property",
     kind: integer({ min: 1, max: maxKib, unit: "KiB", scale: 1024 }),
     default: "10240",
     doc: "Size at which the audit file is rotated. Vivarium only.",
   }),
-  auditMaxFiles: built("audit.maxFiles", {
+  auditMaxFiles: withDefault("audit.maxFiles", {
     form: "property",
     kind: integer({ min: 1, max: 1000 }),
     default: "10",
@@ -243,19 +243,19 @@ const digestAlgorithms = {
 } as const;
 
 export const accessSettings = {
-  fourLetterWords: built("4lw.commands.whitelist", {
+  fourLetterWords: withDefault("4lw.commands.whitelist", {
     form: "property",
     kind: list,
     default: "srvr",
     doc: "Four-letter words that the server accepts, separated by commas, or * for all. srvr is always enabled.",
   }),
-  skipAcl: built("skipACL", {
+  skipAcl: withDefault("skipACL", {
     form: "property",
-    kind: yesNo({ unlessSaid: false }),
+    kind: yesNo({ fallback: false }),
     default: "no",
     doc: "With yes, ACLs are not checked, and every client has full access.",
   }),
-  digestAuthEnabled: built("DigestAuthenticationProvider.enabled", {
+  digestAuthEnabled: withDefault("DigestAuthenticationProvider.enabled", {
     form: "property",
     kind: flag,
     default: "true",
@@ -266,25 +266,25 @@ export const accessSettings = {
     kind: text("super:base64"),
     doc: "Digest of the superuser, who bypasses all ACLs. If unset, there is no digest superuser.",
   }),
-  digestAlgorithm: built("DigestAuthenticationProvider.digestAlg", {
+  digestAlgorithm: withDefault("DigestAuthenticationProvider.digestAlg", {
     form: "property",
     kind: choice<(typeof digestAlgorithms)[keyof typeof digestAlgorithms]>(digestAlgorithms),
     default: "SHA1",
     doc: "Hash algorithm of digest IDs. After a change, ACLs created with the previous algorithm no longer match.",
   }),
-  enforceAuthEnabled: built("enforce.auth.enabled", {
+  enforceAuthEnabled: withDefault("enforce.auth.enabled", {
     form: "property",
     kind: flag,
     default: "false",
     doc: "Serves only connections that have authenticated with one of enforce.auth.schemes.",
   }),
-  enforceAuthSchemes: built("enforce.auth.schemes", {
+  enforceAuthSchemes: withDefault("enforce.auth.schemes", {
     form: "property",
     kind: list,
     default: "",
     doc: "Schemes that enforce.auth.enabled accepts, separated by commas.",
   }),
-  enforceAuthCommands: built("enforce.auth.commands", {
+  enforceAuthCommands: withDefault("enforce.auth.commands", {
     form: "property",
     kind: strictFlag,
     default: "true",
@@ -305,19 +305,19 @@ export const accessSettings = {
     kind: strictFlag,
     doc: "Generates a secret for session passwords when a new server or ensemble first starts. Existing data is not affected. Apache ZooKeeper cannot resume such sessions. If unset: true on a standalone server, false in an ensemble. Vivarium only.",
   }),
-  sessionPasswords: built("session.passwords", {
+  sessionPasswords: withDefault("session.passwords", {
     form: "zoo.cfg",
     kind: choice<"secret" | "both" | "computed">({ secret: "secret", both: "both", computed: "computed" }),
     default: "secret",
     doc: "Session passwords to use if there is a secret. secret: issue and accept only passwords derived from the secret. both: also accept Apache's passwords, which are computed from the session ID. computed: accept both kinds, and issue Apache's. Setting secret or both explicitly generates a secret if there is none.",
   }),
-  standaloneEnabled: built("standaloneEnabled", {
+  standaloneEnabled: withDefault("standaloneEnabled", {
     form: "zoo.cfg",
     kind: strictFlag,
     default: "true",
     doc: "Runs a single configured server in standalone mode. If false, it runs as an ensemble of one.",
   }),
-  reconfigEnabled: built("reconfigEnabled", {
+  reconfigEnabled: withDefault("reconfigEnabled", {
     form: "zoo.cfg",
     kind: strictFlag,
     default: "false",

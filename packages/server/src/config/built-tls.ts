@@ -2,7 +2,7 @@
 // Apache's X509Util, ClientX509Util, QuorumX509Util and NettyServerCnxnFactory.
 
 import { choice, flag, host, integer, list, pattern, port, strictFlag, text, word } from "./kinds.ts";
-import { built, optional, type ValuesOf } from "./setting.ts";
+import { withDefault, optional, type ValuesOf } from "./setting.ts";
 
 export const tlsPortSettings = {
   secureClientPort: optional("secureClientPort", {
@@ -15,49 +15,49 @@ export const tlsPortSettings = {
     kind: host,
     doc: "Address to listen on for TLS client connections. If unset, the server listens on all addresses.",
   }),
-  clientPortUnification: built("client.portUnification", {
+  clientPortUnification: withDefault("client.portUnification", {
     form: "property",
     kind: flag,
     default: "false",
     doc: "Accepts both TLS and plaintext connections on clientPort, for migrating clients to TLS.",
   }),
-  sslQuorum: built("sslQuorum", {
+  sslQuorum: withDefault("sslQuorum", {
     form: "zoo.cfg",
     kind: strictFlag,
     default: "false",
     doc: "Uses TLS for connections between servers.",
   }),
-  portUnification: built("portUnification", {
+  portUnification: withDefault("portUnification", {
     form: "zoo.cfg",
     kind: strictFlag,
     default: "false",
     doc: "Accepts both TLS and plaintext connections on the quorum and election ports, for migrating an ensemble to TLS.",
   }),
-  clientCertReload: built("client.certReload", {
+  clientCertReload: withDefault("client.certReload", {
     form: "property",
     kind: flag,
     default: "false",
     doc: "Reloads the client TLS files (ssl.*) when they change. Existing connections stay open, and new connections use the new certificates.",
   }),
-  sslQuorumReloadCertFiles: built("sslQuorumReloadCertFiles", {
+  sslQuorumReloadCertFiles: withDefault("sslQuorumReloadCertFiles", {
     form: "zoo.cfg",
     kind: strictFlag,
     default: "false",
     doc: "Reloads the quorum TLS files (ssl.quorum.*) when they change.",
   }),
-  allowUnlistedServers: built("ssl.quorum.allowUnlistedServers", {
+  allowUnlistedServers: withDefault("ssl.quorum.allowUnlistedServers", {
     form: "property",
     kind: strictFlag,
     default: "true",
     doc: "Accepts a server whose ID is not in the membership, such as a joining one, if its certificate is for the address it connects from. Set it to false if clients have certificates from the same CA. Requires host name verification. Vivarium only.",
   }),
-  maxHandshakes: built("netty.server.outstandingHandshake.limit", {
+  maxHandshakes: withDefault("netty.server.outstandingHandshake.limit", {
     form: "property",
     kind: integer({ min: -1 }),
     default: "-1",
     doc: "Maximum number of concurrent client TLS handshakes. At the limit, the slowest are closed. -1 means 1000, and 0 means no limit. maxClientCnxns also limits the handshakes per address.",
   }),
-  fipsMode: built("fips-mode", {
+  fipsMode: withDefault("fips-mode", {
     form: "property",
     kind: flag,
     default: "true",
@@ -67,7 +67,7 @@ export const tlsPortSettings = {
 
 /** Settings that map a client certificate to an identity. The `ssl.x509` keys come from forks of Apache ZooKeeper. */
 export const certificateIdSettings = {
-  sslAuthProvider: built("ssl.authProvider", {
+  sslAuthProvider: withDefault("ssl.authProvider", {
     form: "property",
     kind: word("scheme"),
     default: "x509",
@@ -78,31 +78,31 @@ export const certificateIdSettings = {
     kind: text("name"),
     doc: "The x509 ID of the superuser, who bypasses all ACLs. Example: CN=admin,O=Example.",
   }),
-  certIdType: built("ssl.x509.clientCertIdType", {
+  certIdType: withDefault("ssl.x509.clientCertIdType", {
     form: "property",
     kind: choice<"subject" | "san">({ SDN: "subject", SAN: "san" }),
     default: "SDN",
     doc: "Source of a client's x509 ID: the certificate's subject distinguished name (SDN), or a subject alternative name (SAN).",
   }),
-  certIdSanMatchType: built("ssl.x509.clientCertIdSanMatchType", {
+  certIdSanMatchType: withDefault("ssl.x509.clientCertIdSanMatchType", {
     form: "property",
     kind: integer({ min: 0, max: 8 }),
     default: "6",
     doc: "Type of subject alternative name to use: 1 (email address), 2 (DNS name), 6 (URI) or 7 (IP address).",
   }),
-  certIdSanMatchRegex: built("ssl.x509.clientCertIdSanMatchRegex", {
+  certIdSanMatchRegex: withDefault("ssl.x509.clientCertIdSanMatchRegex", {
     form: "property",
     kind: pattern,
     default: ".*",
     doc: "Pattern that selects the subject alternative name. Exactly one name must match.",
   }),
-  certIdSanExtractRegex: built("ssl.x509.clientCertIdSanExtractRegex", {
+  certIdSanExtractRegex: withDefault("ssl.x509.clientCertIdSanExtractRegex", {
     form: "property",
     kind: pattern,
     default: ".*",
     doc: "Pattern that extracts the ID from the selected subject alternative name.",
   }),
-  certIdSanExtractGroup: built("ssl.x509.clientCertIdSanExtractMatcherGroupIndex", {
+  certIdSanExtractGroup: withDefault("ssl.x509.clientCertIdSanExtractMatcherGroupIndex", {
     form: "property",
     kind: integer({ min: 0 }),
     default: "0",
@@ -111,8 +111,8 @@ export const certificateIdSettings = {
 };
 
 interface Defaults {
-  readonly whose: string;
-  readonly hostCheckOfClients: "true" | "false";
+  readonly peers: string;
+  readonly verifiesClientHosts: "true" | "false";
   readonly reverseDns: "true" | "false";
 }
 
@@ -145,16 +145,16 @@ function storeSettings(prefix: string, store: "keyStore" | "trustStore", doc: st
   };
 }
 
-function tlsSettings(prefix: "ssl." | "ssl.quorum.", { whose, hostCheckOfClients, reverseDns }: Defaults) {
+function tlsSettings(prefix: "ssl." | "ssl.quorum.", { peers, verifiesClientHosts, reverseDns }: Defaults) {
   const keyStore = storeSettings(
     prefix,
     "keyStore",
-    `Key store with the private key and certificate that this server presents to ${whose}.`,
+    `Key store with the private key and certificate that this server presents to ${peers}.`,
   );
   const trustStore = storeSettings(
     prefix,
     "trustStore",
-    `Trust store with the CA certificates used to verify ${whose}.`,
+    `Trust store with the CA certificates used to verify ${peers}.`,
   );
   return {
     keyStore: keyStore.location,
@@ -165,7 +165,7 @@ function tlsSettings(prefix: "ssl." | "ssl.quorum.", { whose, hostCheckOfClients
     trustStorePassword: trustStore.password,
     trustStorePasswordPath: trustStore.passwordPath,
     trustStoreType: trustStore.type,
-    protocol: built(`${prefix}protocol`, {
+    protocol: withDefault(`${prefix}protocol`, {
       form: "property",
       kind: word("protocol"),
       default: "TLSv1.3",
@@ -186,7 +186,7 @@ function tlsSettings(prefix: "ssl." | "ssl.quorum.", { whose, hostCheckOfClients
       kind: word("class name"),
       doc: "Java class that creates the TLS context. Not supported: configure a key store and trust store instead.",
     }),
-    crl: built(`${prefix}crl`, {
+    crl: withDefault(`${prefix}crl`, {
       form: "property",
       kind: flag,
       default: "false",
@@ -197,7 +197,7 @@ function tlsSettings(prefix: "ssl." | "ssl.quorum.", { whose, hostCheckOfClients
       kind: word("file"),
       doc: "PEM file with the CRLs of all CAs. CRLs are not downloaded automatically. Vivarium only.",
     }),
-    ocsp: built(`${prefix}ocsp`, {
+    ocsp: withDefault(`${prefix}ocsp`, {
       form: "property",
       kind: flag,
       default: "false",
@@ -208,13 +208,13 @@ function tlsSettings(prefix: "ssl." | "ssl.quorum.", { whose, hostCheckOfClients
       kind: word("address"),
       doc: `URL of the responder for ${prefix}ocsp. If unset, the URL in each certificate is used. Vivarium only.`,
     }),
-    clientAuth: built(`${prefix}clientAuth`, {
+    clientAuth: withDefault(`${prefix}clientAuth`, {
       form: "property",
       kind: choice<"need" | "want" | "none">({ need: "need", want: "want", none: "none" }),
       default: "need",
       doc: "Whether the connecting side must present a certificate (need), may present one (want), or is not asked for one (none).",
     }),
-    handshakeTimeoutMs: built(`${prefix}handshakeDetectionTimeoutMillis`, {
+    handshakeTimeoutMs: withDefault(`${prefix}handshakeDetectionTimeoutMillis`, {
       form: "property",
       // Doubled to match the handshake timeout of Netty, which Apache's server uses. A Java client on a busy machine
       // needs that long.
@@ -222,19 +222,19 @@ function tlsSettings(prefix: "ssl." | "ssl.quorum.", { whose, hostCheckOfClients
       default: "5000",
       doc: "Time allowed for the peer to start a TLS handshake. The complete handshake may take twice as long. 0 uses the default.",
     }),
-    hostnameVerification: built(`${prefix}hostnameVerification`, {
+    hostnameVerification: withDefault(`${prefix}hostnameVerification`, {
       form: "property",
       kind: flag,
       default: "true",
       doc: "Requires the certificate of a server that this server connects to to match its host name or address. If false, clientHostnameVerification is disabled too.",
     }),
-    clientHostnameVerification: built(`${prefix}clientHostnameVerification`, {
+    clientHostnameVerification: withDefault(`${prefix}clientHostnameVerification`, {
       form: "property",
       kind: flag,
-      default: hostCheckOfClients,
+      default: verifiesClientHosts,
       doc: "Requires a client's certificate to match the address it connects from, and a member's certificate to match its host in the membership.",
     }),
-    allowReverseDnsLookup: built(`${prefix}allowReverseDnsLookup`, {
+    allowReverseDnsLookup: withDefault(`${prefix}allowReverseDnsLookup`, {
       form: "property",
       kind: flag,
       default: reverseDns,
@@ -244,14 +244,14 @@ function tlsSettings(prefix: "ssl." | "ssl.quorum.", { whose, hostCheckOfClients
 }
 
 export const clientTlsSettings = tlsSettings("ssl.", {
-  whose: "clients",
-  hostCheckOfClients: "false",
+  peers: "clients",
+  verifiesClientHosts: "false",
   reverseDns: "false",
 });
 
 export const peerTlsSettings = tlsSettings("ssl.quorum.", {
-  whose: "other servers",
-  hostCheckOfClients: "true",
+  peers: "other servers",
+  verifiesClientHosts: "true",
   reverseDns: "true",
 });
 

@@ -2,7 +2,7 @@
 // no equivalent.
 
 import { integer, list, strictFlag, word } from "./kinds.ts";
-import { built, optional, type ValuesOf } from "./setting.ts";
+import { withDefault, optional, type ValuesOf } from "./setting.ts";
 
 export const tokenSettings = {
   keys: optional("token.jwks", {
@@ -15,19 +15,19 @@ export const tokenSettings = {
     kind: word("issuer"),
     doc: "Required value of a token's iss claim. It must match exactly.",
   }),
-  audience: built("token.audience", {
+  audience: withDefault("token.audience", {
     form: "zoo.cfg",
     kind: list,
     default: "",
     doc: "Accepted audiences, separated by commas. A token's aud claim must contain one of them.",
   }),
-  algorithms: built("token.algorithms", {
+  algorithms: withDefault("token.algorithms", {
     form: "zoo.cfg",
     kind: list,
     default: "RS256,ES256,EdDSA",
     doc: "Accepted signature algorithms, separated by commas: RS, PS or ES followed by 256, 384 or 512, and EdDSA.",
   }),
-  claims: built("token.claims", {
+  claims: withDefault("token.claims", {
     form: "zoo.cfg",
     kind: list,
     default: "sub",
@@ -38,13 +38,13 @@ export const tokenSettings = {
     kind: word("id"),
     doc: "The token ID of the superuser, who bypasses all ACLs. Example: groups=admins.",
   }),
-  clockToleranceSec: built("token.clockTolerance", {
+  clockToleranceSec: withDefault("token.clockTolerance", {
     form: "zoo.cfg",
     kind: integer({ min: 0, max: 3600, unit: "s" }),
     default: "30",
     doc: "Allowed clock skew between the token issuer and this server.",
   }),
-  ignoreExpired: built("token.ignoreExpired", {
+  ignoreExpired: withDefault("token.ignoreExpired", {
     form: "zoo.cfg",
     kind: strictFlag,
     default: "false",

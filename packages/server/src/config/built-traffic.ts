@@ -1,13 +1,13 @@
 // Settings for rate limits, path statistics and per-namespace metrics.
 
 import { decimal, flag, integer, strictFlag } from "./kinds.ts";
-import { built, optional } from "./setting.ts";
+import { withDefault, optional } from "./setting.ts";
 
 /** The maximum is just below the longest delay that a timer supports. */
 const minutes = (min: number) => integer({ min, max: 35_000, unit: "minutes", scale: 60_000 });
 
 export const trafficSettings = {
-  rateMaxWaitMs: built("rateLimit.maxWait", {
+  rateMaxWaitMs: withDefault("rateLimit.maxWait", {
     form: "property",
     kind: integer({ min: 0, unit: "ms" }),
     default: "2000",
@@ -18,43 +18,43 @@ export const trafficSettings = {
     kind: strictFlag,
     doc: "Enables the metrics read_per_namespace and write_per_namespace. If unset, they are enabled when the admin server, the Prometheus endpoint or otlp.endpoint is. Vivarium only.",
   }),
-  maxNamespaces: built("metrics.maxNamespaces", {
+  maxNamespaces: withDefault("metrics.maxNamespaces", {
     form: "property",
     kind: integer({ min: 0 }),
     default: "100",
     doc: "Maximum number of namespaces with separate metrics. Further namespaces are counted together as _others. Vivarium only.",
   }),
-  pathStatsEnabled: built("pathStats.enabled", {
+  pathStatsEnabled: withDefault("pathStats.enabled", {
     form: "property",
     kind: flag,
     default: "false",
     doc: "Periodically logs the busiest paths and clients since the previous report. `vivarium top` does not need this.",
   }),
-  pathStatsSampleRate: built("pathStats.sampleRate", {
+  pathStatsSampleRate: withDefault("pathStats.sampleRate", {
     form: "property",
     kind: decimal({ min: 0, max: 1 }),
     default: "0.1",
     doc: "Fraction of requests sampled for path statistics. The rate is reduced under heavy load.",
   }),
-  pathStatsMaxDepth: built("pathStats.maxDepth", {
+  pathStatsMaxDepth: withDefault("pathStats.maxDepth", {
     form: "property",
     kind: integer({ min: 1 }),
     default: "6",
     doc: "Path depth at which path statistics are aggregated.",
   }),
-  pathStatsRows: built("pathStats.topPathMax", {
+  pathStatsRows: withDefault("pathStats.topPathMax", {
     form: "property",
     kind: integer({ min: 1 }),
     default: "20",
     doc: "Number of paths and clients in each report.",
   }),
-  pathStatsFirstMs: built("pathStats.initialDelay", {
+  pathStatsFirstMs: withDefault("pathStats.initialDelay", {
     form: "property",
     kind: minutes(0),
     default: "5",
     doc: "Delay before the first path statistics report.",
   }),
-  pathStatsIntervalMs: built("pathStats.delay", {
+  pathStatsIntervalMs: withDefault("pathStats.delay", {
     form: "property",
     kind: minutes(1),
     default: "5",

@@ -19,16 +19,16 @@ export function dynamicFileText(membership: VersionedMembership, { withVersion =
  * @param ownsClientPort whether the dynamic file specifies this server's client port
  */
 export function withDynamicFile(text: string, file: string, { ownsClientPort }: { ownsClientPort: boolean }): string {
-  const moved = ownsClientPort ? /^(server\.|group|weight|dynamicConfigFile|peerType|clientPort)/ : STATIC_NO_MORE;
+  const moved = ownsClientPort ? /^(server\.|group|weight|dynamicConfigFile|peerType|clientPort)/ : MEMBERSHIP_KEYS;
   const rest = withoutEntries(text, (key) => moved.test(key)).replace(/([^\n\r])$/, "$1\n");
   return `${rest}dynamicConfigFile=${file.replaceAll("\\", "/")}\n`;
 }
 
-const STATIC_NO_MORE = /^(server\.|group|weight|dynamicConfigFile|peerType)/;
+const MEMBERSHIP_KEYS = /^(server\.|group|weight|dynamicConfigFile|peerType)/;
 
 /** Rewrites a zoo.cfg for a single-member ensemble that other servers can join. Other lines are preserved. */
 export function withOnlyServer(text: string, member: Member): string {
-  const ofOthers = /^(server\.|group|weight|dynamicConfigFile|peerType|standaloneEnabled)/;
-  const rest = withoutEntries(text, (key) => ofOthers.test(key)).replace(/([^\n\r])$/, "$1\n");
+  const replacedKeys = /^(server\.|group|weight|dynamicConfigFile|peerType|standaloneEnabled)/;
+  const rest = withoutEntries(text, (key) => replacedKeys.test(key)).replace(/([^\n\r])$/, "$1\n");
   return `${rest}standaloneEnabled=false\nserver.${member.id}=${formatServerLine(member)}\n`;
 }

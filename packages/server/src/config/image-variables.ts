@@ -7,7 +7,7 @@ import type { ServerConfig } from "./server-config.ts";
 interface ImageVariable {
   readonly name: string;
   /** The values that request the protection. */
-  readonly asks: RegExp;
+  readonly requestedBy: RegExp;
   readonly isMetBy: (config: ServerConfig) => boolean;
   /** The settings that provide the protection in Vivarium. */
   readonly settings: string;
@@ -22,49 +22,49 @@ const requiresSasl = (config: ServerConfig): boolean =>
 const VARIABLES: readonly ImageVariable[] = [
   {
     name: "ZOO_ENABLE_AUTH",
-    asks: YES,
+    requestedBy: YES,
     isMetBy: requiresSasl,
     settings: "sessionRequireClientSASLAuth=true and java.security.auth.login.config",
   },
   {
     name: "ALLOW_ANONYMOUS_LOGIN",
-    asks: NO,
+    requestedBy: NO,
     isMetBy: requiresSasl,
     settings: "sessionRequireClientSASLAuth=true and java.security.auth.login.config",
   },
   {
     name: "ZOO_ENABLE_QUORUM_AUTH",
-    asks: YES,
+    requestedBy: YES,
     isMetBy: (config) => config.quorumServerRequiresSasl,
     settings: "quorum.auth.enableSasl, quorum.auth.learnerRequireSasl and quorum.auth.serverRequireSasl to true",
   },
   {
     name: "ZOO_TLS_CLIENT_ENABLE",
-    asks: YES,
+    requestedBy: YES,
     isMetBy: (config) => config.secureClientPort !== undefined,
     settings: "secureClientPort, ssl.keyStore.location and ssl.trustStore.location",
   },
   {
     name: "ZOO_TLS_QUORUM_ENABLE",
-    asks: YES,
+    requestedBy: YES,
     isMetBy: (config) => config.sslQuorum,
     settings: "sslQuorum=true, ssl.quorum.keyStore.location and ssl.quorum.trustStore.location",
   },
   {
     name: "ZOO_TLS_CLIENT_AUTH",
-    asks: /^need$/i,
+    requestedBy: /^need$/i,
     isMetBy: (config) => config.clientTls.clientAuth === "need",
     settings: "ssl.clientAuth=need",
   },
   {
     name: "ZOO_TLS_QUORUM_CLIENT_AUTH",
-    asks: /^need$/i,
+    requestedBy: /^need$/i,
     isMetBy: (config) => config.peerTls.clientAuth === "need",
     settings: "ssl.quorum.clientAuth=need",
   },
   {
     name: "ZOO_ENABLE_ADMIN_SERVER",
-    asks: NO,
+    requestedBy: NO,
     isMetBy: (config) => !config.adminEnabled,
     settings: "admin.enableServer=false (in the image: ZOO_ADMINSERVER_ENABLED=false)",
   },
@@ -76,7 +76,7 @@ export function checkImageVariables(
   config: ServerConfig,
 ): ConfigProblem[] {
   return VARIABLES.filter(
-    ({ name, asks, isMetBy }) => asks.test(environment[name]?.trim() ?? "") && !isMetBy(config),
+    ({ name, requestedBy, isMetBy }) => requestedBy.test(environment[name]?.trim() ?? "") && !isMetBy(config),
   ).map(({ name, settings }) => ({
     file: undefined,
     line: undefined,

@@ -9,7 +9,7 @@ export { fourLetterWords } from "./four-letter-words.ts";
 export { checkImageVariables } from "./image-variables.ts";
 export { isJdkSecurityProperty, isSecuritySetting, isServerProperty } from "./java-properties.ts";
 export { compileJavaRegex, compileJavaReplacement, JavaRegexError } from "./java-regex.ts";
-export { kept, type NamedPlace, namedPlaces } from "./kinds.ts";
+export { retention, type EnsembleLink, ensembleLinks } from "./kinds.ts";
 export {
   defaultConfig,
   type Override,
@@ -18,13 +18,13 @@ export {
   parseConfig,
   type SystemProperty,
 } from "./parse-config.ts";
-export { type Naming, readPrincipal, saslId } from "./principal.ts";
+export { type NameMapping, readPrincipal, saslId } from "./principal.ts";
 export { PropertiesSyntaxError, type PropertyEntry, parseProperties } from "./properties.ts";
 export { configurationPage, settingsHelp } from "./reference-page.ts";
 export type { ServerConfig } from "./server-config.ts";
 export { serverNamesOf } from "./server-names.ts";
 export type { Setting, Status } from "./setting.ts";
 export { allSettings, findSetting, shownValue } from "./settings.ts";
-export { CUT_SHORT, isAlone } from "./settle-membership.ts";
+export { TRUNCATED_DYNAMIC_FILE, isOnlyVoter } from "./settle-membership.ts";
 export type { RateRule } from "./settle-rates.ts";
 export type { KerberosLogin, QuorumLogin, SaslLogin } from "./settle-sasl.ts";

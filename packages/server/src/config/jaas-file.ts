@@ -53,18 +53,18 @@ function tokensOf(text: string): Token[] {
     if (match === null) {
       throw new JaasSyntaxError(line, "unterminated quote or comment", 'Add the missing " or */.');
     }
-    const [whole, quoted, word, sign] = match;
-    at += whole.length;
-    if (quoted !== undefined) tokens.push({ kind: "quoted", text: plain(quoted), line });
+    const [matched, quoted, word, sign] = match;
+    at += matched.length;
+    if (quoted !== undefined) tokens.push({ kind: "quoted", text: unescapeString(quoted), line });
     else if (word !== undefined) tokens.push({ kind: "word", text: word, line });
     else if (sign !== undefined) tokens.push({ kind: "sign", text: sign, line });
-    line += whole.split("\n").length - 1;
+    line += matched.split("\n").length - 1;
   }
   tokens.push({ kind: "end", text: "", line });
   return tokens;
 }
 
-function plain(text: string): string {
+function unescapeString(text: string): string {
   return text.replace(/\\(?:([0-3][0-7]{2}|[0-7]{1,2})|(.))/g, (_, octal: string | undefined, letter: string) =>
     octal === undefined ? (ESCAPES[letter] ?? letter) : String.fromCharCode(Number.parseInt(octal, 8)),
   );
@@ -77,7 +77,7 @@ export function parseJaas(text: string): JaasSection[] {
 
 class JaasParser {
   readonly #tokens: readonly Token[];
-  #at = 0;
+  #position = 0;
 
   constructor(tokens: readonly Token[]) {
     this.#tokens = tokens;
@@ -90,11 +90,11 @@ class JaasParser {
       if (sections.some((one) => one.name === name)) {
         throw new JaasSyntaxError(line, `duplicate section ${name}`, "Keep one of the two.");
       }
-      this.#sign("{", `after ${name}`);
+      this.#expectSymbol("{", `after ${name}`);
       const modules: JaasModule[] = [];
       while (!this.#is("}")) modules.push(this.#module(name));
-      this.#sign("}", `at the end of ${name}`);
-      this.#sign(";", `after the } of ${name}`);
+      this.#expectSymbol("}", `at the end of ${name}`);
+      this.#expectSymbol(";", `after the } of ${name}`);
       sections.push({ name, modules, line });
     }
     return sections;
@@ -117,18 +117,18 @@ class JaasParser {
       const kind = this.#next.kind === "quoted" ? "quoted" : "word";
       const name = this.#take(kind, `an option of ${className}, or the ; after its last option`, hint);
       // The option name is not quoted in the error, because it may be part of an unquoted password.
-      this.#sign("=", "after the name of an option");
+      this.#expectSymbol("=", "after the name of an option");
       const value = this.#next;
       if (value.kind !== "word" && value.kind !== "quoted") this.#fail("a value after =", hint);
-      this.#at++;
+      this.#position++;
       options.set(name.text, value.text);
     }
-    this.#sign(";", `after the options of ${className}`);
+    this.#expectSymbol(";", `after the options of ${className}`);
     return { className, options, line };
   }
 
   get #next(): Token {
-    return this.#tokens[this.#at] as Token;
+    return this.#tokens[this.#position] as Token;
   }
 
   #is(sign: string): boolean {
@@ -138,18 +138,18 @@ class JaasParser {
   #take(kind: Token["kind"], what: string, hint: string): Token {
     const token = this.#next;
     if (token.kind !== kind) this.#fail(what, hint);
-    this.#at++;
+    this.#position++;
     return token;
   }
 
-  #sign(sign: string, where: string): void {
+  #expectSymbol(sign: string, where: string): void {
     if (!this.#is(sign)) this.#fail(`${sign} ${where}`, `Write ${sign} there.`);
-    this.#at++;
+    this.#position++;
   }
 
   /** Reports the error at the line of the last consumed token. */
   #fail(what: string, hint: string): never {
-    const { line } = this.#tokens[Math.max(0, this.#at - 1)] as Token;
+    const { line } = this.#tokens[Math.max(0, this.#position - 1)] as Token;
     throw new JaasSyntaxError(line, `expected ${what}`, hint);
   }
 }

@@ -2,7 +2,7 @@
 // less secure here: each security property is either honoured, or an error.
 
 import type { ConfigProblem } from "./config-error.ts";
-import { type Given, type NamedValue, place, type Readings } from "./readings.ts";
+import { type RawValue, type NamedValue, locationOf, type ConfigInput } from "./readings.ts";
 import { findSetting } from "./settings.ts";
 
 const PREFIX = "zookeeper.";
@@ -64,14 +64,14 @@ export function mergeSystemProperties(input: {
     if (plain === name || isInFile(name)) continue;
     if (!RELAXING.some(([setting, relaxed]) => setting.test(plain) && relaxed.test(value.value))) continue;
     const message = `Apache ZooKeeper ignores this line because of the prefix "${PREFIX}", and here it would turn off a security check`;
-    errors.push({ ...place(value), message, hint: `Remove the line, or write ${plain}=${value.value} to apply it.` });
+    errors.push({ ...locationOf(value), message, hint: `Remove the line, or write ${plain}=${value.value} to apply it.` });
   }
   const forServer = systemProperties.filter(({ name }) => isServerProperty(name));
   for (const { name, value } of forServer) {
     if (formOf(name) !== "zoo.cfg" || isInFile(name)) continue;
     if (!isSecuritySetting(name) && !PORTS_AND_DIRECTORIES.test(name)) continue;
     const message = "this setting is not a system property, so Apache ZooKeeper ignores it here";
-    errors.push({ ...place(value), message, hint: `Remove it, or move it to zoo.cfg as ${plainName(name)}.` });
+    errors.push({ ...locationOf(value), message, hint: `Remove it, or move it to zoo.cfg as ${plainName(name)}.` });
   }
   return [...inFile.filter(isIgnoredByApache), ...forServer, ...plainKeys];
 }
@@ -105,17 +105,17 @@ export function isJdkSecurityProperty(name: string): boolean {
 }
 
 /** Refuses the security properties of the JDK that would apply on Apache and have no effect here. */
-export function checkJdkProperties(properties: readonly NamedValue[], readings: Readings): void {
+export function checkJdkProperties(properties: readonly NamedValue[], readings: ConfigInput): void {
   const { values, given, errors, jaas } = readings;
   const servesTls = values.secureClientPort !== undefined || values.clientPortUnification;
   const usesPeerTls =
     values.sslQuorum || values.portUnification || values.adminForceHttps || values.adminPortUnification;
   const prefixes = [...(servesTls ? ["ssl."] : []), ...(usesPeerTls ? ["ssl.quorum."] : [])];
-  const isOn = (value: Given | undefined) => value !== undefined && !/^(?:false)?$/i.test(value.value);
+  const isOn = (value: RawValue | undefined) => value !== undefined && !/^(?:false)?$/i.test(value.value);
   for (const [name, value] of new Map(properties.map(({ name, value }) => [name, value]))) {
     if (!isOn(value)) continue;
     const refuse = (hint: string) =>
-      errors.push({ ...place(value), message: "a security property of Java that this server cannot apply", hint });
+      errors.push({ ...locationOf(value), message: "a security property of Java that this server cannot apply", hint });
     if (KERBEROS_PROPERTY.test(name) && jaas !== undefined) {
       refuse("Set default_realm and kdc in krb5.conf, and remove the property.");
     }

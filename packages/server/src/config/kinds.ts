@@ -35,12 +35,12 @@ export interface IntegerOptions {
 export function integer(options: IntegerOptions = {}): Kind<number> {
   const { min = -javaIntMax - 1, max = javaIntMax, unit, scale = 1, atLeast } = options;
   const unitText = unit === undefined ? "" : `, in ${unit}`;
-  const wanted = `an integer from ${atLeast ?? min} to ${max}${unitText}`;
+  const expected = `an integer from ${atLeast ?? min} to ${max}${unitText}`;
   return {
     label: unit === undefined ? "integer" : `integer, ${unit}`,
     parse(text) {
       const value = readInteger(text);
-      if (value === undefined || value < min || value > max) return { problem: wanted };
+      if (value === undefined || value < min || value > max) return { problem: expected };
       if (atLeast !== undefined && value < atLeast) {
         return { value: atLeast * scale, note: `too small; ${atLeast} is used, as in Apache ZooKeeper` };
       }
@@ -83,13 +83,13 @@ export function decimal(options: { readonly min?: number; readonly max?: number 
 }
 
 /** A number of bytes, or a percentage such as `80%`, which parses to a fraction of at most 1. 0 means "off". */
-export const bytesOrShare: Kind<number> = {
+export const bytesOrPercentage: Kind<number> = {
   label: "bytes, or a percentage such as 80%",
   parse(text) {
     const [, digits, percent] = /^([0-9]{1,15})(%?)$/.exec(text) ?? [];
     const value = percent === "%" ? Number(digits) / 100 : Number(digits);
-    const isGood = percent === "%" ? value <= 1 : value === 0 || value > 1;
-    return isGood ? { value } : { problem: "a number of bytes or a percentage, for example 80%" };
+    const isValid = percent === "%" ? value <= 1 : value === 0 || value > 1;
+    return isValid ? { value } : { problem: "a number of bytes or a percentage, for example 80%" };
   },
 };
 
@@ -122,14 +122,14 @@ export const lowerCaseFlag: Kind<boolean> = {
 };
 
 /** A `yes` or `no` setting. Any other text is treated as the default, as in Apache. */
-export function yesNo(options: { readonly unlessSaid: boolean }): Kind<boolean> {
-  const { unlessSaid } = options;
+export function yesNo(options: { readonly fallback: boolean }): Kind<boolean> {
+  const { fallback } = options;
   return {
     label: "yes or no",
     parse(text) {
       if (text === "yes" || text === "no") return { value: text === "yes" };
-      const read = unlessSaid ? "yes" : "no";
-      return { value: unlessSaid, note: `is treated as ${read}, as in Apache ZooKeeper; write yes or no` };
+      const read = fallback ? "yes" : "no";
+      return { value: fallback, note: `is treated as ${read}, as in Apache ZooKeeper; write yes or no` };
     },
   };
 }
@@ -173,21 +173,21 @@ export const host: Kind<string> = {
 
 /** One of the keys of `options`, compared case-insensitively. It parses to the value of that key. */
 export function choice<T>(options: Readonly<Record<string, T>>): Kind<T> {
-  const words = Object.keys(options).map((name) => (name === "" ? "(empty)" : name));
+  const items = Object.keys(options).map((name) => (name === "" ? "(empty)" : name));
   const values = new Map(Object.entries(options).map(([name, value]) => [name.toLowerCase(), value]));
   return {
-    label: words.join(", "),
+    label: items.join(", "),
     parse(name) {
       const value = values.get(name.toLowerCase());
-      return value === undefined ? { problem: `one of: ${words.join(", ")}` } : { value };
+      return value === undefined ? { problem: `one of: ${items.join(", ")}` } : { value };
     },
   };
 }
 
 /** Backup retention: the latest `count` backups, or those needed to restore any point in time within the last `ms`. */
-export type Kept = { readonly count: number } | { readonly ms: number };
+export type Retention = { readonly count: number } | { readonly ms: number };
 
-export const kept: Kind<Kept> = {
+export const retention: Kind<Retention> = {
   label: "7, or 14d",
   parse(text) {
     const [, number, unit] = /^([1-9]\d{0,5})(d?)$/.exec(text) ?? [];
@@ -200,26 +200,26 @@ export const kept: Kind<Kept> = {
 export const list: Kind<readonly string[]> = {
   label: "list",
   parse(value) {
-    const words = value.split(",").map((one) => one.trim());
-    return { value: words.filter((one) => one !== "") };
+    const items = value.split(",").map((one) => one.trim());
+    return { value: items.filter((one) => one !== "") };
   },
 };
 
 /** An ensemble that the console links to. `url` is null for the current ensemble. */
-export interface NamedPlace {
+export interface EnsembleLink {
   readonly name: string;
   readonly url: string | null;
 }
 
-export const namedPlaces: Kind<readonly NamedPlace[]> = {
+export const ensembleLinks: Kind<readonly EnsembleLink[]> = {
   label: "NAME, NAME=URL",
   parse(text) {
-    const wanted = "comma-separated names: production for this ensemble, staging=https://host:9998 for another";
-    const words = text.split(",").filter((word) => word.trim() !== "");
-    const places = words.map((word) => {
+    const expected = "comma-separated names: production for this ensemble, staging=https://host:9998 for another";
+    const items = text.split(",").filter((word) => word.trim() !== "");
+    const links = items.map((word) => {
       const [, name = "", url = null] = /^\s*([^=]*?)\s*(?:=\s*(https?:\/\/[^\s/]+.*?)\/?\s*)?$/.exec(word) ?? [];
       return { name, url };
     });
-    return places.every(({ name }) => name !== "") ? { value: places } : { problem: wanted };
+    return links.every(({ name }) => name !== "") ? { value: links } : { problem: expected };
   },
 };

@@ -3,12 +3,12 @@
 
 import { flag, integer, text } from "./kinds.ts";
 import type { Setting } from "./setting.ts";
-import { later } from "./setting.ts";
+import { unimplemented } from "./setting.ts";
 
 const ms = integer({ unit: "ms" });
 
-export const laterEnsembleSettings: Setting[] = [
-  ...later("election and sync tuning", "property", [
+export const unimplementedEnsembleSettings: Setting[] = [
+  ...unimplemented("election and sync tuning", "property", [
     ["quorumCnxnTimeoutMs", ms, "-1", "Read timeout of election connections. -1 uses syncLimit."],
     [
       "leaderConnectDelayDuringRetryMs",
@@ -19,14 +19,14 @@ export const laterEnsembleSettings: Setting[] = [
     ["leader.maxTimeToWaitForEpoch", ms, "-1", "Maximum time that a new leader waits for a quorum. -1 uses initLimit."],
     ["forceSnapshotSync", flag, "false", "Always syncs with a snapshot. Intended for tests."],
   ]),
-  ...later("early ACL checks", "property", [
+  ...unimplemented("early ACL checks", "property", [
     ["enableEagerACLCheck", flag, "false", "Makes a follower or observer check ACLs before it forwards a write."],
   ]),
-  ...later("the message tracker", "property", [
+  ...unimplemented("the message tracker", "property", [
     ["messageTracker.Enabled", flag, "false", "Records the latest messages exchanged with each peer, for logging."],
     ["messageTracker.BufferSize", integer({ min: 1 }), "10", "Number of messages that the message tracker records."],
   ]),
-  ...later("Apache's test hooks", "unprefixed", [
+  ...unimplemented("Apache's test hooks", "unprefixed", [
     ["zookeeper.test.allowDiscontinuousProposals", flag, "false", "Used only by Apache's tests."],
     ["controllerPort", text("port"), undefined, "Port of Apache's test controller.", { form: "property" }],
     ["zookeeper.testingonly.initialZxid", text("zxid"), undefined, "Used only by Apache's tests."],

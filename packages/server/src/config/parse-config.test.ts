@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { ConfigError, type ConfigProblem, formatProblem } from "./config-error.ts";
 import { defaultConfig, type Override, parseConfig } from "./parse-config.ts";
 import type { ServerConfig } from "./server-config.ts";
-import { laterSettings } from "./settings.ts";
+import { unimplementedSettings } from "./settings.ts";
 
 const base = "dataDir=/zk\nclientPort=2181\n";
 
@@ -11,7 +11,7 @@ const read = (lines: string, overrides: readonly Override[] = []) => {
   return parseConfig({ file: "zoo.cfg", text: `${base}${lines}`, overrides });
 };
 
-function refusal(text: string, overrides: readonly Override[] = []): ConfigError {
+function parseError(text: string, overrides: readonly Override[] = []): ConfigError {
   try {
     parseConfig({ file: "zoo.cfg", text, overrides, myid: { file: "/zk/myid", text: "1" } });
   } catch (error) {
@@ -98,9 +98,9 @@ test("each setting is parsed into its field", () => {
       },
     ],
   ];
-  for (const [lines, wanted] of cases) {
+  for (const [lines, expected] of cases) {
     const { config } = read(lines);
-    for (const [field, value] of Object.entries(wanted)) {
+    for (const [field, value] of Object.entries(expected)) {
       assert.deepEqual(config[field as keyof ServerConfig], value, `${lines}: ${field}`);
     }
   }
@@ -167,9 +167,9 @@ test("an ensemble member reads its ID from myid, and its peers from the membersh
     const versioned = { file: `/zk/${name}`, text: dynamic.text + line };
     assert.equal(parseConfig({ ...named, dynamic: versioned, myid: myid("1") }).config.membershipVersion, is);
   }
-  const strange = { ...dynamic, text: `${dynamic.text}tickTime=5\n` };
+  const invalid = { ...dynamic, text: `${dynamic.text}tickTime=5\n` };
   assert.throws(
-    () => parseConfig({ ...named, dynamic: strange, myid: myid("1") }),
+    () => parseConfig({ ...named, dynamic: invalid, myid: myid("1") }),
     /dynamic:4: tickTime: is not allowed/,
   );
   // Server lines in both files would be ambiguous.
@@ -276,10 +276,10 @@ test("the error for an invalid value gives the file, line, key and expected form
     ["server.1=a:1:2\nserver.2=b:1:2:observer", /an observer needs an ensemble/],
     ["a=\\u00", /^zoo\.cfg:3: syntax: /],
   ];
-  for (const [lines, wanted] of cases) {
-    const error = refusal(base + lines);
+  for (const [lines, expected] of cases) {
+    const error = parseError(base + lines);
     assert.equal(error.problems.length, 1, error.message);
-    assert.match(error.message, wanted);
+    assert.match(error.message, expected);
     assert.equal(error.file, "zoo.cfg");
   }
 });
@@ -301,7 +301,7 @@ test("an invalid server line causes no follow-up errors", () => {
 });
 
 test("a listen address may be an IPv6 literal, with or without brackets", () => {
-  for (const [text, wanted] of [
+  for (const [text, expected] of [
     ["[::1]", "::1"],
     ["::1", "::1"],
     ["[::]", "::"],
@@ -309,15 +309,15 @@ test("a listen address may be an IPv6 literal, with or without brackets", () => 
     ["0.0.0.0", "0.0.0.0"],
     ["zk-1.zk", "zk-1.zk"],
   ]) {
-    assert.equal(read(`clientPortAddress=${text}`).config.clientPortAddress, wanted);
+    assert.equal(read(`clientPortAddress=${text}`).config.clientPortAddress, expected);
   }
   for (const text of ["", "[::1]:2181", "10.0.0.1:2181", "[zk", "[zk]"]) {
-    assert.match(refusal(`${base}clientPortAddress=${text}`).message, /Write a host name or address, without a port/);
+    assert.match(parseError(`${base}clientPortAddress=${text}`).message, /Write a host name or address, without a port/);
   }
 });
 
 test("missing required settings are reported", () => {
-  const { problems } = refusal("clientPortAddress=127.0.0.1");
+  const { problems } = parseError("clientPortAddress=127.0.0.1");
   assert.deepEqual(problems.map(formatProblem), [
     "zoo.cfg: dataDir: not set. Write dataDir=/var/lib/zookeeper.",
     "zoo.cfg: clientPort: not set. Write clientPort=2181.",
@@ -325,7 +325,7 @@ test("missing required settings are reported", () => {
 });
 
 test("all problems are reported together, in the order of the file, then the command line", () => {
-  const error = refusal("clientPort=x\ntickTime=y\nserver.1=z\nsnpCount=1\n", [{ name: "snapCount", value: "w" }]);
+  const error = parseError("clientPort=x\ntickTime=y\nserver.1=z\nsnpCount=1\n", [{ name: "snapCount", value: "w" }]);
   assert.deepEqual(
     error.problems.map(({ line, key }) => [line, key]),
     [
@@ -365,16 +365,16 @@ test("questionable settings cause a warning, not an error", () => {
     ["4lw.commands.whitelist=mtnr", /"mtnr" is not a four-letter word\. Did you mean mntr\?/],
     ["JVMFLAGS=-Xmx1g", /variable of Apache's start scripts/],
   ];
-  for (const [lines, wanted] of cases) {
+  for (const [lines, expected] of cases) {
     const { warnings } = read(lines);
     assert.equal(warnings.length, 1, `${lines}: ${warnings.map(formatProblem).join("; ")}`);
-    assert.match(warnings.map(formatProblem).join(), wanted);
+    assert.match(warnings.map(formatProblem).join(), expected);
   }
 });
 
 test("a setting for an unimplemented feature causes a warning, standalone and in an ensemble", () => {
   const myid = { file: "/zk/myid", text: "1" };
-  for (const setting of laterSettings) {
+  for (const setting of unimplementedSettings) {
     const value = ["true", "false", "7", "0.5", "/some/file", "PEM"].find((text) => {
       return text !== (setting.off ?? setting.default) && "value" in setting.kind.parse(text);
     });
@@ -386,8 +386,8 @@ test("a setting for an unimplemented feature causes a warning, standalone and in
         ...(mode === "" ? {} : { myid }),
       });
       const line = text.split("\n").length - 1;
-      const wanted = `zoo.cfg:${line}: ${setting.name}: belongs to ${setting.feature}, which this version does not implement`;
-      assert.ok(problems.map(formatProblem).join("\n").includes(wanted), wanted);
+      const expected = `zoo.cfg:${line}: ${setting.name}: belongs to ${setting.feature}, which this version does not implement`;
+      assert.ok(problems.map(formatProblem).join("\n").includes(expected), expected);
     }
   }
 });

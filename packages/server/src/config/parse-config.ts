@@ -6,15 +6,15 @@
 // Precedence, highest first: command line, file (the last line for a key), system property, default.
 // Invariant: all problems are collected and reported together, and a configuration with an error is never used.
 
-import { readWholeNumber } from "@vivarium/core/protocol";
+import { parseNonNegativeInteger } from "@vivarium/core/protocol";
 import { ConfigError, type ConfigProblem } from "./config-error.ts";
 import { checkJdkProperties, mergeSystemProperties } from "./java-properties.ts";
 import { PropertiesSyntaxError, type PropertyEntry, parseProperties } from "./properties.ts";
-import { type Given, type NamedValue, place, type Readings } from "./readings.ts";
+import { type RawValue, type NamedValue, locationOf, type ConfigInput } from "./readings.ts";
 import type { ServerConfig } from "./server-config.ts";
 import type { Setting } from "./setting.ts";
-import { type BuiltValues, builtGroups, builtSettings, findSetting, shownValue } from "./settings.ts";
-import { isPlugIn, settleConfig } from "./settle-config.ts";
+import { type ParsedValues, settingGroups, supportedSettings, findSetting, shownValue } from "./settings.ts";
+import { isPlugIn, resolveConfig } from "./settle-config.ts";
 
 /** A setting given outside the file. */
 export interface Override {
@@ -73,9 +73,9 @@ export function parseConfig(options: ParseConfigOptions): ParsedConfig {
   const inFile = text === undefined ? [] : fileValues({ file, entries: readEntries(file, text), warnings });
 
   if (dynamic !== undefined) {
-    for (const { value } of inFile.filter(isOfMembership)) {
+    for (const { value } of inFile.filter(isMembershipKey)) {
       errors.push({
-        ...place(value),
+        ...locationOf(value),
         message: "cannot be combined with dynamicConfigFile",
         hint: "Move it to that file.",
       });
@@ -84,9 +84,9 @@ export function parseConfig(options: ParseConfigOptions): ParsedConfig {
     inFile.push(...versionInName(dynamic.file));
   }
 
-  const given = new Map<string, Given>();
-  const patterned = new Map<string, Readings["patterned"][number]>();
-  const strangers: Stranger[] = [];
+  const given = new Map<string, RawValue>();
+  const patterned = new Map<string, ConfigInput["patterned"][number]>();
+  const unknownKeys: UnknownKey[] = [];
   const systemProperties = (options.systemProperties ?? []).map(systemPropertyValue);
   const properties = new Map(systemProperties.map(({ name, value }) => [name, value.value]));
   const named = [...mergeSystemProperties({ inFile, systemProperties, errors }), ...overrides.map(overrideValue)];
@@ -96,23 +96,23 @@ export function parseConfig(options: ParseConfigOptions): ParsedConfig {
     if (found.as === "setting") given.set(found.setting.name, value);
     else if (found.as === "pattern")
       patterned.set(name.replace(/^zookeeper\./, ""), { name: found.name, part: found.part, given: value });
-    else strangers.push({ name, value, found });
+    else unknownKeys.push({ name, value, found });
   }
 
   // A plug-in may define its own settings, so unknown keys are passed on. A key that resembles a known one still causes
   // a warning.
   const hasPlugIn = [...patterned.values()].some(isPlugIn);
-  for (const { name, value, found } of strangers) {
+  for (const { name, value, found } of unknownKeys) {
     if (jaas?.text.includes(`\${${name}}`)) continue;
-    const isItsOwn = hasPlugIn && found.as === "unknown";
-    if (isItsOwn) given.set(name, value);
-    if (!isItsOwn || found.nearest !== undefined) warnings.push({ ...place(value), ...describeStranger(found) });
+    const isPlugInSetting = hasPlugIn && found.as === "unknown";
+    if (isPlugInSetting) given.set(name, value);
+    if (!isPlugInSetting || found.nearest !== undefined) warnings.push({ ...locationOf(value), ...describeUnknownKey(found) });
   }
 
-  const checks = { given, errors, warnings, defaults: text === undefined ? tryOutDefaults : {} };
-  const values = readBuilt(checks);
-  checkOthers(checks);
-  const id = readWholeNumber(myid?.text?.split(/\r?\n/, 1)[0]);
+  const state = { given, errors, warnings, defaults: text === undefined ? developmentDefaults : {} };
+  const values = readSupported(state);
+  checkUnsupported(state);
+  const id = parseNonNegativeInteger(myid?.text?.split(/\r?\n/, 1)[0]);
   const readings = {
     file,
     values,
@@ -128,7 +128,7 @@ export function parseConfig(options: ParseConfigOptions): ParsedConfig {
     errors,
     warnings,
   };
-  const config = settleConfig(readings);
+  const config = resolveConfig(readings);
   checkJdkProperties([...systemProperties, ...named], readings);
   const [first, ...others] = errors.sort(byLine);
   warnings.sort(byLine);
@@ -147,7 +147,7 @@ function byLine(left: ConfigProblem, right: ConfigProblem): number {
 }
 
 /** Additional defaults that apply only without a zoo.cfg. */
-const tryOutDefaults: Readonly<Record<string, string>> = {
+const developmentDefaults: Readonly<Record<string, string>> = {
   clientPort: "2181",
   clientPortAddress: "127.0.0.1",
   dataDir: "./data",
@@ -189,16 +189,16 @@ function fileValues(input: {
   });
 }
 
-const isOfMembership = ({ name }: NamedValue): boolean => /^(server|group|weight)\./.test(name);
+const isMembershipKey = ({ name }: NamedValue): boolean => /^(server|group|weight)\./.test(name);
 
 /** A dynamic file may contain only the membership. */
 function dynamicValues(input: Parameters<typeof fileValues>[0] & { readonly errors: ConfigProblem[] }): NamedValue[] {
   return fileValues(input).filter((named) => {
     const { name, value } = named;
-    if (isOfMembership(named) || name === "version") return true;
+    if (isMembershipKey(named) || name === "version") return true;
     const message = "is not allowed in a dynamic configuration file";
     input.errors.push({
-      ...place(value),
+      ...locationOf(value),
       message,
       hint: "Only server.N, group.N, weight.N and version lines are allowed.",
     });
@@ -214,11 +214,11 @@ function versionInName(file: string): NamedValue[] {
   return value === undefined ? [] : [{ name: "version", value: { key: "version", value, file, line: undefined } }];
 }
 
-interface Stranger extends NamedValue {
-  readonly found: Parameters<typeof describeStranger>[0];
+interface UnknownKey extends NamedValue {
+  readonly found: Parameters<typeof describeUnknownKey>[0];
 }
 
-function describeStranger(found: Exclude<ReturnType<typeof findSetting>, { as: "setting" | "pattern" }>): {
+function describeUnknownKey(found: Exclude<ReturnType<typeof findSetting>, { as: "setting" | "pattern" }>): {
   message: string;
   hint: string;
 } {
@@ -232,30 +232,30 @@ function describeStranger(found: Exclude<ReturnType<typeof findSetting>, { as: "
   return { message: "not a known setting; it has no effect", hint };
 }
 
-interface Checks {
+interface ParseState {
   /** Defaults that override those in the settings table. */
   readonly defaults: Readonly<Record<string, string>>;
-  readonly given: ReadonlyMap<string, Given>;
+  readonly given: ReadonlyMap<string, RawValue>;
   readonly errors: ConfigProblem[];
   readonly warnings: ConfigProblem[];
 }
 
-function readBuilt(checks: Checks): BuiltValues {
-  const groups = Object.entries(builtGroups).map(([field, group]) => [field, readGroup(group, checks)]);
+function readSupported(state: ParseState): ParsedValues {
+  const groups = Object.entries(settingGroups).map(([field, group]) => [field, readGroup(group, state)]);
   // The cast is safe: each field was parsed by the setting from which its type is derived.
-  return { ...readGroup(builtSettings, checks), ...Object.fromEntries(groups) } as BuiltValues;
+  return { ...readGroup(supportedSettings, state), ...Object.fromEntries(groups) } as ParsedValues;
 }
 
-function readGroup(group: Readonly<Record<string, Setting>>, checks: Checks): Record<string, unknown> {
+function readGroup(group: Readonly<Record<string, Setting>>, state: ParseState): Record<string, unknown> {
   const values: Record<string, unknown> = {};
   for (const [field, setting] of Object.entries(group)) {
-    const value = checks.given.get(setting.name);
-    values[field] = value === undefined ? readDefault(setting, checks) : readGiven(setting, value, checks);
+    const value = state.given.get(setting.name);
+    values[field] = value === undefined ? readDefault(setting, state) : readGiven(setting, value, state);
   }
   return values;
 }
 
-function readDefault(setting: Setting, { defaults }: Checks): unknown {
+function readDefault(setting: Setting, { defaults }: ParseState): unknown {
   const text = defaults[setting.name] ?? setting.default;
   if (text === undefined) return undefined;
   const parsed = setting.kind.parse(text);
@@ -266,17 +266,17 @@ function readDefault(setting: Setting, { defaults }: Checks): unknown {
 /**
  * Parses a value. If it is invalid, records the error and returns the default, so that other problems are found too.
  */
-function readGiven(setting: Setting, value: Given, checks: Checks): unknown {
+function readGiven(setting: Setting, value: RawValue, state: ParseState): unknown {
   const parsed = setting.kind.parse(value.value);
   if ("problem" in parsed) {
     const example = setting.default === undefined ? "" : `, for example ${setting.name}=${setting.default}`;
     const hint = `Write ${parsed.problem}${example}.`;
-    checks.errors.push({ ...place(value), message: `"${shownValue(setting.name, value.value)}" cannot be used`, hint });
-    return readDefault(setting, checks);
+    state.errors.push({ ...locationOf(value), message: `"${shownValue(setting.name, value.value)}" cannot be used`, hint });
+    return readDefault(setting, state);
   }
   if (parsed.note !== undefined) {
-    checks.warnings.push({
-      ...place(value),
+    state.warnings.push({
+      ...locationOf(value),
       message: `"${shownValue(setting.name, value.value)}": ${parsed.note}`,
       hint: "",
     });
@@ -287,23 +287,23 @@ function readGiven(setting: Setting, value: Given, checks: Checks): unknown {
 /**
  * Validates the settings that have no ServerConfig field, and warns about those that request an unimplemented feature.
  */
-function checkOthers(checks: Checks): void {
-  for (const [name, value] of checks.given) {
+function checkUnsupported(state: ParseState): void {
+  for (const [name, value] of state.given) {
     const found = findSetting(name);
     if (found.as !== "setting" || found.setting.status === "supported") continue;
     const { setting } = found;
-    const parsed = readGiven(setting, value, checks);
+    const parsed = readGiven(setting, value, state);
     if (setting.form === "environment") {
       const message = "a variable of Apache's start scripts, not a setting; it has no effect";
-      checks.warnings.push({ ...place(value), message, hint: setting.doc });
-    } else if (setting.feature !== undefined && asksForMore(setting, parsed)) {
+      state.warnings.push({ ...locationOf(value), message, hint: setting.doc });
+    } else if (setting.feature !== undefined && requestsFeature(setting, parsed)) {
       const message = `belongs to ${setting.feature}, which this version does not implement; it has no effect`;
-      checks.warnings.push({ ...place(value), message, hint: "" });
+      state.warnings.push({ ...locationOf(value), message, hint: "" });
     }
   }
 }
 
-function asksForMore(setting: Setting, value: unknown): boolean {
+function requestsFeature(setting: Setting, value: unknown): boolean {
   const off = setting.off ?? setting.default;
   if (off === undefined) return true;
   const parsed = setting.kind.parse(off);

@@ -76,7 +76,7 @@ function applyRule(rule: Rule, { service, host, realm = "" }: Principal, default
   return rule.change === undefined ? name : rule.change(name);
 }
 
-export interface Naming {
+export interface NameMapping {
   readonly rules: NameRules;
   /** The default realm in krb5.conf, or "" if there is none. */
   readonly defaultRealm: string;
@@ -85,7 +85,7 @@ export interface Naming {
 }
 
 /** Returns the ACL ID for an authenticated name. A name that matches no rule is returned unchanged. */
-export function saslId(name: string, { rules, defaultRealm, keepsHost, keepsRealm }: Naming): string {
+export function saslId(name: string, { rules, defaultRealm, keepsHost, keepsRealm }: NameMapping): string {
   const principal = readPrincipal(name);
   if (principal?.realm === undefined) return name;
   for (const rule of rules) {

@@ -98,10 +98,10 @@ test("escaped keys and values round-trip, with their line numbers", () => {
   fc.assert(
     fc.property(fc.array(fc.tuple(fc.string({ minLength: 1 }), fc.string()), { maxLength: 8 }), (pairs) => {
       const text = pairs.map(([key, value]) => `${escapeAll(key)}=${escapeAll(value)}`).join("\n");
-      const wanted = pairs.map(([key, value], index) => [key.trim(), value.trim(), index + 1]);
+      const expected = pairs.map(([key, value], index) => [key.trim(), value.trim(), index + 1]);
       // A byte order mark at the start of the first key would be read as the file's.
       fc.pre(!text.startsWith("\uFEFF"));
-      assert.deepEqual(read(text), wanted);
+      assert.deepEqual(read(text), expected);
     }),
   );
 });

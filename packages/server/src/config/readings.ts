@@ -1,10 +1,10 @@
 // The intermediate result that parse-config.ts passes to the cross-setting rules in resolve-config.ts.
 
 import type { ConfigProblem } from "./config-error.ts";
-import type { BuiltValues, PatternName } from "./settings.ts";
+import type { ParsedValues, PatternName } from "./settings.ts";
 
 /** The raw text of a setting, and its location. */
-export interface Given {
+export interface RawValue {
   /** As the operator wrote it: `--port`, `--set zookeeper.snapCount`, `snapCount`. */
   readonly key: string;
   readonly value: string;
@@ -15,18 +15,18 @@ export interface Given {
 /** A value with the name under which it was given. */
 export interface NamedValue {
   readonly name: string;
-  readonly value: Given;
+  readonly value: RawValue;
 }
 
 /** The raw and parsed settings. The input of `resolveConfig`. */
-export interface Readings {
+export interface ConfigInput {
   readonly file: string | undefined;
-  readonly values: BuiltValues;
+  readonly values: ParsedValues;
   /** The explicitly set values, by setting name without the `zookeeper.` prefix. */
-  readonly given: ReadonlyMap<string, Given>;
+  readonly given: ReadonlyMap<string, RawValue>;
   /** Every value by its name as written, including unknown names, for substitution in the JAAS file. */
   readonly properties: ReadonlyMap<string, string>;
-  readonly patterned: readonly { readonly name: PatternName; readonly part: string; readonly given: Given }[];
+  readonly patterned: readonly { readonly name: PatternName; readonly part: string; readonly given: RawValue }[];
   /** The ID in the myid file. Undefined if the file is missing or does not contain a number. */
   readonly id: number | undefined;
   /** The path of the myid file, for messages. */
@@ -45,6 +45,6 @@ export interface Readings {
 }
 
 /** Returns the location of a value, for a ConfigProblem. */
-export function place(value: Given): Pick<ConfigProblem, "file" | "line" | "key"> {
+export function locationOf(value: RawValue): Pick<ConfigProblem, "file" | "line" | "key"> {
   return { file: value.file, line: value.line, key: value.key };
 }

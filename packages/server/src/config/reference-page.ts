@@ -1,23 +1,23 @@
 // Renders the settings table as docs/configuration.md and as the output of `vivarium server --help-settings`.
 
 import type { Setting } from "./setting.ts";
-import { builtByArea, laterSettings, settingPatterns, unneededSettings } from "./settings.ts";
+import { settingsByArea, unimplementedSettings, settingPatterns, ignoredSettings } from "./settings.ts";
 
 /** Returns the contents of docs/configuration.md. */
 export function configurationPage(): string {
   return `${[
     introduction,
-    ...Object.entries(builtByArea).map(([area, group]) => section(`## ${area}`, Object.values<Setting>(group))),
+    ...Object.entries(settingsByArea).map(([area, group]) => section(`## ${area}`, Object.values<Setting>(group))),
     patternSection(),
     "## Not implemented\n\nThese settings are validated but have no effect. A value that requests one of these features causes a warning at startup.",
-    ...byFeature().map(([feature, settings]) => section(`### ${capital(feature)}`, settings)),
+    ...byFeature().map(([feature, settings]) => section(`### ${capitalize(feature)}`, settings)),
     section(
       "## Accepted without effect\n\nThese settings do not apply to Vivarium. They are accepted so that existing files keep working.",
-      unneededSettings.filter(({ form }) => form !== "environment"),
+      ignoredSettings.filter(({ form }) => form !== "environment"),
     ),
     section(
       "## Environment variables of Apache's scripts\n\nHow Vivarium treats each variable:",
-      unneededSettings.filter(({ form }) => form === "environment"),
+      ignoredSettings.filter(({ form }) => form === "environment"),
     ),
   ].join("\n\n")}\n`;
 }
@@ -27,7 +27,7 @@ export function settingsHelp(): string {
   const lines = [
     "Settings for zoo.cfg and --set name=value. Full reference: https://unpkg.com/vivarium/docs/configuration.md",
   ];
-  for (const [area, group] of Object.entries(builtByArea)) {
+  for (const [area, group] of Object.entries(settingsByArea)) {
     lines.push("", `${area}:`);
     for (const setting of Object.values<Setting>(group)) {
       lines.push(`  ${setting.name}  (${setting.kind.label}; ${defaultText(setting)})`, `      ${setting.doc}`);
@@ -73,7 +73,7 @@ The column *Where* shows where Apache reads a setting. *file*: only in zoo.cfg. 
 command line, or as \`<name>\` in the file. *both*: a zoo.cfg key that is also a Java property. *unprefixed*: a Java property
 without the \`zookeeper.\` prefix. \`--set\` accepts all of them, with or without the prefix.`;
 
-const whereWords = {
+const formLabels = {
   "zoo.cfg": "file",
   both: "both",
   property: "property",
@@ -87,11 +87,11 @@ function section(heading: string, settings: readonly Setting[]): string {
     ? "| Name | Meaning |\n|--|--|"
     : "| Name | Value | Default | Where | Meaning |\n|--|--|--|--|--|";
   const rows = settings.map((setting) => {
-    const { name, kind, form, doc, also } = setting;
+    const { name, kind, form, doc, aliases } = setting;
     if (isEnvironment) return `| \`${name}\` | ${cell(doc)} |`;
-    const names = [name, ...(also ?? [])].map((one) => `\`${one}\``).join(", ");
+    const names = [name, ...(aliases ?? [])].map((one) => `\`${one}\``).join(", ");
     const shown = setting.default === undefined ? "" : setting.default === "" ? "(empty)" : `\`${setting.default}\``;
-    return `| ${names} | ${cell(kind.label)} | ${shown} | ${whereWords[form]} | ${cell(doc)} |`;
+    return `| ${names} | ${cell(kind.label)} | ${shown} | ${formLabels[form]} | ${cell(doc)} |`;
   });
   return `${heading}\n\n${[head, ...rows].join("\n")}`;
 }
@@ -103,7 +103,7 @@ function patternSection(): string {
 
 function byFeature(): [string, Setting[]][] {
   const features = new Map<string, Setting[]>();
-  for (const setting of laterSettings) {
+  for (const setting of unimplementedSettings) {
     const name = setting.feature ?? "other";
     features.set(name, [...(features.get(name) ?? []), setting]);
   }
@@ -119,6 +119,6 @@ function cell(text: string): string {
   return text.replaceAll("|", "\\|");
 }
 
-function capital(text: string): string {
+function capitalize(text: string): string {
   return text.charAt(0).toUpperCase() + text.slice(1);
 }

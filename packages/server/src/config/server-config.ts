@@ -1,16 +1,16 @@
 import type { Member, VersionedMembership } from "@vivarium/core/protocol";
-import type { BuiltValues } from "./settings.ts";
+import type { ParsedValues } from "./settings.ts";
 import type { RateRule } from "./settle-rates.ts";
 import type { QuorumLogin, SaslLogin } from "./settle-sasl.ts";
 
 /** Settings whose type in ServerConfig differs from the type of their parsed text. */
-type Settled = "saslSuperPassword" | "dataDir" | "dataLogDir" | "fourLetterWords" | "countsNamespaces";
+type ResolvedField = "saslSuperPassword" | "dataDir" | "dataLogDir" | "fourLetterWords" | "countsNamespaces";
 
 /**
  * A server's validated configuration, with one field per supported setting and all defaults resolved. Sizes are in
  * bytes and times in milliseconds unless the name says otherwise. docs/configuration.md describes each setting.
  */
-export interface ServerConfig extends Omit<BuiltValues, Settled> {
+export interface ServerConfig extends Omit<ParsedValues, ResolvedField> {
   /** The configuration file, as given; undefined when there was none. */
   readonly file: string | undefined;
   readonly dataDir: string;

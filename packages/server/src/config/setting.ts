@@ -35,18 +35,18 @@ export interface Setting<T = unknown> {
   /** For `unimplemented`: the value that leaves the feature off and so causes no warning. Defaults to `default`. */
   readonly off?: string;
   /** Alternative names that Apache also accepts. */
-  readonly also?: readonly string[];
+  readonly aliases?: readonly string[];
 }
 
 interface Row<T> {
   readonly form: Form;
   readonly kind: Kind<T>;
   readonly doc: string;
-  readonly also?: readonly string[];
+  readonly aliases?: readonly string[];
 }
 
 /** Defines a supported setting with a default. */
-export function built<T>(name: string, row: Row<T> & { readonly default: string }): Setting<T> {
+export function withDefault<T>(name: string, row: Row<T> & { readonly default: string }): Setting<T> {
   return { name, status: "supported", ...row };
 }
 
@@ -56,21 +56,21 @@ export function optional<T>(name: string, row: Row<T>): Setting<T | undefined> {
 }
 
 /** The compact form of an unimplemented or ignored setting: `[name, kind, default, doc, extras]`. */
-export type PendingRow = readonly [
+export type CompactRow = readonly [
   name: string,
   kind: Kind<unknown>,
   defaultText: string | undefined,
   doc: string,
-  extras?: { readonly form?: Form; readonly off?: string; readonly also?: readonly string[] },
+  extras?: { readonly form?: Form; readonly off?: string; readonly aliases?: readonly string[] },
 ];
 
-export function later(feature: string, form: Form, rows: readonly PendingRow[]): Setting[] {
+export function unimplemented(feature: string, form: Form, rows: readonly CompactRow[]): Setting[] {
   return rows.map(([name, kind, defaultText, doc, extras]) => {
     return { name, form, kind, default: defaultText, doc, status: "unimplemented", feature, ...extras };
   });
 }
 
-export function unneeded(form: Form, rows: readonly PendingRow[]): Setting[] {
+export function ignored(form: Form, rows: readonly CompactRow[]): Setting[] {
   return rows.map(([name, kind, defaultText, doc, extras]) => {
     return { name, form, kind, default: defaultText, doc, status: "ignored", ...extras };
   });

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { configurationPage, settingsHelp } from "./reference-page.ts";
-import { allSettings, findSetting, unneededSettings } from "./settings.ts";
+import { allSettings, findSetting, ignoredSettings } from "./settings.ts";
 
 // Apache ZooKeeper 3.9.5's settings and defaults, taken from its source code independently of our table. `-` means no
 // default.
@@ -110,26 +110,26 @@ const ourDefaults: Readonly<Record<string, string>> = { "admin.enableServer": "f
 test("every setting of Apache ZooKeeper is in the table, with its default and form", () => {
   const places = { "zoo.cfg": zooCfgKeys, property: properties, unprefixed };
   for (const [place, table] of Object.entries(places)) {
-    for (const [name, wanted] of rows(table)) {
+    for (const [name, expected] of rows(table)) {
       const found = findSetting(name);
       assert.equal(found.as, "setting", name);
       if (found.as !== "setting") continue;
       assert.equal(found.setting.name, name);
-      assert.equal(found.setting.default, ourDefaults[name] ?? wanted, name);
+      assert.equal(found.setting.default, ourDefaults[name] ?? expected, name);
       const { form } = found.setting;
       assert.ok(form === place || (form === "both" && place === "zoo.cfg"), `${name} is ${form}, not ${place}`);
     }
   }
   for (const name of environment.split(/\s+/)) {
     assert.ok(
-      unneededSettings.some((setting) => setting.name === name && setting.form === "environment"),
+      ignoredSettings.some((setting) => setting.name === name && setting.form === "environment"),
       name,
     );
   }
 });
 
 /** Settings that Apache does not have. */
-const ours = [
+const vivariumOnly = [
   "enforce.auth.commands",
   "admin.maxLag",
   "admin.maxConnections",
@@ -211,7 +211,7 @@ const ours = [
 
 test("the table has no other settings and no duplicates", () => {
   const known = new Set([...rows(zooCfgKeys), ...rows(properties), ...rows(unprefixed)].map(([name]) => name));
-  for (const name of [...environment.split(/\s+/), ...ours]) known.add(name);
+  for (const name of [...environment.split(/\s+/), ...vivariumOnly]) known.add(name);
   const names = allSettings.map(({ name }) => name);
   assert.equal(new Set(names).size, names.length);
   assert.deepEqual(

@@ -15,12 +15,12 @@ import { accessSettings, auditSettings, storageSettings, treeSettings } from "./
 import { certificateIdSettings, clientTlsSettings, peerTlsSettings, tlsPortSettings } from "./built-tls.ts";
 import { tokenSettings } from "./built-tokens.ts";
 import { trafficSettings } from "./built-traffic.ts";
-import { laterEnsembleSettings } from "./later-ensemble.ts";
+import { unimplementedEnsembleSettings } from "./later-ensemble.ts";
 import type { Setting, ValuesOf } from "./setting.ts";
-import { unneededSettings } from "./unneeded.ts";
+import { ignoredSettings } from "./unneeded.ts";
 
 /** The supported settings, by documentation section. */
-export const builtByArea = {
+export const settingsByArea = {
   "Client connections": listenerSettings,
   "Time and sessions": timeSettings,
   "Data, log and snapshots": storageSettings,
@@ -46,7 +46,7 @@ export const builtByArea = {
 } as const;
 
 /** The supported settings, by ServerConfig field. */
-export const builtSettings = {
+export const supportedSettings = {
   ...listenerSettings,
   ...timeSettings,
   ...storageSettings,
@@ -71,21 +71,21 @@ export const builtSettings = {
 } as const;
 
 /** The supported settings that ServerConfig nests in one field per group. */
-export const builtGroups = { clientTls: clientTlsSettings, peerTls: peerTlsSettings, tokens: tokenSettings } as const;
+export const settingGroups = { clientTls: clientTlsSettings, peerTls: peerTlsSettings, tokens: tokenSettings } as const;
 
-type GroupValues = { readonly [Field in keyof typeof builtGroups]: ValuesOf<(typeof builtGroups)[Field]> };
+type GroupValues = { readonly [Field in keyof typeof settingGroups]: ValuesOf<(typeof settingGroups)[Field]> };
 
 /** The parsed value of each supported setting, before defaults that depend on other settings are resolved. */
-export type BuiltValues = ValuesOf<typeof builtSettings> & GroupValues;
+export type ParsedValues = ValuesOf<typeof supportedSettings> & GroupValues;
 
-export const laterSettings: readonly Setting[] = laterEnsembleSettings;
+export const unimplementedSettings: readonly Setting[] = unimplementedEnsembleSettings;
 
-export { unneededSettings };
+export { ignoredSettings };
 
 export const allSettings: readonly Setting[] = [
-  ...Object.values(builtByArea).flatMap((area) => Object.values<Setting>(area)),
-  ...laterSettings,
-  ...unneededSettings,
+  ...Object.values(settingsByArea).flatMap((area) => Object.values<Setting>(area)),
+  ...unimplementedSettings,
+  ...ignoredSettings,
 ];
 
 /** Key patterns, whose last part the operator chooses. */
@@ -153,20 +153,20 @@ const guideLabels: ReadonlyMap<string, string> = new Map([
 ]);
 
 const byName: ReadonlyMap<string, Setting> = new Map(
-  allSettings.flatMap((setting) => [setting.name, ...(setting.also ?? [])].map((name) => [name, setting] as const)),
+  allSettings.flatMap((setting) => [setting.name, ...(setting.aliases ?? [])].map((name) => [name, setting] as const)),
 );
 
 const knownNames: readonly string[] = [...byName.keys(), ...settingPatterns.map(({ name }) => name)];
 
 /** The result of looking up a key. */
-export type Found =
+export type SettingLookup =
   | { readonly as: "setting"; readonly setting: Setting }
   | { readonly as: "pattern"; readonly name: PatternName; readonly part: string }
   | { readonly as: "label"; readonly instead: string }
   | { readonly as: "unknown"; readonly nearest: string | undefined };
 
 /** Looks up a key, with or without the `zookeeper.` prefix. */
-export function findSetting(key: string): Found {
+export function findSetting(key: string): SettingLookup {
   const bare = key.startsWith("zookeeper.") ? key.slice("zookeeper.".length) : key;
   const setting = byName.get(key) ?? byName.get(bare);
   if (setting !== undefined) return { as: "setting", setting };

@@ -4,7 +4,7 @@
 import { nearestName } from "@vivarium/core/base";
 import type { Member, VersionedMembership } from "@vivarium/core/protocol";
 import { allowedWords, fourLetterWords } from "./four-letter-words.ts";
-import { place, type Readings } from "./readings.ts";
+import { locationOf, type ConfigInput } from "./readings.ts";
 import type { ServerConfig } from "./server-config.ts";
 import {
   checkMembership,
@@ -15,52 +15,52 @@ import {
   readNextMembership,
 } from "./settle-membership.ts";
 import { readRateRules } from "./settle-rates.ts";
-import { readJaasFile, settleClientLogin, settleQuorumLogin } from "./settle-sasl.ts";
+import { readJaasFile, resolveClientLogin, resolveQuorumLogin } from "./settle-sasl.ts";
 import { checkTls } from "./settle-tls.ts";
 import { checkTokens } from "./settle-tokens.ts";
 
 /** Resolves dependent defaults, and appends any conflicts to `errors` and `warnings`. */
-export function settleConfig(readings: Readings): ServerConfig {
-  const { file, values, given } = readings;
-  const membership = readMembership(readings);
-  if (membership !== undefined) checkMembership(membership, readings);
+export function resolveConfig(input: ConfigInput): ServerConfig {
+  const { file, values, given } = input;
+  const membership = readMembership(input);
+  if (membership !== undefined) checkMembership(membership, input);
   const distributed = membership !== undefined && isDistributed(membership, values.standaloneEnabled);
-  const joiner = distributed ? readJoiner(membership, readings) : undefined;
-  const id = distributed ? checkOwnId(joiner === undefined ? membership.members : [joiner], readings) : undefined;
-  if (membership !== undefined && !distributed) checkStandaloneDoesNotJoin(readings);
-  const sections = readJaasFile(readings);
-  const clientLogin = settleClientLogin(sections, readings);
-  const hasSaslScheme = clientLogin !== undefined || namesProvider(readings, "SASL");
-  checkAccess(readings, clientLogin !== undefined);
-  checkTls(readings);
-  checkTokens(readings);
-  warnOfRisks(readings);
+  const joiner = distributed ? readJoiner(membership, input) : undefined;
+  const id = distributed ? checkOwnId(joiner === undefined ? membership.members : [joiner], input) : undefined;
+  if (membership !== undefined && !distributed) checkStandaloneDoesNotJoin(input);
+  const sections = readJaasFile(input);
+  const clientLogin = resolveClientLogin(sections, input);
+  const hasSaslScheme = clientLogin !== undefined || namesProvider(input, "SASL");
+  checkAccess(input, clientLogin !== undefined);
+  checkTls(input);
+  checkTokens(input);
+  warnAboutRisks(input);
   const dataDir = values.dataDir ?? "";
   if (dataDir === "" && !given.has("dataDir"))
-    missing(readings, { key: "dataDir", example: "dataDir=/var/lib/zookeeper" });
+    missing(input, { key: "dataDir", example: "dataDir=/var/lib/zookeeper" });
   const isMonitored =
     values.adminEnabled || values.metricsProvider === "prometheus" || values.otlpEndpoint !== undefined;
   return {
     ...values,
-    ...settleSessionTimeouts(readings),
-    ...settleClientAddress(membership, joiner, readings),
-    ...settleFourLetterWords(readings),
+    ...resolveSessionTimeouts(input),
+    ...resolveClientAddress(membership, joiner, input),
+    ...resolveFourLetterWords(input),
     file,
     dataDir,
     dataLogDir: values.dataLogDir ?? dataDir,
-    rateRules: readRateRules(readings),
+    rateRules: readRateRules(input),
     isMonitored,
     countsNamespaces: values.countsNamespaces ?? isMonitored,
-    x509AuthEnabled: hasX509(readings),
-    authProviders: readAuthProviders(readings),
+    x509AuthEnabled: hasX509(input),
+    authProviders: readAuthProviders(input),
     clientLogin,
-    quorumLogin: settleQuorumLogin(sections, readings),
+    quorumLogin: resolveQuorumLogin(sections, input),
     hasSaslScheme,
-    hasKeyScheme: namesProvider(readings, "Key"),
-    hasEnsembleScheme: values.ensembleNames !== undefined || namesProvider(readings, "Ensemble"),
-    saslSuperUsers: new Set(readings.patterned.filter(isSuperUser).map(({ given }) => given.value)),
-    membership: membership ?? NOBODY,
-    nextMembership: readNextMembership(readings),
+    hasKeyScheme: namesProvider(input, "Key"),
+    hasEnsembleScheme: values.ensembleNames !== undefined || namesProvider(input, "Ensemble"),
+    saslSuperUsers: new Set(input.patterned.filter(isSuperUser).map(({ given }) => given.value)),
+    membership: membership ?? EMPTY_MEMBERSHIP,
+    nextMembership: readNextMembership(input),
     joiner,
     id,
     isDistributed: distributed,
@@ -69,7 +69,7 @@ export function settleConfig(readings: Readings): ServerConfig {
 }
 
 /** A placeholder for invalid server lines. The configuration is rejected in that case. */
-const NOBODY: VersionedMembership = { members: [], groups: new Map(), weights: new Map(), version: 0 };
+const EMPTY_MEMBERSHIP: VersionedMembership = { members: [], groups: new Map(), weights: new Map(), version: 0 };
 
 /** Returns `derived` if the value is -1. */
 function orElse(value: number, derived: number): number {
@@ -77,70 +77,70 @@ function orElse(value: number, derived: number): number {
 }
 
 /** A standalone server would start a new, empty cluster, which is what the setting is meant to prevent. */
-function checkStandaloneDoesNotJoin({ values, given, errors }: Readings): void {
+function checkStandaloneDoesNotJoin({ values, given, errors }: ConfigInput): void {
   const value = given.get("joinExistingCluster");
   if (!values.joinExistingCluster || value === undefined) return;
   const hint = "Add a server.N line for each member of the cluster and for this server, or remove the setting.";
-  errors.push({ ...place(value), message: "is set, but this server is standalone and has no cluster to join", hint });
+  errors.push({ ...locationOf(value), message: "is set, but this server is standalone and has no cluster to join", hint });
 }
 
-function missing(readings: Readings, options: { readonly key: string; readonly example: string }): void {
+function missing(input: ConfigInput, options: { readonly key: string; readonly example: string }): void {
   const { key, example } = options;
-  readings.errors.push({ file: readings.file, line: undefined, key, message: "not set", hint: `Write ${example}.` });
+  input.errors.push({ file: input.file, line: undefined, key, message: "not set", hint: `Write ${example}.` });
 }
 
-function settleSessionTimeouts({
+function resolveSessionTimeouts({
   values,
   given,
   errors,
-}: Readings): Pick<ServerConfig, "minSessionTimeoutMs" | "maxSessionTimeoutMs"> {
+}: ConfigInput): Pick<ServerConfig, "minSessionTimeoutMs" | "maxSessionTimeoutMs"> {
   const minSessionTimeoutMs = orElse(values.minSessionTimeoutMs, values.tickTimeMs * 2);
   const maxSessionTimeoutMs = orElse(values.maxSessionTimeoutMs, values.tickTimeMs * 20);
   const culprit = given.get("minSessionTimeout") ?? given.get("maxSessionTimeout") ?? given.get("tickTime");
   if (minSessionTimeoutMs > maxSessionTimeoutMs && culprit !== undefined) {
     const message = `the minimum session timeout, ${minSessionTimeoutMs} ms, exceeds the maximum, ${maxSessionTimeoutMs} ms`;
     const hint = "Lower minSessionTimeout or raise maxSessionTimeout (the defaults are 2 and 20 times tickTime).";
-    errors.push({ ...place(culprit), message, hint });
+    errors.push({ ...locationOf(culprit), message, hint });
   }
   return { minSessionTimeoutMs, maxSessionTimeoutMs };
 }
 
 // This server's line may specify the client address instead of, or in addition to, clientPort and clientPortAddress.
-function settleClientAddress(
+function resolveClientAddress(
   membership: VersionedMembership | undefined,
   joiner: Member | undefined,
-  readings: Readings,
+  input: ConfigInput,
 ): Pick<ServerConfig, "clientPort" | "clientPortAddress"> {
-  const { values, given, warnings, patterned } = readings;
+  const { values, given, warnings, patterned } = input;
   const { clientPort, clientPortAddress } = values;
-  const { members } = membership ?? NOBODY;
-  const own = members.length === 1 ? members[0]?.id : readings.id;
-  const fromLine = (joiner ?? members.find(({ id }) => id === own))?.client;
+  const { members } = membership ?? EMPTY_MEMBERSHIP;
+  const ownId = members.length === 1 ? members[0]?.id : input.id;
+  const fromLine = (joiner ?? members.find(({ id }) => id === ownId))?.client;
   if (fromLine === undefined) {
     // If a server line is invalid, the port may be in that line, so it is not reported as missing.
     const isMissing = membership !== undefined && clientPort === undefined && values.secureClientPort === undefined;
-    if (isMissing && !given.has("clientPort")) missing(readings, { key: "clientPort", example: "clientPort=2181" });
+    if (isMissing && !given.has("clientPort")) missing(input, { key: "clientPort", example: "clientPort=2181" });
     return { clientPort, clientPortAddress };
   }
   if (clientPort === undefined || clientPort === fromLine.port) {
     return { clientPort: fromLine.port, clientPortAddress: clientPortAddress ?? fromLine.host };
   }
-  const line = patterned.find(({ name, part }) => name === "server.N" && Number(part) === own);
+  const line = patterned.find(({ name, part }) => name === "server.N" && Number(part) === ownId);
   if (line !== undefined) {
     const message = `its client port ${fromLine.port} differs from clientPort, ${clientPort}; clientPort is used`;
-    warnings.push({ ...place(line.given), message, hint: "Write the same port in both places." });
+    warnings.push({ ...locationOf(line.given), message, hint: "Write the same port in both places." });
   }
   return { clientPort, clientPortAddress };
 }
 
-function settleFourLetterWords({ values, given, warnings }: Readings): Pick<ServerConfig, "fourLetterWords"> {
+function resolveFourLetterWords({ values, given, warnings }: ConfigInput): Pick<ServerConfig, "fourLetterWords"> {
   const line = given.get("4lw.commands.whitelist");
   for (const word of values.fourLetterWords) {
     if (line === undefined || word === "*" || fourLetterWords.includes(word)) continue;
     const nearest = nearestName(word, fourLetterWords);
     const hint =
       nearest === undefined ? `The four-letter words are ${fourLetterWords.join(", ")}.` : `Did you mean ${nearest}?`;
-    warnings.push({ ...place(line), message: `"${word}" is not a four-letter word`, hint });
+    warnings.push({ ...locationOf(line), message: `"${word}" is not a four-letter word`, hint });
   }
   return {
     fourLetterWords: allowedWords({ whitelist: values.fourLetterWords, readOnlyMode: values.readOnlyModeEnabled }),
@@ -150,17 +150,17 @@ function settleFourLetterWords({ values, given, warnings }: Readings): Pick<Serv
 const javaClass = /^(?:[a-z_][A-Za-z0-9_]*\.)+[A-Z][A-Za-z0-9_$]*$/;
 const apacheProviders = "org.apache.zookeeper.server.auth.";
 
-const isSuperUser = ({ name }: Readings["patterned"][number]): boolean => name === "superUser.X";
+const isSuperUser = ({ name }: ConfigInput["patterned"][number]): boolean => name === "superUser.X";
 
 /** Whether the configuration names the class of one of Apache's providers, which are built into Vivarium. */
-function namesProvider({ patterned }: Readings, scheme: string): boolean {
+function namesProvider({ patterned }: ConfigInput, scheme: string): boolean {
   return patterned.some(({ given }) => given.value === `${apacheProviders}${scheme}AuthenticationProvider`);
 }
 
 /** As in Apache, the x509 scheme is enabled if clients can use TLS or its provider class is configured. */
-function hasX509(readings: Readings): boolean {
-  const { secureClientPort, clientPortUnification, gatewayHttps } = readings.values;
-  return secureClientPort !== undefined || gatewayHttps || clientPortUnification || namesProvider(readings, "X509");
+function hasX509(input: ConfigInput): boolean {
+  const { secureClientPort, clientPortUnification, gatewayHttps } = input.values;
+  return secureClientPort !== undefined || gatewayHttps || clientPortUnification || namesProvider(input, "X509");
 }
 
 const builtIn = ["Digest", "IP", "SASL", "X509", "Ensemble", "Key"].map(
@@ -168,21 +168,21 @@ const builtIn = ["Digest", "IP", "SASL", "X509", "Ensemble", "Key"].map(
 );
 
 /** Whether this entry names a third-party provider module. */
-export function isPlugIn({ name, given: { value } }: Readings["patterned"][number]): boolean {
+export function isPlugIn({ name, given: { value } }: ConfigInput["patterned"][number]): boolean {
   return name === "authProvider.X" && !builtIn.includes(value) && !javaClass.test(value);
 }
 
-function readAuthProviders({ patterned, errors, warnings }: Readings): ServerConfig["authProviders"] {
+function readAuthProviders({ patterned, errors, warnings }: ConfigInput): ServerConfig["authProviders"] {
   const providers: { key: string; module: string }[] = [];
   for (const { name, part, given } of patterned) {
     if (name === "metricsProvider.X" && /^(?:httpsPort$|ssl\.)/.test(part)) {
       const message = "asks for TLS on the metrics port, which this server would serve without TLS";
       const hint =
         "Remove the metricsProvider lines, and scrape /metrics on the admin port with admin.forceHttps=true.";
-      errors.push({ ...place(given), message, hint });
+      errors.push({ ...locationOf(given), message, hint });
     } else if (name === "metricsProvider.X") {
       const message = "belongs to custom metrics providers, which only Java can load; it has no effect";
-      warnings.push({ ...place(given), message, hint: "" });
+      warnings.push({ ...locationOf(given), message, hint: "" });
     }
     if (name !== "authProvider.X") continue;
     const { value } = given;
@@ -193,7 +193,7 @@ function readAuthProviders({ patterned, errors, warnings }: Readings): ServerCon
         ? "Apache's digest, ip, sasl and x509 schemes are built in."
         : "Write the name of a module that provides the scheme, or remove the line.";
       // On Apache the class may replace a built-in scheme with a stricter one.
-      (value === "" ? warnings : errors).push({ ...place(given), message, hint });
+      (value === "" ? warnings : errors).push({ ...locationOf(given), message, hint });
       continue;
     }
     providers.push({ key: part, module: value });
@@ -201,17 +201,17 @@ function readAuthProviders({ patterned, errors, warnings }: Readings): ServerCon
   return providers.sort((left, right) => (left.key < right.key ? -1 : 1));
 }
 
-const NAME_A_JAAS_FILE =
+const JAAS_FILE_HINT =
   "Write java.security.auth.login.config=/etc/zookeeper/jaas.conf, and list the users in that file's Server section.";
 
 // A server that is configured to require authentication must not start unless it can enforce that.
-function checkAccess(readings: Readings, hasSasl: boolean): void {
-  const { values, given, patterned, errors } = readings;
+function checkAccess(input: ConfigInput, hasSasl: boolean): void {
+  const { values, given, patterned, errors } = input;
   const sasl = given.get("sessionRequireClientSASLAuth");
   if (values.saslRequired && sasl !== undefined) {
     if (hasSasl || errors.length > 0) return;
     const message = "SASL is required, but no JAAS file defines any users";
-    errors.push({ ...place(sasl), message, hint: NAME_A_JAAS_FILE });
+    errors.push({ ...locationOf(sasl), message, hint: JAAS_FILE_HINT });
     return;
   }
   const enforced = given.get("enforce.auth.enabled");
@@ -219,7 +219,7 @@ function checkAccess(readings: Readings, hasSasl: boolean): void {
   const schemes = given.get("enforce.auth.schemes");
   if (schemes === undefined || values.enforceAuthSchemes.length === 0) {
     const hint = "Write enforce.auth.schemes=sasl, for example.";
-    errors.push({ ...place(schemes ?? enforced), message: "enforce.auth.schemes names no scheme", hint });
+    errors.push({ ...locationOf(schemes ?? enforced), message: "enforce.auth.schemes names no scheme", hint });
     return;
   }
   if (hasSasl) return;
@@ -228,44 +228,44 @@ function checkAccess(readings: Readings, hasSasl: boolean): void {
   const available = [
     ...(values.digestAuthEnabled ? ["digest"] : []),
     "ip",
-    ...(hasX509(readings) ? ["x509"] : []),
+    ...(hasX509(input) ? ["x509"] : []),
     ...(values.tokens.keys === undefined ? [] : ["token"]),
-    ...(namesProvider(readings, "Key") ? ["key"] : []),
+    ...(namesProvider(input, "Key") ? ["key"] : []),
   ];
   for (const scheme of values.enforceAuthSchemes) {
     if (available.includes(scheme)) continue;
     if (scheme === "sasl") {
       const message = "SASL is required, but no JAAS file defines any users";
-      errors.push({ ...place(schemes), message, hint: NAME_A_JAAS_FILE });
+      errors.push({ ...locationOf(schemes), message, hint: JAAS_FILE_HINT });
       continue;
     }
     const message = `the scheme "${scheme}" is not available`;
-    errors.push({ ...place(schemes), message, hint: `Write one of: ${available.join(", ")}.` });
+    errors.push({ ...locationOf(schemes), message, hint: `Write one of: ${available.join(", ")}.` });
   }
 }
 
-function warnOfRisks({ values, given, warnings }: Readings): void {
-  const say = (name: string, message: string): void => {
+function warnAboutRisks({ values, given, warnings }: ConfigInput): void {
+  const warn = (name: string, message: string): void => {
     const value = given.get(name);
-    if (value !== undefined) warnings.push({ ...place(value), message, hint: "" });
+    if (value !== undefined) warnings.push({ ...locationOf(value), message, hint: "" });
   };
   if (!values.forceSync)
-    say("forceSync", "writes are acknowledged before they are on disk; a power failure can lose them");
+    warn("forceSync", "writes are acknowledged before they are on disk; a power failure can lose them");
   if (values.leaderDetector !== undefined && values.learnerDetector === undefined) {
     const risk =
       "during a network partition, clients of the old leader may still assume that they hold locks that the new leader has reassigned";
-    say("failureDetector.leader", `set failureDetector.learners too: otherwise ${risk}`);
+    warn("failureDetector.leader", `set failureDetector.learners too: otherwise ${risk}`);
   }
   if (values.enforceAuthEnabled && values.enforceAuthSchemes.some((scheme) => ["digest", "ip"].includes(scheme))) {
-    say(
+    warn(
       "enforce.auth.schemes",
       "does not restrict access: every client has an ip identity and can choose any digest identity",
     );
   }
-  if (values.skipAcl) say("skipACL", "no ACL is checked; every client that can connect has full access");
+  if (values.skipAcl) warn("skipACL", "no ACL is checked; every client that can connect has full access");
   if (!values.closeSessionTxnEnabled) {
-    say("closeSessionTxn.enabled", "has no effect; the transaction that closes a session always lists its ephemerals");
+    warn("closeSessionTxn.enabled", "has no effect; the transaction that closes a session always lists its ephemerals");
   }
   if (values.snapshotTrustEmpty)
-    say("snapshot.trust.empty", "a missing snapshot is not detected; set it back to false after the upgrade");
+    warn("snapshot.trust.empty", "a missing snapshot is not detected; set it back to false after the upgrade");
 }

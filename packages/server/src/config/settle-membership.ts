@@ -6,47 +6,47 @@ import {
   parseMembership,
   parseServerLine,
   Role,
-  readWholeNumber,
+  parseNonNegativeInteger,
   type VersionedMembership,
   zxidCounter,
 } from "@vivarium/core/protocol";
 import type { ConfigProblem } from "./config-error.ts";
-import { type Given, place, type Readings } from "./readings.ts";
+import { type RawValue, locationOf, type ConfigInput } from "./readings.ts";
 
 /**
  * Parses the server.N, group.N and weight.N lines, and records an error for each invalid one. Returns undefined if any
  * is invalid, to avoid misleading follow-up errors.
  */
-export function readMembership({ patterned, values, errors }: Readings): VersionedMembership | undefined {
+export function readMembership({ patterned, values, errors }: ConfigInput): VersionedMembership | undefined {
   const errorsBefore = errors.length;
   const members: Member[] = [];
   const groups = new Map<number, readonly number[]>();
   const weights = new Map<number, number>();
-  const bad = (value: Given, message: string, hint: string): void => {
-    errors.push({ ...place(value), message, hint });
+  const reportError = (value: RawValue, message: string, hint: string): void => {
+    errors.push({ ...locationOf(value), message, hint });
   };
   for (const { name, part, given: value } of patterned) {
     if (name !== "server.N" && name !== "group.N" && name !== "weight.N") continue;
-    const id = readWholeNumber(part);
+    const id = parseNonNegativeInteger(part);
     if (id === undefined) {
-      bad(value, `"${part}" is not a number`, `Write ${name.replace("N", "1")}=...`);
+      reportError(value, `"${part}" is not a number`, `Write ${name.replace("N", "1")}=...`);
     } else if (name === "server.N") {
       const member = parseServerLine(id, value.value);
       if ("problem" in member) {
-        bad(value, `"${value.value}": ${member.problem}`, `Write ${value.key}=host:2888:3888;2181, for example.`);
+        reportError(value, `"${value.value}": ${member.problem}`, `Write ${value.key}=host:2888:3888;2181, for example.`);
       } else if (member.addresses.length > 1 && !values.multiAddressEnabled) {
-        bad(value, "has several addresses", "Write multiAddress.enabled=true as well, or keep one.");
+        reportError(value, "has several addresses", "Write multiAddress.enabled=true as well, or keep one.");
       } else {
         members.push(member);
       }
     } else if (name === "group.N") {
       const ids = parseGroupLine(value.value);
       if (ids === undefined)
-        bad(value, `"${value.value}" cannot be used`, "Write the ids of servers, for example 1:2:3.");
+        reportError(value, `"${value.value}" cannot be used`, "Write the ids of servers, for example 1:2:3.");
       else groups.set(id, ids);
     } else {
-      const weight = readWholeNumber(value.value);
-      if (weight === undefined) bad(value, `"${value.value}" cannot be used`, "Write a non-negative integer.");
+      const weight = parseNonNegativeInteger(value.value);
+      if (weight === undefined) reportError(value, `"${value.value}" cannot be used`, "Write a non-negative integer.");
       else weights.set(id, weight);
     }
   }
@@ -59,7 +59,7 @@ export function readMembership({ patterned, values, errors }: Readings): Version
  * Reads the most recently proposed membership. If it is newer than that in dynamicConfigFile, this server stopped
  * before it learned the outcome, and must respect both. @see QuorumPeerConfig.parse
  */
-export function readNextMembership({ next, values, errors, warnings }: Readings): VersionedMembership | undefined {
+export function readNextMembership({ next, values, errors, warnings }: ConfigInput): VersionedMembership | undefined {
   if (next === undefined || !values.reconfigEnabled) return undefined;
   const where = { file: next.file, line: undefined, key: "version" };
   const membership = parseMembership(next.text);
@@ -83,10 +83,10 @@ export function readNextMembership({ next, values, errors, warnings }: Readings)
  * other, and its own line in a separate file. It must be able to restart: it may be the only server that knows that its
  * removal was committed, and the others need to learn that from it.
  */
-export function readJoiner({ members }: VersionedMembership, { id, unlisted, warnings }: Readings): Member | undefined {
+export function readJoiner({ members }: VersionedMembership, { id, unlisted, warnings }: ConfigInput): Member | undefined {
   if (unlisted === undefined || members.some((member) => member.id === id)) return undefined;
-  const apart = parseMembership(unlisted.text);
-  const own = "problem" in apart ? undefined : apart.members.find((member) => member.id === id);
+  const unlistedMembership = parseMembership(unlisted.text);
+  const own = "problem" in unlistedMembership ? undefined : unlistedMembership.members.find((member) => member.id === id);
   if (own === undefined) return undefined;
   const message = "this server is not a member, and runs without a vote";
   const hint = "Add it with `vivarium member add`, or stop it if it was removed permanently.";
@@ -99,21 +99,21 @@ export function readJoiner({ members }: VersionedMembership, { id, unlisted, war
  * file must agree with the lines in zoo.cfg.bak, and a reconfiguration cannot leave a single voter unless
  * standaloneEnabled=false. In that case `ensemble/configured-membership.ts` checks the file against the data.
  */
-function isCutShort({ members, version }: VersionedMembership, { id, backup, values }: Readings): boolean {
-  if (version === 0 || !isAlone(members, id)) return false;
+function isTruncated({ members, version }: VersionedMembership, { id, backup, values }: ConfigInput): boolean {
+  if (version === 0 || !isOnlyVoter(members, id)) return false;
   if (zxidCounter(version) > 0) return values.standaloneEnabled;
   const before = parseMembership(backup?.text ?? "");
-  return !("problem" in before) && before.members.some((member) => member.id === id) && !isAlone(before.members, id);
+  return !("problem" in before) && before.members.some((member) => member.id === id) && !isOnlyVoter(before.members, id);
 }
 
 /** The message and hint for a truncated dynamic file. */
-export const CUT_SHORT = {
+export const TRUNCATED_DYNAMIC_FILE = {
   message: "the file lists this server as the only voter, but the ensemble had others: it appears to be truncated",
   hint: "Restore it from another server. To run this server alone, replace dynamicConfigFile in zoo.cfg with its server line.",
 };
 
 /** Whether server `id` is the only voter. */
-export function isAlone(members: readonly Member[], id: number | undefined): boolean {
+export function isOnlyVoter(members: readonly Member[], id: number | undefined): boolean {
   const voters = members.filter(({ role }) => role === Role.participant);
   return voters.length === 1 && voters[0]?.id === id;
 }
@@ -125,12 +125,12 @@ export function isDistributed({ members }: VersionedMembership, standaloneEnable
 }
 
 /** Reports settings that an ensemble needs but lacks, and membership lines that a standalone server cannot honour. */
-export function checkMembership(membership: VersionedMembership, readings: Readings): void {
+export function checkMembership(membership: VersionedMembership, input: ConfigInput): void {
   const { members } = membership;
-  const { given, patterned, values, errors, warnings } = readings;
-  const refuse = (value: Given | undefined, key: string, message: string, hint: string): void => {
+  const { given, patterned, values, errors, warnings } = input;
+  const refuse = (value: RawValue | undefined, key: string, message: string, hint: string): void => {
     const where: Pick<ConfigProblem, "file" | "line" | "key"> =
-      value === undefined ? { file: readings.file, line: undefined, key } : place(value);
+      value === undefined ? { file: input.file, line: undefined, key } : locationOf(value);
     errors.push({ ...where, message, hint });
   };
   const line = patterned.find(({ name }) => name === "server.N")?.given;
@@ -139,10 +139,10 @@ export function checkMembership(membership: VersionedMembership, readings: Readi
   if (dynamic !== undefined && members.length === 0) {
     const hint = "Restore it from the newest zoo.cfg.dynamic.* in the same directory, or from another server.";
     refuse(dynamic, "dynamicConfigFile", `${dynamic.value} lists no server`, hint);
-  } else if (dynamic !== undefined && isCutShort(membership, readings)) {
-    refuse(dynamic, "dynamicConfigFile", CUT_SHORT.message, CUT_SHORT.hint);
+  } else if (dynamic !== undefined && isTruncated(membership, input)) {
+    refuse(dynamic, "dynamicConfigFile", TRUNCATED_DYNAMIC_FILE.message, TRUNCATED_DYNAMIC_FILE.hint);
   } else if (isDistributed(membership, values.standaloneEnabled)) {
-    if (values.reconfigEnabled && readings.file === undefined) {
+    if (values.reconfigEnabled && input.file === undefined) {
       const hint = "Put the settings in a zoo.cfg, and start the server with that file.";
       refuse(
         given.get("reconfigEnabled"),
@@ -165,13 +165,13 @@ export function checkMembership(membership: VersionedMembership, readings: Readi
     refuse(line, "server", "an observer needs an ensemble to observe", "Remove its server line.");
   } else if (participants.length === 1 && line !== undefined) {
     const message = "the only server; it runs standalone, as in Apache ZooKeeper";
-    warnings.push({ ...place(line), message, hint: "" });
+    warnings.push({ ...locationOf(line), message, hint: "" });
   }
 }
 
 /** Returns this server's ID, and records an error unless it belongs to a member. */
-export function checkOwnId(members: readonly Member[], readings: Readings): number | undefined {
-  const { id, idFile, errors, file } = readings;
+export function checkOwnId(members: readonly Member[], input: ConfigInput): number | undefined {
+  const { id, idFile, errors, file } = input;
   const listed = members.map((member) => `server.${member.id}`).join(", ");
   const problem = { file: idFile ?? file, line: undefined, key: "myid" };
   if (id === undefined) {

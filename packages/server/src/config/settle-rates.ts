@@ -1,7 +1,7 @@
 // Parses the rateLimit.X rules.
 
 import { pathProblem } from "@vivarium/core/protocol";
-import { place, type Readings } from "./readings.ts";
+import { locationOf, type ConfigInput } from "./readings.ts";
 
 /** A rule such as `rateLimit.NAME=500 writes below /app for sasl:*`. */
 export interface RateRule {
@@ -14,20 +14,20 @@ export interface RateRule {
    * The identity that the rule applies to, as `scheme:name`. With `scheme:*` or `*`, each identity has a separate
    * limit. If undefined, all clients share the limit.
    */
-  readonly who: string | undefined;
+  readonly identity: string | undefined;
 }
 
 const RULE = /^([1-9]\d{0,8})(?:\s+(requests|reads|writes))?(?:\s+below\s+(\S+))?(?:\s+for\s+(\*|[\w.-]+:.+))?$/;
 
-export function readRateRules({ patterned, errors }: Readings): RateRule[] {
+export function readRateRules({ patterned, errors }: ConfigInput): RateRule[] {
   return patterned.flatMap(({ name, part, given }) => {
     if (name !== "rateLimit.X") return [];
-    const [, rate, of = "requests", below = "/", who] = RULE.exec(given.value.trim()) ?? [];
+    const [, rate, of = "requests", below = "/", identity] = RULE.exec(given.value.trim()) ?? [];
     if (rate !== undefined && pathProblem(below) === undefined)
-      return [{ name: part, perSecond: Number(rate), of: of as RateRule["of"], below, who }];
+      return [{ name: part, perSecond: Number(rate), of: of as RateRule["of"], below, identity }];
     const hint =
       "Write RATE [requests|reads|writes] [below PATH] [for IDENTITY], for example 500 writes below /app for digest:bob.";
-    errors.push({ ...place(given), message: `"${given.value}" cannot be used`, hint });
+    errors.push({ ...locationOf(given), message: `"${given.value}" cannot be used`, hint });
     return [];
   });
 }

@@ -10,7 +10,7 @@ function read(jaas: string, lines = "") {
   return parseConfig({ file: "zoo.cfg", text, jaas: { file: "/jaas.conf", text: jaas } }).config;
 }
 
-function refusal(jaas: string, lines = ""): string {
+function errorOf(jaas: string, lines = ""): string {
   try {
     read(jaas, lines);
   } catch (error) {
@@ -80,9 +80,9 @@ test("an unusable JAAS file is an error that gives the file, line and fix", () =
     [`QuorumServer { ${digest} user_zk="z"; };`, "quorum.auth.enableSasl=true", /no section QuorumLearner with a user/],
     ["", "security.auth_to_local=RULE", /^zoo\.cfg:4: security\.auth_to_local: "RULE" cannot be used/],
   ];
-  for (const [jaas, lines, wanted] of cases) {
-    assert.match(refusal(jaas, lines), wanted);
-    assert.doesNotMatch(refusal(jaas, lines), /a=secret/);
+  for (const [jaas, lines, expected] of cases) {
+    assert.match(errorOf(jaas, lines), expected);
+    assert.doesNotMatch(errorOf(jaas, lines), /a=secret/);
   }
 });
 
@@ -100,6 +100,6 @@ test("properties, escapes, quoted names and Kafka's module are read as in Java",
 });
 
 test("an unresolved placeholder or a truncated hash is not accepted as a password", () => {
-  assert.match(refusal(`Server { ${digest} user_a="${property("pw")}"; };`), /user_a names a property that is not set/);
-  assert.match(refusal(`Server { ${digest} user_a="SCRAM-SHA-256$4096:abc"; };`), /the hash of user_a is malformed/);
+  assert.match(errorOf(`Server { ${digest} user_a="${property("pw")}"; };`), /user_a names a property that is not set/);
+  assert.match(errorOf(`Server { ${digest} user_a="SCRAM-SHA-256$4096:abc"; };`), /the hash of user_a is malformed/);
 });

@@ -2,7 +2,7 @@
 // presents to other servers.
 
 import { type JaasModule, type JaasSection, JaasSyntaxError, parseJaas } from "./jaas-file.ts";
-import { place, type Readings } from "./readings.ts";
+import { locationOf, type ConfigInput } from "./readings.ts";
 
 /** The contents of one JAAS section. */
 export interface SaslLogin {
@@ -25,7 +25,7 @@ export interface KerberosLogin {
 const JAAS_FILE = "java.security.auth.login.config";
 
 /** Returns the sections of the JAAS file. Returns none if there is no file, or after recording a syntax error. */
-export function readJaasFile({ jaas, errors }: Readings): readonly JaasSection[] {
+export function readJaasFile({ jaas, errors }: ConfigInput): readonly JaasSection[] {
   if (jaas === undefined) return [];
   try {
     return parseJaas(jaas.text);
@@ -43,13 +43,13 @@ const isKerberos = (className: string): boolean => /(^|\.)Krb5LoginModule$/.test
 
 /** A `${name}` placeholder. As in Java, doubled braces are not expanded. */
 const PROPERTY = /\$\{(?!\{)([^}]*)\}/g;
-const DAMAGED_VERIFIER = /^SCRAM-SHA-256\$(?!\d{1,7}:[A-Za-z0-9+/=]+\$[A-Za-z0-9+/=]{44}:[A-Za-z0-9+/=]{44}$)/;
+const MALFORMED_VERIFIER = /^SCRAM-SHA-256\$(?!\d{1,7}:[A-Za-z0-9+/=]+\$[A-Za-z0-9+/=]{44}:[A-Za-z0-9+/=]{44}$)/;
 
 /**
  * Returns a module's options with placeholders expanded. An unresolved placeholder or a truncated hash is an error, so
  * that it cannot become a password.
  */
-function optionsOf({ options, line }: JaasModule, { jaas, properties, errors }: Readings): Map<string, string> {
+function optionsOf({ options, line }: JaasModule, { jaas, properties, errors }: ConfigInput): Map<string, string> {
   const refuse = (message: string, hint: string) => errors.push({ file: jaas?.file, line, key: "JAAS", message, hint });
   const filled = new Map<string, string>();
   for (const [key, written] of options) {
@@ -59,7 +59,7 @@ function optionsOf({ options, line }: JaasModule, { jaas, properties, errors }: 
         refuse(`${key} names a property that is not set`, "Write the value itself, or name=value in zoo.cfg.");
       return found ?? "";
     });
-    if (DAMAGED_VERIFIER.test(value))
+    if (MALFORMED_VERIFIER.test(value))
       refuse(`the hash of ${key} is malformed`, "Generate it again with vivarium hash-password.");
     filled.set(key, value);
   }
@@ -67,7 +67,7 @@ function optionsOf({ options, line }: JaasModule, { jaas, properties, errors }: 
 }
 
 /** Returns undefined if the section does not exist. */
-export function readLogin(sections: readonly JaasSection[], name: string, readings: Readings): SaslLogin | undefined {
+export function readLogin(sections: readonly JaasSection[], name: string, input: ConfigInput): SaslLogin | undefined {
   const section = sections.find((one) => one.name === name);
   if (section === undefined) return undefined;
   const users = new Map<string, string>();
@@ -75,7 +75,7 @@ export function readLogin(sections: readonly JaasSection[], name: string, readin
   let kerberos: KerberosLogin | undefined;
   for (const module of section.modules) {
     const { className, line } = module;
-    const options = optionsOf(module, readings);
+    const options = optionsOf(module, input);
     if (isKerberos(className)) {
       const [principal, keyTab, ticketCache] = ["principal", "keyTab", "ticketCache"].map((key) => options.get(key));
       kerberos = { principal, keyTab, ticketCache };
@@ -83,14 +83,14 @@ export function readLogin(sections: readonly JaasSection[], name: string, readin
       const message = `the login module ${className} of section ${name} is not supported`;
       const hint =
         "Write org.apache.zookeeper.server.auth.DigestLoginModule, or com.sun.security.auth.module.Krb5LoginModule.";
-      readings.errors.push({ file: readings.jaas?.file, line, key: "JAAS", message, hint });
+      input.errors.push({ file: input.jaas?.file, line, key: "JAAS", message, hint });
     }
     for (const [key, value] of options) if (key.startsWith("user_")) users.set(key.slice("user_".length), value);
     const [user, password] = [options.get("username"), options.get("password")];
     if (user !== undefined && password !== undefined) own = { user, password };
   }
   const login = { users, own, kerberos };
-  checkFipsMode(login, name, readings);
+  checkFipsMode(login, name, input);
   return login;
 }
 
@@ -98,32 +98,32 @@ export function readLogin(sections: readonly JaasSection[], name: string, readin
  * In FIPS mode Apache 3.9.6 refuses DIGEST-MD5, which every password in clear text enables here. Only an explicit
  * `fips-mode=true` counts: it is also the default of 3.9.5, whose server accepts DIGEST-MD5.
  */
-function checkFipsMode({ users, own, kerberos }: SaslLogin, section: string, { given, errors }: Readings): void {
+function checkFipsMode({ users, own, kerberos }: SaslLogin, section: string, { given, errors }: ConfigInput): void {
   const fipsMode = given.get("fips-mode");
   if (fipsMode?.value.toLowerCase() !== "true") return;
   const acceptsDigest = [...users.values()].some((secret) => !secret.startsWith("SCRAM-SHA-256$"));
   if (!acceptsDigest && (own === undefined || kerberos !== undefined)) return;
   const message = `forbids DIGEST-MD5, but section ${section} of the JAAS file has passwords for it`;
   const hint = "Use Kerberos or, for clients, hashes from vivarium hash-password. Otherwise set fips-mode=false.";
-  errors.push({ ...place(fipsMode), message, hint });
+  errors.push({ ...locationOf(fipsMode), message, hint });
 }
 
 /** Returns the SASL configuration for clients, or undefined if there is none. */
-export function settleClientLogin(sections: readonly JaasSection[], readings: Readings): SaslLogin | undefined {
-  const { values, given, errors } = readings;
-  const login = readLogin(sections, values.saslServerSection, readings);
+export function resolveClientLogin(sections: readonly JaasSection[], input: ConfigInput): SaslLogin | undefined {
+  const { values, given, errors } = input;
+  const login = readLogin(sections, values.saslServerSection, input);
   const named = given.get("sasl.serverconfig");
   if (login === undefined) {
     if (named === undefined || errors.length > 0) return undefined;
     const message = `the JAAS file has no section ${values.saslServerSection}`;
-    errors.push({ ...place(named), message, hint: `Add the section, and set ${JAAS_FILE} to the file's path.` });
+    errors.push({ ...locationOf(named), message, hint: `Add the section, and set ${JAAS_FILE} to the file's path.` });
     return undefined;
   }
   if (login.users.size === 0 && login.kerberos === undefined && errors.length === 0) {
     const { line } = sections.find(({ name }) => name === values.saslServerSection) as JaasSection;
     const message = `section ${values.saslServerSection} has no users, so no client could log in`;
     errors.push({
-      file: readings.jaas?.file,
+      file: input.jaas?.file,
       line,
       key: "JAAS",
       message,
@@ -144,12 +144,12 @@ export interface QuorumLogin {
 }
 
 /** Returns the SASL configuration between servers, or undefined if it is disabled. */
-export function settleQuorumLogin(sections: readonly JaasSection[], readings: Readings): QuorumLogin | undefined {
-  const { values, given, errors } = readings;
+export function resolveQuorumLogin(sections: readonly JaasSection[], input: ConfigInput): QuorumLogin | undefined {
+  const { values, given, errors } = input;
   const { quorumSaslEnabled, quorumLearnerRequiresSasl, quorumServerRequiresSasl } = values;
   const refuse = (name: string, message: string, hint: string): void => {
     const value = given.get(name);
-    if (value !== undefined) errors.push({ ...place(value), message, hint });
+    if (value !== undefined) errors.push({ ...locationOf(value), message, hint });
   };
   if (!quorumSaslEnabled) {
     const hint = "Write quorum.auth.enableSasl=true.";
@@ -164,7 +164,7 @@ export function settleQuorumLogin(sections: readonly JaasSection[], readings: Re
   }
   if (errors.length > 0) return undefined;
   const [server, learner] = [values.quorumServerSection, values.quorumLearnerSection];
-  const [accepts, dials] = [server, learner].map((name) => readLogin(sections, name, readings));
+  const [accepts, dials] = [server, learner].map((name) => readLogin(sections, name, input));
   const canAccept = accepts !== undefined && (accepts.users.size > 0 || accepts.kerberos !== undefined);
   if (!canAccept) refuse("quorum.auth.enableSasl", `the JAAS file has no section ${server} with users`, SECTION_HINT);
   const canDial = dials !== undefined && (dials.own !== undefined || dials.kerberos !== undefined);

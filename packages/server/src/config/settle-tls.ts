@@ -2,52 +2,52 @@
 // supported. The `tls` module reads the files when the server starts.
 
 import type { TlsSettings } from "./built-tls.ts";
-import { place, type Readings } from "./readings.ts";
+import { locationOf, type ConfigInput } from "./readings.ts";
 
 /** "TLS" is Java's name for the latest version. */
 const safeProtocols = ["TLSv1.3", "TLSv1.2", "TLS"];
 
 /** Appends an error for each problem that prevents a port from using TLS as configured. */
-export function checkTls(readings: Readings): void {
-  const { values, given } = readings;
+export function checkTls(input: ConfigInput): void {
+  const { values, given } = input;
   const secure = given.get("secureClientPort");
   const address = given.get("secureClientPortAddress");
   if (address !== undefined && secure === undefined) {
     const hint = "Write secureClientPort=2281, for example.";
-    readings.errors.push({ ...place(address), message: "there is no secureClientPort", hint });
+    input.errors.push({ ...locationOf(address), message: "there is no secureClientPort", hint });
   }
   const https = values.gatewayHttps ? given.get("gateway.https") : undefined;
   const forClients =
     secure ?? https ?? (values.clientPortUnification ? given.get("client.portUnification") : undefined);
   if (forClients !== undefined)
-    checkSide(readings, { prefix: "ssl.", because: forClients.key, settings: values.clientTls });
+    checkTlsSettings(input, { prefix: "ssl.", requiredBy: forClients.key, settings: values.clientTls });
   const unified = values.portUnification ? given.get("portUnification") : undefined;
   const forPeers = values.sslQuorum ? given.get("sslQuorum") : unified;
   if (forPeers !== undefined) {
-    checkSide(readings, { prefix: "ssl.quorum.", because: forPeers.key, settings: values.peerTls });
+    checkTlsSettings(input, { prefix: "ssl.quorum.", requiredBy: forPeers.key, settings: values.peerTls });
   }
-  const asked = values.adminNeedClientAuth ? given.get("admin.needClientAuth") : undefined;
-  if (asked !== undefined && !values.adminForceHttps) {
+  const requested = values.adminNeedClientAuth ? given.get("admin.needClientAuth") : undefined;
+  if (requested !== undefined && !values.adminForceHttps) {
     const message = "does not apply to plain HTTP clients";
-    readings.warnings.push({ ...place(asked), message, hint: "Write admin.forceHttps=true to reject them." });
+    input.warnings.push({ ...locationOf(requested), message, hint: "Write admin.forceHttps=true to reject them." });
   }
 }
 
-function checkSide(
-  { file, given, errors, warnings }: Readings,
-  side: { readonly prefix: string; readonly because: string; readonly settings: TlsSettings },
+function checkTlsSettings(
+  { file, given, errors, warnings }: ConfigInput,
+  side: { readonly prefix: string; readonly requiredBy: string; readonly settings: TlsSettings },
 ): void {
-  const { prefix, because, settings } = side;
+  const { prefix, requiredBy, settings } = side;
   const refuse = (name: string, message: string, hint: string): void => {
     const value = given.get(`${prefix}${name}`);
-    const where = value === undefined ? { file, line: undefined, key: `${prefix}${name}` } : place(value);
+    const where = value === undefined ? { file, line: undefined, key: `${prefix}${name}` } : locationOf(value);
     errors.push({ ...where, message, hint });
   };
   if (settings.contextSupplier !== undefined) {
     refuse("context.supplier.class", "a Java class, which this server cannot run", `Write ${prefix}keyStore.location.`);
   } else if (settings.keyStore === undefined) {
     const hint = `Write ${prefix}keyStore.location=/etc/zookeeper/server.p12, for example.`;
-    refuse("keyStore.location", `not set, and ${because} needs it`, hint);
+    refuse("keyStore.location", `not set, and ${requiredBy} needs it`, hint);
   }
   if (settings.ocspResponderUrl !== undefined && !/^https?:/.test(settings.ocspResponderUrl)) {
     refuse("ocsp.responderUrl", "not an HTTP URL", "Write http://ocsp.example.com, for example.");
@@ -55,11 +55,11 @@ function checkSide(
   if (settings.crl && settings.crlLocation === undefined) {
     refuse("crl", "no CRL file is configured", `Write ${prefix}crl.location=/etc/zookeeper/crl.pem.`);
   }
-  const asked = settings.enabledProtocols ?? [settings.protocol];
-  const tooOld = asked.filter((protocol) => !safeProtocols.includes(protocol));
+  const requested = settings.enabledProtocols ?? [settings.protocol];
+  const tooOld = requested.filter((protocol) => !safeProtocols.includes(protocol));
   const name = settings.enabledProtocols === undefined ? "protocol" : "enabledProtocols";
-  if (tooOld.length === asked.length) {
-    refuse(name, `"${asked.join(",")}" is not supported`, "Write TLSv1.3 or TLSv1.2; older versions are insecure.");
+  if (tooOld.length === requested.length) {
+    refuse(name, `"${requested.join(",")}" is not supported`, "Write TLSv1.3 or TLSv1.2; older versions are insecure.");
   } else if (tooOld.length > 0) {
     const message = `${tooOld.join(", ")} is ignored because it is insecure`;
     warnings.push({ file, line: undefined, key: `${prefix}${name}`, message, hint: "" });

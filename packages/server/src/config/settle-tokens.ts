@@ -1,6 +1,6 @@
 // Validates the bearer token settings as a group: a server that accepts tokens must know their issuer and audience.
 
-import { place, type Readings } from "./readings.ts";
+import { locationOf, type ConfigInput } from "./readings.ts";
 
 /**
  * Only asymmetric algorithms are allowed. A shared secret that verifies tokens can also forge them, and `none` has no
@@ -9,11 +9,11 @@ import { place, type Readings } from "./readings.ts";
 const ALGORITHM = /^(?:[RPE]S(?:256|384|512)|EdDSA|Ed25519)$/;
 
 /** Appends an error for each setting that would reject all tokens or accept the wrong ones. */
-export function checkTokens({ file, values, given, errors }: Readings): void {
+export function checkTokens({ file, values, given, errors }: ConfigInput): void {
   const { keys, issuer, audience, algorithms, claims } = values.tokens;
   const refuse = (name: string, message: string, hint: string): void => {
     const value = given.get(name);
-    const where = value === undefined ? { file, line: undefined, key: name } : place(value);
+    const where = value === undefined ? { file, line: undefined, key: name } : locationOf(value);
     errors.push({ ...where, message, hint });
   };
   if (keys === undefined) {
@@ -31,11 +31,11 @@ export function checkTokens({ file, values, given, errors }: Readings): void {
       "Set it to the aud claim of this ensemble's tokens. Otherwise tokens for other services would be accepted.";
     refuse("token.audience", "not set, and token.jwks needs it", hint);
   }
-  const unfit = algorithms.find((algorithm) => !ALGORITHM.test(algorithm));
-  if (unfit !== undefined || algorithms.length === 0) {
+  const disallowed = algorithms.find((algorithm) => !ALGORITHM.test(algorithm));
+  if (disallowed !== undefined || algorithms.length === 0) {
     refuse(
       "token.algorithms",
-      `"${unfit ?? ""}" is not an allowed signature algorithm`,
+      `"${disallowed ?? ""}" is not an allowed signature algorithm`,
       "Write RS256,ES256, for example.",
     );
   }

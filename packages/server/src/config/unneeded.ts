@@ -3,13 +3,13 @@
 
 import { choice, flag, integer, text } from "./kinds.ts";
 import type { Setting } from "./setting.ts";
-import { unneeded } from "./setting.ts";
+import { ignored } from "./setting.ts";
 
 const size = integer({});
 const ms = integer({ unit: "ms" });
 const name = text("class name");
 
-const fileKeys: Setting[] = unneeded("zoo.cfg", [
+const fileKeys: Setting[] = ignored("zoo.cfg", [
   ["electionAlg", choice({ "3": 3 }), "3", "Election algorithm. 3 (fast leader election) is the only valid value."],
   [
     "peerType",
@@ -23,7 +23,7 @@ const fileKeys: Setting[] = unneeded("zoo.cfg", [
   ["metricsProvider.workerShutdownTimeoutMs", ms, "1000", "Metrics are computed without worker threads."],
 ]);
 
-const properties: Setting[] = unneeded("property", [
+const properties: Setting[] = ignored("property", [
   ["serverCnxnFactory", name, "NIOServerCnxnFactory", "Vivarium always uses the network stack of Node.js."],
   ["nio.numSelectorThreads", size, undefined, "Vivarium has no selector threads."],
   ["nio.numWorkerThreads", size, undefined, "Vivarium has no I/O worker threads."],
@@ -93,14 +93,14 @@ const properties: Setting[] = unneeded("property", [
   ["jmx.log4j.mbean", text(), "log4j:hierarchy=default", "Vivarium does not support JMX."],
 ]);
 
-const unprefixed: Setting[] = unneeded("unprefixed", [
+const unprefixed: Setting[] = ignored("unprefixed", [
   ["sun.security.jgss.native", flag, "false", "The system's Kerberos library is always used."],
   ["leader.nodelay", flag, "true", "TCP_NODELAY is always enabled."],
   ["follower.nodelay", flag, "true", "TCP_NODELAY is always enabled."],
   ["jdk.tls.rejectClientInitiatedRenegotiation", flag, "true", "TLS renegotiation is always rejected."],
 ]);
 
-const environment: Setting[] = unneeded(
+const environment: Setting[] = ignored(
   "environment",
   (
     [
@@ -128,4 +128,4 @@ const environment: Setting[] = unneeded(
   ).map(([variable, doc]) => [variable, text(), undefined, doc] as const),
 );
 
-export const unneededSettings: Setting[] = [...fileKeys, ...properties, ...unprefixed, ...environment];
+export const ignoredSettings: Setting[] = [...fileKeys, ...properties, ...unprefixed, ...environment];

@@ -21,7 +21,7 @@ function given() {
     },
   };
   const host: ConnectionHost = {
-    mayHear: () => true,
+    mayReceiveEvent: () => true,
     needsFlush: () => {},
     closing: () => {},
     memoryBudget: new MemoryBudget(),
@@ -38,8 +38,8 @@ function given() {
     wallMs: 0,
   });
   const send = (content: number): Uint8Array => {
-    connection.outlet.append(new Uint8Array(SIZE).fill(content));
-    connection.outlet.flush();
+    connection.sendBuffer.append(new Uint8Array(SIZE).fill(content));
+    connection.sendBuffer.flush();
     return socket.written.at(-1) as Uint8Array;
   };
   return { socket, connection, send };
@@ -63,7 +63,7 @@ test("a buffer is not overwritten until its socket has sent it", () => {
     [1, 2].map((content) => new Uint8Array(SIZE).fill(content)),
   );
   slow.socket.bufferedBytes = 0;
-  slow.connection.outlet.taken();
+  slow.connection.sendBuffer.releaseSent();
   const next = other.send(9);
   assert.ok(waiting.some(({ buffer }) => buffer === next.buffer));
 });

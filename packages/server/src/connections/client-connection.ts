@@ -2,19 +2,19 @@ import { Writer } from "@vivarium/core/jute";
 import { formatHostAndPort, type Id, KeeperState, SpecialXid, sessionHex, WatcherEvent } from "@vivarium/core/protocol";
 import type { Connection } from "@vivarium/core/runtime";
 import { ipId } from "../auth/index.ts";
-import { ConnectionFigures } from "../metrics/connection-figures.ts";
+import { ConnectionStats } from "../metrics/connection-figures.ts";
 import type { Expiring } from "../sessions/expiry-queue.ts";
 import type { Session } from "../sessions/session.ts";
 import { bytesOfIds, type Caller, type WatchEvent, type Watcher } from "../tree/index.ts";
 import { ConnectionMemory, type ConnectionMemoryHost } from "./connection-memory.ts";
-import { Intake } from "./intake.ts";
-import { Outlet, type OutletHost } from "./outlet.ts";
-import { Reason } from "./reading.ts";
+import { ReceiveBuffer } from "./intake.ts";
+import { SendBuffer, type SendBufferHost } from "./outlet.ts";
+import { PauseReason } from "./reading.ts";
 
 /** The parts of the server that a connection uses. */
-export interface ConnectionHost extends OutletHost, ConnectionMemoryHost {
+export interface ConnectionHost extends SendBufferHost, ConnectionMemoryHost {
   /** Whether a client with these identities is authorized to receive the event. */
-  mayHear(event: WatchEvent, authInfo: readonly Id[]): boolean;
+  mayReceiveEvent(event: WatchEvent, authInfo: readonly Id[]): boolean;
   /** Called once when either side closes the connection, before the socket is destroyed. */
   closing(connection: ClientConnection): void;
 }
@@ -32,9 +32,9 @@ export class ClientConnection implements Watcher, Caller, Expiring {
   readonly socket: Connection;
   /** Whether the client connected to the secureClientPort. */
   readonly isSecure: boolean;
-  readonly intake: Intake;
-  readonly outlet: Outlet;
-  readonly figures: ConnectionFigures;
+  readonly receiveBuffer: ReceiveBuffer;
+  readonly sendBuffer: SendBuffer;
+  readonly stats: ConnectionStats;
   readonly memory: ConnectionMemory;
   readonly #host: ConnectionHost;
 
@@ -42,7 +42,7 @@ export class ClientConnection implements Watcher, Caller, Expiring {
   dueMs = 0;
   keptUntilMs = 0;
   #authInfo: readonly Id[];
-  #provenBytes = 0;
+  #identityBytes = 0;
   session: Session | null = null;
   /**
    * "new" until the first message arrives. Then either "answering" (a four-letter word), or "establishing" until the
@@ -65,10 +65,10 @@ export class ClientConnection implements Watcher, Caller, Expiring {
     this.socket = socket;
     this.isSecure = options.isSecure ?? false;
     this.#host = host;
-    this.figures = new ConnectionFigures(options);
-    this.intake = new Intake(options);
+    this.stats = new ConnectionStats(options);
+    this.receiveBuffer = new ReceiveBuffer(options);
     this.memory = new ConnectionMemory(this, host);
-    this.outlet = new Outlet({ socket, host, figures: this.figures, memory: this.memory });
+    this.sendBuffer = new SendBuffer({ socket, host, stats: this.stats, memory: this.memory });
     this.#authInfo = [ipId(socket.remoteAddress)];
   }
 
@@ -79,12 +79,12 @@ export class ClientConnection implements Watcher, Caller, Expiring {
 
   set authInfo(ids: readonly Id[]) {
     this.#authInfo = ids;
-    this.#provenBytes = bytesOfIds(ids.slice(1));
+    this.#identityBytes = bytesOfIds(ids.slice(1));
   }
 
   /** The size of the identities other than the IP address. They are forwarded to the leader with every write. */
-  get provenBytes(): number {
-    return this.#provenBytes;
+  get identityBytes(): number {
+    return this.#identityBytes;
   }
 
   /** The peer's address and port, as log lines and four-letter words show it. */
@@ -102,12 +102,12 @@ export class ClientConnection implements Watcher, Caller, Expiring {
   }
 
   /** Whether the server is processing this client's requests as they arrive. */
-  get isRead(): boolean {
-    return !this.intake.reading.isStoppedBy(Reason.limits) && this.state !== "answering" && this.state !== "closed";
+  get isReading(): boolean {
+    return !this.receiveBuffer.readControl.isPausedBy(PauseReason.limits) && this.state !== "answering" && this.state !== "closed";
   }
 
   countReceived(): void {
-    this.figures.received++;
+    this.stats.received++;
     this.#host.stats.received++;
   }
 
@@ -115,27 +115,27 @@ export class ClientConnection implements Watcher, Caller, Expiring {
   process(event: WatchEvent): void {
     // A one-time watch is consumed even if the client may not see the event.
     this.memory.updateWatches();
-    if (this.state === "closed" || this.isShed || !this.#host.mayHear(event, this.authInfo)) return;
+    if (this.state === "closed" || this.isShed || !this.#host.mayReceiveEvent(event, this.authInfo)) return;
     event.packet ??= notification(event);
     // A client that sets many watches and never reads must not exhaust the server's memory.
-    if (this.outlet.isOverLimit) return this.close("the client is not reading its watch events");
-    this.outlet.notify(event.packet);
+    if (this.sendBuffer.isOverLimit) return this.close("the client is not reading its watch events");
+    this.sendBuffer.notify(event.packet);
   }
 
   /** Flushes pending output, then closes the connection. */
   close(reason: string): void {
     if (this.state === "closed") return;
-    this.outlet.close();
+    this.sendBuffer.close();
     this.state = "closed";
     this.closeReason = reason;
     this.#host.closing(this);
     this.socket.end();
-    this.intake.reading.awaitEnd();
+    this.receiveBuffer.readControl.awaitEnd();
   }
 
   /** Closes the connection at once and discards pending output, which may be incomplete or wrong. */
   abandon(): void {
-    this.outlet.discard();
+    this.sendBuffer.discard();
     this.close("abandoned");
     this.socket.destroy();
   }
@@ -146,13 +146,13 @@ export class ClientConnection implements Watcher, Caller, Expiring {
    * closed.
    */
   shed(): void {
-    this.outlet.shed();
-    this.intake.reading.stop(Reason.shed);
+    this.sendBuffer.shed();
+    this.receiveBuffer.readControl.pause(PauseReason.shed);
     this.socket.destroy(new Error("the memory budget is exhausted and this connection was its largest consumer"));
   }
 
   get isShed(): boolean {
-    return this.intake.reading.isStoppedBy(Reason.shed);
+    return this.receiveBuffer.readControl.isPausedBy(PauseReason.shed);
   }
 
   describe(): string {

@@ -17,7 +17,7 @@ import { ClientConnection } from "./client-connection.ts";
 import { ClientListener, type ClientService } from "./client-listener.ts";
 
 /** A clock that advances only by the time that the test adds. */
-class Workday extends VirtualClock {
+class BusyClock extends VirtualClock {
   spentMs = 0;
 
   override monotonicMs(): number {
@@ -25,7 +25,7 @@ class Workday extends VirtualClock {
   }
 }
 
-const AT = {
+const LISTEN_OPTIONS = {
   host: undefined,
   port: 2181,
   backlog: 0,
@@ -39,7 +39,7 @@ const AT = {
 const WRITE_MS = 0.2;
 
 function given(count: number) {
-  const clock = new Workday();
+  const clock = new BusyClock();
   const limits = { maxClientCnxns: 0, maxCnxns: 0, sessionlessTimeoutMs: 1000, maxFrameBytes: 1000, tickTimeMs: 1000 };
   const log = new LogThrottle({ logger: collectLogs().logger, now: () => clock.monotonicMs() });
   const stats = new ServerStats();
@@ -73,7 +73,7 @@ for (const { count, firstTurn } of [
 ]) {
   test(`of ${count} connections with output, ${firstTurn} are flushed in the first turn, and each is flushed exactly once`, async () => {
     const { clock, listener, connections, writes } = given(count);
-    for (const connection of connections) connection.outlet.append(new Uint8Array(8));
+    for (const connection of connections) connection.sendBuffer.append(new Uint8Array(8));
     listener.budget.begin(clock.monotonicMs());
     listener.flush();
     assert.equal(writes.length, firstTurn);
@@ -84,11 +84,11 @@ for (const { count, firstTurn } of [
 
 test("output added during a backlog is sent last, in one write with any output already waiting", async () => {
   const { clock, listener, connections, writes } = given(200);
-  for (const connection of connections) connection.outlet.append(new Uint8Array(8));
+  for (const connection of connections) connection.sendBuffer.append(new Uint8Array(8));
   listener.budget.begin(clock.monotonicMs());
   listener.flush();
   assert.equal(writes.length, 32);
-  for (const connection of connections) connection.outlet.append(new Uint8Array(8));
+  for (const connection of connections) connection.sendBuffer.append(new Uint8Array(8));
   await clock.run(0);
   assert.deepEqual(writes.slice(0, 200), Array.from(connections.keys()));
   assert.deepEqual(
@@ -99,11 +99,11 @@ test("output added during a backlog is sent last, in one write with any output a
 
 test("input that arrives on many connections at once is processed in order over several turns", async () => {
   const { clock, log, listener } = given(0);
-  const attended: string[] = [];
+  const processed: string[] = [];
   listener.service = {
     connect: ({ peer }: ClientConnection) => {
       clock.spentMs += WRITE_MS;
-      attended.push(peer);
+      processed.push(peer);
     },
   } as unknown as ClientService;
   const sockets: Connection[] = [];
@@ -119,12 +119,12 @@ test("input that arrives on many connections at once is processed in order over 
     },
   };
   const handshakes = new HandshakeStage({ handshake: plainHandshake, limits: DEFAULT_HANDSHAKE_LIMITS, clock, log });
-  await listener.listen({ network: listening, handshakes, isSecure: false }, AT);
+  await listener.listen({ network: listening, handshakes, isSecure: false }, LISTEN_OPTIONS);
   for (const socket of sockets) socket.onData(Uint8Array.of(0, 0, 0, 1, 0));
-  assert.equal(attended.length, 20);
+  assert.equal(processed.length, 20);
   await clock.run(0);
   assert.deepEqual(
-    attended,
+    processed,
     sockets.map(({ remotePort }) => `10.0.0.9:${remotePort}`),
   );
   await listener.close();

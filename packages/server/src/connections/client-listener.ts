@@ -16,16 +16,16 @@ import type { ServerStats } from "../metrics/server-stats.ts";
 import type { ListeningTime } from "../sessions/listening-clock.ts";
 import type { Watcher } from "../tree/index.ts";
 import { ClientConnection, type ConnectionHost } from "./client-connection.ts";
-import { LateQueue } from "./late-queue.ts";
+import { DeferredQueue } from "./late-queue.ts";
 import { ListenerHeartbeat } from "./listener-heartbeat.ts";
-import { Newcomers } from "./newcomers.ts";
-import type { Outlet } from "./outlet.ts";
+import { ParkedConnections } from "./newcomers.ts";
+import type { SendBuffer } from "./outlet.ts";
 import { OutputQueue } from "./output-queue.ts";
-import { Reason } from "./reading.ts";
-import { type SilenceLimits, SilentConnections } from "./silent-connections.ts";
+import { PauseReason } from "./reading.ts";
+import { type IdleLimits, ConnectionExpiry } from "./silent-connections.ts";
 import { TurnBudget } from "./turn-budget.ts";
 
-export interface ListenerLimits extends SilenceLimits {
+export interface ListenerLimits extends IdleLimits {
   /** Maximum connections per client address; 0 or less means no limit. */
   maxClientCnxns: number;
   /** Maximum connections in total; 0 or less means no limit. */
@@ -37,7 +37,7 @@ export interface ListenerLimits extends SilenceLimits {
 
 /** Serves the clients during one term as standalone server, leader, follower or observer. */
 export interface ClientService {
-  readonly mayHear: ConnectionHost["mayHear"];
+  readonly mayReceiveEvent: ConnectionHost["mayReceiveEvent"];
   readonly watchBytesOf: ConnectionHost["watchBytesOf"];
   /** Handles the current frame as a ConnectRequest. */
   connect(connection: ClientConnection, nowMs: number): void;
@@ -65,7 +65,7 @@ export interface ListenerOptions {
 }
 
 /** A port that accepts clients. */
-export interface ClientDoor {
+export interface ClientEndpoint {
   readonly network: Network;
   readonly handshakes: HandshakeStage;
   /** True for the secureClientPort. */
@@ -102,13 +102,13 @@ export class ClientListener implements ConnectionHost {
   readonly #perAddress = new Map<string, number>();
   /** The connections that count towards maxCnxns. Empty if there is no such limit. */
   readonly #pool = new FairPool<ClientConnection>();
-  readonly #silent: SilentConnections;
+  readonly #expiry: ConnectionExpiry;
   readonly #output: OutputQueue;
-  readonly #late: LateQueue;
-  readonly #newcomers: Newcomers;
+  readonly #deferred: DeferredQueue;
+  readonly #parked: ParkedConnections;
   #service: ClientService | null = null;
   /** The open ports, keyed by `isSecure`. */
-  readonly #doors = new Map<boolean, { readonly listener: Listener; readonly handshakes: HandshakeStage }>();
+  readonly #endpoints = new Map<boolean, { readonly listener: Listener; readonly handshakes: HandshakeStage }>();
   #nextId = 1;
 
   constructor(host: ListenerOptions) {
@@ -120,17 +120,17 @@ export class ClientListener implements ConnectionHost {
     this.turn = new TurnClock(clock);
     this.budget = new TurnBudget(clock);
     this.#output = new OutputQueue({ clock, turn: this.turn, budget: this.budget });
-    this.#late = new LateQueue({
+    this.#deferred = new DeferredQueue({
       clock,
       budget: this.budget,
-      attend: (connection, nowMs) => this.#attendToLate(connection, nowMs),
-      attended: () => this.flush(),
+      processInput: (connection, nowMs) => this.#processDeferred(connection, nowMs),
+      onBatchEnd: () => this.flush(),
     });
-    this.#newcomers = new Newcomers(clock, (connection) => this.postpone(connection));
+    this.#parked = new ParkedConnections(clock, (connection) => this.postpone(connection));
     const { tickTimeMs } = host.limits;
-    this.#heartbeat = new ListenerHeartbeat({ clock, tickTimeMs, onHeartbeat: (nowMs) => this.#keepWaiting(nowMs) });
+    this.#heartbeat = new ListenerHeartbeat({ clock, tickTimeMs, onHeartbeat: (nowMs) => this.#keepThrottledAlive(nowMs) });
     this.listening = this.#heartbeat.listening;
-    this.#silent = new SilentConnections({ ...host, budget: this.budget, listening: this.listening });
+    this.#expiry = new ConnectionExpiry({ ...host, budget: this.budget, listening: this.listening });
   }
 
   /** Null while the server is not serving clients. Only four-letter words are answered then. */
@@ -140,7 +140,7 @@ export class ClientListener implements ConnectionHost {
 
   set service(service: ClientService | null) {
     this.#service = service;
-    this.#newcomers.release();
+    this.#parked.release();
   }
 
   /**
@@ -148,45 +148,45 @@ export class ClientListener implements ConnectionHost {
    * @throws the listen error, such as EADDRINUSE
    */
   async listen(
-    { network, handshakes, isSecure }: ClientDoor,
-    at: Required<Omit<ListenOptions, "host" | "lendsInput" | "onError">> & { host: string | undefined },
+    { network, handshakes, isSecure }: ClientEndpoint,
+    at: Required<Omit<ListenOptions, "host" | "zeroCopyReads" | "onError">> & { host: string | undefined },
   ): Promise<{ host: string; port: number }> {
     const host = at.host === undefined ? {} : { host: at.host };
     const backlog = at.backlog > 0 ? { backlog: at.backlog } : {};
     const { port, keepAlive, busyPollMs, spareDescriptors, reusePort } = at;
-    const options = { port, keepAlive, busyPollMs, spareDescriptors, reusePort, lendsInput: true, ...host, ...backlog };
+    const options = { port, keepAlive, busyPollMs, spareDescriptors, reusePort, zeroCopyReads: true, ...host, ...backlog };
     const onError = (error: Error) => {
       this.stats.connectionsRejected++;
       this.#host.log.warn("could not accept a connection", { error });
     };
-    const before = this.#doors.get(isSecure)?.listener;
+    const before = this.#endpoints.get(isSecure)?.listener;
     // The same port number can be bound on another local address only after the old listener is closed.
-    const isFreed = before?.port === port;
-    if (isFreed) await before.close();
+    const isSamePort = before?.port === port;
+    if (isSamePort) await before.close();
     const listener = await network.listen({ ...options, onError }, (socket) =>
       handshakes.accept(socket, () => this.accept(socket, isSecure)),
     );
-    this.#doors.set(isSecure, { listener, handshakes });
+    this.#endpoints.set(isSecure, { listener, handshakes });
     this.#heartbeat.start();
-    this.#silent.start();
-    if (!isFreed) await before?.close();
+    this.#expiry.start();
+    if (!isSamePort) await before?.close();
     return { host: listener.host, port: listener.port };
   }
 
   /** Stops accepting connections. Existing connections stay open. */
   async close(): Promise<void> {
     this.#heartbeat.stop();
-    this.#silent.stop();
-    for (const { listener, handshakes } of this.#doors.values()) {
+    this.#expiry.stop();
+    for (const { listener, handshakes } of this.#endpoints.values()) {
       await listener.close();
       handshakes.close();
     }
   }
 
   /** The number of connections with a handshake in progress. They are not included in `size`. */
-  get shakingHands(): number {
+  get pendingHandshakes(): number {
     let count = 0;
-    for (const { handshakes } of this.#doors.values()) count += handshakes.size;
+    for (const { handshakes } of this.#endpoints.values()) count += handshakes.size;
     return count;
   }
 
@@ -195,7 +195,7 @@ export class ClientListener implements ConnectionHost {
     for (const connection of this.#connections.values()) {
       // A closed connection must keep reading to see the client's FIN.
       if (connection.state === "closed") continue;
-      connection.intake.reading.stop(Reason.limits);
+      connection.receiveBuffer.readControl.pause(PauseReason.limits);
     }
   }
 
@@ -208,11 +208,11 @@ export class ClientListener implements ConnectionHost {
   }
 
   expirySets(): Generator<readonly [dueMs: number, connections: ReadonlySet<ClientConnection>]> {
-    return this.#silent.sets();
+    return this.#expiry.sets();
   }
 
-  mayHear(...asked: Parameters<ConnectionHost["mayHear"]>): boolean {
-    return this.service?.mayHear(...asked) ?? false;
+  mayReceiveEvent(...args: Parameters<ConnectionHost["mayReceiveEvent"]>): boolean {
+    return this.service?.mayReceiveEvent(...args) ?? false;
   }
 
   watchBytesOf(watcher: Watcher): number {
@@ -231,7 +231,7 @@ export class ClientListener implements ConnectionHost {
 
   /** Parks new connections briefly during a leadership transfer, until the next term starts. */
   awaitSuccessor(): void {
-    this.#newcomers.expect();
+    this.#parked.startParking();
   }
 
   /** Destroys all connections and discards their unsent output. */
@@ -240,7 +240,7 @@ export class ClientListener implements ConnectionHost {
     for (const connection of [...this.#connections.values()]) connection.abandon();
   }
 
-  needsFlush(outlet: Outlet): void {
+  needsFlush(outlet: SendBuffer): void {
     this.#output.push(outlet);
   }
 
@@ -251,27 +251,27 @@ export class ClientListener implements ConnectionHost {
 
   /** Defers the connection's input to a later turn. */
   postpone(connection: ClientConnection): void {
-    this.#late.push(connection);
+    this.#deferred.push(connection);
   }
 
   /** Resets the idle timeout of a connection that is new or has sent a complete message. */
   touch(connection: ClientConnection, nowMs: number): void {
-    this.#silent.touch(connection, nowMs);
+    this.#expiry.touch(connection, nowMs);
   }
 
   /**
    * Keeps throttled clients alive, because their pings wait unread in their sockets. Each session and connection is
    * extended by one tick, which is enough to read those pings once reading resumes.
    */
-  #keepWaiting(nowMs: number): void {
+  #keepThrottledAlive(nowMs: number): void {
     const { tickTimeMs } = this.#host.limits;
     for (const connection of this.#connections.values()) {
-      const { intake } = connection;
-      if (!intake.isLate && !intake.reading.isThrottled) continue;
+      const { receiveBuffer } = connection;
+      if (!receiveBuffer.isDeferred && !receiveBuffer.readControl.isThrottled) continue;
       const isWaiting = this.#service?.keepAliveIfWaiting(connection, tickTimeMs, nowMs) ?? false;
       // Only open connections are extended. A client soon gives up waiting for its ConnectResponse, and a paused socket
       // would not show that it has left.
-      if (isWaiting && connection.state === "open") this.#silent.keepAlive(connection, tickTimeMs, nowMs);
+      if (isWaiting && connection.state === "open") this.#expiry.keepAlive(connection, tickTimeMs, nowMs);
     }
   }
 
@@ -315,7 +315,7 @@ export class ClientListener implements ConnectionHost {
     socket.onData = (chunk) => this.#received(connection, chunk);
     socket.onDrain = () => this.#drained(connection);
     socket.onEnd = () => this.#ended(connection);
-    socket.onClose = (error) => this.#gone(connection, error);
+    socket.onClose = (error) => this.#onSocketClosed(connection, error);
     connection.memory.update();
   }
 
@@ -326,8 +326,8 @@ export class ClientListener implements ConnectionHost {
   #evictFor(socket: Connection): boolean {
     const { clock, limits, log } = this.#host;
     const wallMs = clock.wallMs();
-    const isIdle = ({ state, figures }: ClientConnection): boolean =>
-      state !== "open" && state !== "establishing" && wallMs - figures.establishedMs >= IDLE_CONNECTION_MS;
+    const isIdle = ({ state, stats }: ClientConnection): boolean =>
+      state !== "open" && state !== "establishing" && wallMs - stats.establishedMs >= IDLE_CONNECTION_MS;
     const victim = this.#pool.evictFor(poolAddressOf(socket), isIdle);
     if (victim === undefined) return false;
     const reason = isIdle(victim) ? "it has no session" : "its address has the most connections";
@@ -343,17 +343,17 @@ export class ClientListener implements ConnectionHost {
 
   #received(connection: ClientConnection, chunk: Uint8Array): void {
     if (connection.state === "closed" || connection.state === "answering" || connection.isShed) return;
-    const { intake } = connection;
+    const { receiveBuffer } = connection;
     const nowMs = this.#host.clock.monotonicMs();
-    intake.arrivedMs = nowMs;
+    receiveBuffer.arrivedMs = nowMs;
     this.stats.bytesReceived += chunk.length;
-    intake.frames.append(chunk);
+    receiveBuffer.frames.append(chunk);
     if (this.#hasTime(nowMs)) {
       this.#advance(connection, nowMs);
-      intake.frames.keep();
-      this.#output.gather(connection.outlet, nowMs);
+      receiveBuffer.frames.keep();
+      this.#output.gather(connection.sendBuffer, nowMs);
     } else {
-      intake.frames.keep();
+      receiveBuffer.frames.keep();
       this.postpone(connection);
     }
     connection.memory.update();
@@ -362,25 +362,25 @@ export class ClientListener implements ConnectionHost {
 
   /** Whether this turn has time left and no deferred connection is waiting. */
   #hasTime(nowMs: number): boolean {
-    return this.budget.begin(nowMs) && this.#late.isEmpty;
+    return this.budget.begin(nowMs) && this.#deferred.isEmpty;
   }
 
-  #attendToLate(connection: ClientConnection, nowMs: number): void {
+  #processDeferred(connection: ClientConnection, nowMs: number): void {
     this.#advance(connection, nowMs);
-    connection.intake.frames.keep();
+    connection.receiveBuffer.frames.keep();
     connection.memory.update();
-    if (connection.intake.hasEnded && !connection.intake.isLate) endWith(connection);
+    if (connection.receiveBuffer.hasEnded && !connection.receiveBuffer.isDeferred) finishHalfClose(connection);
   }
 
   #ended(connection: ClientConnection): void {
-    connection.intake.end();
-    if (this.#hasTime(this.#host.clock.monotonicMs())) endWith(connection);
+    connection.receiveBuffer.end();
+    if (this.#hasTime(this.#host.clock.monotonicMs())) finishHalfClose(connection);
     else this.postpone(connection);
     this.budget.end();
   }
 
   #drained(connection: ClientConnection): void {
-    connection.outlet.taken();
+    connection.sendBuffer.releaseSent();
     const nowMs = this.#host.clock.monotonicMs();
     this.budget.begin(nowMs);
     this.service?.drained(connection, nowMs);
@@ -389,7 +389,7 @@ export class ClientListener implements ConnectionHost {
   }
 
   /** Logs a protocol error and closes the connection that caused it. */
-  nonsense(connection: ClientConnection, error: ProtocolError): void {
+  closeOnProtocolError(connection: ClientConnection, error: ProtocolError): void {
     this.#host.log.warn("closed a connection that sent a malformed message", {
       client: connection.describe(),
       problem: error.message,
@@ -399,20 +399,20 @@ export class ClientListener implements ConnectionHost {
 
   #advance(connection: ClientConnection, nowMs: number): void {
     try {
-      this.#takeUp(connection, nowMs);
+      this.#processInput(connection, nowMs);
     } catch (error) {
       if (!(error instanceof ProtocolError)) throw error;
-      this.nonsense(connection, error);
+      this.closeOnProtocolError(connection, error);
     }
   }
 
-  #takeUp(connection: ClientConnection, nowMs: number): void {
+  #processInput(connection: ClientConnection, nowMs: number): void {
     if (connection.state === "new") {
-      const first = connection.intake.frames.peekInt();
+      const first = connection.receiveBuffer.frames.peekInt();
       if (first === undefined || this.#host.fourLetterWord(connection, first)) return;
       if (first >>> 16 === TLS_HANDSHAKE) throw new ProtocolError(TLS_REFUSED);
-      if (this.#newcomers.keep(connection)) return;
-      if (!connection.intake.frames.next()) return;
+      if (this.#parked.tryPark(connection)) return;
+      if (!connection.receiveBuffer.frames.next()) return;
       connection.countReceived();
       this.touch(connection, nowMs);
       if (this.service === null) {
@@ -424,12 +424,12 @@ export class ClientListener implements ConnectionHost {
     if (connection.state === "open") this.service?.drain(connection, nowMs);
   }
 
-  #gone(connection: ClientConnection, error: Error | null): void {
+  #onSocketClosed(connection: ClientConnection, error: Error | null): void {
     if (!this.#connections.delete(connection.id)) return;
     connection.memory.close();
-    if (connection.isShed) connection.outlet.taken();
-    connection.intake.frames.clear();
-    this.#silent.remove(connection);
+    if (connection.isShed) connection.sendBuffer.releaseSent();
+    connection.receiveBuffer.frames.clear();
+    this.#expiry.remove(connection);
     this.#pool.delete(connection);
     const origin = originOf(connection.socket, connection.isSecure);
     const left = (this.#perAddress.get(origin) ?? 1) - 1;
@@ -443,17 +443,17 @@ export class ClientListener implements ConnectionHost {
 /**
  * All sessions of the in-process gateway count as one address, so that HTTP callers cannot displace all other clients.
  */
-function poolAddressOf({ isInside, remoteAddress }: Connection): string {
-  return isInside === true ? "gateway" : remoteAddress;
+function poolAddressOf({ isInProcess, remoteAddress }: Connection): string {
+  return isInProcess === true ? "gateway" : remoteAddress;
 }
 
 /**
  * Handles a half-close by the client. The connection stays open while a four-letter word is being answered or throttled
  * requests remain.
  */
-function endWith(connection: ClientConnection): void {
-  if (connection.state === "answering" || connection.intake.reading.waitsForRoom) return;
-  connection.outlet.flush();
+function finishHalfClose(connection: ClientConnection): void {
+  if (connection.state === "answering" || connection.receiveBuffer.readControl.waitsForCapacity) return;
+  connection.sendBuffer.flush();
   connection.socket.end();
 }
 
@@ -464,8 +464,8 @@ function isLoopback(address: string): boolean {
 /**
  * The key under which a connection counts towards maxClientCnxns. As in Apache ZooKeeper, each port counts separately.
  */
-function originOf({ remoteAddress: address, remotePort, isInside }: Connection, isSecure: boolean): string {
+function originOf({ remoteAddress: address, remotePort, isInProcess }: Connection, isSecure: boolean): string {
   // The in-process gateway must not use up the connection limit of other programs on the same machine.
-  if (isInside === true) return `in-process ${remotePort}`;
+  if (isInProcess === true) return `in-process ${remotePort}`;
   return isSecure ? `TLS ${address}` : address;
 }

@@ -10,19 +10,19 @@ import {
 import type { ServerConfig } from "../config/index.ts";
 import { answerFourLetterWord } from "../four-letter-words/index.ts";
 import type { ServerStats } from "../metrics/server-stats.ts";
-import { MemoryKeeper } from "../service/memory-keeper.ts";
-import type { ServerFacts } from "../service/server-facts.ts";
-import type { ServerPorts } from "../service/server-ports.ts";
+import { MemoryMonitor } from "../service/memory-keeper.ts";
+import type { ServerStatus } from "../service/server-facts.ts";
+import type { ServerEnvironment } from "../service/server-ports.ts";
 import type { ClientConnection } from "./client-connection.ts";
 import { ClientListener } from "./client-listener.ts";
 
 export interface ClientPortOptions {
   config: ServerConfig;
-  ports: ServerPorts;
+  environment: ServerEnvironment;
   logger: Logger;
   stats: ServerStats;
   /** Returns the current server status. Called for each four-letter word. */
-  facts: () => ServerFacts;
+  status: () => ServerStatus;
 }
 
 export interface Address {
@@ -39,24 +39,24 @@ export class ClientPort {
   readonly #options: ClientPortOptions;
   readonly #plainHandshakes: HandshakeStage;
   readonly #secureHandshakes: HandshakeStage;
-  readonly #memoryKeeper: MemoryKeeper;
-  #inside: Listener | undefined;
+  readonly #memoryMonitor: MemoryMonitor;
+  #inProcess: Listener | undefined;
 
   constructor(options: ClientPortOptions) {
-    const { config, ports, logger, stats } = options;
-    const { clock } = ports;
+    const { config, environment, logger, stats } = options;
+    const { clock } = environment;
     this.#options = options;
     const log = new LogThrottle({ logger, now: () => clock.monotonicMs() });
-    this.#memoryKeeper = new MemoryKeeper({ config, budget: ports.budget, gauge: ports.memory, clock, log });
+    this.#memoryMonitor = new MemoryMonitor({ config, budget: environment.budget, gauge: environment.memory, clock, log });
     const handshakes = (handshake: Handshake) =>
-      new HandshakeStage({ handshake, limits: clientHandshakeLimits(config), clock, log, figures: stats });
-    this.#plainHandshakes = handshakes(ports.handshakes.clients);
-    this.#secureHandshakes = handshakes(ports.handshakes.secureClients);
+      new HandshakeStage({ handshake, limits: clientHandshakeLimits(config), clock, log, metrics: stats });
+    this.#plainHandshakes = handshakes(environment.handshakes.clients);
+    this.#secureHandshakes = handshakes(environment.handshakes.secureClients);
     this.listener = new ClientListener({
       clock,
       stats,
       log,
-      memoryBudget: ports.budget,
+      memoryBudget: environment.budget,
       limits: {
         maxClientCnxns: config.maxClientCnxns,
         maxCnxns: config.maxCnxns,
@@ -75,12 +75,12 @@ export class ClientPort {
   }
 
   /** The port numbers under their setting names; -1 for a port that is not open. */
-  get numbers(): { readonly clientPort: number; readonly secureClientPort: number } {
+  get portNumbers(): { readonly clientPort: number; readonly secureClientPort: number } {
     return { clientPort: this.plain?.port ?? -1, secureClientPort: this.secure?.port ?? -1 };
   }
 
   /** The addresses as log fields. */
-  get where(): Readonly<Record<string, string | number>> {
+  get logFields(): Readonly<Record<string, string | number>> {
     return { ...this.address, ...(this.secure && { securePort: this.secure.port }) };
   }
 
@@ -89,14 +89,14 @@ export class ClientPort {
    * connections stay open.
    * @throws the listen error, such as EADDRINUSE
    */
-  async listen(door?: Address): Promise<void> {
+  async listen(plainAddress?: Address): Promise<void> {
     const { clientPort, clientPortAddress, secureClientPort, secureClientPortAddress } = this.#options.config;
-    const { inside } = this.#options.ports;
-    this.#memoryKeeper.start();
-    if (inside !== undefined)
-      this.#inside ??= await inside.listen({ port: 0 }, (socket) => this.listener.accept(socket, false));
+    const { inProcess } = this.#options.environment;
+    this.#memoryMonitor.start();
+    if (inProcess !== undefined)
+      this.#inProcess ??= await inProcess.listen({ port: 0 }, (socket) => this.listener.accept(socket, false));
     // The caller retries while its host name does not resolve, so one of the ports may already be open.
-    if (door !== undefined) this.plain = await this.#open(this.#plainHandshakes, door);
+    if (plainAddress !== undefined) this.plain = await this.#open(this.#plainHandshakes, plainAddress);
     else if (clientPort !== undefined) {
       this.plain ??= await this.#open(this.#plainHandshakes, { host: clientPortAddress, port: clientPort });
     }
@@ -106,8 +106,8 @@ export class ClientPort {
 
   /** Stops reading requests, waits for `done` to finish those in flight, and closes all connections. */
   async close(done: () => Promise<unknown>): Promise<void> {
-    this.#memoryKeeper.stop();
-    void this.#inside?.close();
+    this.#memoryMonitor.stop();
+    void this.#inProcess?.close();
     await this.listener.close();
     this.listener.stopReading();
     await done();
@@ -115,18 +115,18 @@ export class ClientPort {
   }
 
   #open(handshakes: HandshakeStage, to: { host: string | undefined; port: number }): Promise<Address> {
-    const { config, ports } = this.#options;
+    const { config, environment } = this.#options;
     const { clientPortListenBacklog: backlog, clientTcpKeepAlive: keepAlive, reusePort } = config;
     const { busyPollMicros, spareFileDescriptors: spareDescriptors } = config;
     const { host, port } = to;
     const at = { host, port, backlog, keepAlive, reusePort, spareDescriptors, busyPollMs: busyPollMicros / 1000 };
     const isSecure = handshakes === this.#secureHandshakes;
-    return this.listener.listen({ network: ports.network, handshakes, isSecure }, at);
+    return this.listener.listen({ network: environment.network, handshakes, isSecure }, at);
   }
 
   #fourLetterWord(connection: ClientConnection, word: number): boolean {
-    const { config, facts } = this.#options;
-    const context = { ...facts(), asking: connection, allowed: config.fourLetterWords };
+    const { config, status } = this.#options;
+    const context = { ...status(), requester: connection, allowed: config.fourLetterWords };
     return answerFourLetterWord(context, connection, word);
   }
 }
@@ -136,7 +136,7 @@ function clientHandshakeLimits({ maxHandshakes, maxClientCnxns, clientTls }: Ser
     ...DEFAULT_HANDSHAKE_LIMITS,
     maxHandshakes: maxHandshakes === -1 ? DEFAULT_HANDSHAKE_LIMITS.maxHandshakes : maxHandshakes,
     maxHandshakesPerAddress: maxClientCnxns,
-    raisedBy: { all: "netty.server.outstandingHandshake.limit", perAddress: "maxClientCnxns" },
+    settingNames: { all: "netty.server.outstandingHandshake.limit", perAddress: "maxClientCnxns" },
     handshakeTimeoutMs: clientTls.handshakeTimeoutMs || DEFAULT_HANDSHAKE_LIMITS.handshakeTimeoutMs,
   };
 }

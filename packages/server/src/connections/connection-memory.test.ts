@@ -37,7 +37,7 @@ const ATTACKS: Record<string, Attack> = {
   "unread replies": {
     each(attacker) {
       attacker.connection.pause();
-      attacker.sendTogether(...times(4, () => getData("/big")));
+      attacker.sendBatch(...times(4, () => getData("/big")));
     },
   },
   "unread watch events": {
@@ -56,14 +56,14 @@ const ATTACKS: Record<string, Attack> = {
     before(bed) {
       bed.disk.syncDelayMs = 100;
     },
-    each: (attacker) => attacker.sendTogether(setData("/small", ""), ...times(2, () => exists(LONG_PATH))),
+    each: (attacker) => attacker.sendBatch(setData("/small", ""), ...times(2, () => exists(LONG_PATH))),
   },
 };
 
 for (const [name, attack] of Object.entries(ATTACKS)) {
   test(`${name} of many connections stay within the memory budget, and a well-behaved client is not shed`, async () => {
     const bed = await TestBed.start({ bufferMemoryLimit: BUDGET_BYTES, maxClientCnxns: 0, "auth.bytesPerSecond": 0 });
-    const { budget } = bed.running.facts();
+    const { budget } = bed.running.status();
     const good = await bed.client();
     await good.call(create("/big", { data: new Uint8Array(500_000) }));
     await good.call(create("/small"));
@@ -80,8 +80,8 @@ for (const [name, attack] of Object.entries(ATTACKS)) {
     assert.ok(shed > 0 && shed < ATTACKERS, `${shed} were shed`);
     assert.ok(budget.usedBytes <= BUDGET_BYTES);
     assert.equal(bed.server.listener.size, 1 + ATTACKERS - shed);
-    assert.match(await bed.word("mntr"), new RegExp(`zk_memory_budget_clients_shed_count\t${shed}\n`));
-    assert.match(bed.said("warn")[0] ?? "", /memory budget is exhausted/);
+    assert.match(await bed.fourLetterWord("mntr"), new RegExp(`zk_memory_budget_clients_shed_count\t${shed}\n`));
+    assert.match(bed.logged("warn")[0] ?? "", /memory budget is exhausted/);
     bed.disk.syncDelayMs = 0;
     await bed.clock.run(500);
     assert.equal(await good.outcome(getData("/small")), "OK");
@@ -103,7 +103,7 @@ test("a client in the middle of the largest request outlives smaller ones that h
   good.send(watchAll(times(15_000, (i) => `/w${i}`)));
   good.sendBytes(partialFrame());
   await bed.settle();
-  assert.deepEqual([good.isClosed, bed.running.facts().budget.shedCountOf("clients") > 0], [false, true]);
+  assert.deepEqual([good.isClosed, bed.running.status().budget.shedCountOf("clients") > 0], [false, true]);
   await bed.stop();
 });
 
@@ -121,14 +121,14 @@ for (const [ageMs, isShed] of [
     largest.sendBytes(partialFrame());
     for (let i = 0; i < 20; i++) (await bed.client()).sendBytes(partialFrame().subarray(0, 400_000));
     await bed.settle();
-    assert.deepEqual([largest.isClosed, bed.running.facts().budget.shedCountOf("clients") > 0], [isShed, true]);
+    assert.deepEqual([largest.isClosed, bed.running.status().budget.shedCountOf("clients") > 0], [isShed, true]);
     await bed.stop();
   });
 }
 
 test("watches that have fired are no longer charged", async () => {
   const bed = await TestBed.start();
-  const { budget } = bed.running.facts();
+  const { budget } = bed.running.status();
   const [watcher, writer] = [await bed.client(), await bed.client()];
   const before = budget.usedBytes;
   await watcher.call(exists(LONG_PATH, true));
@@ -159,7 +159,7 @@ test("the tree stops growing early enough to leave the budget and the slack free
 
 test("the budget follows a container that is resized", async () => {
   const bed = await TestBed.start();
-  const { budget } = bed.running.facts();
+  const { budget } = bed.running.status();
   const before = budget.limitBytes;
   bed.memory.totalBytes = 2e9;
   await bed.clock.run(1000);
@@ -175,6 +175,6 @@ test("connections from one IPv6 /64 are added up, so that a larger client elsewh
     (await bed.client({ address: `fd00::${i}` })).sendBytes(partialFrame().subarray(0, 100_000));
   }
   await bed.settle();
-  assert.deepEqual([good.isClosed, bed.running.facts().budget.shedCountOf("clients") > 0], [false, true]);
+  assert.deepEqual([good.isClosed, bed.running.status().budget.shedCountOf("clients") > 0], [false, true]);
   await bed.stop();
 });

@@ -1,10 +1,10 @@
 import type { MemoryAccount, MemoryBudget, MemoryConsumer } from "@vivarium/core/base";
 import type { Id } from "@vivarium/core/protocol";
 import { type Clock, type Connection, clientKeyOf } from "@vivarium/core/runtime";
-import type { ConnectionFigures } from "../metrics/connection-figures.ts";
+import type { ConnectionStats } from "../metrics/connection-figures.ts";
 import type { Watcher } from "../tree/index.ts";
-import type { Intake } from "./intake.ts";
-import type { Outlet } from "./outlet.ts";
+import type { ReceiveBuffer } from "./intake.ts";
+import type { SendBuffer } from "./outlet.ts";
 
 /** The objects of an idle connection and its socket. */
 const CONNECTION_BYTES = 4 << 10;
@@ -24,11 +24,11 @@ const NOT_WAITING = -1;
 /** The parts of a client connection that hold memory. */
 interface ChargedConnection extends Watcher {
   readonly socket: Connection;
-  readonly intake: Intake;
-  readonly outlet: Outlet;
-  readonly figures: ConnectionFigures;
+  readonly receiveBuffer: ReceiveBuffer;
+  readonly sendBuffer: SendBuffer;
+  readonly stats: ConnectionStats;
   readonly authInfo: readonly Id[];
-  readonly provenBytes: number;
+  readonly identityBytes: number;
   shed(): void;
 }
 
@@ -62,12 +62,12 @@ export class ConnectionMemory implements MemoryConsumer {
   #received = 0;
 
   constructor(connection: ChargedConnection, host: ConnectionMemoryHost) {
-    const { remoteAddress, remotePort, isInside, security } = connection.socket;
+    const { remoteAddress, remotePort, isInProcess, security } = connection.socket;
     this.#connection = connection;
     this.#host = host;
     // The gateway's connections belong to different callers.
-    this.owner = isInside === true ? `gateway connection ${remotePort}` : clientKeyOf(remoteAddress);
-    this.#isTls = security !== undefined && isInside !== true;
+    this.owner = isInProcess === true ? `gateway connection ${remotePort}` : clientKeyOf(remoteAddress);
+    this.#isTls = security !== undefined && isInProcess !== true;
     this.#openedMs = host.clock.monotonicMs();
     this.#account = host.memoryBudget.open(this);
   }
@@ -82,12 +82,12 @@ export class ConnectionMemory implements MemoryConsumer {
   }
 
   isProgressing(): boolean {
-    const { intake, socket } = this.#connection;
+    const { receiveBuffer, socket } = this.#connection;
     const stalledIfBeforeMs = this.#host.clock.monotonicMs() - STALLED_MS;
     const isOld = (sinceMs: number) => sinceMs !== NOT_WAITING && sinceMs < stalledIfBeforeMs;
     if (isOld(this.#outputSinceMs) && socket.bufferedBytes > 0) return false;
     // Input that the server has throttled is not the client's fault.
-    return !isOld(this.#inputSinceMs) || intake.isLate || intake.reading.isThrottled;
+    return !isOld(this.#inputSinceMs) || receiveBuffer.isDeferred || receiveBuffer.readControl.isThrottled;
   }
 
   isEstablished(): boolean {
@@ -100,21 +100,21 @@ export class ConnectionMemory implements MemoryConsumer {
 
   /** Charges the connection's current memory use. This or another connection may be shed as a result. */
   update(): void {
-    const { intake, outlet, authInfo, provenBytes, figures } = this.#connection;
-    const inputBytes = intake.frames.heldBytes;
-    const { socketBytes } = outlet;
+    const { receiveBuffer, sendBuffer, authInfo, identityBytes, stats } = this.#connection;
+    const inputBytes = receiveBuffer.frames.heldBytes;
+    const { socketBytes } = sendBuffer;
     if (inputBytes === 0) this.#inputSinceMs = NOT_WAITING;
-    else if (this.#inputSinceMs === NOT_WAITING || this.#received !== figures.received) {
+    else if (this.#inputSinceMs === NOT_WAITING || this.#received !== stats.received) {
       this.#inputSinceMs = this.#host.clock.monotonicMs();
-      this.#received = figures.received;
+      this.#received = stats.received;
     }
     if (socketBytes === 0) this.#outputSinceMs = NOT_WAITING;
     else if (this.#outputSinceMs === NOT_WAITING) this.#outputSinceMs = this.#host.clock.monotonicMs();
 
     // TLS holds a second copy of what the socket has not sent.
     const tlsBytes = this.#isTls ? TLS_BYTES + socketBytes : 0;
-    const authBytes = IDENTITY_BYTES * authInfo.length + 2 * provenBytes + this.saslBytes;
-    const bufferBytes = inputBytes + intake.load.memoryBytes + outlet.out.bytes.length + socketBytes;
+    const authBytes = IDENTITY_BYTES * authInfo.length + 2 * identityBytes + this.saslBytes;
+    const bufferBytes = inputBytes + receiveBuffer.load.memoryBytes + sendBuffer.out.bytes.length + socketBytes;
     this.#account.set(CONNECTION_BYTES + tlsBytes + authBytes + bufferBytes + this.#watchBytes);
   }
 

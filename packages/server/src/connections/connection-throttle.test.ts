@@ -48,7 +48,7 @@ test("an empty bucket raises the drop probability step by step, a full one lower
   assert.ok(throttle.admit("global", 0));
   const drops = [6, 12, 18, 500, 1000].map((ms) => {
     throttle.admit("local", ms);
-    return throttle.drop;
+    return throttle.dropProbability;
   });
   assert.deepEqual(drops, [0.5, 1, 1, 0.75, 0.5]);
 });

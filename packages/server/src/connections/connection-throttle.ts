@@ -36,15 +36,15 @@ export class ConnectionThrottle {
   readonly #options: ConnectionThrottleOptions;
   readonly #capacity: number;
   readonly #fillCount: number;
-  readonly #chance: () => number;
+  readonly #random: () => number;
   #tokens: number;
   #filledMs: number;
   #adjustedMs: number;
   /** The probability that a connection is refused before tokens are checked. */
-  drop = 0;
+  dropProbability = 0;
 
   /** @param random returns a random number in [0, 1) */
-  constructor(options: ConnectionThrottleOptions, nowMs: number, chance: () => number) {
+  constructor(options: ConnectionThrottleOptions, nowMs: number, random: () => number) {
     const unit = options.weightEnabled ? options.globalSessionWeight : 1;
     this.#options = options;
     this.#capacity = options.tokens * unit;
@@ -52,7 +52,7 @@ export class ConnectionThrottle {
     this.#tokens = this.#capacity;
     this.#filledMs = nowMs;
     this.#adjustedMs = nowMs;
-    this.#chance = chance;
+    this.#random = random;
   }
 
   get deficit(): number {
@@ -65,7 +65,7 @@ export class ConnectionThrottle {
     this.#refill(nowMs);
     if (this.#options.freezeTimeMs !== -1) {
       this.#adjustDrop(nowMs);
-      if (this.#chance() < this.drop) return false;
+      if (this.#random() < this.dropProbability) return false;
     }
     const cost = this.#cost(kind);
     if (this.#tokens < cost) return false;
@@ -90,9 +90,9 @@ export class ConnectionThrottle {
   #adjustDrop(nowMs: number): void {
     const { freezeTimeMs, dropIncrease, dropDecrease, decreaseRatio } = this.#options;
     if (nowMs - this.#adjustedMs <= freezeTimeMs) return;
-    if (this.#tokens === 0) this.drop = Math.min(this.drop + dropIncrease, 1);
+    if (this.#tokens === 0) this.dropProbability = Math.min(this.dropProbability + dropIncrease, 1);
     else if (this.deficit <= Math.round(this.#capacity * decreaseRatio)) {
-      this.drop = Math.max(this.drop - dropDecrease, 0);
+      this.dropProbability = Math.max(this.dropProbability - dropDecrease, 0);
     }
     this.#adjustedMs = nowMs;
   }

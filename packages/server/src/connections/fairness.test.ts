@@ -2,7 +2,7 @@
 // clients.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { brief, create, getData, ping, type RawClient, setData } from "@vivarium/test-support";
+import { summarizePackets, create, getData, ping, type RawClient, setData } from "@vivarium/test-support";
 import { TestBed } from "../service/testing/test-bed.ts";
 
 const CLIENTS = 30;
@@ -11,7 +11,7 @@ const PAIRS = 40;
 /**
  * Creates clients that together send more requests than one turn can process. Each writes and reads a separate node.
  */
-async function crowd(bed: TestBed): Promise<RawClient[]> {
+async function startBusyClients(bed: TestBed): Promise<RawClient[]> {
   const clients: RawClient[] = [];
   for (let i = 0; i < CLIENTS; i++) clients.push(await bed.client());
   for (const [i, client] of clients.entries()) {
@@ -21,7 +21,7 @@ async function crowd(bed: TestBed): Promise<RawClient[]> {
   bed.slowDown(1);
   for (const [i, client] of clients.entries()) {
     const requests = Array.from({ length: PAIRS }, (_, k) => [setData(`/n${i}`, `${k}`), getData(`/n${i}`)]);
-    client.sendTogether(...requests.flat());
+    client.sendBatch(...requests.flat());
   }
   return clients;
 }
@@ -30,10 +30,10 @@ const settings = { maxClientCnxns: 0, globalOutstandingLimit: 100_000 };
 
 test("all requests are answered, in order on each connection", async () => {
   const bed = await TestBed.start(settings);
-  const clients = await crowd(bed);
+  const clients = await startBusyClients(bed);
   await bed.clock.run(100);
   const expected = Array.from({ length: 2 * PAIRS }, (_, k) => `#${k + 2} OK`);
-  for (const client of clients) assert.deepEqual(brief(client.take()), expected);
+  for (const client of clients) assert.deepEqual(summarizePackets(client.take()), expected);
   bed.slowDown(0);
   await bed.stop();
 });
@@ -41,7 +41,7 @@ test("all requests are answered, in order on each connection", async () => {
 test("a light client is answered before the busy clients are finished", async () => {
   const bed = await TestBed.start(settings);
   const other = await bed.client();
-  const clients = await crowd(bed);
+  const clients = await startBusyClients(bed);
   other.send(ping);
   const unanswered: number[] = [];
   other.connection.onData = () => unanswered.push(clients.filter(({ packets }) => packets.length < 2 * PAIRS).length);
@@ -53,7 +53,7 @@ test("a light client is answered before the busy clients are finished", async ()
 
 test("requests sent before a half-close are still executed", async () => {
   const bed = await TestBed.start(settings);
-  const clients = await crowd(bed);
+  const clients = await startBusyClients(bed);
   for (const { connection } of clients) connection.end();
   await bed.clock.run(100);
   bed.slowDown(0);

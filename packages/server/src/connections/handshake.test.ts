@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { CreateMode, sessionPassword } from "@vivarium/core/protocol";
-import { brief, create, exists, getData } from "@vivarium/test-support";
+import { summarizePackets, create, exists, getData } from "@vivarium/test-support";
 import { TestBed } from "../service/testing/test-bed.ts";
 
 const EPHEMERAL = { mode: CreateMode.EPHEMERAL };
@@ -21,18 +21,18 @@ test("a new session gets an id, its password and the timeout it asked for", asyn
   await bed.stop();
 });
 
-for (const { asked, granted } of [
-  { asked: 0, granted: 2000 },
-  { asked: -1, granted: 2000 },
-  { asked: 1999, granted: 2000 },
-  { asked: 2000, granted: 2000 },
-  { asked: 20_000, granted: 20_000 },
-  { asked: 20_001, granted: 20_000 },
-  { asked: 2 ** 31 - 1, granted: 20_000 },
+for (const { requested, granted } of [
+  { requested: 0, granted: 2000 },
+  { requested: -1, granted: 2000 },
+  { requested: 1999, granted: 2000 },
+  { requested: 2000, granted: 2000 },
+  { requested: 20_000, granted: 20_000 },
+  { requested: 20_001, granted: 20_000 },
+  { requested: 2 ** 31 - 1, granted: 20_000 },
 ]) {
-  test(`a timeout of ${asked} ms is granted as ${granted} ms at tickTime 1000`, async () => {
+  test(`a timeout of ${requested} ms is granted as ${granted} ms at tickTime 1000`, async () => {
     const bed = await TestBed.start();
-    const client = await bed.client({ timeOut: asked });
+    const client = await bed.client({ timeOut: requested });
     assert.equal(client.greeting?.timeOut, granted);
     await bed.stop();
   });
@@ -128,7 +128,7 @@ for (const { name, change } of [
     assert.equal(thief.isClosed, true);
     assert.equal(bed.server.sessions.size, 1, "the session stays alive");
     assert.equal(await owner.outcome(create("/still-here")), "OK", "the owner's connection stays open");
-    assert.ok(bed.said("info").some((line) => line.includes("expired session or sent a wrong password")));
+    assert.ok(bed.logged("info").some((line) => line.includes("expired session or sent a wrong password")));
     await bed.stop();
   });
 }
@@ -166,7 +166,7 @@ test("requests pipelined after the ConnectRequest run in order once the session 
   assert.equal(client.greeting, undefined, "no answer before the session is on disk");
   await bed.clock.run(100);
   assert.ok(client.greeting);
-  assert.deepEqual(brief(client.take()), ["#1 OK", "#2 OK"]);
+  assert.deepEqual(summarizePackets(client.take()), ["#1 OK", "#2 OK"]);
   bed.disk.syncDelayMs = 0;
   await bed.stop();
 });

@@ -1,10 +1,10 @@
 import { Fifo } from "@vivarium/core/base";
-import { FrameBuffer, SpareMemory } from "@vivarium/core/jute";
+import { FrameBuffer, BufferPool } from "@vivarium/core/jute";
 import { ErrorCode } from "@vivarium/core/protocol";
 import { type Connection, freeMemory } from "@vivarium/core/runtime";
 import type { AuditedRequest } from "../auth/index.ts";
 import { PendingLoad } from "./pending-load.ts";
-import { Reading } from "./reading.ts";
+import { ReadControl } from "./reading.ts";
 
 /** A request that has arrived and is not yet answered. */
 export interface PendingRequest {
@@ -50,14 +50,14 @@ export interface RequestFrame {
 }
 
 /** Buffers for reassembling fragmented requests, shared by all connections. */
-const frameMemory = new SpareMemory(16 << 20, freeMemory);
+const frameMemory = new BufferPool(16 << 20, freeMemory);
 
 /**
  * The input of one connection: bytes not yet parsed into requests, and the unanswered requests in order. Consumers
  * apply backpressure through `readControl`.
  */
-export class Intake {
-  readonly reading: Reading;
+export class ReceiveBuffer {
+  readonly readControl: ReadControl;
   readonly frames: FrameBuffer;
   readonly pending = new Fifo<PendingRequest>();
   /** The number of unanswered syncs among the pending requests, and of writes that wait for them. */
@@ -69,23 +69,23 @@ export class Intake {
   /** The monotonic time at which the last bytes arrived. Requests parsed later count as waiting since then. */
   arrivedMs: number;
   /** True while the connection is in the `DeferredQueue`. */
-  isLate = false;
+  isDeferred = false;
   #hasEnded = false;
-  #excusedMs = 0;
+  #ignoreSilenceUntilMs = 0;
 
   constructor({ socket, maxFrameBytes, nowMs }: { socket: Connection; maxFrameBytes: number; nowMs: number }) {
-    this.reading = new Reading(socket);
+    this.readControl = new ReadControl(socket);
     this.frames = new FrameBuffer(maxFrameBytes, undefined, frameMemory);
     this.arrivedMs = nowMs;
   }
 
   /** Records that the server caused the client's silence up to `nowMs`, so that it does not count towards timeouts. */
-  excuseUntil(nowMs: number): void {
-    this.#excusedMs = nowMs;
+  ignoreSilenceUntil(nowMs: number): void {
+    this.#ignoreSilenceUntilMs = nowMs;
   }
 
   get silentSinceMs(): number {
-    return Math.max(this.arrivedMs, this.#excusedMs);
+    return Math.max(this.arrivedMs, this.#ignoreSilenceUntilMs);
   }
 
   /** Records that the client has half-closed the connection. */

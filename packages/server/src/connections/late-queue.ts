@@ -1,31 +1,31 @@
 import { Fifo } from "@vivarium/core/base";
 import type { Clock } from "@vivarium/core/runtime";
 import type { ClientConnection } from "./client-connection.ts";
-import { type Reading, Reason } from "./reading.ts";
+import { type ReadControl, PauseReason } from "./reading.ts";
 import type { TurnBudget } from "./turn-budget.ts";
 
 /** A waiting connection is paused once it has this much unprocessed input. */
 const READ_AHEAD_BYTES = 64 << 10;
 
-export interface LateQueueOptions {
+export interface DeferredQueueOptions {
   clock: Clock;
   budget: TurnBudget;
   /** Processes the connection's input. The connection may be queued again. */
-  attend(connection: ClientConnection, nowMs: number): void;
+  processInput(connection: ClientConnection, nowMs: number): void;
   /** Called after the last connection that this turn had time for. */
-  attended(): void;
+  onBatchEnd(): void;
 }
 
 /**
  * A FIFO queue of connections whose input did not fit into the time budget of an event-loop turn. While the queue is
  * not empty, new input also joins it. A connection with much unprocessed input is paused until it is processed.
  */
-export class LateQueue {
-  readonly #options: LateQueueOptions;
+export class DeferredQueue {
+  readonly #options: DeferredQueueOptions;
   readonly #connections = new Fifo<ClientConnection>();
-  #isDue = false;
+  #isScheduled = false;
 
-  constructor(options: LateQueueOptions) {
+  constructor(options: DeferredQueueOptions) {
     this.#options = options;
   }
 
@@ -34,41 +34,41 @@ export class LateQueue {
   }
 
   push(connection: ClientConnection): void {
-    const { intake } = connection;
-    if (!intake.isLate) {
-      intake.isLate = true;
+    const { receiveBuffer } = connection;
+    if (!receiveBuffer.isDeferred) {
+      receiveBuffer.isDeferred = true;
       this.#connections.push(connection);
-      this.#attendSoon();
+      this.#schedule();
     }
-    if (intake.frames.pending >= READ_AHEAD_BYTES) intake.reading.stop(Reason.turn);
+    if (receiveBuffer.frames.pending >= READ_AHEAD_BYTES) receiveBuffer.readControl.pause(PauseReason.turn);
   }
 
-  #attendSoon(): void {
-    if (this.#isDue || this.isEmpty) return;
-    this.#isDue = true;
+  #schedule(): void {
+    if (this.#isScheduled || this.isEmpty) return;
+    this.#isScheduled = true;
     this.#options.clock.defer(() => {
-      this.#isDue = false;
-      this.#attend();
-      this.#attendSoon();
+      this.#isScheduled = false;
+      this.#processBatch();
+      this.#schedule();
     });
   }
 
-  #attend(): void {
-    const { clock, budget, attend, attended } = this.#options;
-    budget.beginShare(clock.monotonicMs());
+  #processBatch(): void {
+    const { clock, budget, processInput, onBatchEnd } = this.#options;
+    budget.beginSlice(clock.monotonicMs());
     do {
       const connection = this.#connections.shift();
       if (connection === undefined) break;
-      connection.intake.isLate = false;
-      attend(connection, clock.monotonicMs());
-      if (!connection.intake.isLate) readOn(connection.intake.reading);
-    } while (!budget.isOver());
-    attended();
+      connection.receiveBuffer.isDeferred = false;
+      processInput(connection, clock.monotonicMs());
+      if (!connection.receiveBuffer.isDeferred) resumeReading(connection.receiveBuffer.readControl);
+    } while (!budget.isExhausted());
+    onBatchEnd();
   }
 }
 
-function readOn(reading: Reading): void {
-  if (!reading.isStoppedBy(Reason.turn)) return;
-  reading.lift(Reason.turn);
-  reading.goOn();
+function resumeReading(reading: ReadControl): void {
+  if (!reading.isPausedBy(PauseReason.turn)) return;
+  reading.clear(PauseReason.turn);
+  reading.resumeIfClear();
 }

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { EventType } from "@vivarium/core/protocol";
 import {
-  brief,
+  summarizePackets,
   create,
   dataOf,
   exists,
@@ -17,9 +17,9 @@ import {
 } from "@vivarium/test-support";
 import { type Settings, TestBed } from "../service/testing/test-bed.ts";
 import { OPEN_ACL_ID } from "../tree/index.ts";
-import { Reason } from "./reading.ts";
+import { PauseReason } from "./reading.ts";
 
-const settled = async (bed: TestBed): Promise<void> => {
+const stopServer = async (bed: TestBed): Promise<void> => {
   bed.disk.syncDelayMs = 0;
   await bed.stop();
 };
@@ -33,7 +33,7 @@ test("maxClientCnxns: an address at the limit is refused until one of its connec
   clients[1]?.connection.destroy();
   await bed.settle();
   assert.equal((await bed.connect()).isClosed, false);
-  assert.match(await bed.word("mntr", "10.0.0.11"), /^zk_connection_rejected\t1$/m);
+  assert.match(await bed.fourLetterWord("mntr", "10.0.0.11"), /^zk_connection_rejected\t1$/m);
   const [line] = bed.logs.records.filter(({ level }) => level === "warn");
   assert.deepEqual(line?.fields, { address: "10.0.0.9", maxClientCnxns: 3 });
   await bed.stop();
@@ -105,17 +105,17 @@ for (const settings of [{ maxClientCnxns: 0 }, { maxClientCnxns: -1 }] as Settin
 }
 
 /** Sends many writes and reads while the disk is slow. Returns the peak number of outstanding requests. */
-async function press(bed: TestBed, client: RawClient, count: number): Promise<number> {
-  let most = 0;
+async function floodRequests(bed: TestBed, client: RawClient, count: number): Promise<number> {
+  let peak = 0;
   for (let i = 0; i < count; i++) {
     client.send(setData("/a", String(i)));
     client.send(getData("/a"));
   }
   for (let ms = 0; ms < 3000 && client.packets.length < 2 * count; ms++) {
     await bed.clock.run(1);
-    most = Math.max(most, bed.server.dispatcher.outstanding);
+    peak = Math.max(peak, bed.server.dispatcher.outstanding);
   }
-  return most;
+  return peak;
 }
 
 function assertAllInOrder(replies: readonly Reply[], count: number): void {
@@ -142,12 +142,12 @@ test("globalOutstandingLimit: pauses a busy connection without dropping or reord
   assert.equal(await other.outcome(exists("/a")), "OK", "a client with no outstanding request is still read");
   await bed.clock.run(1000);
   assert.equal(client.take().length, 30);
-  const most = await press(bed, client, 200);
-  assert.ok(most <= 11, `${most} requests were outstanding`);
+  const peak = await floodRequests(bed, client, 200);
+  assert.ok(peak <= 11, `${peak} requests were outstanding`);
   const replies = client.take() as Reply[];
   assertAllInOrder(replies, 200);
   assert.equal(bed.server.dispatcher.outstanding, 0);
-  await settled(bed);
+  await stopServer(bed);
 });
 
 test("pings are not counted as outstanding", async () => {
@@ -161,7 +161,7 @@ test("pings are not counted as outstanding", async () => {
   assert.equal(bed.server.dispatcher.outstanding, 1);
   await bed.clock.run(50);
   assert.equal(client.take().length, 52);
-  await settled(bed);
+  await stopServer(bed);
 });
 
 test("the outstanding requests of a lost connection are released", async () => {
@@ -184,7 +184,7 @@ test("the outstanding requests of a lost connection are released", async () => {
     "OK",
     "the bytes of large requests are released too",
   );
-  await settled(bed);
+  await stopServer(bed);
 });
 
 test("request_throttle_max_requests: further requests wait until earlier ones finish", async () => {
@@ -193,10 +193,10 @@ test("request_throttle_max_requests: further requests wait until earlier ones fi
   await client.call(create("/a"));
   client.take();
   bed.disk.syncDelayMs = 5;
-  const most = await press(bed, client, 50);
-  assert.ok(most <= 5, `${most} requests were outstanding`);
+  const peak = await floodRequests(bed, client, 50);
+  assert.ok(peak <= 5, `${peak} requests were outstanding`);
   assertAllInOrder(client.take() as Reply[], 50);
-  await settled(bed);
+  await stopServer(bed);
 });
 
 test("throttled_op_wait_time: a request that waited longer is not executed and gets THROTTLEDOP, in order", async () => {
@@ -205,11 +205,11 @@ test("throttled_op_wait_time: a request that waited longer is not executed and g
   await client.call(create("/a"));
   client.take();
   bed.disk.syncDelayMs = 150;
-  client.sendTogether(setData("/a", "first"), setData("/a", "held back"), ping);
+  client.sendBatch(setData("/a", "first"), setData("/a", "held back"), ping);
   await bed.clock.run(1000);
-  assert.deepEqual(brief(client.take()), ["#2 OK", "#3 THROTTLEDOP", "#-2 OK"]);
+  assert.deepEqual(summarizePackets(client.take()), ["#2 OK", "#3 THROTTLEDOP", "#-2 OK"]);
   assert.equal(dataOf(await client.call(getData("/a"))), "first");
-  await settled(bed);
+  await stopServer(bed);
 });
 
 test("request_stale_latency_check: a request older than its session's timeout is dropped with its connection", async () => {
@@ -219,13 +219,13 @@ test("request_stale_latency_check: a request older than its session's timeout is
   await client.call(create("/a"));
   client.take();
   bed.disk.syncDelayMs = 250;
-  client.sendTogether(setData("/a", "first"), setData("/a", "stale"));
+  client.sendBatch(setData("/a", "first"), setData("/a", "stale"));
   await bed.clock.run(260);
   assert.equal(client.isClosed, true);
   bed.disk.syncDelayMs = 0;
   const other = await bed.client();
   assert.equal(dataOf(await other.call(getData("/a"))), "first");
-  await settled(bed);
+  await stopServer(bed);
 });
 
 test("largeRequestMaxBytes: a large request over the limit closes its connection; small requests do not count", async () => {
@@ -246,8 +246,8 @@ test("largeRequestMaxBytes: a large request over the limit closes its connection
     "OK",
     "capacity is freed once the request is answered",
   );
-  assert.ok(bed.said("warn").length === 1);
-  await settled(bed);
+  assert.ok(bed.logged("warn").length === 1);
+  await stopServer(bed);
 });
 
 test("connection throttle: without tokens connections are closed unanswered, until the bucket fills again", async () => {
@@ -264,7 +264,7 @@ test("connection throttle: without tokens connections are closed unanswered, unt
   await bed.clock.run(1001);
   assert.ok(await greet());
   assert.equal(await greet(), undefined);
-  assert.match(await bed.word("mntr"), /^zk_connection_rejected\t2$/m);
+  assert.match(await bed.fourLetterWord("mntr"), /^zk_connection_rejected\t2$/m);
   await bed.stop();
 });
 
@@ -279,7 +279,7 @@ test("a client that does not read its replies is paused, which bounds its output
   await bed.clock.run(10);
   const [connection] = bed.server.listener.connections();
   assert.ok(connection);
-  const waiting = connection.socket.bufferedBytes + connection.outlet.out.length;
+  const waiting = connection.socket.bufferedBytes + connection.sendBuffer.out.length;
   assert.ok(waiting > size && waiting < 2_000_000, `${waiting} bytes are buffered`);
   assert.equal(await other.outcome(exists("/big")), "OK", "others are served meanwhile");
   slow.connection.resume();
@@ -308,7 +308,7 @@ test("memoryLimit: above the limit only writes that grow the tree are refused, a
   bed.memory.resident = 500e6;
   for (let i = 0; i < 20; i++) await late.call(create("/f", { data: large }));
   assert.equal(await late.outcome(exists("/f")), "OK");
-  assert.match(bed.said("warn")[0] ?? "", /no memory left/);
+  assert.match(bed.logged("warn")[0] ?? "", /no memory left/);
   await bed.stop();
 });
 
@@ -338,23 +338,23 @@ test("serving one client does not poll the sockets of clients that do not read t
   const bed = await TestBed.start({ maxClientCnxns: 0 });
   const other = await bed.client();
   await other.call(create("/big", { data: new Uint8Array(1_000_000) }));
-  let looks = 0;
+  let polls = 0;
   for (let i = 0; i < 50; i++) {
     const slow = await bed.client();
     slow.connection.pause();
     for (let request = 0; request < 4; request++) slow.send(getData("/big"));
     await bed.settle();
     const connection = bed.server.connectionOf(slow.session.sessionId);
-    assert.equal(connection?.intake.reading.isStoppedBy(Reason.limits), true);
+    assert.equal(connection?.receiveBuffer.readControl.isPausedBy(PauseReason.limits), true);
     const unsent = connection.socket.bufferedBytes;
-    const look = () => {
-      looks++;
+    const poll = () => {
+      polls++;
       return unsent;
     };
-    Object.defineProperty(connection.socket, "bufferedBytes", { get: look });
+    Object.defineProperty(connection.socket, "bufferedBytes", { get: poll });
   }
   for (let i = 0; i < 10; i++) assert.equal(await other.outcome(setData("/big", "")), "OK");
-  assert.equal(looks, 0);
+  assert.equal(polls, 0);
   await bed.stop();
 });
 

@@ -6,10 +6,10 @@ import { Fifo } from "@vivarium/core/base";
 import type { Clock } from "@vivarium/core/runtime";
 import type { TurnBudget } from "./turn-budget.ts";
 
-export class LooseEnds {
+export class BackgroundTasks {
   readonly #clock: Clock;
   readonly #budget: TurnBudget;
-  readonly #pieces = new Fifo<Iterator<void>>();
+  readonly #tasks = new Fifo<Iterator<void>>();
 
   constructor(options: { clock: Clock; budget: TurnBudget }) {
     this.#clock = options.clock;
@@ -17,24 +17,24 @@ export class LooseEnds {
   }
 
   /** @param task performs one step of its work on each call to `next` */
-  push(piece: Iterator<void>): void {
-    this.#pieces.push(piece);
-    if (this.#pieces.length === 1) this.#clock.defer(() => this.#goOn());
+  push(task: Iterator<void>): void {
+    this.#tasks.push(task);
+    if (this.#tasks.length === 1) this.#clock.defer(() => this.#runSlice());
   }
 
   /** Runs one step now. Returns false if there is no task. */
   step(): boolean {
-    const piece = this.#pieces.peek();
-    if (piece?.next().done) this.#pieces.shift();
-    return piece !== undefined;
+    const task = this.#tasks.peek();
+    if (task?.next().done) this.#tasks.shift();
+    return task !== undefined;
   }
 
-  #goOn(): void {
-    this.#budget.beginShare(this.#clock.monotonicMs());
+  #runSlice(): void {
+    this.#budget.beginSlice(this.#clock.monotonicMs());
     do {
       this.step();
-      if (this.#pieces.length === 0) return;
-    } while (!this.#budget.isOver());
-    this.#clock.defer(() => this.#goOn());
+      if (this.#tasks.length === 0) return;
+    } while (!this.#budget.isExhausted());
+    this.#clock.defer(() => this.#runSlice());
   }
 }

@@ -4,32 +4,32 @@
  */
 import type { Clock, Timer } from "@vivarium/core/runtime";
 import type { ClientConnection } from "./client-connection.ts";
-import { Reason } from "./reading.ts";
+import { PauseReason } from "./reading.ts";
 
 /** The longest wait for the next leader. A transfer usually takes a tenth of this. */
-const PATIENCE_MS = 1000;
+const MAX_PARK_MS = 1000;
 
-export class Newcomers {
+export class ParkedConnections {
   readonly #clock: Clock;
   /** Schedules the connection's input for a later turn. */
-  readonly #attend: (connection: ClientConnection) => void;
+  readonly #resume: (connection: ClientConnection) => void;
   readonly #waiting = new Set<ClientConnection>();
   #timer: Timer | null = null;
 
-  constructor(clock: Clock, attend: (connection: ClientConnection) => void) {
+  constructor(clock: Clock, resume: (connection: ClientConnection) => void) {
     this.#clock = clock;
-    this.#attend = attend;
+    this.#resume = resume;
   }
 
   /** Starts parking new connections. */
-  expect(): void {
-    this.#timer ??= this.#clock.setTimer(PATIENCE_MS, () => this.release(), { background: true });
+  startParking(): void {
+    this.#timer ??= this.#clock.setTimer(MAX_PARK_MS, () => this.release(), { background: true });
   }
 
   /** Parks the connection if parking is active, and returns whether it did. Further input stays in the socket. */
-  keep(connection: ClientConnection): boolean {
+  tryPark(connection: ClientConnection): boolean {
     if (this.#timer === null) return false;
-    connection.intake.reading.stop(Reason.turn);
+    connection.receiveBuffer.readControl.pause(PauseReason.turn);
     this.#waiting.add(connection);
     return true;
   }
@@ -38,7 +38,7 @@ export class Newcomers {
   release(): void {
     this.#timer?.cancel();
     this.#timer = null;
-    for (const connection of this.#waiting) if (connection.state === "new") this.#attend(connection);
+    for (const connection of this.#waiting) if (connection.state === "new") this.#resume(connection);
     this.#waiting.clear();
   }
 }

@@ -1,13 +1,13 @@
-import { SpareMemory, Writer } from "@vivarium/core/jute";
+import { BufferPool, Writer } from "@vivarium/core/jute";
 import { REPLY_HEADER_BYTES } from "@vivarium/core/protocol";
 import { type Connection, freeMemory } from "@vivarium/core/runtime";
-import type { ConnectionFigures } from "../metrics/connection-figures.ts";
+import type { ConnectionStats } from "../metrics/connection-figures.ts";
 import type { ServerStats } from "../metrics/server-stats.ts";
 
 /** The parts of the server that a send buffer uses. */
-export interface OutletHost {
+export interface SendBufferHost {
   /** Schedules a flush at the end of this turn. */
-  needsFlush(outlet: Outlet): void;
+  needsFlush(sendBuffer: SendBuffer): void;
   readonly stats: ServerStats;
 }
 
@@ -23,12 +23,12 @@ const FIRST_OUTPUT_BYTES = 512;
 const KEPT_OUTPUT_BYTES = 64 << 10;
 
 /** Output buffers, shared by all connections. */
-const outputMemory = new SpareMemory(16 << 20, freeMemory);
+const outputMemory = new BufferPool(16 << 20, freeMemory);
 
-export interface OutletOptions {
+export interface SendBufferOptions {
   readonly socket: Connection;
-  readonly host: OutletHost;
-  readonly figures: ConnectionFigures;
+  readonly host: SendBufferHost;
+  readonly stats: ConnectionStats;
   /** Notified when the memory use may have changed. It may call `shed`. */
   readonly memory: { update(): void };
 }
@@ -40,26 +40,26 @@ export interface OutletOptions {
  *   beginReply ─► body, into `out` ─► finishReply ─┐
  *   append ────────────────────────────────────────┴─► OutputQueue ─► flush ─► socket ─► releaseSent
  */
-export class Outlet {
+export class SendBuffer {
   readonly #socket: Connection;
-  readonly #host: OutletHost;
-  readonly #figures: ConnectionFigures;
+  readonly #host: SendBufferHost;
+  readonly #stats: ConnectionStats;
   #out = new Writer(FIRST_OUTPUT_BYTES, 0, outputMemory);
   /** Buffers that the socket may not have sent yet. */
-  readonly #given: Uint8Array[] = [];
+  readonly #inSocket: Uint8Array[] = [];
   /** True while this buffer is in the `OutputQueue`. */
-  #isDue = false;
+  #isQueued = false;
   #isClosed = false;
-  readonly #memory: OutletOptions["memory"];
+  readonly #memory: SendBufferOptions["memory"];
   /** The capacity of `#out` when `#memory` was last notified. */
   #reportedBytes = FIRST_OUTPUT_BYTES;
   #socketBytes = 0;
 
-  constructor({ socket, host, figures, memory }: OutletOptions) {
+  constructor({ socket, host, stats, memory }: SendBufferOptions) {
     this.#memory = memory;
     this.#socket = socket;
     this.#host = host;
-    this.#figures = figures;
+    this.#stats = stats;
   }
 
   /** The writer for reply bodies. `flush` may replace it. */
@@ -88,7 +88,7 @@ export class Outlet {
     out.setInt(at + 4, xid);
     out.setNumber(at + 8, zxid);
     out.setInt(at + 16, err);
-    this.#figures.sent++;
+    this.#stats.sent++;
     this.#host.stats.response(out.length - at - 4);
     this.#wantFlush();
   }
@@ -102,14 +102,14 @@ export class Outlet {
   send(packet: Uint8Array): void {
     if (this.#isClosed) return;
     this.append(packet);
-    this.#figures.sent++;
+    this.#stats.sent++;
     this.#host.stats.sent++;
   }
 
   /** Sends a watch event. */
   notify(packet: Uint8Array): void {
     this.append(packet);
-    this.#figures.sent++;
+    this.#stats.sent++;
     this.#host.stats.watchEvent(packet.length - 4);
   }
 
@@ -127,54 +127,54 @@ export class Outlet {
 
   #wantFlush(): void {
     if (this.#out.bytes.length !== this.#reportedBytes) this.#report();
-    if (this.#isDue) return;
-    this.#isDue = true;
+    if (this.#isQueued) return;
+    this.#isQueued = true;
     this.#host.needsFlush(this);
   }
 
   /** Hands everything produced so far to the socket in one write. */
   flush(): void {
-    this.#isDue = false;
+    this.#isQueued = false;
     const out = this.#out;
     const socket = this.#socket;
     if (out.length === 0 || this.#isClosed) return;
     // A socket emits a drain event only after exceeding its high-water mark. Smaller delayed writes are detected here.
-    if (this.#given.length > 0 && socket.bufferedBytes === 0) this.taken();
+    if (this.#inSocket.length > 0 && socket.bufferedBytes === 0) this.releaseSent();
     // Updating the memory charge can shed this connection, which schedules `out` to be freed.
     if (this.#isClosed) return;
     socket.write(out.written());
     // Bytes that the kernel has accepted can be overwritten. Otherwise the socket still reads from this buffer.
-    const isTaken = socket.bufferedBytes === 0;
-    if (isTaken && out.bytes.length <= KEPT_OUTPUT_BYTES) {
+    const isSent = socket.bufferedBytes === 0;
+    if (isSent && out.bytes.length <= KEPT_OUTPUT_BYTES) {
       out.reset();
     } else {
-      this.#given.push(out.bytes);
+      this.#inSocket.push(out.bytes);
       this.#socketBytes += out.bytes.length + WRITE_OVERHEAD_BYTES;
       // Start small, but if the buffer has to grow, grow it straight to the size of the last output.
       this.#out = new Writer(FIRST_OUTPUT_BYTES, Math.min(out.length, OUTPUT_HIGH_WATER_BYTES), outputMemory);
     }
-    if (isTaken && this.#given.length > 0) this.taken();
+    if (isSent && this.#inSocket.length > 0) this.releaseSent();
     else this.#report();
   }
 
   /** Returns the buffers to the pool once the socket has sent them all. */
-  taken(): void {
-    for (const bytes of this.#given) outputMemory.give(bytes);
-    this.#given.length = 0;
+  releaseSent(): void {
+    for (const bytes of this.#inSocket) outputMemory.release(bytes);
+    this.#inSocket.length = 0;
     this.#socketBytes = 0;
     this.#report();
   }
 
   /** Called for every request, so it queries the socket only if the socket holds one of our buffers. */
   #unsentBytes(): number {
-    return this.#out.length + (this.#given.length === 0 ? 0 : this.#socket.bufferedBytes);
+    return this.#out.length + (this.#inSocket.length === 0 ? 0 : this.#socket.bufferedBytes);
   }
 
   /**
    * Whether unsent output is above the high-water mark, so that the connection needs backpressure. It tries a flush
    * first, because output that the socket accepts at once causes no drain event to resume on.
    */
-  staysHigh(): boolean {
+  needsBackpressure(): boolean {
     if (this.#unsentBytes() <= OUTPUT_HIGH_WATER_BYTES) return false;
     this.flush();
     return this.#unsentBytes() > OUTPUT_HIGH_WATER_BYTES;
@@ -197,7 +197,7 @@ export class Outlet {
    */
   shed(): void {
     this.#isClosed = true;
-    this.#given.push(this.#out.bytes);
+    this.#inSocket.push(this.#out.bytes);
     this.#out = new Writer(FIRST_OUTPUT_BYTES);
   }
 

@@ -1,5 +1,5 @@
 import type { Clock, TurnClock } from "@vivarium/core/runtime";
-import type { Outlet } from "./outlet.ts";
+import type { SendBuffer } from "./outlet.ts";
 import type { TurnBudget } from "./turn-budget.ts";
 
 /** The number of connections flushed between checks of the time budget. */
@@ -15,7 +15,7 @@ export class OutputQueue {
   readonly #clock: Clock;
   readonly #turn: TurnClock;
   readonly #budget: TurnBudget;
-  readonly #waiting: Outlet[] = [];
+  readonly #waiting: SendBuffer[] = [];
   #isDue = false;
   /** True while there is output that an earlier flush had no time for. */
   #isBehind = false;
@@ -24,7 +24,7 @@ export class OutputQueue {
   readonly #flushDue = (): void => {
     this.#isDue = false;
     this.#isBehind = false;
-    this.#budget.beginShare(this.#clock.monotonicMs());
+    this.#budget.beginSlice(this.#clock.monotonicMs());
     this.flush();
   };
 
@@ -34,16 +34,16 @@ export class OutputQueue {
     this.#budget = budget;
   }
 
-  push(outlet: Outlet): void {
-    this.#waiting.push(outlet);
+  push(sendBuffer: SendBuffer): void {
+    this.#waiting.push(sendBuffer);
   }
 
   /**
    * Called after a connection's input is processed. Flushes at the end of the turn, or now if the turn has been long.
    */
-  gather(outlet: Outlet, nowMs: number): void {
+  gather(sendBuffer: SendBuffer, nowMs: number): void {
     // An active client should not wait behind the backlog of thousands of other connections.
-    if (this.#isBehind) outlet.flush();
+    if (this.#isBehind) sendBuffer.flush();
     if (!this.#isDue) this.#gatheredMs = nowMs;
     if (nowMs - this.#gatheredMs > GATHER_MS) this.flush();
     else if (this.#waiting.length > 0) this.#flushSoon();
@@ -61,7 +61,7 @@ export class OutputQueue {
     let sent = 0;
     do {
       for (const end = Math.min(sent + SLICE, waiting.length); sent < end; sent++) waiting[sent]?.flush();
-    } while (sent < waiting.length && !this.#budget.isOver());
+    } while (sent < waiting.length && !this.#budget.isExhausted());
     this.#isBehind = sent < waiting.length;
     if (this.#isBehind) {
       waiting.splice(0, sent);

@@ -1,7 +1,7 @@
 /** The load that a connection has queued since it last had no pending request. @see Backlog */
 export class PendingLoad {
   /** True if the next request must wait until no request is pending. */
-  isAwaited = false;
+  isBlocked = false;
   /** The memory of the requests that are not yet answered. Each request subtracts its own, so `clear` leaves it. */
   memoryBytes = 0;
   #largestWriteBytes = 0;
@@ -24,10 +24,10 @@ export class PendingLoad {
 
   /** Resets the load when no request is pending. Returns whether the next request was waiting for that. */
   clear(): boolean {
-    const { isAwaited } = this;
-    this.isAwaited = false;
+    const { isBlocked } = this;
+    this.isBlocked = false;
     this.#largestWriteBytes = 0;
     this.#weight = 0;
-    return isAwaited;
+    return isBlocked;
   }
 }

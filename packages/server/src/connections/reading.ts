@@ -1,9 +1,9 @@
 import type { Connection } from "@vivarium/core/runtime";
 
 /** The reasons for pausing a socket, as bit flags. */
-export const Reason = { handshake: 1, limits: 2, turn: 4, proof: 8, rate: 16, weight: 32, shed: 64 } as const;
-export type Reason = (typeof Reason)[keyof typeof Reason];
-const HOLDS_BACK = Reason.limits | Reason.proof | Reason.rate | Reason.weight | Reason.shed;
+export const PauseReason = { handshake: 1, limits: 2, turn: 4, auth: 8, rate: 16, weight: 32, shed: 64 } as const;
+export type PauseReason = (typeof PauseReason)[keyof typeof PauseReason];
+const HOLDS_BACK = PauseReason.limits | PauseReason.auth | PauseReason.rate | PauseReason.weight | PauseReason.shed;
 
 /**
  * Applies backpressure to a client's socket. The socket is paused while at least one reason is set. Each reason is set
@@ -20,7 +20,7 @@ const HOLDS_BACK = Reason.limits | Reason.proof | Reason.rate | Reason.weight | 
  *
  * A closed connection is always read, because the client's FIN arrives after all its other data.
  */
-export class Reading {
+export class ReadControl {
   readonly #socket: Connection;
   #reasons = 0;
 
@@ -28,12 +28,12 @@ export class Reading {
     this.#socket = socket;
   }
 
-  stop(reason: Reason): void {
+  pause(reason: PauseReason): void {
     this.#reasons |= reason;
     this.#socket.pause();
   }
 
-  isStoppedBy(reason: Reason): boolean {
+  isPausedBy(reason: PauseReason): boolean {
     return (this.#reasons & reason) !== 0;
   }
 
@@ -42,8 +42,8 @@ export class Reading {
     return (this.#reasons & HOLDS_BACK) !== 0;
   }
 
-  get waitsForRoom(): boolean {
-    return (this.#reasons & (Reason.limits | Reason.weight)) !== 0;
+  get waitsForCapacity(): boolean {
+    return (this.#reasons & (PauseReason.limits | PauseReason.weight)) !== 0;
   }
 
   /**
@@ -51,16 +51,16 @@ export class Reading {
    * the session timeout is the only deadline for a provider that never responds.
    */
   get isThrottled(): boolean {
-    return (this.#reasons & ~Reason.proof) !== 0;
+    return (this.#reasons & ~PauseReason.auth) !== 0;
   }
 
   /** Clears a reason. The caller processes buffered input first, then calls `resumeIfClear`. */
-  lift(reason: Reason): void {
+  clear(reason: PauseReason): void {
     this.#reasons &= ~reason;
   }
 
   /** Resumes the socket unless a reason is still set. */
-  goOn(): void {
+  resumeIfClear(): void {
     if (this.#reasons === 0) this.#socket.resume();
   }
 

@@ -1,4 +1,4 @@
-import { ClientVigils, type DetectorChoice } from "@vivarium/core/failure-detector";
+import { ClientLivenessMonitors, type DetectorChoice } from "@vivarium/core/failure-detector";
 import type { Clock, Timer } from "@vivarium/core/runtime";
 import type { ServerStats } from "../metrics/server-stats.ts";
 import { type Expiring, ExpiryQueue } from "../sessions/expiry-queue.ts";
@@ -13,17 +13,17 @@ const SUSPICION_STEP_MS = 100;
 /** The number of connections closed between checks of the time budget. */
 const SWEEP_SLICE = 16;
 
-export interface SilenceLimits {
+export interface IdleLimits {
   /** A connection without a session is closed after this time. */
   sessionlessTimeoutMs: number;
   /** `failureDetector.connections` */
   detector?: DetectorChoice | undefined;
 }
 
-interface SilenceHost {
+interface ConnectionExpiryHost {
   readonly clock: Clock;
   readonly listening: ListeningTime;
-  readonly limits: SilenceLimits;
+  readonly limits: IdleLimits;
   readonly stats: ServerStats;
   readonly budget: TurnBudget;
 }
@@ -39,19 +39,19 @@ interface Watched extends Expiring {
  * Callers pass monotonic time. Deadlines are kept in listening time (`ListeningClock`), which excludes this server's
  * stalls.
  */
-export class SilentConnections {
-  readonly #host: SilenceHost;
+export class ConnectionExpiry {
+  readonly #host: ConnectionExpiryHost;
   readonly #expiry: ExpiryQueue<ClientConnection>;
-  readonly #vigils: ClientVigils | null;
+  readonly #monitors: ClientLivenessMonitors | null;
   readonly #watched = new Map<ClientConnection, Watched>();
   readonly #suspicion = new ExpiryQueue<Watched>(SUSPICION_STEP_MS);
   #sweep: Timer | null = null;
 
-  constructor(host: SilenceHost) {
+  constructor(host: ConnectionExpiryHost) {
     const { sessionlessTimeoutMs, detector } = host.limits;
     this.#host = host;
     this.#expiry = new ExpiryQueue(sessionlessTimeoutMs);
-    this.#vigils = detector === undefined ? null : new ClientVigils(detector);
+    this.#monitors = detector === undefined ? null : new ClientLivenessMonitors(detector);
   }
 
   start(): void {
@@ -66,11 +66,11 @@ export class SilentConnections {
     const timeoutMs = connection.session?.timeoutMs ?? this.#host.limits.sessionlessTimeoutMs;
     const heardMs = this.#host.listening.at(nowMs);
     this.#expiry.touch(connection, timeoutMs, heardMs);
-    if (this.#vigils === null || connection.state !== "open") return;
+    if (this.#monitors === null || connection.state !== "open") return;
     const watched = this.#watched.get(connection) ?? { connection, dueMs: 0, keptUntilMs: 0 };
     this.#watched.set(connection, watched);
-    const patienceMs = this.#vigils.heard(connection, timeoutMs, heardMs);
-    if (patienceMs < timeoutMs) this.#suspicion.touch(watched, patienceMs, heardMs);
+    const suspectAfterMs = this.#monitors.recordActivity(connection, timeoutMs, heardMs);
+    if (suspectAfterMs < timeoutMs) this.#suspicion.touch(watched, suspectAfterMs, heardMs);
     else this.#suspicion.remove(watched);
   }
 
@@ -101,22 +101,22 @@ export class SilentConnections {
       const nowMs = listening.at(clock.monotonicMs());
       this.#sweepAfter(this.#closeSilent(nowMs) ? 0 : SWEEP_MS);
       // Deferred, so that input that arrived while this process was paused is read first.
-      if (this.#vigils !== null) clock.defer(() => this.#closeSuspected(nowMs));
+      if (this.#monitors !== null) clock.defer(() => this.#closeSuspected(nowMs));
     });
   }
 
   #closeSilent(nowMs: number): boolean {
     return this.#forEachDue(this.#expiry, nowMs, (connection) => {
       if (connection.session === null) this.#host.stats.sessionlessExpired++;
-      cut(connection, "nothing was received within the timeout");
+      closeAndDestroy(connection, "nothing was received within the timeout");
     });
   }
 
   #closeSuspected(byMs: number): void {
     const isMore = this.#forEachDue(this.#suspicion, byMs, ({ connection }) => {
-      const isListenedTo = !connection.intake.isLate && !connection.intake.reading.isHeldBack;
+      const isListenedTo = !connection.receiveBuffer.isDeferred && !connection.receiveBuffer.readControl.isHeldBack;
       if (isListenedTo)
-        cut(connection, "the client is silent and failureDetector.connections suspects that it has failed");
+        closeAndDestroy(connection, "the client is silent and failureDetector.connections suspects that it has failed");
     });
     if (isMore) this.#host.clock.defer(() => this.#closeSuspected(byMs));
   }
@@ -124,17 +124,17 @@ export class SilentConnections {
   /** Closes due entries until the turn's time budget is used. Returns whether more may be due. */
   #forEachDue<T extends Expiring>(queue: ExpiryQueue<T>, byMs: number, close: (entry: T) => void): boolean {
     const { budget, clock } = this.#host;
-    budget.beginShare(clock.monotonicMs());
+    budget.beginSlice(clock.monotonicMs());
     for (;;) {
       const due = queue.takeDue(byMs, SWEEP_SLICE);
       for (const entry of due) close(entry);
       if (due.length < SWEEP_SLICE) return false;
-      if (budget.isOver()) return true;
+      if (budget.isExhausted()) return true;
     }
   }
 }
 
-function cut(connection: ClientConnection, reason: string): void {
+function closeAndDestroy(connection: ClientConnection, reason: string): void {
   connection.close(reason);
   // A peer that does not respond to our FIN must not hold the connection open.
   connection.socket.destroy();

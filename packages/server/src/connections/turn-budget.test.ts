@@ -4,7 +4,7 @@ import { VirtualClock } from "@vivarium/core/runtime";
 import { TurnBudget } from "./turn-budget.ts";
 
 /** A clock that the test can advance within one turn. */
-class Workday extends VirtualClock {
+class BusyClock extends VirtualClock {
   workedMs = 0;
 
   override monotonicMs(): number {
@@ -13,14 +13,14 @@ class Workday extends VirtualClock {
 }
 
 function given() {
-  const clock = new Workday();
+  const clock = new BusyClock();
   const budget = new TurnBudget(clock);
   /** Simulates work, and returns whether the budget had time for it. */
   const work = (ms: number): boolean => {
-    const isWelcome = budget.begin(clock.monotonicMs());
+    const hasTime = budget.begin(clock.monotonicMs());
     clock.workedMs += ms;
     budget.end();
-    return isWelcome;
+    return hasTime;
   };
   return { clock, budget, work };
 }
@@ -43,9 +43,9 @@ test("long-running work can check whether the budget is exhausted", () => {
   const { clock, budget } = given();
   budget.begin(clock.monotonicMs());
   clock.workedMs += 3.5;
-  assert.equal(budget.isOver(), false);
+  assert.equal(budget.isExhausted(), false);
   clock.workedMs += 1;
-  assert.equal(budget.isOver(), true);
+  assert.equal(budget.isExhausted(), true);
 });
 
 test("quiet turns schedule no callback", () => {
@@ -59,8 +59,8 @@ test("quiet turns schedule no callback", () => {
 test("deferred work has a separate budget", () => {
   const { clock, budget, work } = given();
   work(10);
-  budget.beginShare(clock.monotonicMs());
-  assert.equal(budget.isOver(), false);
+  budget.beginSlice(clock.monotonicMs());
+  assert.equal(budget.isExhausted(), false);
   clock.workedMs += 3;
-  assert.equal(budget.isOver(), true);
+  assert.equal(budget.isExhausted(), true);
 });

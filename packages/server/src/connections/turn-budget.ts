@@ -3,7 +3,7 @@ import type { Clock } from "@vivarium/core/runtime";
 /** Milliseconds per turn for newly arrived work. */
 const BUDGET_MS = 4;
 /** Milliseconds per turn for each kind of deferred work. */
-const SHARE_MS = 3;
+const SLICE_MS = 3;
 /** After this many milliseconds of work, a callback is scheduled to detect the end of the turn. */
 const NOTICEABLE_MS = 1;
 
@@ -41,12 +41,12 @@ export class TurnBudget {
   }
 
   /** Starts a time slice for deferred work. */
-  beginShare(nowMs: number): void {
-    this.#endMs = nowMs + SHARE_MS;
+  beginSlice(nowMs: number): void {
+    this.#endMs = nowMs + SLICE_MS;
   }
 
   /** Whether the current work has used up its time. */
-  isOver(): boolean {
+  isExhausted(): boolean {
     return this.#clock.monotonicMs() >= this.#endMs;
   }
 

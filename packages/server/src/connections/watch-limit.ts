@@ -1,9 +1,9 @@
-import { broken } from "@vivarium/core/base";
+import { unreachable } from "@vivarium/core/base";
 import type { Clock, LogThrottle } from "@vivarium/core/runtime";
 import type { WatchTable } from "../tree/index.ts";
 import type { ClientConnection } from "./client-connection.ts";
 import type { ClientListener } from "./client-listener.ts";
-import { LooseEnds } from "./loose-ends.ts";
+import { BackgroundTasks } from "./loose-ends.ts";
 
 export interface WatchLimitOptions {
   readonly watches: WatchTable;
@@ -19,11 +19,11 @@ export interface WatchLimitOptions {
  */
 export class WatchLimit {
   readonly #options: WatchLimitOptions;
-  readonly #removals: LooseEnds;
+  readonly #removals: BackgroundTasks;
 
   constructor(options: WatchLimitOptions) {
     this.#options = options;
-    this.#removals = new LooseEnds({ clock: options.clock, budget: options.listener.budget });
+    this.#removals = new BackgroundTasks({ clock: options.clock, budget: options.listener.budget });
   }
 
   /** Removes the watches of a closed connection. */
@@ -36,12 +36,12 @@ export class WatchLimit {
    * Charges and limits watches after a read. The watches of closed connections are removed before any other connection
    * is closed.
    */
-  enforce(asker: ClientConnection): void {
+  enforce(connection: ClientConnection): void {
     // The connection may have been closed in the middle of its setWatches request.
-    if (asker.state === "closed") this.forget(asker);
+    if (connection.state === "closed") this.forget(connection);
     const { watches, limitBytes, listener } = this.#options;
-    if (!watches.isEmpty || asker.memory.hasWatches) {
-      asker.memory.updateWatches();
+    if (!watches.isEmpty || connection.memory.hasWatches) {
+      connection.memory.updateWatches();
       // The watches of closed connections are no longer charged, so they must be removed at least as fast as new ones
       // are added.
       while (watches.heapBytes > listener.memoryBudget.limitBytes / 2 && this.#removals.step());
@@ -53,7 +53,7 @@ export class WatchLimit {
 
   #dropLargest(): void {
     const { watches, limitBytes, log } = this.#options;
-    const largest = (watches.largestWatcher() ?? broken("a non-empty watch table has a watcher")) as ClientConnection;
+    const largest = (watches.largestWatcher() ?? unreachable("a non-empty watch table has a watcher")) as ClientConnection;
     // The connection belongs to the previous term.
     if (largest.state === "closed") return this.forget(largest);
     log.warn("closed the connection with the most watches because watches exceed watchMemoryLimit", {

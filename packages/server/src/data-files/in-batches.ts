@@ -9,10 +9,10 @@ export interface Source<T> {
   /** Adds an item to the next batch. */
   push(item: T): void;
   /** Wraps a file so that each read waits until the current batch has been consumed. */
-  paced(file: ReadableFile): ReadableFile;
+  withBackpressure(file: ReadableFile): ReadableFile;
 }
 
-class NobodyReads extends Error {
+class ConsumerClosedError extends Error {
   override readonly name = "ConsumerClosedError";
 }
 
@@ -22,26 +22,26 @@ class NobodyReads extends Error {
  */
 export async function* inBatches<T, R>(read: (source: Source<T>) => Promise<R>): AsyncGenerator<T[], R, undefined> {
   let batch: T[] = [];
-  let isLeft = false;
+  let isClosed = false;
   let isFull = false;
-  let wakeTaker = (): void => {};
+  let wakeConsumer = (): void => {};
   let wakeReader = (): void => {};
-  const room = async (): Promise<void> => {
-    if (batch.length > 0 && !isLeft) {
+  const waitForConsumer = async (): Promise<void> => {
+    if (batch.length > 0 && !isClosed) {
       isFull = true;
-      wakeTaker();
+      wakeConsumer();
       await new Promise<void>((resolve) => {
         wakeReader = resolve;
       });
     }
-    if (isLeft) throw new NobodyReads();
+    if (isClosed) throw new ConsumerClosedError();
   };
   const source: Source<T> = {
     push: (item) => void batch.push(item),
-    paced: (file) => ({
+    withBackpressure: (file) => ({
       size: () => file.size(),
       read: async (target, position) => {
-        await room();
+        await waitForConsumer();
         return file.read(target, position);
       },
     }),
@@ -56,12 +56,12 @@ export async function* inBatches<T, R>(read: (source: Source<T>) => Promise<R>):
         outcome = { error };
       },
     )
-    .then(() => wakeTaker());
+    .then(() => wakeConsumer());
   try {
     for (;;) {
       if (!isFull && outcome === undefined) {
         await new Promise<void>((resolve) => {
-          wakeTaker = resolve;
+          wakeConsumer = resolve;
         });
       }
       const taken = batch;
@@ -75,7 +75,7 @@ export async function* inBatches<T, R>(read: (source: Source<T>) => Promise<R>):
       wakeReader();
     }
   } finally {
-    isLeft = true;
+    isClosed = true;
     wakeReader();
     await reading;
   }

@@ -22,20 +22,20 @@ export function sessionText(id: bigint): string {
   const known = sessionTexts.get(id);
   if (known !== undefined) return known;
   const text = `0x${BigInt.asUintN(64, id).toString(16)}`;
-  if (sessionTexts.size === MOST_SESSIONS) sessionTexts.clear();
+  if (sessionTexts.size === MAX_CACHED_SESSIONS) sessionTexts.clear();
   sessionTexts.set(id, text);
   return text;
 }
 
 /** A cache, because a log repeats the same few session IDs. */
 const sessionTexts = new Map<bigint, string>();
-const MOST_SESSIONS = 1000;
+const MAX_CACHED_SESSIONS = 1000;
 
 /** Quotes a string, escaping terminal control characters and bidirectional text controls. */
 export function quoted(text: string): string {
   if (HARMLESS.test(text)) return `"${text}"`;
   const json = JSON.stringify(text);
-  return OBEYED.test(json) ? json.replace(ALL_OBEYED, escaped) : json;
+  return CONTROL_CHARACTER.test(json) ? json.replace(ALL_CONTROL_CHARACTERS, escaped) : json;
 }
 
 /** Quotes a path only if it contains whitespace, quotes or control characters. */
@@ -44,9 +44,9 @@ export const pathText = (path: string): string => (PLAIN_PATH.test(path) ? path 
 /** The fast path: printable ASCII that needs no escaping. */
 const HARMLESS = /^[ !#-[\]-~]*$/;
 const PLAIN_PATH = /^[^\p{C}\p{Z}"]+$/u;
-const OBEYED = /[\x7f-\x9f\u061c\u200e\u200f\u2028-\u202e\u2066-\u2069]/;
-const ALL_OBEYED = new RegExp(OBEYED, "g");
-const escaped = (letter: string): string => `\\u${letter.charCodeAt(0).toString(16).padStart(4, "0")}`;
+const CONTROL_CHARACTER = /[\x7f-\x9f\u061c\u200e\u200f\u2028-\u202e\u2066-\u2069]/;
+const ALL_CONTROL_CHARACTERS = new RegExp(CONTROL_CHARACTER, "g");
+const escaped = (character: string): string => `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`;
 
 /** Formats text in quotes, and binary data as unquoted base64. */
 export function dataText(data: Uint8Array | null): string {

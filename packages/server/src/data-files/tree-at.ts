@@ -17,7 +17,7 @@ import {
 import { type DataTree, type DataTreeOptions, NONE, SnapshotLoader } from "../tree/index.ts";
 import { LogWalk } from "./logs/log-walk.ts";
 import { readLogFile } from "./logs/read-log.ts";
-import { described, type NodeEntry } from "./snapshots/read-nodes.ts";
+import { withKind, type NodeEntry } from "./snapshots/read-nodes.ts";
 import { zxidText } from "./texts.ts";
 
 export interface DataFiles {
@@ -69,7 +69,7 @@ export class PastTree {
   }
 
   /** Advances to this transaction: through the log, or from a later snapshot if the log has a gap. @throws StorageError */
-  async goOn(zxid: Zxid): Promise<void> {
+  async advanceTo(zxid: Zxid): Promise<void> {
     try {
       await this.#replay(zxid);
     } catch (error) {
@@ -114,7 +114,7 @@ export class PastTree {
       nodes.copyPersistedStat(id, new DataView(bytes.buffer), 0);
       const stat = StatPersisted.read(new Reader(bytes));
       const path = nodes.path(id);
-      found.set(path, described({ path, data: nodes.data(id), acl: acls.get(nodes.aclId(id)), stat }));
+      found.set(path, withKind({ path, data: nodes.data(id), acl: acls.get(nodes.aclId(id)), stat }));
     }
     return found;
   }

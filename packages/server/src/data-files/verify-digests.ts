@@ -61,7 +61,7 @@ export class DigestReplay implements StateBuilder<DataTree> {
         const tree = loader.finish();
         this.#isSnapshotConfirmed = tree.digest() === this.#snapshotDigest;
         // The tree is known to be exact, so the digests of the following transactions count.
-        if (this.#isSnapshotConfirmed) tree.digests.settled();
+        if (this.#isSnapshotConfirmed) tree.digests.markConsistent();
         return tree;
       },
     };
@@ -170,7 +170,7 @@ async function load({ disk }: DataFiles, snapshot: SnapshotFile, replay: DigestR
   }
 }
 
-async function replayLog(files: DataFiles, tree: DataTree, replay: DigestReplay, goesOn: () => boolean): Promise<void> {
+async function replayLog(files: DataFiles, tree: DataTree, replay: DigestReplay, shouldContinue: () => boolean): Promise<void> {
   const { disk, logs } = files;
   await readTxnLog({
     disk,
@@ -179,7 +179,7 @@ async function replayLog(files: DataFiles, tree: DataTree, replay: DigestReplay,
     continuity: await LogContinuity.read(disk, files),
     visit(entry) {
       replay.apply(tree, readTxn(entry));
-      return goesOn();
+      return shouldContinue();
     },
   });
 }

@@ -30,5 +30,5 @@ test("access roles are enforced on every member, including one that was down whe
     }
     assert.deepEqual(found, ["OK", "OK", "NOAUTH", "NOAUTH"], `server ${member.id}`);
   }
-  await ensemble.agree();
+  await ensemble.assertConverged();
 });

@@ -314,7 +314,7 @@ async function observe(
   caller: Caller,
   expectation: Expectation,
 ): Promise<Observation> {
-  root.sendTogether(
+  root.sendBatch(
     probe.multi(
       { type: OpCode.create, ...probe.createBody(node, { acl, data: DATA }) },
       { type: OpCode.create, ...probe.createBody(`${node}/${CHILD}`, { acl, mode: CreateMode.EPHEMERAL }) },
@@ -333,7 +333,7 @@ async function observe(
   if (reply.err !== 0) assert.equal(reply.body.length, 0, "an error reply has no body");
 
   // Fire every watch that the request may have left behind.
-  root.sendTogether(probe.setData(node, "later"), probe.remove(`${node}/container`));
+  root.sendBatch(probe.setData(node, "later"), probe.remove(`${node}/container`));
   await ensemble.settle();
   root.take();
   const packets = client.take();

@@ -9,13 +9,13 @@ import { makeZxid, QuorumPacketType, quorumPacket } from "@vivarium/core/protoco
 import type { Connection } from "@vivarium/core/runtime";
 import { create } from "@vivarium/test-support";
 import { Ensemble } from "./testing/ensemble.ts";
-import { Impostor } from "./testing/impostor.ts";
+import { FakeLearner } from "./testing/impostor.ts";
 import { ELECTION_PORT, Member, QUORUM_PORT } from "./testing/member.ts";
 
-const STRANGER = "10.0.7.7";
+const UNKNOWN_HOST = "10.0.7.7";
 
 function dial(ensemble: Ensemble, member: Member, port: number): Connection {
-  const connection = ensemble.network.host(STRANGER).connect({ host: member.host, port });
+  const connection = ensemble.network.host(UNKNOWN_HOST).connect({ host: member.host, port });
   connection.onEnd = () => connection.destroy();
   return connection;
 }
@@ -26,9 +26,9 @@ const warnings = (member: Member): string =>
     .map(({ message, fields }) => `${message} ${Object.values(fields).join(" ")}`)
     .join("\n");
 
-async function goesOn(ensemble: Ensemble, path: string): Promise<void> {
+async function assertStillServing(ensemble: Ensemble, path: string): Promise<void> {
   assert.equal(await (await ensemble.client(ensemble.followers[0] as Member)).outcome(create(path)), "OK");
-  await ensemble.agree();
+  await ensemble.assertConverged();
   await ensemble.end();
 }
 
@@ -37,12 +37,12 @@ const garbage = [
   {
     name: "letters",
     bytes: Buffer.from("GET / HTTP/1.1\r\nHost: example.org\r\n\r\n"),
-    election: new RegExp(`closed an election connection .*${STRANGER}`),
+    election: new RegExp(`closed an election connection .*${UNKNOWN_HOST}`),
   },
   {
     name: "a huge length",
     bytes: Buffer.from("0000000b00000000000000007fffffff", "hex"),
-    election: new RegExp(`closed an election connection .*${STRANGER}`),
+    election: new RegExp(`closed an election connection .*${UNKNOWN_HOST}`),
   },
 ];
 
@@ -52,9 +52,9 @@ for (const { name, bytes, election } of garbage) {
     const { leader } = ensemble;
     for (const port of [QUORUM_PORT, ELECTION_PORT]) dial(ensemble, leader, port).write(bytes);
     await ensemble.run(3000);
-    assert.match(warnings(leader), new RegExp(`closed the connection of a server ${STRANGER}`));
+    assert.match(warnings(leader), new RegExp(`closed the connection of a server ${UNKNOWN_HOST}`));
     assert.match(warnings(leader), election);
-    await goesOn(ensemble, "/n");
+    await assertStillServing(ensemble, "/n");
   });
 }
 
@@ -68,7 +68,7 @@ test("the leader disconnects a learner that sends malformed data, and turns an u
     quorumPacket(QuorumPacketType.PING, 0, new Uint8Array(5)),
     quorumPacket(QuorumPacketType.REVALIDATE, -1, new Uint8Array(2)),
   ]) {
-    const impostor = new Impostor(dial(ensemble, leader, QUORUM_PORT), { id: 9, lastZxid, currentEpoch: 0 });
+    const impostor = new FakeLearner(dial(ensemble, leader, QUORUM_PORT), { id: 9, lastZxid, currentEpoch: 0 });
     await ensemble.until("the fake learner is active", () => impostor.isActive);
     let isClosed = false;
     impostor.connection.onClose = () => {
@@ -77,7 +77,7 @@ test("the leader disconnects a learner that sends malformed data, and turns an u
     impostor.send(bad);
     await ensemble.until("the leader disconnects the fake learner", () => isClosed);
   }
-  const impostor = new Impostor(dial(ensemble, leader, QUORUM_PORT), { id: 9, lastZxid, currentEpoch: 0 });
+  const impostor = new FakeLearner(dial(ensemble, leader, QUORUM_PORT), { id: 9, lastZxid, currentEpoch: 0 });
   await ensemble.until("the fake learner is active", () => impostor.isActive);
   const writer = new Writer();
   writer.number(1234);
@@ -91,65 +91,65 @@ test("the leader disconnects a learner that sends malformed data, and turns an u
     "exactly one transaction, the error transaction, is committed",
   );
   assert.match(warnings(leader), /closed the connection of a learner/);
-  await goesOn(ensemble, "/n");
+  await assertStillServing(ensemble, "/n");
 });
 
 test("the leader refuses a non-member with a longer history, and a learner with the leader's ID", async () => {
   const ensemble = await Ensemble.start();
   const { leader } = ensemble;
   const far = makeZxid(7, 7);
-  new Impostor(dial(ensemble, leader, QUORUM_PORT), { id: 9, lastZxid: far, currentEpoch: 7 });
-  new Impostor(dial(ensemble, leader, QUORUM_PORT), { id: leader.id, lastZxid: 0, currentEpoch: 0 });
+  new FakeLearner(dial(ensemble, leader, QUORUM_PORT), { id: 9, lastZxid: far, currentEpoch: 7 });
+  new FakeLearner(dial(ensemble, leader, QUORUM_PORT), { id: leader.id, lastZxid: 0, currentEpoch: 0 });
   await ensemble.settle();
   assert.match(warnings(leader), /server 9 has data up to epoch 7 and zxid 0x700000007/);
   assert.match(warnings(leader), new RegExp(`another server uses this server's ID ${leader.id}`));
-  await goesOn(ensemble, "/n");
+  await assertStillServing(ensemble, "/n");
 });
 
 test("a second server with the same ID is refused, and the first keeps serving", async () => {
   const ensemble = await Ensemble.start();
-  const twin = ensemble.followers[0] as Member;
+  const original = ensemble.followers[0] as Member;
   const impostor = new Member({
     id: 8,
     clock: ensemble.clock,
     network: ensemble.network,
     settings: {
       ...Object.fromEntries(ensemble.members.map(({ id, host }) => [`server.${id}`, `${host}:2888:3888`])),
-      [`server.${twin.id}`]: "10.0.0.8:2888:3888",
-      myid: twin.id,
+      [`server.${original.id}`]: "10.0.0.8:2888:3888",
+      myid: original.id,
     },
   });
   await impostor.start();
   for (let i = 0; i < 10; i++) {
     await ensemble.run(500);
     assert.equal(await (await ensemble.client(ensemble.leader)).outcome(create(`/n${i}`)), "OK");
-    assert.equal(twin.role, "follower");
+    assert.equal(original.role, "follower");
     assert.equal(impostor.role, null);
   }
   assert.match(
     warnings(ensemble.leader),
-    new RegExp(`server ${twin.id} is connected already: if two servers share this ID`),
+    new RegExp(`server ${original.id} is connected already: if two servers share this ID`),
   );
   await impostor.kill();
-  await goesOn(ensemble, "/n");
+  await assertStillServing(ensemble, "/n");
 });
 
 test("a server that only its own configuration lists does not count towards a quorum, and the members log a warning", async () => {
   const ensemble = await Ensemble.start();
   const lines = ensemble.members.map(({ id, host }) => [`server.${id}`, `${host}:2888:3888`] as const);
   const settings = { ...Object.fromEntries(lines), "server.8": "10.0.0.8:2888:3888" };
-  const stranger = new Member({ id: 8, clock: ensemble.clock, network: ensemble.network, settings });
-  await stranger.start();
+  const unlisted = new Member({ id: 8, clock: ensemble.clock, network: ensemble.network, settings });
+  await unlisted.start();
   await ensemble.run(500);
   for (const member of ensemble.members) assert.match(warnings(member), /no server.N line lists; .* 8$/m);
   for (const member of ensemble.followers) await member.kill();
   await ensemble.until("the leader loses its quorum although the unlisted server is running", () =>
     ensemble.members.every(({ role }) => role === null),
   );
-  await stranger.kill();
+  await unlisted.kill();
   for (const member of ensemble.members) if (!member.isUp) await member.start();
   await ensemble.serving();
-  await goesOn(ensemble, "/n");
+  await assertStillServing(ensemble, "/n");
 });
 
 test("a server with an invalid or unlisted myid fails to start, and the error explains the fix", async () => {
@@ -174,7 +174,7 @@ test("a server whose epoch files disagree with its log does not start, and names
   await assert.rejects(victim.start(), /currentEpoch: it says 0, but the log is of epoch 1/);
   victim.wipe();
   await victim.start();
-  await goesOn(ensemble, "/m");
+  await assertStillServing(ensemble, "/m");
 });
 
 test("the log line for invalid input on the quorum port is throttled", async () => {
@@ -185,5 +185,5 @@ test("the log line for invalid input on the quorum port is throttled", async () 
     await ensemble.run(50);
   }
   assert.equal(warnings(leader).match(/closed the connection of a server/g)?.length, 10);
-  await goesOn(ensemble, "/n");
+  await assertStillServing(ensemble, "/n");
 });

@@ -23,8 +23,8 @@ import { type Member, ZOO_CFG } from "./testing/member.ts";
 type Files = Map<string, Uint8Array>;
 
 const paths = (prefix: string, count: number): string[] => Array.from({ length: count }, (_, i) => `/${prefix}${i}`);
-const idOf = (member: Member) => member.peer.facts().clusterId;
-const isRefused = (member: Member): boolean => /has refused this server/.test(member.peer.facts().outOfService ?? "");
+const idOf = (member: Member) => member.peer.status().clusterId;
+const isRefused = (member: Member): boolean => /has refused this server/.test(member.peer.status().outOfService ?? "");
 const matching = (files: Files, name: RegExp): Files => new Map([...files].filter(([path]) => name.test(path)));
 /** The files that Apache ZooKeeper, or a Vivarium version without cluster IDs, would have written. */
 const APACHE_FILES = /\/(log\.|snapshot\.|acceptedEpoch|currentEpoch)[^/]*$/;
@@ -72,18 +72,18 @@ async function assertStaysRefused(ensemble: Ensemble, forked: Member): Promise<v
 }
 
 const forks = [
-  { how: "is ahead of the leader", theirs: 50, ours: 10, newEpoch: false, settings: {} },
-  { how: "would get a DIFF", theirs: 10, ours: 50, newEpoch: false, settings: {} },
-  { how: "would get a TRUNC", theirs: 50, ours: 10, newEpoch: true, settings: {} },
-  { how: "would get a SNAP", theirs: 10, ours: 600, newEpoch: false, settings: { snapshotSizeFactor: -1 } },
+  { how: "is ahead of the leader", forkWrites: 50, clusterWrites: 10, newEpoch: false, settings: {} },
+  { how: "would get a DIFF", forkWrites: 10, clusterWrites: 50, newEpoch: false, settings: {} },
+  { how: "would get a TRUNC", forkWrites: 50, clusterWrites: 10, newEpoch: true, settings: {} },
+  { how: "would get a SNAP", forkWrites: 10, clusterWrites: 600, newEpoch: false, settings: { snapshotSizeFactor: -1 } },
 ];
 
-for (const { how, theirs, ours, newEpoch, settings } of forks) {
+for (const { how, forkWrites, clusterWrites, newEpoch, settings } of forks) {
   for (const hasId of [true, false]) {
     test(`a fork ${hasId ? "with another" : "without a"} cluster ID that ${how} stays refused`, async () => {
-      const files = await filesOfOtherCluster(theirs);
+      const files = await filesOfOtherCluster(forkWrites);
       const ensemble = await startOnly([2, 3], { settings });
-      await write(ensemble, paths("ours", ours));
+      await write(ensemble, paths("ours", clusterWrites));
       if (newEpoch) await restartLeader(ensemble, ensemble.up);
       await write(ensemble, ["/more"]);
       const forked = ensemble.member(1);
@@ -129,7 +129,7 @@ for (const end of ["stop", "kill"] as const) {
     const ensemble = await Ensemble.start();
     const [first, second, forked] = ensemble.members as [Member, Member, Member];
     await write(ensemble, paths("common", 10));
-    await ensemble.agree();
+    await ensemble.assertConverged();
     const earlier = [dataFiles(first), dataFiles(second)] as const;
     await write(ensemble, paths("acknowledged", 10));
     if (end === "kill") await ensemble.run(300);
@@ -150,7 +150,7 @@ test("a fork is refused by a leader that received the common history as a snapsh
   const ensemble = await Ensemble.start();
   const [forked, behind, empty] = ensemble.members as [Member, Member, Member];
   await write(ensemble, paths("common", 10));
-  await ensemble.agree();
+  await ensemble.assertConverged();
   await behind.stop();
   await write(ensemble, paths("acknowledged", 10));
   await forked.stop();
@@ -159,7 +159,7 @@ test("a fork is refused by a leader that received the common history as a snapsh
   for (const member of [behind, empty]) await member.start();
   await ensemble.serving();
   await write(ensemble, ["/more"]);
-  await ensemble.agree();
+  await ensemble.assertConverged();
   for (const member of ensemble.up) await member.stop();
   for (const member of [empty, behind]) await member.start();
   await ensemble.serving();
@@ -195,7 +195,7 @@ test("an uncommitted tail is still truncated", async () => {
   await write(ensemble, ["/later"]);
   ensemble.heal();
   await old.start();
-  await ensemble.agree();
+  await ensemble.assertConverged();
   assert.equal(await (await ensemble.client(old)).outcome(exists("/tail")), "NONODE");
   await ensemble.end();
 });
@@ -204,7 +204,7 @@ test("a refused member votes again once it has verified that a leader has all it
   const ensemble = await Ensemble.start();
   const [first, second, refused] = ensemble.members as [Member, Member, Member];
   await write(ensemble, ["/right"]);
-  await ensemble.agree();
+  await ensemble.assertConverged();
   await ensemble.end();
   const right = [dataFiles(first), dataFiles(second)];
   for (const member of [first, second]) member.wipe();
@@ -232,15 +232,15 @@ test("a new cluster has one confirmed ID, which a wiped member and an observer a
   await wiped.kill();
   wiped.wipe();
   await wiped.start();
-  await ensemble.agree();
+  await ensemble.assertConverged();
   assert.deepEqual(ensemble.members.map(idOf), Array(4).fill({ ...clusterId, isConfirmed: true }));
   const lines = `zk_cluster_id\t${clusterId?.id}\nzk_cluster_id_state\tconfirmed\n`;
-  assert.ok((await ensemble.word(wiped, "mntr")).includes(lines));
+  assert.ok((await ensemble.fourLetterWord(wiped, "mntr")).includes(lines));
   await ensemble.end();
 });
 
 async function untilOneConfirmedId(ensemble: Ensemble): Promise<string | undefined> {
-  await ensemble.agree();
+  await ensemble.assertConverged();
   await ensemble.until("all members have a confirmed ID", () =>
     ensemble.up.every((member) => idOf(member)?.isConfirmed),
   );
@@ -252,7 +252,7 @@ test("an existing cluster acquires one ID online, even if an earlier leader gave
   const ensemble = await Ensemble.start();
   const [first, second, third] = ensemble.members as [Member, Member, Member];
   await write(ensemble, ["/n"]);
-  await ensemble.agree();
+  await ensemble.assertConverged();
   await ensemble.end();
   for (const member of ensemble.members) remove(member, /^clusterId$/);
   for (const member of [first, second]) await member.start();
@@ -301,12 +301,12 @@ async function runStandalone(ensemble: Ensemble, member: Member, path: string) {
   const { clock } = ensemble;
   const settings = { dataDir: "/data", clientPort: "2181", clientPortAddress: member.host, preAllocSize: "0" };
   const { config } = parseConfig({ overrides: Object.entries(settings).map(([name, value]) => ({ name, value })) });
-  const ports = { clock, disk: member.disk, network: ensemble.network.host(member.host), random: new SeededRandom(9) };
-  const server = await clock.runUntil(startServer({ config, logger: collectLogs().logger, ports }));
+  const environment = { clock, disk: member.disk, network: ensemble.network.host(member.host), random: new SeededRandom(9) };
+  const server = await clock.runUntil(startServer({ config, logger: collectLogs().logger, environment }));
   const client = await ensemble.client(member);
   assert.equal(await client.outcome(create(path)), "OK");
   await client.call(closeSession);
-  const { clusterId, lastSafe } = server.facts();
+  const { clusterId, lastSafe } = server.status();
   await clock.runUntil(server.stop());
   return { clusterId, lastZxid: lastSafe };
 }
@@ -336,8 +336,8 @@ for (const hasId of [true, false]) {
 async function recover(ensemble: Ensemble, member: Member, options: { keepSessions?: boolean } = {}) {
   const { clock } = ensemble;
   const { config } = await clock.runUntil(loadConfig({ file: ZOO_CFG, disk: member.disk }));
-  const ports = { clock, disk: member.disk, random: new SeededRandom(member.id) };
-  return clock.runUntil(recoverMember({ config, logger: collectLogs().logger, ports, ...options }));
+  const environment = { clock, disk: member.disk, random: new SeededRandom(member.id) };
+  return clock.runUntil(recoverMember({ config, logger: collectLogs().logger, environment, ...options }));
 }
 
 const RECONFIG = { settings: { reconfigEnabled: true } };
@@ -353,7 +353,7 @@ for (const keepSessions of [false, true]) {
     const { clusterId, epoch, expiredSessions } = await recover(ensemble, member, { keepSessions });
     assert.deepEqual([epoch, expiredSessions], [1001, keepSessions ? 0 : 1]);
     await member.start();
-    await ensemble.agree();
+    await ensemble.assertConverged();
     assert.notEqual(clusterId, oldId);
     assert.equal(idOf(member)?.id, clusterId);
     assert.equal(member.tree.sessions.has(owner.session.sessionId), keepSessions);
@@ -380,8 +380,8 @@ for (const hasId of [true, false]) {
     await old.start();
     await ensemble.run(10_000);
     assert.deepEqual([recovered.role, old.role], ["leader", null]);
-    assert.equal(old.peer.facts().ensemble?.membership.voters.length, 3, "the old member keeps its membership");
-    assert.match(old.peer.facts().outOfService ?? "", /server 1 leads a cluster with a different history/);
+    assert.equal(old.peer.status().ensemble?.membership.voters.length, 3, "the old member keeps its membership");
+    assert.match(old.peer.status().outOfService ?? "", /server 1 leads a cluster with a different history/);
     assert.deepEqual(matching(dataFiles(old), APACHE_FILES), before);
     await ensemble.end();
   });
@@ -438,7 +438,7 @@ test("a member restored with a larger epoch increment gets the writes of the epo
   await restartLeader(ensemble, ensemble.up);
   await write(ensemble, ["/epoch1003"]);
   await late.start();
-  await ensemble.agree();
+  await ensemble.assertConverged();
   await ensemble.end();
 });
 
@@ -472,7 +472,7 @@ test("recover does not keep a snapshot that is ahead of the log", async () => {
   const member = ensemble.member(1);
   const client = await ensemble.client(member);
   await client.call(create("/n", { data: "logged" }));
-  await ensemble.agree();
+  await ensemble.assertConverged();
   const files = dataFiles(member);
   const source = member.tree.snapshotSource();
   await client.call(setData("/n", "only in the snapshot"));
@@ -481,7 +481,7 @@ test("recover does not keep a snapshot that is ahead of the log", async () => {
   const place = { disk: member.disk, clock, directory: VERSION_2, unfinishedSuffix: "0" };
   const format = { compression: Compression.none, lastProcessedZxid: true };
   await clock.runUntil(
-    writeSnapshot(source, { ...place, ...format, signal: new AbortController().signal, onWhole() {} }),
+    writeSnapshot(source, { ...place, ...format, signal: new AbortController().signal, onComplete() {} }),
   );
   assert.equal((await recover(ensemble, member)).isFuzzy, false);
   await member.start();
@@ -506,7 +506,7 @@ test("recover can be run again after a power failure at any disk operation", asy
     member.disk.crash();
     if (!isDone) await recover(ensemble, member);
     await member.start();
-    await ensemble.agree();
+    await ensemble.assertConverged();
     assert.equal(member.tree.sessions.size, 0);
     await assertServes(ensemble, member, ["/kept"]);
     const stored = await ensemble.clock.runUntil(readClusterId(member.disk, VERSION_2));

@@ -1,6 +1,6 @@
-import { broken } from "@vivarium/core/base";
+import { unreachable } from "@vivarium/core/base";
 import { CONFIG_PATH, parseMembership } from "@vivarium/core/protocol";
-import { ConfigError, CUT_SHORT, isAlone, type ServerConfig } from "../config/index.ts";
+import { ConfigError, TRUNCATED_DYNAMIC_FILE, isOnlyVoter, type ServerConfig } from "../config/index.ts";
 import type { DataTree } from "../tree/index.ts";
 import { Membership } from "../zab/index.ts";
 
@@ -10,10 +10,10 @@ import { Membership } from "../zab/index.ts";
  * @param config must have `isDistributed` set, which guarantees a server ID
  */
 export function configuredMembership(config: ServerConfig): Membership {
-  const { id, joiner, membership: inForce } = config;
+  const { id, joiner, membership: active } = config;
   const { nextMembership: next, reconfigEnabled: mayChange } = config;
-  if (id === undefined) broken("a validated ensemble configuration has a server ID");
-  return new Membership({ id, inForce, joiner, next, mayChange, hasOracle: config.oraclePath !== undefined });
+  if (id === undefined) unreachable("a validated ensemble configuration has a server ID");
+  return new Membership({ id, active, joiner, next, mayChange, hasOracle: config.oraclePath !== undefined });
 }
 
 /**
@@ -23,9 +23,9 @@ export function configuredMembership(config: ServerConfig): Membership {
  * @throws ConfigError
  */
 export function checkAgainstData({ file, id, membership }: ServerConfig, { nodes }: DataTree): void {
-  if (membership.version === 0 || !isAlone(membership.members, id)) return;
+  if (membership.version === 0 || !isOnlyVoter(membership.members, id)) return;
   const node = nodes.findPath(CONFIG_PATH);
   const known = parseMembership(Buffer.from((node < 0 ? null : nodes.data(node)) ?? []).toString());
-  if ("problem" in known || known.version !== membership.version || isAlone(known.members, id)) return;
-  throw new ConfigError([{ file, line: undefined, key: "dynamicConfigFile", ...CUT_SHORT }]);
+  if ("problem" in known || known.version !== membership.version || isOnlyVoter(known.members, id)) return;
+  throw new ConfigError([{ file, line: undefined, key: "dynamicConfigFile", ...TRUNCATED_DYNAMIC_FILE }]);
 }

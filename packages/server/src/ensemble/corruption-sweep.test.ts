@@ -46,7 +46,7 @@ async function prepare(): Promise<{ files: Files[]; paths: string[] }> {
   await ensemble.restart(ensemble.leader);
   await ensemble.serving();
   await write(ensemble, paths.slice(20));
-  await ensemble.agree();
+  await ensemble.assertConverged();
   for (const member of ensemble.members) await member.stop();
   return { files: ensemble.members.map(dataFiles), paths };
 }
@@ -68,7 +68,7 @@ test("one of three members serves every acknowledged write after any block or fi
     if (repairState(member) === "repairing") {
       outcomes.repaired++;
       assertQuarantined(member, damaged, title);
-      assert.match(member.peer.facts().outOfService ?? "", /under repair/, title);
+      assert.match(member.peer.status().outOfService ?? "", /under repair/, title);
     } else {
       // The member is allowed to vote, so it must already have every write before the other members start.
       outcomes.unaffected++;
@@ -77,7 +77,7 @@ test("one of three members serves every acknowledged write after any block or fi
     }
     try {
       for (const other of others) await other.start();
-      await ensemble.agree({ excused: member });
+      await ensemble.assertConverged({ allowErrorsFrom: member });
       await assertServes(ensemble, member, paths.slice(-1));
     } catch (cause) {
       throw new Error(title, { cause });

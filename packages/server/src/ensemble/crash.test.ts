@@ -26,7 +26,7 @@ test("leader failover loses no writes, and the old leader rejoins as a follower"
   assert.equal(old.role, "follower");
   const reader = await ensemble.client(old);
   for (const path of ["/before19", "/between19"]) assert.equal(dataOf(await reader.call(getData(path))), "");
-  await ensemble.agree();
+  await ensemble.assertConverged();
   await ensemble.end();
 });
 
@@ -38,43 +38,43 @@ test("acknowledged writes survive a simultaneous power failure of all members", 
   await ensemble.serving();
   const reader = await ensemble.client(ensemble.member(1));
   for (let i = 0; i < 30; i++) assert.equal(dataOf(await reader.call(getData(`/n${i}`))), "");
-  await ensemble.agree();
+  await ensemble.assertConverged();
   await ensemble.end();
 });
 
 /** The source from which a follower catches up after it has missed `writes` writes. */
-const sleeps = [
+const catchUpCases = [
   { writes: 50, how: "the committed log in memory", settings: {}, restartLeader: false },
   { writes: 700, how: "the log on disk", settings: {}, restartLeader: false },
   { writes: 700, how: "a snapshot", settings: { snapshotSizeFactor: -1 }, restartLeader: false },
   { writes: 50, how: "the committed log that a restarted leader has reloaded", settings: {}, restartLeader: true },
 ] as const;
 
-for (const { writes, how, settings, restartLeader } of sleeps) {
+for (const { writes, how, settings, restartLeader } of catchUpCases) {
   test(`a follower that was down for ${writes} writes catches up from ${how}`, async () => {
     const ensemble = await Ensemble.start({ settings });
-    const sleeper = follower(ensemble);
+    const lagging = follower(ensemble);
     await write(await ensemble.client(ensemble.leader), 5, "first");
-    await sleeper.kill();
+    await lagging.kill();
     await write(await ensemble.client(ensemble.leader), writes, "n");
     if (restartLeader) {
       for (const member of ensemble.up) await ensemble.restart(member);
       await ensemble.serving();
     }
-    const snapshots = snapshotsOf(sleeper);
-    await sleeper.start();
+    const snapshots = snapshotsOf(lagging);
+    await lagging.start();
     await ensemble.serving();
-    assert.equal(snapshotsOf(sleeper) - snapshots, how === "a snapshot" ? 1 : 0, "snapshots that were stored");
-    await write(await ensemble.client(sleeper), 5, "last");
-    await ensemble.agree();
-    await ensemble.restart(sleeper);
-    await ensemble.agree();
+    assert.equal(snapshotsOf(lagging) - snapshots, how === "a snapshot" ? 1 : 0, "snapshots that were stored");
+    await write(await ensemble.client(lagging), 5, "last");
+    await ensemble.assertConverged();
+    await ensemble.restart(lagging);
+    await ensemble.assertConverged();
     await ensemble.end();
   });
 }
 
 const snapshotsOf = (member: Member): number =>
-  member.said("info").filter((message) => message === "snapshot written").length;
+  member.logged("info").filter((message) => message === "snapshot written").length;
 
 test("a member with a wiped disk receives all data, and keeps it across a power failure", async () => {
   const ensemble = await Ensemble.start();
@@ -83,10 +83,10 @@ test("a member with a wiped disk receives all data, and keeps it across a power 
   await victim.kill();
   victim.wipe();
   await victim.start();
-  await ensemble.agree();
+  await ensemble.assertConverged();
   await victim.powerFailure();
   await victim.start();
-  await ensemble.agree();
+  await ensemble.assertConverged();
   await ensemble.end();
 });
 
@@ -107,12 +107,12 @@ test("proposals that only the old leader logged are truncated when it joins the 
   await ensemble.until("a new leader", () => ensemble.members.some(({ role }) => role === "leader"));
   await write(await ensemble.client(ensemble.leader), 10, "others");
   await old.start();
-  await ensemble.agree();
+  await ensemble.assertConverged();
   const reader = await ensemble.client(old);
   await reader.call(sync("/"));
   assert.equal(await reader.outcome(getData("/alone0")), "NONODE");
   await ensemble.restart(old);
-  await ensemble.agree();
+  await ensemble.assertConverged();
   assert.equal(await (await ensemble.client(old)).outcome(getData("/alone0")), "NONODE");
   await ensemble.end();
 });
@@ -129,10 +129,10 @@ test("a deposed leader that keeps running applies its uncommitted proposals, and
   await ensemble.serving(others);
   await write(await ensemble.client(others[0] as Member), 10, "others");
   ensemble.heal();
-  await ensemble.agree();
+  await ensemble.assertConverged();
   assert.equal(await (await ensemble.client(old)).outcome(getData("/alone0")), "NONODE");
   await ensemble.restart(old);
-  await ensemble.agree();
+  await ensemble.assertConverged();
   await ensemble.end();
 });
 
@@ -147,13 +147,13 @@ test("a member whose disk fails shuts down, the others keep serving, and it rejo
     const { stopped } = victim.peer;
     client.send(setData("/before0", "x"));
     await assert.rejects(ensemble.clock.runUntil(stopped), /EIO/);
-    assert.match(victim.said("error").join(), /the transaction log cannot be written/);
+    assert.match(victim.logged("error").join(), /the transaction log cannot be written/);
     await victim.kill();
     victim.disk.fault = () => null;
     await ensemble.serving();
     await write(await ensemble.client(ensemble.leader), 5, "after");
     await victim.start();
-    await ensemble.agree({ excused: victim });
+    await ensemble.assertConverged({ allowErrorsFrom: victim });
     await ensemble.end();
   }
 });
@@ -166,20 +166,20 @@ test("the leader disconnects a follower whose disk hangs, and the follower catch
   victim.disk.syncDelayMs = 5000;
   await write(client, 10, "meanwhile");
   assert.match(
-    (await untilSaid(ensemble, ensemble.leader, /closed the connection of a learner/)).join(),
+    (await untilLogged(ensemble, ensemble.leader, /closed the connection of a learner/)).join(),
     /did not log a proposal/,
   );
   victim.disk.syncDelayMs = 0;
-  await ensemble.agree();
+  await ensemble.assertConverged();
   await write(await ensemble.client(victim), 10, "after");
   await victim.powerFailure();
   await victim.start();
-  await ensemble.agree();
+  await ensemble.assertConverged();
   await ensemble.end();
 });
 
 /** Waits until the member logs a matching message, and returns the `reason` fields of the matching records. */
-async function untilSaid(ensemble: Ensemble, member: Member, pattern: RegExp): Promise<string[]> {
+async function untilLogged(ensemble: Ensemble, member: Member, pattern: RegExp): Promise<string[]> {
   const lines = () => member.logs.records.filter(({ message }) => pattern.test(message));
   await ensemble.until(`server ${member.id} logs ${pattern}`, () => lines().length > 0);
   return lines().map(({ fields }) => String(fields["reason"]));
@@ -195,6 +195,6 @@ test("the ensemble recovers from repeated leader power failures, whenever the ol
     await leader.start();
     await ensemble.serving();
   }
-  await ensemble.agree();
+  await ensemble.assertConverged();
   await ensemble.end();
 });

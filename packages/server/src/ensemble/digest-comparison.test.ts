@@ -48,7 +48,7 @@ async function sendOneWrongDigest(ensemble: Ensemble): Promise<void> {
   assert.equal(await client.outcome(create("/wrong-digest")), "OK");
 }
 
-const alarmOf = ({ peer }: Member) => peer.facts().digestAlarm;
+const alarmOf = ({ peer }: Member) => peer.status().digestAlarm;
 const states = ({ up }: Ensemble) => up.map((member) => [member.role !== null, alarmOf(member)]);
 const healthy = [true, "closed"];
 const quarantined = [false, "quarantined"];
@@ -78,8 +78,8 @@ for (const [about, options, pick] of victims) {
     await victim.start();
     await ensemble.run(5 * INTERVAL_MS);
     assert.deepEqual(states(ensemble), expected);
-    assert.equal(victim.peer.facts().server, null, "the quarantined member does not serve read-only clients either");
-    assert.match(await ensemble.word(victim, "srvr"), /not currently serving requests\nReason: it is quarantined/);
+    assert.equal(victim.peer.status().server, null, "the quarantined member does not serve read-only clients either");
+    assert.match(await ensemble.fourLetterWord(victim, "srvr"), /not currently serving requests\nReason: it is quarantined/);
     await assert.rejects(ensemble.clock.runUntil(victim.peer.database.storage.purge()), /a digest alarm is open/);
     await victim.stop();
   });
@@ -93,7 +93,7 @@ test("one wrong digest from the leader stops no member, and the alarms close", a
   assert.deepEqual(states(ensemble), [healthy, healthy, healthy]);
   assert.equal(ensemble.leader, leader);
   for (const follower of ensemble.followers) {
-    const { digestMismatches, digestComparisons, lookingCount } = follower.peer.facts().stats;
+    const { digestMismatches, digestComparisons, lookingCount } = follower.peer.status().stats;
     assert.deepEqual([digestMismatches, digestComparisons, lookingCount], [1, 1, 1]);
     assert.equal(await follower.read(ALARM_FILE), null);
   }
@@ -103,7 +103,7 @@ test("one wrong digest from the leader stops no member, and the alarms close", a
   for (const member of ensemble.members) await member.start();
   await ensemble.run(5 * INTERVAL_MS);
   assert.deepEqual(states(ensemble), [healthy, healthy, healthy]);
-  assert.ok(ensemble.up.every(({ peer }) => peer.facts().stats.digestMismatches === 1));
+  assert.ok(ensemble.up.every(({ peer }) => peer.status().stats.digestMismatches === 1));
 });
 
 test("without a quorum for either digest both members serve and keep their alarms, until the third is back", async (t) => {
@@ -114,8 +114,8 @@ test("without a quorum for either digest both members serve and keep their alarm
   await write(ensemble, "/b");
   await ensemble.run(5 * INTERVAL_MS);
   assert.deepEqual([victim.role, alarmOf(victim), alarmOf(ensemble.leader)], ["follower", "mismatch", "disputed"]);
-  assert.match(await ensemble.word(victim, "mntr"), /^zk_digest_alarm\t1$/m);
-  assert.ok(victim.peer.facts().stats.digestComparisons <= 6, "comparisons are rate-limited");
+  assert.match(await ensemble.fourLetterWord(victim, "mntr"), /^zk_digest_alarm\t1$/m);
+  assert.ok(victim.peer.status().stats.digestComparisons <= 6, "comparisons are rate-limited");
   await write(ensemble, "/c");
 
   await absent.start();
@@ -160,8 +160,8 @@ test("members compare at one zxid while writes are in flight", async (t) => {
   }
   await ensemble.run(INTERVAL_MS);
   assert.deepEqual(states(ensemble), [healthy, healthy, healthy]);
-  assert.ok(ensemble.up.every(({ peer }) => peer.facts().stats.digestComparisons > 5));
-  await ensemble.agree();
+  assert.ok(ensemble.up.every(({ peer }) => peer.status().stats.digestComparisons > 5));
+  await ensemble.assertConverged();
 });
 
 test("a member with digests disabled does not count in a comparison", async (t) => {
@@ -212,7 +212,7 @@ test("digest.onMismatch=log only logs, and releases a quarantined member", async
   await write(ensemble, "/c");
   await ensemble.run(5 * INTERVAL_MS);
   assert.deepEqual(states(ensemble), [healthy, healthy, healthy]);
-  assert.ok(victim.peer.facts().stats.digestMismatches > 0);
+  assert.ok(victim.peer.status().stats.digestMismatches > 0);
   assert.equal(await victim.read(ALARM_FILE), null);
 });
 
@@ -222,15 +222,15 @@ test("recover refuses a quarantined member, and the operator's repair ends the q
   diverge(victim);
   await write(ensemble, "/b");
   await ensemble.until("the member is quarantined", () => alarmOf(victim) === "quarantined");
-  const { config } = victim.peer.facts();
+  const { config } = victim.peer.status();
   await victim.stop();
-  const ports = { clock: ensemble.clock, disk: victim.disk };
-  const recovery = recoverMember({ config, logger: victim.logs.logger, ports });
+  const environment = { clock: ensemble.clock, disk: victim.disk };
+  const recovery = recoverMember({ config, logger: victim.logs.logger, environment });
   await assert.rejects(ensemble.clock.runUntil(recovery), /it is quarantined/);
   const request = { cause: "operator", reason: "a test", epochsLost: false, wallMs: 0 } as const;
   await ensemble.clock.runUntil(requestRepair(victim.disk, new DataDirectories({ dataDir: "/data" }), request));
   await victim.start();
-  await ensemble.agree({ excused: victim });
+  await ensemble.assertConverged({ allowErrorsFrom: victim });
   assert.deepEqual(states(ensemble), [healthy, healthy, healthy]);
 });
 
@@ -251,6 +251,6 @@ test("a member whose replay crossed a gap that only the digests reveal is quaran
   victim.disk.setContent(firstLog, shorter);
   await victim.start();
   await ensemble.run(5 * INTERVAL_MS);
-  assert.equal(victim.peer.facts().server, null);
-  assert.match(victim.peer.facts().outOfService ?? "", /its replay crossed a gap in the log at zxid 0x200000001/);
+  assert.equal(victim.peer.status().server, null);
+  assert.match(victim.peer.status().outOfService ?? "", /its replay crossed a gap in the log at zxid 0x200000001/);
 });

@@ -27,7 +27,7 @@ const SLICE_BYTES = 512 << 10;
  * digest alarm is open, recomputes the digest when the leader starts a comparison, and acts on the verdict. See
  * docs/digests.md.
  */
-export class DigestWitness {
+export class DigestParticipant {
   readonly #peer: PeerContext;
   readonly #epoch: number;
   readonly #channel: DigestChannel | null;
@@ -40,8 +40,8 @@ export class DigestWitness {
     this.#epoch = epoch;
     this.#channel = channel;
     const { digestAlarm } = peer.database;
-    digestAlarm.onOpened = () => this.#askAfter(0);
-    if (digestAlarm.state !== "closed") this.#askAfter(0);
+    digestAlarm.onOpened = () => this.#requestAfter(0);
+    if (digestAlarm.state !== "closed") this.#requestAfter(0);
   }
 
   /** Recomputes the digest at `zxid`. The leader sends the start message before it commits any later transaction. */
@@ -76,16 +76,16 @@ export class DigestWitness {
     this.#comparison = null;
   }
 
-  #askAfter(delayMs: number): void {
+  #requestAfter(delayMs: number): void {
     this.#timer?.cancel();
-    this.#timer = this.#peer.ports.clock.setTimer(delayMs, () => this.#ask());
+    this.#timer = this.#peer.environment.clock.setTimer(delayMs, () => this.#request());
   }
 
-  #ask(): void {
+  #request(): void {
     const { database, config } = this.#peer;
     const { digestAlarm, tree } = database;
     if (digestAlarm.state === "closed") return;
-    this.#askAfter(config.tickTimeMs);
+    this.#requestAfter(config.tickTimeMs);
     if (this.#channel !== null) {
       // A new comparison would abandon a scan that is still running.
       if ((this.#comparison?.scan ?? null) === null) this.#channel.request();
@@ -106,7 +106,7 @@ export class DigestWitness {
   }
 
   #scanLater(comparison: Comparison): void {
-    this.#peer.ports.clock.defer(() => {
+    this.#peer.environment.clock.defer(() => {
       if (this.#comparison === comparison) this.#scanSlice(comparison);
     });
   }
@@ -138,7 +138,7 @@ export class DigestWitness {
     if (verdict === "outvoted") {
       log.error("a quorum agrees on a digest that differs from this server's; run vivarium repair on it", fields);
       // QuorumPeer checks for the quarantine after the term ends, and does not start another election.
-      if (digestAlarm.quarantine("quorum", zxid)) this.#peer.lookAgain({ reason: "it is quarantined", reload: false });
+      if (digestAlarm.quarantine("quorum", zxid)) this.#peer.endTerm({ reason: "it is quarantined", reload: false });
     } else if (verdict === "disputed") {
       log.error("the members' digests differ and no quorum agrees on one; still serving; run vivarium doctor", fields);
       digestAlarm.open("disputed", zxid);

@@ -10,7 +10,7 @@ import {
 import { type Logger, LogThrottle } from "@vivarium/core/runtime";
 import type { ServerConfig } from "../config/index.ts";
 import { ElectionTransport } from "../quorum-transport/index.ts";
-import type { ServerPorts } from "../service/index.ts";
+import type { ServerEnvironment } from "../service/index.ts";
 import {
   type ElectionInput,
   type ElectionOutput,
@@ -27,11 +27,11 @@ import { OracleFile } from "./oracle-file.ts";
 import type { PeerHandshakes } from "./peer-handshakes.ts";
 
 /** The number of bind attempts that means "retry forever". */
-const WITHOUT_END = 0;
+const UNLIMITED_ATTEMPTS = 0;
 
 export interface ElectionDriverOptions {
   readonly config: ServerConfig;
-  readonly ports: ServerPorts;
+  readonly environment: ServerEnvironment;
   readonly handshakes: PeerHandshakes;
   readonly logger: Logger;
   readonly settings: EnsembleSettings;
@@ -60,17 +60,17 @@ export class ElectionDriver {
   #foreignLeader: string | undefined;
   readonly #oracle: OracleFile | null;
 
-  constructor({ config, ports, handshakes, logger, settings, membership, voter, elected }: ElectionDriverOptions) {
+  constructor({ config, environment, handshakes, logger, settings, membership, voter, elected }: ElectionDriverOptions) {
     this.#elected = elected;
     this.#membership = membership;
     this.#voter = voter;
-    this.#now = () => ports.clock.monotonicMs();
+    this.#now = () => environment.clock.monotonicMs();
     // Long enough for the declined leader to give up, and for another one to be established.
     this.#declineMs = 2 * settings.timeouts.initTimeoutMs;
-    const log = new LogThrottle({ logger, now: () => ports.clock.monotonicMs() });
+    const log = new LogThrottle({ logger, now: () => environment.clock.monotonicMs() });
     const { timeouts } = settings;
     this.#transport = new ElectionTransport({
-      ...ports,
+      ...environment,
       handshake: handshakes.election,
       ...(handshakes.electionLogin && { login: handshakes.electionLogin }),
       log,
@@ -83,7 +83,7 @@ export class ElectionDriver {
       cnxTimeoutMs: timeouts.cnxTimeoutMs,
       greetingTimeoutMs: timeouts.syncTimeoutMs,
       onDisconnected: () => this.#driver.input({ type: "disconnected" }),
-      onMessage: (from, payload) => this.#heard(from, payload, log),
+      onMessage: (from, payload) => this.#onNotification(from, payload, log),
     });
     this.#machine = new FastLeaderElection({
       id: membership.id,
@@ -93,18 +93,18 @@ export class ElectionDriver {
       },
       membership,
       rules: settings.rules,
-      isReachable: (id) => this.#transport.mayBeHeard(id),
+      isReachable: (id) => this.#transport.mayBeReachable(id),
       minNotificationIntervalMs: settings.minNotificationIntervalMs,
       maxNotificationIntervalMs: settings.maxNotificationIntervalMs,
     });
     this.#driver = new MachineDriver<ElectionInput, ElectionOutput>({
       machine: this.#machine,
-      clock: ports.clock,
+      clock: environment.clock,
       tick: { type: "tick" },
       perform: (output) => this.#perform(output),
     });
     const changed = () => this.#driver.input({ type: "oracle" });
-    this.#oracle = OracleFile.of({ ...ports, path: config.oraclePath, logger, membership, changed });
+    this.#oracle = OracleFile.of({ ...environment, path: config.oraclePath, logger, membership, changed });
   }
 
   /** Returns the history that a voter reported in its latest LOOKING notification. */
@@ -124,7 +124,7 @@ export class ElectionDriver {
   }
 
   /** Enters LOOKING and starts an election. `zxid` is the last zxid on this server's disk. */
-  look(basis: { zxid: number; peerEpoch: number; abstains?: boolean }): void {
+  lookForLeader(basis: { zxid: number; peerEpoch: number; abstains?: boolean }): void {
     this.#driver.input({ type: "look", ...basis });
   }
 
@@ -147,8 +147,8 @@ export class ElectionDriver {
   }
 
   /** Rebinds the election port after this server's address has changed, and retries until that succeeds. */
-  async move(): Promise<void> {
-    await this.#transport.listen(WITHOUT_END);
+  async rebind(): Promise<void> {
+    await this.#transport.listen(UNLIMITED_ATTEMPTS);
   }
 
   /** Records the epoch of the established leader, which is reported to servers that start an election later. */
@@ -163,7 +163,7 @@ export class ElectionDriver {
   }
 
   /** Handles a notification from another server. A malformed notification is dropped, and the connection stays open. */
-  #heard(from: number, payload: Uint8Array, log: LogThrottle): void {
+  #onNotification(from: number, payload: Uint8Array, log: LogThrottle): void {
     // Observers of old ZooKeeper versions have no server ID, and are assigned a negative one.
     if (from >= 0 && !this.#membership.members.has(from)) {
       log.warn(

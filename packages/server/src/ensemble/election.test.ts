@@ -17,7 +17,7 @@ for (const servers of [3, 5]) {
     const reader = await ensemble.client(ensemble.member(1));
     await reader.call(sync("/"));
     for (const index of ensemble.members.keys()) assert.equal(dataOf(await reader.call(getData(`/n${index}`))), "mine");
-    await ensemble.agree();
+    await ensemble.assertConverged();
     await ensemble.end();
   });
 }
@@ -48,7 +48,7 @@ test("a restarted follower finds the established leader without delay", async ()
     await ensemble.restart(member);
     await ensemble.until("the restarted member follows", () => member.role === "follower", 300);
   }
-  await ensemble.agree();
+  await ensemble.assertConverged();
   await ensemble.end();
 });
 

@@ -33,7 +33,7 @@ for (const files of [["acceptedEpoch"], ["acceptedEpoch", "currentEpoch"]]) {
       await restartAll(ensemble, [wrong, first, second]);
       await ensemble.serving([first, second]);
       assert.equal(wrong.role, null);
-      assert.notDeepEqual(wrong.said("error"), []);
+      assert.notDeepEqual(wrong.logged("error"), []);
       for (const member of [first, second]) assert.ok((await acceptedEpochOf(member)) < 10);
       await ensemble.end();
     });
@@ -81,7 +81,7 @@ for (const isWiped of [false, true]) {
     await write(ensemble, ["/high"]);
     if (isWiped) absent.wipe();
     await absent.start();
-    await ensemble.agree();
+    await ensemble.assertConverged();
     await assertServes(ensemble, absent, [...PATHS, "/high"]);
     await ensemble.end();
   });

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { QuorumPacketType, quorumPacket } from "@vivarium/core/protocol";
-import { LifeClock, TurnClock, VirtualClock } from "@vivarium/core/runtime";
+import { KillableClock, TurnClock, VirtualClock } from "@vivarium/core/runtime";
 import { ForwardedQueue } from "./forwarded-queue.ts";
 import { TurnSlice } from "./turn-slice.ts";
 
@@ -12,8 +12,8 @@ const REQUEST_BYTES = 20_000;
  */
 function burst(limitBytes = Number.POSITIVE_INFINITY) {
   const time = new VirtualClock();
-  const clock = new LifeClock(time);
-  clock.lookMs = 100;
+  const clock = new KillableClock(time);
+  clock.advancePerReadMs = 100;
   const turn = new TurnClock(clock);
   const handled: unknown[] = [];
   const closed = new Set<number>();

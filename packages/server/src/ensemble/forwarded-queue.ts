@@ -67,9 +67,9 @@ export class ForwardedQueue {
     const { clock, slice, handle } = this.#options;
     slice.begin();
     handle(forwarded);
-    if (this.#isDeferred || !slice.isOverAfter(sizeOf(forwarded))) return;
+    if (this.#isDeferred || !slice.isExhaustedAfter(sizeOf(forwarded))) return;
     this.#isDeferred = true;
-    clock.defer(() => this.#goOn());
+    clock.defer(() => this.#resume());
   }
 
   #handleNext(): void {
@@ -79,7 +79,7 @@ export class ForwardedQueue {
     if (!this.#isStopped && this.#options.isConnected(forwarded)) this.#handle(forwarded);
   }
 
-  #goOn(): void {
+  #resume(): void {
     if (this.#isStopped) return;
     this.#isDeferred = false;
     while (!this.#isDeferred && this.#waiting.length > 0) this.#handleNext();

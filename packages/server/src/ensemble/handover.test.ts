@@ -16,10 +16,10 @@ async function start(servers = 3) {
   return { ensemble, leader, first, second, admin: await ensemble.client(leader) };
 }
 
-async function takesWrites(ensemble: Ensemble, leader: Member): Promise<void> {
+async function assertAcceptsWrites(ensemble: Ensemble, leader: Member): Promise<void> {
   assert.equal(await (await ensemble.client(leader)).outcome(create("/after")), "OK");
   ensemble.heal();
-  await ensemble.agree();
+  await ensemble.assertConverged();
   await ensemble.end();
 }
 
@@ -38,7 +38,7 @@ for (const { what, request } of [
     ensemble.isolate(first);
     await ensemble.run(1.6 * TICK_MS);
     assert.equal(await admin.outcome(reconfig(request(first, second))), "NEWCONFIGNOQUORUM");
-    await takesWrites(ensemble, leader);
+    await assertAcceptsWrites(ensemble, leader);
   });
 }
 
@@ -49,7 +49,7 @@ test("a follower that responds to pings but logs no proposals is not made the le
   await ensemble.run(1.1 * TICK_MS);
   assert.equal(await admin.outcome(reconfig({ joiningServers: `leader=${first.id}` })), "NEWCONFIGNOQUORUM");
   first.disk.syncDelayMs = 0;
-  await takesWrites(ensemble, leader);
+  await assertAcceptsWrites(ensemble, leader);
 });
 
 test("the leader keeps its role if the named follower does not acknowledge the reconfig within a tick", async () => {
@@ -58,7 +58,7 @@ test("the leader keeps its role if the named follower does not acknowledge the r
   admin.send(reconfig({ joiningServers: `leader=${first.id}` }));
   await ensemble.run(1.1 * TICK_MS);
   assert.equal(await admin.outcome(create("/n")), "OK", "the leader's clients stay connected");
-  await takesWrites(ensemble, leader);
+  await assertAcceptsWrites(ensemble, leader);
 });
 
 test("the named follower takes over although a quorum acknowledged the change before it", async () => {
@@ -68,7 +68,7 @@ test("the named follower takes over although a quorum acknowledged the change be
   await ensemble.until("the named follower leads", () => first.role === "leader");
   first.disk.syncDelayMs = 0;
   await ensemble.run(TICK_MS);
-  await takesWrites(ensemble, first);
+  await assertAcceptsWrites(ensemble, first);
 });
 
 test("a leader that is removed skips the named follower if that follower is unresponsive", async () => {
@@ -77,7 +77,7 @@ test("a leader that is removed skips the named follower if that follower is unre
   admin.send(reconfig({ joiningServers: `leader=${first.id}`, leavingServers: `${leader.id}` }));
   const successor = () => ensemble.members.find((member) => member !== leader && member.role === "leader");
   await ensemble.until("another follower leads", () => successor() !== undefined, 1.2 * TICK_MS);
-  await takesWrites(ensemble, successor() as Member);
+  await assertAcceptsWrites(ensemble, successor() as Member);
 });
 
 test("an unresponsive follower does not delay a handover to another follower", async () => {
@@ -85,7 +85,7 @@ test("an unresponsive follower does not delay a handover to another follower", a
   ensemble.isolate(second);
   admin.send(reconfig({ joiningServers: `leader=${first.id}` }));
   await ensemble.until("the named follower leads", () => first.role === "leader", TICK_MS / 2);
-  await takesWrites(ensemble, first);
+  await assertAcceptsWrites(ensemble, first);
 });
 
 test("the other members elect a leader if the successor stops responding after it acknowledged the reconfig", async () => {
@@ -98,5 +98,5 @@ test("the other members elect a leader if the successor stops responding after i
   admin.send(reconfig({ joiningServers: `leader=${first.id}` }));
   await ensemble.until("the leader has stepped down", () => leader.role === null && second.role === null);
   await ensemble.until("two of three serve", () => leader.role !== null && second.role !== null, 1.5 * TICK_MS);
-  await takesWrites(ensemble, leader);
+  await assertAcceptsWrites(ensemble, leader);
 });

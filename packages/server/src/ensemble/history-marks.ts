@@ -5,7 +5,7 @@ import { findCommonPoint, findEpochEnd, type Storage, StorageError, txnMarkOf } 
 import type { CommittedLog } from "../zab/index.ts";
 
 /** The number of disk lookups to cache. A refused member requests the same zxid every second. */
-const REMEMBERED_LOOKUPS = 16;
+const MAX_CACHED_LOOKUPS = 16;
 
 /**
  * Returns the mark (zxid and checksum) of a transaction in the committed log, or null if the log does not contain it.
@@ -64,7 +64,7 @@ export class HistoryMarks {
     const lookup = findCommonPoint(this.#disk, directories, { zxid, through })
       .catch(unknownHistory)
       .then((point) => point ?? findEpochEnd(this.#disk, directories, zxid).catch(unknownHistory));
-    if (this.#lookups.size >= REMEMBERED_LOOKUPS) this.#lookups.clear();
+    if (this.#lookups.size >= MAX_CACHED_LOOKUPS) this.#lookups.clear();
     this.#lookups.set(zxid, lookup);
     return lookup;
   }

@@ -5,7 +5,7 @@ export type { QuorumPeer } from "./quorum-peer.ts";
 export { type RecoveredMember, type RecoverMemberOptions, recoverMember } from "./recover-member.ts";
 export {
   checkServer,
-  loadMembership,
+  loadEnsembleModule,
   type StartServerOptions,
   startServer,
   startServerWithRules,

@@ -11,7 +11,7 @@ export class Lag {
   #sinceMs = 0;
 
   /** Records the zxid in a ping from the leader. */
-  heard(leaderZxid: Zxid, appliedZxid: Zxid, nowMs: number): void {
+  onPing(leaderZxid: Zxid, appliedZxid: Zxid, nowMs: number): void {
     if (this.#awaited > appliedZxid) return;
     this.#awaited = leaderZxid;
     this.#sinceMs = nowMs;

@@ -17,24 +17,24 @@ for (const { after, missedWrites, snapshots } of cases) {
     assert.ok(member);
     const client = await ensemble.client(ensemble.leader);
     assert.equal(await client.outcome(create("/first")), "OK");
-    await ensemble.agree();
+    await ensemble.assertConverged();
     await member.stop();
     for (let i = 0; i < missedWrites; i++) assert.equal(await client.outcome(create(`/missed${i}`)), "OK");
-    const snapshotCount = () => member.said("info").filter((message) => message === "snapshot written").length;
+    const snapshotCount = () => member.logged("info").filter((message) => message === "snapshot written").length;
     const snapshotsBefore = snapshotCount();
     await member.start();
     await ensemble.serving();
     assert.equal(snapshotCount() - snapshotsBefore, snapshots);
     const synced = ensemble.leader.tree.lastProcessedZxid;
-    assert.equal(member.peer.facts().lastSafe, synced);
+    assert.equal(member.peer.status().lastSafe, synced);
 
     member.disk.syncDelayMs = 300;
     assert.equal(await client.outcome(create("/unflushed")), "OK");
     await ensemble.until("the member applies the write", () => member.tree.lastProcessedZxid > synced);
-    assert.equal(member.peer.facts().lastSafe, synced);
+    assert.equal(member.peer.status().lastSafe, synced);
 
     member.disk.syncDelayMs = 0;
-    await ensemble.until("the member flushes the write", () => member.peer.facts().lastSafe === synced + 1);
+    await ensemble.until("the member flushes the write", () => member.peer.status().lastSafe === synced + 1);
     await ensemble.end();
   });
 }

@@ -13,7 +13,7 @@ import {
   type DigestComparisonOutput,
   type Link,
 } from "../zab/index.ts";
-import { DigestWitness } from "./digest-witness.ts";
+import { DigestParticipant } from "./digest-witness.ts";
 import { MachineDriver } from "./machine-driver.ts";
 import type { PeerContext } from "./peer-context.ts";
 
@@ -40,20 +40,20 @@ export class LeaderDigests {
    */
   readonly #copies = new Set<number>();
   /** The server IDs of the learners that were included in the latest comparison. */
-  #asked = new Map<Link, number>();
+  #included = new Map<Link, number>();
   /** Null until the leader serves. */
-  #witness: DigestWitness | null = null;
+  #participant: DigestParticipant | null = null;
 
   constructor(options: LeaderDigestsOptions) {
     this.#options = options;
-    const { membership, config, ports } = options.peer;
+    const { membership, config, environment } = options.peer;
     this.#driver = new MachineDriver<DigestComparisonInput, DigestComparisonOutput>({
       machine: new DigestComparison({
         membership,
         intervalMs: config.digestCompareIntervalMs,
         timeoutMs: config.digestCompareTimeoutMs,
       }),
-      clock: ports.clock,
+      clock: environment.clock,
       tick: { type: "tick" },
       perform: (output) => this.#perform(output),
     });
@@ -62,7 +62,7 @@ export class LeaderDigests {
   /** Called when the leader starts serving. */
   activate(epoch: number): void {
     const { peer } = this.#options;
-    this.#witness = new DigestWitness(peer, epoch, {
+    this.#participant = new DigestParticipant(peer, epoch, {
       request: () => this.#request(),
       report: (zxid, digest) => this.#driver.input({ type: "report", serverId: peer.membership.id, zxid, digest }),
     });
@@ -71,7 +71,7 @@ export class LeaderDigests {
   /** Handles a DIGEST packet from a learner. @throws ProtocolError */
   received(link: Link, packet: QuorumPacket): void {
     const { kind, reports } = packetData(DigestMessage, packet);
-    const serverId = this.#asked.get(link);
+    const serverId = this.#included.get(link);
     if (kind === DigestMessageKind.request) this.#request();
     if (kind === DigestMessageKind.report && serverId !== undefined) {
       this.#driver.input({ type: "report", serverId, zxid: packet.zxid, digest: reports[0]?.digest ?? null });
@@ -85,13 +85,13 @@ export class LeaderDigests {
   }
 
   disconnected(link: Link): void {
-    const serverId = this.#asked.get(link);
+    const serverId = this.#included.get(link);
     if (serverId !== undefined) this.#driver.input({ type: "disconnected", serverId });
   }
 
   end(): void {
     this.#driver.stop();
-    this.#witness?.end();
+    this.#participant?.end();
   }
 
   get #isSuspect(): boolean {
@@ -101,13 +101,13 @@ export class LeaderDigests {
   #request(): void {
     const { peer, lastZxid } = this.#options;
     if (!this.#isSuspect) this.#copies.clear();
-    const others = [...this.#witnesses().values()];
-    if (this.#witness === null || others.length === 0) return;
+    const others = [...this.#eligibleLearners().values()];
+    if (this.#participant === null || others.length === 0) return;
     this.#driver.input({ type: "request", zxid: lastZxid(), witnesses: [peer.membership.id, ...others] });
   }
 
   /** The learners whose reports count, with their server IDs. */
-  #witnesses(): Map<Link, number> {
+  #eligibleLearners(): Map<Link, number> {
     const witnesses = new Map<Link, number>();
     for (const link of this.#options.links()) {
       const serverId = this.#options.serverOf(link);
@@ -121,12 +121,12 @@ export class LeaderDigests {
   #perform(output: DigestComparisonOutput): void {
     const { broadcast } = this.#options;
     if (output.type === "start") {
-      this.#asked = this.#witnesses();
+      this.#included = this.#eligibleLearners();
       broadcast(digestPacket(DigestMessageKind.start, output.zxid));
-      return this.#witness?.start(output.zxid);
+      return this.#participant?.start(output.zxid);
     }
     broadcast(digestPacket(DigestMessageKind.results, output.zxid, output.reports));
     // The verdict may end the term, which must not happen in the middle of a step of the Leader machine.
-    this.#options.peer.ports.clock.defer(() => this.#witness?.results(output.zxid, output.reports));
+    this.#options.peer.environment.clock.defer(() => this.#participant?.results(output.zxid, output.reports));
   }
 }

@@ -48,7 +48,7 @@ export class LeaderFlow {
     if (!isDiskBehind && !this.#holdsCommits && bufferedBytes <= limits.backlogBytes) return;
 
     streams.shedNonVoters();
-    const nowMs = peer.ports.clock.monotonicMs();
+    const nowMs = peer.environment.clock.monotonicMs();
     const { holdsCommits, shed } = this.#control.decide(this.#backlogs(), leader.hasHeldCommit, nowMs);
     for (const { link, reason } of shed) streams.shed(link, reason);
     this.#hold(holdsCommits || isDiskBehind);
@@ -77,7 +77,7 @@ export class LeaderFlow {
     const { peer, holdCommits } = this.#options;
     this.#poll?.cancel();
     // This input to the state machine triggers the next `check`, after the sockets have been read.
-    this.#poll = isHeld ? peer.ports.clock.setTimer(POLL_MS, () => holdCommits(true)) : null;
+    this.#poll = isHeld ? peer.environment.clock.setTimer(POLL_MS, () => holdCommits(true)) : null;
     if (isHeld === this.#holdsCommits) return;
     this.#holdsCommits = isHeld;
     holdCommits(isHeld);
@@ -92,6 +92,6 @@ export class LeaderFlow {
     this.#diskStalledSinceMs = isBehind ? (this.#diskStalledSinceMs ?? nowMs) : null;
     if (nowMs - (this.#diskStalledSinceMs ?? nowMs) < peer.syncLimit * peer.config.tickTimeMs) return;
     const reason = "this server's disk has completed no write for syncLimit ticks, and its queue is full";
-    peer.lookAgain({ reason, reload: false });
+    peer.endTerm({ reason, reload: false });
   }
 }

@@ -15,15 +15,15 @@ import {
   type Zxid,
 } from "@vivarium/core/protocol";
 import type { QuorumListener } from "../quorum-transport/index.ts";
-import type { LeaderFigures, ObserverLink, Session, ZooKeeperServer } from "../service/index.ts";
-import { crc32, Housekeeping, LeaderPath, leaderCheck, SessionExpiry, SessionTracker } from "../service/index.ts";
+import type { LeaderMetrics, ObserverLink, Session, ZooKeeperServer } from "../service/index.ts";
+import { crc32, ContainerReaper, LeaderPath, leaderSessionCheck, SessionExpiry, SessionTracker } from "../service/index.ts";
 import type { WriteRequest } from "../tree/index.ts";
-import { Leader, type LeaderInput, type LeaderOutput, type Link, reconfigured } from "../zab/index.ts";
+import { Leader, type LeaderInput, type LeaderOutput, type Link, applyReconfig } from "../zab/index.ts";
 import { type Forwarded, ForwardedQueue } from "./forwarded-queue.ts";
 import { LeaderDigests } from "./leader-digests.ts";
 import { LeaderFlow } from "./leader-flow.ts";
-import { LearnerStreams, withOwnPacket } from "./learner-streams.ts";
-import { LifeSigns } from "./life-signs.ts";
+import { LearnerStreams, withCopiedPacket } from "./learner-streams.ts";
+import { HeartbeatSchedule } from "./life-signs.ts";
 import { MachineDriver } from "./machine-driver.ts";
 import { machineOptions, storeEpoch } from "./machine-epochs.ts";
 import { proposedMembership } from "./membership-keeper.ts";
@@ -36,7 +36,7 @@ import { TermWork } from "./term-work.ts";
 import { TurnSlice } from "./turn-slice.ts";
 
 /** The forwarded request types that the leader turns into transactions. `sync` is handled separately. */
-const FORWARDED: ReadonlySet<number> = new Set([
+const FORWARDED_TYPES: ReadonlySet<number> = new Set([
   OpCode.create,
   OpCode.create2,
   OpCode.createContainer,
@@ -52,7 +52,7 @@ const FORWARDED: ReadonlySet<number> = new Set([
 ]);
 
 /** The limit on queued forwarded requests, as a multiple of the bytes that one learner may have in flight. */
-const WAITING_LEARNERS = 4;
+const QUEUE_LIMIT_FACTOR = 4;
 
 const EMPTY = new Uint8Array(0);
 
@@ -80,16 +80,16 @@ export class LeaderTerm implements Term {
   readonly #syncs = new Map<number, () => void>();
   readonly #work: TermWork;
   readonly #sizes = new ProposalSizes();
-  readonly #lifeSigns: LifeSigns;
+  readonly #heartbeats: HeartbeatSchedule;
   readonly #sessionSecret: string | undefined;
   readonly #times: ProposalTimes;
-  #isOver = false;
+  #isEnded = false;
   #listener: QuorumListener | null = null;
   #server: ZooKeeperServer | null = null;
   #path: LeaderPath | null = null;
   #forwarded: ForwardedQueue | null = null;
   #expiry: SessionExpiry | null = null;
-  #housekeeping: Housekeeping | null = null;
+  #containerReaper: ContainerReaper | null = null;
   #nextSync = 1;
   /**
    * The successor named by the most recently validated reconfig. If that reconfig is proposed, this happens immediately
@@ -110,7 +110,7 @@ export class LeaderTerm implements Term {
     this.#work = new TermWork(peer.fault);
     this.#times = new ProposalTimes(peer.stats);
     const { config } = peer;
-    this.#lifeSigns = new LifeSigns(config.tickTimeMs);
+    this.#heartbeats = new HeartbeatSchedule(config.tickTimeMs);
     this.#sessions = new SessionTracker({ ...config, ids: peer.sessionIds, listening: peer.listening });
     this.#reported = new ReportedSessions({
       tickTimeMs: config.tickTimeMs,
@@ -130,17 +130,17 @@ export class LeaderTerm implements Term {
       maxEpochJump: config.maxEpochJump,
       identity: {
         clusterId: peer.identity.clusterId,
-        freshId: formatClusterId(peer.ports.random.bytes(CLUSTER_ID_BYTES)),
+        freshId: formatClusterId(peer.environment.random.bytes(CLUSTER_ID_BYTES)),
       },
       historyOf: (serverId) => peer.historyOf(serverId),
     });
     this.#driver = new MachineDriver<LeaderInput, LeaderOutput>({
       machine: this.#leader,
-      clock: peer.ports.clock,
+      clock: peer.environment.clock,
       tick: { type: "tick" },
       perform: (output) => this.#perform(output),
-      rested: () => this.#rested(),
-      own: withOwnPacket,
+      onIdle: () => this.#onIdle(),
+      copyInput: withCopiedPacket,
     });
     const digestLinks = () => this.#leader.activeWith(Capability.digestComparison);
     this.#digests = new LeaderDigests({
@@ -162,7 +162,7 @@ export class LeaderTerm implements Term {
       digestReceived: (link, packet) => this.#digests.received(link, packet),
       counts: () => this.#leader.learnerCounts,
       reported: this.#reported,
-      heard: (link, { type, zxid }) => {
+      onPacket: (link, { type, zxid }) => {
         if (type === QuorumPacketType.ACK) this.#acked(link, zxid);
       },
     });
@@ -177,39 +177,39 @@ export class LeaderTerm implements Term {
 
   async begin(): Promise<void> {
     const listener = await this.#peer.listenForLearners((stream) => this.#streams.connected(stream));
-    if (this.#isOver) return listener.close();
+    if (this.#isEnded) return listener.close();
     this.#listener = listener;
     this.#driver.input({ type: "start" });
   }
 
   /** Pings the learners. This bypasses the driver, which may be executing the long step that triggered the call. */
-  showLife(): void {
-    const nowMs = this.#peer.ports.clock.monotonicMs();
-    if (!this.#lifeSigns.isDue(nowMs)) return;
+  sendHeartbeat(): void {
+    const nowMs = this.#peer.environment.clock.monotonicMs();
+    if (!this.#heartbeats.isDue(nowMs)) return;
     for (const output of this.#leader.step({ type: "busy" }, nowMs)) this.#perform(output);
     this.#streams.flush();
   }
 
   async end(): Promise<void> {
-    this.#isOver = true;
+    this.#isEnded = true;
     this.#driver.stop();
     this.#flow.stop();
     this.#digests.end();
     this.#path?.stop();
     this.#forwarded?.stop();
     this.#expiry?.stop();
-    this.#housekeeping?.stop();
+    this.#containerReaper?.stop();
     this.#streams.end("this server is no longer the leader");
     await this.#listener?.close();
     await this.#work.end();
   }
 
-  #rested(): void {
+  #onIdle(): void {
     this.#applyCommitted();
     this.#server?.endOfTurn();
-    if (this.#leader.isLeaving) this.#peer.handsOver();
+    if (this.#leader.isLeaving) this.#peer.beginHandover();
     else leaveIfDiskIsBehind(this.#peer);
-    if (!this.#isOver) this.#flow.check();
+    if (!this.#isEnded) this.#flow.check();
   }
 
   #applyCommitted(): void {
@@ -237,10 +237,10 @@ export class LeaderTerm implements Term {
   }
 
   get observers(): ObserverLink[] {
-    return this.#streams.figures(this.#leader.observers, (link) => this.#leader.serverOf(link));
+    return this.#streams.observerStats(this.#leader.observers, (link) => this.#leader.serverOf(link));
   }
 
-  get figures(): LeaderFigures {
+  get metrics(): LeaderMetrics {
     return {
       ...this.#leader.learnerCounts,
       pendingSyncs: this.#syncs.size,
@@ -285,14 +285,14 @@ export class LeaderTerm implements Term {
       case "revalidate":
         return this.#forward(output);
       case "touch":
-        return this.#heed(output);
+        return this.#handleLearnerMessage(output);
       case "synced":
         return this.#synced(output.id);
       case "sendSnapshot":
         this.#digests.sendsSnapshot(output.to);
         return this.#streams.perform(output);
       case "stepDown":
-        return this.#peer.lookAgain({ ...output, reload: false });
+        return this.#peer.endTerm({ ...output, reload: false });
       default:
         return this.#streams.perform(output);
     }
@@ -304,12 +304,12 @@ export class LeaderTerm implements Term {
       const session = this.#sessions.get(forwarded.sessionId);
       if (session !== undefined) this.#sessions.keepAlive(session, forwarded.timeOut, this.#nowMs);
     }
-    if (this.#forwarded === null) this.#heed(forwarded);
+    if (this.#forwarded === null) this.#handleLearnerMessage(forwarded);
     else this.#forwarded.push(forwarded);
   }
 
   /** Decodes and handles a learner's message. Closes the learner's connection if the message is malformed. */
-  #heed(output: LeaderOutput & { type: "request" | "revalidate" | "touch" }): void {
+  #handleLearnerMessage(output: LeaderOutput & { type: "request" | "revalidate" | "touch" }): void {
     try {
       if (output.type === "request") this.#request(output.link, output.packet);
       else if (output.type === "revalidate") this.#revalidate(output);
@@ -329,13 +329,13 @@ export class LeaderTerm implements Term {
     this.#path = new LeaderPath(server, {
       crc32,
       sessions,
-      ...(local === null ? {} : { checkSession: leaderCheck({ local, global: sessions, serverId: this.leaderId }) }),
-      agreement: {
+      ...(local === null ? {} : { checkSession: leaderSessionCheck({ local, global: sessions, serverId: this.leaderId }) }),
+      replication: {
         nextZxid: () => ++this.#zxid,
         released: () => releaseWatermark(this.#peer),
         propose: (entry, txn) => this.#propose(entry, txn),
         sync: (done) => this.#sync(done),
-        reconfig: (request, zxid) => this.#reconfigured(request, zxid),
+        reconfig: (request, zxid) => this.#validateReconfig(request, zxid),
       },
       applied: (zxid) => this.#driver.inputFirst({ type: "applied", zxid }),
     });
@@ -343,20 +343,20 @@ export class LeaderTerm implements Term {
     this.#forwarded = new ForwardedQueue({
       clock: server.clock,
       slice: new TurnSlice(server.clock, server.listener.turn),
-      limitBytes: Math.min(WAITING_LEARNERS * server.config.globalOutstandingBytes, this.#peer.limits.outstandingBytes),
-      handle: (forwarded) => this.#heed(forwarded),
+      limitBytes: Math.min(QUEUE_LIMIT_FACTOR * server.config.globalOutstandingBytes, this.#peer.limits.outstandingBytes),
+      handle: (forwarded) => this.#handleLearnerMessage(forwarded),
       isConnected: ({ link }) => this.#streams.get(link)?.closeReason === null,
       endOfTurn: () => server.endOfTurn(),
     });
     sessions.adopt(server.tree.sessions, this.#nowMs);
-    server.tree.digests.settled();
+    server.tree.digests.markConsistent();
     this.#digests.activate(epoch);
     this.#server = server;
     this.#expiry = new SessionExpiry(server, () => this.#reported.creditStalls(this.#nowMs));
     this.#expiry.start();
-    this.#housekeeping = new Housekeeping(server);
-    this.#housekeeping.start();
-    server.sessionEnds.closeOrphaned();
+    this.#containerReaper = new ContainerReaper(server);
+    this.#containerReaper.start();
+    server.sessionCloser.closeOrphaned();
     this.#peer.serve(this.name, server, epoch);
   }
 
@@ -371,15 +371,15 @@ export class LeaderTerm implements Term {
     this.#driver.input({ type: "propose", zxid: txn.header.zxid, entry, successor });
   }
 
-  #reconfigured({ reader }: WriteRequest, zxid: Zxid): Uint8Array | number {
+  #validateReconfig({ reader }: WriteRequest, zxid: Zxid): Uint8Array | number {
     const { membership, config } = this.#peer;
-    const result = reconfigured(ReconfigRequest.read(reader), {
+    const result = applyReconfig(ReconfigRequest.read(reader), {
       lastSeen: membership.lastSeen,
-      isUnderWay: membership.proposed !== null,
+      isInProgress: membership.proposed !== null,
       zxid,
       standaloneEnabled: config.standaloneEnabled,
       severalAddresses: config.multiAddressEnabled,
-      hasQuorumInStep: (asked) => this.#leader.canCommit(asked, this.#nowMs),
+      hasSyncedQuorum: (requested) => this.#leader.canCommit(requested, this.#nowMs),
     });
     if (typeof result === "number") return result;
     this.#namedLeader = result.leader;
@@ -389,7 +389,7 @@ export class LeaderTerm implements Term {
   /** Handles a client request that a learner has forwarded in a REQUEST packet. */
   #request(link: Link, packet: QuorumPacket): void {
     const reader = this.#reader;
-    reader.over(packet.data ?? EMPTY);
+    reader.resetTo(packet.data ?? EMPTY);
     const { sessionId, cxid, type } = ForwardedRequestHeader.read(reader);
     if (type === OpCode.sync) {
       this.#driver.input({ type: "sync", link, id: this.#nextSync++ });
@@ -397,16 +397,16 @@ export class LeaderTerm implements Term {
     }
     const owner = this.#streams.get(link);
     const write = { sessionId, cxid, type, owner, authInfo: packet.authinfo ?? [], reader };
-    if (!FORWARDED.has(type)) return this.#path?.refuse(write, ErrorCode.UNIMPLEMENTED);
-    if (type === OpCode.createSession) this.#own(link, sessionId, reader);
+    if (!FORWARDED_TYPES.has(type)) return this.#path?.refuse(write, ErrorCode.UNIMPLEMENTED);
+    if (type === OpCode.createSession) this.#trackNewSession(link, sessionId, reader);
     this.#path?.submit(write, null, null);
   }
 
   get #nowMs(): number {
-    return this.#peer.ports.clock.monotonicMs();
+    return this.#peer.environment.clock.monotonicMs();
   }
 
-  #own(link: Link, sessionId: bigint, reader: Reader): void {
+  #trackNewSession(link: Link, sessionId: bigint, reader: Reader): void {
     if (this.#server === null || reader.remaining < 4) return;
     const timeoutMs = reader.view.getInt32(reader.offset);
     const session = this.#sessions.track(sessionId, timeoutMs, this.#nowMs);

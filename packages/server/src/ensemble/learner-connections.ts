@@ -1,8 +1,8 @@
-import { isFault } from "@vivarium/core/base";
+import { isProgrammingError } from "@vivarium/core/base";
 import { type MemberAddress, type Member as Peer, Role } from "@vivarium/core/protocol";
 import type { Logger, LogThrottle } from "@vivarium/core/runtime";
-import { dialLeader, listenPersistently, type PacketStream, QuorumListener } from "../quorum-transport/index.ts";
-import type { ServerPorts } from "../service/index.ts";
+import { dialLeader, listenWithRetry, type PacketStream, QuorumListener } from "../quorum-transport/index.ts";
+import type { ServerEnvironment } from "../service/index.ts";
 import type { Membership } from "../zab/index.ts";
 import type { EnsembleSettings } from "./ensemble-settings.ts";
 import type { ObserverMasters } from "./observer-masters.ts";
@@ -10,7 +10,7 @@ import type { LearnerMaster, ObserverListening } from "./peer-context.ts";
 import type { PeerHandshakes } from "./peer-handshakes.ts";
 
 export interface LearnerConnectionsOptions {
-  readonly ports: ServerPorts;
+  readonly environment: ServerEnvironment;
   readonly handshakes: PeerHandshakes;
   readonly logger: Logger;
   readonly log: LogThrottle;
@@ -23,7 +23,7 @@ export interface LearnerConnectionsOptions {
  * A leader opens its quorum port within milliseconds of the election, so a learner that connects too early retries
  * quickly.
  */
-const DIALING = { attempts: 200, pauseMs: 5 };
+const LEADER_RETRIES = { attempts: 200, pauseMs: 5 };
 /**
  * An observer tries each follower once per round, because a follower serves observers as soon as it is synced. After
  * `ROUNDS` rounds the observer starts a new election, because the leader may have changed.
@@ -32,9 +32,9 @@ const ONCE = { attempts: 1, pauseMs: 0 };
 const ROUNDS = 10;
 const ROUND_PAUSE_MS = 100;
 /** The number of bind attempts that means "retry forever". */
-const WITHOUT_END = 0;
+const UNLIMITED_ATTEMPTS = 0;
 /** FOLLOWERINFO and OBSERVERINFO take a few hundred bytes. */
-const MAX_INTRODUCTION_BYTES = 4096;
+const MAX_LEARNER_INFO_BYTES = 4096;
 
 /**
  * Opens both ends of learner connections: the listeners of a leader or observer master, and a learner's outgoing
@@ -49,10 +49,10 @@ export class LearnerConnections {
 
   /** Listens on the quorum port, or on `port` at the same addresses. */
   listen(onStream: (stream: PacketStream) => void, port?: number): Promise<QuorumListener> {
-    const { ports, handshakes, logger, settings, membership } = this.#options;
+    const { environment, handshakes, logger, settings, membership } = this.#options;
     const { addresses } = membership.self;
     return QuorumListener.listen({
-      ...ports,
+      ...environment,
       handshake: handshakes.quorum,
       logger,
       addresses: port === undefined ? addresses : atPort(addresses, port),
@@ -60,7 +60,7 @@ export class LearnerConnections {
       keepAlive: settings.keepAlive,
       initTimeoutMs: settings.timeouts.initTimeoutMs,
       maxPacketBytes: settings.maxPacketBytes,
-      maxFirstPacketBytes: MAX_INTRODUCTION_BYTES,
+      maxFirstPacketBytes: MAX_LEARNER_INFO_BYTES,
       onStream,
     });
   }
@@ -68,13 +68,13 @@ export class LearnerConnections {
   /**
    * Opens the observerMasterPort. Retries while the port is in use, which does not prevent this server from following.
    */
-  listenForObservers(port: number, { onStream, isOver }: ObserverListening): Promise<QuorumListener | null> {
-    const { ports, log } = this.#options;
-    return listenPersistently(() => this.listen(onStream, port), {
-      clock: ports.clock,
-      attempts: WITHOUT_END,
+  listenForObservers(port: number, { onStream, isCancelled }: ObserverListening): Promise<QuorumListener | null> {
+    const { environment, log } = this.#options;
+    return listenWithRetry(() => this.listen(onStream, port), {
+      clock: environment.clock,
+      attempts: UNLIMITED_ATTEMPTS,
       onFailure: ({ message }) => log.warn("cannot listen on observerMasterPort yet; retrying", { problem: message }),
-      isOver,
+      isCancelled,
     });
   }
 
@@ -86,17 +86,17 @@ export class LearnerConnections {
   async dial(leaderId: number): Promise<LearnerMaster> {
     const { membership, observerMasters } = this.#options;
     if (membership.role === Role.observer) {
-      if (observerMasters.under(leaderId).length > 0) return this.#dialMasters(leaderId, observerMasters.port);
+      if (observerMasters.candidates(leaderId).length > 0) return this.#dialMasters(leaderId, observerMasters.port);
       await this.#pause(this.#reconnectDelayMs);
     }
-    return { id: leaderId, stream: await this.#dialOne(this.#member(leaderId), DIALING) };
+    return { id: leaderId, stream: await this.#dialOne(this.#member(leaderId), LEADER_RETRIES) };
   }
 
   async #dialMasters(leaderId: number, port = 0): Promise<LearnerMaster> {
     const { observerMasters } = this.#options;
     const problems = new Map<number, string>();
     for (let round = 1; round <= ROUNDS; round++) {
-      for (const id of observerMasters.under(leaderId)) {
+      for (const id of observerMasters.candidates(leaderId)) {
         const member = this.#member(id);
         try {
           const master = { ...member, addresses: atPort(member.addresses, port) };
@@ -104,7 +104,7 @@ export class LearnerConnections {
           observerMasters.found(id, leaderId);
           return { id, stream };
         } catch (error) {
-          if (isFault(error)) throw error;
+          if (isProgrammingError(error)) throw error;
           problems.set(id, (error as Error).message);
         }
       }
@@ -115,12 +115,12 @@ export class LearnerConnections {
 
   /** A random delay, so that observers that have lost the same master do not all reconnect at once. */
   get #reconnectDelayMs(): number {
-    const { settings, ports } = this.#options;
-    return settings.observerReconnectDelayMs && ports.random.int(settings.observerReconnectDelayMs);
+    const { settings, environment } = this.#options;
+    return settings.observerReconnectDelayMs && environment.random.int(settings.observerReconnectDelayMs);
   }
 
   async #pause(delayMs: number): Promise<void> {
-    if (delayMs > 0) await new Promise<void>((resolve) => this.#options.ports.clock.setTimer(delayMs, resolve));
+    if (delayMs > 0) await new Promise<void>((resolve) => this.#options.environment.clock.setTimer(delayMs, resolve));
   }
 
   #member(id: number): Peer {
@@ -130,14 +130,14 @@ export class LearnerConnections {
   }
 
   #dialOne(leader: Peer, tries: { attempts: number; pauseMs: number }): Promise<PacketStream> {
-    const { ports, handshakes, logger, settings } = this.#options;
+    const { environment, handshakes, logger, settings } = this.#options;
     const { maxPacketBytes, timeouts } = settings;
     const { initTimeoutMs, dialTimeoutMs, cnxTimeoutMs } = timeouts;
     // An observer that has other masters to try uses a shorter timeout for each.
     const budgetMs = tries === ONCE ? Math.min(dialTimeoutMs, cnxTimeoutMs) : dialTimeoutMs;
     return dialLeader({
       redialMs: timeouts.redialMs,
-      ...ports,
+      ...environment,
       handshake: handshakes.quorum,
       logger,
       leader,

@@ -1,5 +1,5 @@
 import { DigestMessage, DigestMessageKind, digestPacket, packetData, type QuorumPacket } from "@vivarium/core/protocol";
-import { DigestWitness } from "./digest-witness.ts";
+import { DigestParticipant } from "./digest-witness.ts";
 import type { PeerContext } from "./peer-context.ts";
 
 export interface LearnerDigestsOptions {
@@ -12,18 +12,18 @@ export interface LearnerDigestsOptions {
 }
 
 /**
- * Translates between DIGEST packets and the {@link DigestWitness} of a follower or observer, for one term. See
+ * Translates between DIGEST packets and the {@link DigestParticipant} of a follower or observer, for one term. See
  * docs/digests.md.
  */
 export class LearnerDigests {
   readonly #options: LearnerDigestsOptions;
-  readonly #witness: DigestWitness;
+  readonly #participant: DigestParticipant;
 
   constructor(options: LearnerDigestsOptions) {
     this.#options = options;
     const { peer, epoch, send } = options;
     const serverId = peer.membership.id;
-    this.#witness = new DigestWitness(
+    this.#participant = new DigestParticipant(
       peer,
       epoch,
       send && {
@@ -38,8 +38,8 @@ export class LearnerDigests {
   fromMaster(packet: QuorumPacket): void {
     const { kind, reports } = packetData(DigestMessage, packet);
     this.#options.relay(packet);
-    if (kind === DigestMessageKind.start) this.#witness.start(packet.zxid);
-    if (kind === DigestMessageKind.results) this.#witness.results(packet.zxid, reports);
+    if (kind === DigestMessageKind.start) this.#participant.start(packet.zxid);
+    if (kind === DigestMessageKind.results) this.#participant.results(packet.zxid, reports);
   }
 
   /**
@@ -53,6 +53,6 @@ export class LearnerDigests {
   }
 
   end(): void {
-    this.#witness.end();
+    this.#participant.end();
   }
 }

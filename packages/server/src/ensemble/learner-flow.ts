@@ -69,9 +69,9 @@ export class LearnerFlow {
    */
   #sendHeartbeats(count: number): void {
     if (count === 0 || this.#machine.leaderExtension === null) return;
-    const { ports, config } = this.#peer;
+    const { environment, config } = this.#peer;
     this.#stream.send(quorumPacket(QuorumPacketType.ACK, 0));
     const intervalMs = config.tickTimeMs / HEARTBEATS_PER_TICK;
-    this.#heartbeat = ports.clock.setTimer(intervalMs, () => this.#sendHeartbeats(count - 1));
+    this.#heartbeat = environment.clock.setTimer(intervalMs, () => this.#sendHeartbeats(count - 1));
   }
 }

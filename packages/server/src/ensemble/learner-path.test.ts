@@ -18,17 +18,17 @@ test("writes that the leader skips close their connection and release their shar
   const forwarded: ForwardedRequestHeader[] = [];
   const request = (data: Uint8Array) => void forwarded.push(ForwardedRequestHeader.read(new Reader(data)));
   const cxids = new ForwardedCxids(follower.id, new SeededRandom(1));
-  const path = new LearnerPath(server, { takesAtOnce: true, request, sync() {} }, cxids);
+  const path = new LearnerPath(server, { consumesImmediately: true, request, sync() {} }, cxids);
   server.path = path;
   const writes = Array.from({ length: 4 }, () => setData("/n", "x".repeat(20_000)));
 
-  first.sendTogether(...writes);
+  first.sendBatch(...writes);
   await ensemble.settle();
   for (const { sessionId, cxid } of forwarded.splice(0).filter((_, index) => index % 2 === 1)) {
     const header = { clientId: sessionId, cxid, zxid: server.lastZxid + 1, time: 0, type: OpCode.error };
     path.committed({ header, body: { type: OpCode.error, err: ErrorCode.NONODE }, digest: null });
   }
-  second.sendTogether(...writes);
+  second.sendBatch(...writes);
   await ensemble.settle();
   assert.deepEqual([first.isClosed, first.replies.length, forwarded.length], [true, 0, 4]);
   await ensemble.end();

@@ -9,7 +9,7 @@ import type { ForwardedCxids } from "./forwarded-cxids.ts";
 /** Sends a learner's requests to the leader. */
 export interface Forwarding {
   /** Whether `request` consumes its data before it returns, so that the caller can reuse the buffer. */
-  readonly takesAtOnce: boolean;
+  readonly consumesImmediately: boolean;
   request(data: Uint8Array, authinfo: readonly Id[]): void;
   /**
    * Forwards a sync. Calls `done` once this learner has committed everything that the leader had committed when it
@@ -19,7 +19,7 @@ export interface Forwarding {
 }
 
 /** A forwarded request whose transaction has not been committed yet. */
-interface Waiting {
+interface PendingForward {
   readonly sessionId: bigint;
   readonly type: number;
   readonly connection: ClientConnection | null;
@@ -40,7 +40,7 @@ export class LearnerPath implements WritePath {
   readonly #server: WriteHost;
   readonly #forwarding: Forwarding;
   readonly #cxids: ForwardedCxids;
-  readonly #waiting = new Map<number, Waiting>();
+  readonly #waiting = new Map<number, PendingForward>();
   #requests = new Writer(internalSizes.forwardChunkBytes);
 
   constructor(server: WriteHost, forwarding: Forwarding, cxids: ForwardedCxids) {
@@ -62,7 +62,7 @@ export class LearnerPath implements WritePath {
    */
   #forwardedRequest(header: ForwardedRequestHeader, record: Reader): Uint8Array {
     const size = FORWARDED_HEADER_BYTES + record.remaining;
-    if (this.#forwarding.takesAtOnce) this.#requests.reset();
+    if (this.#forwarding.consumesImmediately) this.#requests.reset();
     if (this.#requests.bytes.length - this.#requests.length < size) {
       this.#requests = new Writer(Math.max(size, internalSizes.forwardChunkBytes));
     }
@@ -94,7 +94,7 @@ export class LearnerPath implements WritePath {
     const waiting = this.#waitingFor(header);
     this.#server.applied(txn, waiting?.connection ?? null);
     if (waiting === undefined) return;
-    this.#closeIfPassedOver(waiting);
+    this.#closeIfSkipped(waiting);
     this.#waiting.delete(header.cxid);
     const isLocal = waiting.connection?.session?.isLocal === true;
     replyToWrite(this.#server, waiting, { zxid: header.zxid, result: isLocal ? toLocalSession(result) : result });
@@ -104,9 +104,9 @@ export class LearnerPath implements WritePath {
    * Closes the client's connection if the leader has skipped any of its requests. The leader processes a session's
    * requests in order, so a skipped request will never get a reply.
    */
-  #closeIfPassedOver(committed: Waiting): void {
+  #closeIfSkipped(committed: PendingForward): void {
     const { connection, request } = committed;
-    if (connection === null || request === null || connection.intake.pending.peek() === request) return;
+    if (connection === null || request === null || connection.receiveBuffer.pending.peek() === request) return;
     // A closed connection has no pending requests, so it reaches this point even if no request was skipped.
     connection.close("the leader skipped one of the client's requests");
     const { heavyWrites, throttle } = this.#server.dispatcher;
@@ -123,7 +123,7 @@ export class LearnerPath implements WritePath {
    * Finds the pending request for a transaction. The session and type must match too, because a client of another
    * server could send an xid that equals one of this server's cxids.
    */
-  #waitingFor({ cxid, clientId, type }: TxnHeader): Waiting | undefined {
+  #waitingFor({ cxid, clientId, type }: TxnHeader): PendingForward | undefined {
     const waiting = this.#waiting.get(cxid);
     if (waiting === undefined || waiting.sessionId !== clientId) return undefined;
     if (type !== waiting.type && type !== OpCode.error) return undefined;

@@ -1,6 +1,6 @@
 import {
   newSession,
-  type Resumed,
+  type ResumeResult,
   type Resumption,
   type Session,
   type SessionIds,
@@ -10,10 +10,10 @@ import {
 export interface LearnerSessionsOptions {
   readonly ids: SessionIds;
   /** Sends REVALIDATE to the leader. The response is passed to `revalidated`. */
-  askLeader(sessionId: bigint, timeoutMs: number): void;
+  sendRevalidate(sessionId: bigint, timeoutMs: number): void;
 }
 
-type Answer = (isAlive: boolean) => void;
+type RevalidationCallback = (isAlive: boolean) => void;
 
 /**
  * Tracks sessions on a follower or observer. Only the leader knows which sessions are valid, and only the leader
@@ -27,7 +27,7 @@ export class LearnerSessions implements SessionPolicy {
   /** The sessions touched since the last ping response, with their timeouts. */
   readonly #touches = new Map<bigint, number>();
   /** The callbacks that wait for a REVALIDATE response, per session and in request order. */
-  readonly #questions = new Map<bigint, { readonly timeoutMs: number; readonly answers: Answer[] }>();
+  readonly #pendingRevalidations = new Map<bigint, { readonly timeoutMs: number; readonly callbacks: RevalidationCallback[] }>();
 
   constructor(options: LearnerSessionsOptions) {
     this.#options = options;
@@ -60,27 +60,27 @@ export class LearnerSessions implements SessionPolicy {
     return session;
   }
 
-  resume({ id, timeoutMs }: Resumption, answer: (session: Resumed) => void): void {
-    this.ask(id, timeoutMs, (isAlive) => answer(isAlive ? this.#add(id, timeoutMs) : "expired"));
+  resume({ id, timeoutMs }: Resumption, callback: (session: ResumeResult) => void): void {
+    this.revalidate(id, timeoutMs, (isAlive) => callback(isAlive ? this.#add(id, timeoutMs) : "expired"));
   }
 
   /**
    * Checks with the leader whether a session is valid, for a client that reconnects to this server or to an observer
    * that it serves.
    */
-  ask(id: bigint, timeoutMs: number, answer: Answer): void {
-    const answers = this.#questions.get(id)?.answers ?? [];
-    answers.push(answer);
-    this.#questions.set(id, { timeoutMs, answers });
-    this.#options.askLeader(id, timeoutMs);
+  revalidate(id: bigint, timeoutMs: number, callback: RevalidationCallback): void {
+    const callbacks = this.#pendingRevalidations.get(id)?.callbacks ?? [];
+    callbacks.push(callback);
+    this.#pendingRevalidations.set(id, { timeoutMs, callbacks });
+    this.#options.sendRevalidate(id, timeoutMs);
   }
 
   /** Handles the leader's response to the oldest pending revalidation of this session. */
   revalidated(id: bigint, isAlive: boolean): void {
-    const answers = this.#questions.get(id)?.answers;
-    const answer = answers?.shift();
-    if (answers?.length === 0) this.#questions.delete(id);
-    answer?.(isAlive);
+    const callbacks = this.#pendingRevalidations.get(id)?.callbacks;
+    const callback = callbacks?.shift();
+    if (callbacks?.length === 0) this.#pendingRevalidations.delete(id);
+    callback?.(isAlive);
   }
 
   touch(session: Session, timeoutMs: number): boolean {
@@ -128,7 +128,7 @@ export class LearnerSessions implements SessionPolicy {
    * its revalidation completes, and the leader's response may be queued behind large transactions.
    */
   takeTouches(): { sessionId: bigint; timeOut: number }[] {
-    for (const [id, { timeoutMs }] of this.#questions) this.touched(id, timeoutMs);
+    for (const [id, { timeoutMs }] of this.#pendingRevalidations) this.touched(id, timeoutMs);
     const touches = Array.from(this.#touches, ([sessionId, timeOut]) => ({ sessionId, timeOut }));
     this.#touches.clear();
     return touches;

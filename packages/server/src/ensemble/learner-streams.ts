@@ -36,13 +36,13 @@ export interface LearnerStreamsOptions {
    */
   digestReceived(link: Link, packet: QuorumPacket): void;
   /** Called for each packet before the state machine receives it. */
-  heard?(link: Link, packet: QuorumPacket): void;
+  onPacket?(link: Link, packet: QuorumPacket): void;
   /** Notified when a connection closes. */
   readonly reported: Pick<ReportedSessions, "disconnected">;
 }
 
 /** For `MachineDriver`: a packet's data is borrowed until `onPacket` returns, so a packet that has to wait is copied. */
-export function withOwnPacket<Input extends { readonly type: string; readonly packet?: QuorumPacket }>(
+export function withCopiedPacket<Input extends { readonly type: string; readonly packet?: QuorumPacket }>(
   input: Input,
 ): Input {
   return input.packet === undefined ? input : { ...input, packet: copyOfPacket(input.packet) };
@@ -53,7 +53,7 @@ export function withOwnPacket<Input extends { readonly type: string; readonly pa
  */
 const UNCHECKED_INPUT_BYTES = 4096;
 /** Reading the log on disk for a learner may take initLimit divided by this. */
-const LOG_READ_SHARE = 2;
+const LOG_READ_TIMEOUT_DIVISOR = 2;
 
 /**
  * Owns the learner connections of a leader or observer master. It passes incoming packets to the state machine, and
@@ -63,35 +63,35 @@ export class LearnerStreams {
   readonly #options: LearnerStreamsOptions;
   readonly #streams = new Map<Link, PacketStream>();
   /** Deferred OBSERVERINFO packets of observers that are ahead of this observer master, which will catch up shortly. */
-  readonly #early = new Map<Link, QuorumPacket>();
+  readonly #deferred = new Map<Link, QuorumPacket>();
   /** The links that `throttleNonVoters` has paused. */
   readonly #paused = new Set<Link>();
   /** The log on disk is read for one learner at a time, because each read is held in memory. */
   #logReads: Promise<unknown> = Promise.resolve();
   #nextLink: Link = 1;
   /** The reason passed to `end`, or null while connections are accepted. */
-  #isOver: string | null = null;
+  #endReason: string | null = null;
 
   constructor(options: LearnerStreamsOptions) {
     this.#options = options;
   }
 
   connected(stream: PacketStream): void {
-    if (this.#isOver !== null) return stream.close(this.#isOver);
-    const { peer, input, heard, reported } = this.#options;
+    if (this.#endReason !== null) return stream.close(this.#endReason);
+    const { peer, input, onPacket, reported } = this.#options;
     const link = this.#nextLink++;
     // The state machine detects timeouts itself, because it knows when silence is expected.
     stream.setReadTimeout(0);
     this.#streams.set(link, stream);
-    let isIntroduced = false;
+    let hasLearnerInfo = false;
     stream.onPacket = (packet) => {
       if (packet.type === QuorumPacketType.DIGEST) return this.#digestReceived(link, packet);
-      heard?.(link, packet);
-      const isIntroduction =
+      onPacket?.(link, packet);
+      const isLearnerInfo =
         packet.type === QuorumPacketType.FOLLOWERINFO || packet.type === QuorumPacketType.OBSERVERINFO;
-      if (isIntroduction && !isIntroduced) {
-        isIntroduced = true;
-        return this.#introduce(link, copyOfPacket(packet));
+      if (isLearnerInfo && !hasLearnerInfo) {
+        hasLearnerInfo = true;
+        return this.#onLearnerInfo(link, copyOfPacket(packet));
       }
       input({ type: "packet", link, packet });
     };
@@ -100,9 +100,9 @@ export class LearnerStreams {
     };
     stream.onClose = () => {
       this.#paused.delete(link);
-      this.#early.delete(link);
+      this.#deferred.delete(link);
       if (this.#streams.delete(link)) input({ type: "disconnected", link });
-      reported.disconnected(link, peer.ports.clock.monotonicMs());
+      reported.disconnected(link, peer.environment.clock.monotonicMs());
     };
     input({ type: "connected", link });
   }
@@ -111,7 +111,7 @@ export class LearnerStreams {
    * Looks up the common point at which the learner can compare its history with this server's, then passes its
    * FOLLOWERINFO or OBSERVERINFO to the state machine.
    */
-  #introduce(link: Link, packet: QuorumPacket): void {
+  #onLearnerInfo(link: Link, packet: QuorumPacket): void {
     const { peer, work, input, followedEpoch } = this.#options;
     let lastZxid: Zxid | undefined;
     try {
@@ -122,10 +122,10 @@ export class LearnerStreams {
     }
     if (lastZxid === undefined) return input({ type: "packet", link, packet });
     if (zxidEpoch(lastZxid) === followedEpoch && zxidCounter(lastZxid) > 0 && lastZxid > peer.committedLog.last) {
-      this.#early.set(link, packet);
+      this.#deferred.set(link, packet);
       return;
     }
-    work.do(peer.marks.commonPoint(lastZxid), {
+    work.track(peer.marks.commonPoint(lastZxid), {
       done: (point) => {
         input({ type: "commonPoint", link, point });
         input({ type: "packet", link, packet });
@@ -136,10 +136,10 @@ export class LearnerStreams {
 
   /** Retries the deferred observers after the committed log has grown. */
   committed(): void {
-    if (this.#early.size === 0) return;
-    const early = [...this.#early];
-    this.#early.clear();
-    for (const [link, packet] of early) this.#introduce(link, packet);
+    if (this.#deferred.size === 0) return;
+    const deferred = [...this.#deferred];
+    this.#deferred.clear();
+    for (const [link, packet] of deferred) this.#onLearnerInfo(link, packet);
   }
 
   #digestReceived(link: Link, packet: QuorumPacket): void {
@@ -225,11 +225,11 @@ export class LearnerStreams {
    *
    * @param serverOf returns the server ID of the learner on a link
    */
-  figures(links: readonly Link[], serverOf: (link: Link) => number | undefined): ObserverLink[] {
+  observerStats(links: readonly Link[], serverOf: (link: Link) => number | undefined): ObserverLink[] {
     return links.flatMap((link) => {
       const stream = this.#streams.get(link);
       const serverId = serverOf(link);
-      return stream === undefined || serverId === undefined ? [] : [{ serverId, ...stream.figures }];
+      return stream === undefined || serverId === undefined ? [] : [{ serverId, ...stream.stats }];
     });
   }
 
@@ -239,7 +239,7 @@ export class LearnerStreams {
   }
 
   end(reason: string): void {
-    this.#isOver = reason;
+    this.#endReason = reason;
     for (const stream of this.#streams.values()) stream.close(reason);
   }
 
@@ -267,7 +267,7 @@ export class LearnerStreams {
     if (packet.type !== QuorumPacketType.DIFF && packet.type !== QuorumPacketType.TRUNC) return;
     const { stats } = this.#options.peer;
     stats.diffsSent++;
-    stats.diffSyncsInFlight.add(this.#options.counts().differencesUnderWay);
+    stats.diffSyncsInFlight.add(this.#options.counts().diffSyncsInProgress);
   }
 
   close(link: Link, reason: string): void {
@@ -292,8 +292,8 @@ export class LearnerStreams {
     const { database, initLimit, config, stats } = peer;
     const source = database.tree.snapshotSource();
     stats.snapshotsSent++;
-    stats.snapshotSyncsInFlight.add(counts().snapshotsUnderWay);
-    work.do(stream.sendSnapshot(source, initLimit * config.tickTimeMs), {
+    stats.snapshotSyncsInFlight.add(counts().snapSyncsInProgress);
+    work.track(stream.sendSnapshot(source, initLimit * config.tickTimeMs), {
       done: () => input({ type: "snapshotSent", link }),
       failed: (error) => stream.close(`the snapshot could not be sent: ${error.message}`),
     });
@@ -310,10 +310,10 @@ export class LearnerStreams {
     );
     // The learner receives nothing during the read, and disconnects after initLimit. On timeout, fall back to a
     // snapshot and ignore the late result.
-    const patienceMs = (peer.initLimit * peer.config.tickTimeMs) / LOG_READ_SHARE;
+    const timeoutMs = (peer.initLimit * peer.config.tickTimeMs) / LOG_READ_TIMEOUT_DIVISOR;
     const giveUp = () => input({ type: "logRead", link, entries: null });
-    const timer = peer.ports.clock.setTimer(patienceMs, giveUp, { background: true });
-    work.do(
+    const timer = peer.environment.clock.setTimer(timeoutMs, giveUp, { background: true });
+    work.track(
       reading.finally(() => timer.cancel()),
       {
         done: (entries) => input({ type: "logRead", link, entries }),

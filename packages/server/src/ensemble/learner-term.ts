@@ -38,7 +38,7 @@ import { LearnerDigests } from "./learner-digests.ts";
 import { LearnerFlow } from "./learner-flow.ts";
 import { type Forwarding, LearnerPath } from "./learner-path.ts";
 import { LearnerSessions } from "./learner-sessions.ts";
-import { LifeSigns } from "./life-signs.ts";
+import { HeartbeatSchedule } from "./life-signs.ts";
 import { MachineDriver } from "./machine-driver.ts";
 import { machineOptions, storeEpoch } from "./machine-epochs.ts";
 import { proposedMembership } from "./membership-keeper.ts";
@@ -80,9 +80,9 @@ export class LearnerTerm implements Term {
   /** Transactions that are logged but not yet committed. */
   readonly #logged = new Fifo<Txn>();
   /** True while the tree holds the leader's snapshot but the files on disk still hold the old history. */
-  #isBetweenHistories = false;
-  #isOver = false;
-  readonly #lifeSigns: LifeSigns;
+  #hasUnstoredSnapshot = false;
+  #isEnded = false;
+  readonly #heartbeats: HeartbeatSchedule;
   /** Set from UPTODATE on if this term only copies the data for a repair or a join. */
   #repairSync: RepairSync | null = null;
   #epoch = 0;
@@ -95,7 +95,7 @@ export class LearnerTerm implements Term {
     this.#vote = vote;
     this.#entries = new EntryMemory(() => (this.#server === null ? NOTHING_RELEASED : releaseWatermark(peer)));
     this.name = peer.role === Role.observer ? "observer" : "follower";
-    this.#lifeSigns = new LifeSigns(peer.config.tickTimeMs);
+    this.#heartbeats = new HeartbeatSchedule(peer.config.tickTimeMs);
     this.#machine = new Learner({
       ...machineOptions(peer),
       role: peer.role,
@@ -105,43 +105,43 @@ export class LearnerTerm implements Term {
     });
     this.#driver = new MachineDriver<LearnerInput, LearnerOutput>({
       machine: this.#machine,
-      clock: peer.ports.clock,
+      clock: peer.environment.clock,
       tick: { type: "tick" },
       perform: (output) => this.#perform(output),
-      rested: () => this.#rested(),
+      onIdle: () => this.#onIdle(),
     });
   }
 
-  #rested(): void {
+  #onIdle(): void {
     const isForwardingBehind = (this.#stream?.queuedBytes ?? 0) > this.#peer.limits.outstandingBytes;
     this.#flow?.check(this.#observerPort?.limitBuffers(isForwardingBehind) ?? 0);
-    if (this.#server === null || this.#isOver) return;
+    if (this.#server === null || this.#isEnded) return;
     // The leader's snapshot is fuzzy, but every later transaction that it may contain was committed before UPTODATE.
-    this.#peer.database.tree.digests.settled();
+    this.#peer.database.tree.digests.markConsistent();
     this.#server.endOfTurn();
     leaveIfDiskIsBehind(this.#peer);
   }
 
-  readonly figures = undefined;
+  readonly metrics = undefined;
 
   async begin(): Promise<void> {
     const { id, stream } = await this.#peer.dialMaster(this.leaderId);
-    if (this.#isOver) return stream.close("this server is starting a new election");
+    if (this.#isEnded) return stream.close("this server is starting a new election");
     this.masterId = id;
     this.#stream = stream;
     this.#flow = new LearnerFlow(this.#peer, this.#machine, stream);
-    this.#connectedMs = this.#peer.ports.clock.monotonicMs();
+    this.#connectedMs = this.#peer.environment.clock.monotonicMs();
     stream.onPacket = (packet) => {
       if (packet.type === QuorumPacketType.DIGEST) this.#digestReceived(packet);
-      else this.#driver.input({ type: "packet", packet: this.#kept(packet) });
+      else this.#driver.input({ type: "packet", packet: this.#retain(packet) });
     };
     stream.onPart = () => this.#driver.input({ type: "alive" });
     stream.onClose = (reason) => this.#disconnected(reason);
-    this.#introduce();
+    this.#sendLearnerInfo();
   }
 
   /** Copies a packet's borrowed data, because the packet may be queued. */
-  #kept(packet: QuorumPacket): QuorumPacket {
+  #retain(packet: QuorumPacket): QuorumPacket {
     const { type, zxid, data } = packet;
     if (data === null) return packet;
     const isEntry = type === QuorumPacketType.PROPOSAL || type === QuorumPacketType.INFORM;
@@ -153,7 +153,7 @@ export class LearnerTerm implements Term {
   #digestReceived(packet: QuorumPacket): void {
     if (this.#digests === null) return;
     // The comparison may follow UPTODATE within one turn, before `#onIdle` has marked the digests as consistent.
-    this.#peer.database.tree.digests.settled();
+    this.#peer.database.tree.digests.markConsistent();
     try {
       this.#digests.fromMaster(packet);
     } catch (error) {
@@ -163,7 +163,7 @@ export class LearnerTerm implements Term {
   }
 
   #disconnected(reason: string): void {
-    if (!this.#isOver) {
+    if (!this.#isEnded) {
       const follower = this.masterId === this.leaderId ? {} : { follower: this.masterId };
       this.#peer.log.warn("lost the leader", { leader: this.leaderId, ...follower, reason });
     }
@@ -174,16 +174,16 @@ export class LearnerTerm implements Term {
    * Sends a heartbeat as an ACK of the epoch's first zxid (counter 0), which leaders ignore. An unsolicited PING would
    * be mistaken for the response to the leader's next ping.
    */
-  showLife(): void {
-    const isDue = this.#server !== null && this.#lifeSigns.isDue(this.#peer.ports.clock.monotonicMs());
+  sendHeartbeat(): void {
+    const isDue = this.#server !== null && this.#heartbeats.isDue(this.#peer.environment.clock.monotonicMs());
     if (!isDue) return;
     this.#stream?.send(quorumPacket(QuorumPacketType.ACK, makeZxid(this.#epoch, 0)));
     this.#stream?.flush();
-    this.#observerPort?.showLife();
+    this.#observerPort?.sendHeartbeat();
   }
 
   async end(): Promise<void> {
-    this.#isOver = true;
+    this.#isEnded = true;
     this.#driver.stop();
     this.#flow?.stop();
     this.#digests?.end();
@@ -217,7 +217,7 @@ export class LearnerTerm implements Term {
         return this.#stream?.send(output.packet);
       case "append":
       case "commit":
-        return this.#learn(output);
+        return this.#handleEntry(output);
       case "storeAcceptedEpoch":
       case "storeCurrentEpoch":
         return storeEpoch(output, {
@@ -240,20 +240,20 @@ export class LearnerTerm implements Term {
       case "storeSnapshot":
         return this.#storeSnapshot(output.zxid);
       case "membership":
-        return this.#peer.membership.seen(output.text);
+        return this.#peer.membership.onNewLeader(output.text);
       case "refused":
         return this.#refused(output.refusal, { isAlarm: true });
       case "serve":
         return this.#serve(output.epoch);
       case "answerPing":
-        return this.#answerPing(output.zxid);
+        return this.#respondToPing(output.zxid);
       case "revalidated":
         this.#sessions?.revalidated(output.sessionId, output.valid);
         return this.#server?.endOfTurn();
       case "synced":
         return this.#synced(output.id);
       case "stepDown":
-        return this.#peer.lookAgain(output);
+        return this.#peer.endTerm(output);
     }
   }
 
@@ -261,15 +261,15 @@ export class LearnerTerm implements Term {
    * Logs or commits an entry from the leader. A malformed entry ends the term before it is logged, so the log stays
    * readable.
    */
-  #learn(output: CommittedEntry | (LearnerOutput & { type: "append" })): void {
+  #handleEntry(output: CommittedEntry | (LearnerOutput & { type: "append" })): void {
     try {
       this.#slice?.begin();
       if (output.type === "append") this.#append(output);
       else this.#commit(output);
-      if (this.#slice?.isOverAfter(output.entry.length)) this.#yieldToClients();
+      if (this.#slice?.isExhaustedAfter(output.entry.length)) this.#yieldToClients();
     } catch (error) {
       if (!(error instanceof ProtocolError)) throw error;
-      this.#peer.lookAgain({ reason: error.message, reload: this.#isBetweenHistories });
+      this.#peer.endTerm({ reason: error.message, reload: this.#hasUnstoredSnapshot });
     }
   }
 
@@ -282,7 +282,7 @@ export class LearnerTerm implements Term {
     this.#isYielding = true;
     this.#stream?.pause();
     this.#driver.input({ type: "alive" });
-    this.#peer.ports.clock.defer(() => {
+    this.#peer.environment.clock.defer(() => {
       this.#isYielding = false;
       this.#driver.input({ type: "alive" });
       if (this.#flow?.isPaused !== true) this.#stream?.resume();
@@ -328,11 +328,11 @@ export class LearnerTerm implements Term {
 
   #truncate(zxid: Zxid): void {
     const { database } = this.#peer;
-    this.#work.do(database.truncate(zxid), {
+    this.#work.track(database.truncate(zxid), {
       done: () => this.#driver.input({ type: "truncated", zxid: database.tree.lastProcessedZxid }),
       failed: (error) => {
         if (!(error instanceof DamagedDataError)) return this.#peer.fail("the log cannot be truncated", error);
-        this.#peer.lookAgain({ reason: "this server's files are damaged", reload: true, damage: error });
+        this.#peer.endTerm({ reason: "this server's files are damaged", reload: true, damage: error });
       },
     });
   }
@@ -343,10 +343,10 @@ export class LearnerTerm implements Term {
     this.#peer.database.discardTree();
     const loader = this.#peer.database.loader(zxid);
     const received = stream.receiveSnapshot(loader).then(() => loader.finish());
-    this.#work.do(received, {
+    this.#work.track(received, {
       done: (tree) => {
         this.#peer.database.tree = tree;
-        this.#isBetweenHistories = true;
+        this.#hasUnstoredSnapshot = true;
         this.#driver.input({ type: "snapshotReceived" });
       },
       failed: (error) => stream.close(`the leader's snapshot is invalid: ${error.message}`),
@@ -355,21 +355,21 @@ export class LearnerTerm implements Term {
 
   #storeSnapshot(zxid: Zxid): void {
     this.#after(this.#peer.database.replaceFiles(), "the leader's snapshot cannot be written", () => {
-      this.#isBetweenHistories = false;
+      this.#hasUnstoredSnapshot = false;
       this.#driver.input({ type: "snapshotStored", zxid });
     });
   }
 
   /** Calls `done` when the disk operation succeeds, and shuts the server down if it fails. */
   #after(work: Promise<unknown>, problem: string, done: () => void): void {
-    this.#work.do(work, { done, failed: (error) => this.#peer.fail(problem, error) });
+    this.#work.track(work, { done, failed: (error) => this.#peer.fail(problem, error) });
   }
 
-  #introduce(): void {
+  #sendLearnerInfo(): void {
     const { identity, marks } = this.#peer;
-    const maxToldEpoch = identity.exclusion === undefined ? Number.POSITIVE_INFINITY : this.#vote.peerEpoch;
-    this.#work.do(identity.introduction(marks), {
-      done: (fields) => this.#driver.input({ type: "start", fields, maxToldEpoch }),
+    const maxReportedEpoch = identity.exclusion === undefined ? Number.POSITIVE_INFINITY : this.#vote.peerEpoch;
+    this.#work.track(identity.learnerInfoFields(marks), {
+      done: (fields) => this.#driver.input({ type: "start", fields, maxReportedEpoch }),
       failed: this.#peer.fault,
     });
   }
@@ -383,12 +383,12 @@ export class LearnerTerm implements Term {
     if (!rules.foreignHistoryStaysOut) return this.#driver.input({ type: "leaderVerified" });
     const leader = this.#machine.leaderExtension;
     const conflict = this.#peer.repair?.verifyCluster(leader?.clusterId) ?? null;
-    if (conflict !== null) return this.#peer.lookAgain({ reason: `this server ${conflict}`, reload: false });
-    this.#work.do(identity.verifyLeader(leader, marks), {
+    if (conflict !== null) return this.#peer.endTerm({ reason: `this server ${conflict}`, reload: false });
+    this.#work.track(identity.verifyLeader(leader, marks), {
       done: (reason) => {
         if (reason === null) return this.#driver.input({ type: "leaderVerified" });
         this.#refused({ reason, isFinal: leader?.isEstablished ?? false }, { isAlarm: leader?.isEstablished ?? false });
-        this.#peer.lookAgain({ reason: `this server ${reason}`, reload: false });
+        this.#peer.endTerm({ reason: `this server ${reason}`, reload: false });
       },
       failed: (error) => this.#peer.fail("the cluster ID cannot be written", error),
     });
@@ -422,28 +422,28 @@ export class LearnerTerm implements Term {
     // During the sync, the role is not checked here; `#serve` checks it when the sync completes.
     if (!membership.mayChange || this.#server === null) return;
     if (designatedLeader === this.leaderId && membership.role === role) return;
-    this.#peer.lookAgain({ reason: "the membership has changed", reload: false, successor: designatedLeader });
+    this.#peer.endTerm({ reason: "the membership has changed", reload: false, successor: designatedLeader });
   }
 
   #serve(epoch: number): void {
     this.#epoch = epoch;
     const { membership, role, database } = this.#peer;
     const { version } = membership;
-    const isLed = membership.keepsLeader(this.leaderId);
+    const keepsLeader = membership.keepsLeader(this.leaderId);
     membership.established({ epoch, delivered: database.tree.lastProcessedZxid });
     if (this.#peer.repair !== null) return this.#awaitRepair(this.#peer.repair);
-    if ((membership.version !== version && !isLed) || membership.role !== role) {
-      return this.#peer.lookAgain({ reason: "the membership has changed", reload: false });
+    if ((membership.version !== version && !keepsLeader) || membership.role !== role) {
+      return this.#peer.endTerm({ reason: "the membership has changed", reload: false });
     }
     const driver = this.#driver;
     const sessions = new LearnerSessions({
       ids: this.#peer.sessionIds,
-      askLeader: (sessionId, timeOut) => driver.input({ type: "revalidate", sessionId, timeOut }),
+      sendRevalidate: (sessionId, timeOut) => driver.input({ type: "revalidate", sessionId, timeOut }),
     });
     const server = this.#peer.newServer(epoch, sessions);
     const forwarding: Forwarding = {
-      get takesAtOnce() {
-        return driver.isAtRest;
+      get consumesImmediately() {
+        return driver.isIdle;
       },
       request: (data, authinfo) => driver.input({ type: "request", data, authinfo }),
       sync: (data, authinfo, done) => {
@@ -468,17 +468,17 @@ export class LearnerTerm implements Term {
       relay: (packet) => this.#observerPort?.relayDigest(packet),
     });
     this.#server = server;
-    const { stats, ports } = this.#peer;
-    const syncMs = ports.clock.monotonicMs() - this.#connectedMs;
+    const { stats, environment } = this.#peer;
+    const syncMs = environment.clock.monotonicMs() - this.#connectedMs;
     (this.name === "observer" ? stats.observerSync : stats.followerSync).add(syncMs);
     this.#peer.serve(this.name, server, epoch);
     if (this.name === "follower") this.#serveObservers({ epoch, forwarding, sessions });
   }
 
   #awaitRepair(repair: NonNullable<PeerContext["repair"]>): void {
-    const { config, ports, initLimit, syncLimit } = this.#peer;
+    const { config, environment, initLimit, syncLimit } = this.#peer;
     this.#repairSync = new RepairSync({
-      nowMs: ports.clock.monotonicMs(),
+      nowMs: environment.clock.monotonicMs(),
       probationMs: (initLimit + syncLimit) * config.tickTimeMs,
       isLeaderCurrent: () => repair.isLeaderCurrent(this.leaderId, this.#epoch),
     });
@@ -501,15 +501,15 @@ export class LearnerTerm implements Term {
     return this.#server === null ? 0 : this.#lag.ms(this.#server.lastZxid, this.#server.nowMs);
   }
 
-  #answerPing(zxid: Zxid): void {
-    if (this.#server !== null) this.#lag.heard(zxid, this.#server.lastZxid, this.#server.nowMs);
+  #respondToPing(zxid: Zxid): void {
+    if (this.#server !== null) this.#lag.onPing(zxid, this.#server.lastZxid, this.#server.nowMs);
     this.#observerPort?.creditStalls();
     const touches = this.#sessions?.takeTouches() ?? [];
     const writer = encode(vector(SessionTouch), touches).subarray(4);
     this.#stream?.send(quorumPacket(QuorumPacketType.PING, zxid, writer));
-    const { committedLog, ports } = this.#peer;
-    if (this.#repairSync?.pinged(zxid, committedLog.last, ports.clock.monotonicMs())) {
-      this.#peer.lookAgain({ reason: "the data has been copied", reload: false, repairedInEpoch: this.#epoch });
+    const { committedLog, environment } = this.#peer;
+    if (this.#repairSync?.pinged(zxid, committedLog.last, environment.clock.monotonicMs())) {
+      this.#peer.endTerm({ reason: "the data has been copied", reload: false, repairedInEpoch: this.#epoch });
     }
   }
 
@@ -518,7 +518,7 @@ export class LearnerTerm implements Term {
    * malformed or has a different zxid
    */
   #txnOf(zxid: Zxid, entry: Uint8Array): Txn {
-    this.#reader.over(entry);
+    this.#reader.resetTo(entry);
     const txn = readTxn(this.#reader);
     if (txn.header.zxid !== zxid) {
       throw new ProtocolError(

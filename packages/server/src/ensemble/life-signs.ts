@@ -2,7 +2,7 @@
  * Limits the rate of the heartbeats that a server sends during a long synchronous step. The interval fits twice into a
  * failure detector's default margin.
  */
-export class LifeSigns {
+export class HeartbeatSchedule {
   readonly #intervalMs: number;
   #lastMs = Number.NEGATIVE_INFINITY;
 

@@ -56,11 +56,11 @@ export async function loadConfig(options: LoadConfigOptions): Promise<ParsedConf
           file: dynamicFile,
           text: await readText(disk, dynamicFile, "Correct dynamicConfigFile, or create the file."),
         };
-  const beside = async (ending: string) => {
+  const readSibling = async (ending: string) => {
     const text = dynamic === undefined ? undefined : await readOptional(disk, `${file}.${ending}`);
     return text === undefined ? undefined : { file: `${file}.${ending}`, text };
   };
-  const [next, backup, unlisted] = [await beside("dynamic.next"), await beside("bak"), await beside("unlisted")];
+  const [next, backup, unlisted] = [await readSibling("dynamic.next"), await readSibling("bak"), await readSibling("unlisted")];
   const idFile = named.dataDir && join(named.dataDir, "myid");
   const assumed = options.assumesId ? /^\s*server\.(\d+)/m.exec(dynamic?.text ?? text ?? "")?.[1] : undefined;
   const myid = idFile === undefined ? undefined : { file: idFile, text: (await readOptional(disk, idFile)) ?? assumed };
@@ -106,7 +106,7 @@ function namedFiles(
 
 async function readText(disk: Disk | undefined, file: string, hintIfMissing: string): Promise<string> {
   try {
-    return decodeConfig(await readWhole(disk, file));
+    return decodeConfig(await readBytes(disk, file));
   } catch (error) {
     const code = error instanceof Error && "code" in error ? String(error.code) : String(error);
     const hint = code === "ENOENT" ? hintIfMissing : "";
@@ -116,13 +116,13 @@ async function readText(disk: Disk | undefined, file: string, hintIfMissing: str
 
 async function readOptional(disk: Disk | undefined, file: string): Promise<string | undefined> {
   try {
-    return decodeConfig(await readWhole(disk, file));
+    return decodeConfig(await readBytes(disk, file));
   } catch {
     return undefined;
   }
 }
 
-async function readWhole(disk: Disk | undefined, path: string): Promise<Uint8Array> {
+async function readBytes(disk: Disk | undefined, path: string): Promise<Uint8Array> {
   if (disk === undefined) return await readFile(path);
   const file = await disk.open(path, OpenMode.read);
   try {

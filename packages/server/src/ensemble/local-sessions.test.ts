@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { CreateMode, OpCode } from "@vivarium/core/protocol";
 import {
-  brief,
+  summarizePackets,
   closeSession,
   create,
   createBody,
@@ -33,7 +33,7 @@ const globalSessions = (ensemble: Ensemble): number[] => ensemble.members.map(({
 const zxid = (ensemble: Ensemble): number => ensemble.leader.peer.server.lastZxid;
 
 /** Advances time while the client sends pings. */
-async function live(ensemble: Ensemble, ms: number, client: RawClient): Promise<void> {
+async function pingFor(ensemble: Ensemble, ms: number, client: RawClient): Promise<void> {
   for (let passed = 0; passed < ms; passed += 200) {
     client.send(ping);
     await ensemble.run(200);
@@ -45,20 +45,20 @@ test("a local session is created and closed without a transaction, on a server i
   for (const member of eachRole(ensemble)) {
     const before = zxid(ensemble);
     const client = await ensemble.client(member, { timeOut: 2000 });
-    assert.match(await ensemble.word(member, "mntr"), /^zk_local_sessions\t1$/m);
+    assert.match(await ensemble.fourLetterWord(member, "mntr"), /^zk_local_sessions\t1$/m);
     assert.equal(await client.outcome(getData("/zookeeper")), "OK");
-    await live(ensemble, 5000, client);
+    await pingFor(ensemble, 5000, client);
     assert.equal(zxid(ensemble), before, "the session caused no transaction");
     assert.equal(await client.outcome(create(`/n${member.id}`)), "OK");
     assert.equal(await client.outcome(closeSession), "OK");
     assert.equal(client.isClosed, true);
     assert.equal(zxid(ensemble), before + 1, "only the create caused a transaction");
-    assert.match(await ensemble.word(member, "mntr"), /^zk_local_sessions\t0$/m);
+    assert.match(await ensemble.fourLetterWord(member, "mntr"), /^zk_local_sessions\t0$/m);
     const again = await ensemble.connect(member);
     assert.equal((await again.hello(client.session))?.timeOut, 0, "the closed session cannot be resumed");
   }
   assert.deepEqual(globalSessions(ensemble), [0, 0, 0, 0]);
-  await ensemble.agree();
+  await ensemble.assertConverged();
   await ensemble.end();
 });
 
@@ -77,19 +77,19 @@ for (const { name, request } of ephemerals) {
       assert.equal(await client.outcome(request), "OK");
       assert.equal(await client.outcome(exists("/e")), "OK");
       assert.deepEqual(globalSessions(ensemble), [1, 1, 1, 1]);
-      assert.match(await ensemble.word(member, "mntr"), /^zk_local_sessions\t0$/m);
+      assert.match(await ensemble.fourLetterWord(member, "mntr"), /^zk_local_sessions\t0$/m);
       const elsewhere = ensemble.members.find((other) => other !== member) as Member;
       const moved = await ensemble.client(elsewhere, { ...client.session, timeOut: 2000 });
       assert.equal(moved.greeting?.sessionId, client.session.sessionId);
-      await live(ensemble, 5000, moved);
+      await pingFor(ensemble, 5000, moved);
       assert.equal(await moved.outcome(exists("/e")), "OK", "pings to any server keep the session alive");
       const other = await ensemble.client(member);
-      await live(ensemble, 4000, other);
+      await pingFor(ensemble, 4000, other);
       assert.equal(await other.outcome(exists("/e")), "NONODE");
       await other.call(remove("/before"));
       assert.deepEqual(globalSessions(ensemble), [0, 0, 0, 0]);
     }
-    await ensemble.agree();
+    await ensemble.assertConverged();
     await ensemble.end();
   });
 
@@ -99,12 +99,12 @@ for (const { name, request } of ephemerals) {
       const client = await ensemble.client(member);
       const reply = await client.call(request);
       if (name === "multi") assert.ok(Buffer.from(reply?.body ?? []).includes(Buffer.from([255, 255, 255, 136])));
-      else assert.deepEqual(brief(client.take()), ["#1 EPHEMERALONLOCALSESSION"]);
+      else assert.deepEqual(summarizePackets(client.take()), ["#1 EPHEMERALONLOCALSESSION"]);
       assert.equal(await client.outcome(exists("/before")), "NONODE");
       assert.equal(await client.outcome(create("/plain")), member === ensemble.leader ? "OK" : "NODEEXISTS");
     }
     assert.deepEqual(globalSessions(ensemble), [0, 0, 0, 0]);
-    await ensemble.agree();
+    await ensemble.assertConverged();
     await ensemble.end();
   });
 }
@@ -158,14 +158,14 @@ test("replies stay in order across a session's upgrade and close, and requests a
   const ensemble = await Ensemble.start({ latencyMs: 2, settings: UPGRADING });
   for (const member of [ensemble.leader, ensemble.followers[0] as Member]) {
     const upgraded = await ensemble.client(member);
-    upgraded.sendTogether(create("/a"), create("/a/e", EPHEMERAL), exists("/a/e"), create("/a/f", EPHEMERAL));
-    upgraded.sendTogether(setData("/a", "x"), closeSession, create("/after"));
+    upgraded.sendBatch(create("/a"), create("/a/e", EPHEMERAL), exists("/a/e"), create("/a/f", EPHEMERAL));
+    upgraded.sendBatch(setData("/a", "x"), closeSession, create("/after"));
     await ensemble.run(100);
-    assert.deepEqual(brief(upgraded.take()), ["#1 OK", "#2 OK", "#3 OK", "#4 OK", "#5 OK", "#6 OK"]);
+    assert.deepEqual(summarizePackets(upgraded.take()), ["#1 OK", "#2 OK", "#3 OK", "#4 OK", "#5 OK", "#6 OK"]);
     const local = await ensemble.client(member);
-    local.sendTogether(setData("/a", "y"), closeSession, create("/after"), getData("/a"));
+    local.sendBatch(setData("/a", "y"), closeSession, create("/after"), getData("/a"));
     await ensemble.run(100);
-    assert.deepEqual(brief(local.take()), ["#1 OK", "#2 OK"]);
+    assert.deepEqual(summarizePackets(local.take()), ["#1 OK", "#2 OK"]);
     assert.equal(local.isClosed, true);
     const other = await ensemble.client(member);
     assert.equal(await other.outcome(exists("/after")), "NONODE");
@@ -173,7 +173,7 @@ test("replies stay in order across a session's upgrade and close, and requests a
     await other.call(remove("/a"));
   }
   assert.deepEqual(globalSessions(ensemble), [0, 0, 0]);
-  await ensemble.agree();
+  await ensemble.assertConverged();
   await ensemble.end();
 });
 
@@ -181,11 +181,11 @@ test("a local session is removed if its client disconnects while closeSession is
   const ensemble = await Ensemble.start({ latencyMs: 2, settings: UPGRADING });
   const [follower] = ensemble.followers as [Member];
   const client = await ensemble.client(follower, { timeOut: 2000 });
-  client.sendTogether(create("/a"), closeSession);
+  client.sendBatch(create("/a"), closeSession);
   await ensemble.run(4);
   client.connection.destroy();
   await ensemble.run(3000);
-  assert.match(await ensemble.word(follower, "mntr"), /^zk_local_sessions\t0$/m);
+  assert.match(await ensemble.fourLetterWord(follower, "mntr"), /^zk_local_sessions\t0$/m);
   await ensemble.end();
 });
 
@@ -200,7 +200,7 @@ test("dump lists local sessions before global ones", async () => {
         ? `Global Session Sets \\(1\\)/\\(1\\):\\n1 expire at .*:\\n\\t${id(global)}\\n`
         : `Global Sessions\\(1\\):\\n${id(global)}\\t[0-9]+ms\\n`;
     assert.match(
-      await ensemble.word(member, "dump"),
+      await ensemble.fourLetterWord(member, "dump"),
       new RegExp(
         `^SessionTracker dump:\\nLocal Session Sets \\(1\\)/\\(1\\):\\n1 expire at .*:\\n\\t${id(local)}\\n${rest}ephemeral nodes dump:`,
       ),
@@ -215,8 +215,8 @@ test("writes queued behind a sync and a closeSession are not executed", async ()
   const ensemble = await start(LOCAL);
   const client = await ensemble.client(ensemble.followers[0] as Member);
   const before = zxid(ensemble);
-  client.sendTogether(sync("/"), closeSession, create("/late"));
+  client.sendBatch(sync("/"), closeSession, create("/late"));
   await ensemble.run(500);
   assert.deepEqual([client.isClosed, zxid(ensemble)], [true, before]);
-  await ensemble.agree();
+  await ensemble.assertConverged();
 });

@@ -2,7 +2,7 @@
  * Reads ranges of the log on disk, to sync a learner that is too far behind for the committed log in memory, and to
  * rebuild the committed log.
  */
-import { internalSizes, isFault } from "@vivarium/core/base";
+import { internalSizes, isProgrammingError } from "@vivarium/core/base";
 import type { Zxid } from "@vivarium/core/protocol";
 import type { Database } from "../service/index.ts";
 import { Damage, DamagedDataError, type Storage } from "../storage/index.ts";
@@ -32,7 +32,7 @@ async function readLogWindow(
       return !isTooLarge;
     });
   } catch (error) {
-    if (isFault(error)) throw error;
+    if (isProgrammingError(error)) throw error;
     if (error instanceof DamagedDataError && error.damage === Damage.corrupt) window.onCorrupt?.(error);
     // If the log cannot be read that far back, the learner gets a snapshot instead.
     return null;
@@ -54,23 +54,23 @@ export function readLogForLearner(
   }: { from: Zxid; through: Zxid; snapshotSizeFactor: number; maxBytes: number },
   onCorrupt: OnCorrupt,
 ): Promise<LogEntry[] | null> {
-  const worthBytes = Math.max(internalSizes.minLogWindowBytes, tree.nodes.approximateDataSize * snapshotSizeFactor);
-  return readLogWindow(storage, { from, through, limitBytes: Math.min(worthBytes, maxBytes), onCorrupt });
+  const thresholdBytes = Math.max(internalSizes.minLogWindowBytes, tree.nodes.approximateDataSize * snapshotSizeFactor);
+  return readLogWindow(storage, { from, through, limitBytes: Math.min(thresholdBytes, maxBytes), onCorrupt });
 }
 
 /** Rebuilds the in-memory committed log from the end of the log on disk, for example after a restart. */
-export async function recallCommitted(
+export async function loadCommittedLog(
   storage: Storage,
   { last, limit, keptBytes, maxBytes }: { last: Zxid; limit: number; keptBytes: number; maxBytes: number },
 ): Promise<CommittedLog> {
-  const nothing = new CommittedLog(last, limit, keptBytes, maxBytes);
-  if (last <= 0) return nothing;
+  const empty = new CommittedLog(last, limit, keptBytes, maxBytes);
+  if (last <= 0) return empty;
   const from = Math.max(0, last - limit);
   const [first, ...more] = (await readLogWindow(storage, { from, through: last, limitBytes: maxBytes })) ?? [];
-  if (first === undefined) return nothing;
+  if (first === undefined) return empty;
   // An entry at `from` only marks the start of the committed log. Any other first entry belongs in it.
   const log = new CommittedLog(first.zxid === from ? from : first.zxid - 1, limit, keptBytes, maxBytes);
   if (first.zxid !== from) log.add(first.zxid, first.entry);
   for (const { zxid, entry } of more) log.add(zxid, entry);
-  return log.last === last ? log : nothing;
+  return log.last === last ? log : empty;
 }

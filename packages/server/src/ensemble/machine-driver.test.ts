@@ -34,7 +34,7 @@ test("an input that has to wait is copied, and one that is processed at once is 
     machine: { deadlineMs: Number.POSITIVE_INFINITY, step: (input) => [input] },
     clock: new VirtualClock(),
     tick: new Uint8Array(0),
-    own: (input) => input.slice(),
+    copyInput: (input) => input.slice(),
     perform: (output) => {
       seen.push({ value: output[0], isCopy: output !== borrowed });
       if (seen.length > 1) return;

@@ -27,12 +27,12 @@ export class MachineDriver<Input, Output> {
    * Called once after all inputs of an event-loop turn have been processed, so that the output can be flushed as a
    * batch.
    */
-  readonly #rested: (() => void) | undefined;
-  #restIsDue = false;
-  readonly #own: (input: Input) => Input;
+  readonly #onIdle: (() => void) | undefined;
+  #isIdleCallbackScheduled = false;
+  readonly #copyInput: (input: Input) => Input;
   readonly #inputs = new Fifo<Input>();
   /** Inputs from `inputFirst`, which are processed in order before all other queued inputs. */
-  readonly #facts = new Fifo<Input>();
+  readonly #priorityInputs = new Fifo<Input>();
   #isRunning = false;
   #isStopped = false;
   #timer: Timer | null = null;
@@ -43,33 +43,33 @@ export class MachineDriver<Input, Output> {
     clock: Clock;
     tick: Input;
     perform: (output: Output) => void;
-    rested?: () => void;
+    onIdle?: () => void;
     /** Copies the borrowed buffers of an input. Called only for an input that cannot be processed at once. */
-    own?: (input: Input) => Input;
+    copyInput?: (input: Input) => Input;
   }) {
     this.#machine = options.machine;
     this.#clock = options.clock;
     this.#perform = options.perform;
     this.#tick = options.tick;
-    this.#rested = options.rested;
-    this.#own = options.own ?? ((input) => input);
+    this.#onIdle = options.onIdle;
+    this.#copyInput = options.copyInput ?? ((input) => input);
   }
 
   /** Whether the driver is idle, in which case `input` processes an input and all its effects before it returns. */
-  get isAtRest(): boolean {
+  get isIdle(): boolean {
     return !this.#isRunning;
   }
 
   input(input: Input): void {
     if (this.#isStopped) return;
-    this.#inputs.push(this.#isRunning ? this.#own(input) : input);
+    this.#inputs.push(this.#isRunning ? this.#copyInput(input) : input);
     this.#run();
   }
 
   /** Queues an input ahead of all normal inputs, for a state change that those inputs must see. */
-  inputFirst(fact: Input): void {
+  inputFirst(input: Input): void {
     if (this.#isStopped) return;
-    this.#facts.push(fact);
+    this.#priorityInputs.push(input);
     this.#run();
   }
 
@@ -81,14 +81,14 @@ export class MachineDriver<Input, Output> {
 
   #next(): Input | undefined {
     if (this.#isStopped) return undefined;
-    return this.#facts.shift() ?? this.#inputs.shift();
+    return this.#priorityInputs.shift() ?? this.#inputs.shift();
   }
 
   #run(): void {
     if (this.#isRunning || this.#isStopped) return;
     this.#isRunning = true;
     try {
-      this.#workOff();
+      this.#drain();
     } catch (error) {
       this.stop();
       // The caller may be reading from a peer, and would mistake a ProtocolError for malformed input from that peer.
@@ -99,10 +99,10 @@ export class MachineDriver<Input, Output> {
     this.#isRunning = false;
     if (this.#isStopped) return;
     this.#schedule();
-    this.#restSoon();
+    this.#scheduleIdleCallback();
   }
 
-  #workOff(): void {
+  #drain(): void {
     for (let input = this.#next(); input !== undefined; input = this.#next()) {
       for (const output of this.#machine.step(input, this.#clock.monotonicMs())) {
         if (this.#isStopped) break;
@@ -111,13 +111,13 @@ export class MachineDriver<Input, Output> {
     }
   }
 
-  #restSoon(): void {
-    const rested = this.#rested;
-    if (rested === undefined || this.#restIsDue) return;
-    this.#restIsDue = true;
+  #scheduleIdleCallback(): void {
+    const onIdle = this.#onIdle;
+    if (onIdle === undefined || this.#isIdleCallbackScheduled) return;
+    this.#isIdleCallbackScheduled = true;
     this.#clock.defer(() => {
-      this.#restIsDue = false;
-      if (!this.#isStopped) rested();
+      this.#isIdleCallbackScheduled = false;
+      if (!this.#isStopped) onIdle();
     });
   }
 
@@ -127,14 +127,14 @@ export class MachineDriver<Input, Output> {
     this.#timer?.cancel();
     this.#timerMs = deadlineMs;
     const delayMs = Math.max(0, deadlineMs - this.#clock.monotonicMs());
-    this.#timer = this.#clock.setTimer(delayMs, () => this.#timeIsUp());
+    this.#timer = this.#clock.setTimer(delayMs, () => this.#onDeadline());
   }
 
   /**
    * Defers the tick until the sockets have been read. After the process was busy or paused, timers fire before I/O, and
    * a peer whose packets are waiting to be read must not time out.
    */
-  #timeIsUp(): void {
+  #onDeadline(): void {
     this.#clock.defer(() => {
       if (this.#isStopped) return;
       this.#timerMs = Number.POSITIVE_INFINITY;

@@ -68,7 +68,7 @@ export function storeEpoch({ type, epoch }: EpochToStore, options: StoreEpochOpt
   const stored = isAccepted
     ? epochs.setAcceptedEpoch(isRepair ? Math.max(epoch, epochs.acceptedEpoch) : epoch)
     : prepared().then(() => (isRepair ? undefined : epochs.setCurrentEpoch(epoch)));
-  work.do(Promise.all([stored, idStored]), {
+  work.track(Promise.all([stored, idStored]), {
     done: () => done({ type: isAccepted ? "acceptedEpochStored" : "currentEpochStored", epoch }),
     failed: (error) => peer.fail("an epoch file cannot be written", error),
   });

@@ -34,9 +34,9 @@ test("writes with large identities are forwarded a few at a time, and all succee
   const client = await ensemble.client(follower);
   await client.call(auth("digest", `${"u".repeat(20_000)}:x`));
   const { server } = follower.peer;
-  const underWay: number[] = [];
-  server.tree.watches.addPersistent("/", { id: 0, process: () => underWay.push(server.dispatcher.outstanding) }, 1);
+  const inFlight: number[] = [];
+  server.tree.watches.addPersistent("/", { id: 0, process: () => inFlight.push(server.dispatcher.outstanding) }, 1);
   const xids = Array.from({ length: 20 }, (_, i) => client.send(create(`/n${i}`)));
   await ensemble.until("all writes have succeeded", () => xids.every((xid) => client.replyTo(xid)?.err === 0));
-  assert.equal(Math.max(...underWay), 5);
+  assert.equal(Math.max(...inFlight), 5);
 });

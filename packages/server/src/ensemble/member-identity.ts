@@ -1,4 +1,4 @@
-import { isFault } from "@vivarium/core/base";
+import { isProgrammingError } from "@vivarium/core/base";
 import {
   type ClusterId,
   type QuorumExtension,
@@ -9,7 +9,7 @@ import {
 } from "@vivarium/core/protocol";
 import type { LogThrottle, Timer } from "@vivarium/core/runtime";
 import type { ServerConfig } from "../config/index.ts";
-import type { Database, ServerPorts } from "../service/index.ts";
+import type { Database, ServerEnvironment } from "../service/index.ts";
 import {
   clusterIdAt,
   readClusterId,
@@ -27,7 +27,7 @@ import { type HistoryMarks, recentMark } from "./history-marks.ts";
 
 export interface MemberIdentityOptions {
   readonly config: ServerConfig;
-  readonly ports: ServerPorts;
+  readonly environment: ServerEnvironment;
   readonly database: Database;
   readonly log: LogThrottle;
   readonly alarms: LogThrottle;
@@ -60,7 +60,7 @@ export class MemberIdentity {
 
   /** @throws StorageError */
   async load(): Promise<void> {
-    const { disk } = this.#options.ports;
+    const { disk } = this.#options.environment;
     this.#stored = await readClusterId(disk, this.#directory);
     this.#refusal = await readRefusal(disk, this.#directory);
     this.#commitPoint = await readCommitPoint(disk, this.#directory);
@@ -108,12 +108,12 @@ export class MemberIdentity {
   }
 
   /** Records that this member's data belongs to the leader's cluster ID in this epoch. @throws StorageError */
-  storeClusterId(leaders: ClusterId, epoch: number): Promise<void> {
-    const own = this.#stored?.id === leaders.id ? this.clusterId : null;
-    const isConfirmed = leaders.isConfirmed || (own?.isConfirmed ?? false);
-    const stored = { id: leaders.id, isConfirmed, origin: leaders.origin ?? own?.origin ?? null, epoch };
+  storeClusterId(leaderClusterId: ClusterId, epoch: number): Promise<void> {
+    const own = this.#stored?.id === leaderClusterId.id ? this.clusterId : null;
+    const isConfirmed = leaderClusterId.isConfirmed || (own?.isConfirmed ?? false);
+    const stored = { id: leaderClusterId.id, isConfirmed, origin: leaderClusterId.origin ?? own?.origin ?? null, epoch };
     this.#stored = stored;
-    return this.#write(() => writeClusterId(this.#options.ports.disk, this.#directory, stored));
+    return this.#write(() => writeClusterId(this.#options.environment.disk, this.#directory, stored));
   }
 
   /** Stores the cluster ID after the leader has confirmed it during its term. */
@@ -160,7 +160,7 @@ export class MemberIdentity {
   // Joining a leader
 
   /** Returns the extension fields for FOLLOWERINFO or OBSERVERINFO, except for the history. */
-  async introduction(marks: HistoryMarks): Promise<Omit<QuorumExtension, "capabilities">> {
+  async learnerInfoFields(marks: HistoryMarks): Promise<Omit<QuorumExtension, "capabilities">> {
     const clusterId = this.clusterId ?? undefined;
     if (this.#refusal === null) return { clusterId };
     const { reason, lastZxid } = this.#refusal;
@@ -212,14 +212,14 @@ export class MemberIdentity {
     if (this.#refusal !== null || lastZxid <= 0) return;
     const refusal = { lastZxid, currentEpoch, reason };
     this.#refusal = refusal;
-    this.#writeOrFail("the refusal record", () => writeRefusal(this.#options.ports.disk, this.#directory, refusal));
+    this.#writeOrFail("the refusal record", () => writeRefusal(this.#options.environment.disk, this.#directory, refusal));
   }
 
   #liftRefusal(): void {
     if (this.#refusal === null) return;
     this.#refusal = null;
     this.#writeOrFail("the removal of the refusal record", () =>
-      removeRefusal(this.#options.ports.disk, this.#directory),
+      removeRefusal(this.#options.environment.disk, this.#directory),
     );
   }
 
@@ -229,12 +229,12 @@ export class MemberIdentity {
    * Starts recording the commit point once per tick. While a member serves, its tree holds only committed transactions.
    */
   beginService(): void {
-    const { config, ports } = this.#options;
+    const { config, environment } = this.#options;
     const record = (): void => {
       if (!this.#isWritingCommitPoint) this.#recordCommitPoint();
       this.beginService();
     };
-    this.#timer = ports.clock.setTimer(config.tickTimeMs, record, { background: true });
+    this.#timer = environment.clock.setTimer(config.tickTimeMs, record, { background: true });
   }
 
   /** Records the final commit point. Must be called before the uncommitted tail of the term is applied. */
@@ -246,14 +246,14 @@ export class MemberIdentity {
   }
 
   #recordCommitPoint(): void {
-    const { database, ports, log } = this.#options;
+    const { database, environment, log } = this.#options;
     const mark = recentMark(this.#options.committedLog(), database.lastSafe);
     if (mark === null || mark.zxid === this.#commitPoint?.zxid) return;
     this.#commitPoint = mark;
     this.#isWritingCommitPoint = true;
-    this.#write(() => writeCommitPoint(ports.disk, this.#directory, mark))
+    this.#write(() => writeCommitPoint(environment.disk, this.#directory, mark))
       .catch((error: Error) => {
-        if (isFault(error)) return this.#options.fail("the commit point cannot be written", error);
+        if (isProgrammingError(error)) return this.#options.fail("the commit point cannot be written", error);
         // An older commit point is still valid.
         log.warn("the commit point cannot be written", { zxid: `0x${zxidHex(mark.zxid)}`, problem: error.message });
       })

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { describe, test } from "node:test";
 import { create, reconfig } from "@vivarium/test-support";
 import { parseConfig } from "../config/index.ts";
-import { figuresOf } from "../service/index.ts";
+import { collectMetrics } from "../service/index.ts";
 import { DataDirectories, readRepairMarker, requestRepair, undoRepair, writeDigestAlarm } from "../storage/index.ts";
 import {
   assertQuarantined,
@@ -72,10 +72,10 @@ describe("a damaged member keeps its files, copies the data and votes again", ()
       await member.start();
       assert.equal(repairState(member), "repairing");
       assertQuarantined(member, damaged);
-      await ensemble.agree({ excused: member });
-      assert.deepEqual(member.peer.facts().ensemble?.repair, { state: "none", recentAttempts: 1 });
+      await ensemble.assertConverged({ allowErrorsFrom: member });
+      assert.deepEqual(member.peer.status().ensemble?.repair, { state: "none", recentAttempts: 1 });
       assert.equal(await member.read(MARKER), null);
-      assert.match(await ensemble.word(member, "mntr"), /^zk_repair_attempts\t1$/m);
+      assert.match(await ensemble.fourLetterWord(member, "mntr"), /^zk_repair_attempts\t1$/m);
 
       await ensemble.leader.kill();
       await ensemble.restart(member);
@@ -94,14 +94,14 @@ test("a write that only the leader and the damaged member had survives the leade
   await leader.kill();
   await restartDamaged(damaged);
   await behind.start();
-  for (const life of ["first", "second"]) {
+  for (const run of ["first", "second"]) {
     await ensemble.run(LONG_MS);
-    assert.deepEqual([damaged.role, behind.role], [null, null], `in its ${life} run`);
-    assert.equal(behind.peer.facts().ensemble?.leaderId, null, "no leader has been elected");
-    assert.match(await ensemble.word(damaged, "srvr"), /Reason: it is under repair .* waiting for a leader/);
-    const metrics = [...figuresOf(damaged.peer.facts())];
+    assert.deepEqual([damaged.role, behind.role], [null, null], `in its ${run} run`);
+    assert.equal(behind.peer.status().ensemble?.leaderId, null, "no leader has been elected");
+    assert.match(await ensemble.fourLetterWord(damaged, "srvr"), /Reason: it is under repair .* waiting for a leader/);
+    const metrics = [...collectMetrics(damaged.peer.status())];
     assert.equal(metrics.find(({ name }) => name === "repair_in_progress")?.samples[0]?.value, 1);
-    assert.equal(await ensemble.word(damaged, "isro"), "null", "the emptied tree is not served read-only");
+    assert.equal(await ensemble.fourLetterWord(damaged, "isro"), "null", "the emptied tree is not served read-only");
     assert.deepEqual(
       [await damaged.read(`${VERSION_2}/currentEpoch`), await damaged.read(`${VERSION_2}/acceptedEpoch`)],
       ["1", "1"],
@@ -109,9 +109,9 @@ test("a write that only the leader and the damaged member had survives the leade
     await damaged.powerFailure();
     await damaged.start();
   }
-  assert.match(damaged.said("error").join("\n"), /cannot repair yet.*vivarium recover.*vivarium repair --undo/);
+  assert.match(damaged.logged("error").join("\n"), /cannot repair yet.*vivarium recover.*vivarium repair --undo/);
   await leader.start();
-  await ensemble.agree({ excused: damaged });
+  await ensemble.assertConverged({ allowErrorsFrom: damaged });
   await assertServes(ensemble, damaged, ["/acknowledged"]);
   await ensemble.end();
 });
@@ -130,7 +130,7 @@ test("a member under repair does not help an elected leader to establish its epo
   await restartDamaged(damaged);
   await ensemble.until(
     "the damaged member has connected to the leader",
-    () => damaged.peer.facts().ensemble?.masterId === leader.id,
+    () => damaged.peer.status().ensemble?.masterId === leader.id,
   );
   await ensemble.run(1000);
   assert.equal(leader.role, null);
@@ -148,7 +148,7 @@ test("the repair lasts until the proposals that the member may have acknowledged
   await ensemble.settle();
   await restartDamaged(damaged);
   await ensemble.run(2000);
-  assert.equal(leader.peer.facts().ensemble?.leader?.syncedObservers, 1, "the damaged member has synced");
+  assert.equal(leader.peer.status().ensemble?.leader?.syncedObservers, 1, "the damaged member has synced");
   assert.equal(client.replyTo(xid), undefined);
   assert.equal(repairState(damaged), "repairing");
   leader.disk.syncDelayMs = slow.disk.syncDelayMs = 0;
@@ -176,7 +176,7 @@ describe("epochs", () => {
     await member.stop();
     setFile(member, "acceptedEpoch", "5");
     await restartDamaged(member);
-    await ensemble.agree({ excused: member });
+    await ensemble.assertConverged({ allowErrorsFrom: member });
     assert.equal(await member.read(`${VERSION_2}/currentEpoch`), "6");
     await ensemble.end();
   });
@@ -190,7 +190,7 @@ describe("epochs", () => {
     await member.start();
     await ensemble.run(2500);
     assert.deepEqual([repairState(member), member.tree.nodes.size], ["repairing", ensemble.leader.tree.nodes.size]);
-    await ensemble.agree({ excused: member });
+    await ensemble.assertConverged({ allowErrorsFrom: member });
     await ensemble.end();
   });
 });
@@ -223,7 +223,7 @@ test("the operator's repair replaces a fork whose epoch is higher than the ensem
   await assertServes(ensemble, member, PATHS);
   assert.deepEqual(quarantinedFiles(member), refused);
   assert.equal(member.tree.nodes.findPath("/forked"), -1);
-  assert.deepEqual(member.peer.facts().clusterId, ensemble.leader.peer.facts().clusterId);
+  assert.deepEqual(member.peer.status().clusterId, ensemble.leader.peer.status().clusterId);
   assert.equal(await member.read(`${VERSION_2}/acceptedEpoch`), "1", "the ensemble keeps its epoch");
   await ensemble.restart(member);
   await ensemble.serving();
@@ -256,8 +256,8 @@ describe("a repair resumes after a crash at any disk operation", () => {
 
         await member.start();
         assert.ok(repairState(member) === "repairing" || member.tree.nodes.findPath("/n9") >= 0, `crash ${crashes}`);
-        await ensemble.agree({ excused: member });
-        assert.equal(member.peer.facts().ensemble?.repair.recentAttempts, 1);
+        await ensemble.assertConverged({ allowErrorsFrom: member });
+        assert.equal(member.peer.status().ensemble?.repair.recentAttempts, 1);
         // MemoryDisk, unlike a journaling file system, can lose both names of a file that moves between directories.
         if (crash === "kill") assert.deepEqual(quarantinedFiles(member), damaged, `crash ${crashes}`);
         await member.kill();
@@ -269,32 +269,32 @@ describe("a repair resumes after a crash at any disk operation", () => {
 });
 
 describe("a damaged member refuses to start and changes no file", () => {
-  const cases: { name: string; options: EnsembleOptions; says: RegExp }[] = [
+  const cases: { name: string; options: EnsembleOptions; expectedError: RegExp }[] = [
     {
       name: "when automatic repair is off",
       options: { settings: { "repair.automatic": false } },
-      says: /repair\.automatic=false.*vivarium repair/,
+      expectedError: /repair\.automatic=false.*vivarium repair/,
     },
     {
       name: "as the only voter",
       options: { servers: 1, settings: { standaloneEnabled: false } },
-      says: /no quorum exists without it/,
+      expectedError: /no quorum exists without it/,
     },
-    { name: "as one of two voters", options: { servers: 2 }, says: /no quorum exists without it/ },
+    { name: "as one of two voters", options: { servers: 2 }, expectedError: /no quorum exists without it/ },
     {
       name: "as one of two voters with an oracle",
       options: { servers: 2, settings: { oraclePath: "/oracle" } },
-      says: /no quorum exists without it/,
+      expectedError: /no quorum exists without it/,
     },
   ];
-  for (const { name, options, says } of cases) {
+  for (const { name, options, expectedError } of cases) {
     test(name, async () => {
       const ensemble = await ensembleWithData(options);
       const member = ensemble.member(1);
       await member.stop();
       corrupt(member, /^log\./);
       const before = member.disk.contents();
-      await assert.rejects(member.start(), says);
+      await assert.rejects(member.start(), expectedError);
       assert.deepEqual(member.disk.contents(), before);
       await ensemble.end();
     });
@@ -310,8 +310,8 @@ describe("a damaged member refuses to start and changes no file", () => {
     assert.equal(quarantinedFiles(member).size, 0);
     await requestByOperator(ensemble, member);
     await member.start();
-    await ensemble.agree({ excused: member });
-    assert.equal(member.peer.facts().digestAlarm, "closed");
+    await ensemble.assertConverged({ allowErrorsFrom: member });
+    assert.equal(member.peer.status().digestAlarm, "closed");
     await ensemble.end();
   });
 
@@ -321,7 +321,7 @@ describe("a damaged member refuses to start and changes no file", () => {
     });
     const member = ensemble.member(1);
     const exhaustAttempts = async () => {
-      while (member.peer.facts().ensemble?.repair.recentAttempts !== 2) {
+      while (member.peer.status().ensemble?.repair.recentAttempts !== 2) {
         await restartDamaged(member);
         await ensemble.serving();
       }
@@ -335,7 +335,7 @@ describe("a damaged member refuses to start and changes no file", () => {
     await requestByOperator(ensemble, member);
     await member.start();
     await ensemble.serving();
-    assert.equal(member.peer.facts().ensemble?.repair.recentAttempts, 0);
+    assert.equal(member.peer.status().ensemble?.repair.recentAttempts, 0);
     await ensemble.end();
   });
 });
@@ -382,7 +382,7 @@ test("a damaged marker still keeps the member from voting", async () => {
   await ensemble.run(LONG_MS);
   assert.deepEqual([repairState(damaged), other.role], ["repairing", null]);
   await leader.start();
-  await ensemble.agree({ excused: damaged });
+  await ensemble.assertConverged({ allowErrorsFrom: damaged });
   await ensemble.end();
 });
 
@@ -397,10 +397,10 @@ test("damage that a running member finds after TRUNC is repaired without a resta
   await write(ensemble, ["/later"]);
   corrupt(leader, /^log\./);
   ensemble.heal();
-  await ensemble.agree({ excused: leader });
-  assert.equal(leader.peer.facts().ensemble?.repair.recentAttempts, 1);
+  await ensemble.assertConverged({ allowErrorsFrom: leader });
+  assert.equal(leader.peer.status().ensemble?.repair.recentAttempts, 1);
   await ensemble.restart(leader);
-  await ensemble.agree({ excused: leader });
+  await ensemble.assertConverged({ allowErrorsFrom: leader });
   await ensemble.end();
 });
 
@@ -410,13 +410,13 @@ test("a leader that finds its log corrupt sends a snapshot to the learner, and w
   await behind.stop();
   const client = await ensemble.client(leader);
   const beyondMemory = Array.from({ length: 1500 }, (_, index) => create(`/more${index}`));
-  client.sendTogether(...beyondMemory);
+  client.sendBatch(...beyondMemory);
   await ensemble.until("all writes are acknowledged", () => client.packets.length === beyondMemory.length);
   corrupt(leader, /^log\./);
   await behind.start();
-  await ensemble.agree({ excused: leader });
-  assert.match(leader.said("error").join("\n"), /transaction log is corrupt/);
-  assert.equal(leader.peer.facts().lastSnapshot?.zxid, leader.tree.lastProcessedZxid);
+  await ensemble.assertConverged({ allowErrorsFrom: leader });
+  assert.match(leader.logged("error").join("\n"), /transaction log is corrupt/);
+  assert.equal(leader.peer.status().lastSnapshot?.zxid, leader.tree.lastProcessedZxid);
   await ensemble.end();
 });
 
@@ -434,7 +434,7 @@ test("the membership changes while a member is under repair", async () => {
   assert.equal(await client.outcome(reconfig({ joiningServers, leavingServers: String(leaving.id) })), "OK");
   await leaving.kill();
   ensemble.heal();
-  await ensemble.agree({ excused: damaged });
+  await ensemble.assertConverged({ allowErrorsFrom: damaged });
   await leader.kill();
   await ensemble.restart(damaged);
   await ensemble.serving([damaged, joiner]);
@@ -446,7 +446,7 @@ test("an automatic repair does not copy from another cluster until the operator 
   const ensemble = await ensembleWithData();
   const [damaged, ...emptied] = ensemble.members as [Member, Member, Member];
   await restartDamaged(damaged);
-  await ensemble.agree({ excused: damaged });
+  await ensemble.assertConverged({ allowErrorsFrom: damaged });
   await damaged.stop();
   await ensemble.end();
   for (const member of emptied) member.wipe();
@@ -456,12 +456,12 @@ test("an automatic repair does not copy from another cluster until the operator 
   await ensemble.restart(damaged);
   await ensemble.run(LONG_MS);
   assert.deepEqual([damaged.role, repairState(damaged)], [null, "repairing"]);
-  assert.match(damaged.peer.facts().outOfService ?? "", /had cluster ID \w+, but the leader's is/);
-  assert.match(damaged.said("error").join("\n"), /cannot repair: this server had cluster ID/);
+  assert.match(damaged.peer.status().outOfService ?? "", /had cluster ID \w+, but the leader's is/);
+  assert.match(damaged.logged("error").join("\n"), /cannot repair: this server had cluster ID/);
   await damaged.stop();
   await requestByOperator(ensemble, damaged);
   await damaged.start();
-  await ensemble.agree({ excused: damaged });
+  await ensemble.assertConverged({ allowErrorsFrom: damaged });
   await ensemble.end();
 });
 
@@ -487,7 +487,7 @@ describe("joinExistingCluster", () => {
       member.settings = { joinExistingCluster: true };
       await member.start();
     }
-    await ensemble.agree();
+    await ensemble.assertConverged();
     await ensemble.end();
   });
 
@@ -509,7 +509,7 @@ describe("joinExistingCluster", () => {
       [null, null, null],
     );
     assert.deepEqual([repairState(first), repairState(second)], ["joining", "joining"]);
-    assert.match(second.said("warn").join("\n"), /cannot join yet/);
+    assert.match(second.logged("warn").join("\n"), /cannot join yet/);
     await ensemble.end();
   });
 
@@ -521,7 +521,7 @@ describe("joinExistingCluster", () => {
     member.settings = { joinExistingCluster: true };
     await member.start();
     assert.equal(repairState(member), "joining");
-    await ensemble.agree();
+    await ensemble.assertConverged();
     await leader.kill();
     await ensemble.restart(member);
     await ensemble.serving();

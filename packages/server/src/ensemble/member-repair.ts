@@ -1,9 +1,9 @@
 import { basename, join } from "node:path";
-import { broken } from "@vivarium/core/base";
+import { unreachable } from "@vivarium/core/base";
 import { type ClusterId, type Zxid, zxidCounter, zxidHex } from "@vivarium/core/protocol";
 import type { Logger, Timer } from "@vivarium/core/runtime";
 import type { ServerConfig } from "../config/index.ts";
-import type { Database, RepairFacts, ServerPorts } from "../service/index.ts";
+import type { Database, RepairStatus, ServerEnvironment } from "../service/index.ts";
 import {
   areEpochsLost,
   checkForMissingFiles,
@@ -33,7 +33,7 @@ import type { Membership } from "../zab/index.ts";
 
 export interface MemberRepairOptions {
   readonly config: ServerConfig;
-  readonly ports: ServerPorts;
+  readonly environment: ServerEnvironment;
   readonly logger: Logger;
   readonly membership: Membership;
   readonly database: Database;
@@ -88,7 +88,7 @@ export class MemberRepair {
     return this.#marker !== null;
   }
 
-  get facts(): RepairFacts {
+  get status(): RepairStatus {
     const marker = this.#marker;
     const state = marker === null ? "none" : marker.cause === "join" ? "joining" : "repairing";
     return { state, recentAttempts: this.#recentAttempts };
@@ -115,12 +115,12 @@ export class MemberRepair {
    * @throws StorageError
    */
   async open(): Promise<LoadedData> {
-    const { config, ports, database } = this.#options;
+    const { config, environment, database } = this.#options;
     const { directories } = database.storage;
-    this.#quarantines = await listQuarantines(ports.disk, directories);
-    await this.#resume(await readRepairMarker(ports.disk, directories));
+    this.#quarantines = await listQuarantines(environment.disk, directories);
+    await this.#resume(await readRepairMarker(environment.disk, directories));
     const loaded = await this.#repairingDamage(async () => {
-      await checkForMissingFiles(ports.disk, directories, { mayBeEmpty: await this.#mayBeEmpty() });
+      await checkForMissingFiles(environment.disk, directories, { mayBeEmpty: await this.#mayBeEmpty() });
       const data = await this.#load();
       if (this.isActive || !config.joinExistingCluster || !(await this.#isEmpty(data))) return data;
       await this.#join();
@@ -183,13 +183,13 @@ export class MemberRepair {
    * @throws StorageError
    */
   async finish(epoch: number): Promise<void> {
-    const { ports, logger, database } = this.#options;
+    const { environment, logger, database } = this.#options;
     const { epochs, directories } = database.storage;
-    const { cause } = this.#marker ?? broken("only a repair that has begun can finish");
+    const { cause } = this.#marker ?? unreachable("only a repair that has begun can finish");
     await epochs.setCurrentEpoch(epoch);
     // Epochs from a fork or from damaged files were never acknowledged to this ensemble, so they may be lowered.
     if (!this.#trustsEpochs && epochs.acceptedEpoch > epoch) await epochs.setAcceptedEpoch(epoch);
-    await removeRepairMarker(ports.disk, directories);
+    await removeRepairMarker(environment.disk, directories);
     this.#marker = null;
     this.#cancelReminder();
     const fields = { epoch, zxid: `0x${zxidHex(database.tree.lastProcessedZxid)}` };
@@ -223,7 +223,7 @@ export class MemberRepair {
 
   async #resume(marker: RepairMarker | null): Promise<void> {
     if (marker === null) return;
-    const { config, ports, logger, database } = this.#options;
+    const { config, environment, logger, database } = this.#options;
     const { directories } = database.storage;
     if (marker.step === "undo") {
       const problem = "`vivarium repair --undo` was interrupted, and some files are still in quarantine";
@@ -233,17 +233,17 @@ export class MemberRepair {
       logger.warn(
         "joinExistingCluster was turned off before this server had joined; it votes with the data that it has",
       );
-      return removeRepairMarker(ports.disk, directories);
+      return removeRepairMarker(environment.disk, directories);
     }
     this.#marker = marker;
-    const epochsLost = marker.epochsLost || (await areEpochsLost(ports.disk, directories));
+    const epochsLost = marker.epochsLost || (await areEpochsLost(environment.disk, directories));
     if (marker.step === "quarantine" || epochsLost !== marker.epochsLost) {
       await this.#quarantine({ cause: "damage", reason: marker.reason, epochsLost });
     }
     if (marker.cause === "join") return;
     logger.warn("this member is under repair, and neither votes nor serves until it has copied the data", {
       reason: marker.reason,
-      ...this.#whereFilesAre,
+      ...this.#quarantineLogFields,
     });
   }
 
@@ -251,11 +251,11 @@ export class MemberRepair {
   async #isEmpty({ lastProcessedZxid }: LoadedData): Promise<boolean> {
     const { epochs, directories } = this.#options.database.storage;
     if (lastProcessedZxid > 0) return false;
-    return epochs.currentEpoch === 0 || hasNoData(this.#options.ports.disk, directories);
+    return epochs.currentEpoch === 0 || hasNoData(this.#options.environment.disk, directories);
   }
 
   async #join(): Promise<void> {
-    const { ports, logger, database } = this.#options;
+    const { environment, logger, database } = this.#options;
     const marker: RepairMarker = {
       cause: "join",
       reason: "the server started without data and with joinExistingCluster=true",
@@ -265,15 +265,15 @@ export class MemberRepair {
       // The server may be an old member whose disk was replaced.
       epochsLost: true,
     };
-    await writeRepairMarker(ports.disk, database.storage.directories, marker);
+    await writeRepairMarker(environment.disk, database.storage.directories, marker);
     this.#marker = marker;
     logger.info("joining an existing cluster: this server does not vote until it has copied the data from a leader");
   }
 
   async #mayBeEmpty(): Promise<boolean> {
-    const { config, ports } = this.#options;
+    const { config, environment } = this.#options;
     if (this.isActive || config.snapshotTrustEmpty) return true;
-    return (await ports.disk.stat(join(config.dataLogDir, "initialize"))) !== null;
+    return (await environment.disk.stat(join(config.dataLogDir, "initialize"))) !== null;
   }
 
   async #load(): Promise<LoadedData> {
@@ -285,7 +285,7 @@ export class MemberRepair {
   }
 
   async #repairingDamage(load: () => Promise<LoadedData>): Promise<LoadedData> {
-    const { ports, logger, database } = this.#options;
+    const { environment, logger, database } = this.#options;
     try {
       return await load();
     } catch (error) {
@@ -293,11 +293,11 @@ export class MemberRepair {
       const refusal = await this.#refusal();
       if (refusal !== null) throw new DamagedDataError(error.damage, error.file, error.problem, refusal);
       const epochsLost =
-        error.damage === Damage.epoch || (await areEpochsLost(ports.disk, database.storage.directories));
+        error.damage === Damage.epoch || (await areEpochsLost(environment.disk, database.storage.directories));
       await this.#quarantine({ cause: "damage", reason: `${basename(error.file)}: ${error.problem}`, epochsLost });
       logger.error(
         "damaged files were moved to quarantine; this member neither votes nor serves until it has copied the data from the leader. Check its disk",
-        { file: error.file, problem: error.problem, ...this.#whereFilesAre },
+        { file: error.file, problem: error.problem, ...this.#quarantineLogFields },
       );
       return this.#load();
     }
@@ -308,7 +308,7 @@ export class MemberRepair {
    * `snapshot.trust.empty` on every member rather than a repair.
    */
   async #predatesSnapshots(): Promise<boolean> {
-    const { disk } = this.#options.ports;
+    const { disk } = this.#options.environment;
     const { directories } = this.#options.database.storage;
     const [firstLog] = await listLogs(disk, directories.logs);
     if (firstLog === undefined || zxidCounter(firstLog.zxid) !== 1) return false;
@@ -321,14 +321,14 @@ export class MemberRepair {
    * they can.
    */
   async #refusal(): Promise<string | null> {
-    const { config, ports, membership, database } = this.#options;
+    const { config, environment, membership, database } = this.#options;
     const { autoRepair, repairMaxAttempts, repairAttemptWindowMs } = config;
     const unchanged = "No file was changed; keep them, because they may hold the only copy of some writes.";
     const manually = "If a quorum of the other members is healthy, run `vivarium repair` on this one.";
     if (!canPeersRepair(membership)) {
       return `This member cannot be repaired from peers, because no quorum exists without it. ${unchanged} Run \`vivarium recover\` on a member with intact files if there is one, or restore a backup into a new directory. See docs/repair.md.`;
     }
-    const isRefused = (await readRefusal(ports.disk, database.storage.directories.snapshots)) !== null;
+    const isRefused = (await readRefusal(environment.disk, database.storage.directories.snapshots)) !== null;
     if (isRefused || database.digestAlarm.state === "quarantined") {
       return `This member's data also differs from the ensemble's, so it is not repaired automatically. ${unchanged} ${manually}`;
     }
@@ -340,14 +340,14 @@ export class MemberRepair {
 
   /** The number of automatic repairs within the attempt window and since the operator last intervened. */
   get #recentAttempts(): number {
-    const { config, ports } = this.#options;
-    const sinceMs = ports.clock.wallMs() - config.repairAttemptWindowMs;
+    const { config, environment } = this.#options;
+    const sinceMs = environment.clock.wallMs() - config.repairAttemptWindowMs;
     const automatic = this.#quarantines.slice(this.#quarantines.findLastIndex(({ kind }) => kind !== "damage") + 1);
     return automatic.filter(({ wallMs }) => wallMs >= sinceMs).length;
   }
 
   async #quarantine(request: { cause: "damage"; reason: string; epochsLost: boolean }): Promise<void> {
-    const { disk, clock } = this.#options.ports;
+    const { disk, clock } = this.#options.environment;
     const { storage, digestAlarm } = this.#options.database;
     const { directories } = storage;
     await digestAlarm.saved();
@@ -360,7 +360,7 @@ export class MemberRepair {
     this.#quarantines = await listQuarantines(disk, directories);
   }
 
-  get #whereFilesAre(): { quarantine?: string } {
+  get #quarantineLogFields(): { quarantine?: string } {
     const name = this.#marker?.original ?? this.#marker?.quarantine ?? null;
     if (name === null) return {};
     const { dataDir, dataLogDir } = quarantineDirectories(this.#options.database.storage.directories, name);
@@ -375,13 +375,13 @@ export class MemberRepair {
       this.#remind();
       this.#remindLater(REMINDER_INTERVAL_MS);
     };
-    this.#reminder = this.#options.ports.clock.setTimer(delayMs, remind, { background: true });
+    this.#reminder = this.#options.environment.clock.setTimer(delayMs, remind, { background: true });
   }
 
   #remind(): void {
     const { logger } = this.#options;
     if (this.#conflict !== null) {
-      return logger.error(`cannot repair: this server ${this.#conflict}. See docs/repair.md`, this.#whereFilesAre);
+      return logger.error(`cannot repair: this server ${this.#conflict}. See docs/repair.md`, this.#quarantineLogFields);
     }
     if (this.#marker?.cause === "join") {
       return logger.warn(
@@ -390,7 +390,7 @@ export class MemberRepair {
     }
     logger.error(
       "cannot repair yet: no quorum of the other members has a leader. Start the other members. If too few have intact files, run `vivarium recover` on the one with the latest data, or restore a backup. `vivarium repair --undo` moves this member's files back from quarantine. See docs/repair.md",
-      this.#whereFilesAre,
+      this.#quarantineLogFields,
     );
   }
 

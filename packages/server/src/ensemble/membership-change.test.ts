@@ -27,7 +27,7 @@ async function change(
 const configOf = async (client: RawClient): Promise<string> => dataOf(await client.call(getData("/zookeeper/config")));
 
 /** Asserts that every member in `among` has these voters in /zookeeper/config and in its configuration files. */
-async function settled(
+async function assertVoters(
   ensemble: Ensemble,
   voters: readonly number[],
   among: readonly Member[] = ensemble.up,
@@ -47,7 +47,7 @@ async function settled(
     assert.deepEqual(votersIn((await member.read(`${ZOO_CFG}.dynamic.${version}`)) ?? ""), voters);
     assert.equal(await member.read(`${ZOO_CFG}.dynamic.next`), null);
   }
-  await ensemble.agree();
+  await ensemble.assertConverged();
 }
 
 const votersIn = (text: string): number[] =>
@@ -63,28 +63,28 @@ test("an ensemble grows from one server to three and five, replaces the original
   await ensemble.serving([one, two, three]);
   assert.equal(await change(ensemble, { joiningServers: line(2) }, two), "OK");
   assert.equal(await change(ensemble, { joiningServers: line(3) }), "OK");
-  await settled(ensemble, [1, 2, 3]);
+  await assertVoters(ensemble, [1, 2, 3]);
   await written("/of-three");
 
   for (const member of [four, five]) await member.start();
   await ensemble.serving();
   assert.equal(await change(ensemble, { joiningServers: `${line(4)},${line(5)}` }), "OK");
-  await settled(ensemble, [1, 2, 3, 4, 5]);
+  await assertVoters(ensemble, [1, 2, 3, 4, 5]);
 
   await six.start();
   await ensemble.serving();
   assert.equal(await change(ensemble, { newMembers: [line(4), line(5), line(6)].join() }), "OK");
-  await settled(ensemble, [4, 5, 6]);
+  await assertVoters(ensemble, [4, 5, 6]);
   for (const member of [one, two, three]) await member.stop();
   await written("/of-others");
-  await settled(ensemble, [4, 5, 6]);
+  await assertVoters(ensemble, [4, 5, 6]);
 
   assert.equal(await change(ensemble, { leavingServers: "4,5" }), "OK");
-  await settled(ensemble, [6]);
+  await assertVoters(ensemble, [6]);
   for (const member of [four, five]) await member.stop();
   await written("/of-the-last");
   await ensemble.restart(six);
-  await settled(ensemble, [6]);
+  await assertVoters(ensemble, [6]);
   const client = await ensemble.client(six);
   for (const path of ["/of-one", "/of-three", "/of-others", "/of-the-last"]) {
     assert.equal(await client.outcome(exists(path)), "OK");
@@ -95,7 +95,7 @@ test("an ensemble grows from one server to three and five, replaces the original
 test("a server that is waiting to be added, or was removed, can restart any number of times", async () => {
   const ensemble = await Ensemble.start({ servers: 1, joiners: 1, settings: LONE });
   const two = ensemble.member(2);
-  for (let life = 0; life < 3; life++) {
+  for (let run = 0; run < 3; run++) {
     await two.start();
     await ensemble.serving();
     await ensemble.run(500);
@@ -104,14 +104,14 @@ test("a server that is waiting to be added, or was removed, can restart any numb
   await two.start();
   await ensemble.serving();
   assert.equal(await change(ensemble, { joiningServers: line(2) }, two), "OK");
-  await settled(ensemble, [1, 2]);
+  await assertVoters(ensemble, [1, 2]);
   assert.equal(await change(ensemble, { leavingServers: "1" }), "OK");
-  await settled(ensemble, [2]);
+  await assertVoters(ensemble, [2]);
   await ensemble.member(1).kill();
   await ensemble.member(1).start();
   await ensemble.serving();
   assert.equal(await change(ensemble, { joiningServers: line(1) }, two), "OK");
-  await settled(ensemble, [1, 2]);
+  await assertVoters(ensemble, [1, 2]);
   await ensemble.end();
 });
 
@@ -128,7 +128,7 @@ test("a server that is waiting to be added can also restart when its server line
   ] as const) {
     await two.write(file, lines.join("\n"));
   }
-  for (let life = 0; life < 2; life++) {
+  for (let run = 0; run < 2; run++) {
     await two.start();
     await ensemble.serving();
     await ensemble.run(500);
@@ -137,7 +137,7 @@ test("a server that is waiting to be added can also restart when its server line
   await two.start();
   await ensemble.serving();
   assert.equal(await change(ensemble, { joiningServers: line(2) }, two), "OK");
-  await settled(ensemble, [1, 2]);
+  await assertVoters(ensemble, [1, 2]);
   await ensemble.end();
 });
 
@@ -146,16 +146,16 @@ test("a server whose dynamic file has lost the lines of all other servers refuse
   const [one, two] = ensemble.followers as [Member, Member];
   assert.equal(await change(ensemble, { joiningServers: line(two.id, "observer") }), "OK");
   assert.equal(await change(ensemble, { joiningServers: line(two.id) }), "OK");
-  await settled(ensemble, [1, 2, 3]);
+  await assertVoters(ensemble, [1, 2, 3]);
   await one.kill();
   const file = /^dynamicConfigFile=(.*)$/m.exec((await one.read(ZOO_CFG)) ?? "")?.[1] ?? "";
-  const whole = (await one.read(file)) ?? "";
+  const original = (await one.read(file)) ?? "";
   await one.write(file, line(one.id));
   await assert.rejects(one.start(), /dynamicConfigFile: .* appears to be truncated/);
   await one.kill();
-  await one.write(file, whole);
+  await one.write(file, original);
   await one.start();
-  await settled(ensemble, [1, 2, 3]);
+  await assertVoters(ensemble, [1, 2, 3]);
   await ensemble.end();
 });
 
@@ -187,7 +187,7 @@ for (const [what, request] of Object.entries({
     assert.equal(await change(ensemble, request(leader.id)), "OK");
     const leads = (member: Member): boolean => member !== leader && member.role === "leader";
     await ensemble.until("another member leads", () => ensemble.members.some(leads), 100);
-    await settled(
+    await assertVoters(
       ensemble,
       followers.map(({ id }) => id),
     );
@@ -205,11 +205,11 @@ test("a leader hands over to the server named in a reconfig, and becomes its fol
     const { leader } = ensemble;
     assert.equal(await change(ensemble, { joiningServers: `leader=${next.id}` }, next), "OK");
     await ensemble.until("the named follower leads", () => next.role === "leader" && leader.role === "follower", 100);
-    await settled(ensemble, [1, 2, 3]);
+    await assertVoters(ensemble, [1, 2, 3]);
   }
   const { leader } = ensemble;
   assert.equal(await change(ensemble, { joiningServers: `leader=${leader.id}` }), "OK");
-  await settled(ensemble, [1, 2, 3]);
+  await assertVoters(ensemble, [1, 2, 3]);
   assert.equal(leader.role, "leader");
   await ensemble.end();
 });
@@ -244,7 +244,7 @@ test("observers become participants, and participants observers", async () => {
   const ensemble = await Ensemble.start({ observers: 1, settings: OPEN });
   const observer = ensemble.member(4);
   assert.equal(await change(ensemble, { joiningServers: line(4) }, observer), "OK");
-  await settled(ensemble, [1, 2, 3, 4]);
+  await assertVoters(ensemble, [1, 2, 3, 4]);
   assert.equal(observer.role, "follower");
   const [follower] = ensemble.followers as [Member];
   assert.equal(await change(ensemble, { joiningServers: line(follower.id, "observer") }), "OK");
@@ -295,12 +295,12 @@ test("a reconfig moves the quorum and election ports, including the leader's", a
   for (const member of [...ensemble.followers, ensemble.leader]) {
     const moved = `server.${member.id}=${member.host}:2999:3999;${CLIENT_PORT}`;
     assert.equal(await change(ensemble, { joiningServers: moved }), "OK");
-    await settled(ensemble, [1, 2, 3]);
+    await assertVoters(ensemble, [1, 2, 3]);
   }
   await ensemble.leader.kill();
   await ensemble.serving();
   for (const member of ensemble.members) if (!member.isUp) await member.start();
-  await settled(ensemble, [1, 2, 3]);
+  await assertVoters(ensemble, [1, 2, 3]);
   await ensemble.end();
 });
 
@@ -318,19 +318,19 @@ test("a reconfig is refused if it would lose the quorum or the client is not aut
   assert.equal(await client.outcome(reconfig({ leavingServers: "1", curConfigId: 3 })), "BADVERSION");
   await client.call(auth("digest", "super:admin"));
   await other.kill();
-  const strangers = { joiningServers: `${line(7)},${line(8)}` };
-  assert.equal(await client.outcome(reconfig(strangers)), "NEWCONFIGNOQUORUM");
+  const absentServers = { joiningServers: `${line(7)},${line(8)}` };
+  assert.equal(await client.outcome(reconfig(absentServers)), "NEWCONFIGNOQUORUM");
   assert.equal(await configOf(client), before);
   assert.equal(await client.outcome(create("/n")), "OK");
   await other.start();
   assert.equal(await client.outcome(reconfig({ leavingServers: "9" })), "OK");
-  await settled(ensemble, [1, 2, 3]);
+  await assertVoters(ensemble, [1, 2, 3]);
   await ensemble.end();
 });
 
 test("after five servers crash during a reconfig to three, the three continue, including one that missed the reconfig", async () => {
   const ensemble = await Ensemble.start({ servers: 5, settings: OPEN });
-  await settled(ensemble, [1, 2, 3, 4, 5]);
+  await assertVoters(ensemble, [1, 2, 3, 4, 5]);
   const [one, two, three] = ensemble.members as [Member, Member, Member];
   await one.kill();
   // The server with the longest log leads, so it knows every committed reconfig. Here that is the server with the
@@ -339,6 +339,6 @@ test("after five servers crash during a reconfig to three, the three continue, i
   const text = (version: string): string => [line(1), line(2), line(3), `version=${version}`].join("\n");
   for (const member of [two, three]) await member.write(`${ZOO_CFG}.dynamic.next`, text("100000009"));
   for (const member of [one, two, three]) await member.start();
-  await settled(ensemble, [1, 2, 3], [one, two, three]);
+  await assertVoters(ensemble, [1, 2, 3], [one, two, three]);
   await ensemble.end();
 });

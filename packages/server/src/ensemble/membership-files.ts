@@ -9,11 +9,11 @@ export function membershipFiles(config: ServerConfig, disk: Disk): MembershipFil
   const { file, reconfigEnabled, given, membership } = config;
   if (file === undefined || !reconfigEnabled) return null;
   const inDynamicFile = given.has("dynamicConfigFile") ? dynamicFileText(membership) : "";
-  return new MembershipFiles(disk, { file, byHand: membership.version === 0 ? { inDynamicFile } : null });
+  return new MembershipFiles(disk, { file, initial: membership.version === 0 ? { inDynamicFile } : null });
 }
 
 /** A membership that the operator wrote, and that no server has rewritten yet. */
-interface ByHand {
+interface InitialMembership {
   /** The server lines, if they are in a separate dynamic file; otherwise empty. */
   readonly inDynamicFile: string;
 }
@@ -32,12 +32,12 @@ export class MembershipFiles {
   readonly #disk: Disk;
   /** The path of zoo.cfg. */
   readonly #config: string;
-  readonly #byHand: ByHand | null;
+  readonly #initial: InitialMembership | null;
 
-  constructor(disk: Disk, { file, byHand }: { file: string; byHand: ByHand | null }) {
+  constructor(disk: Disk, { file, initial }: { file: string; initial: InitialMembership | null }) {
     this.#disk = disk;
     this.#config = file;
-    this.#byHand = byHand;
+    this.#initial = initial;
   }
 
   get #next(): string {
@@ -49,10 +49,10 @@ export class MembershipFiles {
    * of it.
    */
   async backUp(): Promise<void> {
-    if (this.#byHand === null) return;
+    if (this.#initial === null) return;
     const text = await readSmallFile(this.#disk, this.#config);
     if (text === null) return;
-    const lines = bytesOf(this.#byHand.inDynamicFile);
+    const lines = bytesOf(this.#initial.inDynamicFile);
     const kept = lines === "" ? text : `${text}\n${lines}\n`;
     await writeFileAtomically(this.#disk, `${this.#config}.bak`, kept, { like: this.#config });
   }
@@ -65,7 +65,7 @@ export class MembershipFiles {
     if ((await this.#disk.stat(this.#next)) !== null) await this.#disk.unlink(this.#next);
   }
 
-  async storeInForce(membership: VersionedMembership, self: Member): Promise<void> {
+  async storeActive(membership: VersionedMembership, self: Member): Promise<void> {
     const listed = membership.members.find(({ id }) => id === self.id);
     if (listed === undefined) {
       const line = dynamicFileText({ members: [self], groups: new Map(), weights: new Map(), version: 0 });

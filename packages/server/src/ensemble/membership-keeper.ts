@@ -5,13 +5,13 @@ import type { Logger } from "@vivarium/core/runtime";
 import type { LogEntry, Membership } from "../zab/index.ts";
 import type { MembershipFiles } from "./membership-files.ts";
 
-export interface MembershipKeeperOptions {
+export interface MembershipApplierOptions {
   readonly membership: Membership;
   /** Null if the server has no zoo.cfg or reconfiguration is disabled. */
   readonly files: MembershipFiles | null;
   readonly logger: Logger;
   /** The client address to use unless this server's `server.N` line specifies one. */
-  readonly clientDoor: HostAndPort;
+  readonly clientAddress: HostAndPort;
   /** Appends an entry to the transaction log. */
   append(entry: LogEntry): void;
   /**
@@ -26,7 +26,7 @@ export interface MembershipKeeperOptions {
 }
 
 /** Error codes that mean the configuration directory is read-only. A full or failing disk is fatal instead. */
-const FORBIDDEN: readonly unknown[] = ["EACCES", "EPERM", "EROFS", "EBUSY"];
+const READ_ONLY_CODES: readonly unknown[] = ["EACCES", "EPERM", "EROFS", "EBUSY"];
 
 /**
  * Applies a dynamic reconfiguration on this server: persists the new membership, and rebinds the client and election
@@ -39,15 +39,15 @@ const FORBIDDEN: readonly unknown[] = ["EACCES", "EPERM", "EROFS", "EBUSY"];
  * server could restart with that transaction in its log and still count votes with the old quorum. The log only waits
  * for the write of one small file.
  */
-export class MembershipKeeper {
-  readonly #options: MembershipKeeperOptions;
+export class MembershipApplier {
+  readonly #options: MembershipApplierOptions;
   /**
    * The versions of the active and the proposed membership in the files. The initial values were read from those files.
    */
-  #inForce: number;
-  #next: number;
-  #clientDoor: string;
-  #electionDoors: string;
+  #activeVersion: number;
+  #nextVersion: number;
+  #clientAddress: string;
+  #electionAddresses: string;
   readonly #moveClientPort: () => void;
   readonly #moveElectionPort: () => void;
   /** The chain of pending file writes, which run one at a time. */
@@ -58,13 +58,13 @@ export class MembershipKeeper {
   #storing = 0;
   #logged: Promise<void> = Promise.resolve();
 
-  constructor(options: MembershipKeeperOptions) {
-    const { membership, clientDoor } = options;
+  constructor(options: MembershipApplierOptions) {
+    const { membership, clientAddress } = options;
     this.#options = options;
-    this.#inForce = membership.version;
-    this.#next = membership.lastSeen.version;
-    this.#clientDoor = formatHostAndPort(clientDoor);
-    this.#electionDoors = electionDoors(membership.self);
+    this.#activeVersion = membership.version;
+    this.#nextVersion = membership.lastSeen.version;
+    this.#clientAddress = formatHostAndPort(clientAddress);
+    this.#electionAddresses = electionAddresses(membership.self);
     const failed = (error: Error): void => options.fail("cannot rebind a port after a reconfiguration", error);
     this.#moveClientPort = oneAtATime(() => options.moveClientPort(), failed);
     this.#moveElectionPort = oneAtATime(() => options.moveElectionPort(), failed);
@@ -84,7 +84,7 @@ export class MembershipKeeper {
   }
 
   /** Resolves when no write is pending. It does not reject, because a failed write has already shut the server down. */
-  async atRest(): Promise<void> {
+  async drained(): Promise<void> {
     await Promise.allSettled([this.#writing, this.#logged]);
   }
 
@@ -105,28 +105,28 @@ export class MembershipKeeper {
 
   #changed(): void {
     const { membership, files, logger } = this.#options;
-    const { inForce, lastSeen, self } = membership;
-    const isNews = inForce.version !== this.#inForce;
-    const isSettled = membership.proposed === null;
-    if (isNews) {
-      this.#inForce = inForce.version;
-      const version = inForce.version.toString(16);
+    const { active, lastSeen, self } = membership;
+    const isNewVersion = active.version !== this.#activeVersion;
+    const hasNoProposal = membership.proposed === null;
+    if (isNewVersion) {
+      this.#activeVersion = active.version;
+      const version = active.version.toString(16);
       logger.info("a new membership is active", { version, voters: membership.voters.length });
     }
     // A joining server rebinds as soon as the change is proposed.
-    if (isNews || !inForce.members.includes(self)) this.#movePorts();
+    if (isNewVersion || !active.members.includes(self)) this.#movePorts();
     // The proposed membership may be the one that just became active, so remove its file only after the new dynamic
     // file is written.
     this.#write(async (files) => {
-      if (isNews) await files.storeInForce(inForce, self);
-      if (isSettled) await files.removeNext();
+      if (isNewVersion) await files.storeActive(active, self);
+      if (hasNoProposal) await files.removeNext();
     });
-    if (isSettled) {
-      if (this.#next !== this.#inForce)
-        logger.debug("a proposed membership was discarded", { version: this.#next.toString(16) });
-      this.#next = this.#inForce;
-    } else if (lastSeen.version !== this.#next && files !== null) {
-      this.#next = lastSeen.version;
+    if (hasNoProposal) {
+      if (this.#nextVersion !== this.#activeVersion)
+        logger.debug("a proposed membership was discarded", { version: this.#nextVersion.toString(16) });
+      this.#nextVersion = this.#activeVersion;
+    } else if (lastSeen.version !== this.#nextVersion && files !== null) {
+      this.#nextVersion = lastSeen.version;
       this.#storing++;
       this.#write((files) => files.storeNext(lastSeen));
       this.#logged = this.#writing.then(() => this.#release()).catch(this.#failed);
@@ -150,7 +150,7 @@ export class MembershipKeeper {
       .then(() => work(files))
       .catch((error: Error) => {
         const { code = (error.cause as { code?: string } | undefined)?.code } = error as { code?: string };
-        if (!FORBIDDEN.includes(code)) throw error;
+        if (!READ_ONLY_CODES.includes(code)) throw error;
         logger.error(
           "the membership cannot be written, so this server will restart with the previous membership; make the directory of zoo.cfg writable, or update the files manually",
           { problem: error.message },
@@ -163,12 +163,12 @@ export class MembershipKeeper {
 
   #movePorts(): void {
     const { self } = this.#options.membership;
-    if (self.client !== undefined && formatHostAndPort(self.client) !== this.#clientDoor) {
-      this.#clientDoor = formatHostAndPort(self.client);
+    if (self.client !== undefined && formatHostAndPort(self.client) !== this.#clientAddress) {
+      this.#clientAddress = formatHostAndPort(self.client);
       this.#moveClientPort();
     }
-    if (electionDoors(self) === this.#electionDoors) return;
-    this.#electionDoors = electionDoors(self);
+    if (electionAddresses(self) === this.#electionAddresses) return;
+    this.#electionAddresses = electionAddresses(self);
     this.#moveElectionPort();
   }
 }
@@ -184,7 +184,7 @@ function oneAtATime(move: () => Promise<void>, failed: (error: Error) => void): 
   };
 }
 
-function electionDoors({ addresses }: Member): string {
+function electionAddresses({ addresses }: Member): string {
   return addresses.map(({ host, electionPort }) => formatHostAndPort({ host, port: electionPort })).join();
 }
 

@@ -6,17 +6,17 @@ import { create, remove, setData } from "@vivarium/test-support";
 import { Ensemble } from "./testing/ensemble.ts";
 
 /** A limit in bytes that every process exceeds. */
-const NOTHING = { memoryLimit: 1000 };
+const TINY_LIMIT = { memoryLimit: 1000 };
 
-for (const { who, refuses } of [
-  { who: "followers", refuses: false },
-  { who: "leader", refuses: true },
+for (const { limited, refuses } of [
+  { limited: "followers", refuses: false },
+  { limited: "leader", refuses: true },
 ]) {
-  test(`with memoryLimit exceeded on the ${who}, writes are ${refuses ? "refused" : "applied"} on every member`, async () => {
+  test(`with memoryLimit exceeded on the ${limited}, writes are ${refuses ? "refused" : "applied"} on every member`, async () => {
     const ensemble = new Ensemble();
     // With equal histories, the server with the highest ID leads.
-    const full = who === "leader" ? [ensemble.member(3)] : [ensemble.member(1), ensemble.member(2)];
-    for (const member of full) member.settings = NOTHING;
+    const full = limited === "leader" ? [ensemble.member(3)] : [ensemble.member(1), ensemble.member(2)];
+    for (const member of full) member.settings = TINY_LIMIT;
     for (const member of ensemble.members) await member.start();
     await ensemble.serving();
     assert.equal(ensemble.leader, ensemble.member(3));
@@ -38,7 +38,7 @@ for (const wasRestarted of [false, true]) {
   test(`a new leader${wasRestarted ? " that was restarted" : ""} reuses the memory that deletes have freed, and no more`, async () => {
     const ensemble = new Ensemble();
     // Server 3 leads first and has free memory. The others exceed their limit however much is deleted.
-    for (const id of [1, 2]) ensemble.member(id).settings = NOTHING;
+    for (const id of [1, 2]) ensemble.member(id).settings = TINY_LIMIT;
     for (const member of ensemble.members) await member.start();
     await ensemble.serving();
     const data = "x".repeat(1000);

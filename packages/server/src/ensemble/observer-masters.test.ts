@@ -11,9 +11,9 @@ import type { Member } from "./testing/member.ts";
 
 const settings = { observerMasterPort: 2191 };
 
-const masterOf = (observer: Member): number | null => observer.peer.facts().ensemble?.masterId ?? null;
+const masterOf = (observer: Member): number | null => observer.peer.status().ensemble?.masterId ?? null;
 const observersOf = ({ peer }: Member): number[] =>
-  (peer.facts().ensemble?.observers ?? []).map(({ serverId }) => serverId).sort();
+  (peer.status().ensemble?.observers ?? []).map(({ serverId }) => serverId).sort();
 
 test("observers sync from followers, and serve clients normally", async () => {
   const ensemble = await Ensemble.start({ observers: 2, settings });
@@ -43,7 +43,7 @@ test("observers sync from followers, and serve clients normally", async () => {
   assert.equal(await moved.outcome(setData("/n", "3")), "OK");
   await moved.call(closeSession);
   await ensemble.until("the session ends", () => !leader.tree.sessions.has(session.sessionId));
-  await ensemble.agree();
+  await ensemble.assertConverged();
   await ensemble.end();
 });
 
@@ -58,16 +58,16 @@ test("an observer whose master crashes syncs from another follower, without a sn
   assert.notEqual(masterOf(observer), before.id);
   assert.notEqual(masterOf(observer), ensemble.leader.id);
   await before.start();
-  await ensemble.agree();
+  await ensemble.assertConverged();
   assert.equal(
-    ensemble.members.reduce((sum, { peer }) => sum + peer.facts().stats.snapshotsSent, 0),
+    ensemble.members.reduce((sum, { peer }) => sum + peer.status().stats.snapshotsSent, 0),
     0,
   );
 
   await observer.kill();
   observer.wipe();
   await observer.start();
-  await ensemble.agree();
+  await ensemble.assertConverged();
   await ensemble.end();
 });
 
@@ -78,14 +78,14 @@ test("observers survive a leader change, and sync from the leader if there is no
     await leader.kill();
     await ensemble.until("there is another leader", () => ensemble.members.some(({ role }) => role === "leader"));
     await leader.start();
-    await ensemble.agree();
+    await ensemble.assertConverged();
     assert.deepEqual(observersOf(ensemble.leader), []);
   }
   await ensemble.end();
 
   const alone = await Ensemble.start({ servers: 1, observers: 1, settings: { ...settings, standaloneEnabled: false } });
   assert.equal(masterOf(alone.member(2)), 1);
-  await alone.agree();
+  await alone.assertConverged();
   await alone.end();
 });
 
@@ -95,7 +95,7 @@ test("an observer can be moved to another master, which must be a follower", asy
   const { leader, followers } = ensemble;
   const other = followers.find(({ id }) => id !== masterOf(observer)) as Member;
   assert.equal(observer.peer.learnFrom(other.id), null);
-  await ensemble.agree();
+  await ensemble.assertConverged();
   assert.equal(masterOf(observer), other.id);
   assert.equal(observer.peer.learnFrom(other.id), null);
   assert.equal(observer.role, "observer", "the observer stays connected to its current master");
@@ -114,7 +114,7 @@ test("a reconfig reaches observers through their masters", async () => {
   const client = await ensemble.client(ensemble.leader);
   assert.equal(await client.outcome(reconfig({ leavingServers: "5" })), "OK");
   await ensemble.until("observer 4 has the new membership", () => {
-    return ensemble.member(4).peer.facts().ensemble?.membership.members.has(5) === false;
+    return ensemble.member(4).peer.status().ensemble?.membership.members.has(5) === false;
   });
   assert.equal(ensemble.member(4).role, "observer");
   // Observer 4 becomes a voter, and follows the leader itself.
@@ -139,10 +139,10 @@ test("a follower whose observerMasterPort is in use still follows, and serves ob
   assert.equal(ensemble.member(4).role, null);
   assert.ok(
     ensemble.followers.every((member) =>
-      member.said("warn").includes("cannot listen on observerMasterPort yet; retrying"),
+      member.logged("warn").includes("cannot listen on observerMasterPort yet; retrying"),
     ),
   );
   for (const listener of taken) await listener.close();
-  await ensemble.agree();
+  await ensemble.assertConverged();
   await ensemble.end();
 });

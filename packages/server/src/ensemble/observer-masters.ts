@@ -2,7 +2,7 @@ import type { Random } from "@vivarium/core/runtime";
 import type { Membership } from "../zab/index.ts";
 import type { Term } from "./peer-context.ts";
 
-const NOBODY = -1;
+const NO_SERVER = -1;
 
 export interface ObserverMastersOptions {
   readonly membership: Membership;
@@ -24,7 +24,7 @@ export class ObserverMasters {
   /** The random rank of each voter. The lowest rank is tried first. */
   readonly #ranks = new Map<number, number>();
   /** The server to try first in the next search. */
-  #first = NOBODY;
+  #first = NO_SERVER;
 
   constructor({ membership, random, port }: ObserverMastersOptions) {
     this.port = port;
@@ -33,7 +33,7 @@ export class ObserverMasters {
   }
 
   /** Returns the followers to try, in order. If the list is empty, the observer connects to the leader. */
-  under(leaderId: number): number[] {
+  candidates(leaderId: number): number[] {
     const masters = this.#ranked(leaderId);
     const first = Math.max(0, masters.indexOf(this.#first));
     return [...masters.slice(first), ...masters.slice(0, first)];
@@ -51,7 +51,7 @@ export class ObserverMasters {
   /** Records the current master. After a disconnect, the next follower in the order is tried first. */
   found(id: number, leaderId: number): void {
     const masters = this.#ranked(leaderId);
-    this.#first = masters[(masters.indexOf(id) + 1) % masters.length] ?? NOBODY;
+    this.#first = masters[(masters.indexOf(id) + 1) % masters.length] ?? NO_SERVER;
   }
 
   /**

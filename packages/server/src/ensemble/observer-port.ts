@@ -17,7 +17,7 @@ import {
 } from "../zab/index.ts";
 import type { Forwarding } from "./learner-path.ts";
 import type { LearnerSessions } from "./learner-sessions.ts";
-import { LearnerStreams, withOwnPacket } from "./learner-streams.ts";
+import { LearnerStreams, withCopiedPacket } from "./learner-streams.ts";
 import { MachineDriver } from "./machine-driver.ts";
 import { machineOptions } from "./machine-epochs.ts";
 import type { ObserverListening, PeerContext } from "./peer-context.ts";
@@ -36,8 +36,8 @@ export interface ObserverPortOptions {
   digestReceived(packet: QuorumPacket): void;
 }
 
-const NOTHING = new Uint8Array(0);
-const FOLLOWS_NO_LONGER = "this server is no longer a follower";
+const EMPTY = new Uint8Array(0);
+const CLOSE_REASON = "this server is no longer a follower";
 
 interface Service {
   readonly listener: QuorumListener;
@@ -57,11 +57,11 @@ interface Service {
  */
 export class ObserverPort {
   readonly #options: ObserverPortOptions;
-  readonly #reader = new Reader(NOTHING);
+  readonly #reader = new Reader(EMPTY);
   readonly #reported: ReportedSessions;
   /** Null until the port is open. */
   #service: Service | null = null;
-  #isOver = false;
+  #isEnded = false;
 
   constructor(options: ObserverPortOptions) {
     const { peer, sessions } = options;
@@ -80,10 +80,10 @@ export class ObserverPort {
         if (this.#service === null) stream.close("this server is not ready for observers yet");
         else this.#service.streams.connected(stream);
       },
-      isOver: () => this.#isOver,
+      isCancelled: () => this.#isEnded,
     });
     if (listener === null) return;
-    if (this.#isOver) return listener.close();
+    if (this.#isEnded) return listener.close();
     this.#service = this.#serve(listener);
   }
 
@@ -101,10 +101,10 @@ export class ObserverPort {
     });
     const driver = new MachineDriver<ObserverMasterInput, LinkOutput>({
       machine,
-      clock: peer.ports.clock,
+      clock: peer.environment.clock,
       tick: { type: "tick" },
       perform: (output) => this.#perform(output),
-      own: withOwnPacket,
+      copyInput: withCopiedPacket,
     });
     const input = (input: ObserverMasterInput): void => driver.input(input);
     const streams = new LearnerStreams({
@@ -125,7 +125,7 @@ export class ObserverPort {
   get observers(): ObserverLink[] {
     const service = this.#service;
     if (service === null) return [];
-    return service.streams.figures(service.machine.observers, (link) => service.machine.serverOf(link));
+    return service.streams.observerStats(service.machine.observers, (link) => service.machine.serverOf(link));
   }
 
   /**
@@ -161,11 +161,11 @@ export class ObserverPort {
   }
 
   get #nowMs(): number {
-    return this.#options.peer.ports.clock.monotonicMs();
+    return this.#options.peer.environment.clock.monotonicMs();
   }
 
   /** Pings the observers during a long synchronous step. */
-  showLife(): void {
+  sendHeartbeat(): void {
     if (this.#service === null) return;
     const { machine, streams } = this.#service;
     for (const output of machine.step({ type: "busy" }, this.#nowMs)) {
@@ -175,11 +175,11 @@ export class ObserverPort {
   }
 
   async end(): Promise<void> {
-    this.#isOver = true;
+    this.#isEnded = true;
     if (this.#service === null) return;
     const { driver, streams, listener } = this.#service;
     driver.stop();
-    streams.end(FOLLOWS_NO_LONGER);
+    streams.end(CLOSE_REASON);
     await listener.close();
   }
 
@@ -187,14 +187,14 @@ export class ObserverPort {
     const { sessions } = this.#options;
     switch (output.type) {
       case "request":
-        return this.#understand(output.link, () => this.#forward(output.link, output.packet));
+        return this.#closeIfMalformed(output.link, () => this.#forward(output.link, output.packet));
       case "touch":
-        return this.#understand(output.link, () => this.#touch(output.link, output.data));
+        return this.#closeIfMalformed(output.link, () => this.#touch(output.link, output.data));
       case "revalidate": {
         const { link, sessionId, timeOut } = output;
         this.#reported.active(link, { id: sessionId, timeoutMs: timeOut }, this.#nowMs);
-        return sessions.ask(sessionId, timeOut, (valid) =>
-          this.#answer({ type: "revalidated", link, sessionId, valid }),
+        return sessions.revalidate(sessionId, timeOut, (valid) =>
+          this.#respond({ type: "revalidated", link, sessionId, valid }),
         );
       }
       default:
@@ -211,14 +211,14 @@ export class ObserverPort {
     }
   }
 
-  #answer(input: ObserverMasterInput): void {
+  #respond(input: ObserverMasterInput): void {
     this.#service?.driver.input(input);
   }
 
   /** Runs the handler for an observer's message, and closes the observer's connection if the message is malformed. */
-  #understand(link: Link, heed: () => void): void {
+  #closeIfMalformed(link: Link, handle: () => void): void {
     try {
-      heed();
+      handle();
     } catch (error) {
       if (!(error instanceof ProtocolError)) throw error;
       this.#service?.streams.close(link, error.message);
@@ -227,11 +227,11 @@ export class ObserverPort {
 
   #forward(link: Link, { data, authinfo }: QuorumPacket): void {
     const { forwarding } = this.#options;
-    const borrowed = data ?? NOTHING;
-    const request = forwarding.takesAtOnce ? borrowed : copyOf(borrowed, 0, borrowed.length);
-    this.#reader.over(request);
+    const borrowed = data ?? EMPTY;
+    const request = forwarding.consumesImmediately ? borrowed : copyOf(borrowed, 0, borrowed.length);
+    this.#reader.resetTo(request);
     const { type } = ForwardedRequestHeader.read(this.#reader);
     if (type !== OpCode.sync) return forwarding.request(request, authinfo ?? []);
-    forwarding.sync(request, authinfo ?? [], () => this.#answer({ type: "synced", link }));
+    forwarding.sync(request, authinfo ?? [], () => this.#respond({ type: "synced", link }));
   }
 }

@@ -28,7 +28,7 @@ for (const { ids, roles, settings } of [
 ]) {
   test(`one voter promotes observers ${ids} between two writes, with ${JSON.stringify(settings)}`, async () => {
     const { ensemble, client } = await oneVoterAndTwoObservers(settings);
-    client.sendTogether(create("/before"), promotion(ids), create("/after"));
+    client.sendBatch(create("/before"), promotion(ids), create("/after"));
     await ensemble.run(2000);
     assert.deepEqual(
       client.replies.map(({ err }) => err),
@@ -39,7 +39,7 @@ for (const { ids, roles, settings } of [
       roles,
     );
     assert.equal(client.isClosed, false);
-    await ensemble.agree();
+    await ensemble.assertConverged();
     await ensemble.end();
   });
 }
@@ -48,7 +48,7 @@ test("the promotion is acknowledged only once an observer has it on disk, and su
   const { ensemble, client } = await oneVoterAndTwoObservers();
   const observers = ensemble.members.slice(1);
   for (const { disk } of observers) disk.syncDelayMs = 100;
-  client.sendTogether(create("/before"), promotion([2, 3]));
+  client.sendBatch(create("/before"), promotion([2, 3]));
   await ensemble.run(50);
   assert.ok(client.replies.length < 2);
   await ensemble.until("the promotion is acknowledged", () => client.replies[1]?.err === 0);
@@ -80,12 +80,12 @@ for (const victims of [[1], [2], [2, 3], [1, 2, 3]]) {
     for (let afterMs = 0; afterMs <= 14; afterMs += 2) {
       const { ensemble, client } = await oneVoterAndTwoObservers();
       for (const { disk } of ensemble.members) disk.syncDelayMs = 2;
-      client.sendTogether(promotion([2, 3]), create("/after"));
+      client.sendBatch(promotion([2, 3]), create("/after"));
       await ensemble.run(afterMs);
       for (const id of victims) await ensemble.member(id).powerFailure();
       for (const id of victims) await ensemble.member(id).start();
       await ensemble.run(3000);
-      await ensemble.agree();
+      await ensemble.assertConverged();
       const [promoted, written] = client.replies.map(({ err }) => err === 0);
       if (promoted) assert.equal(ensemble.followers.length, 2, `after ${afterMs} ms`);
       const reader = await ensemble.client(ensemble.leader);

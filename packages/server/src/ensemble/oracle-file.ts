@@ -1,10 +1,10 @@
-import { isFault } from "@vivarium/core/base";
+import { isProgrammingError } from "@vivarium/core/base";
 import type { Clock, Disk, Logger, Timer } from "@vivarium/core/runtime";
 import { readSmallFile } from "../storage/index.ts";
 import type { Membership, Oracle } from "../zab/index.ts";
 
-const PAUSE_MS = 100;
-const PATIENCE_MS = 500;
+const POLL_INTERVAL_MS = 100;
+const READ_TIMEOUT_MS = 500;
 
 export interface OracleFileOptions {
   readonly clock: Clock;
@@ -26,7 +26,7 @@ export interface OracleFileOptions {
 export class OracleFile {
   readonly #options: OracleFileOptions;
   #timer: Timer | null = null;
-  #isOver = false;
+  #isStopped = false;
 
   private constructor(options: OracleFileOptions) {
     this.#options = options;
@@ -43,30 +43,30 @@ export class OracleFile {
   }
 
   start(): void {
-    if (!this.#isOver) this.#read();
+    if (!this.#isStopped) this.#read();
   }
 
   stop(): void {
-    this.#isOver = true;
+    this.#isStopped = true;
     this.#timer?.cancel();
   }
 
   #read(): void {
     const { disk, path } = this.#options;
-    this.#after(PATIENCE_MS, () => this.#heard(false));
+    this.#after(READ_TIMEOUT_MS, () => this.#update(false));
     readSmallFile(disk, path).then(
-      (text) => this.#answered(text?.startsWith("1") ?? false),
+      (text) => this.#onRead(text?.startsWith("1") ?? false),
       (error: Error) => {
-        if (isFault(error)) throw error;
-        this.#answered(false);
+        if (isProgrammingError(error)) throw error;
+        this.#onRead(false);
       },
     );
   }
 
-  #answered(permits: boolean): void {
-    if (this.#isOver) return;
-    this.#heard(permits);
-    this.#after(PAUSE_MS, () => this.#read());
+  #onRead(permits: boolean): void {
+    if (this.#isStopped) return;
+    this.#update(permits);
+    this.#after(POLL_INTERVAL_MS, () => this.#read());
   }
 
   #after(ms: number, act: () => void): void {
@@ -74,7 +74,7 @@ export class OracleFile {
     this.#timer = this.#options.clock.setTimer(ms, act, { background: true });
   }
 
-  #heard(permits: boolean): void {
+  #update(permits: boolean): void {
     const { oracle, logger, changed } = this.#options;
     if (oracle.permits === permits) return;
     oracle.permits = permits;

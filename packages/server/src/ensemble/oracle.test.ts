@@ -26,7 +26,7 @@ test("a leader continues without its follower while the oracle permits it, and t
   assert.notEqual(await client.call(exists("/n")), null);
   for (let i = 0; i < 700; i++) await client.call(setData("/n", `${i}`));
   await follower.start();
-  await ensemble.agree();
+  await ensemble.assertConverged();
   assert.equal(leader.role, "leader", "the leader does not change");
 
   await leader.write("/oracle", "0");
@@ -55,7 +55,7 @@ test("a follower becomes leader when the leader is lost and the oracle permits i
   const writer = await ensemble.client(follower);
   assert.equal(await writer.outcome(create("/new")), "OK");
   await leader.start();
-  await ensemble.agree();
+  await ensemble.assertConverged();
   assert.equal(leader.role, "follower");
   await ensemble.end();
 });

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { InvariantError } from "@vivarium/core/base";
 import { CreateMode } from "@vivarium/core/protocol";
 import type { RawClient } from "@vivarium/test-support";
-import { create, endOf, exists, setData } from "@vivarium/test-support";
+import { create, trackStop, exists, setData } from "@vivarium/test-support";
 import { Ensemble } from "./testing/ensemble.ts";
 import type { Member } from "./testing/member.ts";
 
@@ -12,29 +12,29 @@ const SEQUENTIAL = { mode: CreateMode.PERSISTENT_SEQUENTIAL };
 const WITHIN_MS = 2000;
 
 function work(client: RawClient): void {
-  if (!client.isClosed) client.sendTogether(create("/n-", SEQUENTIAL), exists("/"), setData("/", "x"));
+  if (!client.isClosed) client.sendBatch(create("/n-", SEQUENTIAL), exists("/"), setData("/", "x"));
 }
 
 for (const role of ["leader", "follower", "observer"] as const) {
   test(`a ${role} that throws shuts down and logs one error, and the other members keep serving`, async () => {
-    for (let looks = 1; looks < 2000; looks = Math.ceil(looks * 1.7)) {
+    for (let clockReads = 1; clockReads < 2000; clockReads = Math.ceil(clockReads * 1.7)) {
       const ensemble = await Ensemble.start({ observers: 1 });
       const victim = ensemble.members.find((member) => member.role === role) as Member;
       const client = await ensemble.client(victim);
-      const end = endOf(victim.peer);
-      victim.plantFault(looks);
-      await ensemble.until(`a fault at clock read ${looks} stops the server`, () => {
+      const end = trackStop(victim.peer);
+      victim.injectFault(clockReads);
+      await ensemble.until(`a fault at clock read ${clockReads} stops the server`, () => {
         work(client);
         return end.error !== undefined;
       });
       assert.ok(end.error instanceof InvariantError, `${end.error}`);
       await ensemble.until("the client is disconnected", () => client.isClosed, WITHIN_MS);
       await ensemble.clock.runUntil(victim.peer.stop().catch(() => {}));
-      assert.deepEqual(victim.said("error"), [
+      assert.deepEqual(victim.logged("error"), [
         "the server is shutting down because of an internal error; please report it",
       ]);
       await ensemble.restart(victim);
-      await ensemble.agree({ excused: victim });
+      await ensemble.assertConverged({ allowErrorsFrom: victim });
       await ensemble.end();
     }
   });
@@ -43,7 +43,7 @@ for (const role of ["leader", "follower", "observer"] as const) {
 test("an onApplied hook that throws shuts its server down", async () => {
   const ensemble = await Ensemble.start();
   const [victim] = ensemble.followers as [Member];
-  const end = endOf(victim.peer);
+  const end = trackStop(victim.peer);
   victim.onApplied = () => {
     throw new Error("oops");
   };

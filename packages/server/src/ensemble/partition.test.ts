@@ -21,23 +21,23 @@ test("a leader without its followers steps down, and the others elect another", 
   assert.equal(await (await ensemble.client(ensemble.leader)).outcome(create("/n")), "OK");
   await ensemble.run(10_000);
   assert.equal(old.role, null, "a minority does not serve");
-  assert.equal(await ensemble.word(old, "srvr"), "This ZooKeeper instance is not currently serving requests\n");
-  assert.equal(await ensemble.word(old, "isro"), "null");
+  assert.equal(await ensemble.fourLetterWord(old, "srvr"), "This ZooKeeper instance is not currently serving requests\n");
+  assert.equal(await ensemble.fourLetterWord(old, "isro"), "null");
   ensemble.heal();
-  await ensemble.agree();
+  await ensemble.assertConverged();
   await ensemble.end();
 });
 
 test("a partitioned follower stops serving until the partition heals", async () => {
   const ensemble = await Ensemble.start();
-  const lonely = ensemble.followers[0] as Member;
-  const client = await ensemble.client(lonely);
-  ensemble.isolate(lonely);
+  const isolated = ensemble.followers[0] as Member;
+  const client = await ensemble.client(isolated);
+  ensemble.isolate(isolated);
   await ensemble.until("the follower disconnects its client", () => client.isClosed, 5000);
   assert.equal(await (await ensemble.client(ensemble.leader)).outcome(create("/n")), "OK");
   ensemble.heal();
-  await ensemble.agree();
-  assert.equal(dataOf(await (await ensemble.client(lonely)).call(getData("/n"))), "");
+  await ensemble.assertConverged();
+  assert.equal(dataOf(await (await ensemble.client(isolated)).call(getData("/n"))), "");
   await ensemble.end();
 });
 
@@ -55,7 +55,7 @@ test("when the leader and one follower of five are partitioned, the other three 
   await ensemble.serving(majority);
   assert.equal(await (await ensemble.client(majority[0] as Member)).outcome(create("/n")), "OK");
   ensemble.heal();
-  await ensemble.agree();
+  await ensemble.assertConverged();
   await ensemble.end();
 });
 
@@ -71,7 +71,7 @@ for (const direction of ["to the leader", "from the leader"] as const) {
     await ensemble.serving(followers);
     assert.equal(await (await ensemble.client(followers[0] as Member)).outcome(create("/n")), "OK");
     ensemble.heal();
-    await ensemble.agree();
+    await ensemble.assertConverged();
     await ensemble.end();
   });
 }
@@ -79,16 +79,16 @@ for (const direction of ["to the leader", "from the leader"] as const) {
 test("the ensemble survives repeated partitions of each member in turn", async () => {
   const ensemble = await Ensemble.start();
   for (let round = 0; round < 9; round++) {
-    const lonely = ensemble.members[round % 3] as Member;
-    ensemble.isolate(lonely);
+    const isolated = ensemble.members[round % 3] as Member;
+    ensemble.isolate(isolated);
     await ensemble.run(300 * (round % 4));
-    const others = ensemble.members.filter((member) => member !== lonely);
+    const others = ensemble.members.filter((member) => member !== isolated);
     await ensemble.serving(others);
     assert.equal(await (await ensemble.client(others[0] as Member)).outcome(create(`/n${round}`)), "OK");
     ensemble.heal();
     await ensemble.run(150 * (round % 3));
   }
-  await ensemble.agree();
+  await ensemble.assertConverged();
   await ensemble.end();
 });
 

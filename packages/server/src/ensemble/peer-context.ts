@@ -6,10 +6,10 @@ import type { ServerConfig } from "../config/index.ts";
 import type { PacketStream, QuorumListener } from "../quorum-transport/index.ts";
 import type {
   Database,
-  LeaderFigures,
+  LeaderMetrics,
   ListeningTime,
   ObserverLink,
-  ServerPorts,
+  ServerEnvironment,
   ServerStats,
   SessionIds,
   SessionPolicy,
@@ -31,7 +31,7 @@ export interface PeerContext {
   readonly config: ServerConfig;
   readonly initLimit: number;
   readonly syncLimit: number;
-  readonly ports: ServerPorts;
+  readonly environment: ServerEnvironment;
   readonly stats: ServerStats;
   readonly log: LogThrottle;
   /** A heavily throttled log for conditions that persist until an operator intervenes. */
@@ -86,9 +86,9 @@ export interface PeerContext {
   /** Resolves when the membership known so far is on disk. */
   membershipStored(): Promise<void>;
   /** Announces a leadership handover, so that new client connections wait for the successor. */
-  handsOver(): void;
+  beginHandover(): void;
   /** Ends the term, and returns to leader election. */
-  lookAgain(end: EndOfTerm): void;
+  endTerm(end: EndOfTerm): void;
   /** Shuts the server down after a fatal write error. */
   fail(message: string, error: Error): void;
   /** Shuts the server down after an unexpected exception. */
@@ -98,7 +98,7 @@ export interface PeerContext {
 export interface ObserverListening {
   readonly onStream: (stream: PacketStream) => void;
   /** Returns true once the caller no longer needs the port. */
-  readonly isOver: () => boolean;
+  readonly isCancelled: () => boolean;
 }
 
 /** The server that a learner syncs from: the leader, or a follower that serves observers. */
@@ -129,7 +129,7 @@ export interface Term {
   /** Called when all entries up to this zxid are durable. */
   flushed(zxid: Zxid): void;
   /** Sends heartbeats during a long synchronous step, so that the other servers do not time out this one. */
-  showLife(): void;
+  sendHeartbeat(): void;
   /** Closes the term's connections and listeners immediately. Resolves when all its pending work has finished. */
   end(): Promise<void>;
   /** The epoch of this term; 0 until the leader has collected the epochs of a quorum and announced the new one. */
@@ -143,5 +143,5 @@ export interface Term {
   /** The synced observers that this server serves; undefined if it does not serve observers. */
   readonly observers: readonly ObserverLink[] | undefined;
   /** The leader's metrics for this term; undefined on a learner. */
-  readonly figures: LeaderFigures | undefined;
+  readonly metrics: LeaderMetrics | undefined;
 }

@@ -1,6 +1,6 @@
 /** The state from which a member's status is built, whether it is electing a leader, syncing or serving. */
 import type { ServerConfig } from "../config/index.ts";
-import type { Database, ServerFacts, ServerStats, ZooKeeperServer } from "../service/index.ts";
+import type { Database, ServerStatus, ServerStats, ZooKeeperServer } from "../service/index.ts";
 import type { Membership } from "../zab/index.ts";
 import type { EnsembleSettings } from "./ensemble-settings.ts";
 import type { MemberIdentity } from "./member-identity.ts";
@@ -12,7 +12,7 @@ export interface PeerState {
   readonly settings: EnsembleSettings;
   readonly membership: Membership;
   readonly stats: ServerStats;
-  readonly budget: ServerFacts["budget"];
+  readonly budget: ServerStatus["budget"];
   readonly clientPort: number;
   readonly secureClientPort: number;
   /** The server that currently handles clients; null if clients are not served. */
@@ -23,14 +23,14 @@ export interface PeerState {
   readonly database: Database | null;
   /** Null until the cluster ID is loaded. */
   readonly identity: MemberIdentity | null;
-  readonly sessionPasswords: ServerFacts["sessionPasswords"];
+  readonly sessionPasswords: ServerStatus["sessionPasswords"];
   /** See `ElectionDriver.foreignLeader`. */
   readonly foreignLeader: string | undefined;
   /** Null until the database is open. */
   readonly repair: MemberRepair | null;
 }
 
-export function peerFacts(state: PeerState): ServerFacts {
+export function peerStatus(state: PeerState): ServerStatus {
   const { config, server, stats, clientPort, secureClientPort, settings, membership, term, database } = state;
   return {
     config,
@@ -60,8 +60,8 @@ export function peerFacts(state: PeerState): ServerFacts {
       masterId: term?.masterId ?? null,
       lagMs: term?.lagMs ?? 0,
       observers: term?.observers,
-      leader: term?.figures,
-      repair: state.repair?.facts ?? { state: "none", recentAttempts: 0 },
+      leader: term?.metrics,
+      repair: state.repair?.status ?? { state: "none", recentAttempts: 0 },
     },
   };
 }

@@ -1,13 +1,13 @@
 import { DEFAULT_HANDSHAKE_LIMITS, type Handshake, HandshakeStage, type LogThrottle } from "@vivarium/core/runtime";
 import { KerberosMissingError, SaslError } from "@vivarium/core/sasl";
 import { ConfigError, type ServerConfig } from "../config/index.ts";
-import { callerStage, inTurn, PeerLogin, serverIdCheck } from "../quorum-transport/index.ts";
-import type { ServerPorts } from "../service/index.ts";
+import { callerStage, chainHandshakes, PeerLogin, serverIdCheck } from "../quorum-transport/index.ts";
+import type { ServerEnvironment } from "../service/index.ts";
 import type { Membership } from "../zab/index.ts";
 
 export interface PeerHandshakesOptions {
   readonly config: ServerConfig;
-  readonly ports: ServerPorts;
+  readonly environment: ServerEnvironment;
   readonly membership: Membership;
   readonly log: LogThrottle;
 }
@@ -28,31 +28,31 @@ export class PeerHandshakes {
   readonly #stages: HandshakeStage[] = [];
 
   constructor(options: PeerHandshakesOptions) {
-    const { ports, config } = options;
-    const { peers } = ports.handshakes;
-    const given = { clock: ports.clock, log: options.log };
+    const { environment, config } = options;
+    const { peers } = environment.handshakes;
+    const common = { clock: environment.clock, log: options.log };
     const { handshakeTimeoutMs: timeoutMs } = config.peerTls;
     this.#config = config;
-    this.#login = makeLogin(options);
-    const stage = (handshake: Handshake) => this.#stage(callerStage({ ...given, handshake, timeoutMs }));
-    const speaksTls = config.sslQuorum || config.portUnification;
+    this.#login = createLogin(options);
+    const stage = (handshake: Handshake) => this.#stage(callerStage({ ...common, handshake, timeoutMs }));
+    const usesTls = config.sslQuorum || config.portUnification;
     const ids = {
       ownId: config.id,
       members: options.membership.members,
       allowsUnlisted: config.allowUnlistedServers,
       log: options.log,
     };
-    const authenticated = this.#login === undefined ? peers : inTurn(peers, this.#login);
-    if (speaksTls) {
-      this.election = stage(inTurn(peers, serverIdCheck({ ...ids, port: "election" })));
-      this.quorum = stage(inTurn(authenticated, serverIdCheck({ ...ids, port: "quorum" })));
+    const authenticated = this.#login === undefined ? peers : chainHandshakes(peers, this.#login);
+    if (usesTls) {
+      this.election = stage(chainHandshakes(peers, serverIdCheck({ ...ids, port: "election" })));
+      this.quorum = stage(chainHandshakes(authenticated, serverIdCheck({ ...ids, port: "quorum" })));
     } else {
       this.election = stage(peers);
       this.quorum = this.#login === undefined ? this.election : stage(authenticated);
     }
     if (this.#login === undefined) return;
     const limits = DEFAULT_HANDSHAKE_LIMITS;
-    this.electionLogin = this.#stage(new HandshakeStage({ ...given, handshake: this.#login, limits }));
+    this.electionLogin = this.#stage(new HandshakeStage({ ...common, handshake: this.#login, limits }));
   }
 
   #stage(stage: HandshakeStage): Handshake {
@@ -82,14 +82,14 @@ export class PeerHandshakes {
   }
 }
 
-function makeLogin({ config, ports, membership }: PeerHandshakesOptions): PeerLogin | undefined {
+function createLogin({ config, environment, membership }: PeerHandshakesOptions): PeerLogin | undefined {
   const { quorumLogin, quorumServerRequiresSasl, quorumLearnerRequiresSasl, quorumServicePrincipal } = config;
   if (quorumLogin === undefined) return undefined;
   return new PeerLogin({
     ...quorumLogin,
-    random: ports.random,
-    clock: ports.clock,
-    acceptsStrangers: !quorumServerRequiresSasl,
+    random: environment.random,
+    clock: environment.clock,
+    acceptsUnauthenticated: !quorumServerRequiresSasl,
     logsIn: quorumLearnerRequiresSasl,
     servicePrincipal: quorumServicePrincipal,
     // Evaluated on each call, because the membership may change.

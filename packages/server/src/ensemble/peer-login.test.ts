@@ -24,7 +24,7 @@ test("servers with quorum SASL elect a leader and fail over, and a server withou
   assert.equal(old.role, null);
   Object.assign(old.settings, strict);
   await ensemble.restart(old);
-  await ensemble.agree();
+  await ensemble.assertConverged();
   await ensemble.end();
 });
 
@@ -42,6 +42,6 @@ test("quorum SASL can be enabled in three rolling restarts while the ensemble ke
       assert.equal(await client.outcome(create(`/n${count++}`)), "OK");
     }
   }
-  await ensemble.agree();
+  await ensemble.assertConverged();
   await ensemble.end();
 });

@@ -1,11 +1,11 @@
 import { type Zxid, zxidCounter } from "@vivarium/core/protocol";
 import type { ServerStats } from "../service/index.ts";
 
-const REMEMBERED = 4096;
+const CAPACITY = 4096;
 
 /** Uses the zxid's counter, because the remainder of a full zxid needs a slow floating-point division. */
 function slotOf(zxid: Zxid): number {
-  return zxidCounter(zxid) % REMEMBERED;
+  return zxidCounter(zxid) % CAPACITY;
 }
 
 /**
@@ -14,8 +14,8 @@ function slotOf(zxid: Zxid): number {
  */
 export class ProposalTimes {
   readonly #stats: ServerStats;
-  readonly #zxids = new Float64Array(REMEMBERED);
-  readonly #atMs = new Float64Array(REMEMBERED);
+  readonly #zxids = new Float64Array(CAPACITY);
+  readonly #atMs = new Float64Array(CAPACITY);
 
   constructor(stats: ServerStats) {
     this.#stats = stats;

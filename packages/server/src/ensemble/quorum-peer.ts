@@ -1,21 +1,21 @@
-import { broken, invariant, isFault, type MemoryAccount } from "@vivarium/core/base";
+import { unreachable, invariant, isProgrammingError, type MemoryAccount } from "@vivarium/core/base";
 import { Role, ServerState } from "@vivarium/core/protocol";
 import { type Logger, LogThrottle } from "@vivarium/core/runtime";
 import { buildAuth, NO_AUDIT, openAudit } from "../auth/index.ts";
 import type { ServerConfig } from "../config/index.ts";
-import { listenPersistently } from "../quorum-transport/index.ts";
+import { listenWithRetry } from "../quorum-transport/index.ts";
 import {
   type Address,
   ClientPort,
   Database,
-  Outcome,
+  Termination,
   type RunningServer,
-  type ServerFacts,
-  type ServerPorts,
+  type ServerStatus,
+  type ServerEnvironment,
   ServerStats,
   SessionSecret,
   supervised,
-  supervisedPorts,
+  supervisedEnvironment,
   type ZooKeeperServer,
 } from "../service/index.ts";
 import { CommittedLog, type LogEntry, type Membership, type Vote } from "../zab/index.ts";
@@ -27,26 +27,26 @@ import { HistoryMarks } from "./history-marks.ts";
 import { LeaderTerm } from "./leader-term.ts";
 import { LearnerConnections } from "./learner-connections.ts";
 import { LearnerTerm } from "./learner-term.ts";
-import { readLogForLearner, recallCommitted } from "./log-window.ts";
+import { readLogForLearner, loadCommittedLog } from "./log-window.ts";
 import { MemberIdentity } from "./member-identity.ts";
 import { MemberRepair } from "./member-repair.ts";
 import { membershipFiles } from "./membership-files.ts";
-import { MembershipKeeper } from "./membership-keeper.ts";
+import { MembershipApplier } from "./membership-keeper.ts";
 import { ObserverMasters } from "./observer-masters.ts";
 import type { EndOfTerm, PeerContext, Term } from "./peer-context.ts";
-import { peerFacts } from "./peer-facts.ts";
+import { peerStatus } from "./peer-facts.ts";
 import { PeerHandshakes } from "./peer-handshakes.ts";
 import { ReadOnlyService } from "./read-only-service.ts";
 import { type ReplicationLimits, replicationLimits } from "./replication-limits.ts";
 import { ServerFactory } from "./server-factory.ts";
 import { watchHandover } from "./term-guards.ts";
-import { TermPauses } from "./term-pauses.ts";
+import { ElectionBackoff } from "./term-pauses.ts";
 import { UnappliedTail } from "./unapplied-tail.ts";
 
 export interface QuorumPeerOptions {
   readonly config: ServerConfig;
   readonly logger: Logger;
-  readonly ports: ServerPorts;
+  readonly environment: ServerEnvironment;
   readonly settings: EnsembleSettings;
   readonly membership: Membership;
 }
@@ -66,16 +66,16 @@ export class QuorumPeer implements RunningServer {
   readonly #options: QuorumPeerOptions & { readonly handshakes: PeerHandshakes };
   readonly #settings: EnsembleSettings;
   readonly #membership: Membership;
-  readonly #keeper: MembershipKeeper;
+  readonly #membershipApplier: MembershipApplier;
   readonly #stats = new ServerStats();
-  readonly #outcome: Outcome;
+  readonly #termination: Termination;
   readonly #port: ClientPort;
   readonly #election: ElectionDriver;
   readonly #log: LogThrottle;
   readonly #alarms: LogThrottle;
   readonly #observerMasters: ObserverMasters;
   readonly #connections: LearnerConnections;
-  readonly #pauses: TermPauses;
+  readonly #backoff: ElectionBackoff;
   /**
    * The memory account of all replication buffers. They enforce `#limits` themselves, and the budget never sheds them.
    */
@@ -96,7 +96,7 @@ export class QuorumPeer implements RunningServer {
    * True if the tree cannot be trusted, because there are no data files or a repair is unfinished. The server then
    * claims no history, so its vote is ignored and the leader sends it a snapshot.
    */
-  #isBlank = false;
+  #hasNoTrustedData = false;
   /** Whether this server has ever synced with a leader, even if the history has no transactions. */
   #hasSynced = false;
   #term: Term | null = null;
@@ -110,34 +110,34 @@ export class QuorumPeer implements RunningServer {
   #lookingSinceMs = 0;
   #unavailableSinceMs: number | null = null;
   /** Resolves when the cleanup after the previous term has finished. */
-  #settling: Promise<void> = Promise.resolve();
+  #termCleanup: Promise<void> = Promise.resolve();
   #stopping: Promise<void> | null = null;
 
   constructor(options: QuorumPeerOptions) {
     const { config, logger, settings, membership } = options;
-    this.#outcome = new Outcome({
+    this.#termination = new Termination({
       logger,
       abandonClients: () => this.#port.listener.abandon(),
       stop: () => this.stop(),
     });
-    const ports = supervisedPorts(options.ports, this.#outcome.fault);
-    const now = () => ports.clock.monotonicMs();
+    const environment = supervisedEnvironment(options.environment, this.#termination.fault);
+    const now = () => environment.clock.monotonicMs();
     this.#log = new LogThrottle({ logger, now });
-    const handshakes = new PeerHandshakes({ config, ports, membership, log: this.#log });
-    this.#options = { ...options, ports, handshakes };
+    const handshakes = new PeerHandshakes({ config, environment, membership, log: this.#log });
+    this.#options = { ...options, environment, handshakes };
     this.#settings = settings;
     this.#membership = membership;
     this.#alarms = new LogThrottle({ logger, now, burst: 1, intervalMs: ALARM_INTERVAL_MS });
-    this.#observerMasters = new ObserverMasters({ ...ports, membership, port: settings.observerMasterPort });
+    this.#observerMasters = new ObserverMasters({ ...environment, membership, port: settings.observerMasterPort });
     this.#connections = new LearnerConnections({
       ...this.#options,
       log: this.#log,
       observerMasters: this.#observerMasters,
     });
-    this.#pauses = new TermPauses({ ...ports, ...settings, membership });
-    this.#cxids = new ForwardedCxids(membership.id, ports.random);
-    this.#port = new ClientPort({ config, ports, logger, stats: this.#stats, facts: () => this.facts() });
-    this.#buffers = ports.budget.open({ kind: "replication" });
+    this.#backoff = new ElectionBackoff({ ...environment, ...settings, membership });
+    this.#cxids = new ForwardedCxids(membership.id, environment.random);
+    this.#port = new ClientPort({ config, environment, logger, stats: this.#stats, status: () => this.status() });
+    this.#buffers = environment.budget.open({ kind: "replication" });
     this.#election = new ElectionDriver({
       ...this.#options,
       voter: () => ({
@@ -147,28 +147,28 @@ export class QuorumPeer implements RunningServer {
       }),
       elected: (state, vote) => this.#elected(state, vote),
     });
-    this.#keeper = new MembershipKeeper({
+    this.#membershipApplier = new MembershipApplier({
       membership,
       logger,
-      files: membershipFiles(config, ports.disk),
-      clientDoor: { host: config.clientPortAddress ?? "0.0.0.0", port: config.clientPort ?? 0 },
+      files: membershipFiles(config, environment.disk),
+      clientAddress: { host: config.clientPortAddress ?? "0.0.0.0", port: config.clientPort ?? 0 },
       append: ({ entry, zxid }) => this.database.storage.append(entry, zxid),
       moveClientPort: () => this.#listenForClients({ hasMoved: true }),
-      moveElectionPort: () => this.#election.move(),
-      fail: (message, error) => this.#outcome.fail(message, error),
+      moveElectionPort: () => this.#election.rebind(),
+      fail: (message, error) => this.#termination.fail(message, error),
     });
   }
 
-  facts(): ServerFacts {
-    return peerFacts({
+  status(): ServerStatus {
+    return peerStatus({
       config: this.#options.config,
       settings: this.#settings,
       membership: this.#membership,
       stats: this.#stats,
-      ...this.#port.numbers,
+      ...this.#port.portNumbers,
       term: this.#term,
       database: this.#database,
-      budget: this.#options.ports.budget,
+      budget: this.#options.environment.budget,
       repair: this.#memberRepair,
       identity: this.#memberIdentity,
       sessionPasswords: this.#sessionSecret?.status,
@@ -186,7 +186,7 @@ export class QuorumPeer implements RunningServer {
   }
 
   get stopped(): Promise<void> {
-    return this.#outcome.promise;
+    return this.#termination.promise;
   }
 
   /** This server's role while it serves; null during leader election and sync. */
@@ -201,15 +201,15 @@ export class QuorumPeer implements RunningServer {
   }
 
   get database(): Database {
-    return this.#database ?? broken("the database is open before it is used");
+    return this.#database ?? unreachable("the database is open before it is used");
   }
 
   get #repair(): MemberRepair {
-    return this.#memberRepair ?? broken("the database is open before it is repaired");
+    return this.#memberRepair ?? unreachable("the database is open before it is repaired");
   }
 
   get #identity(): MemberIdentity {
-    return this.#memberIdentity ?? broken("the cluster ID is loaded before the first election");
+    return this.#memberIdentity ?? unreachable("the cluster ID is loaded before the first election");
   }
 
   async #loadIdentity(): Promise<void> {
@@ -219,23 +219,23 @@ export class QuorumPeer implements RunningServer {
       log: this.#log,
       alarms: this.#alarms,
       committedLog: () => this.#committedLog,
-      fail: (message, error) => this.#outcome.fail(message, error),
+      fail: (message, error) => this.#termination.fail(message, error),
     });
     await identity.load();
     this.#memberIdentity = identity;
   }
 
   async start(): Promise<void> {
-    const { config, ports, logger } = this.#options;
+    const { config, environment, logger } = this.#options;
     await this.#options.handshakes.open();
-    const auth = await buildAuth({ config, ports, logger });
-    this.#keeper.begin();
+    const auth = await buildAuth({ config, environment, logger });
+    this.#membershipApplier.begin();
     const database = await Database.open({
       ...this.#options,
       stats: this.#stats,
-      onFlushed: supervised((zxid) => this.#term?.flushed(zxid), this.#outcome.fault),
-      whileBusy: () => this.#term?.showLife(),
-      onFatal: (message, error) => this.#outcome.fail(message, error),
+      onFlushed: supervised((zxid) => this.#term?.flushed(zxid), this.#termination.fault),
+      whileBusy: () => this.#term?.sendHeartbeat(),
+      onFatal: (message, error) => this.#termination.fail(message, error),
     });
     this.#database = database;
     this.#audit = await openAudit({ ...this.#options, auth: auth.registry });
@@ -250,11 +250,11 @@ export class QuorumPeer implements RunningServer {
     });
     const { lastProcessedZxid, needsSnapshot } = await this.#repair.open();
     checkAgainstData(config, database.tree);
-    this.#isBlank = lastProcessedZxid < 0;
-    if (needsSnapshot && !this.#isBlank) await database.takeSnapshot();
+    this.#hasNoTrustedData = lastProcessedZxid < 0;
+    if (needsSnapshot && !this.#hasNoTrustedData) await database.takeSnapshot();
     // Epoch files without a snapshot are left over from data that is gone.
-    this.#hasSynced = !needsSnapshot && !this.#isBlank && database.storage.epochs.currentEpoch > 0;
-    await this.#recall();
+    this.#hasSynced = !needsSnapshot && !this.#hasNoTrustedData && database.storage.epochs.currentEpoch > 0;
+    await this.#loadCommittedLog();
     await this.#loadIdentity();
     this.#sessionSecret = await SessionSecret.load({ ...this.#options, database, passwords: auth.sessionPasswords });
     // Open the client port first, so that four-letter words work while the election port is still being bound.
@@ -265,8 +265,8 @@ export class QuorumPeer implements RunningServer {
     if (this.#stopping !== null) return;
     database.storage.startPurging();
     const { id } = this.#membership;
-    logger.info("looking for a leader", { server: id, ...this.#port.where });
-    this.#look();
+    logger.info("looking for a leader", { server: id, ...this.#port.logFields });
+    this.#lookForLeader();
   }
 
   /**
@@ -276,31 +276,31 @@ export class QuorumPeer implements RunningServer {
    *   time with the address in the latest membership.
    */
   async #listenForClients({ hasMoved = false } = {}): Promise<void> {
-    await listenPersistently(() => this.#port.listen(hasMoved ? this.#membership.self.client : undefined), {
-      clock: this.#options.ports.clock,
+    await listenWithRetry(() => this.#port.listen(hasMoved ? this.#membership.self.client : undefined), {
+      clock: this.#options.environment.clock,
       attempts: hasMoved ? 0 : 1,
       onFailure: ({ message: problem }) =>
         this.#log.warn("cannot listen on the client port yet; retrying", { problem }),
-      isOver: () => this.#stopping !== null,
+      isCancelled: () => this.#stopping !== null,
     });
   }
 
-  async #recall(): Promise<void> {
+  async #loadCommittedLog(): Promise<void> {
     const { tree, storage } = this.database;
     const { commitLogCount: limit } = this.#options.config;
     const { catchUpBytes: maxBytes, observerLogBytes } = this.#limits;
     const keptBytes = this.#settings.observerMasterPort === undefined ? 0 : observerLogBytes;
-    const last = this.#isBlank ? NO_HISTORY : tree.lastProcessedZxid;
-    this.#committedLog = await recallCommitted(storage, { last, limit, keptBytes, maxBytes });
+    const last = this.#hasNoTrustedData ? NO_HISTORY : tree.lastProcessedZxid;
+    this.#committedLog = await loadCommittedLog(storage, { last, limit, keptBytes, maxBytes });
   }
 
   get #limits(): ReplicationLimits {
-    const { config, ports } = this.#options;
-    return replicationLimits(config, ports.budget.limitBytes, this.#membership.members.size);
+    const { config, environment } = this.#options;
+    return replicationLimits(config, environment.budget.limitBytes, this.#membership.members.size);
   }
 
   get #unflushedBytes(): number {
-    return this.#keeper.heldBytes + this.database.storage.waitingBytes;
+    return this.#membershipApplier.heldBytes + this.database.storage.waitingBytes;
   }
 
   get #isQuarantined(): boolean {
@@ -322,30 +322,30 @@ export class QuorumPeer implements RunningServer {
    *
    * @param leader the next leader, if it is known without an election
    */
-  #look(leader?: number): void {
-    if (this.#isQuarantined) return void this.#leaveElections().catch(this.#outcome.fault);
+  #lookForLeader(leader?: number): void {
+    if (this.#isQuarantined) return void this.#leaveElections().catch(this.#termination.fault);
     this.#buffers.set(this.#committedLog.bytes);
     this.#stats.lookingCount++;
-    this.#lookingSinceMs = this.#options.ports.clock.monotonicMs();
+    this.#lookingSinceMs = this.#options.environment.clock.monotonicMs();
     this.#unavailableSinceMs ??= this.#lookingSinceMs;
     const { tree, storage } = this.database;
     const basis = { zxid: this.#committedLog.last, peerEpoch: storage.epochs.currentEpoch };
     this.#isExcluded = !this.#repair.isActive && this.#identity.beginElection();
     const abstains = this.#repair.isActive || this.#isExcluded;
     this.#isHandover = leader !== undefined && !abstains;
-    if (abstains) return this.#election.look({ ...basis, abstains });
+    if (abstains) return this.#election.lookForLeader({ ...basis, abstains });
     if (leader !== undefined) return this.#election.appoint(leader, basis);
     // A member that has never synced would report to read-only clients that the ensemble's nodes do not exist.
     const hasData = this.#hasSynced || tree.lastProcessedZxid > 0;
-    if (this.#options.config.readOnlyModeEnabled && hasData) this.#readOnly = this.#serveReaders();
-    this.#election.look(basis);
+    if (this.#options.config.readOnlyModeEnabled && hasData) this.#readOnly = this.#startReadOnlyService();
+    this.#election.lookForLeader(basis);
   }
 
   #elected(state: Exclude<ServerState, 0>, vote: Vote): void {
-    const { logger, ports } = this.#options;
+    const { logger, environment } = this.#options;
     this.#readOnly?.end();
     this.#readOnly = null;
-    this.#stats.electionTime.add(ports.clock.monotonicMs() - this.#lookingSinceMs);
+    this.#stats.electionTime.add(environment.clock.monotonicMs() - this.#lookingSinceMs);
     logger.info("elected", { server: this.#membership.id, leader: vote.leader, state: STATE_NAMES[state] });
     const number = ++this.#terms;
     this.#membership.beginTerm({ leads: state === ServerState.LEADING });
@@ -354,13 +354,13 @@ export class QuorumPeer implements RunningServer {
     this.#term = term;
     if (this.#isHandover) watchHandover(term, context);
     term.begin().catch((error: Error) => {
-      if (isFault(error)) this.#outcome.fault(error);
-      else context.lookAgain({ reason: error.message, reload: false });
+      if (isProgrammingError(error)) this.#termination.fault(error);
+      else context.endTerm({ reason: error.message, reload: false });
     });
   }
 
   #context(number: number): PeerContext {
-    const { config, ports } = this.#options;
+    const { config, environment } = this.#options;
     const settings = this.#settings;
     const membership = this.#membership;
     const { observerMasterPort: port } = settings;
@@ -370,15 +370,15 @@ export class QuorumPeer implements RunningServer {
       ...settings,
       membership,
       config,
-      ports,
+      environment,
       stats: this.#stats,
       role: this.#repair.isActive ? Role.observer : membership.role,
       repair: this.#repair.isActive ? this.#repair : null,
       log: this.#log,
       alarms: this.#alarms,
       identity: this.#identity,
-      sessionSecret: this.#sessionSecret ?? broken("the session secret is loaded before the first election"),
-      marks: new HistoryMarks(ports.disk, this.database.storage, this.#committedLog),
+      sessionSecret: this.#sessionSecret ?? unreachable("the session secret is loaded before the first election"),
+      marks: new HistoryMarks(environment.disk, this.database.storage, this.#committedLog),
       decline: (vote) => this.#election.decline(vote),
       historyOf: (serverId) => this.#election.historyOf(serverId),
       database: this.database,
@@ -402,47 +402,47 @@ export class QuorumPeer implements RunningServer {
       serve: (role, server, epoch) => {
         if (isCurrent()) this.#serve(role, server, epoch);
       },
-      handsOver: () => this.#port.listener.awaitSuccessor(),
-      membershipStored: () => this.#keeper.stored(),
-      lookAgain: (end) => {
-        if (isCurrent()) this.#lookAgain(end);
+      beginHandover: () => this.#port.listener.awaitSuccessor(),
+      membershipStored: () => this.#membershipApplier.stored(),
+      endTerm: (end) => {
+        if (isCurrent()) this.#endTerm(end);
       },
-      fail: (message, error) => this.#outcome.fail(message, error),
-      fault: this.#outcome.fault,
+      fail: (message, error) => this.#termination.fail(message, error),
+      fault: this.#termination.fault,
     };
   }
 
   #append(entry: LogEntry): void {
     this.#tail.push(entry, this.database.tree.lastProcessedZxid);
-    this.#keeper.append(entry);
+    this.#membershipApplier.append(entry);
   }
 
   get #factory(): ServerFactory {
-    return this.#servers ?? broken("the database is open before clients are served");
+    return this.#servers ?? unreachable("the database is open before clients are served");
   }
 
-  #serveReaders(): ReadOnlyService {
-    const { config, logger, ports } = this.#options;
+  #startReadOnlyService(): ReadOnlyService {
+    const { config, logger, environment } = this.#options;
     return new ReadOnlyService({
-      clock: ports.clock,
+      clock: environment.clock,
       tickTimeMs: config.tickTimeMs,
       listener: this.#port.listener,
-      newServer: () => this.#factory.forReading(),
-      onServing: () => logger.warn("no quorum: serving read-only clients", this.#port.where),
+      newServer: () => this.#factory.forReadOnlyMode(),
+      onServing: () => logger.warn("no quorum: serving read-only clients", this.#port.logFields),
     });
   }
 
   #serve(role: Term["name"], server: ZooKeeperServer, epoch: number): void {
     // The replay after a truncation can quarantine a member in the middle of a term.
-    if (this.#isQuarantined) return this.#lookAgain({ reason: "it is quarantined", reload: false });
+    if (this.#isQuarantined) return this.#endTerm({ reason: "it is quarantined", reload: false });
     invariant(!this.#repair.isActive, "a member under repair serves no clients");
     if (this.#isExcluded)
-      return this.#lookAgain({ reason: "the cluster has accepted this server, so it may vote again", reload: false });
-    this.#isBlank = false;
+      return this.#endTerm({ reason: "the cluster has accepted this server, so it may vote again", reload: false });
+    this.#hasNoTrustedData = false;
     this.#hasSynced = true;
     this.#identity.beginService();
-    this.#pauses.served();
-    const { clock } = this.#options.ports;
+    this.#backoff.reset();
+    const { clock } = this.#options.environment;
     if (this.#unavailableSinceMs !== null) {
       const unavailableMs = clock.monotonicMs() - this.#unavailableSinceMs;
       this.#stats.unavailable.add(unavailableMs);
@@ -450,12 +450,12 @@ export class QuorumPeer implements RunningServer {
     }
     this.#unavailableSinceMs = null;
     this.#election.established(epoch);
-    this.#options.logger.info("serving clients", { role, epoch, ...this.#port.where });
+    this.#options.logger.info("serving clients", { role, epoch, ...this.#port.logFields });
     if (role === "leader" && !this.#settings.leaderServes) return;
     this.#port.listener.service = server;
   }
 
-  #lookAgain(end: EndOfTerm): void {
+  #endTerm(end: EndOfTerm): void {
     const { reason, successor } = end;
     const { logger } = this.#options;
     const term = this.#term;
@@ -463,45 +463,45 @@ export class QuorumPeer implements RunningServer {
     this.#identity.endService();
     this.#terms++;
     this.#term = null;
-    this.#unavailableSinceMs ??= this.#options.ports.clock.monotonicMs();
+    this.#unavailableSinceMs ??= this.#options.environment.clock.monotonicMs();
     this.#port.listener.endService("this server has lost its quorum");
     if (successor !== undefined) this.#port.listener.awaitSuccessor();
-    this.#settling = this.#settle(term, end)
+    this.#termCleanup = this.#cleanUpTerm(term, end)
       .then(() => {
-        if (this.#stopping === null) this.#look(successor);
+        if (this.#stopping === null) this.#lookForLeader(successor);
       })
-      .catch((error: Error) => this.#outcome.fail("cannot drain the transaction log at the end of the term", error));
+      .catch((error: Error) => this.#termination.fail("cannot drain the transaction log at the end of the term", error));
   }
 
   /** Ends the term, and brings the tree and the log to the same zxid. */
-  async #settle(term: Term | null, end: EndOfTerm): Promise<void> {
+  async #cleanUpTerm(term: Term | null, end: EndOfTerm): Promise<void> {
     const { database } = this;
     const { damage, repairedInEpoch } = end;
     await term?.end();
     const reload = end.reload || database.isTreeDiscarded;
-    await this.#keeper.logged();
-    await database.atRest();
+    await this.#membershipApplier.logged();
+    await database.quiesce();
     if (reload) await this.#identity.saved();
-    if (reload) this.#isBlank = (await this.#repair.reload(damage)).lastProcessedZxid < 0;
-    else await this.#tail.applyTo(database.tree, this.#committedLog, this.#options.ports.clock);
+    if (reload) this.#hasNoTrustedData = (await this.#repair.reload(damage)).lastProcessedZxid < 0;
+    else await this.#tail.applyTo(database.tree, this.#committedLog, this.#options.environment.clock);
     this.#tail.clear();
     if (repairedInEpoch !== undefined) await this.#repair.finish(repairedInEpoch);
-    if (this.#repair.isActive) this.#isBlank = true;
-    else if (database.tree.lastProcessedZxid > 0 || repairedInEpoch !== undefined) this.#isBlank = false;
-    if (this.#isBlank || this.#committedLog.last !== database.tree.lastProcessedZxid) await this.#recall();
-    if (this.#stopping === null) await this.#pauses.next();
+    if (this.#repair.isActive) this.#hasNoTrustedData = true;
+    else if (database.tree.lastProcessedZxid > 0 || repairedInEpoch !== undefined) this.#hasNoTrustedData = false;
+    if (this.#hasNoTrustedData || this.#committedLog.last !== database.tree.lastProcessedZxid) await this.#loadCommittedLog();
+    if (this.#stopping === null) await this.#backoff.wait();
   }
 
   learnFrom(id: number): string | null {
     const term = this.#term;
     const refusal = this.#observerMasters.prefer(id, this.role === "observer" ? term : null);
     if (refusal !== null || term === null || term.masterId === id) return refusal;
-    this.#lookAgain({ reason: `switching to observer master ${id}`, reload: false, successor: term.leaderId });
+    this.#endTerm({ reason: `switching to observer master ${id}`, reload: false, successor: term.leaderId });
     return null;
   }
 
   stop(): Promise<void> {
-    this.#stopping ??= this.#outcome.of(this.#shutDown());
+    this.#stopping ??= this.#termination.awaitShutdown(this.#shutDown());
     return this.#stopping;
   }
 
@@ -510,13 +510,13 @@ export class QuorumPeer implements RunningServer {
     this.#readOnly?.end();
     await this.#election.close();
     await this.#port.close(async () => {
-      await this.#keeper.atRest();
+      await this.#membershipApplier.drained();
       await this.#database?.storage.drained();
     });
     await this.#term?.end();
     this.#options.handshakes.close();
-    this.#options.ports.handshakes.close();
-    await this.#settling;
+    this.#options.environment.handshakes.close();
+    await this.#termCleanup;
     this.#memberIdentity?.endService();
     await this.#memberIdentity?.saved();
     await this.#database?.digestAlarm.saved();
@@ -524,7 +524,7 @@ export class QuorumPeer implements RunningServer {
     await this.#audit.close();
     this.#buffers.close();
     this.#log.flush();
-    this.#outcome.done();
+    this.#termination.done();
   }
 }
 

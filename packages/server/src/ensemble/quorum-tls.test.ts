@@ -7,7 +7,7 @@ import { fileURLToPath } from "node:url";
 import { encodeElectionGreeting, QuorumPacketType } from "@vivarium/core/protocol";
 import { collectLogs, LogThrottle } from "@vivarium/core/runtime";
 import { parseConfig } from "../config/index.ts";
-import { portsOf } from "../service/index.ts";
+import { createEnvironment } from "../service/index.ts";
 import { openHandshakes } from "../tls/index.ts";
 import { configuredMembership } from "./configured-membership.ts";
 import { PeerHandshakes } from "./peer-handshakes.ts";
@@ -32,7 +32,7 @@ const SETTINGS = {
   "server.3": "zk3.example:2888:3888|bob.example:2888:3888",
 };
 
-function introduction(serverId: number, type: number = QuorumPacketType.FOLLOWERINFO, dataLength = 8): Uint8Array {
+function learnerInfo(serverId: number, type: number = QuorumPacketType.FOLLOWERINFO, dataLength = 8): Uint8Array {
   const packet = Buffer.alloc(28, 0);
   packet.writeInt32BE(type);
   packet.writeInt32BE(dataLength, 12);
@@ -42,32 +42,32 @@ function introduction(serverId: number, type: number = QuorumPacketType.FOLLOWER
 
 const firstBytes = {
   election: (serverId: number) => encodeElectionGreeting({ serverId, addresses: [{ host: "any.example", port: 1 }] }),
-  quorum: introduction,
+  quorum: learnerInfo,
 };
 
 async function openPort(t: TestContext, port: keyof typeof firstBytes, settings: Record<string, string> = {}) {
   const lines = Object.entries({ ...SETTINGS, ...settings }).map(([name, value]) => `${name}=${value}`);
   const { config } = parseConfig({ file: "/conf/zoo.cfg", text: lines.join("\n"), myid: { file: "myid", text: "1" } });
   const { logger } = collectLogs();
-  const ports = portsOf();
+  const environment = createEnvironment();
   const resolver = { addressesOf: async () => [], namesOf: async () => [] };
-  const tls = await openHandshakes({ config, clock: ports.clock, logger, resolver });
+  const tls = await openHandshakes({ config, clock: environment.clock, logger, resolver });
   const membership = configuredMembership(config);
   const log = new LogThrottle({ logger, now: () => 0 });
-  const handshakes = new PeerHandshakes({ config, ports: { ...ports, handshakes: tls }, membership, log });
+  const handshakes = new PeerHandshakes({ config, environment: { ...environment, handshakes: tls }, membership, log });
   let report: (outcome: string) => void = () => {};
-  const listener = await ports.network.listen({ host: "127.0.0.1", port: 0, lendsInput: true }, (connection) => {
+  const listener = await environment.network.listen({ host: "127.0.0.1", port: 0, zeroCopyReads: true }, (connection) => {
     const destroy = connection.destroy.bind(connection);
-    const tell = report;
+    const reportOutcome = report;
     connection.destroy = (reason) => {
-      tell(`refused: ${reason?.message}`);
+      reportOutcome(`refused: ${reason?.message}`);
       destroy(reason);
     };
     handshakes[port].accept(connection, () => {
       const received: number[] = [];
       connection.onData = (chunk) => void received.push(...chunk);
       connection.onEnd = () => {
-        tell(`accepted ${Buffer.from(received).toString("hex")}`);
+        reportOutcome(`accepted ${Buffer.from(received).toString("hex")}`);
         connection.end();
       };
     });
@@ -142,8 +142,8 @@ for (const port of ["election", "quorum"] as const) {
 
 test("observers are verified too, and no other packet may come before the server ID", async (t) => {
   const { call } = await openPort(t, "quorum");
-  assert.match(await call("elsewhere.pem", introduction(2, QuorumPacketType.OBSERVERINFO)), ACCEPTED);
-  assert.match(await call("bob.pem", introduction(2, QuorumPacketType.OBSERVERINFO)), /not for elsewhere/);
-  assert.match(await call("elsewhere.pem", introduction(2, QuorumPacketType.PING)), /expected FOLLOWERINFO/);
-  assert.match(await call("elsewhere.pem", introduction(2, QuorumPacketType.FOLLOWERINFO, 0)), /expected FOLLOWERINFO/);
+  assert.match(await call("elsewhere.pem", learnerInfo(2, QuorumPacketType.OBSERVERINFO)), ACCEPTED);
+  assert.match(await call("bob.pem", learnerInfo(2, QuorumPacketType.OBSERVERINFO)), /not for elsewhere/);
+  assert.match(await call("elsewhere.pem", learnerInfo(2, QuorumPacketType.PING)), /expected FOLLOWERINFO/);
+  assert.match(await call("elsewhere.pem", learnerInfo(2, QuorumPacketType.FOLLOWERINFO, 0)), /expected FOLLOWERINFO/);
 });

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { CreateMode, OpCode } from "@vivarium/core/protocol";
 import {
-  brief,
+  summarizePackets,
   closeSession,
   create,
   createBody,
@@ -25,32 +25,32 @@ const EPHEMERAL = { mode: CreateMode.EPHEMERAL };
 /** Starts an ensemble, creates `/n`, runs `before`, and kills all members except one follower. */
 async function survivor(settings: Record<string, boolean> = {}, before = async (_: Ensemble, __: Member) => {}) {
   const ensemble = await Ensemble.start({ settings: { "readonlymode.enabled": true, ...settings } });
-  const [left, ...others] = [...ensemble.followers, ensemble.leader] as [Member, Member, Member];
-  const writer = await ensemble.client(left);
+  const [remaining, ...others] = [...ensemble.followers, ensemble.leader] as [Member, Member, Member];
+  const writer = await ensemble.client(remaining);
   assert.equal(await writer.outcome(create("/n", { data: "known" })), "OK");
-  await before(ensemble, left);
+  await before(ensemble, remaining);
   for (const other of others) await other.kill();
-  await ensemble.until("the member has lost its quorum", () => left.role === null);
-  return { ensemble, left, others };
+  await ensemble.until("the member has lost its quorum", () => remaining.role === null);
+  return { ensemble, remaining, others };
 }
 
 test("after two seconds without a leader, a member serves read-only clients and reports read-only mode", async () => {
-  const { ensemble, left } = await survivor();
+  const { ensemble, remaining } = await survivor();
   await ensemble.run(1500);
-  assert.equal(await ensemble.word(left, "isro"), "null");
+  assert.equal(await ensemble.fourLetterWord(remaining, "isro"), "null");
   assert.equal(
-    await (await ensemble.connect(left)).hello(READER),
+    await (await ensemble.connect(remaining)).hello(READER),
     undefined,
     "clients are refused during the grace period",
   );
   await ensemble.run(1000);
-  assert.equal(await ensemble.word(left, "isro"), "ro");
+  assert.equal(await ensemble.fourLetterWord(remaining, "isro"), "ro");
   assert.match(
-    await ensemble.word(left, "srvr"),
+    await ensemble.fourLetterWord(remaining, "srvr"),
     /^.*\nREAD-ONLY mode; serving only read-only clients\n(.*\n)*Mode: read-only$/m,
   );
-  assert.match(await ensemble.word(left, "mntr"), /^zk_server_state\tread-only$/m);
-  const reader = await ensemble.client(left, { ...READER, timeOut: 2000 });
+  assert.match(await ensemble.fourLetterWord(remaining, "mntr"), /^zk_server_state\tread-only$/m);
+  const reader = await ensemble.client(remaining, { ...READER, timeOut: 2000 });
   assert.equal(reader.greeting?.readOnly, true);
   assert.equal(dataOf(await reader.call(getData("/n"))), "known");
   assert.equal(await reader.outcome(exists("/none", true)), "NONODE");
@@ -65,11 +65,11 @@ test("after two seconds without a leader, a member serves read-only clients and 
 });
 
 test("writes and syncs are refused with NOTREADONLY, in order, and change nothing", async () => {
-  const { ensemble, left } = await survivor();
+  const { ensemble, remaining } = await survivor();
   await ensemble.run(2500);
-  const digest = left.tree.digest();
-  const reader = await ensemble.client(left, READER);
-  reader.sendTogether(
+  const digest = remaining.tree.digest();
+  const reader = await ensemble.client(remaining, READER);
+  reader.sendBatch(
     getData("/n"),
     create("/m"),
     create("/e", EPHEMERAL),
@@ -82,81 +82,81 @@ test("writes and syncs are refused with NOTREADONLY, in order, and change nothin
   );
   await ensemble.settle();
   const refused = [2, 3, 4, 5, 6, 7].map((xid) => `#${xid} NOTREADONLY`);
-  assert.deepEqual(brief(reader.take()), ["#1 OK", ...refused, "#8 OK", "#9 OK"]);
+  assert.deepEqual(summarizePackets(reader.take()), ["#1 OK", ...refused, "#8 OK", "#9 OK"]);
   assert.equal(reader.isClosed, true);
-  assert.equal(left.tree.digest(), digest);
+  assert.equal(remaining.tree.digest(), digest);
   await ensemble.end();
 });
 
 test("read-only mode refuses read-write clients and clients with a global session", async () => {
   let owner: Awaited<ReturnType<Ensemble["client"]>> | undefined;
-  const { ensemble, left, others } = await survivor({}, async (ensemble, member) => {
+  const { ensemble, remaining, others } = await survivor({}, async (ensemble, member) => {
     owner = await ensemble.client(member, { timeOut: 4000 });
     await owner.call(create("/mine", EPHEMERAL));
   });
   assert.ok(owner !== undefined);
   await ensemble.run(2500);
   for (const hello of [{}, { readOnly: null }, owner.session, { ...owner.session, ...READER }]) {
-    const client = await ensemble.connect(left);
+    const client = await ensemble.connect(remaining);
     assert.equal(await client.hello(hello), undefined);
     assert.equal(client.isClosed, true);
   }
   await ensemble.run(20_000);
   for (const other of others) await other.start();
   await ensemble.serving();
-  const again = await ensemble.client(left, owner.session);
+  const again = await ensemble.client(remaining, owner.session);
   assert.equal(await again.outcome(exists("/mine")), "OK", "the session did not expire while there was no quorum");
-  await ensemble.agree();
+  await ensemble.assertConverged();
   await ensemble.end();
 });
 
 for (const localSessionsEnabled of [false, true]) {
-  const goesOn = localSessionsEnabled ? "stays valid" : "has expired";
-  test(`read-only clients are disconnected when a leader is elected; with localSessionsEnabled=${localSessionsEnabled} their session ${goesOn}`, async () => {
-    const { ensemble, left, others } = await survivor({ localSessionsEnabled });
+  const outcome = localSessionsEnabled ? "stays valid" : "has expired";
+  test(`read-only clients are disconnected when a leader is elected; with localSessionsEnabled=${localSessionsEnabled} their session ${outcome}`, async () => {
+    const { ensemble, remaining, others } = await survivor({ localSessionsEnabled });
     await ensemble.run(2500);
-    const reader = await ensemble.client(left, READER);
+    const reader = await ensemble.client(remaining, READER);
     await reader.call(getData("/n", true));
     for (const other of others) await other.start();
     await ensemble.serving();
     assert.equal(reader.isClosed, true);
-    assert.equal(await ensemble.word(left, "isro"), "rw");
-    const back = await ensemble.connect(left);
+    assert.equal(await ensemble.fourLetterWord(remaining, "isro"), "rw");
+    const back = await ensemble.connect(remaining);
     const greeting = await back.hello({ ...reader.session, ...READER });
     assert.equal(greeting?.sessionId, localSessionsEnabled ? reader.session.sessionId : 0n);
     assert.equal(greeting?.readOnly, false);
-    const writer = await ensemble.client(left, READER);
+    const writer = await ensemble.client(remaining, READER);
     assert.equal(await writer.outcome(setData("/n", "new")), "OK");
-    await ensemble.agree();
+    await ensemble.assertConverged();
     await ensemble.end();
   });
 }
 
 test("a member that starts without a quorum serves its data on disk to read-only clients", async () => {
-  const { ensemble, left } = await survivor();
-  await ensemble.restart(left);
+  const { ensemble, remaining } = await survivor();
+  await ensemble.restart(remaining);
   await ensemble.run(2500);
-  const reader = await ensemble.client(left, READER);
+  const reader = await ensemble.client(remaining, READER);
   assert.equal(dataOf(await reader.call(getData("/n"))), "known");
-  await left.stop();
+  await remaining.stop();
   await ensemble.settle();
   assert.equal(reader.isClosed, true);
-  left.wipe();
-  await left.start();
+  remaining.wipe();
+  await remaining.start();
   await ensemble.run(2500);
-  assert.equal(await ensemble.word(left, "isro"), "null", "a member without data does not enter read-only mode");
+  assert.equal(await ensemble.fourLetterWord(remaining, "isro"), "null", "a member without data does not enter read-only mode");
   await ensemble.end();
 });
 
 test("a member that has synced an empty history serves read-only clients, also after a restart", async () => {
   const ensemble = await Ensemble.start({ settings: { "readonlymode.enabled": true } });
-  const [left, ...others] = [...ensemble.followers, ensemble.leader] as [Member, Member, Member];
-  assert.equal(left.tree.lastProcessedZxid, 0);
+  const [remaining, ...others] = [...ensemble.followers, ensemble.leader] as [Member, Member, Member];
+  assert.equal(remaining.tree.lastProcessedZxid, 0);
   for (const other of others) await other.kill();
-  for (const prepare of [async () => {}, () => ensemble.restart(left)]) {
+  for (const prepare of [async () => {}, () => ensemble.restart(remaining)]) {
     await prepare();
     await ensemble.run(2500);
-    const reader = await ensemble.client(left, READER);
+    const reader = await ensemble.client(remaining, READER);
     assert.equal(await reader.outcome(exists("/")), "OK");
   }
   await ensemble.end();
@@ -168,7 +168,7 @@ test("a member that has never synced does not serve read-only clients, also afte
   for (let starts = 0; starts < 2; starts++) {
     await ensemble.restart(alone);
     await ensemble.run(2500);
-    assert.equal(await ensemble.word(alone, "isro"), "null");
+    assert.equal(await ensemble.fourLetterWord(alone, "isro"), "null");
   }
   await ensemble.end();
 });

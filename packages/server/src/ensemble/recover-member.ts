@@ -1,11 +1,11 @@
 /** Implements `vivarium recover`, which rewrites the data and configuration files of one stopped member. */
 
-import { broken } from "@vivarium/core/base";
+import { unreachable } from "@vivarium/core/base";
 import { ProtocolError } from "@vivarium/core/jute";
 import { CLUSTER_ID_BYTES, Role } from "@vivarium/core/protocol";
 import type { Disk, Logger } from "@vivarium/core/runtime";
 import { type ServerConfig, withOnlyServer } from "../config/index.ts";
-import { Database, portsOf, type ServerPorts, ServerStats } from "../service/index.ts";
+import { Database, createEnvironment, type ServerEnvironment, ServerStats } from "../service/index.ts";
 import {
   checkDataDirectory,
   DamagedDataError,
@@ -19,13 +19,13 @@ import {
 } from "../storage/index.ts";
 import type { DataTree } from "../tree/index.ts";
 
-const KEPT = "before-recovery";
+const BACKUP_SUFFIX = "before-recovery";
 
 export interface RecoverMemberOptions extends NewHistorySettings {
   readonly config: ServerConfig;
   readonly logger: Logger;
   /** The disk, clock and random source. Default: those of Node.js. */
-  readonly ports?: Partial<ServerPorts>;
+  readonly environment?: Partial<ServerEnvironment>;
 }
 
 export interface RecoveredMember extends NewHistory {
@@ -43,14 +43,14 @@ export interface RecoveredMember extends NewHistory {
  */
 export async function recoverMember(options: RecoverMemberOptions): Promise<RecoveredMember> {
   const { config, logger, epochIncrement, keepSessions } = options;
-  const ports = portsOf(options.ports);
-  const { disk, random } = ports;
+  const environment = createEnvironment(options.environment);
+  const { disk, random } = environment;
   const database = await Database.open({
     config,
     logger,
-    ports,
+    environment,
     stats: new ServerStats(),
-    onFlushed: () => broken("recover appends no transaction"),
+    onFlushed: () => unreachable("recover appends no transaction"),
     onFatal: (message, error) => logger.error(message, { problem: error.message }),
   });
   const { storage } = database;
@@ -84,7 +84,7 @@ export async function recoverMember(options: RecoverMemberOptions): Promise<Reco
 }
 
 const isFuzzy = ({ digestEnabled, digests }: DataTree): boolean =>
-  digestEnabled && (digests.awaited !== undefined || digests.isUnsettled);
+  digestEnabled && (digests.awaited !== undefined || digests.mayBeInconsistent);
 
 /**
  * Returns a tree that matches the log exactly. A learner applies transactions before it has flushed them, so after a
@@ -117,15 +117,15 @@ async function writeConfiguration(disk: Disk, { file, id, membership }: ServerCo
   if (file === undefined) return [];
   const self =
     membership.members.find((member) => member.id === id) ??
-    broken("a recovered member is listed in its own configuration");
+    unreachable("a recovered member is listed in its own configuration");
   const text = (await readSmallFile(disk, file)) ?? "";
-  const copy = await unusedName(disk, `${file}.${KEPT}`);
+  const copy = await unusedName(disk, `${file}.${BACKUP_SUFFIX}`);
   await writeFileAtomically(disk, copy, text, { like: file });
   const kept = [copy];
   // The recovered server must not wait for a pending reconfig of the old ensemble.
   const next = `${file}.dynamic.next`;
   if ((await disk.stat(next)) !== null) {
-    const moved = await unusedName(disk, `${next}.${KEPT}`);
+    const moved = await unusedName(disk, `${next}.${BACKUP_SUFFIX}`);
     await disk.rename(next, moved);
     kept.push(moved);
   }

@@ -53,7 +53,7 @@ for (const role of ["leader", "follower", "observer"]) {
       Array.from({ length: 1 + WRITES }, (_, index) => first + index),
     );
     await ensemble.restart(slow);
-    await ensemble.agree();
+    await ensemble.assertConverged();
     await ensemble.end();
   });
 
@@ -62,7 +62,7 @@ for (const role of ["leader", "follower", "observer"]) {
     await write(ensemble, client);
     const reasons = slow.logs.records.map(({ fields }) => fields["reason"]);
     assert.ok(reasons.includes("this server's disk is behind by more than maxUnflushedBytes"));
-    await ensemble.agree();
+    await ensemble.assertConverged();
     await ensemble.end();
   });
 }

@@ -29,7 +29,7 @@ class Overwrites {
     await this.#ensemble.until(what, () => {
       while (this.#sent - this.client.replies.length < 4) this.client.send(setData(`/n${this.#sent++ % NODES}`, VALUE));
       for (const { peer } of this.#ensemble.up) {
-        this.peakBytes = Math.max(this.peakBytes, peer.facts().budget.usedBytesOf("replication"));
+        this.peakBytes = Math.max(this.peakBytes, peer.status().budget.usedBytesOf("replication"));
       }
       return isDone();
     });
@@ -54,7 +54,7 @@ async function start(options: EnsembleOptions = {}) {
   return { ensemble, leader, load: new Overwrites(ensemble, client) };
 }
 
-function timesSaid(member: Member, message: string): number {
+function timesLogged(member: Member, message: string): number {
   return member.logs.records.filter((record) => record.message === message).length;
 }
 
@@ -75,11 +75,11 @@ for (const { role, observers, settings } of [
 
     assert.ok(load.peakBytes > BUDGET_BYTES / 8 && load.peakBytes < BUDGET_BYTES, `${load.peakBytes} bytes`);
     assert.equal(
-      ensemble.members.reduce((sum, member) => sum + timesSaid(member, SHED), 0),
+      ensemble.members.reduce((sum, member) => sum + timesLogged(member, SHED), 0),
       1,
     );
-    assert.equal(timesSaid(leader, "looking for a leader again"), 0);
-    await ensemble.agree();
+    assert.equal(timesLogged(leader, "looking for a leader again"), 0);
+    await ensemble.assertConverged();
   });
 }
 
@@ -96,9 +96,9 @@ test("writers wait while a follower with a slow disk stores a snapshot, so that 
   await load.write(50);
 
   assert.ok(load.peakBytes < BUDGET_BYTES, `${load.peakBytes} bytes`);
-  assert.equal(timesSaid(leader, SHED), 0);
-  assert.equal(leader.peer.facts().stats.snapshotsSent, 1);
-  await ensemble.agree();
+  assert.equal(timesLogged(leader, SHED), 0);
+  assert.equal(leader.peer.status().stats.snapshotsSent, 1);
+  await ensemble.assertConverged();
 });
 
 for (const role of ["leader", "follower"]) {
@@ -110,8 +110,8 @@ for (const role of ["leader", "follower"]) {
     slow.disk.syncDelayMs = 0;
 
     assert.ok(load.peakBytes < BUDGET_BYTES, `${load.peakBytes} bytes`);
-    for (const member of ensemble.members) assert.equal(timesSaid(member, "looking for a leader again"), 0);
-    await ensemble.agree();
+    for (const member of ensemble.members) assert.equal(timesLogged(member, "looking for a leader again"), 0);
+    await ensemble.assertConverged();
   });
 }
 
@@ -122,19 +122,19 @@ for (const { readDelayMs, snapshots } of [
   test(`a learner gets ${snapshots === 0 ? "a DIFF" : "a snapshot"} if reading the log takes ${readDelayMs} ms`, async () => {
     const { ensemble, leader, load } = await start({ latencyMs: 3 });
     const behind = ensemble.member(1);
-    await ensemble.agree();
+    await ensemble.assertConverged();
     await behind.kill();
     // The committed log holds six of these.
     for (let i = 0; i < 9; i++) assert.equal(await load.client.outcome(setData("/n0", VALUE)), "OK");
     await behind.start();
     // The leader also reads its log to respond to FOLLOWERINFO. That read stays fast, because it takes no virtual time.
-    const { stats } = leader.peer.facts();
+    const { stats } = leader.peer.status();
     leader.disk.fault = (operation) => {
       if (operation === "read") ensemble.clock.setTimer(1, () => Object.assign(leader.disk, { readDelayMs }));
       return null;
     };
     await ensemble.serving();
-    assert.deepEqual([stats.snapshotsSent, timesSaid(behind, "looking for a leader again")], [snapshots, 0]);
+    assert.deepEqual([stats.snapshotsSent, timesLogged(behind, "looking for a leader again")], [snapshots, 0]);
     await ensemble.end();
   });
 }
@@ -157,8 +157,8 @@ test("the follower that the quorum needs is not shed, however long its queue is"
   await load.until("three ticks have passed", () => ++polls > 60);
   ensemble.heal();
   await load.write(20);
-  assert.equal(timesSaid(leader, SHED) + timesSaid(leader, "looking for a leader again"), 0);
-  await ensemble.agree();
+  assert.equal(timesLogged(leader, SHED) + timesLogged(leader, "looking for a leader again"), 0);
+  await ensemble.assertConverged();
 });
 
 test("a follower drops its tree before it receives a snapshot, and loads it again if the transfer fails", async () => {
@@ -172,12 +172,12 @@ test("a follower drops its tree before it receives a snapshot, and loads it agai
   ensemble.isolate(behind);
   await ensemble.until("the old tree is back", () => behind.tree.nodes.size === size);
   ensemble.heal();
-  await ensemble.agree();
+  await ensemble.assertConverged();
 });
 
-for (const { when, isIntroduced } of [
-  { when: "as their first packet", isIntroduced: false },
-  { when: "after OBSERVERINFO", isIntroduced: true },
+for (const { when, sendsLearnerInfo } of [
+  { when: "as their first packet", sendsLearnerInfo: false },
+  { when: "after OBSERVERINFO", sendsLearnerInfo: true },
 ]) {
   test(`connections to the quorum port that begin a huge packet ${when} are closed`, async () => {
     const { ensemble, leader } = await start();
@@ -197,12 +197,12 @@ for (const { when, isIntroduced } of [
       const info = Buffer.alloc(24);
       info.writeInt32BE(id, 4);
       info.writeInt32BE(0x10000, 8);
-      if (isIntroduced) peer.write(Buffer.concat([header(QuorumPacketType.OBSERVERINFO, 20), info]));
+      if (sendsLearnerInfo) peer.write(Buffer.concat([header(QuorumPacketType.OBSERVERINFO, 20), info]));
       peer.write(Buffer.concat([header(QuorumPacketType.REQUEST, 60 << 20), Buffer.alloc(300_000)]));
     }
     await ensemble.settle();
-    assert.equal(openCount, isIntroduced ? 1 : 0);
-    await ensemble.agree();
+    assert.equal(openCount, sendsLearnerInfo ? 1 : 0);
+    await ensemble.assertConverged();
   });
 }
 
@@ -229,6 +229,6 @@ test("the input buffer that an observer keeps after a large packet counts toward
   }
   await ensemble.clock.run(5);
   assert.ok(openCount > 0 && openCount < 5, `${openCount} are open`);
-  assert.ok(timesSaid(leader, SHED) > 0);
-  await ensemble.agree();
+  assert.ok(timesLogged(leader, SHED) > 0);
+  await ensemble.assertConverged();
 });

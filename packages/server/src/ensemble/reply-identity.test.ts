@@ -7,7 +7,7 @@ import { test } from "node:test";
 import { CreateMode, errorName, OpCode, type Txn, type TxnBody, type Zxid } from "@vivarium/core/protocol";
 import { SeededRandom } from "@vivarium/core/runtime";
 import {
-  brief,
+  summarizePackets,
   closeSession,
   create,
   createBody,
@@ -45,15 +45,15 @@ for (const { name, first, second, answer } of cases) {
     const moved = await ensemble.client(b, old.session);
     moved.send(second, 1);
     await ensemble.run(4 * SLOW_SYNC_MS);
-    assert.deepEqual(brief(moved.take()), [answer]);
-    assert.deepEqual(brief(old.take()).length, 1);
-    await ensemble.agree();
+    assert.deepEqual(summarizePackets(moved.take()), [answer]);
+    assert.deepEqual(summarizePackets(old.take()).length, 1);
+    await ensemble.assertConverged();
     await ensemble.end();
   });
 }
 
 /** A unique request, with the replies that are valid for it. */
-interface Ask {
+interface TestRequest {
   readonly request: Request;
   /** Whether a transaction results from exactly this request. */
   isDoneBy(body: TxnBody, reply: Reply): boolean;
@@ -61,7 +61,7 @@ interface Ask {
   readonly refusals: readonly string[];
 }
 
-const kinds: readonly ((name: string) => Ask)[] = [
+const kinds: readonly ((name: string) => TestRequest)[] = [
   (name) => ({
     request: create(`/${name}`, { data: name }),
     isDoneBy: (body, reply) =>
@@ -95,24 +95,24 @@ function text(data: Uint8Array | null): string {
 }
 
 /** The session's connection to one member, with the requests sent on it in xid order. */
-interface Seat {
+interface SessionConnection {
   readonly member: Member;
   client: RawClient;
-  asked: Ask[];
+  sent: TestRequest[];
 }
 
-function checkAnswers({ client, asked, member }: Seat, txns: ReadonlyMap<Zxid, Txn>): number {
+function checkReplies({ client, sent, member }: SessionConnection, txns: ReadonlyMap<Zxid, Txn>): number {
   const replies = client.take().filter((packet) => packet.kind === "reply");
   for (const reply of replies) {
-    const ask = asked[reply.xid - 1];
+    const testRequest = sent[reply.xid - 1];
     const body = txns.get(reply.zxid)?.body;
     assert.ok(
-      ask !== undefined && body !== undefined,
+      testRequest !== undefined && body !== undefined,
       `server ${member.id} sent a reply that matches no request or transaction`,
     );
     const outcome = errorName(reply.err);
-    if (outcome !== "OK") assert.ok(ask.refusals.includes(outcome), `${outcome} from server ${member.id}`);
-    else assert.ok(ask.isDoneBy(body, reply), `server ${member.id} replied with the transaction of another request`);
+    if (outcome !== "OK") assert.ok(testRequest.refusals.includes(outcome), `${outcome} from server ${member.id}`);
+    else assert.ok(testRequest.isDoneBy(body, reply), `server ${member.id} replied with the transaction of another request`);
   }
   return replies.length;
 }
@@ -126,33 +126,33 @@ test("each reply matches its request, however one session's requests interleave 
     const ensemble = await Ensemble.start({ observers: 1, latencyMs });
     const txns = new Map<Zxid, Txn>();
     ensemble.leader.onApplied = (txn) => txns.set(txn.header.zxid, txn);
-    const founder = await ensemble.client(ensemble.leader);
-    assert.equal(await founder.outcome(create("/n")), "OK");
-    const { session } = founder;
-    const seats: Seat[] = [{ member: ensemble.leader, client: founder, asked: [] }];
-    founder.take();
+    const firstClient = await ensemble.client(ensemble.leader);
+    assert.equal(await firstClient.outcome(create("/n")), "OK");
+    const { session } = firstClient;
+    const connections: SessionConnection[] = [{ member: ensemble.leader, client: firstClient, sent: [] }];
+    firstClient.take();
     for (const member of ensemble.members) {
-      if (member !== ensemble.leader) seats.push({ member, client: await ensemble.client(member, session), asked: [] });
+      if (member !== ensemble.leader) connections.push({ member, client: await ensemble.client(member, session), sent: [] });
     }
     for (let i = 0; i < 120; i++) {
-      const seat = seats[random.int(seats.length)] as Seat;
-      if (seat.client.isClosed || random.int(20) === 0) {
-        answered += checkAnswers(seat, txns);
-        seat.client.connection.destroy();
-        seat.client = await ensemble.connect(seat.member);
-        seat.client.sendHello(session);
-        seat.asked = [];
+      const connection = connections[random.int(connections.length)] as SessionConnection;
+      if (connection.client.isClosed || random.int(20) === 0) {
+        answered += checkReplies(connection, txns);
+        connection.client.connection.destroy();
+        connection.client = await ensemble.connect(connection.member);
+        connection.client.sendHello(session);
+        connection.sent = [];
         await ensemble.run(random.int(20));
       }
       for (let n = random.int(4); n >= 0; n--) {
-        const ask = (kinds[random.int(kinds.length)] as (typeof kinds)[number])(`${seed}-${i}-${n}`);
-        seat.client.send(ask.request, seat.asked.push(ask));
+        const testRequest = (kinds[random.int(kinds.length)] as (typeof kinds)[number])(`${seed}-${i}-${n}`);
+        connection.client.send(testRequest.request, connection.sent.push(testRequest));
       }
       if (random.int(3) === 0) await ensemble.run(random.int(10));
     }
     await ensemble.run(200);
-    for (const seat of seats) answered += checkAnswers(seat, txns);
-    await ensemble.agree();
+    for (const connection of connections) answered += checkReplies(connection, txns);
+    await ensemble.assertConverged();
     await ensemble.end();
   }
   assert.ok(answered > 1000, `only ${answered} requests got a reply`);
@@ -167,6 +167,6 @@ test("closing a session through one server also closes its connections to other 
   second.send(setData("/zookeeper", ""), 1);
   await ensemble.run(100);
   assert.ok(first.isClosed && second.isClosed);
-  await ensemble.agree();
+  await ensemble.assertConverged();
   await ensemble.end();
 });

@@ -8,7 +8,7 @@ import { CreateMode } from "@vivarium/core/protocol";
 import { SeededRandom } from "@vivarium/core/runtime";
 import { create, dataOf, getData, type Reply, setData, sync } from "@vivarium/test-support";
 import { Ensemble } from "./testing/ensemble.ts";
-import { Impostor } from "./testing/impostor.ts";
+import { FakeLearner } from "./testing/impostor.ts";
 import { type Member, QUORUM_PORT } from "./testing/member.ts";
 
 const SLOW_SYNC_MS = 30;
@@ -23,27 +23,27 @@ test("a leader that applies slowly responds to a sync only after it has applied 
   const writer = await ensemble.client(leader);
   const reader = await ensemble.client(leader);
   await writer.call(create("/n"));
-  let looked = false;
+  let hasSentRead = false;
   leader.onApplied = ({ header }) => {
     leader.slowDown();
     // At this point the last write is committed, but most writes are not applied yet.
-    if (looked || header.cxid !== 100) return;
-    looked = true;
-    reader.sendTogether(sync("/n"), getData("/n"));
+    if (hasSentRead || header.cxid !== 100) return;
+    hasSentRead = true;
+    reader.sendBatch(sync("/n"), getData("/n"));
   };
-  writer.sendTogether(...Array.from({ length: WRITES }, (_, i) => setData("/n", `${i}`)));
+  writer.sendBatch(...Array.from({ length: WRITES }, (_, i) => setData("/n", `${i}`)));
   await ensemble.run(200);
   const replies = reader.take().filter((packet) => packet.kind === "reply");
   assert.equal(replies.length, 2);
   assert.equal(dataOf(replies[1] as Reply), `${WRITES - 1}`);
-  await ensemble.agree();
+  await ensemble.assertConverged();
   await ensemble.end();
 });
 
 test("a leader that steps down with many unapplied transactions applies each of them exactly once", async () => {
   const ensemble = await Ensemble.start({ settings: { globalOutstandingLimit: 100_000 } });
   const { leader, followers } = ensemble;
-  const [twin] = followers as [Member, ...Member[]];
+  const [follower] = followers as [Member, ...Member[]];
   const writer = await ensemble.client(leader);
   leader.onApplied = ({ header }) => {
     leader.slowDown();
@@ -51,13 +51,13 @@ test("a leader that steps down with many unapplied transactions applies each of 
     leader.onApplied = () => {};
     // A voter that has accepted a later epoch makes the leader step down immediately.
     const connection = ensemble.network.host("10.0.7.7").connect({ host: leader.host, port: QUORUM_PORT });
-    new Impostor(connection, { id: twin.id, lastZxid: 0, currentEpoch: 0, acceptedEpoch: 9 });
+    new FakeLearner(connection, { id: follower.id, lastZxid: 0, currentEpoch: 0, acceptedEpoch: 9 });
   };
-  writer.sendTogether(
+  writer.sendBatch(
     ...Array.from({ length: MANY_WRITES }, () => create("/n-", { mode: CreateMode.PERSISTENT_SEQUENTIAL })),
   );
-  await ensemble.until("the leader steps down", () => leader.said("warn").includes("looking for a leader again"));
-  await ensemble.agree();
+  await ensemble.until("the leader steps down", () => leader.logged("warn").includes("looking for a leader again"));
+  await ensemble.assertConverged();
   assert.equal(leader.tree.nodes.numChildren(leader.tree.nodes.findPath("/")), MANY_WRITES + 1);
   await ensemble.end();
 });
@@ -66,12 +66,12 @@ test("a leader that steps down with many unapplied transactions applies each of 
 const NONE = -1;
 
 /** The states in which a member starts its sync. */
-const setbacks = {
+const initialStates = {
   "is behind": async () => {},
   "has lost its disk": async (_: Ensemble, victim: Member) => victim.wipe(),
 } as const;
 
-for (const [what, setBack] of Object.entries(setbacks)) {
+for (const [what, prepare] of Object.entries(initialStates)) {
   for (const how of ["partitioned", "killed", "powered off"] as const) {
     test(`a member that ${what} recovers after it is ${how} at any stage of its sync`, async () => {
       const ensemble = await Ensemble.start({
@@ -81,7 +81,7 @@ for (const [what, setBack] of Object.entries(setbacks)) {
       const victim = ensemble.followers[0] as Member;
       for (let afterMs = 0; afterMs < 240; afterMs += 20) {
         await victim.kill();
-        await setBack(ensemble, victim);
+        await prepare(ensemble, victim);
         const client = await ensemble.client(ensemble.leader);
         for (let i = 0; i < 3; i++) await client.call(create("/n-", { mode: CreateMode.PERSISTENT_SEQUENTIAL }));
         victim.disk.syncDelayMs = SLOW_SYNC_MS;
@@ -98,9 +98,9 @@ for (const [what, setBack] of Object.entries(setbacks)) {
         }
         await ensemble.serving();
       }
-      await ensemble.agree();
+      await ensemble.assertConverged();
       await ensemble.restart(victim);
-      await ensemble.agree();
+      await ensemble.assertConverged();
       await ensemble.end();
     });
   }
@@ -116,19 +116,19 @@ for (const seed of [1, 2, 3, 4]) {
       await write(ensemble, random, { round, acknowledged });
       const victim = ensemble.members[random.int(ensemble.members.length)] as Member;
       victim.disk.syncDelayMs = random.int(40);
-      await mishap(ensemble, victim, random);
+      await injectRandomFault(ensemble, victim, random);
       await ensemble.run(random.int(400));
       ensemble.heal();
       for (const member of ensemble.members) if (!member.isUp) await member.start();
     }
-    await ensemble.agree();
+    await ensemble.assertConverged();
     const { tree } = ensemble.leader;
     for (const path of acknowledged) {
       assert.notEqual(tree.nodes.findPath(path), NONE, `${path} was acknowledged and is lost`);
     }
     for (const member of ensemble.members) await member.powerFailure();
     for (const member of ensemble.members) await member.start();
-    await ensemble.agree();
+    await ensemble.assertConverged();
     await ensemble.end();
   });
 }
@@ -155,7 +155,7 @@ async function write(
   }
 }
 
-async function mishap(ensemble: Ensemble, victim: Member, random: SeededRandom): Promise<void> {
+async function injectRandomFault(ensemble: Ensemble, victim: Member, random: SeededRandom): Promise<void> {
   switch (random.int(6)) {
     case 0:
       return victim.kill();

@@ -31,9 +31,9 @@ test("an observer serves reads and writes, survives leader changes, and never co
   await ensemble.run(10_000);
   assert.ok(ensemble.up.every(({ role }) => role === null));
   for (const member of ensemble.members) if (!member.isUp) await member.start();
-  await ensemble.agree();
+  await ensemble.assertConverged();
   await ensemble.restart(observer);
-  await ensemble.agree();
+  await ensemble.assertConverged();
   await ensemble.end();
 });
 
@@ -44,12 +44,12 @@ test("an observer catches up after missing writes or losing its disk", async () 
   await observer.kill();
   for (let i = 0; i < 20; i++) await client.call(create(`/a${i}`));
   await observer.start();
-  await ensemble.agree();
+  await ensemble.assertConverged();
   await observer.kill();
   observer.wipe();
   for (let i = 0; i < 600; i++) await client.call(create(`/b${i}`));
   await observer.start();
-  await ensemble.agree();
+  await ensemble.assertConverged();
   await ensemble.end();
 });
 
@@ -69,7 +69,7 @@ test("with hierarchical quorums, two of three groups are a quorum, but a majorit
   await ensemble.member(4).start();
   await ensemble.serving();
   await ensemble.member(5).start();
-  await ensemble.agree();
+  await ensemble.assertConverged();
   await ensemble.end();
 });
 
@@ -81,7 +81,7 @@ test("with leaderServes=no the leader refuses clients, and the followers accept 
   for (const member of ensemble.followers) {
     assert.equal(await (await ensemble.client(member)).outcome(create(`/n${member.id}`)), "OK");
   }
-  await ensemble.agree();
+  await ensemble.assertConverged();
   await ensemble.end();
 });
 
@@ -112,7 +112,7 @@ test("/zookeeper/config holds the membership on every server, also after a snaps
   await victim.kill();
   victim.wipe();
   await victim.start();
-  await ensemble.agree();
+  await ensemble.assertConverged();
   for (const member of ensemble.members) {
     const client = await ensemble.client(member);
     assert.equal(
@@ -132,23 +132,23 @@ test("/zookeeper/config holds the membership on every server, also after a snaps
 test("four-letter words report the state of the ensemble", async () => {
   const ensemble = await Ensemble.start({ observers: 1 });
   const { leader } = ensemble;
-  assert.match(await ensemble.word(leader, "srvr"), /Zxid: 0x100000000\n/, "the zxid before the first write");
+  assert.match(await ensemble.fourLetterWord(leader, "srvr"), /Zxid: 0x100000000\n/, "the zxid before the first write");
   const client = await ensemble.client(leader);
   await client.call(create("/n"));
   // One proposal creates the session, and one the node.
   const proposals = 2;
-  await ensemble.agree();
+  await ensemble.assertConverged();
   const member = ensemble.followers[0] as Member;
 
   assert.match(
-    await ensemble.word(leader, "srvr"),
+    await ensemble.fourLetterWord(leader, "srvr"),
     /Mode: leader\nNode count: \d+\nProposal sizes last\/min\/max: \d+\/\d+\/\d+\n$/,
   );
-  assert.match(await ensemble.word(member, "srvr"), /Mode: follower\nNode count: \d+\n$/);
-  assert.match(await ensemble.word(ensemble.member(4), "stat"), /Mode: observer\n/);
+  assert.match(await ensemble.fourLetterWord(member, "srvr"), /Mode: follower\nNode count: \d+\n$/);
+  assert.match(await ensemble.fourLetterWord(ensemble.member(4), "stat"), /Mode: observer\n/);
 
-  const mntr = await ensemble.word(leader, "mntr");
-  for (const figure of [
+  const mntr = await ensemble.fourLetterWord(leader, "mntr");
+  for (const metric of [
     "server_state\tleader",
     "peer_state\tleading - broadcast",
     "quorum_size\t3",
@@ -163,9 +163,9 @@ test("four-letter words report the state of the ensemble", async () => {
     "cnt_unavailable_time\t1",
     `proposal_count\t${proposals}`,
   ]) {
-    assert.ok(mntr.includes(`zk_${figure}\n`), `${figure} in\n${mntr}`);
+    assert.ok(mntr.includes(`zk_${metric}\n`), `${metric} in\n${mntr}`);
   }
-  const ofFollower = await ensemble.word(member, "mntr");
+  const ofFollower = await ensemble.fourLetterWord(member, "mntr");
   assert.ok(
     ofFollower.includes("zk_peer_state\tfollowing - broadcast\n") && ofFollower.includes("zk_quorum_size\t3\n"),
   );
@@ -178,12 +178,12 @@ test("four-letter words report the state of the ensemble", async () => {
 
   const session = client.session.sessionId.toString(16);
   assert.match(
-    await ensemble.word(member, "dump"),
+    await ensemble.fourLetterWord(member, "dump"),
     new RegExp(`^SessionTracker dump:\\nGlobal Sessions\\(1\\):\\n0x${session}\\t4000ms\\nephemeral nodes dump:`),
   );
-  assert.match(await ensemble.word(leader, "dump"), /^SessionTracker dump:\nSession Sets \(1\)\/\(1\):\n/);
+  assert.match(await ensemble.fourLetterWord(leader, "dump"), /^SessionTracker dump:\nSession Sets \(1\)\/\(1\):\n/);
 
-  const conf = await ensemble.word(ensemble.member(4), "conf");
+  const conf = await ensemble.fourLetterWord(ensemble.member(4), "conf");
   assert.match(
     conf,
     /serverId=4\ninitLimit=10\nsyncLimit=5\nelectionAlg=3\nelectionPort=3888\nquorumPort=2888\npeerType=1\nmembership: \nserver\.1=.*\n(.*\n){3}version=0$/,
@@ -222,8 +222,8 @@ test("a member waits until its host name resolves for the client and election po
   for (const member of ensemble.members) await member.start();
   assert.equal(clock.monotonicMs(), 10_000);
   await ensemble.serving();
-  const said = ensemble.member(1).said("warn");
-  assert.equal(said[0], "cannot listen on the client port yet; retrying");
-  assert.ok(said.includes("cannot listen on the election port yet; retrying"));
+  const warnings = ensemble.member(1).logged("warn");
+  assert.equal(warnings[0], "cannot listen on the client port yet; retrying");
+  assert.ok(warnings.includes("cannot listen on the election port yet; retrying"));
   await ensemble.end();
 });

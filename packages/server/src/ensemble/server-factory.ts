@@ -6,7 +6,7 @@ import {
   type ClientListener,
   type Database,
   ReadOnlyPath,
-  type ServerPorts,
+  type ServerEnvironment,
   type ServerStats,
   SessionIds,
   type SessionPolicy,
@@ -19,7 +19,7 @@ import type { Membership } from "../zab/index.ts";
 
 export interface ServerFactoryOptions {
   readonly config: ServerConfig;
-  readonly ports: ServerPorts;
+  readonly environment: ServerEnvironment;
   readonly logger: Logger;
   readonly stats: ServerStats;
   readonly listener: ClientListener;
@@ -39,10 +39,10 @@ export class ServerFactory {
   readonly #localSessions: SessionTracker | null;
 
   constructor(options: ServerFactoryOptions) {
-    const { config, ports, database, membership } = options;
+    const { config, environment, database, membership } = options;
     this.#options = options;
     this.sessionIds = new SessionIds({
-      first: firstSessionId(membership.id, ports.clock.wallMs()),
+      first: firstSessionId(membership.id, environment.clock.wallMs()),
       isTaken: (id) => database.tree.sessions.has(id),
     });
     this.#localSessions = config.localSessionsEnabled ? this.#newLocalSessions() : null;
@@ -60,11 +60,11 @@ export class ServerFactory {
    * @param writeWindowBytes the maximum size of in-flight writes from this server's clients
    */
   forTerm(epoch: number, global: SessionPolicy, writeWindowBytes: number): ZooKeeperServer {
-    const { config, database, membership, ports } = this.#options;
+    const { config, database, membership, environment } = this.#options;
     const { localSessionsUpgradingEnabled: canUpgrade } = config;
     // Each server sets /zookeeper/config locally, without a transaction. @see Apache's
     // ZKDatabase.initConfigInZKDatabase
-    database.tree.setConfig(Buffer.from(membership.text), membership.version, ports.clock.wallMs());
+    database.tree.setConfig(Buffer.from(membership.text), membership.version, environment.clock.wallMs());
     return this.#newServer(epoch, new Sessions({ local: this.#localSessions, global, canUpgrade }), {
       writeWindowBytes,
     });
@@ -74,7 +74,7 @@ export class ServerFactory {
    * Creates the server for read-only mode. Its sessions are local regardless of localSessionsEnabled, because a global
    * session needs a quorum.
    */
-  forReading(): ZooKeeperServer {
+  forReadOnlyMode(): ZooKeeperServer {
     const { database } = this.#options;
     const global = new UnreachableSessions((id) => database.tree.sessions.has(id));
     const local = this.#localSessions ?? this.#newLocalSessions();
@@ -89,12 +89,12 @@ export class ServerFactory {
     sessions: Sessions,
     { isReadOnly = false, writeWindowBytes = Number.POSITIVE_INFINITY } = {},
   ): ZooKeeperServer {
-    const { config, ports, logger, stats, listener, auth, audit, database } = this.#options;
-    const { clock } = ports;
+    const { config, environment, logger, stats, listener, auth, audit, database } = this.#options;
+    const { clock } = environment;
     const { tree } = database;
     sessions.local?.renew(clock.monotonicMs());
     return new ZooKeeperServer({
-      ...ports,
+      ...environment,
       config,
       tree,
       auth,

@@ -36,7 +36,7 @@ async function assertPasswords(ensemble: Ensemble, expected: { isPredictable: bo
 }
 
 /** A rolling restart, during which one client visits every member after every step. */
-async function roll(ensemble: Ensemble, settings: Settings, session: HelloOptions): Promise<HelloOptions> {
+async function rollingRestart(ensemble: Ensemble, settings: Settings, session: HelloOptions): Promise<HelloOptions> {
   let current = session;
   for (const restarted of ensemble.members) {
     restarted.settings = settings;
@@ -50,13 +50,13 @@ async function roll(ensemble: Ensemble, settings: Settings, session: HelloOption
   return current;
 }
 
-const hasWarned = (member: Member): boolean => member.said("warn").join().includes("passwords are predictable");
+const hasWarned = (member: Member): boolean => member.logged("warn").join().includes("passwords are predictable");
 
 for (const more of [{}, { observerMasterPort: 2191 }]) {
   test(`a new ensemble shares one generated secret and keeps it, with ${JSON.stringify(more)}`, async () => {
     const ensemble = await Ensemble.start({ observers: 1, settings: { ...GENERATES, ...more } });
     await assertPasswords(ensemble, { isPredictable: false });
-    await roll(ensemble, {}, (await ensemble.client(ensemble.leader)).session);
+    await rollingRestart(ensemble, {}, (await ensemble.client(ensemble.leader)).session);
     await assertPasswords(ensemble, { isPredictable: false });
     assert.equal(ensemble.members.some(hasWarned), false);
     await ensemble.end();
@@ -65,15 +65,15 @@ for (const more of [{}, { observerMasterPort: 2191 }]) {
 
 test("an existing ensemble stays compatible and warns, then migrates to a secret without losing a session", async () => {
   const ensemble = await Ensemble.start({ settings: LONG_SESSIONS });
-  let session = await roll(ensemble, GENERATES, (await ensemble.client(ensemble.leader)).session);
+  let session = await rollingRestart(ensemble, GENERATES, (await ensemble.client(ensemble.leader)).session);
   await assertPasswords(ensemble, { isPredictable: true });
   assert.ok(ensemble.members.every(hasWarned));
   for (const passwords of ["computed", "both"])
-    session = await roll(ensemble, { "session.passwords": passwords }, session);
-  session = await roll(ensemble, {}, session);
+    session = await rollingRestart(ensemble, { "session.passwords": passwords }, session);
+  session = await rollingRestart(ensemble, {}, session);
   await assertPasswords(ensemble, { isPredictable: false });
   for (const passwords of ["both", "computed"])
-    session = await roll(ensemble, { "session.passwords": passwords }, session);
+    session = await rollingRestart(ensemble, { "session.passwords": passwords }, session);
   assert.deepEqual(
     session.passwd,
     sessionPassword(session.sessionId ?? 0n),
@@ -101,7 +101,7 @@ test("a secret that has missed an epoch is not imposed on the ensemble when its 
   const stale = (await other.leader.read(SECRET_FILE)) ?? assert.fail();
   await other.end();
   const ensemble = await Ensemble.start({ settings: LONG_SESSIONS });
-  const session = await roll(ensemble, {}, (await ensemble.client(ensemble.leader)).session);
+  const session = await rollingRestart(ensemble, {}, (await ensemble.client(ensemble.leader)).session);
   for (const member of ensemble.members) await member.write(SECRET_FILE, stale);
   await ensemble.end();
   for (const member of ensemble.members) await member.start();
@@ -119,8 +119,8 @@ test("a standalone server that grows into an ensemble keeps its sessions, and pa
   const { config } = parseConfig({
     overrides: Object.entries(settings).map(([name, value]) => ({ name, value: String(value) })),
   });
-  const ports = { clock, disk: first.disk, network: network.host(first.host) };
-  const standalone = await clock.runUntil(startServer({ config, logger: first.logs.logger, ports }));
+  const environment = { clock, disk: first.disk, network: network.host(first.host) };
+  const standalone = await clock.runUntil(startServer({ config, logger: first.logs.logger, environment }));
   const { session } = await ensemble.client(first);
   await clock.runUntil(standalone.stop());
   for (const member of ensemble.members) {
@@ -138,13 +138,13 @@ test("a new history generates a secret, and does not warn of predictable passwor
   await ensemble.client(member);
   await ensemble.end();
   const { config } = await ensemble.clock.runUntil(loadConfig({ file: ZOO_CFG, disk: member.disk }));
-  const ports = { clock: ensemble.clock, disk: member.disk, random: new SeededRandom(1) };
-  await ensemble.clock.runUntil(recoverMember({ config, logger: silentLogger, ports }));
-  const before = member.said("warn").length;
+  const environment = { clock: ensemble.clock, disk: member.disk, random: new SeededRandom(1) };
+  await ensemble.clock.runUntil(recoverMember({ config, logger: silentLogger, environment }));
+  const before = member.logged("warn").length;
   await member.write(ZOO_CFG, `${await member.read(ZOO_CFG)}\nsession.generateSecret=true\n`);
   await member.start();
   await ensemble.serving();
   await assertPasswords(ensemble, { isPredictable: false });
-  assert.doesNotMatch(member.said("warn").slice(before).join(), /predictable/);
+  assert.doesNotMatch(member.logged("warn").slice(before).join(), /predictable/);
   await ensemble.end();
 });

@@ -7,7 +7,7 @@ import { test } from "node:test";
 import { CREATOR_ALL_ACL, CreateMode, OpCode } from "@vivarium/core/protocol";
 import {
   auth,
-  brief,
+  summarizePackets,
   closeSession,
   create,
   createBody,
@@ -30,7 +30,7 @@ const EPHEMERAL = { mode: CreateMode.EPHEMERAL };
 const follower = (ensemble: Ensemble, index = 0): Member => ensemble.followers[index] as Member;
 
 /** Advances time while the clients send pings. */
-async function live(ensemble: Ensemble, ms: number, ...clients: RawClient[]): Promise<void> {
+async function pingFor(ensemble: Ensemble, ms: number, ...clients: RawClient[]): Promise<void> {
   for (let passed = 0; passed < ms; passed += 200) {
     for (const client of clients) client.send(ping);
     await ensemble.run(200);
@@ -51,9 +51,9 @@ test("a session and its ephemeral nodes survive leader failover and moves betwee
   const third = await ensemble.client(follower(ensemble), session);
   assert.equal(await third.outcome(setData("/mine", "still")), "OK");
   for (const member of ensemble.members) if (!member.isUp) await member.start();
-  await live(ensemble, 10_000, third);
+  await pingFor(ensemble, 10_000, third);
   assert.equal(dataOf(await third.call(getData("/mine"))), "still");
-  await ensemble.agree();
+  await ensemble.assertConverged();
   await ensemble.end();
 });
 
@@ -68,9 +68,9 @@ test("after a session has moved, a write on its old connection is not executed a
   await ensemble.settle();
   assert.ok(old.isClosed, "the old connection is closed");
   assert.equal(dataOf(await moved.call(getData("/n"))), "new");
-  await live(ensemble, 12_000, moved);
+  await pingFor(ensemble, 12_000, moved);
   assert.equal(await moved.outcome(setData("/n", "newer")), "OK");
-  await ensemble.agree();
+  await ensemble.assertConverged();
   await ensemble.end();
 });
 
@@ -85,10 +85,10 @@ for (const role of ["leader", "follower"]) {
       assert.equal(await old.outcome(create("/n")), "OK");
       await ensemble.client(follower(ensemble, 1), old.session);
       old.take();
-      old.sendTogether(write, getData("/n"), ping, sync("/"), exists("/n"));
+      old.sendBatch(write, getData("/n"), ping, sync("/"), exists("/n"));
       await ensemble.settle();
-      assert.deepEqual({ replies: brief(old.take()), isClosed: old.isClosed }, { replies: [], isClosed: true });
-      await ensemble.agree();
+      assert.deepEqual({ replies: summarizePackets(old.take()), isClosed: old.isClosed }, { replies: [], isClosed: true });
+      await ensemble.assertConverged();
       await ensemble.end();
     });
   }
@@ -98,10 +98,10 @@ test("a follower keeps the session of a throttled client alive", async () => {
   const ensemble = await Ensemble.start({ settings: { globalOutstandingLimit: 1, syncLimit: 50 } });
   const client = await ensemble.client(follower(ensemble), { timeOut: 1000 });
   for (const { disk } of ensemble.members) disk.syncDelayMs = 3000;
-  client.sendTogether(create("/a"), create("/b"), create("/c"));
+  client.sendBatch(create("/a"), create("/b"), create("/c"));
   await ensemble.settle();
   for (const { disk } of ensemble.members) disk.syncDelayMs = 0;
-  await live(ensemble, 5000, client);
+  await pingFor(ensemble, 5000, client);
   assert.equal(await client.outcome(exists("/c")), "OK");
   await ensemble.end();
 });
@@ -109,23 +109,23 @@ test("a follower keeps the session of a throttled client alive", async () => {
 test("idle sessions expire and active sessions stay valid, on a server in any role", async () => {
   const ensemble = await Ensemble.start({ observers: 1 });
   for (const member of [ensemble.leader, follower(ensemble), ensemble.member(4)]) {
-    const silent = await ensemble.client(member, { timeOut: 2000 });
-    const lively = await ensemble.client(member, { timeOut: 2000 });
-    assert.equal(await silent.outcome(create("/silent", EPHEMERAL)), "OK");
-    assert.equal(await lively.outcome(create(`/lively${member.id}`, EPHEMERAL)), "OK");
-    await live(ensemble, 6000, lively);
-    assert.equal(await lively.outcome(exists("/silent")), "NONODE", `a session of server ${member.id}`);
-    assert.equal(await lively.outcome(exists(`/lively${member.id}`)), "OK");
-    assert.ok(silent.isClosed);
+    const idle = await ensemble.client(member, { timeOut: 2000 });
+    const active = await ensemble.client(member, { timeOut: 2000 });
+    assert.equal(await idle.outcome(create("/silent", EPHEMERAL)), "OK");
+    assert.equal(await active.outcome(create(`/lively${member.id}`, EPHEMERAL)), "OK");
+    await pingFor(ensemble, 6000, active);
+    assert.equal(await active.outcome(exists("/silent")), "NONODE", `a session of server ${member.id}`);
+    assert.equal(await active.outcome(exists(`/lively${member.id}`)), "OK");
+    assert.ok(idle.isClosed);
     const again = await ensemble.connect(follower(ensemble));
     assert.equal(
-      (await again.hello(silent.session))?.timeOut,
+      (await again.hello(idle.session))?.timeOut,
       0,
       "the client is informed that its session has expired",
     );
-    assert.equal(await lively.outcome(closeSession), "OK");
+    assert.equal(await active.outcome(closeSession), "OK");
   }
-  await ensemble.agree();
+  await ensemble.assertConverged();
   assert.equal(ensemble.leader.tree.owned.ephemeralCount, 0);
   await ensemble.end();
 });
@@ -134,7 +134,7 @@ test("a new leader gives every session a full timeout", async () => {
   const ensemble = await Ensemble.start();
   const client = await ensemble.client(follower(ensemble), { timeOut: 4000 });
   await client.call(create("/mine", EPHEMERAL));
-  await live(ensemble, 2000, client);
+  await pingFor(ensemble, 2000, client);
   await ensemble.run(3000);
   await ensemble.leader.kill();
   await ensemble.serving();
@@ -142,7 +142,7 @@ test("a new leader gives every session a full timeout", async () => {
   const again = await ensemble.client(ensemble.leader, client.session);
   assert.equal(again.greeting?.sessionId, client.session.sessionId);
   assert.equal(await again.outcome(exists("/mine")), "OK");
-  await ensemble.agree();
+  await ensemble.assertConverged();
   await ensemble.end();
 });
 
@@ -153,7 +153,7 @@ test("when the leader closes a session, the follower closes its connection", asy
   ensemble.leader.peer.server.closeSession(client.session.sessionId);
   await ensemble.settle();
   assert.ok(client.isClosed);
-  await ensemble.agree();
+  await ensemble.assertConverged();
   assert.equal(ensemble.leader.tree.owned.ephemeralCount, 0);
   await ensemble.end();
 });
@@ -165,7 +165,7 @@ test("a follower replies to closeSession and then closes the connection", async 
   client.take();
   assert.equal(await client.outcome(closeSession), "OK");
   assert.ok(client.isClosed);
-  await ensemble.agree();
+  await ensemble.assertConverged();
   assert.equal(ensemble.leader.tree.sessions.size, 0);
   await ensemble.end();
 });
@@ -179,7 +179,7 @@ test("a watch on a follower fires for a write through another server, before the
   await watcher.call(sync("/"));
   await watcher.call(getData("/n", true));
   watcher.take();
-  watcher.sendTogether(sync("/"), getData("/n"));
+  watcher.sendBatch(sync("/"), getData("/n"));
   await writer.call(setData("/n", "2"));
   watcher.send(sync("/"));
   watcher.send(getData("/n"));
@@ -189,7 +189,7 @@ test("a watch on a follower fires for a write through another server, before the
   const fresh = packets.findIndex(
     (packet) => packet.kind === "reply" && packet.body.length > 0 && hasData(packet, "2"),
   );
-  assert.ok(event !== -1 && event < fresh, brief(packets).join(", "));
+  assert.ok(event !== -1 && event < fresh, summarizePackets(packets).join(", "));
   await ensemble.end();
 });
 
@@ -200,7 +200,7 @@ function hasData(packet: Parameters<typeof dataOf>[0], text: string): boolean {
 test("a follower replies in request order to interleaved writes, reads, multi and sync", async () => {
   const ensemble = await Ensemble.start({ latencyMs: 2 });
   const client = await ensemble.client(follower(ensemble));
-  client.sendTogether(
+  client.sendBatch(
     create("/a"),
     getData("/a"),
     multi({ type: OpCode.create, ...createBody("/b") }, { type: OpCode.setData, path: "/a", data: null, version: 0 }),
@@ -212,7 +212,7 @@ test("a follower replies in request order to interleaved writes, reads, multi an
     getData("/a"),
   );
   await ensemble.run(100);
-  assert.deepEqual(brief(client.take()), [
+  assert.deepEqual(summarizePackets(client.take()), [
     "#1 OK",
     "#2 OK",
     "#3 OK",
@@ -223,7 +223,7 @@ test("a follower replies in request order to interleaved writes, reads, multi an
     "#8 NODEEXISTS",
     "#9 OK",
   ]);
-  await ensemble.agree();
+  await ensemble.assertConverged();
   await ensemble.end();
 });
 
@@ -236,12 +236,12 @@ test("a malformed write fails with MARSHALLINGERROR and does not affect other cl
     bad.sendBytes(requestFrame(raw(OpCode.create, new Uint8Array(3)), i + 1));
   }
   await ensemble.settle();
-  assert.ok(brief(good.take()).every((line) => line.endsWith(" OK")));
+  assert.ok(summarizePackets(good.take()).every((line) => line.endsWith(" OK")));
   assert.deepEqual(
-    brief(bad.take()),
+    summarizePackets(bad.take()),
     Array.from({ length: 10 }, (_, i) => `#${i + 1} MARSHALLINGERROR`),
   );
-  await ensemble.agree();
+  await ensemble.assertConverged();
   await ensemble.end();
 });
 
@@ -250,9 +250,9 @@ test("the leader checks ACLs against the identities that a client authenticated 
   const owner = await ensemble.client(follower(ensemble));
   await owner.call(auth("digest", "me:secret"));
   assert.equal(await owner.outcome(create("/mine", { acl: CREATOR_ALL_ACL })), "OK");
-  const stranger = await ensemble.client(follower(ensemble, 1));
-  assert.equal(await stranger.outcome(setData("/mine", "x")), "NOAUTH");
+  const anonymous = await ensemble.client(follower(ensemble, 1));
+  assert.equal(await anonymous.outcome(setData("/mine", "x")), "NOAUTH");
   assert.equal(await owner.outcome(setData("/mine", "x")), "OK");
-  await ensemble.agree();
+  await ensemble.assertConverged();
   await ensemble.end();
 });

@@ -37,7 +37,7 @@ test("when each of two networks fails in turn, the servers reconnect over the ot
     await ensemble.serving();
     const writer = await ensemble.client(ensemble.leader);
     assert.equal(await writer.outcome(setData("/n", `${round}`)), "OK");
-    await ensemble.agree();
+    await ensemble.assertConverged();
     inNetwork(failing, (from, to) => network.heal(from, to));
   }
   await ensemble.end();
@@ -54,7 +54,7 @@ test("a server that cannot bind its first address joins the ensemble, and binds 
   assert.ok(
     ensemble
       .member(3)
-      .said("warn")
+      .logged("warn")
       .some((line) => line.includes("peers use the other addresses")),
   );
   for (const listener of taken) await listener.close();
@@ -65,7 +65,7 @@ test("a server that cannot bind its first address joins the ensemble, and binds 
   const client = await ensemble.client(ensemble.member(1));
   await client.call(create("/n", { data: "x" }));
   assert.equal(await client.outcome(getData("/n")), "OK");
-  await ensemble.agree();
+  await ensemble.assertConverged();
   await ensemble.end();
 });
 
@@ -86,6 +86,6 @@ test("a member with an unreachable address delays neither the election nor the l
   }
   for (const from of [hostOf(1), hostOf(2), secondHostOf(1), secondHostOf(2)]) network.heal(from, name);
   await ensemble.member(3).start();
-  await ensemble.agree();
+  await ensemble.assertConverged();
   await ensemble.end();
 });

@@ -18,6 +18,6 @@ for (const role of ["leader", "follower"]) {
     slow.disk.syncDelayMs = 0;
     await ensemble.serving();
     assert.equal(await (await ensemble.client(slow)).outcome(exists(`/n${client.replies.length - 1}`)), "OK");
-    await ensemble.agree();
+    await ensemble.assertConverged();
   });
 }

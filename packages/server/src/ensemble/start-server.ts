@@ -4,16 +4,16 @@ import { type Logger, setNodeInternalsEnabled } from "@vivarium/core/runtime";
 import { buildAuth } from "../auth/index.ts";
 import type { ServerConfig } from "../config/index.ts";
 import {
-  portsOf,
+  createEnvironment,
   type RunningServer,
-  type ServerPorts,
+  type ServerEnvironment,
   StandaloneServer,
-  started,
+  startOrCleanUp,
   watchForPauses,
 } from "../service/index.ts";
 import type { Traffic } from "../traffic/index.ts";
 import type { Rules } from "../zab/index.ts";
-import type * as Membership from "./start-peer.ts";
+import type * as EnsembleModule from "./start-peer.ts";
 
 /** Options for {@link startServer}. */
 export interface StartServerOptions {
@@ -22,7 +22,7 @@ export interface StartServerOptions {
   /** Receives the server's log. Create one with `createLogger` from `@vivarium/core/runtime`. */
   readonly logger: Logger;
   /** Replaces the clock, disk, network or source of randomness, for tests. Default: those of this machine. */
-  readonly ports?: Partial<ServerPorts>;
+  readonly environment?: Partial<ServerEnvironment>;
   /**
    * Called and awaited after the server is created but before it reads its files, so that monitoring can cover the
    * startup.
@@ -30,15 +30,15 @@ export interface StartServerOptions {
   readonly onCreated?: (server: RunningServer, traffic: Traffic | undefined) => Promise<void>;
 }
 
-let membership: typeof Membership | null = null;
+let ensembleModule: typeof EnsembleModule | null = null;
 
 /**
  * Loads the ensemble code, about a fifth of the server, which a standalone server does not need. Tests with virtual
  * time must call this first, because loading takes real time.
  */
-export async function loadMembership(): Promise<typeof Membership> {
-  membership ??= await import("./start-peer.ts");
-  return membership;
+export async function loadEnsembleModule(): Promise<typeof EnsembleModule> {
+  ensembleModule ??= await import("./start-peer.ts");
+  return ensembleModule;
 }
 
 /**
@@ -67,25 +67,25 @@ export function startServer(options: StartServerOptions): Promise<RunningServer>
  * @param rules the rules set to false are disabled
  */
 export async function startServerWithRules(
-  { config, logger, ports, onCreated }: StartServerOptions,
+  { config, logger, environment, onCreated }: StartServerOptions,
   rules: Partial<Rules>,
 ): Promise<RunningServer> {
   if (!config.useNodeInternals) setNodeInternalsEnabled(false);
-  const outside = await secured(config, logger, portsOf(ports), ports?.handshakes);
-  const isLookedAt =
+  const baseEnvironment = await withTls(config, logger, createEnvironment(environment), environment?.handshakes);
+  const needsTrafficMonitoring =
     config.isMonitored || config.countsNamespaces || config.pathStatsEnabled || config.rateRules.length > 0;
-  const traffic = isLookedAt
-    ? new (await import("../traffic/index.ts")).Traffic({ ...outside, config, logger })
+  const traffic = needsTrafficMonitoring
+    ? new (await import("../traffic/index.ts")).Traffic({ ...baseEnvironment, config, logger })
     : undefined;
-  const options = { config, logger, ports: traffic?.watching(outside) ?? outside };
+  const options = { config, logger, environment: traffic?.installIn(baseEnvironment) ?? baseEnvironment };
   const server = config.isDistributed
-    ? (membership ?? (await loadMembership())).newPeer(options, rules)
+    ? (ensembleModule ?? (await loadEnsembleModule())).newPeer(options, rules)
     : new StandaloneServer(options);
   if (traffic !== undefined) void server.stopped.catch(() => {}).then(() => traffic.close());
   await onCreated?.(server, traffic);
-  await started(server);
+  await startOrCleanUp(server);
   if (config.pauseMonitor) {
-    const stop = watchForPauses({ config, logger, clock: options.ports.clock, stats: server.facts().stats });
+    const stop = watchForPauses({ config, logger, clock: options.environment.clock, stats: server.status().stats });
     server.stopped.then(stop, stop);
   }
   return server;
@@ -98,23 +98,23 @@ export async function startServerWithRules(
  * @throws ConfigError
  */
 export async function checkServer({ config, logger }: Pick<StartServerOptions, "config" | "logger">): Promise<void> {
-  const ports = await secured(config, logger, portsOf(), undefined);
-  ports.handshakes.close?.();
-  await buildAuth({ config, ports, logger });
+  const environment = await withTls(config, logger, createEnvironment(), undefined);
+  environment.handshakes.close?.();
+  await buildAuth({ config, environment, logger });
 }
 
 /**
  * Adds TLS handshakes to the environment if the configuration enables TLS. The TLS code is only loaded in that case.
  */
-async function secured(
+async function withTls(
   config: ServerConfig,
   logger: Logger,
-  ports: ServerPorts,
-  given: ServerPorts["handshakes"] | undefined,
-): Promise<ServerPorts> {
+  environment: ServerEnvironment,
+  given: ServerEnvironment["handshakes"] | undefined,
+): Promise<ServerEnvironment> {
   const { secureClientPort, clientPortUnification, sslQuorum, portUnification } = config;
-  const speaksTls = secureClientPort !== undefined || clientPortUnification || sslQuorum || portUnification;
-  if (!speaksTls || given !== undefined) return ports;
+  const usesTls = secureClientPort !== undefined || clientPortUnification || sslQuorum || portUnification;
+  if (!usesTls || given !== undefined) return environment;
   const { openHandshakes } = await import("../tls/index.ts");
-  return { ...ports, handshakes: await openHandshakes({ config, logger, clock: ports.clock }) };
+  return { ...environment, handshakes: await openHandshakes({ config, logger, clock: environment.clock }) };
 }

@@ -13,9 +13,9 @@ const OBSERVERS = 5;
 /** More transactions than a leader keeps in memory for learners. */
 const BEYOND_MEMORY = 600;
 
-async function writeMuch(ensemble: Ensemble, writes: number): Promise<void> {
+async function writeMany(ensemble: Ensemble, writes: number): Promise<void> {
   const client = await ensemble.client(ensemble.leader);
-  client.sendTogether(...Array.from({ length: writes }, (_, i) => create(`/n${i}`)));
+  client.sendBatch(...Array.from({ length: writes }, (_, i) => create(`/n${i}`)));
   await ensemble.until("all writes are acknowledged", () => client.packets.length === writes);
 }
 
@@ -29,18 +29,18 @@ for (const { name, settings, isWiped } of limits) {
     const ensemble = await Ensemble.start({ observers: OBSERVERS, settings, latencyMs: 3 });
     const observers = ensemble.members.slice(3);
     for (const observer of observers) await observer.kill();
-    await writeMuch(ensemble, isWiped ? BEYOND_MEMORY : 10);
+    await writeMany(ensemble, isWiped ? BEYOND_MEMORY : 10);
     const { leader } = ensemble;
     for (const observer of observers) {
       if (isWiped) observer.wipe();
       await observer.start();
     }
-    await ensemble.agree();
+    await ensemble.assertConverged();
     assert.ok(observers.every(({ role }) => role === "observer"));
-    const sentAway = leader.logs.records.filter(({ fields }) =>
+    const throttled = leader.logs.records.filter(({ fields }) =>
       `${fields["reason"]}`.startsWith(`the limit of 2 concurrent ${name} syncs is reached`),
     );
-    assert.ok(sentAway.length > 0, "at least one observer was throttled");
+    assert.ok(throttled.length > 0, "at least one observer was throttled");
     assert.ok(ensemble.leader === leader, "the leader did not change");
     await ensemble.end();
   });
@@ -49,14 +49,14 @@ for (const { name, settings, isWiped } of limits) {
 test("the limits on concurrent syncs do not apply to followers", async () => {
   const settings = { "leader.maxConcurrentSnapSyncs": 1, "leader.maxConcurrentDiffSyncs": 1, snapshotSizeFactor: -1 };
   const ensemble = await Ensemble.start({ servers: 5, settings, latencyMs: 3 });
-  await writeMuch(ensemble, BEYOND_MEMORY);
+  await writeMany(ensemble, BEYOND_MEMORY);
   const { leader, followers } = ensemble;
   const [one, two] = followers as [Member, Member];
   for (const member of [one, two]) await member.kill();
   for (const member of [one, two]) member.wipe();
   for (const member of [one, two]) await member.start();
-  await ensemble.agree();
-  assert.ok(!leader.said("warn").includes("closed the connection of a learner"), "no follower was disconnected");
+  await ensemble.assertConverged();
+  assert.ok(!leader.logged("warn").includes("closed the connection of a learner"), "no follower was disconnected");
   await ensemble.end();
 });
 
@@ -85,11 +85,11 @@ async function readAtDeposed(where: "leader" | "follower", rules: Partial<Rules>
   const writer = await ensemble.client(others[0] as Member);
   assert.equal(await writer.outcome(setData("/n", "new")), "OK");
   assert.equal(old.role, "leader", "the deposed leader has not stepped down yet");
-  reader.sendTogether(sync("/n"), getData("/n"));
+  reader.sendBatch(sync("/n"), getData("/n"));
   await ensemble.until("the deposed leader steps down", () => old.role === null);
   await ensemble.settle();
   ensemble.heal();
-  await ensemble.agree();
+  await ensemble.assertConverged();
   await ensemble.end();
   return reader.packets.filter((packet) => packet.kind === "reply");
 }
@@ -118,7 +118,7 @@ test("a read after a sync sees the latest write on every server, even over a slo
     for (let i = 0; i < 5; i++) {
       writer.send(setData("/n", `${member.id}-${i}`));
       await ensemble.until("the write is acknowledged", () => writer.take().length === 1);
-      reader.sendTogether(sync("/n"), getData("/n"));
+      reader.sendBatch(sync("/n"), getData("/n"));
       await ensemble.until("the sync and the read have completed", () => reader.packets.length === 2);
       assert.equal(dataOf(reader.take()[1] as Reply), `${member.id}-${i}`);
     }

@@ -11,7 +11,7 @@ import type { PeerContext, Term } from "./peer-context.ts";
  * back too early costs little: a successor that is only slow responds to the election as LEADING.
  */
 export function watchHandover(term: Term, peer: PeerContext): void {
-  const { clock } = peer.ports;
+  const { clock } = peer.environment;
   const { tickTimeMs, observerReconnectDelayMs } = peer.config;
   const reconnectMs = peer.role === Role.observer ? observerReconnectDelayMs : 0;
   // The previous leader may take a tick to step down, and the successor may need it for a quorum.
@@ -20,7 +20,7 @@ export function watchHandover(term: Term, peer: PeerContext): void {
     if (term.epoch !== 0) return;
     const reason = `server ${term.leaderId} did not take over as leader within ${limitMs} ms`;
     // This does nothing if the term has already ended.
-    peer.lookAgain({ reason, reload: false });
+    peer.endTerm({ reason, reload: false });
   };
   // Deferred, so that packets that arrived while this server was busy are read first.
   clock.setTimer(limitMs, () => clock.defer(check), { background: true });
@@ -33,5 +33,5 @@ export function watchHandover(term: Term, peer: PeerContext): void {
  */
 export function leaveIfDiskIsBehind(peer: PeerContext): void {
   if (peer.unflushedBytes() <= peer.config.maxUnflushedBytes) return;
-  peer.lookAgain({ reason: "this server's disk is behind by more than maxUnflushedBytes", reload: false });
+  peer.endTerm({ reason: "this server's disk is behind by more than maxUnflushedBytes", reload: false });
 }

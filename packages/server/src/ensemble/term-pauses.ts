@@ -6,7 +6,7 @@ import type { Membership } from "../zab/index.ts";
 const MIN_PAUSE_MS = 10;
 const MAX_PAUSE_MS = 1000;
 
-export interface TermPausesOptions {
+export interface ElectionBackoffOptions {
   readonly clock: Clock;
   readonly random: Random;
   readonly membership: Membership;
@@ -18,22 +18,22 @@ export interface TermPausesOptions {
 }
 
 /** Exponential backoff between the end of a term and the next election. */
-export class TermPauses {
-  readonly #options: TermPausesOptions;
+export class ElectionBackoff {
+  readonly #options: ElectionBackoffOptions;
   /** The number of terms that have ended since this member last served. */
   #failures = 0;
 
-  constructor(options: TermPausesOptions) {
+  constructor(options: ElectionBackoffOptions) {
     this.#options = options;
   }
 
   /** Resets the backoff when a term starts serving. */
-  served(): void {
+  reset(): void {
     this.#failures = 0;
   }
 
   /** Waits before the next election, so that a repeatedly refused member does not flood the others with elections. */
-  async next(): Promise<void> {
+  async wait(): Promise<void> {
     const pauseMs = this.#failures === 0 ? 0 : Math.min(MAX_PAUSE_MS, MIN_PAUSE_MS * 2 ** this.#failures);
     this.#failures++;
     const delayMs = pauseMs + this.#observerDelayMs;

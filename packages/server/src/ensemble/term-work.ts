@@ -1,10 +1,10 @@
-import { isFault } from "@vivarium/core/base";
+import { isProgrammingError } from "@vivarium/core/base";
 
 /**
  * The callbacks of an operation. The server shuts down if either throws, or if the operation fails with a programming
  * error.
  */
-export interface WorkOutcome<T> {
+export interface WorkCallbacks<T> {
   /** Not called after the term has ended. */
   done(result: T): void;
   failed(error: Error): void;
@@ -17,20 +17,20 @@ export interface WorkOutcome<T> {
 export class TermWork {
   readonly #running = new Set<Promise<void>>();
   readonly #onFault: (error: Error) => void;
-  #isOver = false;
+  #isEnded = false;
 
   constructor(onFault: (error: Error) => void) {
     this.#onFault = onFault;
   }
 
-  do<T>(work: Promise<T>, { done, failed }: WorkOutcome<T>): void {
+  track<T>(work: Promise<T>, { done, failed }: WorkCallbacks<T>): void {
     const running: Promise<void> = work
       .then(
         (result) => {
-          if (!this.#isOver) done(result);
+          if (!this.#isEnded) done(result);
         },
         (error: Error) => {
-          if (isFault(error)) throw error;
+          if (isProgrammingError(error)) throw error;
           failed(error);
         },
       )
@@ -41,7 +41,7 @@ export class TermWork {
 
   /** Ends the term. Resolves when all pending operations have finished. */
   async end(): Promise<void> {
-    this.#isOver = true;
+    this.#isEnded = true;
     while (this.#running.size > 0) await Promise.all(this.#running);
   }
 }

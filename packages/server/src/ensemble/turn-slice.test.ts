@@ -4,7 +4,7 @@
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { brief, create, dataOf, getData, ping } from "@vivarium/test-support";
+import { summarizePackets, create, dataOf, getData, ping } from "@vivarium/test-support";
 import { Ensemble } from "./testing/ensemble.ts";
 import type { Member } from "./testing/member.ts";
 
@@ -14,16 +14,16 @@ const dataFor = (index: number) => String(index).padEnd(17_000, "x");
 const SETTINGS = { tickTime: 20_000 };
 
 const cases = [
-  { who: "leader", does: "proposes", progress: (member: Member) => member.peer.facts().stats.proposals },
-  { who: "follower", does: "logs", progress: (member: Member) => member.peer.facts().stats.proposalsReceived },
-  { who: "follower", does: "applies", progress: (member: Member) => member.tree.lastProcessedZxid },
+  { role: "leader", does: "proposes", progress: (member: Member) => member.peer.status().stats.proposals },
+  { role: "follower", does: "logs", progress: (member: Member) => member.peer.status().stats.proposalsReceived },
+  { role: "follower", does: "applies", progress: (member: Member) => member.tree.lastProcessedZxid },
 ];
 
-for (const { who, does, progress } of cases) {
-  test(`a ${who} responds to pings while it ${does} a burst of large writes, and keeps their order`, async () => {
+for (const { role, does, progress } of cases) {
+  test(`a ${role} responds to pings while it ${does} a burst of large writes, and keeps their order`, async () => {
     const ensemble = await Ensemble.start({ settings: SETTINGS });
     const [forwarding, other] = ensemble.followers as [Member, Member];
-    const slow = who === "leader" ? ensemble.leader : other;
+    const slow = role === "leader" ? ensemble.leader : other;
     const [writer, bystander] = [await ensemble.client(forwarding), await ensemble.client(slow)];
     const before = progress(slow);
     const seen = new Set<number>();
@@ -33,17 +33,17 @@ for (const { who, does, progress } of cases) {
       if (++pings < 300) bystander.send(ping);
     };
     slow.slowDown();
-    writer.sendTogether(...Array.from({ length: WRITES }, (_, i) => create(`/n${i}`, { data: dataFor(i) })));
+    writer.sendBatch(...Array.from({ length: WRITES }, (_, i) => create(`/n${i}`, { data: dataFor(i) })));
     bystander.send(ping);
     await ensemble.run(100);
     const inBetween = [...seen].filter((done) => done > 0 && done < WRITES);
     assert.ok(inBetween.length >= 2, `ping responses came after ${[...seen]} writes`);
     assert.deepEqual(
-      brief(writer.take()),
+      summarizePackets(writer.take()),
       Array.from({ length: WRITES }, (_, i) => `#${i + 1} OK`),
     );
     assert.equal(dataOf(await writer.call(getData("/n40"))), dataFor(40));
-    await ensemble.agree();
+    await ensemble.assertConverged();
     await ensemble.end();
   });
 }

@@ -27,7 +27,7 @@ export class TurnSlice {
   }
 
   /** Call this after a transaction of `sizeBytes`. Returns whether the rest should wait for the next turn. */
-  isOverAfter(sizeBytes: number): boolean {
+  isExhaustedAfter(sizeBytes: number): boolean {
     this.#count = (this.#count + 1) % SMALL_PER_CHECK;
     if (this.#count !== 0 && sizeBytes <= LIGHT_WRITE_BYTES) return false;
     return this.#clock.monotonicMs() - this.#turnStartMs > SLICE_MS;

@@ -5,9 +5,9 @@ import { sessionHex } from "@vivarium/core/protocol";
 import type { Clock } from "@vivarium/core/runtime";
 import type { ClientConnection } from "../connections/client-connection.ts";
 import type { Session } from "../sessions/session.ts";
-import type { WordContext } from "./word-context.ts";
+import type { FourLetterWordContext } from "./word-context.ts";
 
-export function* dump({ server }: WordContext): Generator<string, void, void> {
+export function* dump({ server }: FourLetterWordContext): Generator<string, void, void> {
   if (server === null) return;
   const { sessions, tree, listener } = server;
   yield "SessionTracker dump:\n";
@@ -68,13 +68,13 @@ function* expirySets<T>(
   const size = sets.reduce((sum, [, entries]) => sum + entries.size, 0);
   yield `${what} Sets (${sets.length})/(${size}):\n`;
   for (const [dueMs, entries] of sets) {
-    yield `${entries.size} expire at ${asJavaPrints(new Date(dueMs + wallAhead))}:\n`;
+    yield `${entries.size} expire at ${formatJavaDate(new Date(dueMs + wallAhead))}:\n`;
     for (const entry of entries) yield `\t${name(entry)}\n`;
   }
 }
 
 /** Formats a date like Java's `Date.toString`: "Mon Nov 23 04:47:17 UTC 2026". */
-function asJavaPrints(date: Date): string {
+function formatJavaDate(date: Date): string {
   const [weekday, day, month, year, time] = date.toUTCString().replace(",", "").split(" ");
   return `${weekday} ${month} ${day} ${time} UTC ${year}`;
 }

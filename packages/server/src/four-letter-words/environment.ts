@@ -1,6 +1,6 @@
 import os from "node:os";
 import process from "node:process";
-import { account } from "@vivarium/core/runtime";
+import { currentUser } from "@vivarium/core/runtime";
 import { FULL_VERSION } from "../service/version.ts";
 
 const MIB = 1024 * 1024;
@@ -16,7 +16,7 @@ export function environment(): string {
 }
 
 export function environmentEntries(): readonly (readonly [key: string, value: string])[] {
-  const user = account();
+  const user = currentUser();
   const memory = process.memoryUsage();
   return [
     ["zookeeper.version", FULL_VERSION],

@@ -92,7 +92,7 @@ const formats: Record<string, string> = {
 for (const [word, format] of Object.entries(formats)) {
   test(`${word} is answered line for line as Apache ZooKeeper does`, async () => {
     const { bed, sid, port } = await busyBed();
-    const text = await bed.word(word + argumentOf(word));
+    const text = await bed.fourLetterWord(word + argumentOf(word));
     const pattern = format.replaceAll("SID", sid).replaceAll("PORT", String(port)).replaceAll(/\bN\b/g, "[0-9]+");
     assert.match(text, new RegExp(`^${pattern}$`));
     await bed.stop();
@@ -101,7 +101,7 @@ for (const [word, format] of Object.entries(formats)) {
 
 test("envi has a line for each key that Apache ZooKeeper prints, in its order", async () => {
   const bed = await TestBed.start();
-  const [first, ...lines] = (await bed.word("envi")).trimEnd().split("\n");
+  const [first, ...lines] = (await bed.fourLetterWord("envi")).trimEnd().split("\n");
   assert.equal(first, "Environment:");
   assert.deepEqual(
     lines.map((line) => line.slice(0, line.indexOf("="))),
@@ -121,11 +121,11 @@ test("envi has a line for each key that Apache ZooKeeper prints, in its order", 
 
 test("mntr: every line has a unique key and a value, and the metrics reflect the activity", async () => {
   const { bed, client } = await busyBed();
-  const lines = (await bed.word("mntr")).trimEnd().split("\n");
+  const lines = (await bed.fourLetterWord("mntr")).trimEnd().split("\n");
   for (const line of lines.slice(2, -2)) assert.match(line, /^zk_[a-z0-9_]+\t-?[0-9]+(\.[0-9]{1,4})?$/);
   assert.match(lines.slice(-2).join("\n"), /^zk_cluster_id\t[0-9a-f]{32}\nzk_cluster_id_state\tconfirmed$/);
-  const figures = new Map(lines.map((line) => line.split("\t") as [string, string]));
-  assert.equal(figures.size, lines.length);
+  const metrics = new Map(lines.map((line) => line.split("\t") as [string, string]));
+  assert.equal(metrics.size, lines.length);
   const expected = {
     zk_server_state: "standalone",
     zk_packets_received: "7",
@@ -148,17 +148,17 @@ test("mntr: every line has a unique key and a value, and the metrics reflect the
     zk_max_client_response_size: "89",
     zk_last_client_response_size: "43",
   };
-  for (const [key, value] of Object.entries(expected)) assert.equal(figures.get(key), value, key);
-  assert.ok(!figures.has("zk_peer_state"), "only an ensemble member has a peer state");
+  for (const [key, value] of Object.entries(expected)) assert.equal(metrics.get(key), value, key);
+  assert.ok(!metrics.has("zk_peer_state"), "only an ensemble member has a peer state");
   client.connection.destroy();
   await bed.settle();
-  assert.match(await bed.word("mntr"), /^zk_connection_drop_count\t1$/m);
+  assert.match(await bed.fourLetterWord("mntr"), /^zk_connection_drop_count\t1$/m);
   await bed.stop();
 });
 
 test("mntr: the metrics that monitoring scripts need are in the first 2048 bytes, because some read no more", async () => {
   const bed = await TestBed.start();
-  const start = (await bed.word("mntr")).slice(0, 2048);
+  const start = (await bed.fourLetterWord("mntr")).slice(0, 2048);
   const wanted =
     "avg_latency max_latency min_latency packets_received packets_sent num_alive_connections outstanding_requests";
   for (const key of `${wanted} znode_count watch_count ephemerals_count approximate_data_size open_file_descriptor_count`.split(
@@ -181,7 +181,7 @@ test("mntr: quotas are summed by top-level path", async () => {
     await client.call(create(`/zookeeper/quota${path}/zookeeper_stats`, { data: "count=0,bytes=0" }));
   }
   await client.call(create("/a/b/d", { data: "four" }));
-  const lines = (await bed.word("mntr")).split("\n").filter((line) => line.includes("_quota_"));
+  const lines = (await bed.fourLetterWord("mntr")).split("\n").filter((line) => line.includes("_quota_"));
   assert.deepEqual(lines.sort(), [
     "zk_a_quota_bytes_limit_per_namespace\t69",
     "zk_a_quota_bytes_usage_per_namespace\t4",
@@ -201,29 +201,29 @@ test("mntr: reports how many watchers each kind of change notified", async () =>
   await one.call(create("/told"));
   await one.call(getData("/told", true));
   await one.call(setData("/told", "x"));
-  const figures = await bed.word("mntr");
+  const metrics = await bed.fourLetterWord("mntr");
   for (const [what, count, sum] of [
     ["created", 1, 2],
     ["children", 1, 2],
     ["changed", 1, 1],
     ["deleted", 0, 0],
   ]) {
-    assert.ok(figures.includes(`zk_cnt_node_${what}_watch_count\t${count}\n`), `${what} in\n${figures}`);
-    assert.ok(figures.includes(`zk_sum_node_${what}_watch_count\t${sum}\n`), `${what} in\n${figures}`);
+    assert.ok(metrics.includes(`zk_cnt_node_${what}_watch_count\t${count}\n`), `${what} in\n${metrics}`);
+    assert.ok(metrics.includes(`zk_sum_node_${what}_watch_count\t${sum}\n`), `${what} in\n${metrics}`);
   }
   await bed.stop();
 });
 
 test("srst and crst reset the counters", async () => {
   const { bed, client } = await busyBed();
-  await bed.word("srst");
-  const after = await bed.word("mntr");
+  await bed.fourLetterWord("srst");
+  const after = await bed.fourLetterWord("mntr");
   assert.match(after, /^zk_packets_received\t1$/m);
   assert.match(after, /^zk_cnt_updatelatency\t0$/m);
-  assert.match(await bed.word("cons"), /recved=6/);
-  await bed.word("crst");
+  assert.match(await bed.fourLetterWord("cons"), /recved=6/);
+  await bed.fourLetterWord("crst");
   assert.match(
-    await bed.word("stat"),
+    await bed.fourLetterWord("stat"),
     new RegExp(`:${client.connection.localPort}\\[1\\]\\(queued=0,recved=0,sent=0\\)`),
   );
   await bed.stop();
@@ -231,15 +231,15 @@ test("srst and crst reset the counters", async () => {
 
 test("stmk sets the mask that gtmk returns; without its eight-byte argument the connection is closed", async () => {
   const bed = await TestBed.start();
-  assert.equal(await bed.word("stmk\0\0\0\0\0\0\0\x07"), "7");
+  assert.equal(await bed.fourLetterWord("stmk\0\0\0\0\0\0\0\x07"), "7");
   for (const cut of ["stmk", "stmk\0\0"]) {
     const client = await bed.connect();
     client.sendBytes(cut);
     await bed.settle();
     assert.deepEqual([client.isClosed, client.text], [true, ""]);
   }
-  assert.equal(await bed.word("gtmk"), "7");
-  await bed.word(`stmk${argumentOf("stmk")}`);
+  assert.equal(await bed.fourLetterWord("gtmk"), "7");
+  await bed.fourLetterWord(`stmk${argumentOf("stmk")}`);
   await bed.stop();
 });
 
@@ -248,8 +248,8 @@ test("an IPv6 client address is formatted as in Java", async () => {
   const client = await bed.client({ address: "2001:db8::9" });
   const port = client.connection.localPort;
   const shown = ` /[2001:db8:0:0:0:0:0:9]:${port}[`;
-  for (const word of ["cons", "stat"]) assert.ok((await bed.word(word)).includes(shown), word);
-  assert.ok((await bed.word("dump")).includes(`ip: /[2001:db8:0:0:0:0:0:9]:${port} sessionId`));
+  for (const word of ["cons", "stat"]) assert.ok((await bed.fourLetterWord(word)).includes(shown), word);
+  assert.ok((await bed.fourLetterWord("dump")).includes(`ip: /[2001:db8:0:0:0:0:0:9]:${port} sessionId`));
   await bed.stop();
 });
 
@@ -258,7 +258,7 @@ test("wchs counts standard watches as Apache ZooKeeper does, mntr all of them", 
   const client = await bed.client();
   await client.call(addWatch("/p", AddWatchMode.PERSISTENT));
   await client.call(exists("/a", true));
-  assert.match(await bed.word("wchs"), /^1 connections watching 2 paths\nTotal watches:2\n$/);
+  assert.match(await bed.fourLetterWord("wchs"), /^1 connections watching 2 paths\nTotal watches:2\n$/);
   await bed.stop();
 });
 
@@ -267,14 +267,14 @@ test("hash reports the digest of every 128th transaction", async () => {
   const client = await bed.client();
   for (let i = 0; i < 300; i++) client.send(setData("/none", "x"));
   await bed.settle();
-  assert.match(await bed.word("hash"), /^80: [0-9]+\n100: [0-9]+\n$/);
+  assert.match(await bed.fourLetterWord("hash"), /^80: [0-9]+\n100: [0-9]+\n$/);
   await bed.stop();
 });
 
 test("commands outside 4lw.commands.whitelist are refused with a message, except srvr", async () => {
   const bed = await TestBed.start({ "4lw.commands.whitelist": "ruok, mntr" });
   for (const word of ALL) {
-    const text = await bed.word(word + argumentOf(word));
+    const text = await bed.fourLetterWord(word + argumentOf(word));
     const isRefused = text === `${word} is not executed because it is not in the whitelist.\n`;
     assert.equal(isRefused, !["ruok", "mntr", "srvr"].includes(word), `${word}: ${text}`);
   }
@@ -289,7 +289,7 @@ test("a server that is not serving reports that, except for commands that work w
   const without = { envi: /^Environment:/, gtmk: /^306$/, isro: /^null$/, ruok: /^imok$/, stmk: /^306$/ };
   for (const word of ALL) {
     const expected = new Map(Object.entries(without)).get(word);
-    const text = await bed.word(word + argumentOf(word));
+    const text = await bed.fourLetterWord(word + argumentOf(word));
     assert.match(text, expected ?? /^This ZooKeeper instance is not currently serving requests\n$/, word);
   }
   const client = await bed.connect();
@@ -302,7 +302,7 @@ test("a server that is not serving reports that, except for commands that work w
 for (const word of ALL) {
   test(`${word} gets one complete response, even after a half-close or with extra input`, async () => {
     const { bed } = await busyBed();
-    const whole = await bed.word(word + argumentOf(word));
+    const whole = await bed.fourLetterWord(word + argumentOf(word));
     const client = await bed.connect();
     client.sendBytes(word + argumentOf(word));
     client.connection.end();
@@ -327,7 +327,7 @@ test("telnet's interrupt closes the connection without a response or a log line"
   await bed.settle();
   assert.equal(client.isClosed, true);
   assert.equal(client.text, "");
-  assert.deepEqual(bed.said("warn"), []);
+  assert.deepEqual(bed.logged("warn"), []);
   await bed.stop();
 });
 
@@ -343,7 +343,7 @@ test("a long response is streamed: other clients are served meanwhile, and a slo
   await bed.clock.run(2000);
   const [connection] = [...bed.server.listener.connections()].filter(({ state }) => state === "answering");
   assert.ok(connection);
-  const waiting = connection.socket.bufferedBytes + connection.outlet.out.length;
+  const waiting = connection.socket.bufferedBytes + connection.sendBuffer.out.length;
   assert.ok(waiting > 1_000_000 && waiting < 1_300_000, `${waiting} bytes are buffered`);
   assert.equal(await client.outcome(exists("/")), "OK");
   slow.connection.resume();

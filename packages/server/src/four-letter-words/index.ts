@@ -13,9 +13,9 @@ import { environment } from "./environment.ts";
 import { monitor } from "./monitor.ts";
 import { configuration, connections, serverStatus } from "./status.ts";
 import { watchesByPath, watchesBySession, watchSummary } from "./watches.ts";
-import type { WordContext } from "./word-context.ts";
+import type { FourLetterWordContext } from "./word-context.ts";
 
-export type { WordContext } from "./word-context.ts";
+export type { FourLetterWordContext } from "./word-context.ts";
 
 /** Apache ZooKeeper's trace mask. It is stored so that clients can read back what they set, but has no effect. */
 export const trace: { mask: bigint } = { mask: 0x132n };
@@ -31,8 +31,8 @@ const SLOW_READER_MS = 10;
 /** An immediate response, an asynchronous one, or a long one that is generated in chunks. */
 type Answer = string | Promise<string> | Generator<string, void, void>;
 
-interface Word {
-  answer(context: WordContext): Answer;
+interface Command {
+  answer(context: FourLetterWordContext): Answer;
   /** Whether the command also works while the server is not serving clients. */
   always?: boolean;
   /**
@@ -42,7 +42,7 @@ interface Word {
   isRestricted?: boolean;
 }
 
-const words: Record<string, Word> = {
+const commands: Record<string, Command> = {
   conf: { answer: configuration },
   cons: { answer: connections, isRestricted: true },
   crst: { answer: resetConnections, isRestricted: true },
@@ -67,7 +67,7 @@ const words: Record<string, Word> = {
 };
 
 const byNumber = new Map<number, string>();
-for (const name of Object.keys(words)) byNumber.set(wordNumber(name), name);
+for (const name of Object.keys(commands)) byNumber.set(wordNumber(name), name);
 
 function wordNumber(name: string): number {
   return [...name].reduce((number, letter) => (number << 8) | letter.charCodeAt(0), 0);
@@ -77,7 +77,7 @@ function wordNumber(name: string): number {
  * Executes the four-letter word encoded in `number`, and closes the connection.
  * @returns false if `number` is not a four-letter word, in which case it is the length of a ConnectRequest
  */
-export function answerFourLetterWord(context: WordContext, connection: ClientConnection, number: number): boolean {
+export function answerFourLetterWord(context: FourLetterWordContext, connection: ClientConnection, number: number): boolean {
   if (number === TELNET_CLOSE) {
     connection.close("telnet");
     return true;
@@ -98,46 +98,46 @@ export function answerFourLetterWord(context: WordContext, connection: ClientCon
       (later) => finish(connection, name, later),
       (error) => connection.close(String(error)),
     );
-  } else if (context.server !== null) tell(connection, name, text, context.server.clock);
+  } else if (context.server !== null) streamResponse(connection, name, text, context.server.clock);
   return true;
 }
 
 /**
  * Why a command is refused; undefined if it is allowed. Its sender can be identified only by address or certificate.
  */
-function refusalOf({ allowed, config, asking }: WordContext, name: string): string | undefined {
+function refusalOf({ allowed, config, requester }: FourLetterWordContext, name: string): string | undefined {
   if (!allowed.has(name)) return "it is not in the whitelist";
-  const required = words[name]?.isRestricted && config.enforceAuthCommands ? requiredSchemes(config) : null;
+  const required = commands[name]?.isRestricted && config.enforceAuthCommands ? requiredSchemes(config) : null;
   if (required === null || required.has("ip")) return undefined;
-  if (asking.socket.security?.certificate && required.has(config.sslAuthProvider)) return undefined;
+  if (requester.socket.security?.certificate && required.has(config.sslAuthProvider)) return undefined;
   return "this server requires authentication: use the admin command of that name, or set enforce.auth.commands=false";
 }
 
 /** Sends one turn's worth of a long response, and the rest in later turns as fast as the client reads it. */
-function tell(connection: ClientConnection, name: string, pieces: Generator<string, void, void>, clock: Clock): void {
+function streamResponse(connection: ClientConnection, name: string, chunks: Generator<string, void, void>, clock: Clock): void {
   let text = "";
   while (text.length < TURN_CHARACTERS) {
-    const piece = pieces.next();
-    if (piece.done) return finish(connection, name, text);
-    text += piece.value;
+    const chunk = chunks.next();
+    if (chunk.done) return finish(connection, name, text);
+    text += chunk.value;
   }
-  connection.outlet.append(Buffer.from(text, "utf8"));
-  connection.outlet.flush();
-  const goOn = () => {
+  connection.sendBuffer.append(Buffer.from(text, "utf8"));
+  connection.sendBuffer.flush();
+  const sendNext = () => {
     if (connection.state !== "answering") return;
-    if (connection.outlet.staysHigh()) clock.setTimer(SLOW_READER_MS, goOn);
-    else tell(connection, name, pieces, clock);
+    if (connection.sendBuffer.needsBackpressure()) clock.setTimer(SLOW_READER_MS, sendNext);
+    else streamResponse(connection, name, chunks, clock);
   };
-  clock.defer(goOn);
+  clock.defer(sendNext);
 }
 
 function finish(connection: ClientConnection, name: string, text: string): void {
-  connection.outlet.send(Buffer.from(text, "utf8"));
+  connection.sendBuffer.send(Buffer.from(text, "utf8"));
   connection.close(`four-letter word ${name}`);
 }
 
-function answer(context: WordContext, name: string): Answer {
-  const word = words[name] as Word;
+function answer(context: FourLetterWordContext, name: string): Answer {
+  const word = commands[name] as Command;
   if (context.server === null && !word.always) {
     return context.outOfService === undefined ? NOT_SERVING : `${NOT_SERVING}Reason: ${context.outOfService}\n`;
   }
@@ -146,28 +146,28 @@ function answer(context: WordContext, name: string): Answer {
 
 /** Reads the eight-byte argument of stmk. Returns false if it did not arrive with the command. */
 function takeTraceMask(connection: ClientConnection): boolean {
-  const bytes = connection.intake.frames.pending >= 12 ? connection.intake.frames.take(12) : undefined;
+  const bytes = connection.receiveBuffer.frames.pending >= 12 ? connection.receiveBuffer.frames.take(12) : undefined;
   if (bytes === undefined) return false;
   trace.mask = new DataView(bytes.buffer, bytes.byteOffset).getBigInt64(4);
   return true;
 }
 
-async function directories({ directorySizes }: WordContext): Promise<string> {
+async function directories({ directorySizes }: FourLetterWordContext): Promise<string> {
   const { dataDirBytes, dataLogDirBytes } = await directorySizes();
   return `datadir_size: ${dataDirBytes}\nlogdir_size: ${dataLogDirBytes}\n`;
 }
 
-function resetConnections({ server }: WordContext): string {
-  for (const connection of server?.listener.connections() ?? []) connection.figures.reset();
+function resetConnections({ server }: FourLetterWordContext): string {
+  for (const connection of server?.listener.connections() ?? []) connection.stats.reset();
   return "Connection stats reset.\n";
 }
 
-function resetServer({ server }: WordContext): string {
+function resetServer({ server }: FourLetterWordContext): string {
   server?.stats.reset();
   return "Server stats reset.\n";
 }
 
-function digests({ server }: WordContext): string {
+function digests({ server }: FourLetterWordContext): string {
   let text = "";
   for (const { zxid, treeDigest } of server?.tree.digests.history ?? [])
     text += `${zxid.toString(16)}: ${treeDigest}\n`;

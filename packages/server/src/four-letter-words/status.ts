@@ -1,15 +1,15 @@
 /** The `srvr`, `stat`, `cons` and `conf` commands. */
 import { Role, sessionHex, zxidHex } from "@vivarium/core/protocol";
 import type { ClientConnection } from "../connections/client-connection.ts";
-import type { EnsembleFacts } from "../metrics/ensemble-facts.ts";
+import type { EnsembleStatus } from "../metrics/ensemble-facts.ts";
 import { FULL_VERSION } from "../service/version.ts";
-import { average, whole } from "./figures.ts";
-import type { WordContext } from "./word-context.ts";
+import { formatDouble, toLong } from "./figures.ts";
+import type { FourLetterWordContext } from "./word-context.ts";
 
 /** The `electionAlg` number of the only election algorithm that Apache ZooKeeper still supports. */
 const FAST_LEADER_ELECTION = 3;
 
-export function serverStatus(context: WordContext, options: { withClients: boolean }): string {
+export function serverStatus(context: FourLetterWordContext, options: { withClients: boolean }): string {
   const { server } = context;
   if (server === null) return "";
   const { stats } = server;
@@ -20,7 +20,7 @@ export function serverStatus(context: WordContext, options: { withClients: boole
     `Zookeeper version: ${FULL_VERSION}\n`,
     context.serverState === "read-only" ? "READ-ONLY mode; serving only read-only clients\n" : "",
     clients,
-    `Latency min/avg/max: ${whole(min)}/${average(mean)}/${whole(max)}\n`,
+    `Latency min/avg/max: ${toLong(min)}/${formatDouble(mean)}/${toLong(max)}\n`,
     `Received: ${stats.received}\n`,
     `Sent: ${stats.sent}\n`,
     `Connections: ${server.listener.size}\n`,
@@ -32,39 +32,39 @@ export function serverStatus(context: WordContext, options: { withClients: boole
   ].join("");
 }
 
-export function* connections(context: WordContext): Generator<string, void, void> {
+export function* connections(context: FourLetterWordContext): Generator<string, void, void> {
   for (const connection of connectionsOf(context)) yield `${connectionLine(connection, { brief: false })}\n`;
   yield "\n";
 }
 
-function clientLines(context: WordContext): string {
+function clientLines(context: FourLetterWordContext): string {
   let text = "";
   for (const connection of connectionsOf(context)) text += `${connectionLine(connection, { brief: true })}\n`;
   return text;
 }
 
 /** Lists only the connections of the port that received the command, as Apache ZooKeeper does. */
-function* connectionsOf({ server, asking }: WordContext): Generator<ClientConnection, void, void> {
+function* connectionsOf({ server, requester }: FourLetterWordContext): Generator<ClientConnection, void, void> {
   for (const connection of server?.listener.connections() ?? []) {
-    if (connection.isSecure === asking.isSecure) yield connection;
+    if (connection.isSecure === requester.isSecure) yield connection;
   }
 }
 
 /** The number in brackets mimics Java's selector interest set: 1 while the connection is being read. */
 function connectionLine(c: ClientConnection, { brief }: { brief: boolean }): string {
-  const { intake, figures, session } = c;
-  const { received, sent, latency, last } = figures;
-  let text = ` /${c.peer}[${c.isRead ? 1 : 0}](queued=${intake.outstanding},recved=${received},sent=${sent}`;
+  const { receiveBuffer, stats, session } = c;
+  const { received, sent, latency, last } = stats;
+  let text = ` /${c.peer}[${c.isReading ? 1 : 0}](queued=${receiveBuffer.outstanding},recved=${received},sent=${sent}`;
   if (!brief && session !== null) {
-    text += `,sid=0x${sessionHex(session.id)},lop=${last.op},est=${figures.establishedMs},to=${session.timeoutMs}`;
+    text += `,sid=0x${sessionHex(session.id)},lop=${last.op},est=${stats.establishedMs},to=${session.timeoutMs}`;
     if (last.cxid >= 0) text += `,lcxid=0x${last.cxid.toString(16)}`;
-    text += `,lzxid=0x${zxidHex(last.zxid)},lresp=${whole(last.responseMs)},llat=${whole(figures.lastLatencyMs)}`;
-    text += `,minlat=${whole(latency.min)},avglat=${whole(latency.average)},maxlat=${whole(latency.max)}`;
+    text += `,lzxid=0x${zxidHex(last.zxid)},lresp=${toLong(last.responseMs)},llat=${toLong(stats.lastLatencyMs)}`;
+    text += `,minlat=${toLong(latency.min)},avglat=${toLong(latency.average)},maxlat=${toLong(latency.max)}`;
   }
   return `${text})`;
 }
 
-export async function configuration(context: WordContext): Promise<string> {
+export async function configuration(context: FourLetterWordContext): Promise<string> {
   const { server } = context;
   if (server === null) return "";
   const { config } = server;
@@ -90,7 +90,7 @@ export async function configuration(context: WordContext): Promise<string> {
   return text + ensembleConfiguration(context.ensemble) + members;
 }
 
-function ensembleConfiguration({ membership, initLimit, syncLimit }: EnsembleFacts): string {
+function ensembleConfiguration({ membership, initLimit, syncLimit }: EnsembleStatus): string {
   const ports = (which: "electionPort" | "quorumPort") =>
     membership.self.addresses.map((address) => address[which]).join("|");
   return [

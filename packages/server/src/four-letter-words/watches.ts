@@ -4,15 +4,15 @@ import { escapeControls } from "@vivarium/core/base";
 import { sessionHex } from "@vivarium/core/protocol";
 import { ClientConnection } from "../connections/client-connection.ts";
 import type { Watcher } from "../tree/index.ts";
-import type { WordContext } from "./word-context.ts";
+import type { FourLetterWordContext } from "./word-context.ts";
 
-export function watchSummary({ server }: WordContext): string {
+export function watchSummary({ server }: FourLetterWordContext): string {
   if (server === null) return "";
   const { data } = server.tree.watches;
   return `${data.watcherCount} connections watching ${data.pathCount} paths\nTotal watches:${data.size}\n`;
 }
 
-export function* watchesByPath({ server }: WordContext): Generator<string, void, void> {
+export function* watchesByPath({ server }: FourLetterWordContext): Generator<string, void, void> {
   for (const [path, watchers] of server?.tree.watches.data.byPath() ?? []) {
     yield `${escapeControls(path)}\n`;
     for (const watcher of watchers) yield `\t0x${sessionOf(watcher)}\n`;
@@ -20,7 +20,7 @@ export function* watchesByPath({ server }: WordContext): Generator<string, void,
   yield "\n";
 }
 
-export function* watchesBySession({ server }: WordContext): Generator<string, void, void> {
+export function* watchesBySession({ server }: FourLetterWordContext): Generator<string, void, void> {
   for (const [watcher, paths] of server?.tree.watches.data.byWatcher() ?? []) {
     yield `0x${sessionOf(watcher)}\n`;
     for (const path of paths) yield `\t${escapeControls(path)}\n`;

@@ -1,10 +1,10 @@
 import type { ClientConnection } from "../connections/client-connection.ts";
-import type { ServerFacts } from "../service/server-facts.ts";
+import type { ServerStatus } from "../service/server-facts.ts";
 
 /** The server state available to four-letter words. */
-export interface WordContext extends ServerFacts {
+export interface FourLetterWordContext extends ServerStatus {
   /** The commands allowed by `4lw.commands.whitelist`. */
   readonly allowed: ReadonlySet<string>;
   /** The connection that sent the command. */
-  readonly asking: ClientConnection;
+  readonly requester: ClientConnection;
 }

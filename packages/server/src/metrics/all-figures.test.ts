@@ -3,20 +3,20 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
-import { figureRows } from "./all-figures.ts";
+import { metricDefinitions } from "./all-figures.ts";
 import { metricsPage } from "./metrics-page.ts";
-import { notHere } from "./not-here.ts";
+import { unsupportedMetrics } from "./not-here.ts";
 
 const at = (path: string) => new URL(`../../${path}`, import.meta.url);
 
-interface Metric {
+interface ApacheMetric {
   name: string;
   kind: string;
   /** The labels in the capture. A metric without samples has none. */
   labels: string[];
 }
 
-const apaches: Metric[] = readFileSync(at("src/service/testdata/apache-3.9.5-metrics.txt"), "utf8")
+const apacheMetrics: ApacheMetric[] = readFileSync(at("src/service/testdata/apache-3.9.5-metrics.txt"), "utf8")
   .trim()
   .split("\n")
   .map((line) => {
@@ -25,14 +25,14 @@ const apaches: Metric[] = readFileSync(at("src/service/testdata/apache-3.9.5-met
   });
 
 const rows = new Map(
-  Object.values(figureRows)
+  Object.values(metricDefinitions)
     .flat()
-    .map(({ described }) => [described.name, described]),
+    .map(({ description }) => [description.name, description]),
 );
 
 test("each Apache ZooKeeper metric is either defined with the same kind and labels or listed as unsupported", () => {
-  const missing = new Set(notHere.flatMap(({ names }) => names));
-  for (const { name, kind, labels } of apaches) {
+  const missing = new Set(unsupportedMetrics.flatMap(({ names }) => names));
+  for (const { name, kind, labels } of apacheMetrics) {
     const row = rows.get(name);
     assert.notEqual(row === undefined, !missing.has(name), `${name} is in one of the two tables`);
     if (row === undefined) continue;
@@ -41,7 +41,7 @@ test("each Apache ZooKeeper metric is either defined with the same kind and labe
       assert.equal(row.isDetailed, labels.includes("quantile=0.99"), name);
     if (labels.length > 0) assert.equal(row.keyedBy !== undefined, labels.includes("key"), name);
   }
-  const known = new Set(apaches.map(({ name }) => name));
+  const known = new Set(apacheMetrics.map(({ name }) => name));
   assert.deepEqual(
     [...missing].filter((name) => !known.has(name)),
     [],

@@ -11,7 +11,7 @@ export interface LastRequest {
 }
 
 /** The request statistics of one connection. The `cons` command shows them and `crst` resets them. */
-export class ConnectionFigures {
+export class ConnectionStats {
   /** The wall-clock time at which the connection was accepted. */
   readonly establishedMs: number;
   readonly latency = new Summary();
@@ -30,7 +30,7 @@ export class ConnectionFigures {
   }
 
   get last(): LastRequest {
-    const op = this.#lastType === -1 ? "NA" : opCodeLetters(this.#lastType);
+    const op = this.#lastType === -1 ? "NA" : abbreviateOpCode(this.#lastType);
     return { op, cxid: this.#lastCxid, zxid: this.#lastZxid, responseMs: this.#lastResponseMs };
   }
 
@@ -57,7 +57,7 @@ export class ConnectionFigures {
   }
 }
 
-const LETTERS: Record<string, string> = {
+const ABBREVIATIONS: Record<string, string> = {
   createSession: "SESS",
   ping: "PING",
   create: "CREA",
@@ -91,6 +91,6 @@ const LETTERS: Record<string, string> = {
 };
 
 /** The abbreviation that the `cons` command shows for an operation. */
-function opCodeLetters(type: number): string {
-  return LETTERS[opName(type)] ?? "OP";
+function abbreviateOpCode(type: number): string {
+  return ABBREVIATIONS[opName(type)] ?? "OP";
 }

@@ -1,7 +1,7 @@
 import type { Member } from "@vivarium/core/protocol";
 
 /** The state of an ensemble member, for metrics, four-letter words and admin commands. */
-export interface EnsembleFacts {
+export interface EnsembleStatus {
   readonly membership: {
     readonly self: Member;
     readonly members: ReadonlyMap<number, Member>;
@@ -23,12 +23,12 @@ export interface EnsembleFacts {
   /** The synced observers that replicate from this server; undefined if it does not serve observers. */
   readonly observers: readonly ObserverLink[] | undefined;
   /** Undefined unless this server is the leader. */
-  readonly leader: LeaderFigures | undefined;
-  readonly repair: RepairFacts;
+  readonly leader: LeaderMetrics | undefined;
+  readonly repair: RepairStatus;
 }
 
 /** Whether a member is still copying its data from its peers. Until it has finished, it neither votes nor serves. */
-export interface RepairFacts {
+export interface RepairStatus {
   readonly state: "none" | "repairing" | "joining";
   /** Automatic repairs that count towards `repair.maxAttempts`, including those before a restart. */
   readonly recentAttempts: number;
@@ -46,7 +46,7 @@ export interface ObserverLink {
 }
 
 /** The state of a leader's current term. */
-export interface LeaderFigures {
+export interface LeaderMetrics {
   /** Connected learners, whether synced or not. */
   readonly learners: number;
   /** Followers that receive every proposal, including non-voting ones. */

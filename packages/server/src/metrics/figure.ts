@@ -10,22 +10,22 @@
 import type { SessionPasswordStatus } from "../auth/index.ts";
 import type { DigestAlarm } from "../service/digest-alarm.ts";
 import type { ServerInService } from "../service/server-in-service.ts";
-import type { EnsembleFacts, LeaderFigures } from "./ensemble-facts.ts";
+import type { EnsembleStatus, LeaderMetrics } from "./ensemble-facts.ts";
 import type { QuotaSums } from "./quota-sums.ts";
 import type { ServerStats } from "./server-stats.ts";
 import type { Distribution } from "./summary.ts";
 
 /** The state from which metrics are read. */
-export interface FigureSource {
+export interface MetricSource {
   /** Null while the server is not serving clients. */
   readonly server: ServerInService | null;
   readonly stats: ServerStats;
   readonly digestAlarm?: DigestAlarm["state"];
   readonly sessionPasswords?: SessionPasswordStatus | undefined;
   /** Undefined on a standalone server. */
-  readonly ensemble: EnsembleFacts | undefined;
+  readonly ensemble: EnsembleStatus | undefined;
   /** Undefined unless this server is the leader. */
-  readonly leader: LeaderFigures | undefined;
+  readonly leader: LeaderMetrics | undefined;
   readonly quotas: QuotaSums;
 }
 
@@ -59,54 +59,54 @@ interface SummaryDescription extends Description {
   readonly isDetailed: boolean;
 }
 
-export interface NumberFigure extends NumberDescription {
+export interface NumberMetric extends NumberDescription {
   readonly samples: readonly Sample<number>[];
 }
 
-export interface SummaryFigure extends SummaryDescription {
+export interface SummaryMetric extends SummaryDescription {
   readonly samples: readonly Sample<Distribution>[];
 }
 
-export type Figure = NumberFigure | SummaryFigure;
+export type Metric = NumberMetric | SummaryMetric;
 
 /** The description of a metric and the function that reads it. */
-export interface FigureRow {
-  readonly described: NumberDescription | SummaryDescription;
+export interface MetricDefinition {
+  readonly description: NumberDescription | SummaryDescription;
   /** Returns undefined if the metric does not apply to this server's role, or while the server is not serving. */
-  read(source: FigureSource): Figure | undefined;
+  read(source: MetricSource): Metric | undefined;
 }
 
 type Keyed<T> = ReadonlyMap<string, T>;
 /** Fields of ServerStats that hold a T. */
 type FieldOf<T> = { [Field in keyof ServerStats]: ServerStats[Field] extends T ? Field : never }[keyof ServerStats];
 /** The source of a value: the name of a ServerStats field, or a function. */
-type Read<T> = FieldOf<T> | ((source: FigureSource) => T | undefined);
+type Read<T> = FieldOf<T> | ((source: MetricSource) => T | undefined);
 
-export function counter(name: string, unit: Unit, help: string, read: Read<number>): FigureRow {
+export function counter(name: string, unit: Unit, help: string, read: Read<number>): MetricDefinition {
   return numberRow({ name, unit, help, kind: "counter" }, read);
 }
 
-export function gauge(name: string, unit: Unit, help: string, read: Read<number>): FigureRow {
+export function gauge(name: string, unit: Unit, help: string, read: Read<number>): MetricDefinition {
   return numberRow({ name, unit, help, kind: "gauge" }, read);
 }
 
 /** A gauge with a fractional value. */
-export function fraction(name: string, unit: Unit, help: string, read: Read<number>): FigureRow {
+export function fraction(name: string, unit: Unit, help: string, read: Read<number>): MetricDefinition {
   return numberRow({ name, unit, help, kind: "gauge", isFraction: true }, read);
 }
 
 /** A summary that exports its median. */
-export function summary(name: string, unit: Unit, help: string, read: Read<Distribution>): FigureRow {
+export function summary(name: string, unit: Unit, help: string, read: Read<Distribution>): MetricDefinition {
   return summaryRow({ name, unit, help, isDetailed: false }, read);
 }
 
 /** A summary that also exports its upper quantiles. */
-export function distribution(name: string, unit: Unit, help: string, read: Read<Distribution>): FigureRow {
+export function distribution(name: string, unit: Unit, help: string, read: Read<Distribution>): MetricDefinition {
   return summaryRow({ name, unit, help, isDetailed: true }, read);
 }
 
 /** Builders for metrics with one sample per value of the label `key`. */
-export const by = (key: string) => ({
+export const labeledBy = (key: string) => ({
   counter: (name: string, unit: Unit, help: string, read: Read<Keyed<number>>) =>
     numberRow({ name, unit, help, kind: "counter", keyedBy: key }, read),
   gauge: (name: string, unit: Unit, help: string, read: Read<Keyed<number>>) =>
@@ -122,29 +122,29 @@ type Needed<T, Optional extends keyof T> = Omit<T, Optional | "kind"> & Partial<
 function numberRow(
   row: Needed<NumberDescription, "isFraction" | "keyedBy"> & { readonly kind: "counter" | "gauge" },
   read: Read<number> | Read<Keyed<number>>,
-): FigureRow {
-  const described = { isFraction: false, keyedBy: undefined, ...row };
-  return { described, read: (source) => withSamples(described, readFrom<number>(read, source)) };
+): MetricDefinition {
+  const description = { isFraction: false, keyedBy: undefined, ...row };
+  return { description, read: (source) => withSamples(description, readFrom<number>(read, source)) };
 }
 
 function summaryRow(
   row: Needed<SummaryDescription, "keyedBy">,
   read: Read<Distribution> | Read<Keyed<Distribution>>,
-): FigureRow {
-  const described = { keyedBy: undefined, kind: "summary", ...row } as const;
-  return { described, read: (source) => withSamples(described, readFrom<Distribution>(read, source)) };
+): MetricDefinition {
+  const description = { keyedBy: undefined, kind: "summary", ...row } as const;
+  return { description, read: (source) => withSamples(description, readFrom<Distribution>(read, source)) };
 }
 
-function readFrom<T>(read: Read<T> | Read<Keyed<T>>, source: FigureSource): T | Keyed<T> | undefined {
+function readFrom<T>(read: Read<T> | Read<Keyed<T>>, source: MetricSource): T | Keyed<T> | undefined {
   // The cast is safe because `Read` allows only fields of this type.
   return typeof read === "function" ? read(source) : (source.stats[read] as T | Keyed<T>);
 }
 
-function withSamples<Described, T>(described: Described, value: T | Keyed<T> | undefined) {
+function withSamples<Described, T>(description: Described, value: T | Keyed<T> | undefined) {
   if (value === undefined) return undefined;
   const samples =
     value instanceof Map
       ? [...value].map(([key, one]) => ({ key, value: one as T }))
       : [{ key: undefined, value: value as T }];
-  return { ...described, samples };
+  return { ...description, samples };
 }

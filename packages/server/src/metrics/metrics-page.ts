@@ -1,23 +1,23 @@
 /** Renders the metric definitions as docs/metrics.md. */
-import { figureRows } from "./all-figures.ts";
-import type { FigureRow } from "./figure.ts";
-import { notHere } from "./not-here.ts";
+import { metricDefinitions } from "./all-figures.ts";
+import type { MetricDefinition } from "./figure.ts";
+import { unsupportedMetrics } from "./not-here.ts";
 
 export function metricsPage(): string {
-  const sections = Object.entries(figureRows).map(([title, rows]) =>
+  const sections = Object.entries(metricDefinitions).map(([title, rows]) =>
     [`## ${title}`, "", "| Name | Kind | Unit | Description |", "|---|---|---|---|", ...rows.map(line)].join("\n"),
   );
-  const missing = notHere.map(({ reason, names }) => `| ${names.map((name) => `\`${name}\``).join(" ")} | ${reason} |`);
+  const missing = unsupportedMetrics.map(({ reason, names }) => `| ${names.map((name) => `\`${name}\``).join(" ")} | ${reason} |`);
   const others = ["## Unsupported metrics", "", "| Apache ZooKeeper metrics | Reason |", "|---|---|", ...missing].join(
     "\n",
   );
   return `${[introduction, ...sections, others].join("\n\n")}\n`;
 }
 
-function line({ described }: FigureRow): string {
-  const { name, kind, unit, help, keyedBy } = described;
+function line({ description }: MetricDefinition): string {
+  const { name, kind, unit, help, keyedBy } = description;
   const by = keyedBy === undefined ? "" : ` by ${keyedBy}`;
-  const detail = described.kind === "summary" && described.isDetailed ? ", detailed" : "";
+  const detail = description.kind === "summary" && description.isDetailed ? ", detailed" : "";
   return `| \`${name}\` | ${kind}${by}${detail} | ${unit} | ${help} |`;
 }
 

@@ -1,7 +1,7 @@
 /** Metrics for client connections, sessions and packets. */
-import { counter, type FigureRow, fraction, gauge, summary } from "./figure.ts";
+import { counter, type MetricDefinition, fraction, gauge, summary } from "./figure.ts";
 
-export const connectionFigures: readonly FigureRow[] = [
+export const connectionMetrics: readonly MetricDefinition[] = [
   gauge("num_alive_connections", "connections", "Open client connections.", ({ server }) => server?.listener.size),
   gauge(
     "global_sessions",
@@ -45,7 +45,7 @@ export const connectionFigures: readonly FigureRow[] = [
     "",
     "Probability that the connection throttle refuses a client.",
     ({ server }) => {
-      return server?.connectionThrottle.drop;
+      return server?.connectionThrottle.dropProbability;
     },
   ),
   gauge("auth_failed_count", "requests", "Failed authentication attempts.", "authFailed"),
@@ -59,7 +59,7 @@ export const connectionFigures: readonly FigureRow[] = [
     "outstanding_tls_handshake",
     "connections",
     "Connections with a TLS handshake in progress.",
-    ({ server }) => server?.listener.shakingHands,
+    ({ server }) => server?.listener.pendingHandshakes,
   ),
   counter("unsuccessful_handshake", "connections", "Connections whose TLS handshake failed.", "handshakesFailed"),
   counter(
@@ -88,7 +88,7 @@ export const connectionFigures: readonly FigureRow[] = [
   ),
 ];
 
-export const packetFigures: readonly FigureRow[] = [
+export const packetMetrics: readonly MetricDefinition[] = [
   gauge("packets_received", "packets", "Packets received from clients.", "received"),
   gauge("packets_sent", "packets", "Packets sent to clients: responses and watch events.", "sent"),
   counter("bytes_received_count", "bytes", "Bytes received from clients.", "bytesReceived"),

@@ -1,8 +1,8 @@
 /** Metrics for replication: elections, the leader, learners and proposals. */
 import { Role } from "@vivarium/core/protocol";
-import { by, counter, distribution, type FigureRow, gauge, summary } from "./figure.ts";
+import { labeledBy, counter, distribution, type MetricDefinition, gauge, summary } from "./figure.ts";
 
-export const ensembleFigures: readonly FigureRow[] = [
+export const ensembleMetrics: readonly MetricDefinition[] = [
   gauge(
     "quorum_size",
     "servers",
@@ -44,7 +44,7 @@ export const ensembleFigures: readonly FigureRow[] = [
   }),
 ];
 
-export const leaderFigures: readonly FigureRow[] = [
+export const leaderMetrics: readonly MetricDefinition[] = [
   gauge("leader_uptime", "ms", "How long this leader has served.", ({ leader, server }) => {
     return leader && server ? server.clock.monotonicMs() - server.startedMs : undefined;
   }),
@@ -85,7 +85,7 @@ export const leaderFigures: readonly FigureRow[] = [
   counter("proposal_count", "transactions", "Transactions proposed as a leader.", "proposals"),
   counter("commit_count", "transactions", "Transactions committed as a leader.", "commits"),
   distribution("quorum_ack_latency", "ms", "Time from a proposal to its acknowledgement by a quorum.", "quorumAck"),
-  by("server").distribution("ack_latency", "ms", "Time from a proposal to its acknowledgement by one server.", "acks"),
+  labeledBy("server").distribution("ack_latency", "ms", "Time from a proposal to its acknowledgement by one server.", "acks"),
   counter("snap_count", "snapshots", "Learners synced by sending a full snapshot.", "snapshotsSent"),
   counter("diff_count", "differences", "Learners synced without a snapshot.", "diffsSent"),
   summary(
@@ -103,7 +103,7 @@ export const leaderFigures: readonly FigureRow[] = [
   ),
 ];
 
-export const learnerFigures: readonly FigureRow[] = [
+export const learnerMetrics: readonly MetricDefinition[] = [
   gauge("observer_master_id", "", "ID of the server that this observer replicates from.", ({ ensemble }) => {
     return ensemble?.membership.self.role === Role.observer ? (ensemble.masterId ?? undefined) : undefined;
   }),

@@ -4,9 +4,9 @@ import { readdirSync } from "node:fs";
 import process from "node:process";
 import { limitInBytes, MEMORY_KINDS, splitMemory } from "@vivarium/core/base";
 import { maxOpenFiles } from "@vivarium/core/runtime";
-import { counter, distribution, type FigureRow, gauge } from "./figure.ts";
+import { counter, distribution, type MetricDefinition, gauge } from "./figure.ts";
 
-export const processFigures: readonly FigureRow[] = [
+export const processMetrics: readonly MetricDefinition[] = [
   gauge("uptime", "ms", "Time since this server last started serving clients.", ({ server }) => {
     return server === null ? undefined : server.clock.monotonicMs() - server.startedMs;
   }),

@@ -1,8 +1,8 @@
 /** Metrics for request latency, throttling and counts by type. */
 import { OpCode } from "@vivarium/core/protocol";
-import { by, counter, distribution, type FigureRow, fraction, gauge } from "./figure.ts";
+import { labeledBy, counter, distribution, type MetricDefinition, fraction, gauge } from "./figure.ts";
 
-export const requestFigures: readonly FigureRow[] = [
+export const requestMetrics: readonly MetricDefinition[] = [
   fraction(
     "avg_latency",
     "ms",
@@ -56,15 +56,15 @@ export const requestFigures: readonly FigureRow[] = [
     "Requests refused by `largeRequestMaxBytes`.",
     "largeRequestsRejected",
   ),
-  by("rule").counter("rate_limit_waits", "requests", "Times a `rateLimit.X` made a connection wait.", "rateWaits"),
-  by("rule").counter("rate_limit_refusals", "requests", "Requests that a `rateLimit.X` refused.", "rateRefusals"),
-  by("namespace").summary(
+  labeledBy("rule").counter("rate_limit_waits", "requests", "Times a `rateLimit.X` made a connection wait.", "rateWaits"),
+  labeledBy("rule").counter("rate_limit_refusals", "requests", "Requests that a `rateLimit.X` refused.", "rateRefusals"),
+  labeledBy("namespace").summary(
     "read_per_namespace",
     "bytes",
     "Size of the path, data and Stat of each read (`metrics.perNamespace`).",
     "readBytes",
   ),
-  by("namespace").summary(
+  labeledBy("namespace").summary(
     "write_per_namespace",
     "bytes",
     "Size of the path and data of each write (`metrics.perNamespace`).",
@@ -98,7 +98,7 @@ const OPERATIONS = {
   who_am_i: [OpCode.whoAmI],
 } as const;
 
-export const operationFigures: readonly FigureRow[] = [
+export const operationMetrics: readonly MetricDefinition[] = [
   counter("op_count_total", "requests", "Requests answered by this server.", ({ stats }) => stats.operations()),
   ...Object.entries(OPERATIONS).map(([name, types]) =>
     counter(`op_count_${name}`, "requests", `Requests of type ${name} answered by this server.`, ({ stats }) =>

@@ -1,10 +1,10 @@
 /** Metrics for the server's data: the tree, watches, quotas, the log and snapshots. */
 import type { DataTree } from "../tree/index.ts";
-import { by, counter, distribution, type FigureRow, gauge, summary } from "./figure.ts";
+import { labeledBy, counter, distribution, type MetricDefinition, gauge, summary } from "./figure.ts";
 
 const hasDigest = (tree: DataTree): boolean => tree.digestEnabled && !tree.digests.isFuzzy;
 
-export const treeFigures: readonly FigureRow[] = [
+export const treeMetrics: readonly MetricDefinition[] = [
   gauge("znode_count", "znodes", "Nodes in the tree.", ({ server }) => server?.tree.nodes.size),
   gauge(
     "ephemerals_count",
@@ -69,7 +69,7 @@ export const treeFigures: readonly FigureRow[] = [
   ),
 ];
 
-export const watchFigures: readonly FigureRow[] = [
+export const watchMetrics: readonly MetricDefinition[] = [
   gauge("watch_count", "watches", "Watches set by clients of this server.", ({ server }) => server?.tree.watches.size),
   summary("node_created_watch_count", "watches", "Watches fired by one node's creation.", "watchersOfCreated"),
   summary("node_deleted_watch_count", "watches", "Watches fired by one node's deletion.", "watchersOfDeleted"),
@@ -78,37 +78,37 @@ export const watchFigures: readonly FigureRow[] = [
 ];
 
 /** Summed by top-level path: `/a/b` and `/a/c` both count for `a`. */
-const ofNamespace = by("namespace");
+const byNamespace = labeledBy("namespace");
 
-export const quotaFigures: readonly FigureRow[] = [
-  ofNamespace.gauge(
+export const quotaMetrics: readonly MetricDefinition[] = [
+  byNamespace.gauge(
     "quota_count_limit_per_namespace",
     "znodes",
     "Nodes allowed by quotas; -1 means no limit.",
     ({ quotas }) => quotas.countLimit,
   ),
-  ofNamespace.gauge(
+  byNamespace.gauge(
     "quota_count_usage_per_namespace",
     "znodes",
     "Nodes in subtrees that have a quota.",
     ({ quotas }) => quotas.count,
   ),
-  ofNamespace.gauge(
+  byNamespace.gauge(
     "quota_bytes_limit_per_namespace",
     "bytes",
     "Bytes allowed by quotas; -1 means no limit.",
     ({ quotas }) => quotas.bytesLimit,
   ),
-  ofNamespace.gauge(
+  byNamespace.gauge(
     "quota_bytes_usage_per_namespace",
     "bytes",
     "Bytes in subtrees that have a quota.",
     ({ quotas }) => quotas.bytes,
   ),
-  ofNamespace.counter("quota_exceeded_error_per_namespace", "requests", "Writes refused by a quota.", "quotaExceeded"),
+  byNamespace.counter("quota_exceeded_error_per_namespace", "requests", "Writes refused by a quota.", "quotaExceeded"),
 ];
 
-export const storageFigures: readonly FigureRow[] = [
+export const storageMetrics: readonly MetricDefinition[] = [
   summary("fsynctime", "ms", "Time to fsync a batch of transactions (group commit).", "fsync"),
   counter(
     "sync_processor_request_queued",

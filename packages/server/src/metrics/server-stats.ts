@@ -139,7 +139,7 @@ export class ServerStats {
 
   /** The combined latency of reads and writes. */
   get latency(): Summary {
-    return Summary.ofBoth(this.readLatency, this.updateLatency);
+    return Summary.merge(this.readLatency, this.updateLatency);
   }
 
   /** Resets all statistics except the archive's progress. */

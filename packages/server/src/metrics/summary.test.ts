@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Recent } from "./recent.ts";
+import { RecentQuantiles } from "./recent.ts";
 import { Distribution, Summary } from "./summary.ts";
 
 test("a summary has the minimum, average and maximum of the values since the last reset", () => {
@@ -28,7 +28,7 @@ test("merging two summaries equals one summary of all values, even if one is emp
     for (const value of parts[0] ?? []) one.add(value);
     for (const value of parts[1] ?? []) other.add(value);
     for (const value of parts.flat()) both.add(value);
-    assert.deepEqual(Summary.ofBoth(one, other), both);
+    assert.deepEqual(Summary.merge(one, other), both);
   }
 });
 
@@ -54,7 +54,7 @@ for (const ms of [0, 0.4, 1, 31, 32, 33, 63, 64, 65, 127, 128, 1023, 1024, 2 ** 
 }
 
 test("recent quantiles exclude measurements older than ten minutes or from before a reset", () => {
-  const recent = new Recent();
+  const recent = new RecentQuantiles();
   const latency = new Distribution();
   const median = (minute: number) => recent.quantiles("latency", latency, minute * 60_000)(0.5);
   assert.equal(median(0), Number.NaN);

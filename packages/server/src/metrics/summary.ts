@@ -17,7 +17,7 @@ export class Summary {
   }
 
   /** Merges two summaries into a new one. */
-  static ofBoth(one: Summary, other: Summary): Summary {
+  static merge(one: Summary, other: Summary): Summary {
     const both = new Summary();
     for (const { count, total, min, max } of [one, other]) {
       if (count === 0) continue;
@@ -64,8 +64,8 @@ export class Distribution extends Summary {
   }
 
   /** The quantile for a `fraction` from 0 to 1, as an integer; 0 if there are no measurements. */
-  quantile(part: number): number {
-    return this.#buckets === null ? 0 : Math.min(quantileOf(this.#buckets, part), Math.floor(this.max));
+  quantile(fraction: number): number {
+    return this.#buckets === null ? 0 : Math.min(quantileOf(this.#buckets, fraction), Math.floor(this.max));
   }
 
   /**
@@ -90,8 +90,8 @@ export class Distribution extends Summary {
 }
 
 /** Computes a quantile from bucket counts; NaN if they are all 0. */
-export function quantileOf(counts: Float64Array, part: number): number {
-  let left = Math.ceil(part * counts.reduce((sum, count) => sum + count, 0));
+export function quantileOf(counts: Float64Array, fraction: number): number {
+  let left = Math.ceil(fraction * counts.reduce((sum, count) => sum + count, 0));
   for (let at = 0; at < counts.length && left > 0; at++) {
     left -= counts[at] as number;
     if (left <= 0) return bucketEnd(at);

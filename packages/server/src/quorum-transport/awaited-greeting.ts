@@ -20,7 +20,7 @@ export class AwaitedGreeting {
   readonly #options: AwaitedGreetingOptions;
   readonly #queue = new ByteQueue();
   readonly #timer: Timer;
-  #hasHeard = false;
+  #hasReceivedData = false;
 
   constructor(options: AwaitedGreetingOptions) {
     const { connection, clock, timeoutMs } = options;
@@ -41,7 +41,7 @@ export class AwaitedGreeting {
   }
 
   #received(chunk: Uint8Array): void {
-    this.#hasHeard = true;
+    this.#hasReceivedData = true;
     this.#queue.append(chunk);
     const { reader } = this.#queue;
     let greeting: ElectionGreeting | undefined;
@@ -58,6 +58,6 @@ export class AwaitedGreeting {
 
   #fail(problem: string): void {
     this.cancel();
-    this.#options.onFail(this.#hasHeard ? problem : null);
+    this.#options.onFail(this.#hasReceivedData ? problem : null);
   }
 }

@@ -15,11 +15,11 @@ test("preserves the bytes for any chunk and read sizes, even if the source buffe
         for (let left = Math.min(count, reader.remaining); left > 0; left--) assert.equal(reader.byte(), seen++ & 0xff);
       };
       for (const { size, read: count } of turns) {
-        const lent = Uint8Array.from({ length: size }, () => sent++ & 0xff);
-        queue.append(lent);
+        const borrowed = Uint8Array.from({ length: size }, () => sent++ & 0xff);
+        queue.append(borrowed);
         read(count);
         queue.keep();
-        lent.fill(0xa5);
+        borrowed.fill(0xa5);
       }
       read(Number.POSITIVE_INFINITY);
       assert.equal(seen, sent);

@@ -25,8 +25,8 @@ export class ByteQueue {
     const waiting = reader.remaining;
     if (waiting === 0) return reader.reset(chunk, 0, chunk.length);
     // A large packet arrives in many chunks. Avoid moving the buffered part for each of them.
-    const hasRoom = reader.bytes === this.#own && reader.end + chunk.length <= this.#own.length;
-    if (!hasRoom) this.#moveTo(waiting + chunk.length);
+    const hasCapacity = reader.bytes === this.#own && reader.end + chunk.length <= this.#own.length;
+    if (!hasCapacity) this.#moveTo(waiting + chunk.length);
     this.#own.set(chunk, reader.end);
     reader.end += chunk.length;
   }

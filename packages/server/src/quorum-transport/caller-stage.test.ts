@@ -2,33 +2,33 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type Connection, plainHandshake } from "@vivarium/core/runtime";
-import { callerSpeaksFirst } from "./caller-stage.ts";
+import { awaitFirstBytes } from "./caller-stage.ts";
 import { hostOf, PeerBed } from "./testing/peer-bed.ts";
 
 test("a connection is passed to the protocol with its first bytes", async () => {
   const bed = new PeerBed();
   const network = bed.network.host(hostOf(1));
-  const heard: string[] = [];
+  const received: string[] = [];
   const accept = (connection: Connection) =>
-    callerSpeaksFirst(plainHandshake).accept(connection, () => {
-      heard.push("ready");
-      connection.onData = (chunk) => void heard.push(Buffer.from(chunk).toString());
+    awaitFirstBytes(plainHandshake).accept(connection, () => {
+      received.push("ready");
+      connection.onData = (chunk) => void received.push(Buffer.from(chunk).toString());
     });
   await bed.clock.runUntil(network.listen({ port: 1 }, accept));
   const caller = bed.dial(hostOf(2), 1, 1);
   await bed.settle();
-  assert.deepEqual(heard, []);
+  assert.deepEqual(received, []);
   caller.connection.write(Buffer.from("one"));
   await bed.settle();
   caller.connection.write(Buffer.from("two"));
   await bed.settle();
-  assert.deepEqual(heard, ["ready", "one", "two"]);
+  assert.deepEqual(received, ["ready", "one", "two"]);
 });
 
 test("a connection can be rejected when its first bytes arrive", async () => {
   const bed = new PeerBed();
   const accept = (connection: Connection) =>
-    callerSpeaksFirst(plainHandshake).accept(connection, () => connection.destroy());
+    awaitFirstBytes(plainHandshake).accept(connection, () => connection.destroy());
   await bed.clock.runUntil(bed.network.host(hostOf(1)).listen({ port: 1 }, accept));
   const caller = bed.dial(hostOf(2), 1, 1);
   caller.connection.write(Buffer.from("one"));
@@ -41,7 +41,7 @@ test("a TLS connection to a plaintext port is rejected with advice", async () =>
   const problems: (string | undefined)[] = [];
   const accept = (connection: Connection) => {
     connection.onClose = (error) => void problems.push(error?.message);
-    callerSpeaksFirst(plainHandshake).accept(connection, () =>
+    awaitFirstBytes(plainHandshake).accept(connection, () =>
       assert.fail("a TLS handshake must not reach the protocol"),
     );
   };

@@ -32,7 +32,7 @@ export function callerStage(options: CallerStageOptions): HandshakeStage {
     fairHandshakeMs,
     maxHandshakes: maxSilentCallers(),
   };
-  return new HandshakeStage({ ...options, handshake: callerSpeaksFirst(options.handshake), limits });
+  return new HandshakeStage({ ...options, handshake: awaitFirstBytes(options.handshake), limits });
 }
 
 function maxSilentCallers(): number {
@@ -53,7 +53,7 @@ function isTls(chunk: Uint8Array): boolean {
 }
 
 /** Extends a handshake so that an accepted connection is ready only when its first protocol bytes arrive. */
-export function callerSpeaksFirst(handshake: Handshake): Handshake {
+export function awaitFirstBytes(handshake: Handshake): Handshake {
   return {
     accept: (connection, onReady) =>
       handshake.accept(connection, () => {

@@ -21,7 +21,7 @@ export interface DialOptions {
   /** Runs before the protocol starts, for example TLS. Default: none. */
   handshake?: Handshake;
   /** Passed to `Network.connect`. */
-  lendsInput?: boolean;
+  zeroCopyReads?: boolean;
   /** Must set the connection's callbacks before it returns. */
   onConnect: (connection: Connection) => void;
   /** Called when all addresses have failed. */
@@ -38,7 +38,7 @@ export interface Dial {
  * the others. The callbacks are never called synchronously.
  */
 export function dial(options: DialOptions): Dial {
-  const { network, addresses, timeoutMs, redial, lendsInput = false, handshake = plainHandshake } = options;
+  const { network, addresses, timeoutMs, redial, zeroCopyReads = false, handshake = plainHandshake } = options;
   const waiting = new Map<Connection, HostAndPort>();
   const problems: string[] = [];
   /** Addresses that have neither accepted a connection nor failed. */
@@ -49,7 +49,7 @@ export function dial(options: DialOptions): Dial {
     connection.onConnect = connection.onClose = () => {};
     connection.destroy();
   };
-  const hangUp = (): void => {
+  const closeAll = (): void => {
     timer?.cancel();
     for (const connection of [...waiting.keys()]) drop(connection);
   };
@@ -58,13 +58,13 @@ export function dial(options: DialOptions): Dial {
     for (const [other, itsAddress] of [...waiting]) if (other !== kept && itsAddress === address) drop(other);
   };
   const connect = (address: HostAndPort): void => {
-    const connection = network.connect({ ...address, timeoutMs, lendsInput });
+    const connection = network.connect({ ...address, timeoutMs, zeroCopyReads: zeroCopyReads });
     waiting.set(connection, address);
     connection.onConnect = () => {
       dropOthers(address, connection);
       handshake.dial(connection, address.host, () => {
         waiting.delete(connection);
-        hangUp();
+        closeAll();
         connection.onClose = () => {};
         options.onConnect(connection);
       });
@@ -83,7 +83,7 @@ export function dial(options: DialOptions): Dial {
     if (silent.size > 0) timer = redial?.clock.setTimer(redial.intervalMs, connectToSilent);
   };
   connectToSilent();
-  return { cancel: hangUp };
+  return { cancel: closeAll };
 }
 
 /** Formats the remote address for log messages. */

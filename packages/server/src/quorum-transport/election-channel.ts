@@ -43,8 +43,8 @@ export class ElectionChannel {
       this.#isBlocked = false;
       options.onReady();
     };
-    connection.onEnd = () => this.#over("the peer closed the connection");
-    connection.onClose = (error) => this.#over(error?.message ?? "the peer closed the connection");
+    connection.onEnd = () => this.#terminate("the peer closed the connection");
+    connection.onClose = (error) => this.#terminate(error?.message ?? "the peer closed the connection");
   }
 
   get isReady(): boolean {
@@ -70,7 +70,7 @@ export class ElectionChannel {
       }
     } catch (error) {
       if (!(error instanceof ProtocolError)) throw error;
-      this.#over(error.message, true);
+      this.#terminate(error.message, true);
     }
   }
 
@@ -82,7 +82,7 @@ export class ElectionChannel {
     return this.#frames.next();
   }
 
-  #over(problem: string, isMalformed = false): void {
+  #terminate(problem: string, isMalformed = false): void {
     if (this.#isClosed) return;
     this.close();
     this.#options.onClose({ problem, isMalformed });

@@ -4,17 +4,17 @@ import { test } from "node:test";
 import { encodeElectionGreeting, type Member } from "@vivarium/core/protocol";
 import type { Network } from "@vivarium/core/runtime";
 import { ElectionTransport, type ElectionTransportOptions } from "./election-transport.ts";
-import { capturedElections, joined, pieces, said } from "./testing/capture.ts";
+import { capturedElections, joined, pieces, sentBy } from "./testing/capture.ts";
 import { ELECTION_PORT, hostOf, member, PeerBed, type RawEnd } from "./testing/peer-bed.ts";
 
 const text = (bytes: Uint8Array): string => Buffer.from(bytes).toString("utf8");
-const payload = (word: string): Uint8Array => Buffer.from(word);
+const payload = (content: string): Uint8Array => Buffer.from(content);
 
 /** Adds the length prefix to a message. */
-function framed(word: string): Uint8Array {
-  const frame = Buffer.alloc(4 + word.length);
-  frame.writeInt32BE(word.length);
-  frame.write(word, 4);
+function framed(content: string): Uint8Array {
+  const frame = Buffer.alloc(4 + content.length);
+  frame.writeInt32BE(content.length);
+  frame.write(content, 4);
   return frame;
 }
 
@@ -24,7 +24,7 @@ const greeting = (serverId: number, host = hostOf(serverId)): Uint8Array =>
 interface Server {
   readonly transport: ElectionTransport;
   /** "from: payload", in order. */
-  readonly heard: string[];
+  readonly received: string[];
 }
 
 class Bed extends PeerBed {
@@ -36,18 +36,18 @@ class Bed extends PeerBed {
   }
 
   async start(id: number, more: Partial<ElectionTransportOptions> = {}): Promise<Server> {
-    const heard: string[] = [];
+    const received: string[] = [];
     const transport = new ElectionTransport({
       network: this.network.host(hostOf(id)),
       clock: this.clock,
       log: this.log,
       id,
       members: this.members,
-      onMessage: (from, bytes) => heard.push(`${from}: ${text(bytes)}`),
+      onMessage: (from, bytes) => received.push(`${from}: ${text(bytes)}`),
       ...more,
     });
     await this.clock.runUntil(transport.listen());
-    return { transport, heard };
+    return { transport, received };
   }
 }
 
@@ -71,11 +71,11 @@ for (const latencyMs of [0, 3, 30]) {
           await bed.settle(pauseMs);
         }
         await bed.settle(1000);
-        for (const [id, { transport, heard }] of servers) {
-          assert.deepEqual([...new Set(heard)].sort(), ["1: vote 1", "2: vote 2", "3: vote 3"], `${order} at ${id}`);
+        for (const [id, { transport, received }] of servers) {
+          assert.deepEqual([...new Set(received)].sort(), ["1: vote 1", "2: vote 2", "3: vote 3"], `${order} at ${id}`);
           for (const other of [1, 2, 3]) assert.equal(transport.isConnected(other), other !== id);
           assert.equal(transport.haveDelivered(), true);
-          assert.ok(heard.length <= 6, `${heard}`);
+          assert.ok(received.length <= 6, `${received}`);
         }
         for (const { transport } of servers.values()) await transport.close();
         assert.deepEqual(bed.warnings, []);
@@ -87,11 +87,11 @@ for (const latencyMs of [0, 3, 30]) {
 test("the server with the larger ID keeps its connection and sends the same bytes as Apache", async () => {
   const connection = capturedElections.find(({ dialer, acceptor }) => dialer === 3 && acceptor === 2);
   assert.ok(connection);
-  const [initial, ...notifications] = said(connection, 3);
+  const [initial, ...notifications] = sentBy(connection, 3);
   assert.ok(initial);
   const bed = new Bed([1, 2]);
   bed.members.set(3, member(3, "member-3"));
-  const [ends] = [await bed.foreign(2, ELECTION_PORT)];
+  const [ends] = [await bed.listenRaw(2, ELECTION_PORT)];
   const { transport } = await bed.start(3, { network: bed.network.host("member-3") });
   for (const { bytes } of notifications) {
     transport.send(2, bytes.subarray(4));
@@ -106,7 +106,7 @@ for (const size of [1, 7, 10_000]) {
     let count = 0;
     for (const connection of capturedElections) {
       const { dialer, acceptor } = connection;
-      const [initial, ...notifications] = said(connection, dialer);
+      const [initial, ...notifications] = sentBy(connection, dialer);
       if (dialer < acceptor || initial?.kind !== "initial") continue;
       const bed = new Bed([1, 2, 3, 4]);
       const got: string[] = [];
@@ -134,10 +134,10 @@ for (const size of [1, 7, 10_000]) {
 
 test("the server with the smaller ID sends its greeting, disconnects, and waits to be dialled back", async () => {
   const bed = new Bed();
-  const ends = await bed.foreign(3, ELECTION_PORT);
+  const ends = await bed.listenRaw(3, ELECTION_PORT);
   const { transport } = await bed.start(1);
-  for (const word of ["a", "b", "c"]) {
-    transport.send(3, payload(word));
+  for (const content of ["a", "b", "c"]) {
+    transport.send(3, payload(content));
     await bed.settle(20);
   }
   assert.equal(ends.length, 1);
@@ -175,7 +175,7 @@ const dialBacks: [what: string, said: Uint8Array, at: number][] = [
 for (const [what, bytes, at] of dialBacks) {
   test(`a server with a smaller id is dialled back at ${what}`, async () => {
     const bed = new Bed();
-    const ends = await bed.foreign(at, ELECTION_PORT);
+    const ends = await bed.listenRaw(at, ELECTION_PORT);
     await bed.start(2);
     const raw = bed.dial(hostOf(1), 2, ELECTION_PORT);
     raw.connection.write(bytes);
@@ -189,23 +189,23 @@ for (const [what, bytes, at] of dialBacks) {
 
 test("a restarted server reconnects immediately and receives the last message again", async () => {
   const bed = new Bed();
-  const { transport, heard } = await bed.start(3);
+  const { transport, received } = await bed.start(3);
   const one = await bed.start(1);
   transport.send(1, payload("FOLLOWING"));
   await bed.settle(10);
-  assert.deepEqual(one.heard, ["3: FOLLOWING"]);
+  assert.deepEqual(one.received, ["3: FOLLOWING"]);
   await one.transport.close();
   await bed.settle();
   const again = await bed.start(1);
   again.transport.send(3, payload("LOOKING"));
   await bed.settle(10);
-  assert.deepEqual(again.heard, ["3: FOLLOWING"]);
-  assert.deepEqual(heard, ["1: LOOKING"]);
+  assert.deepEqual(again.received, ["3: FOLLOWING"]);
+  assert.deepEqual(received, ["1: LOOKING"]);
 });
 
 test("a new greeting from a connected server replaces its stale connection", async () => {
   const bed = new Bed();
-  const ends = await bed.foreign(1, ELECTION_PORT);
+  const ends = await bed.listenRaw(1, ELECTION_PORT);
   const { transport } = await bed.start(3);
   transport.send(1, payload("vote"));
   await bed.settle();
@@ -221,7 +221,7 @@ test("a new greeting from a connected server replaces its stale connection", asy
 test("a server cancels its pending dial when the peer dials it", async () => {
   const bed = new Bed();
   Object.assign(bed.network, { latencyMs: (from: string) => (from === hostOf(3) ? 1 : 50) });
-  const ends = await bed.foreign(3, ELECTION_PORT);
+  const ends = await bed.listenRaw(3, ELECTION_PORT);
   const { transport } = await bed.start(1);
   transport.send(3, payload("vote"));
   await bed.settle(10);
@@ -235,7 +235,7 @@ test("a server cancels its pending dial when the peer dials it", async () => {
 
 test("a new connection replaces the old one, and a different host with the same ID is logged", async () => {
   const bed = new Bed();
-  const { transport, heard } = await bed.start(1);
+  const { transport, received } = await bed.start(1);
   const ends: RawEnd[] = [];
   for (const host of [hostOf(2), hostOf(2), hostOf(9)]) {
     const raw = bed.dial(host, 1, ELECTION_PORT);
@@ -243,7 +243,7 @@ test("a new connection replaces the old one, and a different host with the same 
     ends.push(raw);
     await bed.settle();
   }
-  assert.deepEqual(heard, ["2: 10.0.0.2", "2: 10.0.0.2", "2: 10.0.0.9"]);
+  assert.deepEqual(received, ["2: 10.0.0.2", "2: 10.0.0.2", "2: 10.0.0.9"]);
   assert.deepEqual(
     ends.map(({ isClosed }) => isClosed),
     [true, true, false],
@@ -256,12 +256,12 @@ test("a new connection replaces the old one, and a different host with the same 
 
 test("a peer with this server's ID is refused, and its address is logged", async () => {
   const bed = new Bed();
-  const { heard } = await bed.start(2);
+  const { received } = await bed.start(2);
   const raw = bed.dial(hostOf(8), 2, ELECTION_PORT);
   raw.connection.write(joined([greeting(2, hostOf(8)), framed("x")]));
   await bed.settle();
   assert.equal(raw.isClosed, true);
-  assert.deepEqual(heard, []);
+  assert.deepEqual(received, []);
   const [record] = bed.logs.records;
   assert.match(record?.message ?? "", /this server's own id/);
   assert.match(String(record?.fields["peer"]), /^10\.0\.0\.8:/);
@@ -270,12 +270,12 @@ test("a peer with this server's ID is refused, and its address is logged", async
 
 test("unknown servers are accepted and answered, never dialled, and forgotten when they disconnect", async () => {
   const bed = new Bed();
-  const { transport, heard } = await bed.start(2);
+  const { transport, received } = await bed.start(2);
   transport.send(77, payload("dropped"));
   const raw = bed.dial(hostOf(7), 2, ELECTION_PORT);
   raw.connection.write(joined([greeting(77, hostOf(7)), framed("joining")]));
   await bed.settle();
-  assert.deepEqual(heard, ["77: joining"]);
+  assert.deepEqual(received, ["77: joining"]);
   transport.send(77, payload("vote"));
   await bed.settle();
   assert.equal(raw.hex, Buffer.from(framed("vote")).toString("hex"));
@@ -289,21 +289,21 @@ test("unknown servers are accepted and answered, never dialled, and forgotten wh
 
 test("legacy observers without an ID are each assigned one", async () => {
   const bed = new Bed();
-  const { heard } = await bed.start(2);
-  for (const word of ["a", "b"]) {
+  const { received } = await bed.start(2);
+  for (const content of ["a", "b"]) {
     const raw = bed.dial(hostOf(7), 2, ELECTION_PORT);
-    raw.connection.write(joined([Uint8Array.of(0x7f, 255, 255, 255, 255, 255, 255, 255), framed(word)]));
+    raw.connection.write(joined([Uint8Array.of(0x7f, 255, 255, 255, 255, 255, 255, 255), framed(content)]));
     await bed.settle();
     assert.equal(raw.isClosed, false);
   }
-  assert.deepEqual(heard, ["-1: a", "-2: b"]);
+  assert.deepEqual(received, ["-1: a", "-2: b"]);
 });
 
 const long = (value: number): number[] => [
   ...Buffer.from(BigInt.asUintN(64, BigInt(value)).toString(16).padStart(16, "0"), "hex"),
 ];
 const int = (value: number): number[] => long(value).slice(4);
-const nonsense: [what: string, bytes: Uint8Array | number[], problem: RegExp][] = [
+const malformed: [what: string, bytes: Uint8Array | number[], problem: RegExp][] = [
   ["an unknown version", long(-65530), /unknown election protocol version -65530/],
   ["a version far below zero", [0x80, 0, 0, 0, 0, 0, 0, 0], /2\^53/],
   ["no addresses", [...long(-65536), ...long(3), ...int(0)], /server 3 sent 0 bytes of addresses/],
@@ -316,10 +316,10 @@ const nonsense: [what: string, bytes: Uint8Array | number[], problem: RegExp][] 
   ["a negative message", joined([greeting(3), Uint8Array.from(int(-5))]), /a message of -5 bytes/],
   ["a message too long", joined([greeting(3), Uint8Array.from(int(524_289))]), /a message of 524289 bytes/],
 ];
-for (const [what, bytes, problem] of nonsense) {
+for (const [what, bytes, problem] of malformed) {
   test(`${what} closes only that connection and logs one warning`, async () => {
     const bed = new Bed();
-    const { transport, heard } = await bed.start(1);
+    const { transport, received } = await bed.start(1);
     const good = bed.dial(hostOf(2), 1, ELECTION_PORT);
     good.connection.write(greeting(2));
     const raw = bed.dial(hostOf(3), 1, ELECTION_PORT);
@@ -332,32 +332,32 @@ for (const [what, bytes, problem] of nonsense) {
     assert.match(String(bed.logs.records[0]?.fields["peer"]), /10\.0\.0\.3:/);
     good.connection.write(framed("still here"));
     await bed.settle();
-    assert.deepEqual(heard, ["2: still here"]);
+    assert.deepEqual(received, ["2: still here"]);
     assert.equal(transport.isConnected(3), false);
   });
 }
 
 test("a server is reachable while it is being dialled, expected to dial back, or connected", async () => {
   const bed = new Bed();
-  const ends = await bed.foreign(3, ELECTION_PORT);
+  const ends = await bed.listenRaw(3, ELECTION_PORT);
   const unreachable: number[] = [];
   const { transport } = await bed.start(1, { onDisconnected: (id) => unreachable.push(id) });
-  assert.equal(transport.mayBeHeard(3), false, "nothing has been sent to it");
+  assert.equal(transport.mayBeReachable(3), false, "nothing has been sent to it");
   for (const id of [2, 3]) {
     transport.send(id, payload("vote"));
-    assert.equal(transport.mayBeHeard(id), true, "is dialled");
+    assert.equal(transport.mayBeReachable(id), true, "is dialled");
   }
   await bed.settle();
   assert.deepEqual([ends.length, unreachable], [1, [2]]);
-  assert.equal(transport.mayBeHeard(2), false, "its port is closed");
-  assert.equal(transport.mayBeHeard(3), true, "dials back");
+  assert.equal(transport.mayBeReachable(2), false, "its port is closed");
+  assert.equal(transport.mayBeReachable(3), true, "dials back");
   const back = bed.dial(hostOf(3), 1, ELECTION_PORT);
   back.connection.write(greeting(3));
   await bed.settle(300);
-  assert.equal(transport.mayBeHeard(3), true, "is connected");
+  assert.equal(transport.mayBeReachable(3), true, "is connected");
   back.connection.destroy();
   await bed.settle();
-  assert.equal(transport.mayBeHeard(3), false);
+  assert.equal(transport.mayBeReachable(3), false);
 });
 
 test("a missing or incomplete greeting times out, and a port probe is not logged", async () => {
@@ -392,7 +392,7 @@ test("an unreachable server does not delay others, and has one dial at a time (Z
     three.transport.send(1, payload(`vote ${i}`));
     await bed.settle(100);
   }
-  assert.deepEqual(one.heard, ["3: vote 0", "3: vote 1", "3: vote 2", "3: vote 3"]);
+  assert.deepEqual(one.received, ["3: vote 0", "3: vote 1", "3: vote 2", "3: vote 3"]);
   assert.deepEqual(bed.warnings, []);
   await bed.settle(100);
   assert.deepEqual(bed.problems, ["10.0.0.2:3888: not connected after 500 ms"]);
@@ -401,7 +401,7 @@ test("an unreachable server does not delay others, and has one dial at a time (Z
   const two = await bed.start(2);
   three.transport.connectAll();
   await bed.settle();
-  assert.deepEqual(two.heard, ["3: lost"]);
+  assert.deepEqual(two.received, ["3: lost"]);
 });
 
 test("a slow reader gets the latest message and skips intermediate ones", async () => {
@@ -412,7 +412,7 @@ test("a slow reader gets the latest message and skips intermediate ones", async 
   await bed.settle();
   raw.connection.pause();
   const big = "x".repeat(70_000);
-  for (const word of [big, "b", "c", "d"]) transport.send(2, payload(word));
+  for (const content of [big, "b", "c", "d"]) transport.send(2, payload(content));
   assert.equal(transport.haveDelivered(), false);
   await bed.settle();
   raw.connection.resume();
@@ -423,16 +423,16 @@ test("a slow reader gets the latest message and skips intermediate ones", async 
 
 test("a message to the server itself is delivered asynchronously", async () => {
   const bed = new Bed();
-  const { transport, heard } = await bed.start(2);
+  const { transport, received } = await bed.start(2);
   transport.send(2, payload("mine"));
-  assert.deepEqual(heard, []);
+  assert.deepEqual(received, []);
   await bed.settle();
-  assert.deepEqual(heard, ["2: mine"]);
+  assert.deepEqual(received, ["2: mine"]);
   assert.equal(transport.haveDelivered(), false, "there is no peer");
   transport.send(2, payload("late"));
   await transport.close();
   await bed.settle();
-  assert.deepEqual(heard, ["2: mine"]);
+  assert.deepEqual(received, ["2: mine"]);
 });
 
 test("a server with several addresses is dialled at a reachable one, and the greeting lists all local addresses", async () => {
@@ -442,7 +442,7 @@ test("a server with several addresses is dialled at a reachable one, and the gre
   const two = { ...member(2), addresses: [...member(2).addresses, ...member(2).addresses] };
   bed.members.set(2, two);
   bed.network.cut(hostOf(2), hostOf(1));
-  const ends: RawEnd[] = await bed.foreign(11, ELECTION_PORT);
+  const ends: RawEnd[] = await bed.listenRaw(11, ELECTION_PORT);
   const { transport } = await bed.start(2, { onAllAddresses: true });
   transport.send(1, payload("v"));
   await bed.settle();
@@ -469,7 +469,7 @@ for (const { kind, firstBytes, maxOpen } of [
 ]) {
   test(`connections that ${kind} keep out neither a member nor a joining server`, async () => {
     const bed = new Bed();
-    const { heard } = await bed.start(1, { maxConnections: 100 });
+    const { received } = await bed.start(1, { maxConnections: 100 });
     const flood: RawEnd[] = [];
     for (let id = 1000; id < 1120; id++) {
       flood.push(bed.dial(hostOf(8), 1, ELECTION_PORT));
@@ -481,19 +481,19 @@ for (const { kind, firstBytes, maxOpen } of [
       bed.dial(hostOf(id), 1, ELECTION_PORT).connection.write(Buffer.concat([greeting(id), framed("vote")]));
       await bed.settle(1);
     }
-    assert.deepEqual(heard, ["3: vote", "4: vote"]);
+    assert.deepEqual(received, ["3: vote", "4: vote"]);
   });
 }
 
 test("a large notification is accepted from a member only", async () => {
   const bed = new Bed();
-  const { heard } = await bed.start(1);
+  const { received } = await bed.start(1);
   for (const id of [3, 4]) {
     bed.dial(hostOf(id), 1, ELECTION_PORT).connection.write(Buffer.concat([greeting(id), framed("x".repeat(40_000))]));
   }
   await bed.settle();
   assert.deepEqual(
-    heard.map((message) => message.slice(0, 4)),
+    received.map((message) => message.slice(0, 4)),
     ["3: x"],
   );
 });
@@ -503,30 +503,30 @@ test("binding a port in use is retried, then fails with an error that names the 
   const other = await bed.network.host(hostOf(1)).listen({ port: ELECTION_PORT }, () => {});
   await assert.rejects(bed.start(1), /cannot listen for other servers on 10\.0\.0\.1:3888: .*in use/);
   assert.equal(bed.clock.monotonicMs(), 2000);
-  const patient = bed.start(1, { bindAttempts: 0 });
+  const retrying = bed.start(1, { bindAttempts: 0 });
   await other.close();
-  const { transport } = await patient;
+  const { transport } = await retrying;
   assert.deepEqual(transport.ports, [ELECTION_PORT]);
   await transport.close();
 });
 
 /** Wraps a network so that `listen` fails with this error code until `recover` is called. */
-function ailing(network: Network, code: string): { network: Network; cure: () => void } {
-  let isAiling = true;
+function failingToListen(network: Network, code: string): { network: Network; recover: () => void } {
+  let isFailing = true;
   const listen: Network["listen"] = async (options, onConnection) => {
-    if (isAiling) throw Object.assign(new Error(`${code} member-1`), { code });
+    if (isFailing) throw Object.assign(new Error(`${code} member-1`), { code });
     return await network.listen(options, onConnection);
   };
-  const cure = (): void => {
-    isAiling = false;
+  const recover = (): void => {
+    isFailing = false;
   };
-  return { network: { ...network, listen }, cure };
+  return { network: { ...network, listen }, recover };
 }
 
 test("a server retries without limit while its own host name does not resolve, and logs advice", async () => {
   const bed = new Bed();
-  const { network, cure } = ailing(bed.network.host(hostOf(1)), "ENOTFOUND");
-  bed.clock.setTimer(60_000, cure);
+  const { network, recover } = failingToListen(bed.network.host(hostOf(1)), "ENOTFOUND");
+  bed.clock.setTimer(60_000, recover);
   const { transport } = await bed.start(1, { network });
   assert.equal(bed.clock.monotonicMs(), 60_000);
   assert.match(String(bed.problems[0]), /10\.0\.0\.1:3888: ENOTFOUND member-1\. .* in the DNS .* or write 0\.0\.0\.0/);
@@ -540,7 +540,7 @@ test("a bind error includes advice", async () => {
     ["EMFILE", /Correct this server's own server\.N line/],
   ] as const) {
     const bed = new Bed();
-    const { network } = ailing(bed.network.host(hostOf(1)), code);
+    const { network } = failingToListen(bed.network.host(hostOf(1)), code);
     await assert.rejects(bed.start(1, { network, bindAttempts: 1 }), wanted);
     assert.equal(bed.clock.monotonicMs(), 0);
   }
@@ -548,7 +548,7 @@ test("a bind error includes advice", async () => {
 
 test("closing the transport stops its bind retries", async () => {
   const bed = new Bed();
-  const { network } = ailing(bed.network.host(hostOf(1)), "ENOTFOUND");
+  const { network } = failingToListen(bed.network.host(hostOf(1)), "ENOTFOUND");
   const options = { network, clock: bed.clock, log: bed.log, id: 1, members: bed.members, onMessage: () => {} };
   const transport = new ElectionTransport(options);
   const listening = transport.listen();
@@ -569,7 +569,7 @@ test("a closed transport does not send, receive or dial", async () => {
   one.transport.send(3, payload("never"));
   one.transport.connectAll();
   await bed.settle(6000);
-  assert.deepEqual(one.heard, ["3: before"]);
-  assert.deepEqual(three.heard, []);
+  assert.deepEqual(one.received, ["3: before"]);
+  assert.deepEqual(three.received, []);
   assert.equal(three.transport.isConnected(1), false);
 });

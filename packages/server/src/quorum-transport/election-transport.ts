@@ -7,13 +7,13 @@ import {
   type Member,
 } from "@vivarium/core/protocol";
 import type { Clock, Connection, Handshake, LogThrottle, Network } from "@vivarium/core/runtime";
-import { FairPool, IDLE_CONNECTION_MS, isEveryAddress, plainHandshake } from "@vivarium/core/runtime";
+import { FairPool, IDLE_CONNECTION_MS, isWildcardAddress, plainHandshake } from "@vivarium/core/runtime";
 import { AwaitedGreeting } from "./awaited-greeting.ts";
 import { type Dial, dial, electionAddresses, remoteEnd } from "./dial.ts";
 import { ElectionChannel } from "./election-channel.ts";
 import { listenForPeers, type PeerListeners } from "./listen-for-peers.ts";
-import { listenPersistently } from "./listen-persistently.ts";
-import { inTurn } from "./peer-login.ts";
+import { listenWithRetry } from "./listen-persistently.ts";
+import { chainHandshakes } from "./peer-login.ts";
 
 export interface ElectionTransportOptions {
   network: Network;
@@ -76,7 +76,7 @@ interface Peer {
   readonly id: number;
   channel: ElectionChannel | null;
   /** When the peer last connected or sent a message. */
-  heardMs: number;
+  lastReceivedMs: number;
   dial: Dial | null;
   /** The time until which this server waits for the peer to dial back. */
   dialsBackUntilMs: number;
@@ -110,7 +110,7 @@ export class ElectionTransport {
   readonly #unlisted = new FairPool<Peer>();
   #listeners: PeerListeners | null = null;
   /** Closing connections that were opened only to request a dial-back. */
-  readonly #farewells = new Set<Connection>();
+  readonly #dialBackRequests = new Set<Connection>();
   #nextAnonymousId = -1;
   #isClosed = false;
 
@@ -127,7 +127,7 @@ export class ElectionTransport {
   async listen(attempts = this.#options.bindAttempts ?? DEFAULT_BIND_ATTEMPTS): Promise<void> {
     const { clock, log } = this.#options;
     await this.#stopListening();
-    const listeners = await listenPersistently(
+    const listeners = await listenWithRetry(
       () =>
         listenForPeers({
           ...this.#options,
@@ -139,7 +139,7 @@ export class ElectionTransport {
         clock,
         attempts,
         onFailure: ({ message }) => log.warn("cannot listen on the election port yet; retrying", { problem: message }),
-        isOver: () => this.#isClosed,
+        isCancelled: () => this.#isClosed,
       },
     );
     this.#listeners = listeners;
@@ -161,8 +161,8 @@ export class ElectionTransport {
       greeting.cancel();
       this.#greetings.delete(greeting);
     }
-    for (const connection of this.#farewells) connection.destroy();
-    this.#farewells.clear();
+    for (const connection of this.#dialBackRequests) connection.destroy();
+    this.#dialBackRequests.clear();
     for (const peer of this.#peers.values()) {
       peer.dial?.cancel();
       peer.channel?.close();
@@ -215,9 +215,9 @@ export class ElectionTransport {
     for (const peer of this.#peers.values()) if (peer.channel === null || this.#isSilent(peer)) this.#dial(peer);
   }
 
-  #isSilent({ id, heardMs }: Peer): boolean {
+  #isSilent({ id, lastReceivedMs }: Peer): boolean {
     const { clock, redialAfterMs = Number.POSITIVE_INFINITY } = this.#options;
-    return this.#addressesOf(id).length > 1 && clock.monotonicMs() - heardMs >= redialAfterMs;
+    return this.#addressesOf(id).length > 1 && clock.monotonicMs() - lastReceivedMs >= redialAfterMs;
   }
 
   /**
@@ -233,7 +233,7 @@ export class ElectionTransport {
   }
 
   /** Whether the server is connected, is being dialled, or has been asked to dial back. */
-  mayBeHeard(serverId: number): boolean {
+  mayBeReachable(serverId: number): boolean {
     const peer = this.#peers.get(serverId);
     if (peer === undefined) return false;
     return peer.channel !== null || peer.dial !== null || this.#options.clock.monotonicMs() < peer.dialsBackUntilMs;
@@ -242,7 +242,7 @@ export class ElectionTransport {
   #peer(id: number): Peer {
     let peer = this.#peers.get(id);
     if (peer === undefined) {
-      peer = { id, channel: null, heardMs: 0, dial: null, dialsBackUntilMs: 0, waiting: null, last: null };
+      peer = { id, channel: null, lastReceivedMs: 0, dial: null, dialsBackUntilMs: 0, waiting: null, last: null };
       this.#peers.set(id, peer);
     }
     return peer;
@@ -260,13 +260,13 @@ export class ElectionTransport {
   #dial(peer: Peer, addresses: readonly HostAndPort[] = this.#addressesOf(peer.id)): void {
     const { network, clock, cnxTimeoutMs = DEFAULT_CNX_TIMEOUT_MS } = this.#options;
     if (peer.dial !== null || clock.monotonicMs() < peer.dialsBackUntilMs) return;
-    const usable = addresses.filter(({ host }) => !isEveryAddress(host));
+    const usable = addresses.filter(({ host }) => !isWildcardAddress(host));
     if (usable.length === 0) {
       this.#options.log.warn("cannot dial a server: no election address of it is known", { serverId: peer.id });
       return this.#forgetUnknown(peer);
     }
     peer.dial = dial({
-      handshake: this.#greets,
+      handshake: this.#outgoingHandshake,
       network,
       addresses: usable,
       timeoutMs: cnxTimeoutMs,
@@ -277,7 +277,7 @@ export class ElectionTransport {
       onFail: (problem) => {
         peer.dial = null;
         this.#options.log.warn("cannot reach a server for elections", { serverId: peer.id, problem });
-        this.#hangUp(peer);
+        this.#closeChannel(peer);
         this.#forgetUnknown(peer);
         this.#options.onDisconnected?.(peer.id);
       },
@@ -285,7 +285,7 @@ export class ElectionTransport {
   }
 
   /** The handshake for outgoing connections. The greeting is sent before authentication. */
-  get #greets(): Handshake {
+  get #outgoingHandshake(): Handshake {
     const { id, handshake = plainHandshake, login = plainHandshake } = this.#options;
     const greeting: Handshake = {
       accept: (_connection, onReady) => onReady(),
@@ -294,18 +294,18 @@ export class ElectionTransport {
         onReady();
       },
     };
-    return inTurn(handshake, inTurn(greeting, login));
+    return chainHandshakes(handshake, chainHandshakes(greeting, login));
   }
 
   #dialled(peer: Peer, connection: Connection): void {
     const { id, clock, cnxTimeoutMs = DEFAULT_CNX_TIMEOUT_MS } = this.#options;
     if (peer.id < id) return this.#keep(peer, connection);
     peer.dialsBackUntilMs = clock.monotonicMs() + DIAL_BACK_WAIT_MS;
-    this.#farewells.add(connection);
+    this.#dialBackRequests.add(connection);
     const linger = clock.setTimer(cnxTimeoutMs, () => connection.destroy());
     connection.onClose = () => {
       linger.cancel();
-      this.#farewells.delete(connection);
+      this.#dialBackRequests.delete(connection);
     };
     connection.end();
   }
@@ -356,20 +356,20 @@ export class ElectionTransport {
     const nowMs = clock.monotonicMs();
     this.#unlisted.delete(peer);
     if (this.#unlisted.size >= MAX_UNLISTED_PEERS) {
-      const isIdle = ({ id, heardMs }: Peer): boolean => members.has(id) || nowMs - heardMs >= IDLE_CONNECTION_MS;
+      const isIdle = ({ id, lastReceivedMs }: Peer): boolean => members.has(id) || nowMs - lastReceivedMs >= IDLE_CONNECTION_MS;
       const victim = this.#unlisted.evictFor(remoteAddress, isIdle);
       if (victim === undefined) return false;
       // A peer that has since become a member frees its slot but stays connected.
       if (!members.has(victim.id)) this.#drop(victim);
     }
-    peer.heardMs = nowMs;
+    peer.lastReceivedMs = nowMs;
     this.#unlisted.add(peer, remoteAddress);
     return true;
   }
 
   #drop(peer: Peer): void {
     peer.dial?.cancel();
-    this.#hangUp(peer);
+    this.#closeChannel(peer);
     this.#forgetUnknown(peer);
   }
 
@@ -380,31 +380,31 @@ export class ElectionTransport {
   #greeted(connection: Connection, greeting: ElectionGreeting): void {
     if (this.#isClosed) return connection.destroy();
     const { id } = this.#options;
-    if (greeting.serverId === id) return this.#impostor(connection, greeting);
+    if (greeting.serverId === id) return this.#rejectDuplicateId(connection, greeting);
     // Legacy observers have no ID. They are assigned a negative one and cannot be dialled.
     const isAnonymous = greeting.serverId === ANONYMOUS_OBSERVER;
     const peer = this.#peer(isAnonymous ? this.#nextAnonymousId-- : greeting.serverId);
     if (!this.#options.members.has(peer.id) && !this.#admitUnlisted(peer, connection)) {
       this.#refused(remoteEnd(connection), `${MAX_UNLISTED_PEERS} servers that are not members are connected already`);
       this.#drop(peer);
-      return hangUp(connection);
+      return closeSilently(connection);
     }
     if (isAnonymous || peer.id > id) return this.#keep(peer, connection);
-    hangUp(connection);
+    closeSilently(connection);
     // The peer would not have dialled if it had a connection, so any existing one is stale.
-    this.#hangUp(peer);
-    const addresses = greeting.addresses.filter(({ host }) => !isEveryAddress(host));
+    this.#closeChannel(peer);
+    const addresses = greeting.addresses.filter(({ host }) => !isWildcardAddress(host));
     this.#dial(peer, addresses.length > 0 ? addresses : this.#addressesOf(peer.id));
   }
 
-  #hangUp(peer: Peer): void {
+  #closeChannel(peer: Peer): void {
     peer.channel?.close();
     peer.channel = null;
   }
 
-  #impostor(connection: Connection, { addresses }: ElectionGreeting): void {
+  #rejectDuplicateId(connection: Connection, { addresses }: ElectionGreeting): void {
     const peer = remoteEnd(connection);
-    hangUp(connection);
+    closeSilently(connection);
     this.#options.log.warn("another server in the election uses this server's own id: give each server a unique myid", {
       serverId: this.#options.id,
       peer,
@@ -419,7 +419,7 @@ export class ElectionTransport {
       connection,
       ...(this.#options.members.has(peer.id) ? {} : { maxMessageBytes: MAX_UNLISTED_MESSAGE_BYTES }),
       onMessage: (payload) => {
-        peer.heardMs = this.#options.clock.monotonicMs();
+        peer.lastReceivedMs = this.#options.clock.monotonicMs();
         this.#options.onMessage(peer.id, payload);
       },
       onReady: () => this.#flush(peer),
@@ -444,7 +444,7 @@ export class ElectionTransport {
     peer.dial = null;
     peer.dialsBackUntilMs = 0;
     peer.channel = channel;
-    peer.heardMs = this.#options.clock.monotonicMs();
+    peer.lastReceivedMs = this.#options.clock.monotonicMs();
     peer.waiting ??= peer.last;
     this.#flush(peer);
   }
@@ -457,7 +457,7 @@ export class ElectionTransport {
   }
 }
 
-function hangUp(connection: Connection): void {
+function closeSilently(connection: Connection): void {
   connection.onData = connection.onEnd = connection.onClose = () => {};
   connection.destroy();
 }

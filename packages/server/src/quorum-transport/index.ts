@@ -5,9 +5,9 @@
 export { callerStage } from "./caller-stage.ts";
 export { ElectionTransport } from "./election-transport.ts";
 export { dialLeader } from "./learner-dialer.ts";
-export { listenPersistently } from "./listen-persistently.ts";
+export { listenWithRetry } from "./listen-persistently.ts";
 export { PacketReader } from "./packet-reader.ts";
 export type { PacketStream } from "./packet-stream.ts";
-export { inTurn, PeerLogin, type PeerLoginOptions } from "./peer-login.ts";
+export { chainHandshakes, PeerLogin, type PeerLoginOptions } from "./peer-login.ts";
 export { QuorumListener } from "./quorum-listener.ts";
 export { serverIdCheck } from "./server-id-check.ts";

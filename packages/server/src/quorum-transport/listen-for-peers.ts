@@ -8,7 +8,7 @@ import {
   type Network,
   plainHandshake,
 } from "@vivarium/core/runtime";
-import { listenPersistently, UNKNOWN_NAME } from "./listen-persistently.ts";
+import { listenWithRetry, DNS_FAILURE_CODES } from "./listen-persistently.ts";
 
 /**
  * File descriptors that peer connections must leave free for this server's files. Client connections leave more
@@ -17,7 +17,7 @@ import { listenPersistently, UNKNOWN_NAME } from "./listen-persistently.ts";
 const SPARE_DESCRIPTORS = 32;
 
 /** The value of `attempts` that retries forever. */
-const WITHOUT_END = 0;
+const UNLIMITED_ATTEMPTS = 0;
 
 export interface ListenForPeersOptions {
   network: Network;
@@ -29,7 +29,7 @@ export interface ListenForPeersOptions {
   onAllAddresses?: boolean;
   keepAlive?: boolean;
   /** Passed to `Network.listen`. */
-  lendsInput?: boolean;
+  zeroCopyReads?: boolean;
   /** Runs before the protocol starts, for example TLS. Default: none. */
   handshake?: Handshake;
   onConnection: (connection: Connection) => void;
@@ -52,14 +52,14 @@ const CORRECT_THE_LINE = "Correct this server's own server.N line.";
 const NAME_IS_UNKNOWN =
   "The host name in this server's server.N line does not resolve: add it in the DNS or in /etc/hosts, or write 0.0.0.0 in its place, on this server only, to listen on every address.";
 const advice: Readonly<Record<string, string>> = {
-  ...Object.fromEntries([...UNKNOWN_NAME].map((code) => [code, NAME_IS_UNKNOWN])),
+  ...Object.fromEntries([...DNS_FAILURE_CODES].map((code) => [code, NAME_IS_UNKNOWN])),
   EADDRINUSE: "Stop what listens there, or give this server another port in its server.N line, on all servers.",
   EADDRNOTAVAIL:
     "This machine has no such address: correct its server.N line, or write 0.0.0.0 there, on this server only, to listen on every address.",
   EACCES: "Ports below 1024 need privileges: choose a different port in its server.N line, on all servers.",
 };
 
-type Place = HostAndPort | { readonly port: number };
+type BindAddress = HostAndPort | { readonly port: number };
 
 /**
  * Listens for other servers on all configured addresses. Multiple addresses exist for redundancy, so binding one is
@@ -70,7 +70,7 @@ export async function listenForPeers(options: ListenForPeersOptions): Promise<Pe
   const { addresses, onAllAddresses = false } = options;
   const everywhere = [...new Set(addresses.map(({ port }) => port))].map((port) => ({ port }));
   const listeners: Listener[] = [];
-  const missing: { readonly at: Place; readonly error: unknown }[] = [];
+  const missing: { readonly at: BindAddress; readonly error: unknown }[] = [];
   for (const at of onAllAddresses ? everywhere : addresses) {
     try {
       listeners.push(await listenAt(at, options));
@@ -86,11 +86,11 @@ export async function listenForPeers(options: ListenForPeersOptions): Promise<Pe
   );
 }
 
-async function listenAt(at: Place, options: ListenForPeersOptions): Promise<Listener> {
-  const { network, keepAlive = false, lendsInput = false, handshake = plainHandshake, onConnection, onError } = options;
+async function listenAt(at: BindAddress, options: ListenForPeersOptions): Promise<Listener> {
+  const { network, keepAlive = false, zeroCopyReads = false, handshake = plainHandshake, onConnection, onError } = options;
   const accept = (connection: Connection) => handshake.accept(connection, () => onConnection(connection));
   const extra = onError === undefined ? {} : { onError };
-  const limits = { keepAlive, lendsInput, spareDescriptors: SPARE_DESCRIPTORS };
+  const limits = { keepAlive, zeroCopyReads, spareDescriptors: SPARE_DESCRIPTORS };
   try {
     return await network.listen({ ...at, ...limits, ...extra }, accept);
   } catch (error) {
@@ -103,10 +103,10 @@ export class PeerListeners {
   readonly #listeners: Listener[];
   #isClosed = false;
 
-  constructor(options: ListenForPeersOptions, listeners: Listener[], missing: readonly Place[]) {
+  constructor(options: ListenForPeersOptions, listeners: Listener[], missing: readonly BindAddress[]) {
     this.#options = options;
     this.#listeners = listeners;
-    for (const at of missing) void this.#await(at);
+    for (const at of missing) void this.#retryInBackground(at);
   }
 
   /** The bound ports. */
@@ -114,16 +114,16 @@ export class PeerListeners {
     return this.#listeners.map(({ port }) => port);
   }
 
-  async #await(at: Place): Promise<void> {
+  async #retryInBackground(at: BindAddress): Promise<void> {
     const { clock, log } = this.#options;
-    const listener = await listenPersistently(() => listenAt(at, this.#options), {
+    const listener = await listenWithRetry(() => listenAt(at, this.#options), {
       clock,
-      attempts: WITHOUT_END,
+      attempts: UNLIMITED_ATTEMPTS,
       onFailure: ({ message }) =>
         log.warn("cannot listen on one of this server's addresses; retrying while peers use the other addresses", {
           problem: message,
         }),
-      isOver: () => this.#isClosed,
+      isCancelled: () => this.#isClosed,
     });
     if (listener === null) return;
     this.#listeners.push(listener);

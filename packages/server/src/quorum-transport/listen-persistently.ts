@@ -8,11 +8,11 @@ export interface ListenRetry {
   readonly attempts: number;
   readonly onFailure: (error: Error) => void;
   /** Returns true to stop retrying. */
-  readonly isOver: () => boolean;
+  readonly isCancelled: () => boolean;
 }
 
 /** The error codes for a host name that does not resolve. */
-export const UNKNOWN_NAME: ReadonlySet<unknown> = new Set(["ENOTFOUND", "EAI_AGAIN", "EAI_NODATA", "EAI_FAIL"]);
+export const DNS_FAILURE_CODES: ReadonlySet<unknown> = new Set(["ENOTFOUND", "EAI_AGAIN", "EAI_NODATA", "EAI_FAIL"]);
 
 const PAUSE_MS = 1000;
 
@@ -22,14 +22,14 @@ const PAUSE_MS = 1000;
  * @returns the result of `listen`, or null if cancelled
  * @throws the error of the last attempt
  */
-export async function listenPersistently<T>(listen: () => Promise<T>, retry: ListenRetry): Promise<T | null> {
+export async function listenWithRetry<T>(listen: () => Promise<T>, retry: ListenRetry): Promise<T | null> {
   let failures = 0;
-  while (!retry.isOver()) {
+  while (!retry.isCancelled()) {
     try {
       return await listen();
     } catch (error) {
       if (!(error instanceof Error)) throw error;
-      if (!isOfUnknownName(error) && ++failures === retry.attempts) throw error;
+      if (!isDnsFailure(error) && ++failures === retry.attempts) throw error;
       retry.onFailure(error);
       await new Promise<void>((resolve) => retry.clock.setTimer(PAUSE_MS, resolve));
     }
@@ -37,7 +37,7 @@ export async function listenPersistently<T>(listen: () => Promise<T>, retry: Lis
   return null;
 }
 
-function isOfUnknownName(error: Error): boolean {
+function isDnsFailure(error: Error): boolean {
   const reason = error.cause instanceof Error ? error.cause : error;
-  return "code" in reason && UNKNOWN_NAME.has(reason.code);
+  return "code" in reason && DNS_FAILURE_CODES.has(reason.code);
 }

@@ -7,12 +7,12 @@ import { ByteQueue } from "./byte-queue.ts";
  * Base class for an authentication exchange on a peer connection. It takes over the connection's callbacks and buffers
  * its input. On success it restores the callbacks and delivers any bytes that arrived after the exchange.
  */
-export abstract class LoginTalk {
+export abstract class AuthExchange {
   protected readonly connection: Connection;
   readonly #queue = new ByteQueue();
   readonly #onReady: () => void;
   readonly #before: Pick<Connection, "onEnd" | "onClose">;
-  #isOver = false;
+  #isFinished = false;
 
   constructor(connection: Connection, onReady: () => void) {
     const { onEnd, onClose } = connection;
@@ -40,7 +40,7 @@ export abstract class LoginTalk {
 
   /** Ends the exchange and passes the connection to the protocol. */
   protected handOver(): void {
-    if (this.#isOver) return;
+    if (this.#isFinished) return;
     const { connection } = this;
     const { bytes, offset, end } = this.#queue.reader;
     const rest = Uint8Array.prototype.slice.call(bytes, offset, end);
@@ -56,7 +56,7 @@ export abstract class LoginTalk {
   }
 
   protected fail(error: Error): void {
-    if (this.#isOver) return;
+    if (this.#isFinished) return;
     const last = this.refusal();
     if (last !== null) this.connection.write(last);
     this.connection.destroy(error);
@@ -64,14 +64,14 @@ export abstract class LoginTalk {
 
   #received(chunk: Uint8Array): void {
     this.#queue.append(chunk);
-    this.readOn();
+    this.processInput();
     this.#queue.keep();
   }
 
   /** Processes all buffered packets. */
-  protected readOn(): void {
+  protected processInput(): void {
     try {
-      while (!this.#isOver && this.take(this.#queue.reader)) {}
+      while (!this.#isFinished && this.take(this.#queue.reader)) {}
     } catch (error) {
       if (!(error instanceof SaslError || error instanceof ProtocolError)) throw error;
       this.fail(error);
@@ -79,7 +79,7 @@ export abstract class LoginTalk {
   }
 
   #end(): void {
-    if (!this.#isOver) this.dispose();
-    this.#isOver = true;
+    if (!this.#isFinished) this.dispose();
+    this.#isFinished = true;
   }
 }

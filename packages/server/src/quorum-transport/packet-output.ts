@@ -1,5 +1,5 @@
-import { broken, Fifo } from "@vivarium/core/base";
-import { SpareMemory, Writer } from "@vivarium/core/jute";
+import { unreachable, Fifo } from "@vivarium/core/base";
+import { BufferPool, Writer } from "@vivarium/core/jute";
 import { QuorumPacket, type SnapshotSource } from "@vivarium/core/protocol";
 import { type Clock, type Connection, freeMemory } from "@vivarium/core/runtime";
 import { snapshotStream } from "./snapshot-stream.ts";
@@ -16,7 +16,7 @@ const CHUNK_BYTES = 1 << 20;
  * Sent chunks are pooled for reuse up to this total size. The others are freed explicitly, because garbage collection
  * is too late.
  */
-const SPARE_BYTES = 3 << 20;
+const POOL_BYTES = 3 << 20;
 
 interface Chunk {
   readonly memory: Uint8Array;
@@ -37,7 +37,7 @@ interface RunningSnapshot {
 export class PacketOutput {
   readonly #connection: Connection;
   readonly #clock: Clock;
-  readonly #spare = new SpareMemory(SPARE_BYTES, freeMemory);
+  readonly #pool = new BufferPool(POOL_BYTES, freeMemory);
   /**
    * Complete packets that wait for the connection to drain or for a snapshot. They are written before those in `#out`.
    */
@@ -45,13 +45,13 @@ export class PacketOutput {
   #chunkBytes = 0;
   /** The memory of the write that blocked the connection, which reads from it until it drains. */
   #inUse: Uint8Array | null = null;
-  #out = new Writer(FIRST_OUTPUT_BYTES, 0, this.#spare);
+  #out = new Writer(FIRST_OUTPUT_BYTES, 0, this.#pool);
   #snapshot: RunningSnapshot | null = null;
   #flushIsDue = false;
   #sliceIsDue = false;
   /** True while the connection signals backpressure. */
   #isBlocked = false;
-  #isOver = false;
+  #isEnded = false;
   /** The number of snapshot slices written so far, used to detect a stalled transfer. */
   slices = 0;
   /** When the peer last read queued data, in monotonic milliseconds. */
@@ -63,9 +63,9 @@ export class PacketOutput {
     connection.onDrain = () => {
       this.#isBlocked = false;
       this.drainedMs = clock.monotonicMs();
-      if (this.#inUse !== null && connection.bufferedBytes === 0) this.#spare.give(this.#inUse);
+      if (this.#inUse !== null && connection.bufferedBytes === 0) this.#pool.release(this.#inUse);
       this.#inUse = null;
-      this.#goOn();
+      this.#continueWriting();
     };
   }
 
@@ -75,7 +75,7 @@ export class PacketOutput {
   }
 
   send(packet: QuorumPacket): void {
-    if (this.#isOver) return;
+    if (this.#isEnded) return;
     QuorumPacket.write(this.#out, packet);
     if (this.#out.length >= CHUNK_BYTES) this.#writeOrQueue();
     if (this.#flushIsDue) return;
@@ -88,7 +88,7 @@ export class PacketOutput {
 
   /** Writes the batched packets now instead of at the end of the event-loop turn. */
   flush(): void {
-    if (this.#snapshot === null && !this.#isBlocked && !this.#isOver) this.#write();
+    if (this.#snapshot === null && !this.#isBlocked && !this.#isEnded) this.#write();
   }
 
   #writeOrQueue(): void {
@@ -96,7 +96,7 @@ export class PacketOutput {
     const out = this.#out;
     const { length } = out;
     if (length === 0) return;
-    const memory = this.#spare.take(length);
+    const memory = this.#pool.acquire(length);
     memory.set(out.written());
     this.#chunks.push({ memory, length });
     this.#chunkBytes += length;
@@ -108,13 +108,13 @@ export class PacketOutput {
     for (let chunk = this.#chunks.shift(); chunk !== undefined; chunk = this.#chunks.shift()) {
       const { memory, length } = chunk;
       this.#chunkBytes -= length;
-      if (this.#handOver(memory.subarray(0, length), memory)) this.#spare.give(memory);
+      if (this.#handOver(memory.subarray(0, length), memory)) this.#pool.release(memory);
       if (this.#isBlocked && !isForced) return;
     }
     const out = this.#out;
     if (out.length === 0) return;
     if (this.#handOver(out.written(), out.bytes) && out.bytes.length <= KEPT_OUTPUT_BYTES) out.reset();
-    else this.#out = new Writer(0, Math.min(out.bytes.length, CHUNK_BYTES), this.#spare);
+    else this.#out = new Writer(0, Math.min(out.bytes.length, CHUNK_BYTES), this.#pool);
   }
 
   /** @returns whether the operating system has taken all bytes, so that `memory`, which holds them, may be overwritten */
@@ -127,19 +127,19 @@ export class PacketOutput {
 
   /** Streams a snapshot after all packets sent so far, and closes `source`. Rejects if the connection ends first. */
   sendSnapshot(source: SnapshotSource): Promise<void> {
-    if (this.#isOver || this.#snapshot !== null) {
+    if (this.#isEnded || this.#snapshot !== null) {
       source.close();
-      return Promise.reject(new Error(this.#isOver ? "the connection is closed" : "a snapshot is being sent already"));
+      return Promise.reject(new Error(this.#isEnded ? "the connection is closed" : "a snapshot is being sent already"));
     }
     this.#write(true);
     return new Promise((resolve, reject) => {
       this.#snapshot = { slices: snapshotStream(source), source, resolve, reject };
-      this.#goOn();
+      this.#continueWriting();
     });
   }
 
-  #goOn(): void {
-    if (this.#isBlocked || this.#isOver) return;
+  #continueWriting(): void {
+    if (this.#isBlocked || this.#isEnded) return;
     if (this.#snapshot === null) return this.#write();
     if (this.#sliceIsDue) return;
     this.#sliceIsDue = true;
@@ -161,11 +161,11 @@ export class PacketOutput {
       this.#snapshotEnds().reject(error as Error);
       throw error;
     }
-    this.#goOn();
+    this.#continueWriting();
   }
 
   #snapshotEnds(): RunningSnapshot {
-    const snapshot = this.#snapshot ?? broken("a snapshot is in progress when it ends");
+    const snapshot = this.#snapshot ?? unreachable("a snapshot is in progress when it ends");
     this.#snapshot = null;
     snapshot.source.close();
     return snapshot;
@@ -173,9 +173,9 @@ export class PacketOutput {
 
   /** Writes the pending packets, unless they are queued behind a snapshot, and stops all further output. */
   end(reason: string): void {
-    if (this.#isOver) return;
+    if (this.#isEnded) return;
     if (this.#snapshot === null) this.#write(true);
-    this.#isOver = true;
+    this.#isEnded = true;
     if (this.#snapshot !== null) this.#snapshotEnds().reject(new Error(reason));
     this.discard();
   }

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { encode, Writer } from "@vivarium/core/jute";
 import { QuorumPacket, QuorumPacketType, quorumPacket, quorumPacketName } from "@vivarium/core/protocol";
 import { PacketReader } from "./packet-reader.ts";
-import { capturedQuorums, joined, pieces, said } from "./testing/capture.ts";
+import { capturedQuorums, joined, pieces, sentBy } from "./testing/capture.ts";
 
 const LIMIT = 4096;
 
@@ -13,18 +13,18 @@ for (const size of [1, 3, 17, 1_000_000]) {
     let count = 0;
     for (const connection of capturedQuorums) {
       for (const from of [connection.dialer, connection.acceptor]) {
-        const expected = said(connection, from).filter(({ kind }) => kind !== "snapshot");
+        const expected = sentBy(connection, from).filter(({ kind }) => kind !== "snapshot");
         const reader = new PacketReader(LIMIT);
         const packets: { kind: string; zxid: string; hex: string }[] = [];
         for (const piece of pieces(joined(expected.map(({ bytes }) => bytes)), size)) {
-          const lent = Uint8Array.from(piece);
-          reader.append(lent);
+          const borrowed = Uint8Array.from(piece);
+          reader.append(borrowed);
           for (let packet = reader.next(); packet !== undefined; packet = reader.next()) {
             const hex = Buffer.from(encode(QuorumPacket, packet)).toString("hex");
             packets.push({ kind: quorumPacketName(packet.type), zxid: String(packet.zxid), hex });
           }
           reader.keep();
-          lent.fill(0xa5);
+          borrowed.fill(0xa5);
         }
         assert.deepEqual(
           packets,
@@ -46,7 +46,7 @@ function beginning(type: number, ...ints: number[]): Uint8Array {
   return writer.copy();
 }
 
-const nonsense: [what: string, bytes: Uint8Array, problem: RegExp][] = [
+const malformed: [what: string, bytes: Uint8Array, problem: RegExp][] = [
   ["type 0", beginning(0), /^unknown packet type 0$/],
   ["a type after the last", beginning(20), /^unknown packet type 20$/],
   ["a client connect request", Uint8Array.of(0, 0, 0, 45, 0, 0), /^unknown packet type 45$/],
@@ -62,7 +62,7 @@ const nonsense: [what: string, bytes: Uint8Array, problem: RegExp][] = [
   ["identities that together are too long", beginning(1, -1, 2, -1, LIMIT), /a packet of \d+ bytes/],
   ["a zxid beyond the safe integer range", Uint8Array.of(0, 0, 0, 4, 0x40, ...Array(15).fill(0)), /beyond 2\^53/],
 ];
-for (const [what, bytes, problem] of nonsense) {
+for (const [what, bytes, problem] of malformed) {
   test(`${what} is refused`, () => {
     const reader = new PacketReader(LIMIT);
     reader.append(bytes);

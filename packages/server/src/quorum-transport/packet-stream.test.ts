@@ -6,7 +6,7 @@ import { QuorumPacket, QuorumPacketType, quorumPacket, quorumPacketName } from "
 import { PacketReader } from "./packet-reader.ts";
 import type { PacketStream } from "./packet-stream.ts";
 import { snapshotStream } from "./snapshot-stream.ts";
-import { capturedQuorums, joined, pieces, said } from "./testing/capture.ts";
+import { capturedQuorums, joined, pieces, sentBy } from "./testing/capture.ts";
 import { PeerBed, type RawEnd } from "./testing/peer-bed.ts";
 import { SmallState } from "./testing/small-state.ts";
 
@@ -16,11 +16,11 @@ const packet = (name: keyof typeof QuorumPacketType, zxid = 0, data: Uint8Array 
 const bytesOf = (...packets: Packet[]): Uint8Array => joined(packets.map((each) => encode(QuorumPacket, each)));
 
 /** Records a stream's events as strings, in order. */
-function heard(stream: PacketStream): string[] {
-  const told: string[] = [];
-  stream.onPacket = ({ type, zxid }) => told.push(`${quorumPacketName(type)} ${zxid}`);
-  stream.onClose = (reason) => told.push(`closed: ${reason}`);
-  return told;
+function recordEvents(stream: PacketStream): string[] {
+  const events: string[] = [];
+  stream.onPacket = ({ type, zxid }) => events.push(`${quorumPacketName(type)} ${zxid}`);
+  stream.onClose = (reason) => events.push(`closed: ${reason}`);
+  return events;
 }
 
 /** The packets that a raw end has received. */
@@ -54,21 +54,21 @@ for (const size of [1, 1000]) {
     const scene = "SNAP: a follower lost its disk";
     const connection = capturedQuorums.find((each) => each.scene === scene);
     assert.ok(connection);
-    const messages = said(connection, connection.acceptor);
+    const messages = sentBy(connection, connection.acceptor);
     const bed = new PeerBed();
     const { stream, raw } = await bed.stream();
-    const told = heard(stream);
+    const events = recordEvents(stream);
     const state = new SmallState();
     const { onPacket } = stream;
     stream.onPacket = (each) => {
       onPacket(each);
       if (each.type !== QuorumPacketType.SNAP) return;
-      stream.receiveSnapshot(state).then(() => told.push("snapshot"), assert.fail);
+      stream.receiveSnapshot(state).then(() => events.push("snapshot"), assert.fail);
     };
     for (const piece of pieces(joined(messages.map(({ bytes }) => bytes)), size)) raw.connection.write(piece);
     await bed.settle();
     assert.deepEqual(
-      told.map((each) => each.split(" ")[0]),
+      events.map((each) => each.split(" ")[0]),
       messages.map(({ kind }) => kind),
     );
     assert.deepEqual(
@@ -81,19 +81,19 @@ for (const size of [1, 1000]) {
 test("after SNAP, reading stops without a timeout until receiveSnapshot is called", async () => {
   const bed = new PeerBed();
   const { stream, raw } = await bed.stream();
-  const told = heard(stream);
+  const events = recordEvents(stream);
   stream.setReadTimeout(100);
   const state = SmallState.filled(3, 10);
   raw.connection.write(
     joined([bytesOf(packet("SNAP", 7)), ...snapshotStream(state.source()), bytesOf(packet("NEWLEADER", 8))]),
   );
   await bed.settle(5000);
-  assert.deepEqual(told, ["SNAP 7"]);
+  assert.deepEqual(events, ["SNAP 7"]);
   const copy = new SmallState();
-  const done = stream.receiveSnapshot(copy).then(() => told.push("received"));
+  const done = stream.receiveSnapshot(copy).then(() => events.push("received"));
   await bed.settle();
   await done;
-  assert.deepEqual(told, ["SNAP 7", "received", "NEWLEADER 8"]);
+  assert.deepEqual(events, ["SNAP 7", "received", "NEWLEADER 8"]);
   assert.deepEqual(copy.nodes, state.nodes);
   await assert.rejects(stream.receiveSnapshot(copy), /no snapshot is expected/);
 });
@@ -124,7 +124,7 @@ test("packets sent during a snapshot follow it, and little is buffered for a slo
 test("a snapshot is aborted and its source closed when the learner disconnects", async () => {
   const bed = new PeerBed();
   const { stream, raw } = await bed.stream();
-  const told = heard(stream);
+  const events = recordEvents(stream);
   const state = SmallState.filled(200, 10_000);
   raw.connection.pause();
   const sent = assert.rejects(stream.sendSnapshot(state.source(), 60_000), /ECONNRESET/);
@@ -134,7 +134,7 @@ test("a snapshot is aborted and its source closed when the learner disconnects",
   await bed.settle();
   await sent;
   assert.equal(state.isClosed, true);
-  assert.equal(told.length, 1);
+  assert.equal(events.length, 1);
 });
 
 test("a snapshot to a slow learner continues, and one to a stalled learner times out", async () => {
@@ -158,25 +158,25 @@ test("a snapshot to a slow learner continues, and one to a stalled learner times
 test("a malformed snapshot closes the connection and rejects receiveSnapshot", async () => {
   const bed = new PeerBed();
   const { stream, raw } = await bed.stream();
-  const told = heard(stream);
+  const events = recordEvents(stream);
   raw.connection.write(joined([bytesOf(packet("SNAP", 7)), Uint8Array.of(255, 0, 0, 0)]));
   await bed.settle();
   const reading = assert.rejects(stream.receiveSnapshot(new SmallState()), /invalid count of sessions: -\d+/);
   await bed.settle();
   await reading;
-  assert.match(told.at(-1) ?? "", /^closed: invalid count of/);
+  assert.match(events.at(-1) ?? "", /^closed: invalid count of/);
   assert.deepEqual(bed.warnings, ["closed the connection of a server"]);
 });
 
 test("a malformed packet closes the connection with one warning, and only earlier packets are delivered", async () => {
   const bed = new PeerBed();
   const { stream, raw } = await bed.stream();
-  const told = heard(stream);
+  const events = recordEvents(stream);
   stream.name = "server 2 at 10.0.0.2:40112";
   raw.connection.write(joined([bytesOf(packet("ACK", 1)), Uint8Array.of(0, 0, 1, 0), bytesOf(packet("ACK", 2))]));
   raw.connection.write(bytesOf(packet("ACK", 3)));
   await bed.settle();
-  assert.deepEqual(told, ["ACK 1", "closed: unknown packet type 256"]);
+  assert.deepEqual(events, ["ACK 1", "closed: unknown packet type 256"]);
   const warnings = bed.logs.records.filter(({ level }) => level === "warn");
   assert.deepEqual(
     warnings.map(({ fields }) => fields),
@@ -188,7 +188,7 @@ test("a malformed packet closes the connection with one warning, and only earlie
 test("the read timeout closes the connection, and restarts on each packet and after a pause", async () => {
   const bed = new PeerBed();
   const { stream, raw } = await bed.stream();
-  const told = heard(stream);
+  const events = recordEvents(stream);
   stream.setReadTimeout(1000);
   for (let i = 0; i < 5; i++) {
     await bed.settle(900);
@@ -199,63 +199,63 @@ test("the read timeout closes the connection, and restarts on each packet and af
   await bed.settle(5000);
   stream.resume();
   await bed.settle(999);
-  assert.equal(told.length, 5);
+  assert.equal(events.length, 5);
   stream.setReadTimeout(300);
   await bed.settle(299);
-  assert.equal(told.length, 5);
+  assert.equal(events.length, 5);
   await bed.settle(2);
-  assert.deepEqual(told.slice(5), ["closed: nothing was received for 300 ms"]);
+  assert.deepEqual(events.slice(5), ["closed: nothing was received for 300 ms"]);
 });
 
 test("a paused stream delivers no packets, and delivers them in order when resumed", async () => {
   const bed = new PeerBed();
   const { stream, raw } = await bed.stream();
-  const told: string[] = [];
+  const events: string[] = [];
   stream.onPacket = ({ zxid }) => {
-    told.push(String(zxid));
+    events.push(String(zxid));
     if (zxid === 2) stream.pause();
   };
   raw.connection.write(bytesOf(packet("ACK", 1), packet("ACK", 2), packet("ACK", 3)));
   raw.connection.write(bytesOf(packet("ACK", 4)));
   await bed.settle();
-  assert.deepEqual(told, ["1", "2"]);
+  assert.deepEqual(events, ["1", "2"]);
   stream.resume();
   await bed.settle();
-  assert.deepEqual(told, ["1", "2", "3", "4"]);
+  assert.deepEqual(events, ["1", "2", "3", "4"]);
 });
 
 test("a peer that does not read is disconnected when the send queue is full", async () => {
   const bed = new PeerBed();
   const { stream, raw } = await bed.stream({ maxQueuedBytes: 500_000 });
-  const told = heard(stream);
+  const events = recordEvents(stream);
   raw.connection.pause();
   for (let zxid = 1; zxid <= 100 && stream.closeReason === null; zxid++) {
     stream.send(packet("PROPOSAL", zxid, new Uint8Array(10_000)));
     await bed.settle();
   }
   assert.match(stream.closeReason ?? "", /^the peer is not reading: 5\d{5} bytes are queued$/);
-  assert.deepEqual(told, []);
+  assert.deepEqual(events, []);
   await bed.settle(1000);
-  assert.equal(told.length, 1);
+  assert.equal(events.length, 1);
   assert.equal(bed.warnings.length, 1);
 });
 
 test("close flushes pending packets, and destroys the connection if the peer does not close it", async () => {
   const bed = new PeerBed();
   const { stream, raw } = await bed.stream();
-  const told = heard(stream);
+  const events = recordEvents(stream);
   raw.connection.onEnd = () => {};
   stream.send(packet("UPTODATE", -1));
   stream.close("done");
   stream.close("again");
   stream.send(packet("PING"));
-  assert.deepEqual(told, []);
+  assert.deepEqual(events, []);
   raw.connection.write(bytesOf(packet("ACK", 1)));
   await bed.settle(999);
   assert.deepEqual(received(raw), ["UPTODATE -1"]);
-  assert.deepEqual(told, []);
+  assert.deepEqual(events, []);
   await bed.settle(1);
-  assert.deepEqual(told, ["closed: done"]);
+  assert.deepEqual(events, ["closed: done"]);
   await assert.rejects(stream.sendSnapshot(SmallState.filled(1, 1).source(), 60_000), /closed/);
   await assert.rejects(stream.receiveSnapshot(new SmallState()), /done/);
 });
@@ -263,7 +263,7 @@ test("close flushes pending packets, and destroys the connection if the peer doe
 test("closing from within onPacket drops the later packets", async () => {
   const bed = new PeerBed();
   const { stream, raw } = await bed.stream();
-  const told = heard(stream);
+  const events = recordEvents(stream);
   const { onPacket } = stream;
   stream.onPacket = (each) => {
     onPacket(each);
@@ -271,7 +271,7 @@ test("closing from within onPacket drops the later packets", async () => {
   };
   raw.connection.write(bytesOf(packet("ACK", 1), packet("ACK", 2)));
   await bed.settle(2000);
-  assert.deepEqual(told, ["ACK 1", "closed: enough"]);
+  assert.deepEqual(events, ["ACK 1", "closed: enough"]);
 });
 
 test("a large packet is reassembled from many chunks", async () => {

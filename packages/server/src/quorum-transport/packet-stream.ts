@@ -35,7 +35,7 @@ interface Receiving {
   readonly reject: (error: Error) => void;
 }
 
-export interface StreamFigures {
+export interface StreamStats {
   readonly address: string;
   readonly connectedWallMs: number;
   readonly packetsReceived: number;
@@ -105,7 +105,7 @@ export class PacketStream {
     this.#connectedWallMs = clock.wallMs();
     connection.onData = (chunk) => this.#received(chunk);
     connection.onEnd = () => this.close("the peer closed the connection");
-    connection.onClose = (error) => this.#gone(error);
+    connection.onClose = (error) => this.#onConnectionClosed(error);
   }
 
   /** Why the stream was closed, or null while it is open. */
@@ -114,7 +114,7 @@ export class PacketStream {
   }
 
   /** Connection statistics for the `observers` admin command. */
-  get figures(): StreamFigures {
+  get stats(): StreamStats {
     return {
       address: remoteEnd(this.#connection),
       connectedWallMs: this.#connectedWallMs,
@@ -165,11 +165,11 @@ export class PacketStream {
    * Streams a snapshot after the SNAP packet. Packets sent meanwhile follow it. Always closes `source`. Rejects if the
    * connection ends first, and closes the connection if the peer reads nothing for `stallTimeoutMs`.
    */
-  sendSnapshot(source: SnapshotSource, patienceMs: number): Promise<void> {
+  sendSnapshot(source: SnapshotSource, stallTimeoutMs: number): Promise<void> {
     const sent = this.#output.sendSnapshot(source);
     const watch = (slices: number): Timer =>
-      this.#clock.setTimer(patienceMs, () => {
-        if (this.#output.slices === slices) return this.#fail(`the peer read no snapshot data for ${patienceMs} ms`);
+      this.#clock.setTimer(stallTimeoutMs, () => {
+        if (this.#output.slices === slices) return this.#fail(`the peer read no snapshot data for ${stallTimeoutMs} ms`);
         timer = watch(this.#output.slices);
       });
     let timer = watch(this.#output.slices);
@@ -188,7 +188,7 @@ export class PacketStream {
     }
     return new Promise((resolve, reject) => {
       this.#receiving = { parser: new SnapshotStreamParser(sink), resolve, reject };
-      this.#readOn();
+      this.#processInput();
     });
   }
 
@@ -198,7 +198,7 @@ export class PacketStream {
     this.#lastReadMs = this.#clock.monotonicMs();
     this.#readTimer?.cancel();
     this.#readTimer = null;
-    this.#watchSilence();
+    this.#armReadTimer();
   }
 
   /** Stops delivering packets until `resume`, which applies backpressure to the peer. */
@@ -210,7 +210,7 @@ export class PacketStream {
   resume(): void {
     if (!this.#isPaused) return;
     this.#isPaused = false;
-    this.#readOn();
+    this.#processInput();
   }
 
   /** Flushes pending packets, then closes the connection. */
@@ -253,13 +253,13 @@ export class PacketStream {
     this.#lastReadMs = this.#clock.monotonicMs();
     this.#input.append(chunk);
     const before = this.#packets;
-    this.#readOn();
+    this.#processInput();
     if (this.#packets === before && this.#closeReason === null) this.onPart();
     this.#input.keep();
   }
 
   /** Parses and delivers all complete input. */
-  #readOn(): void {
+  #processInput(): void {
     if (this.#isReading) return;
     this.#isReading = true;
     try {
@@ -279,7 +279,7 @@ export class PacketStream {
     this.#isHeld = isHeld;
     if (isHeld) return this.#connection.pause();
     this.#lastReadMs = this.#clock.monotonicMs();
-    this.#watchSilence();
+    this.#armReadTimer();
     this.#connection.resume();
   }
 
@@ -306,12 +306,12 @@ export class PacketStream {
     this.#clock.defer(() => {
       if (this.#closeReason !== null) return;
       this.#expects = "packet";
-      this.#readOn();
+      this.#processInput();
     });
     return true;
   }
 
-  #gone(error: Error | null): void {
+  #onConnectionClosed(error: Error | null): void {
     const reason = error?.message ?? "the connection was closed";
     this.#closeReason = reason;
     this.#readTimer?.cancel();
@@ -324,19 +324,19 @@ export class PacketStream {
     this.onClose(reason);
   }
 
-  #watchSilence(): void {
+  #armReadTimer(): void {
     const timeoutMs = this.#readTimeoutMs;
     if (timeoutMs === 0 || this.#closeReason !== null || this.#readTimer !== null || this.#isHeld) return;
     const leftMs = this.#lastReadMs + timeoutMs - this.#clock.monotonicMs();
     // Defer the check, so that data which arrived while this process was busy is read first.
-    this.#readTimer = this.#clock.setTimer(leftMs, () => this.#clock.defer(() => this.#judgeSilence()));
+    this.#readTimer = this.#clock.setTimer(leftMs, () => this.#clock.defer(() => this.#checkReadTimeout()));
   }
 
-  #judgeSilence(): void {
+  #checkReadTimeout(): void {
     this.#readTimer = null;
     if (this.#isHeld || this.#readTimeoutMs === 0 || this.#closeReason !== null) return;
     const silentMs = this.#clock.monotonicMs() - this.#lastReadMs;
     if (silentMs >= this.#readTimeoutMs) return this.#fail(`nothing was received for ${Math.round(silentMs)} ms`);
-    this.#watchSilence();
+    this.#armReadTimer();
   }
 }

@@ -7,7 +7,7 @@ import { type Connection, SeededRandom } from "@vivarium/core/runtime";
 import { isMemberPrincipal, PeerLogin, type PeerLoginOptions } from "./peer-login.ts";
 import { PeerBed, RawEnd } from "./testing/peer-bed.ts";
 
-const both = { acceptsStrangers: false, logsIn: true };
+const both = { acceptsUnauthenticated: false, logsIn: true };
 const password = (user: string, secret: string): Partial<PeerLoginOptions> => ({
   dials: { own: { user, password: secret }, kerberos: undefined },
 });
@@ -28,14 +28,14 @@ async function loginOf({ clock }: PeerBed, options: Partial<PeerLoginOptions> = 
 }
 
 /** Connects two servers. Each sends a message as soon as authentication has finished. */
-async function meet(options: { accepts?: Partial<PeerLoginOptions>; dials?: Partial<PeerLoginOptions> }) {
+async function connectPeers(options: { accepts?: Partial<PeerLoginOptions>; dials?: Partial<PeerLoginOptions> }) {
   const bed = new PeerBed();
   const [accepting, dialling] = [await loginOf(bed, options.accepts), await loginOf(bed, options.dials)];
-  const heard: string[] = [];
+  const received: string[] = [];
   const problems: string[] = [];
-  const speak = (connection: Connection, word: string): void => {
-    connection.onData = (chunk) => heard.push(Buffer.from(chunk).toString());
-    connection.write(Buffer.from(word));
+  const speak = (connection: Connection, message: string): void => {
+    connection.onData = (chunk) => received.push(Buffer.from(chunk).toString());
+    connection.write(Buffer.from(message));
   };
   await bed.network.host("10.0.0.1").listen({ port: 1 }, (connection) => {
     connection.onClose = (error) => problems.push(`accepting: ${error?.message}`);
@@ -45,48 +45,48 @@ async function meet(options: { accepts?: Partial<PeerLoginOptions>; dials?: Part
   connection.onClose = (error) => problems.push(`dialling: ${error?.message}`);
   connection.onConnect = () => dialling.dial(connection, "zk1", () => speak(connection, "a word of some length"));
   await bed.clock.run(100);
-  return { heard, problems };
+  return { received, problems };
 }
 
-const talk = ["a word of some length", "welcome"];
+const messages = ["a word of some length", "welcome"];
 
 test("the connection is usable with the right password, or without authentication if it is optional", async () => {
   for (const options of [
     {},
-    { accepts: { acceptsStrangers: true } },
-    { accepts: { acceptsStrangers: true }, dials: { logsIn: false } },
+    { accepts: { acceptsUnauthenticated: true } },
+    { accepts: { acceptsUnauthenticated: true }, dials: { logsIn: false } },
   ]) {
-    const { heard, problems } = await meet(options);
-    assert.deepEqual([heard.sort(), problems], [talk, []]);
+    const { received, problems } = await connectPeers(options);
+    assert.deepEqual([received.sort(), problems], [messages, []]);
   }
 });
 
 test("a wrong or missing password is rejected, and both sides get an error", async () => {
-  const cases: [options: Parameters<typeof meet>[0], accepting: RegExp, dialling: RegExp][] = [
+  const cases: [options: Parameters<typeof connectPeers>[0], accepting: RegExp, dialling: RegExp][] = [
     [{ dials: password("zk", "Secret") }, /wrong user or password/, /refuses|broke/],
     [{ dials: password("eve", "secret") }, /wrong user or password/, /refuses|broke/],
     [{ dials: { logsIn: false } }, /serverRequireSasl is true/, /broke/],
   ];
   for (const [options, accepting, dialling] of cases) {
-    const { heard, problems } = await meet(options);
+    const { received, problems } = await connectPeers(options);
     const [ofAccepting = "", ofDialling = ""] = problems.sort();
     assert.match(ofAccepting, accepting);
     assert.match(ofDialling, dialling);
-    assert.ok(!heard.includes("a word of some length"));
+    assert.ok(!received.includes("a word of some length"));
   }
 });
 
 /** Sends raw bytes to a server on which authentication is optional or required. */
-async function stranger(bytes: Uint8Array, acceptsStrangers: boolean) {
+async function sendRaw(bytes: Uint8Array, acceptsUnauthenticated: boolean) {
   const bed = new PeerBed();
-  const login = await loginOf(bed, { acceptsStrangers });
-  const heard: string[] = [];
+  const login = await loginOf(bed, { acceptsUnauthenticated });
+  const received: string[] = [];
   const problems: string[] = [];
-  await bed.network.host("10.0.0.1").listen({ port: 1, lendsInput: true }, (connection) => {
+  await bed.network.host("10.0.0.1").listen({ port: 1, zeroCopyReads: true }, (connection) => {
     connection.onClose = (error) => problems.push(error?.message ?? "");
     login.accept(connection, () => {
-      connection.onData = (chunk) => heard.push(Buffer.from(chunk).toString());
-      connection.onEnd = () => heard.push("(end)");
+      connection.onData = (chunk) => received.push(Buffer.from(chunk).toString());
+      connection.onEnd = () => received.push("(end)");
     });
   });
   const raw = new RawEnd(bed.network.host("10.0.0.9").connect({ host: "10.0.0.1", port: 1 }));
@@ -96,23 +96,23 @@ async function stranger(bytes: Uint8Array, acceptsStrangers: boolean) {
   await bed.clock.run(10);
   raw.connection.end();
   await bed.clock.run(10);
-  return { heard: heard.join(""), problems };
+  return { received: received.join(""), problems };
 }
 
-const say = (token: Uint8Array) => encodeQuorumAuth({ status: QuorumAuthStatus.inProgress, token });
+const authPacket = (token: Uint8Array) => encodeQuorumAuth({ status: QuorumAuthStatus.inProgress, token });
 
 test("all bytes of an unauthenticated peer are delivered if authentication is optional, and none otherwise", async () => {
-  assert.deepEqual(await stranger(Buffer.from("notification"), true), { heard: "notification(end)", problems: [] });
-  assert.deepEqual(await stranger(Buffer.from("few"), true), { heard: "few(end)", problems: [] });
-  const refused = await stranger(Buffer.from("notification"), false);
-  assert.equal(refused.heard, "");
+  assert.deepEqual(await sendRaw(Buffer.from("notification"), true), { received: "notification(end)", problems: [] });
+  assert.deepEqual(await sendRaw(Buffer.from("few"), true), { received: "few(end)", problems: [] });
+  const refused = await sendRaw(Buffer.from("notification"), false);
+  assert.equal(refused.received, "");
   assert.match(refused.problems.join(), /serverRequireSasl is true/);
 });
 
 test("an idle peer is admitted after a delay if authentication is optional", async () => {
-  for (const acceptsStrangers of [true, false]) {
+  for (const acceptsUnauthenticated of [true, false]) {
     const bed = new PeerBed();
-    const login = await loginOf(bed, { acceptsStrangers });
+    const login = await loginOf(bed, { acceptsUnauthenticated });
     let isIn = false;
     await bed.network.host("10.0.0.1").listen({ port: 1 }, (connection) => {
       login.accept(connection, () => {
@@ -123,20 +123,20 @@ test("an idle peer is admitted after a delay if authentication is optional", asy
     await bed.clock.run(400);
     assert.equal(isIn, false);
     await bed.clock.run(200);
-    assert.equal(isIn, acceptsStrangers);
+    assert.equal(isIn, acceptsUnauthenticated);
   }
 });
 
 test("a malformed SASL exchange closes the connection, even if authentication is optional", async () => {
   const cases: [Uint8Array, RegExp][] = [
-    [Buffer.concat([say(new Uint8Array(0)), say(Buffer.from("invalid"))]), /malformed DIGEST-MD5 token/],
-    [Buffer.concat([say(new Uint8Array(0)), Buffer.from("notification")]), /non-SASL packet/],
-    [say(new Uint8Array(0)).fill(0x7f, 12), /a SASL token of 2139062143 bytes/],
+    [Buffer.concat([authPacket(new Uint8Array(0)), authPacket(Buffer.from("invalid"))]), /malformed DIGEST-MD5 token/],
+    [Buffer.concat([authPacket(new Uint8Array(0)), Buffer.from("notification")]), /non-SASL packet/],
+    [authPacket(new Uint8Array(0)).fill(0x7f, 12), /a SASL token of 2139062143 bytes/],
   ];
   for (const [bytes, wanted] of cases) {
-    for (const acceptsStrangers of [true, false]) {
-      const { heard, problems } = await stranger(bytes, acceptsStrangers);
-      assert.equal(heard, "");
+    for (const acceptsUnauthenticated of [true, false]) {
+      const { received, problems } = await sendRaw(bytes, acceptsUnauthenticated);
+      assert.equal(received, "");
       assert.match(problems.join(), wanted);
     }
   }

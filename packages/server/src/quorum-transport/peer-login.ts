@@ -9,7 +9,7 @@ import {
 import type { Clock, Connection, Handshake, Random, Timer } from "@vivarium/core/runtime";
 import {
   DigestMd5Client,
-  Door,
+  SaslServerFactory,
   FIPS_MODE_ADVICE,
   Kerberos,
   type KerberosLogin,
@@ -18,7 +18,7 @@ import {
   SaslError,
   type SaslServer,
 } from "@vivarium/core/sasl";
-import { LoginTalk } from "./login-talk.ts";
+import { AuthExchange } from "./login-talk.ts";
 
 export interface PeerLoginOptions {
   readonly random: Random;
@@ -30,7 +30,7 @@ export interface PeerLoginOptions {
     readonly kerberos: KerberosLogin | undefined;
   };
   /** Whether unauthenticated peers are accepted: `quorum.auth.serverRequireSasl` is false. */
-  readonly acceptsStrangers: boolean;
+  readonly acceptsUnauthenticated: boolean;
   /** Whether this server authenticates on outgoing connections: `quorum.auth.learnerRequireSasl`. */
   readonly logsIn: boolean;
   /** The Kerberos service principal of the peers. `_HOST` is replaced by the dialled host. */
@@ -62,7 +62,7 @@ export function isMemberPrincipal(principal: string, isMemberHost: (host: string
  */
 export class PeerLogin implements Handshake {
   readonly #options: PeerLoginOptions;
-  #door: Door | null = null;
+  #acceptor: SaslServerFactory | null = null;
   #kerberos: Kerberos | null = null;
 
   constructor(options: PeerLoginOptions) {
@@ -75,7 +75,7 @@ export class PeerLogin implements Handshake {
    */
   async open(): Promise<void> {
     const { accepts, dials, random } = this.#options;
-    this.#door = await Door.open({ ...accepts, random, service: SERVICE, host: HOST });
+    this.#acceptor = await SaslServerFactory.open({ ...accepts, random, service: SERVICE, host: HOST });
     if (dials.kerberos !== undefined) this.#kerberos = await Kerberos.load();
   }
 
@@ -83,7 +83,7 @@ export class PeerLogin implements Handshake {
     new AcceptedLogin(connection, onReady, {
       begin: (token) => this.#begin(token),
       check: (user) => this.#checkMember(user),
-      strangersWait: this.#options.acceptsStrangers ? this.#options.clock : null,
+      optionalAuthClock: this.#options.acceptsUnauthenticated ? this.#options.clock : null,
     });
   }
 
@@ -93,8 +93,8 @@ export class PeerLogin implements Handshake {
   }
 
   #begin(token: Uint8Array): SaslServer {
-    if (this.#door === null) throw new SaslError("this server is not ready for SASL authentication yet");
-    return this.#door.begin(token);
+    if (this.#acceptor === null) throw new SaslError("this server is not ready for SASL authentication yet");
+    return this.#acceptor.begin(token);
   }
 
   /**
@@ -122,16 +122,16 @@ interface Acceptance {
   /** @throws SaslError if the authenticated user is not a member */
   readonly check: (user: string) => void;
   /** The clock for `OPTIONAL_AUTH_WAIT_MS`, or null if authentication is required. */
-  readonly strangersWait: Clock | null;
+  readonly optionalAuthClock: Clock | null;
 }
 
 /**
  * If authentication is optional, an idle peer is admitted after this time. A peer that authenticates starts
  * immediately, but others may wait for this server to send first.
  */
-const STRANGERS_WAIT_MS = 500;
+const OPTIONAL_AUTH_WAIT_MS = 500;
 
-class AcceptedLogin extends LoginTalk {
+class AcceptedLogin extends AuthExchange {
   readonly #by: Acceptance;
   readonly #timer: Timer | undefined;
   #login: SaslServer | undefined;
@@ -142,14 +142,14 @@ class AcceptedLogin extends LoginTalk {
     const letIn = (): void => {
       if (this.#login === undefined) this.handOver();
     };
-    this.#timer = by.strangersWait?.setTimer(STRANGERS_WAIT_MS, letIn, { background: true });
+    this.#timer = by.optionalAuthClock?.setTimer(OPTIONAL_AUTH_WAIT_MS, letIn, { background: true });
   }
 
   protected take(reader: Reader): boolean {
     const isLogin = this.#login !== undefined || isQuorumAuth(reader);
     if (isLogin === undefined) return false;
     if (!isLogin) {
-      if (this.#by.strangersWait === null) throw new SaslError(NO_LOGIN);
+      if (this.#by.optionalAuthClock === null) throw new SaslError(NO_LOGIN);
       this.handOver();
       return false;
     }
@@ -175,7 +175,7 @@ class AcceptedLogin extends LoginTalk {
 
   /** A peer that only requests a dial-back closes after its greeting. It is admitted if authentication is optional. */
   protected ended(): void {
-    if (this.#by.strangersWait !== null && this.#login === undefined) {
+    if (this.#by.optionalAuthClock !== null && this.#login === undefined) {
       this.handOver();
       this.connection.onEnd();
     } else this.fail(new SaslError(`${NO_LOGIN}. ${FIPS_MODE_ADVICE}`));
@@ -189,7 +189,7 @@ class AcceptedLogin extends LoginTalk {
 
 const NO_LOGIN = "the peer did not authenticate, and quorum.auth.serverRequireSasl is true";
 
-class DialledLogin extends LoginTalk {
+class DialledLogin extends AuthExchange {
   readonly #login: SaslClient;
   /** Input is not parsed while a response is being computed, because protocol data may follow the last token. */
   #isAnswering = false;
@@ -211,16 +211,16 @@ class DialledLogin extends LoginTalk {
   /** Responds asynchronously, because Kerberos may have to contact the KDC. */
   #answer(packet: QuorumAuthPacket): void {
     this.#isAnswering = true;
-    this.#goOn(packet).then(
+    this.#respond(packet).then(
       () => {
         this.#isAnswering = false;
-        this.readOn();
+        this.processInput();
       },
       (error: Error) => this.fail(error),
     );
   }
 
-  async #goOn({ status, token }: QuorumAuthPacket): Promise<void> {
+  async #respond({ status, token }: QuorumAuthPacket): Promise<void> {
     const login = this.#login;
     if (status === QuorumAuthStatus.error) throw this.#refused("the peer refuses this server's SASL authentication");
     const answer = login.isComplete ? null : await login.respond(token ?? NOTHING);
@@ -246,7 +246,7 @@ class DialledLogin extends LoginTalk {
 }
 
 /** Runs two handshakes in sequence. */
-export function inTurn(first: Handshake, second: Handshake): Handshake {
+export function chainHandshakes(first: Handshake, second: Handshake): Handshake {
   return {
     accept: (connection, onReady) => first.accept(connection, () => second.accept(connection, onReady)),
     dial: (connection, host, onReady) => first.dial(connection, host, () => second.dial(connection, host, onReady)),

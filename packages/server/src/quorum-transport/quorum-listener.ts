@@ -53,7 +53,7 @@ export class QuorumListener {
       ...options,
       log: listener.#warnings,
       addresses: quorumAddresses(options.addresses),
-      lendsInput: true,
+      zeroCopyReads: true,
       onConnection: (connection) => listener.#accept(connection),
       onError: (error) => listener.#warnings.warn("could not accept a learner", { error }),
     });

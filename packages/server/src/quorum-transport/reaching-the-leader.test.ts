@@ -38,16 +38,16 @@ test("packets go both ways", async () => {
   const bed = new Bed();
   await bed.lead(1);
   const learner = await bed.clock.runUntil(bed.follow(2));
-  const told: string[] = [];
+  const received: string[] = [];
   const [leader] = bed.streams;
   assert.ok(leader);
-  leader.onPacket = ({ zxid }) => told.push(`leader ${zxid}`);
-  learner.onPacket = ({ zxid }) => told.push(`learner ${zxid}`);
+  leader.onPacket = ({ zxid }) => received.push(`leader ${zxid}`);
+  learner.onPacket = ({ zxid }) => received.push(`learner ${zxid}`);
   learner.send(quorumPacket(QuorumPacketType.FOLLOWERINFO, 1));
   await bed.settle();
   leader.send(quorumPacket(QuorumPacketType.LEADERINFO, 2));
   await bed.settle();
-  assert.deepEqual(told, ["leader 1", "learner 2"]);
+  assert.deepEqual(received, ["leader 1", "learner 2"]);
   assert.equal(learner.name, "server 1 at 10.0.0.1:2888");
   assert.match(leader.name, /^10\.0\.0\.2:/);
 });
@@ -83,7 +83,7 @@ test("with several addresses, the first connection is kept and the others are cl
     [hostOf(1), 50],
     [hostOf(11), 5],
   ]);
-  const ends: RawEnd[][] = [await bed.foreign(1, QUORUM_PORT), await bed.foreign(11, QUORUM_PORT)];
+  const ends: RawEnd[][] = [await bed.listenRaw(1, QUORUM_PORT), await bed.listenRaw(11, QUORUM_PORT)];
   Object.assign(bed.network, { latencyMs: (_: string, to: string) => latency.get(to) ?? 0 });
   const addresses = [...member(1).addresses, ...member(1, hostOf(11)).addresses, ...member(1, hostOf(12)).addresses];
   const stream = await bed.clock.runUntil(bed.follow(2, { leader: { ...member(1), addresses } }));
@@ -106,7 +106,7 @@ test("an idle learner is disconnected after initLimit", async () => {
 
 test("the connection to an idle leader is closed after initLimit", async () => {
   const bed = new Bed();
-  await bed.foreign(1, QUORUM_PORT);
+  await bed.listenRaw(1, QUORUM_PORT);
   const stream = await bed.clock.runUntil(bed.follow(2, { initTimeoutMs: 1500 }));
   await bed.settle(1500);
   assert.equal(stream.closeReason, "nothing was received for 1500 ms");

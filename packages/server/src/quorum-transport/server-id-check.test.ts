@@ -8,7 +8,7 @@ import { hostOf, PeerBed } from "./testing/peer-bed.ts";
 
 test("a greeting and an end that arrive during a slow verification are delivered after it, in order", async () => {
   const bed = new PeerBed();
-  const heard: (number | "end")[] = [];
+  const received: (number | "end")[] = [];
   let finish: (problem: null) => void = () => {};
   const log = new LogThrottle({ logger: collectLogs().logger, now: () => 0 });
   const check = serverIdCheck({ port: "election", ownId: 0, members: new Map(), allowsUnlisted: true, log });
@@ -18,8 +18,8 @@ test("a greeting and an end that arrive during a slow verification are delivered
     const verifyServer = () => new Promise<null>((resolve) => (finish = resolve));
     connection.security = { protocol: "TLSv1.3", certificate: null, verifyServer };
     check.accept(connection, () => {
-      connection.onData = (chunk) => void heard.push(...chunk);
-      connection.onEnd = () => void heard.push("end");
+      connection.onData = (chunk) => void received.push(...chunk);
+      connection.onEnd = () => void received.push("end");
     });
   };
   await bed.clock.runUntil(bed.network.host(hostOf(2)).listen({ port: 1 }, accept));
@@ -28,8 +28,8 @@ test("a greeting and an end that arrive during a slow verification are delivered
   await bed.settle();
   // A Node.js socket reports its end even while it is paused.
   accepted?.onEnd();
-  assert.equal(heard.length, 0);
+  assert.equal(received.length, 0);
   finish(null);
   await bed.settle();
-  assert.deepEqual(heard, [...greeting, "end"]);
+  assert.deepEqual(received, [...greeting, "end"]);
 });

@@ -7,11 +7,11 @@ import { type Member, QuorumPacketType, readElectionGreeting } from "@vivarium/c
 import {
   type Connection,
   type Handshake,
-  isEveryAddress,
+  isWildcardAddress,
   type LogThrottle,
   plainHandshake,
 } from "@vivarium/core/runtime";
-import { LoginTalk } from "./login-talk.ts";
+import { AuthExchange } from "./login-talk.ts";
 
 export interface ServerIdCheckOptions {
   readonly port: keyof typeof ID_READERS;
@@ -58,7 +58,7 @@ interface ClaimedIdOptions extends ServerIdCheckOptions {
   verifyServer(hosts: readonly string[]): Promise<string | null>;
 }
 
-class ClaimedId extends LoginTalk {
+class ClaimedId extends AuthExchange {
   readonly #options: ClaimedIdOptions;
   #isVerifying = false;
   #hasEnded = false;
@@ -88,7 +88,7 @@ class ClaimedId extends LoginTalk {
     }
     // A line with 0.0.0.0 names no host that a certificate could be compared with, so it counts as unlisted.
     const addresses = members.get(serverId)?.addresses ?? [];
-    const hosts = addresses.map(({ host }) => host).filter((host) => !isEveryAddress(host));
+    const hosts = addresses.map(({ host }) => host).filter((host) => !isWildcardAddress(host));
     if (hosts.length === 0 && !allowsUnlisted) {
       const problem = `server ${serverId} is not in the membership with a host, and ssl.quorum.allowUnlistedServers is false`;
       return this.fail(new Error(problem));

@@ -4,11 +4,11 @@ import { test } from "node:test";
 import { Writer } from "@vivarium/core/jute";
 import { ByteQueue } from "./byte-queue.ts";
 import { SnapshotStreamParser, snapshotStream } from "./snapshot-stream.ts";
-import { capturedQuorums, joined, pieces, said } from "./testing/capture.ts";
+import { capturedQuorums, joined, pieces, sentBy } from "./testing/capture.ts";
 import { SmallState } from "./testing/small-state.ts";
 
 const snapshots = capturedQuorums.flatMap((connection) =>
-  said(connection, connection.acceptor).filter(({ kind }) => kind === "snapshot"),
+  sentBy(connection, connection.acceptor).filter(({ kind }) => kind === "snapshot"),
 );
 
 /** Parses chunks until the snapshot ends, and returns the unread rest of the last chunk. */

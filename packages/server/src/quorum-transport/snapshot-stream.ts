@@ -39,8 +39,8 @@ export class SnapshotStreamParser {
       throw new ProtocolError(`the snapshot does not end with ${SNAPSHOT_SIGNATURE}`);
     }
     if (reader.remaining < SIGNATURE_BYTES) return false;
-    const word = reader.ustring();
-    if (word !== SNAPSHOT_SIGNATURE) throw new ProtocolError(`the snapshot ends with ${JSON.stringify(word)}`);
+    const signature = reader.ustring();
+    if (signature !== SNAPSHOT_SIGNATURE) throw new ProtocolError(`the snapshot ends with ${JSON.stringify(signature)}`);
     return true;
   }
 }

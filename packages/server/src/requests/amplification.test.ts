@@ -87,33 +87,33 @@ const attacks: Record<string, (client: Client, bed: TestBed) => Promise<void>> =
   async "a quota with a one-megabyte name in the metrics"(client, bed) {
     const path = `/zookeeper/quota/${"n".repeat(1e6)}`;
     for (const made of [path, `${path}/zookeeper_limits`]) await client.call(create(made));
-    const figures = await bed.word("mntr");
+    const figures = await bed.fourLetterWord("mntr");
     assert.ok(figures.length < 1e6 && figures.includes("_others"));
   },
   async "extra bytes after a four-letter word whose response is not read"(client, bed) {
     for (let i = 0; i < 20; i++) await client.call(exists(`/${"n".repeat(1e6)}${i}`, true));
-    const asker = await bed.connect();
-    asker.connection.pause();
+    const requester = await bed.connect();
+    requester.connection.pause();
     for (const bytes of ["wchp", "x".repeat(1e6)]) {
-      asker.sendBytes(bytes);
+      requester.sendBytes(bytes);
       await bed.settle();
     }
     const answering = [...bed.server.listener.connections()].find(({ state }) => state === "answering");
-    assert.equal(answering?.intake.frames.pending, 4);
-    asker.connection.destroy();
+    assert.equal(answering?.receiveBuffer.frames.pending, 4);
+    requester.connection.destroy();
   },
   async "a client that disconnects after writing, to bypass globalOutstandingLimit"(client, bed) {
     const next = await bed.client();
-    const ask = async (who: Client) => {
-      for (let i = 0; i < 900; i++) who.send(setData("/", ""));
+    const sendWrites = async (sender: Client) => {
+      for (let i = 0; i < 900; i++) sender.send(setData("/", ""));
       await bed.settle();
-      return bed.server.connectionOf(who.session.sessionId);
+      return bed.server.connectionOf(sender.session.sessionId);
     };
     bed.disk.syncDelayMs = 10;
-    (await ask(client))?.abandon();
-    assert.equal((await ask(next))?.intake.pending.length, 101);
+    (await sendWrites(client))?.abandon();
+    assert.equal((await sendWrites(next))?.receiveBuffer.pending.length, 101);
     await bed.clock.run(100);
-    assert.equal((await ask(next))?.intake.pending.length, 900);
+    assert.equal((await sendWrites(next))?.receiveBuffer.pending.length, 900);
     await bed.clock.run(100);
     bed.disk.syncDelayMs = 0;
   },
@@ -131,7 +131,7 @@ const attacks: Record<string, (client: Client, bed: TestBed) => Promise<void>> =
     bed.disk.syncDelayMs = 100;
     for (const request of [create("/n"), ...times(5000, () => getData("/n"))]) client.send({ ...request, xid: 0 });
     await bed.clock.run(50);
-    assert.equal(bed.server.connectionOf(client.session.sessionId)?.intake.pending.length, 1001);
+    assert.equal(bed.server.connectionOf(client.session.sessionId)?.receiveBuffer.pending.length, 1001);
     bed.disk.syncDelayMs = 0;
     await bed.clock.run(100);
     assert.equal(client.replies.filter(({ err }) => err === ErrorCode.OK).length, 5001);
@@ -181,7 +181,7 @@ for (const [what, read] of Object.entries({ getData: getData("/n"), multiRead: m
     const requests = [create("/n", { data: "x".repeat(1e6) }), ...times(100, () => read), setData("/n", ""), read];
     const xids = requests.map((request) => client.send(request));
     await bed.settle();
-    assert.equal(bed.server.connectionOf(client.session.sessionId)?.outlet.isOverLimit, false);
+    assert.equal(bed.server.connectionOf(client.session.sessionId)?.sendBuffer.isOverLimit, false);
     client.connection.resume();
     await bed.settle();
     const large = (i: number) => i >= 1 && i <= 100;
@@ -202,7 +202,7 @@ test("heavy writes wait in FIFO order, even behind those of a disconnected clien
     await bed.client(),
     await bed.client(),
   ];
-  const pending = (client: Client) => bed.server.connectionOf(client.session.sessionId)?.intake.pending.length;
+  const pending = (client: Client) => bed.server.connectionOf(client.session.sessionId)?.receiveBuffer.pending.length;
   const heavy = (name: string) => create(`/${name}`, { data: "x".repeat(100_000) });
   await light.call(addWatch("/", 1));
   bed.disk.syncDelayMs = 10;
@@ -234,7 +234,7 @@ test("small writes whose auth ACL entries expand to a megabyte are heavy, even b
   bed.disk.syncDelayMs = 10;
   for (const request of [create("/n"), sync("/"), ...times(20, () => grown)]) client.send(request);
   await bed.settle();
-  assert.equal(bed.server.connectionOf(client.session.sessionId)?.intake.heldWrites, 3);
+  assert.equal(bed.server.connectionOf(client.session.sessionId)?.receiveBuffer.heldWrites, 3);
   await bed.clock.run(500);
   assert.equal(client.replies.filter(({ xid, err }) => xid > 0 && err === ErrorCode.OK).length, 22);
   await bed.stop();
@@ -308,7 +308,7 @@ test("throttled writes are executed after their client half-closes, even in a bu
   const client = await bed.client();
   bed.slowDown(2);
   bed.disk.syncDelayMs = 100;
-  client.sendTogether(...times(3, (i) => create(`/n${i}`, { data: "x".repeat(17_000) })));
+  client.sendBatch(...times(3, (i) => create(`/n${i}`, { data: "x".repeat(17_000) })));
   client.connection.end();
   await bed.clock.run(2000);
   bed.slowDown(0);
@@ -321,7 +321,7 @@ test("a session stays alive while its queued heavy writes are admitted, however 
   const bed = await TestBed.start({ globalOutstandingBytes: 1, globalOutstandingLimit: 2 });
   const client = await bed.client({ timeOut: 4000 });
   bed.disk.syncDelayMs = 900;
-  client.sendTogether(...times(18, (i) => create(`/n${i}`, { data: "x".repeat(i < 10 ? 17_000 : 1) })));
+  client.sendBatch(...times(18, (i) => create(`/n${i}`, { data: "x".repeat(i < 10 ? 17_000 : 1) })));
   await bed.clock.run(12_000);
   bed.disk.syncDelayMs = 0;
   assert.equal(client.replies.length, 18);

@@ -35,14 +35,14 @@ test("each write is logged with its client's identities, and reads are not logge
     .trimEnd()
     .split("\n")
     .map((line) => JSON.parse(line) as Record<string, string>);
-  const who = { session, user: "10.0.0.9,bob", ip: "10.0.0.9" };
+  const caller = { session, user: "10.0.0.9,bob", ip: "10.0.0.9" };
   const [{ user } = {}] = events;
   assert.deepEqual(
     events.map(({ time, ...event }) => event),
     [
       { user, operation: "serverStart", result: "success" },
-      { ...who, operation: "create", znode: "/a0000000000", znode_type: "ephemeral_sequential", result: "success" },
-      { ...who, operation: "setData", znode: "/b", result: "failure" },
+      { ...caller, operation: "create", znode: "/a0000000000", znode_type: "ephemeral_sequential", result: "success" },
+      { ...caller, operation: "setData", znode: "/b", result: "failure" },
       {
         session,
         user,
@@ -73,19 +73,19 @@ test("a write is logged even if its client disconnects before the reply", async 
 test("restoring a snapshot keeps the audit log and duplicates no entry", async () => {
   const bed = await TestBed.start({ "audit.enable": true, "audit.file": "/audit.log", "audit.format": "json" });
   const { clock, disk, running } = bed;
-  const snapshot = await clock.runUntil(running.facts().takeSnapshot());
+  const snapshot = await clock.runUntil(running.status().takeSnapshot());
   await (await bed.client()).call(create("/before"));
   const bytes = await clock.runUntil(readBytes(disk, snapshot?.path ?? ""));
   await clock.runUntil(running.restore?.(ReadableStream.from([bytes])) ?? Promise.reject());
   await (await bed.client()).call(create("/after"));
   await bed.stop();
   const text = await clock.runUntil(read(disk, "/audit.log"));
-  const said = text
+  const events = text
     .trimEnd()
     .split("\n")
     .map((line) => JSON.parse(line) as Record<string, string>);
   assert.deepEqual(
-    said.map(({ operation, znode = "" }) => operation + znode),
+    events.map(({ operation, znode = "" }) => operation + znode),
     ["serverStart", "create/before", "create/after", "serverStop"],
   );
 });

@@ -1,4 +1,4 @@
-import { broken } from "@vivarium/core/base";
+import { unreachable } from "@vivarium/core/base";
 import { type Clock, clientKeyOf, type Timer } from "@vivarium/core/runtime";
 import type { ClientConnection } from "../connections/client-connection.ts";
 
@@ -15,7 +15,7 @@ const ALLOWANCE_PERIOD_MS = 60_000;
 /** How many seconds of the rate may be used at once. */
 const BURST_SECONDS = 4;
 
-export interface AuthMeterOptions {
+export interface AuthThrottleOptions {
   /** 0: no limit. */
   readonly bytesPerSecond: number;
   readonly clock: Clock;
@@ -29,8 +29,8 @@ export interface AuthMeterOptions {
  * Rate-limits `auth` and SASL packets across all connections. Packets beyond a connection's allowance share one token
  * bucket, which serves client addresses round-robin. No packet is refused, and an ordinary login never waits.
  */
-export class AuthMeter {
-  readonly #options: AuthMeterOptions;
+export class AuthThrottle {
+  readonly #options: AuthThrottleOptions;
   readonly #allowances = new WeakMap<ClientConnection, { leftBytes: number; untilMs: number }>();
   /** The waiting connections and the cost of their next packets, by client address in round-robin order. */
   readonly #waiting = new Map<string, Map<ClientConnection, number>>();
@@ -41,7 +41,7 @@ export class AuthMeter {
   #filledMs: number;
   #timer: Timer | null = null;
 
-  constructor(options: AuthMeterOptions) {
+  constructor(options: AuthThrottleOptions) {
     this.#options = options;
     this.#tokens = BURST_SECONDS * options.bytesPerSecond;
     this.#filledMs = options.clock.monotonicMs();
@@ -50,7 +50,7 @@ export class AuthMeter {
   /** Whether a packet of this size may be processed now. If not, `wake` is called later. */
   admits(connection: ClientConnection, sizeBytes: number): boolean {
     if (this.#options.bytesPerSecond === 0 || this.#woken.delete(connection)) return true;
-    const cost = PACKET_BYTES + sizeBytes + connection.provenBytes / IDENTITY_DISCOUNT;
+    const cost = PACKET_BYTES + sizeBytes + connection.identityBytes / IDENTITY_DISCOUNT;
     const nowMs = this.#options.clock.monotonicMs();
     if (this.#takeAllowance(connection, cost, nowMs)) return true;
     this.#fill(nowMs);
@@ -103,7 +103,7 @@ export class AuthMeter {
       this.#fill(clock.monotonicMs());
       for (const [client, queue] of this.#waiting) {
         if (this.#tokens <= 0) break;
-        const [connection, cost] = queue.entries().next().value ?? broken("a queued address has a connection");
+        const [connection, cost] = queue.entries().next().value ?? unreachable("a queued address has a connection");
         this.#tokens -= cost;
         queue.delete(connection);
         this.#waiting.delete(client);

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type ACL, CREATOR_ALL_ACL, ErrorCode, OpCode, Perms } from "@vivarium/core/protocol";
-import { auth, brief, closeSession, create, getData, ping, type Reply, raw, setData } from "@vivarium/test-support";
+import { auth, summarizePackets, closeSession, create, getData, ping, type Reply, raw, setData } from "@vivarium/test-support";
 import { CLIENT_ADDRESS, TestBed } from "../service/testing/test-bed.ts";
 
 const only = (scheme: string, id: string): ACL[] => [{ perms: Perms.ALL, id: { scheme, id } }];
@@ -65,11 +65,11 @@ for (const { name, scheme, data } of [
     client.send(create("/after"));
     await bed.settle();
     assert.equal(xid, -4);
-    assert.deepEqual(brief(client.take()), ["#-4 AUTHFAILED"]);
+    assert.deepEqual(summarizePackets(client.take()), ["#-4 AUTHFAILED"]);
     assert.equal(client.isClosed, true);
-    assert.equal(bed.said("warn").length, 1);
+    assert.equal(bed.logged("warn").length, 1);
     assert.equal(await other.outcome(getData("/after")), "NONODE");
-    assert.match(await bed.word("mntr"), /^zk_auth_failed_count\t1$/m);
+    assert.match(await bed.fourLetterWord("mntr"), /^zk_auth_failed_count\t1$/m);
     await bed.stop();
   });
 }
@@ -93,9 +93,9 @@ for (const request of [create("/a"), getData("/"), ping, closeSession]) {
     assert.equal(reply?.err, ErrorCode.SESSIONCLOSEDREQUIRESASLAUTH);
     assert.equal(reply?.zxid, 0);
     assert.equal(client.isClosed, true);
-    const proven = await bed.client(client.session);
-    assert.equal(await proven.outcome(auth("digest", "user:secret")), "OK");
-    assert.equal(await proven.outcome(create("/b")), "OK");
+    const authenticated = await bed.client(client.session);
+    assert.equal(await authenticated.outcome(auth("digest", "user:secret")), "OK");
+    assert.equal(await authenticated.outcome(create("/b")), "OK");
     await bed.stop();
   });
 }
@@ -122,8 +122,8 @@ test("key: Apache's sample provider, when configured, accepts multiples of the n
   const first = await bed.client();
   assert.equal(await first.outcome(auth("key", "5")), "OK", "any key is accepted until /key exists");
   await first.call(create("/key", { data: "7" }));
-  for (const [proof, outcome] of Object.entries({ 21: "OK", "-14": "OK", 22: "AUTHFAILED", x: "AUTHFAILED" })) {
-    assert.equal(await (await bed.client()).outcome(auth("key", proof)), outcome, proof);
+  for (const [key, outcome] of Object.entries({ 21: "OK", "-14": "OK", 22: "AUTHFAILED", x: "AUTHFAILED" })) {
+    assert.equal(await (await bed.client()).outcome(auth("key", key)), outcome, key);
   }
   const owner = await bed.client();
   await owner.call(auth("key", "49"));

@@ -34,28 +34,28 @@ export class Backlog {
     this.#unweighed = Math.floor(UNWEIGHED_BYTES / maxBufferBytes);
   }
 
-  takesWrite({ intake }: ClientConnection, { size }: PendingRequest): boolean {
-    intake.load.wrote(size);
-    return intake.syncs === 0 || intake.load.add(size * PARSED_BYTE_WEIGHT, FULL_WEIGHT);
+  admitsWrite({ receiveBuffer }: ClientConnection, { size }: PendingRequest): boolean {
+    receiveBuffer.load.wrote(size);
+    return receiveBuffer.syncs === 0 || receiveBuffer.load.add(size * PARSED_BYTE_WEIGHT, FULL_WEIGHT);
   }
 
-  takesRead(caller: ClientConnection, { type, size }: PendingRequest, reader: Reader): boolean {
-    const { intake } = caller;
-    if (isPlain(type) && size < SHORT_REQUEST_BYTES && intake.pending.length < this.#unweighed) return true;
-    const weight = readWeight(this.#tree, { type, caller, reader, growthBytes: intake.load.largestWriteBytes });
-    return intake.load.add(weight, FULL_WEIGHT);
+  admitsRead(caller: ClientConnection, { type, size }: PendingRequest, reader: Reader): boolean {
+    const { receiveBuffer } = caller;
+    if (isSimpleRead(type) && size < SHORT_REQUEST_BYTES && receiveBuffer.pending.length < this.#unweighed) return true;
+    const weight = readWeight(this.#tree, { type, caller, reader, growthBytes: receiveBuffer.load.largestWriteBytes });
+    return receiveBuffer.load.add(weight, FULL_WEIGHT);
   }
 
   /** Whether a queued read has become far more expensive than estimated. Checked just before it is answered. */
   isOverrun(caller: ClientConnection, { type }: PendingRequest, reader: Reader): boolean {
-    if (caller.outlet.isOverLimit) return true;
-    if (isPlain(type)) return false;
+    if (caller.sendBuffer.isOverLimit) return true;
+    if (isSimpleRead(type)) return false;
     const weight = readWeight(this.#tree, { type, caller, reader, growthBytes: 0 });
-    return !caller.intake.load.add(weight, OVERRUN_WEIGHT);
+    return !caller.receiveBuffer.load.add(weight, OVERRUN_WEIGHT);
   }
 }
 
 /** Whether the cost of a request is proportional to its reply, which is at most the size of one node. */
-function isPlain(type: number): boolean {
+function isSimpleRead(type: number): boolean {
   return type === OpCode.getData || type === OpCode.exists || type === OpCode.ping;
 }

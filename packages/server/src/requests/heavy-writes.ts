@@ -53,7 +53,7 @@ export interface HeavyWritesOptions {
 export class HeavyWrites {
   readonly #options: HeavyWritesOptions;
   /** Queued and woken connections, with the size of their next writes. Capacity is reserved for woken connections. */
-  readonly #line = new Map<ClientConnection, number>();
+  readonly #queue = new Map<ClientConnection, number>();
   readonly #woken = new Map<ClientConnection, number>();
   #bytes = 0;
 
@@ -62,18 +62,18 @@ export class HeavyWrites {
   }
 
   /** Whether the write may proceed now. If not, the connection is queued. */
-  hasRoom(connection: ClientConnection, request: PendingRequest, record: Reader): boolean {
+  hasCapacity(connection: ClientConnection, request: PendingRequest, record: Reader): boolean {
     const { type, size } = request;
     // The client's identities are forwarded to the leader with the write.
-    const bytes = size + connection.provenBytes + this.#growth(connection, type, record);
+    const bytes = size + connection.identityBytes + this.#growth(connection, type, record);
     if (bytes <= this.#options.limits.lightWriteBytes) return true;
     request.heavyBytes = bytes;
-    if (!this.#isFull || this.isTurnOf(connection)) return true;
-    this.#line.set(connection, bytes);
+    if (!this.#isFull || this.hasReservation(connection)) return true;
+    this.#queue.set(connection, bytes);
     return false;
   }
 
-  isTurnOf(connection: ClientConnection): boolean {
+  hasReservation(connection: ClientConnection): boolean {
     return this.#woken.has(connection);
   }
 
@@ -81,10 +81,10 @@ export class HeavyWrites {
   #growth(connection: ClientConnection, type: number, record: Reader): number {
     if (type === OpCode.setData || type === OpCode.delete || type === OpCode.sync) return 0;
     if (type === OpCode.closeSession) return this.#options.tree.owned.ephemeralPathBytes(connection.sessionId);
-    const { provenBytes } = connection;
-    const atMost = Math.floor(record.remaining / AUTH_SCHEME.length) * provenBytes;
+    const { identityBytes } = connection;
+    const atMost = Math.floor(record.remaining / AUTH_SCHEME.length) * identityBytes;
     if (atMost < LIGHT_WRITE_BYTES / 2) return atMost;
-    return Math.min(authEntries(record) * provenBytes, this.#options.limits.maxBufferBytes);
+    return Math.min(authEntries(record) * identityBytes, this.#options.limits.maxBufferBytes);
   }
 
   /** Charges a request that `hasCapacity` has admitted. */
@@ -103,10 +103,10 @@ export class HeavyWrites {
 
   /** Removes the connection from the queue and frees its reservation. */
   forget(connection: ClientConnection): void {
-    const keptBytes = this.#woken.get(connection) ?? 0;
-    this.#line.delete(connection);
+    const reservedBytes = this.#woken.get(connection) ?? 0;
+    this.#queue.delete(connection);
     this.#woken.delete(connection);
-    this.#free(keptBytes);
+    this.#free(reservedBytes);
   }
 
   get #isFull(): boolean {
@@ -116,9 +116,9 @@ export class HeavyWrites {
   /** Frees capacity and wakes queued connections until it is used up or the queue is empty. */
   #free(freedBytes: number): void {
     this.#bytes -= freedBytes;
-    for (const [connection, bytes] of this.#line) {
+    for (const [connection, bytes] of this.#queue) {
       if (this.#isFull) return;
-      this.#line.delete(connection);
+      this.#queue.delete(connection);
       this.#woken.set(connection, bytes);
       this.#bytes += bytes;
       this.#options.wake(connection);

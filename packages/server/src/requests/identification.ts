@@ -10,15 +10,15 @@ import {
 } from "@vivarium/core/protocol";
 import type { Clock } from "@vivarium/core/runtime";
 import { SaslError } from "@vivarium/core/sasl";
-import { ProofEnds, type ServerAuth } from "../auth/index.ts";
+import { CredentialExpiry, type ServerAuth } from "../auth/index.ts";
 import type { ServerConfig } from "../config/index.ts";
 import type { ClientConnection } from "../connections/client-connection.ts";
-import { Reason } from "../connections/reading.ts";
+import { PauseReason } from "../connections/reading.ts";
 import type { ServerStats } from "../metrics/server-stats.ts";
 import { requiredSchemes } from "../service/required-authentication.ts";
-import { type AuthContext, bytesOfIds, type Proof, withIds } from "../tree/index.ts";
+import { type AuthContext, bytesOfIds, type AuthResult, withIds } from "../tree/index.ts";
 
-export interface IdentificationOptions {
+export interface ClientAuthenticatorOptions {
   readonly auth: ServerAuth;
   readonly config: ServerConfig;
   readonly stats: ServerStats;
@@ -35,7 +35,7 @@ const RefusedToken = record({ size: int, xid: int, zxid: number, err: int, token
 const REFUSED_TOKEN_BYTES = 20;
 const TOO_MANY = `a connection may have at most ${MAX_IDENTITIES} identities, of ${MAX_IDENTITIES_BYTES} bytes in total`;
 
-interface AskedAuth {
+interface AuthRequest {
   readonly connection: ClientConnection;
   readonly xid: number;
   readonly scheme: string | null;
@@ -51,33 +51,33 @@ interface AskedAuth {
  *
  * @see AuthenticationHelper, ZooKeeperServer.processSasl
  */
-export class Identification {
-  readonly #options: IdentificationOptions;
+export class ClientAuthenticator {
+  readonly #options: ClientAuthenticatorOptions;
   /**
    * A connection must authenticate with one of these schemes before its requests are served; null if that is not
    * required.
    */
   readonly #enforced: ReadonlySet<string> | null;
-  readonly #ends: ProofEnds<ClientConnection>;
+  readonly #credentialExpiry: CredentialExpiry<ClientConnection>;
 
-  constructor(options: IdentificationOptions) {
+  constructor(options: ClientAuthenticatorOptions) {
     this.#options = options;
     this.#enforced = requiredSchemes(options.config);
-    const over = (connection: ClientConnection) => connection.close("the client's credentials expired");
-    this.#ends = new ProofEnds({ clock: options.clock, over });
+    const onExpired = (connection: ClientConnection) => connection.close("the client's credentials expired");
+    this.#credentialExpiry = new CredentialExpiry({ clock: options.clock, onExpired });
   }
 
   /** Releases the authentication state of a closed connection. */
   forget(connection: ClientConnection): void {
-    this.#ends.forget(connection);
+    this.#credentialExpiry.forget(connection);
     this.#options.auth.sasl?.forget(connection);
   }
 
   /** Refuses the request and closes the connection if required authentication is missing. Returns whether it did. */
-  refuses(connection: ClientConnection, xid: number): boolean {
+  refuseIfUnauthenticated(connection: ClientConnection, xid: number): boolean {
     const enforced = this.#enforced;
     if (enforced === null || connection.authInfo.some(({ scheme }) => enforced.has(scheme ?? ""))) return false;
-    connection.outlet.reply({ xid, zxid: 0, err: ErrorCode.SESSIONCLOSEDREQUIRESASLAUTH });
+    connection.sendBuffer.reply({ xid, zxid: 0, err: ErrorCode.SESSIONCLOSEDREQUIRESASLAUTH });
     this.#options.warn("a client did not authenticate as this server requires", {
       client: connection.describe(),
       schemes: [...enforced].join(", "),
@@ -90,7 +90,7 @@ export class Identification {
    * Authenticates a client by its TLS certificate, if it has one. Closes the connection and returns false if the
    * certificate yields no identity.
    */
-  recognise(connection: ClientConnection): boolean {
+  authenticateCertificate(connection: ClientConnection): boolean {
     const certificate = connection.socket.security?.certificate;
     if (!certificate) return true;
     const { sslAuthProvider: scheme } = this.#options.config;
@@ -104,7 +104,7 @@ export class Identification {
     const sizeBytes = reader.remaining;
     const { authMaxPacketBytes } = this.#options.config;
     if (sizeBytes > authMaxPacketBytes) {
-      connection.outlet.reply({ xid, zxid: 0, err: ErrorCode.AUTHFAILED });
+      connection.sendBuffer.reply({ xid, zxid: 0, err: ErrorCode.AUTHFAILED });
       const reason = `the packet has ${sizeBytes} bytes, but auth.maxPacketBytes is ${authMaxPacketBytes}`;
       return this.#failed(connection, "refused an auth packet that is too large", reason);
     }
@@ -114,8 +114,8 @@ export class Identification {
       return connection.close("the client expects a different ensemble name");
     }
     const context = this.#contextOf(connection);
-    const proof = this.#options.auth.registry.authenticateAsync(scheme, auth, context);
-    if (proof !== undefined) return void this.#await(proof, { connection, xid, scheme });
+    const authentication = this.#options.auth.registry.authenticateAsync(scheme, auth, context);
+    if (authentication !== undefined) return void this.#await(authentication, { connection, xid, scheme });
     const ids = this.#options.auth.registry.authenticate(scheme, auth, context);
     this.#answerAuth({ connection, xid, scheme }, ids && { ids });
   }
@@ -124,31 +124,31 @@ export class Identification {
    * Pauses the connection until asynchronous authentication finishes. The session timeout bounds the wait, because
    * pings are not read meanwhile.
    */
-  async #await(proof: Promise<Proof | undefined>, asked: AskedAuth): Promise<void> {
-    const { connection } = asked;
-    const { reading } = connection.intake;
-    reading.stop(Reason.proof);
+  async #await(authentication: Promise<AuthResult | undefined>, request: AuthRequest): Promise<void> {
+    const { connection } = request;
+    const { readControl } = connection.receiveBuffer;
+    readControl.pause(PauseReason.auth);
     let reason: string | undefined;
-    const proven = await proof.catch((error: unknown) => {
+    const result = await authentication.catch((error: unknown) => {
       reason = errorMessage(error);
       return undefined;
     });
     if (connection.state !== "open") return;
-    this.#answerAuth(asked, proven, reason);
-    reading.lift(Reason.proof);
+    this.#answerAuth(request, result, reason);
+    readControl.clear(PauseReason.auth);
     this.#options.resume(connection);
-    reading.goOn();
+    readControl.resumeIfClear();
   }
 
-  #answerAuth({ connection, xid, scheme }: AskedAuth, proof: Proof | undefined, reason?: string): void {
-    const isTaken = proof !== undefined && this.#add(connection, proof.ids);
-    connection.outlet.reply({ xid, zxid: 0, err: isTaken ? ErrorCode.OK : ErrorCode.AUTHFAILED });
-    if (isTaken) return this.#ends.proven(connection, proof);
+  #answerAuth({ connection, xid, scheme }: AuthRequest, authentication: AuthResult | undefined, reason?: string): void {
+    const isAccepted = authentication !== undefined && this.#add(connection, authentication.ids);
+    connection.sendBuffer.reply({ xid, zxid: 0, err: isAccepted ? ErrorCode.OK : ErrorCode.AUTHFAILED });
+    if (isAccepted) return this.#credentialExpiry.track(connection, authentication);
     // The log is throttled per message, so a message must not contain text chosen by the client.
     if (this.#options.auth.registry.provider(scheme ?? "") === undefined) {
       return this.#failed(connection, "authentication failed", `unknown scheme ${scheme?.slice(0, 64)}`);
     }
-    this.#failed(connection, `authentication failed for scheme ${scheme}`, proof === undefined ? reason : TOO_MANY);
+    this.#failed(connection, `authentication failed for scheme ${scheme}`, authentication === undefined ? reason : TOO_MANY);
   }
 
   /**
@@ -192,7 +192,7 @@ export class Identification {
       return answer(connection, xid, null);
     }
     const err = isRequired ? ErrorCode.SESSIONCLOSEDREQUIRESASLAUTH : ErrorCode.AUTHFAILED;
-    connection.outlet.send(encode(RefusedToken, { size: REFUSED_TOKEN_BYTES, xid, zxid: 0, err, token: null }));
+    connection.sendBuffer.send(encode(RefusedToken, { size: REFUSED_TOKEN_BYTES, xid, zxid: 0, err, token: null }));
     this.#failed(connection, "a SASL login failed", reason);
   }
 
@@ -214,7 +214,7 @@ function saslStateBytes(token: Uint8Array): number {
 }
 
 function answer(connection: ClientConnection, xid: number, token: Uint8Array | null): void {
-  const at = connection.outlet.beginReply();
-  SaslToken.write(connection.outlet.out, { token });
-  connection.outlet.finishReply(at, xid, 0, ErrorCode.OK);
+  const at = connection.sendBuffer.beginReply();
+  SaslToken.write(connection.sendBuffer.out, { token });
+  connection.sendBuffer.finishReply(at, xid, 0, ErrorCode.OK);
 }

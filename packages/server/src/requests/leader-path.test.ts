@@ -9,11 +9,11 @@ import { SessionTracker } from "../sessions/session-tracker.ts";
 import { LeaderPath } from "./leader-path.ts";
 
 const WRITES = 200;
-const DIFFERS = "digest mismatch: the tree differs from the digest in the log; compare this server with other members";
+const MISMATCH_MESSAGE = "digest mismatch: the tree differs from the digest in the log; compare this server with other members";
 
-for (const { name, checksum, complaints } of [
-  { name: "correctly and logs no mismatch", checksum: crc32, complaints: false },
-  { name: "incorrectly and detects the mismatch itself", checksum: () => 1, complaints: true },
+for (const { name, checksum, logsMismatch } of [
+  { name: "correctly and logs no mismatch", checksum: crc32, logsMismatch: false },
+  { name: "incorrectly and detects the mismatch itself", checksum: () => 1, logsMismatch: true },
 ]) {
   test(`a leader predicts digests ${name}`, async () => {
     const bed = await TestBed.start();
@@ -21,20 +21,20 @@ for (const { name, checksum, complaints } of [
     const { sessionId } = (await bed.client()).session;
     const before = server.tree.nodes.size;
     let zxid = server.lastProcessedZxid;
-    const agreement = { nextZxid: () => ++zxid, released: () => 0, propose: () => {} };
+    const replication = { nextZxid: () => ++zxid, released: () => 0, propose: () => {} };
     const sessions = new SessionTracker({
       tickTimeMs: 1000,
       ids: new SessionIds({ first: sessionId, isTaken: () => false }),
     });
     sessions.create(4000, 0);
-    const path = new LeaderPath(server, { agreement, sessions, crc32: checksum });
+    const path = new LeaderPath(server, { replication, sessions, crc32: checksum });
     for (let cxid = 1; cxid <= WRITES; cxid++) {
       const { type, record } = create(`/n${cxid}`, { data: "x" });
       path.submit({ sessionId, cxid, type, owner: null, authInfo: [], reader: new Reader(record) }, null, null);
       path.committed(zxid);
     }
     assert.equal(server.tree.nodes.size - before, WRITES);
-    assert.equal(bed.said("error").includes(DIFFERS), complaints);
+    assert.equal(bed.logged("error").includes(MISMATCH_MESSAGE), logsMismatch);
     await bed.stop();
   });
 }

@@ -31,7 +31,7 @@ const APPLY_SLICE = 16;
 const SAMPLE_INTERVAL = 64;
 
 /** Commits transactions: through the log on a standalone server, through Zab in an ensemble. */
-export interface Agreement {
+export interface Replication {
   /** Called in zxid order. `LeaderPath.committed` is called later, never from within this call. */
   propose(entry: Uint8Array, txn: Txn): void;
   /** The zxid up to which entries are no longer needed once they are applied, so that their memory can be reused. */
@@ -48,7 +48,7 @@ export interface Agreement {
 }
 
 /** The parts of the server that a leader's write path needs in addition to `WriteHost`. */
-export interface DecidingHost extends WriteHost {
+export interface LeaderPathHost extends WriteHost {
   readonly auth: AuthRegistry;
   readonly config: ServerConfig;
   readonly clock: Clock;
@@ -62,7 +62,7 @@ export interface DecidingHost extends WriteHost {
 }
 
 export interface LeaderPathOptions {
-  agreement: Agreement;
+  replication: Replication;
   /** The global sessions. */
   sessions: SessionTracker;
   /** Returns OK if the session may write, otherwise an error code. Default: checks it against `sessions`. */
@@ -90,8 +90,8 @@ interface Proposal {
  * exceeds its budget.
  */
 export class LeaderPath implements WritePath {
-  readonly #server: DecidingHost;
-  readonly #agreement: Agreement;
+  readonly #server: LeaderPathHost;
+  readonly #replication: Replication;
   readonly #sessions: SessionTracker;
   readonly #onApplied: (zxid: Zxid) => void;
   readonly #prepare: Prepare;
@@ -103,11 +103,11 @@ export class LeaderPath implements WritePath {
   #isApplying = false;
   #isStopped = false;
 
-  constructor(server: DecidingHost, options: LeaderPathOptions) {
-    const { agreement, sessions, crc32, applied = () => {} } = options;
+  constructor(server: LeaderPathHost, options: LeaderPathOptions) {
+    const { replication, sessions, crc32, applied = () => {} } = options;
     const check = options.checkSession ?? (({ sessionId, owner }: OwnedWrite) => sessions.check(sessionId, owner));
     this.#server = server;
-    this.#agreement = agreement;
+    this.#replication = replication;
     this.#sessions = sessions;
     this.#onApplied = applied;
     const { tree, auth, config, log, stats } = server;
@@ -140,12 +140,12 @@ export class LeaderPath implements WritePath {
         },
         checkSession: (request, isEphemeral) => check(request as OwnedWrite, isEphemeral),
       },
-      nextZxid: () => agreement.nextZxid(),
+      nextZxid: () => replication.nextZxid(),
       reconfig: config.reconfigEnabled
-        ? (request, zxid) => agreement.reconfig?.(request, zxid) ?? ErrorCode.UNIMPLEMENTED
+        ? (request, zxid) => replication.reconfig?.(request, zxid) ?? ErrorCode.UNIMPLEMENTED
         : undefined,
       crc32,
-      released: () => agreement.released(),
+      released: () => replication.released(),
     });
   }
 
@@ -157,15 +157,15 @@ export class LeaderPath implements WritePath {
   submit(write: OwnedWrite, connection: ClientConnection | null, request: PendingRequest | null): void {
     // Client requests can use the wall time cached for the current turn. Forwarded requests arrive outside such turns.
     const nowMs = connection === null ? this.#server.clock.wallMs() : this.#server.listener.turn.wallMs;
-    const decided = this.#prepare.prepare(write, nowMs);
-    if (decided === undefined && connection !== null && request !== null) {
+    const prepared = this.#prepare.prepare(write, nowMs);
+    if (prepared === undefined && connection !== null && request !== null) {
       this.#server.dispatcher.answer(connection, request, ErrorCode.MARSHALLINGERROR);
       return;
     }
-    if (decided === undefined) return this.refuse(write, ErrorCode.MARSHALLINGERROR);
+    if (prepared === undefined) return this.refuse(write, ErrorCode.MARSHALLINGERROR);
     // Once closeSession is prepared, later requests of the session must fail.
     if (write.type === OpCode.closeSession) this.#sessions.setClosing(write.sessionId);
-    this.#propose({ prepared: decided, connection, request });
+    this.#propose({ prepared: prepared, connection, request });
   }
 
   /**
@@ -179,7 +179,7 @@ export class LeaderPath implements WritePath {
   #propose(proposal: Proposal): void {
     this.#proposals.push(proposal);
     this.#proposedZxid = proposal.prepared.txn.header.zxid;
-    this.#agreement.propose(proposal.prepared.entry, proposal.prepared.txn);
+    this.#replication.propose(proposal.prepared.entry, proposal.prepared.txn);
   }
 
   /**
@@ -191,15 +191,15 @@ export class LeaderPath implements WritePath {
       if (connection.state === "open") this.#server.dispatcher.synced(connection, request);
       this.#server.endOfTurn();
     };
-    if (this.#agreement.sync !== undefined) this.#agreement.sync(done);
+    if (this.#replication.sync !== undefined) this.#replication.sync(done);
     else if (this.#proposals.length === 0) return false;
     else this.#waiters.push({ zxid: this.#proposedZxid, action: done });
     return true;
   }
 
   catchUp(done: () => void): void {
-    if (this.#agreement.sync === undefined) done();
-    else this.#agreement.sync(done);
+    if (this.#replication.sync === undefined) done();
+    else this.#replication.sync(done);
   }
 
   /** Applies the transactions up to this zxid, which are now committed. */
@@ -216,7 +216,7 @@ export class LeaderPath implements WritePath {
   /** Calls `action` once everything committed so far is applied. */
   whenApplied(action: () => void): void {
     this.#waiters.push({ zxid: this.#committedZxid, action });
-    if (!this.#isApplying) this.#tellWaiters();
+    if (!this.#isApplying) this.#notifyWaiters();
   }
 
   /** Stops applying transactions at the end of the term. The next term handles whatever remains in the log. */
@@ -226,29 +226,29 @@ export class LeaderPath implements WritePath {
 
   #applyTurn(): void {
     const { budget } = this.#server.listener;
-    let isCut = false;
+    let isOutOfTime = false;
     let applied = 0;
     this.#isApplying = true;
-    while (!isCut) {
+    while (!isOutOfTime) {
       const bytes = this.#applyNext();
       if (bytes === 0) break;
       applied++;
-      isCut = (applied % APPLY_SLICE === 0 || bytes > LIGHT_WRITE_BYTES) && budget.isOver();
+      isOutOfTime = (applied % APPLY_SLICE === 0 || bytes > LIGHT_WRITE_BYTES) && budget.isExhausted();
     }
-    if (isCut) this.#server.clock.defer(() => this.#applyLater());
+    if (isOutOfTime) this.#server.clock.defer(() => this.#applyLater());
     if (applied > 0) this.#onApplied(this.#server.tree.lastProcessedZxid);
-    this.#isApplying = isCut;
-    this.#tellWaiters();
+    this.#isApplying = isOutOfTime;
+    this.#notifyWaiters();
   }
 
   #applyLater(): void {
     if (this.#isStopped) return;
-    this.#server.listener.budget.beginShare(this.#server.clock.monotonicMs());
+    this.#server.listener.budget.beginSlice(this.#server.clock.monotonicMs());
     this.#applyTurn();
     this.#server.endOfTurn();
   }
 
-  #tellWaiters(): void {
+  #notifyWaiters(): void {
     const next = this.#proposals.peek()?.prepared.txn.header.zxid ?? Number.POSITIVE_INFINITY;
     for (let waiter = this.#waiters.peek(); waiter !== undefined; waiter = this.#waiters.peek()) {
       if (waiter.zxid >= next) return;

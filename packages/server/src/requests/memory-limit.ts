@@ -11,7 +11,7 @@ export interface MemoryLimitOptions {
 }
 
 /** The bytes that may be written between memory checks, each of which is a system call. */
-const LOOK_BYTES = 1 << 20;
+const CHECK_INTERVAL_BYTES = 1 << 20;
 /** A refused write counts as this many bytes, so that freed memory is noticed soon. */
 const REFUSED_BYTES = 64 << 10;
 /** Address space to keep free. The heap grows by many megabytes at a time, and V8 aborts if it cannot. */
@@ -35,7 +35,7 @@ const SMALL_TREE_SHARE = 1 / 4;
  */
 export class MemoryLimit {
   readonly #options: MemoryLimitOptions;
-  #sinceLookBytes = LOOK_BYTES;
+  #sinceCheckBytes = CHECK_INTERVAL_BYTES;
   /** The maximum size of the tree; infinite while memory is available. */
   #maxTreeSize = Number.POSITIVE_INFINITY;
   /** The process's memory, excluding buffers, when `#maxTreeSize` was set; 0 while memory is available. */
@@ -51,21 +51,21 @@ export class MemoryLimit {
 
   /** Whether to refuse a write that grows the tree by `bytes`. */
   refuses(bytes: number): boolean {
-    this.#sinceLookBytes += bytes + ZNODE_BYTES;
-    if (this.#sinceLookBytes >= LOOK_BYTES) this.#look();
+    this.#sinceCheckBytes += bytes + ZNODE_BYTES;
+    if (this.#sinceCheckBytes >= CHECK_INTERVAL_BYTES) this.#checkMemory();
     if (this.#maxTreeSize === Number.POSITIVE_INFINITY || this.#options.tree.sizeBytes < this.#maxTreeSize)
       return false;
-    this.#sinceLookBytes += REFUSED_BYTES;
+    this.#sinceCheckBytes += REFUSED_BYTES;
     this.#options.log.warn("refused a write because there is no memory left", this.#shortage);
     return true;
   }
 
-  #look(): void {
+  #checkMemory(): void {
     const { gauge, tree, settings, budget } = this.#options;
     const { processBytes, dataBytes } = splitMemory(settings, gauge.totalBytes);
     const isSmall = tree.sizeBytes < SMALL_TREE_SHARE * dataBytes;
     const limitBytes = isSmall ? processBytes : Math.min(dataBytes + budget.usedBytes, processBytes);
-    this.#sinceLookBytes = 0;
+    this.#sinceCheckBytes = 0;
     const residentBytes = gauge.residentBytes();
     const hasShrunk = tree.sizeBytes < this.#treeBytes;
     this.#treeBytes = tree.sizeBytes;

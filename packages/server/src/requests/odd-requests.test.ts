@@ -5,17 +5,17 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { encode } from "@vivarium/core/jute";
 import { AuthPacket, ErrorCode, OpCode, SaslToken } from "@vivarium/core/protocol";
-import { brief, create, exists, ping, type Reply, raw, setData } from "@vivarium/test-support";
+import { summarizePackets, create, exists, ping, type Reply, raw, setData } from "@vivarium/test-support";
 import { TestBed } from "../service/testing/test-bed.ts";
 
 test("a write that cannot be decoded is refused in order, uses no zxid and is not logged", async () => {
   const bed = await TestBed.start();
   const client = await bed.client();
   const before = bed.server.lastProcessedZxid;
-  client.sendTogether(create("/a"), raw(OpCode.setData, new Uint8Array(3)), exists("/a"), setData("/a", "x"));
+  client.sendBatch(create("/a"), raw(OpCode.setData, new Uint8Array(3)), exists("/a"), setData("/a", "x"));
   await bed.settle();
   const replies = client.take() as Reply[];
-  assert.deepEqual(brief(replies), ["#1 OK", "#2 MARSHALLINGERROR", "#3 OK", "#4 OK"]);
+  assert.deepEqual(summarizePackets(replies), ["#1 OK", "#2 MARSHALLINGERROR", "#3 OK", "#4 OK"]);
   assert.deepEqual(
     replies.map(({ zxid }) => zxid - before),
     [1, 1, 1, 2],
@@ -33,11 +33,11 @@ test("a SASL request without a token closes the connection", async () => {
   await bed.stop();
 });
 
-const unprovable = {
+const invalidAuthPackets = {
   "no data": { scheme: "digest", auth: null },
   "no scheme": { scheme: null, auth: new Uint8Array(1) },
 };
-for (const [what, packet] of Object.entries(unprovable)) {
+for (const [what, packet] of Object.entries(invalidAuthPackets)) {
   test(`auth with ${what} gets AUTHFAILED, and the connection is closed`, async () => {
     const bed = await TestBed.start();
     const client = await bed.client();
@@ -52,7 +52,7 @@ for (const [what, packet] of Object.entries(unprovable)) {
 test("pings do not count as a client's last request", async () => {
   const bed = await TestBed.start();
   const client = await bed.client();
-  const lastCxids = () => [...bed.server.listener.connections()].map(({ figures }) => figures.last.cxid);
+  const lastCxids = () => [...bed.server.listener.connections()].map(({ stats }) => stats.last.cxid);
   assert.deepEqual(lastCxids(), [0]);
   await client.call(exists("/a"));
   await client.call(exists("/b"));

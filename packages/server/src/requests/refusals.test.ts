@@ -6,7 +6,7 @@ import { test } from "node:test";
 import { encode } from "@vivarium/core/jute";
 import { CreateMode, CreateRequest, ErrorCode, OpCode } from "@vivarium/core/protocol";
 import {
-  brief,
+  summarizePackets,
   check,
   create,
   createBody,
@@ -59,7 +59,7 @@ for (const { name, request } of [
     assert.deepEqual(others, []);
     assert.equal(bad.isClosed, true);
     assert.equal(bed.server.lastProcessedZxid, zxid, "no transaction was created");
-    assert.equal(bed.said("warn").length, 1);
+    assert.equal(bed.logged("warn").length, 1);
     await assertUnharmed(bed, good);
   });
 }
@@ -77,7 +77,7 @@ const utf8Path = encode(CreateRequest, createBody("/a__b", { mode: CreateMode.PE
 utf8Path.set([0xc3, 0x28], 4 + 2);
 
 /** Each of these closes an established connection without a reply. */
-const nonsense: readonly { name: string; bytes: Uint8Array }[] = [
+const malformedFrames: readonly { name: string; bytes: Uint8Array }[] = [
   { name: "a negative length", bytes: Uint8Array.of(0xff, 0xff, 0xff, 0xff) },
   { name: "the most negative length", bytes: Uint8Array.of(0x80, 0, 0, 0) },
   { name: "a length over jute.maxbuffer", bytes: Uint8Array.of(0, 0x10, 0, 0) },
@@ -88,7 +88,7 @@ const nonsense: readonly { name: string; bytes: Uint8Array }[] = [
   { name: "a truncated auth packet", bytes: requestFrame(raw(OpCode.auth, Uint8Array.of(0, 0, 0, 0)), -4) },
 ];
 
-for (const { name, bytes } of nonsense) {
+for (const { name, bytes } of malformedFrames) {
   test(`${name} closes the connection without a reply and logs one warning`, async () => {
     const { bed, bad, good } = await twoClients();
     bad.sendBytes(bytes);
@@ -96,7 +96,7 @@ for (const { name, bytes } of nonsense) {
     await bed.settle();
     assert.deepEqual(bad.take(), []);
     assert.equal(bad.isClosed, true);
-    assert.equal(bed.said("warn").length, 1);
+    assert.equal(bed.logged("warn").length, 1);
     assert.equal(await good.outcome(exists("/after")), "NONODE");
     await assertUnharmed(bed, good);
   });
@@ -117,7 +117,7 @@ for (const { name, bytes } of [
     await bed.settle();
     assert.equal(bad.text, "");
     assert.equal(bad.isClosed, true);
-    assert.equal(bed.said("warn").length, 1);
+    assert.equal(bed.logged("warn").length, 1);
     await assertUnharmed(bed, good);
   });
 }
@@ -139,7 +139,7 @@ for (const { name, request, answer, zxids = 0 } of [
     const zxid = bed.server.lastProcessedZxid;
     bad.send(request);
     await bed.settle();
-    assert.deepEqual(brief(bad.take()), [answer ?? "#1 MARSHALLINGERROR"]);
+    assert.deepEqual(summarizePackets(bad.take()), [answer ?? "#1 MARSHALLINGERROR"]);
     assert.equal(bed.server.lastProcessedZxid - zxid, zxids);
     await assertUnharmed(bed, good);
   });
@@ -151,7 +151,7 @@ test("an incomplete frame uses memory only for the bytes received, and is droppe
   await bed.settle();
   const [connection] = bed.server.listener.connections();
   assert.ok(connection);
-  assert.ok(connection.intake.frames.bytes.length < 100);
+  assert.ok(connection.receiveBuffer.frames.bytes.length < 100);
   for (let i = 0; i < 12; i++) {
     await bed.clock.run(1000);
     await good.call(exists("/good"));
@@ -166,7 +166,7 @@ test("a request that arrives byte by byte is processed", async () => {
     bad.sendBytes(Uint8Array.of(byte));
     await bed.settle();
   }
-  assert.deepEqual(brief(bad.take()), ["#7 OK"]);
+  assert.deepEqual(summarizePackets(bad.take()), ["#7 OK"]);
   await bed.stop();
 });
 
@@ -196,7 +196,7 @@ test("a client that half-closes the connection still gets its replies", async ()
   bad.send(getData("/good"));
   bad.connection.end();
   await bed.settle();
-  assert.deepEqual(brief(bad.take()), ["#1 OK"]);
+  assert.deepEqual(summarizePackets(bad.take()), ["#1 OK"]);
   assert.equal(bad.isClosed, true);
   await bed.stop();
 });

@@ -14,25 +14,25 @@ export function replyToWrite(
   const { connection, request } = waiting;
   if (connection === null || request === null) return;
   server.dispatcher.heavyWrites.release(request);
-  if (request.audited !== null) server.audit?.done(request.audited, applied.result);
+  if (request.audited !== null) server.audit?.recordResult(request.audited, applied.result);
   if (connection.state !== "open") {
     server.dispatcher.throttle.orphanEnded();
     server.stats.staleReplies++;
     return;
   }
-  invariant(connection.intake.pending.shift() === request, "a session's writes are answered in order");
+  invariant(connection.receiveBuffer.pending.shift() === request, "a session's writes are answered in order");
   const { zxid, result } = applied;
-  const at = connection.outlet.beginReply();
-  const err = writeResult(connection.outlet.out, server.tree.nodes, request.type, result);
+  const at = connection.sendBuffer.beginReply();
+  const err = writeResult(connection.sendBuffer.out, server.tree.nodes, request.type, result);
   if (err === ErrorCode.SESSIONMOVED) {
-    connection.outlet.out.truncate(at);
+    connection.sendBuffer.out.truncate(at);
     // Close first: `answered` would reply to the reads behind this write, which itself gets no reply.
     connection.close("the session moved to another connection");
     server.answered(connection, request, zxid);
     return;
   }
-  connection.outlet.finishReply(at, request.xid, zxid, err);
-  server.dispatcher.traffic?.answered(request, err, zxid);
+  connection.sendBuffer.finishReply(at, request.xid, zxid, err);
+  server.dispatcher.traffic?.onResponse(request, err, zxid);
   server.answered(connection, request, zxid);
   if (request.type === OpCode.closeSession) connection.close("closed by its client");
 }

@@ -3,19 +3,19 @@ import { ErrorCode, OpCode, opName, SpecialXid, TRACE_CONTEXT_OP } from "@vivari
 import type { Clock } from "@vivarium/core/runtime";
 import type { ClientConnection } from "../connections/client-connection.ts";
 import { newRequest, type PendingRequest, type RequestFrame } from "../connections/intake.ts";
-import { Reason } from "../connections/reading.ts";
+import { PauseReason } from "../connections/reading.ts";
 import type { ServerStats } from "../metrics/server-stats.ts";
 import type { RequestLimits } from "../service/server-limits.ts";
 import type { Session } from "../sessions/session.ts";
 import type { DataTree } from "../tree/index.ts";
-import { AuthMeter } from "./auth-meter.ts";
+import { AuthThrottle } from "./auth-meter.ts";
 import { Backlog } from "./backlog.ts";
 import { HeavyWrites, LIGHT_WRITE_BYTES } from "./heavy-writes.ts";
-import type { Identification } from "./identification.ts";
+import type { ClientAuthenticator } from "./identification.ts";
 import { RecordMemory } from "./record-memory.ts";
 import { RequestThrottle } from "./request-throttle.ts";
 import { mayTakeLong, type Route, routeOf, sendsEvents } from "./routes.ts";
-import type { Read, TrafficWatch } from "./traffic-watch.ts";
+import type { Read, TrafficMonitor } from "./traffic-watch.ts";
 
 /** The empty body of a request that is answered with an error without being executed. */
 const NO_RECORD = { bytes: new Uint8Array(0), start: 0, end: 0 };
@@ -26,29 +26,29 @@ const BARRIER = { ...NO_RECORD };
 const REQUESTS_SLICE = 8;
 
 /** The parts of the server that the dispatcher uses. */
-export interface Dispatch {
+export interface DispatcherHost {
   readonly tree: DataTree;
   readonly clock: Clock;
   readonly limits: RequestLimits;
   readonly stats: ServerStats;
-  readonly identification: Identification;
+  readonly authenticator: ClientAuthenticator;
   /** Prepares and proposes a write. The reply is sent when its transaction is applied. */
   submit(connection: ClientConnection, request: PendingRequest, reader: Reader): void;
   /** Starts a sync. Returns true if `synced` will be called, or false if the sync can be answered like a read. */
   sync(connection: ClientConnection, request: PendingRequest): boolean;
   readonly read: Read;
-  readonly traffic: TrafficWatch | undefined;
+  readonly traffic: TrafficMonitor | undefined;
   lastProcessedZxid(): number;
   /**
    * Records that a complete request arrived at `atMs`. Returns false if the session is closing and must not be served.
    */
-  showsLife(connection: ClientConnection, atMs: number): boolean;
+  touchSession(connection: ClientConnection, atMs: number): boolean;
   /** Whether this event-loop turn has used up its time budget. */
-  isTurnOver(): boolean;
+  isBudgetExhausted(): boolean;
   /** Drains the connection in a later turn. */
   postpone(connection: ClientConnection): void;
   /** Logs a protocol error and closes the connection that caused it. */
-  nonsense(connection: ClientConnection, error: ProtocolError): void;
+  closeOnProtocolError(connection: ClientConnection, error: ProtocolError): void;
   log(level: "info" | "warn", message: string, fields: Record<string, unknown>): void;
   /** Called for every request that was answered without a transaction. */
   answered(connection: ClientConnection, request: PendingRequest, zxid: number): void;
@@ -65,7 +65,7 @@ export interface Dispatch {
  * are outstanding or its client does not read its replies. Requests are not dropped or reordered.
  */
 export class RequestDispatcher {
-  readonly #dispatch: Dispatch;
+  readonly #host: DispatcherHost;
   readonly #reader = new Reader(new Uint8Array(0));
   /** Reused for requests that are answered immediately. Most are, so this avoids an allocation per request. */
   readonly #immediate = newRequest();
@@ -73,21 +73,21 @@ export class RequestDispatcher {
   readonly #records = new RecordMemory();
   readonly #read: Read;
   readonly #backlog: Backlog;
-  readonly #authMeter: AuthMeter;
+  readonly #authThrottle: AuthThrottle;
   readonly heavyWrites: HeavyWrites;
   readonly throttle: RequestThrottle;
-  readonly traffic: TrafficWatch | undefined;
+  readonly traffic: TrafficMonitor | undefined;
 
-  constructor(dispatch: Dispatch) {
-    this.#dispatch = dispatch;
-    this.traffic = dispatch.traffic;
-    this.#read = dispatch.traffic?.beginTerm(dispatch) ?? dispatch.read;
-    const { tree, limits, stats } = dispatch;
+  constructor(host: DispatcherHost) {
+    this.#host = host;
+    this.traffic = host.traffic;
+    this.#read = host.traffic?.beginTerm(host) ?? host.read;
+    const { tree, limits, stats } = host;
     this.throttle = new RequestThrottle(limits, stats);
     this.#backlog = new Backlog(tree, limits);
-    this.#authMeter = new AuthMeter({
+    this.#authThrottle = new AuthThrottle({
       bytesPerSecond: limits.authBytesPerSecond,
-      clock: dispatch.clock,
+      clock: host.clock,
       wake: (connection) => this.#wake(connection),
       onDelayed: () => stats.authDelayed++,
     });
@@ -104,19 +104,19 @@ export class RequestDispatcher {
    * request closes the connection.
    */
   drain(connection: ClientConnection, nowMs: number): void {
-    const { frames, reading } = connection.intake;
+    const { frames, readControl } = connection.receiveBuffer;
     try {
       let taken = 0;
-      while (connection.state === "open" && !reading.isHeldBack && frames.next()) {
-        if (taken++ === 0 && !this.#showsLife(connection, nowMs)) return;
+      while (connection.state === "open" && !readControl.isHeldBack && frames.next()) {
+        if (taken++ === 0 && !this.#touchSession(connection, nowMs)) return;
         const endsSlice = this.#request(connection, nowMs) || taken % REQUESTS_SLICE === 0;
-        if (reading.isStoppedBy(Reason.weight)) return;
-        if (!this.throttle.holdsBack(connection) && endsSlice && this.#dispatch.isTurnOver())
-          return this.#dispatch.postpone(connection);
+        if (readControl.isPausedBy(PauseReason.weight)) return;
+        if (!this.throttle.holdsBack(connection) && endsSlice && this.#host.isBudgetExhausted())
+          return this.#host.postpone(connection);
       }
     } catch (error) {
       if (!(error instanceof ProtocolError)) throw error;
-      this.#dispatch.nonsense(connection, error);
+      this.#host.closeOnProtocolError(connection, error);
     }
   }
 
@@ -124,19 +124,19 @@ export class RequestDispatcher {
    * Touches the session with the arrival time of its input. That is usually `nowMs`, and passing the same number avoids
    * an allocation. Time spent queued behind other clients' heavy writes does not count as silence.
    */
-  #showsLife(connection: ClientConnection, nowMs: number): boolean {
-    const { intake } = connection;
-    if (intake.arrivedMs >= nowMs) return this.#dispatch.showsLife(connection, nowMs);
-    if (this.heavyWrites.isTurnOf(connection)) intake.excuseUntil(nowMs);
-    return this.#dispatch.showsLife(connection, intake.silentSinceMs);
+  #touchSession(connection: ClientConnection, nowMs: number): boolean {
+    const { receiveBuffer } = connection;
+    if (receiveBuffer.arrivedMs >= nowMs) return this.#host.touchSession(connection, nowMs);
+    if (this.heavyWrites.hasReservation(connection)) receiveBuffer.ignoreSilenceUntil(nowMs);
+    return this.#host.touchSession(connection, receiveBuffer.silentSinceMs);
   }
 
   /** Resumes connections that no longer need to wait. Called after replies are sent and after drain events. */
   resume(nowMs: number): void {
     for (let next = this.throttle.next(); next !== undefined; next = this.throttle.next()) {
-      if (next.intake.hasEnded || this.#dispatch.isTurnOver()) this.#dispatch.postpone(next);
+      if (next.receiveBuffer.hasEnded || this.#host.isBudgetExhausted()) this.#host.postpone(next);
       else this.drain(next, nowMs);
-      next.intake.reading.goOn();
+      next.receiveBuffer.readControl.resumeIfClear();
     }
   }
 
@@ -144,18 +144,18 @@ export class RequestDispatcher {
   closing(connection: ClientConnection): void {
     const { session } = connection;
     for (
-      let request = connection.intake.pending.shift();
+      let request = connection.receiveBuffer.pending.shift();
       request !== undefined;
-      request = connection.intake.pending.shift()
+      request = connection.receiveBuffer.pending.shift()
     ) {
-      if (session !== null && (request.frame === null || request.frame === BARRIER)) session.hasWritesUnderWay = true;
+      if (session !== null && (request.frame === null || request.frame === BARRIER)) session.hasWritesInFlight = true;
       this.throttle.release(connection, request);
       if (request.frame === null) this.throttle.orphaned();
       else this.heavyWrites.release(request);
     }
     this.throttle.forget(connection);
     this.heavyWrites.forget(connection);
-    this.#authMeter.forget(connection);
+    this.#authThrottle.forget(connection);
   }
 
   /**
@@ -163,33 +163,33 @@ export class RequestDispatcher {
    * first, so that a client that checks whether they took effect sees them. An internal sync enforces that.
    */
   resumed(connection: ClientConnection, session: Session): void {
-    if (!session.hasWritesUnderWay) return;
-    session.hasWritesUnderWay = false;
+    if (!session.hasWritesInFlight) return;
+    session.hasWritesInFlight = false;
     const request: PendingRequest = { ...newRequest(), type: OpCode.sync, frame: BARRIER, isSyncing: true };
     this.throttle.admit(connection, request);
-    connection.intake.syncs++;
-    connection.intake.pending.push(request);
-    if (!this.#dispatch.sync(connection, request)) this.synced(connection, request);
+    connection.receiveBuffer.syncs++;
+    connection.receiveBuffer.pending.push(request);
+    if (!this.#host.sync(connection, request)) this.synced(connection, request);
   }
 
   /** Processes the current frame, or puts it back if it must wait. Returns whether the request may have been slow. */
   #request(connection: ClientConnection, nowMs: number): boolean {
-    const { bytes, start, end } = connection.intake.frames;
+    const { bytes, start, end } = connection.receiveBuffer.frames;
     const reader = this.#reader;
     reader.reset(bytes, start, end);
     const xid = reader.int();
     const type = reader.int();
     const route = routeOf(type);
-    const isImmediate = route === "read" && type !== OpCode.sync && connection.intake.pending.length === 0;
+    const isImmediate = route === "read" && type !== OpCode.sync && connection.receiveBuffer.pending.length === 0;
     const request = isImmediate ? this.#immediate : newRequest();
     request.xid = xid;
     request.type = type;
-    request.receivedMs = connection.intake.arrivedMs;
+    request.receivedMs = connection.receiveBuffer.arrivedMs;
     request.size = end - start;
     request.refusal = ErrorCode.OK;
-    if (!isImmediate && !this.#hasRoom(connection, request, route)) {
-      connection.intake.frames.putBack();
-      connection.intake.reading.stop(Reason.weight);
+    if (!isImmediate && !this.#hasCapacity(connection, request, route)) {
+      connection.receiveBuffer.frames.putBack();
+      connection.receiveBuffer.readControl.pause(PauseReason.weight);
     } else if (this.#admits(connection, request, route, nowMs)) {
       if (isImmediate) this.#answerRead(connection, request, reader);
       else this.#enqueue(connection, request, route);
@@ -198,23 +198,23 @@ export class RequestDispatcher {
   }
 
   /** Whether the request may proceed now. If not, `#wake` is called when it may. */
-  #hasRoom(connection: ClientConnection, request: PendingRequest, route: Route): boolean {
-    const { intake } = connection;
+  #hasCapacity(connection: ClientConnection, request: PendingRequest, route: Route): boolean {
+    const { receiveBuffer } = connection;
     if (route === "write" || request.type === OpCode.sync) {
-      intake.load.isAwaited = !this.#backlog.takesWrite(connection, request);
-      return !intake.load.isAwaited && this.heavyWrites.hasRoom(connection, request, this.#reader);
+      receiveBuffer.load.isBlocked = !this.#backlog.admitsWrite(connection, request);
+      return !receiveBuffer.load.isBlocked && this.heavyWrites.hasCapacity(connection, request, this.#reader);
     }
     // Auth packets wait for held writes, which must run with the identities that the client had when it sent them.
-    intake.load.isAwaited =
-      route === "read" ? !this.#backlog.takesRead(connection, request, this.#reader) : intake.heldWrites > 0;
-    if (intake.load.isAwaited) return false;
-    return (route !== "auth" && route !== "sasl") || this.#authMeter.admits(connection, request.size);
+    receiveBuffer.load.isBlocked =
+      route === "read" ? !this.#backlog.admitsRead(connection, request, this.#reader) : receiveBuffer.heldWrites > 0;
+    if (receiveBuffer.load.isBlocked) return false;
+    return (route !== "auth" && route !== "sasl") || this.#authThrottle.admits(connection, request.size);
   }
 
   #wake(connection: ClientConnection): void {
-    connection.intake.reading.lift(Reason.weight);
-    this.#dispatch.postpone(connection);
-    connection.intake.reading.goOn();
+    connection.receiveBuffer.readControl.clear(PauseReason.weight);
+    this.#host.postpone(connection);
+    connection.receiveBuffer.readControl.resumeIfClear();
   }
 
   /**
@@ -222,19 +222,19 @@ export class RequestDispatcher {
    * instead.
    */
   #admits(connection: ClientConnection, request: PendingRequest, route: Route, nowMs: number): boolean {
-    const { identification } = this.#dispatch;
+    const { authenticator } = this.#host;
     connection.countReceived();
     if (route === "auth" || route === "sasl") {
-      identification[route](connection, request.xid, this.#reader);
+      authenticator[route](connection, request.xid, this.#reader);
       return false;
     }
-    if (identification.refuses(connection, request.xid)) return false;
+    if (authenticator.refuseIfUnauthenticated(connection, request.xid)) return false;
     if (route === "unimplemented") {
-      this.#foreign(connection, request.xid, request.type);
+      this.#handleUnknownOp(connection, request.xid, request.type);
       return false;
     }
     if (nowMs > request.receivedMs && this.#isStale(connection, request, nowMs)) return false;
-    this.traffic?.asked(connection, request, this.#reader, nowMs);
+    this.traffic?.onRequest(connection, request, this.#reader, nowMs);
     this.throttle.admit(connection, request);
     return true;
   }
@@ -243,28 +243,28 @@ export class RequestDispatcher {
     const reader = this.#reader;
     const { bytes, end } = reader;
     this.heavyWrites.begin(connection, request);
-    connection.intake.pending.push(request);
+    connection.receiveBuffer.pending.push(request);
     if (route === "write" && request.refusal === ErrorCode.OK) {
-      if (connection.intake.syncs > 0) this.#hold(connection, request, this.#records.keep(bytes, reader.offset, end));
-      else this.#dispatch.submit(connection, request, reader);
+      if (connection.receiveBuffer.syncs > 0) this.#hold(connection, request, this.#records.keep(bytes, reader.offset, end));
+      else this.#host.submit(connection, request, reader);
     } else if (request.type === OpCode.sync) {
       request.frame = this.#records.keep(bytes, reader.offset, end);
       request.isSyncing = true;
-      connection.intake.syncs++;
+      connection.receiveBuffer.syncs++;
       // On a leader with nothing in flight, `synced` is called from within this call.
-      if (!this.#dispatch.sync(connection, request)) this.synced(connection, request);
+      if (!this.#host.sync(connection, request)) this.synced(connection, request);
     } else {
       request.frame = this.#records.keep(bytes, reader.offset, end);
-      if (connection.intake.pending.length === 1) this.drainPending(connection);
+      if (connection.receiveBuffer.pending.length === 1) this.drainPending(connection);
     }
   }
 
   /** Handles an opcode that clients may not send in the ZooKeeper protocol. */
-  #foreign(connection: ClientConnection, xid: number, type: number): void {
-    if (type === TRACE_CONTEXT_OP && this.traffic?.takesTraces)
+  #handleUnknownOp(connection: ClientConnection, xid: number, type: number): void {
+    if (type === TRACE_CONTEXT_OP && this.traffic?.acceptsTraceContext)
       return this.traffic.traced(connection, xid, this.#reader.ustring());
-    connection.outlet.reply({ xid, zxid: -1, err: ErrorCode.UNIMPLEMENTED });
-    this.#dispatch.log("warn", "refused a request that clients may not send", {
+    connection.sendBuffer.reply({ xid, zxid: -1, err: ErrorCode.UNIMPLEMENTED });
+    this.#host.log("warn", "refused a request that clients may not send", {
       type: opName(type),
       client: connection.describe(),
     });
@@ -276,22 +276,22 @@ export class RequestDispatcher {
    * its connection closed.
    */
   #isStale(connection: ClientConnection, request: PendingRequest, nowMs: number): boolean {
-    const { dropStaleRequests, throttledOpWaitTimeMs } = this.#dispatch.limits;
+    const { dropStaleRequests, throttledOpWaitTimeMs } = this.#host.limits;
     const waitedMs = nowMs - request.receivedMs;
-    this.#dispatch.stats.throttleWait.add(waitedMs);
+    this.#host.stats.throttleWait.add(waitedMs);
     if (dropStaleRequests && waitedMs > (connection.session?.timeoutMs ?? 0)) {
-      this.#dispatch.stats.staleRequestsDropped++;
-      this.#dispatch.log("warn", "dropped a request older than its session's timeout, and its connection", {
+      this.#host.stats.staleRequestsDropped++;
+      this.#host.log("warn", "dropped a request older than its session's timeout, and its connection", {
         client: connection.describe(),
         waitedMs,
       });
       connection.close("stale request");
       return true;
     }
-    const isSpared = request.type === OpCode.ping || request.type === OpCode.closeSession;
-    if (throttledOpWaitTimeMs > 0 && waitedMs > throttledOpWaitTimeMs && !isSpared) {
+    const isExempt = request.type === OpCode.ping || request.type === OpCode.closeSession;
+    if (throttledOpWaitTimeMs > 0 && waitedMs > throttledOpWaitTimeMs && !isExempt) {
       request.refusal = ErrorCode.THROTTLEDOP;
-      this.#dispatch.stats.throttledOps++;
+      this.#host.stats.throttledOps++;
     }
     return false;
   }
@@ -306,7 +306,7 @@ export class RequestDispatcher {
   /** Called when the leader has answered a sync. From now on the request is treated as a read. */
   synced(connection: ClientConnection, request: PendingRequest): void {
     request.isSyncing = false;
-    connection.intake.syncs--;
+    connection.receiveBuffer.syncs--;
     this.#submitHeld(connection);
     this.drainPending(connection);
   }
@@ -318,43 +318,43 @@ export class RequestDispatcher {
   #hold(connection: ClientConnection, request: PendingRequest, frame: RequestFrame): void {
     request.frame = frame;
     request.isHeld = true;
-    connection.intake.heldWrites++;
+    connection.receiveBuffer.heldWrites++;
   }
 
   /** Submits the held writes up to the next unanswered sync. */
   #submitHeld(connection: ClientConnection): void {
-    if (connection.intake.heldWrites === 0) return;
-    for (const request of connection.intake.pending.toArray()) {
+    if (connection.receiveBuffer.heldWrites === 0) return;
+    for (const request of connection.receiveBuffer.pending.toArray()) {
       // Submitting a write can close the connection, which discards its pending requests.
       if (request.isSyncing || connection.state !== "open") return;
       if (!request.isHeld || request.frame === null) continue;
       const { bytes, start, end } = request.frame;
       request.frame = null;
       request.isHeld = false;
-      connection.intake.heldWrites--;
+      connection.receiveBuffer.heldWrites--;
       this.#reader.reset(bytes, start, end);
-      this.#dispatch.submit(connection, request, this.#reader);
+      this.#host.submit(connection, request, this.#reader);
     }
   }
 
   /** Answers the reads that waited for the write just answered, up to the next write. */
   drainPending(connection: ClientConnection): void {
-    const { pending } = connection.intake;
+    const { pending } = connection.receiveBuffer;
     for (let next = pending.peek(); next?.frame && !isWaiting(next); next = pending.peek()) {
       if (connection.isShed) return;
       this.#reader.reset(next.frame.bytes, next.frame.start, next.frame.end);
-      if (this.#backlog.isOverrun(connection, next, this.#reader)) return this.#cutOff(connection);
+      if (this.#backlog.isOverrun(connection, next, this.#reader)) return this.#closeOverrun(connection);
       pending.shift();
       this.heavyWrites.release(next);
       if (next.frame === BARRIER) this.throttle.release(connection, next);
       else this.#answerRead(connection, next, this.#reader);
     }
-    if (pending.length === 0 && connection.intake.load.clear()) this.#wake(connection);
+    if (pending.length === 0 && connection.receiveBuffer.load.clear()) this.#wake(connection);
   }
 
-  #cutOff(connection: ClientConnection): void {
+  #closeOverrun(connection: ClientConnection): void {
     const client = connection.describe();
-    this.#dispatch.log(
+    this.#host.log(
       "warn",
       "closed a connection whose queued reads became too large while they waited for a write",
       { client },
@@ -366,23 +366,23 @@ export class RequestDispatcher {
     const { type } = request;
     const xid = type === OpCode.ping ? SpecialXid.ping : request.xid;
     // A request that may send watch events runs before its reply is started, because packets cannot be nested.
-    const at = sendsEvents(type) ? -1 : connection.outlet.beginReply();
-    const err = this.#err(connection, request, reader);
-    const zxid = this.#dispatch.lastProcessedZxid();
-    connection.outlet.finishReply(at === -1 ? connection.outlet.beginReply() : at, xid, zxid, err);
-    this.traffic?.answered(request, err, zxid);
+    const at = sendsEvents(type) ? -1 : connection.sendBuffer.beginReply();
+    const err = this.#executeRead(connection, request, reader);
+    const zxid = this.#host.lastProcessedZxid();
+    connection.sendBuffer.finishReply(at === -1 ? connection.sendBuffer.beginReply() : at, xid, zxid, err);
+    this.traffic?.onResponse(request, err, zxid);
     this.#finish(connection, request, zxid);
   }
 
-  #err(connection: ClientConnection, request: PendingRequest, reader: Reader): number {
+  #executeRead(connection: ClientConnection, request: PendingRequest, reader: Reader): number {
     const isEmpty = request.type === OpCode.ping || request.type === OpCode.closeSession;
     if (request.refusal !== ErrorCode.OK || isEmpty) return request.refusal;
-    return this.#read(connection, request.type, reader, connection.outlet.out);
+    return this.#read(connection, request.type, reader, connection.sendBuffer.out);
   }
 
   #finish(connection: ClientConnection, request: PendingRequest, zxid: number): void {
     this.throttle.release(connection, request);
-    this.#dispatch.answered(connection, request, zxid);
+    this.#host.answered(connection, request, zxid);
   }
 }
 

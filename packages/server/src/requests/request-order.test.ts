@@ -5,7 +5,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import {
   auth,
-  brief,
+  summarizePackets,
   create,
   createdPath,
   dataOf,
@@ -75,7 +75,7 @@ test("a failed write is answered in order, and its reply carries the zxid that i
     client.send(request);
   await bed.clock.run(10 * SLOW_SYNC_MS);
   const replies = client.take() as Reply[];
-  assert.deepEqual(brief(replies), ["#1 OK", "#2 NODEEXISTS", "#3 NONODE", "#4 OK", "#5 OK"]);
+  assert.deepEqual(summarizePackets(replies), ["#1 OK", "#2 NODEEXISTS", "#3 NONODE", "#4 OK", "#5 OK"]);
   assert.deepEqual(
     replies.map(({ zxid }) => zxid - before),
     [1, 2, 3, 3, 4],
@@ -92,17 +92,17 @@ test("reads of one session do not wait for another's writes, and do not see them
   assert.deepEqual(writer.take(), []);
   await bed.clock.run(2 * SLOW_SYNC_MS);
   assert.equal(await reader.outcome(exists("/a")), "OK");
-  assert.deepEqual(brief(writer.take()), ["#1 OK"]);
+  assert.deepEqual(summarizePackets(writer.take()), ["#1 OK"]);
   await stop(bed);
 });
 
-for (const again of [1, 2]) {
-  for (const looks of [[exists("/a")], [sync("/"), exists("/a")]]) {
-    test(`after ${again} lost connections, a session that ${looks.length === 1 ? "reads" : "syncs and reads"} sees its earlier write`, async () => {
+for (const reconnects of [1, 2]) {
+  for (const reads of [[exists("/a")], [sync("/"), exists("/a")]]) {
+    test(`after ${reconnects} lost connections, a session that ${reads.length === 1 ? "reads" : "syncs and reads"} sees its earlier write`, async () => {
       const { bed, clients } = await slowBed(1);
       let [client] = clients;
       client?.send(create("/a"));
-      for (let i = 0; i < again; i++) {
+      for (let i = 0; i < reconnects; i++) {
         await bed.settle();
         assert.ok(client?.greeting);
         const { sessionId, passwd } = client.greeting;
@@ -110,11 +110,11 @@ for (const again of [1, 2]) {
         await bed.settle();
         client = await bed.client({ sessionId, passwd });
       }
-      for (const request of looks) client?.send(request);
+      for (const request of reads) client?.send(request);
       await bed.clock.run(2 * SLOW_SYNC_MS);
       assert.deepEqual(
-        brief(client?.take() ?? []),
-        looks.map((_, at) => `#${at + 1} OK`),
+        summarizePackets(client?.take() ?? []),
+        reads.map((_, at) => `#${at + 1} OK`),
       );
       await stop(bed);
     });
@@ -148,7 +148,7 @@ test("auth is answered at once, ahead of the writes before it", async () => {
   const [reply] = client.take() as Reply[];
   assert.deepEqual([reply?.xid, reply?.err, reply?.zxid], [-4, 0, 0]);
   await bed.clock.run(2 * SLOW_SYNC_MS);
-  assert.deepEqual(brief(client.take()), ["#1 OK"]);
+  assert.deepEqual(summarizePackets(client.take()), ["#1 OK"]);
   await stop(bed);
 });
 
@@ -170,8 +170,8 @@ test("concurrently prepared writes succeed or fail as if they had run one at a t
   }
   assert.deepEqual(one.take(), [], "all of them were prepared before any was on disk");
   await bed.clock.run(10 * SLOW_SYNC_MS);
-  assert.deepEqual(brief(one.take()), ["#1 OK", "#2 NOTEMPTY", "#3 OK"]);
-  assert.deepEqual(brief(two.take()), ["#1 OK", "#2 OK", "#3 OK"]);
+  assert.deepEqual(summarizePackets(one.take()), ["#1 OK", "#2 NOTEMPTY", "#3 OK"]);
+  assert.deepEqual(summarizePackets(two.take()), ["#1 OK", "#2 OK", "#3 OK"]);
   await stop(bed);
 });
 

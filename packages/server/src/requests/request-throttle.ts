@@ -2,7 +2,7 @@ import { invariant } from "@vivarium/core/base";
 import { ProtocolError } from "@vivarium/core/jute";
 import type { ClientConnection } from "../connections/client-connection.ts";
 import type { PendingRequest } from "../connections/intake.ts";
-import { type Reading, Reason } from "../connections/reading.ts";
+import { type ReadControl, PauseReason } from "../connections/reading.ts";
 import type { ServerStats } from "../metrics/server-stats.ts";
 import type { RequestLimits } from "../service/server-limits.ts";
 
@@ -56,9 +56,9 @@ export class RequestThrottle {
   admit(connection: ClientConnection, request: PendingRequest): void {
     if (request.size > this.#largeAbove) this.#admitLarge(request.size);
     this.#inProcess++;
-    connection.intake.load.memoryBytes += request.size + REQUEST_BYTES;
+    connection.receiveBuffer.load.memoryBytes += request.size + REQUEST_BYTES;
     if (request.xid > 0) {
-      connection.intake.outstanding++;
+      connection.receiveBuffer.outstanding++;
       this.outstanding++;
     }
   }
@@ -78,10 +78,10 @@ export class RequestThrottle {
   release(connection: ClientConnection, request: PendingRequest): void {
     if (request.size > this.#largeAbove) this.#largeBytes -= request.size;
     this.#inProcess--;
-    connection.intake.load.memoryBytes -= request.size + REQUEST_BYTES;
+    connection.receiveBuffer.load.memoryBytes -= request.size + REQUEST_BYTES;
     invariant(this.#inProcess >= 0, "a request is answered once");
     if (request.xid > 0) {
-      connection.intake.outstanding--;
+      connection.receiveBuffer.outstanding--;
       this.outstanding--;
     }
     if (this.#queue.size > 0) this.#reconsider(connection);
@@ -100,22 +100,22 @@ export class RequestThrottle {
   }
 
   #reconsider(connection: ClientConnection): void {
-    if (connection.intake.pending.length === 0 && this.#queue.delete(connection)) this.#ready.add(connection);
+    if (connection.receiveBuffer.pending.length === 0 && this.#queue.delete(connection)) this.#ready.add(connection);
   }
 
   /** Pauses the connection if it has to wait, and returns whether it does. */
   holdsBack(connection: ClientConnection): boolean {
-    if (connection.outlet.staysHigh()) this.#unsent.add(connection);
+    if (connection.sendBuffer.needsBackpressure()) this.#unsent.add(connection);
     else if (this.#isFullFor(connection)) this.#queue.add(connection);
     else return false;
-    this.#stop(connection.intake.reading);
+    this.#stop(connection.receiveBuffer.readControl);
     return true;
   }
 
-  #stop(reading: Reading): void {
-    if (reading.isStoppedBy(Reason.limits)) return;
+  #stop(reading: ReadControl): void {
+    if (reading.isPausedBy(PauseReason.limits)) return;
     this.#stats.throttleWaits++;
-    reading.stop(Reason.limits);
+    reading.pause(PauseReason.limits);
   }
 
   /** A connection with nothing pending may always send one request, unless `requestThrottleMaxRequests` is reached. */
@@ -124,7 +124,7 @@ export class RequestThrottle {
     if (requestThrottleMaxRequests > 0 && this.#inProcess >= requestThrottleMaxRequests) return true;
     if (globalOutstandingLimit <= 0) return false;
     // Uses `#inProcess` rather than `outstanding`, because a client could evade the latter by its choice of xids.
-    return this.#inProcess + this.#orphans > globalOutstandingLimit && connection.intake.pending.length > 0;
+    return this.#inProcess + this.#orphans > globalOutstandingLimit && connection.receiveBuffer.pending.length > 0;
   }
 
   /** Whether the connection is held back because its client does not read its replies. */
@@ -149,7 +149,7 @@ export class RequestThrottle {
       if (waiting === this.#queue && this.#isFullFor(connection)) return undefined;
       waiting.delete(connection);
       if (this.holdsBack(connection)) continue;
-      connection.intake.reading.lift(Reason.limits);
+      connection.receiveBuffer.readControl.clear(PauseReason.limits);
       return connection;
     }
     return undefined;

@@ -7,7 +7,7 @@ import { type ACL, AddWatchMode, CreateMode, OPEN_ACL_UNSAFE, OpCode, Perms } fr
 import {
   addWatch,
   auth,
-  brief,
+  summarizePackets,
   create,
   exists,
   getChildren,
@@ -51,10 +51,10 @@ test("requests that no role allows are refused at once, on existing connections 
   assert.equal(await other.outcome(setData("/app/a", "x")), "OK");
   assert.equal(await root.outcome(create(ROLES, { data: roles })), "OK");
   const reads = ["/", "/app", "/app/a", "/app/a/open", "/else", ROLES].map((path) => getData(path));
-  const judge = async (client: RawClient, all: Request[]) => outcomes(client, ...all);
-  assert.equal(await judge(other, reads), "OK NOAUTH NOAUTH OK NOAUTH NOAUTH");
-  assert.equal(await judge(alice, reads), "OK OK OK OK NOAUTH NOAUTH");
-  assert.equal(await judge(root, reads), "OK OK OK OK OK OK");
+  const run = async (client: RawClient, all: Request[]) => outcomes(client, ...all);
+  assert.equal(await run(other, reads), "OK NOAUTH NOAUTH OK NOAUTH NOAUTH");
+  assert.equal(await run(alice, reads), "OK OK OK OK NOAUTH NOAUTH");
+  assert.equal(await run(root, reads), "OK OK OK OK OK OK");
   const others = [
     exists("/app/a"),
     getChildren("/app"),
@@ -64,21 +64,21 @@ test("requests that no role allows are refused at once, on existing connections 
     remove("/app/b"),
     create("/c"),
   ];
-  assert.equal(await judge(other, others), "NOAUTH NOAUTH NOAUTH NOAUTH NOAUTH NOAUTH NOAUTH");
-  assert.equal(await judge(alice, others), "OK OK OK OK OK OK NOAUTH");
+  assert.equal(await run(other, others), "NOAUTH NOAUTH NOAUTH NOAUTH NOAUTH NOAUTH NOAUTH");
+  assert.equal(await run(alice, others), "OK OK OK OK OK OK NOAUTH");
   await bed.restart();
-  assert.equal(await judge(await bed.client(), reads), "OK NOAUTH NOAUTH OK NOAUTH NOAUTH");
+  assert.equal(await run(await bed.client(), reads), "OK NOAUTH NOAUTH OK NOAUTH NOAUTH");
   const again = await bed.client();
   await again.call(auth("digest", "super:admin"));
   assert.equal(await again.outcome(remove(ROLES)), "OK");
-  assert.equal(await judge(await bed.client(), reads), "OK OK OK OK OK NONODE");
+  assert.equal(await run(await bed.client(), reads), "OK OK OK OK OK NONODE");
   await bed.stop();
 });
 
 test("a role grants nothing that the node's ACL denies", async () => {
   const { bed, root, alice } = await begin();
-  const nobodyButRoot: ACL[] = [{ perms: Perms.ALL, id: { scheme: "ip", id: "1.2.3.4" } }];
-  await root.call(setACL("/app/a", nobodyButRoot));
+  const rootOnly: ACL[] = [{ perms: Perms.ALL, id: { scheme: "ip", id: "1.2.3.4" } }];
+  await root.call(setACL("/app/a", rootOnly));
   await root.call(create(ROLES, { data: roles }));
   assert.equal(await outcomes(alice, getData("/app"), getData("/app/a")), "OK NOAUTH");
   await bed.stop();
@@ -123,11 +123,11 @@ test("a client gets no watch events for nodes that its roles do not let it read"
   await alice.call(setData("/app/a", "x"));
   await alice.call(setData("/app/a/open", "x"));
   await bed.settle();
-  assert.deepEqual(brief(other.take()), ["event 3 /app/a/open"]);
+  assert.deepEqual(summarizePackets(other.take()), ["event 3 /app/a/open"]);
   other.send(watchAll(["/app/a"]));
   await bed.settle();
   assert.equal(
-    brief(other.take()).some((line) => line.includes("/app/a")),
+    summarizePackets(other.take()).some((line) => line.includes("/app/a")),
     false,
   );
   await bed.stop();

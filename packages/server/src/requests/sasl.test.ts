@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { decode, encode } from "@vivarium/core/jute";
 import { type ACL, CREATOR_ALL_ACL, ErrorCode, errorName, OpCode, Perms, SaslToken } from "@vivarium/core/protocol";
 import { SeededRandom } from "@vivarium/core/runtime";
-import { DigestMd5Client, makeVerifier, type SaslClient, ScramClient, writeVerifier } from "@vivarium/core/sasl";
+import { DigestMd5Client, createVerifier, type SaslClient, ScramClient, writeVerifier } from "@vivarium/core/sasl";
 import { auth, create, getData, ping, type RawClient, type Reply, raw, setData } from "@vivarium/test-support";
 import { TestBed } from "../service/testing/test-bed.ts";
 
@@ -40,7 +40,7 @@ async function login(client: RawClient, by: SaslClient): Promise<string> {
 for (const [name, by] of Object.entries({ "DIGEST-MD5": digest, "SCRAM-SHA-256": scram })) {
   test(`${name}: ACLs match the user name, only on the authenticated connection`, async () => {
     const bed = await TestBed.start({}, { jaas });
-    const [bob, eve, stranger] = [await bed.client(), await bed.client(), await bed.client()];
+    const [bob, eve, anonymous] = [await bed.client(), await bed.client(), await bed.client()];
     assert.equal(await login(bob, by("bob", "secret")), "OK");
     assert.equal(await login(eve, by("eve", "e")), "OK");
     assert.equal(await bob.outcome(create("/a", { acl: CREATOR_ALL_ACL })), "OK");
@@ -48,7 +48,7 @@ for (const [name, by] of Object.entries({ "DIGEST-MD5": digest, "SCRAM-SHA-256":
     for (const path of ["/a", "/b"]) {
       assert.equal(await bob.outcome(getData(path)), "OK");
       assert.equal(await eve.outcome(getData(path)), "NOAUTH");
-      assert.equal(await stranger.outcome(getData(path)), "NOAUTH");
+      assert.equal(await anonymous.outcome(getData(path)), "NOAUTH");
     }
     await bed.stop();
   });
@@ -59,8 +59,8 @@ for (const [name, by] of Object.entries({ "DIGEST-MD5": digest, "SCRAM-SHA-256":
     assert.equal(await login(guesser, by("bob", "mistaken")), "AUTHFAILED");
     await bed.settle();
     assert.equal(guesser.isClosed, true);
-    const said = bed.logs.records.filter(({ message }) => message === "a SASL login failed");
-    assert.equal(said.length, 1);
+    const failures = bed.logs.records.filter(({ message }) => message === "a SASL login failed");
+    assert.equal(failures.length, 1);
     assert.doesNotMatch(JSON.stringify(bed.logs.records), /"secret"|mistaken/);
     assert.equal(await login(bob, by("bob", "secret")), "OK", "other clients are unaffected");
     await bed.stop();
@@ -82,10 +82,10 @@ test("the user super matches every sasl ACL, and a configured superUser bypasses
 
 test("sessionRequireClientSASLAuth: requests are refused before the login and served after it", async () => {
   const bed = await TestBed.start({ sessionRequireClientSASLAuth: true }, { jaas });
-  const [bob, hasty, guesser] = [await bed.client(), await bed.client(), await bed.client()];
-  assert.equal(await hasty.outcome(ping), "SESSIONCLOSEDREQUIRESASLAUTH");
+  const [bob, unauthenticated, guesser] = [await bed.client(), await bed.client(), await bed.client()];
+  assert.equal(await unauthenticated.outcome(ping), "SESSIONCLOSEDREQUIRESASLAUTH");
   await bed.settle();
-  assert.equal(hasty.isClosed, true);
+  assert.equal(unauthenticated.isClosed, true);
   assert.equal(await login(guesser, digest("bob", "guess")), "SESSIONCLOSEDREQUIRESASLAUTH");
   assert.equal(await login(bob, digest("bob", "secret")), "OK");
   assert.equal(await bob.outcome(create("/a")), "OK");
@@ -135,11 +135,11 @@ test("unhashed passwords cause one warning at startup", async () => {
   const isWarning = (message: string) => /DIGEST-MD5/.test(message);
   const bed = await TestBed.start({}, { jaas });
   await login(await bed.client(), digest("bob", "secret"));
-  assert.equal(bed.said("warn").filter(isWarning).length, 1);
+  assert.equal(bed.logged("warn").filter(isWarning).length, 1);
   await bed.stop();
-  const hashed = writeVerifier(makeVerifier("secret", random.bytes(16)));
+  const hashed = writeVerifier(createVerifier("secret", random.bytes(16)));
   const better = await TestBed.start({}, { jaas: jaas.replace(/user_.*;/, `user_bob="${hashed}";`) });
-  assert.equal(better.said("warn").filter(isWarning).length, 0);
+  assert.equal(better.logged("warn").filter(isWarning).length, 0);
   assert.equal(await login(await better.client(), scram("bob", "secret")), "OK");
   assert.equal(await login(await better.client(), digest("bob", "secret")), "AUTHFAILED");
   await better.stop();

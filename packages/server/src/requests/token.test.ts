@@ -7,11 +7,11 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { type ACL, CREATOR_ALL_ACL, Perms } from "@vivarium/core/protocol";
-import { auth, brief, create, getData, type RawClient, type Request } from "@vivarium/test-support";
+import { auth, summarizePackets, create, getData, type RawClient, type Request } from "@vivarium/test-support";
 import { TestBed } from "../service/testing/test-bed.ts";
 
 const curve = { namedCurve: "P-256" };
-const [issuer, stranger] = [generateKeyPairSync("ec", curve), generateKeyPairSync("ec", curve)];
+const [issuer, untrusted] = [generateKeyPairSync("ec", curve), generateKeyPairSync("ec", curve)];
 const rsa = generateKeyPairSync("rsa", { modulusLength: 2048 });
 const part = (value: object) => Buffer.from(JSON.stringify(value)).toString("base64url");
 const only = (id: string): ACL[] => [{ perms: Perms.ALL, id: { scheme: "token", id } }];
@@ -60,7 +60,7 @@ async function answer(bed: TestBed, client: RawClient, ...requests: Request[]): 
   while (answers.length < requests.length && !client.isClosed) {
     await new Promise(setImmediate);
     await bed.settle();
-    answers.push(...brief(client.take()));
+    answers.push(...summarizePackets(client.take()));
   }
   return answers.map((line) => line.split(" ")[1] ?? "");
 }
@@ -92,7 +92,7 @@ test("an invalid token gets AUTHFAILED and one log line with the reason but not 
     ["expired", sign(bed, { exp: nowSec(bed) - 31 }), /expired/],
     ["without an expiry time", sign(bed, { exp: undefined }), /"exp"/],
     ["not yet valid", sign(bed, { nbf: nowSec(bed) + 100 }), /"nbf"/],
-    ["signed with an unknown key", sign(bed, {}, stranger.privateKey), /signature/],
+    ["signed with an unknown key", sign(bed, {}, untrusted.privateKey), /signature/],
     ["an algorithm that is not allowed", sign(bed, {}, rsa.privateKey, "RS384"), /token.algorithms/],
     ["unsigned", `${part({ alg: "none" })}.${good.split(".")[1]}.`, /token.algorithms|signature/i],
     ["changed", good.replace(/\.[^.]+\./, `.${part({ sub: "root" })}.`), /signature/],
@@ -152,13 +152,13 @@ test("token.ignoreExpired: an expired token is accepted but grants no identity",
 test("rotated keys apply from the next token on; a corrupt key file is logged and ignored", async (t) => {
   const { bed, file } = await begin(t);
   const outcome = async (key: KeyObject) => answer(bed, await bed.client(), auth("token", sign(bed, {}, key)));
-  assert.deepEqual(await outcome(stranger.privateKey), ["AUTHFAILED"]);
-  await writeKeys(file, stranger.publicKey);
-  assert.deepEqual(await outcome(stranger.privateKey), ["OK"]);
+  assert.deepEqual(await outcome(untrusted.privateKey), ["AUTHFAILED"]);
+  await writeKeys(file, untrusted.publicKey);
+  assert.deepEqual(await outcome(untrusted.privateKey), ["OK"]);
   assert.deepEqual(await outcome(issuer.privateKey), ["AUTHFAILED"]);
   await writeFile(file, "{");
-  assert.deepEqual(await outcome(stranger.privateKey), ["OK"]);
-  assert.match(JSON.stringify(bed.said("warn")), /keeping the previous keys/);
+  assert.deepEqual(await outcome(untrusted.privateKey), ["OK"]);
+  assert.match(JSON.stringify(bed.logged("warn")), /keeping the previous keys/);
 });
 
 test("during key rotation, a token without a key ID is verified against both keys", async (t) => {
@@ -166,7 +166,7 @@ test("during key rotation, a token without a key ID is verified against both key
   const renewed = generateKeyPairSync("ec", curve);
   await writeKeys(file, issuer.publicKey, renewed.publicKey);
   const outcomes: string[] = [];
-  for (const { privateKey } of [issuer, renewed, stranger]) {
+  for (const { privateKey } of [issuer, renewed, untrusted]) {
     outcomes.push(...(await answer(bed, await bed.client(), auth("token", sign(bed, {}, privateKey)))));
   }
   assert.deepEqual(outcomes, ["OK", "OK", "AUTHFAILED"]);
@@ -189,13 +189,13 @@ test("a valid token that does not name token.superUser is subject to ACLs", asyn
 
 test("token.ignoreExpired does not excuse a forged token", async (t) => {
   const { bed } = await begin(t, { "token.ignoreExpired": true });
-  const forged = sign(bed, {}, stranger.privateKey);
+  const forged = sign(bed, {}, untrusted.privateKey);
   assert.deepEqual(await answer(bed, await bed.client(), auth("token", forged)), ["AUTHFAILED"]);
 });
 
 test("a token that fits several keys is refused for its claims once one key verifies it", async (t) => {
   const { bed, file } = await begin(t);
-  await writeKeys(file, stranger.publicKey, issuer.publicKey);
+  await writeKeys(file, untrusted.publicKey, issuer.publicKey);
   assert.deepEqual(await answer(bed, await bed.client(), auth("token", sign(bed, { aud: "kafka" }))), ["AUTHFAILED"]);
   assert.match(String(bed.logs.records.find(({ fields }) => "reason" in fields)?.fields["reason"]), /"aud"/);
 });

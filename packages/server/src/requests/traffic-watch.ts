@@ -19,9 +19,9 @@ export interface TrafficHost {
  * The extension point for per-request features: rate limits, sampling, tracing and per-namespace metrics. The `traffic`
  * module implements it. Without an implementation, each request costs only two checks for undefined.
  */
-export interface TrafficWatch {
+export interface TrafficMonitor {
   /** Whether clients may send trace context. */
-  readonly takesTraces: boolean;
+  readonly acceptsTraceContext: boolean;
   /**
    * Called when a term starts.
    * @returns the read function to use during the term
@@ -33,7 +33,7 @@ export interface TrafficWatch {
    * Called before a request is executed, and may set its `refusal`. `reader` is at the start of the body and must be
    * left there.
    */
-  asked(connection: ClientConnection, request: PendingRequest, reader: Reader, nowMs: number): void;
+  onRequest(connection: ClientConnection, request: PendingRequest, reader: Reader, nowMs: number): void;
   /** Called immediately after the request's reply is written. */
-  answered(request: PendingRequest, err: number, zxid: Zxid): void;
+  onResponse(request: PendingRequest, err: number, zxid: Zxid): void;
 }

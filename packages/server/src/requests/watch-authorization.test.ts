@@ -9,7 +9,7 @@ import { AddWatchMode, EventType, OpCode, Perms, ROLES_PATH, SetWatches, SetWatc
 import {
   addWatch,
   auth,
-  brief,
+  summarizePackets,
   create,
   exists,
   getChildren,
@@ -65,7 +65,7 @@ async function startProtected(by: "an ACL" | "a role") {
 
 async function eventsOf(client: RawClient): Promise<string[]> {
   await client.call(sync("/"));
-  return brief(client.take().filter(({ kind }) => kind === "event"));
+  return summarizePackets(client.take().filter(({ kind }) => kind === "event"));
 }
 
 const USERS = [undefined, "mallory", "writer", "alice"];
@@ -78,7 +78,7 @@ for (const by of ["an ACL", "a role"] as const) {
         const client = await bed.client();
         const request = restore({ dataWatches: ["/hers"], existWatches: ["/hers/child"], childWatches: ["/hers"] });
         // A client that reconnects sends its credentials and its watches without waiting for a reply.
-        client.sendTogether(...(user === undefined ? [] : [login(user)]), request);
+        client.sendBatch(...(user === undefined ? [] : [login(user)]), request);
         const all = [
           event(NodeDataChanged, "/hers"),
           event(NodeCreated, "/hers/child"),
@@ -145,7 +145,7 @@ test("a client that resumes its session learns that a protected node was deleted
     const { zxid } = await before.call(getData("/hers/child", true));
     const after = await bed.client(before.session);
     await root.call(remove("/hers/child"));
-    after.sendTogether(login("alice"), setWatches({ relativeZxid: zxid, dataWatches: ["/hers/child"] }));
+    after.sendBatch(login("alice"), setWatches({ relativeZxid: zxid, dataWatches: ["/hers/child"] }));
     assert.deepEqual(await eventsOf(after), [event(NodeDeleted, "/hers/child")], by);
   }
 });

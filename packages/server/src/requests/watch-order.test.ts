@@ -6,7 +6,7 @@ import { AddWatchMode, CreateMode, EventType, Perms } from "@vivarium/core/proto
 import {
   addWatch,
   auth,
-  brief,
+  summarizePackets,
   closeSession,
   create,
   dataOf,
@@ -26,13 +26,13 @@ test("the event for a client's own write arrives before the reply", async () => 
   await client.call(getChildren("/", true));
   client.take();
   await client.call(create("/a"));
-  assert.deepEqual(brief(client.take()), ["event 1 /a", "event 4 /", "#3 OK"]);
+  assert.deepEqual(summarizePackets(client.take()), ["event 1 /a", "event 4 /", "#3 OK"]);
   await client.call(getData("/a", true));
   client.take();
   await client.call(setData("/a", "x"));
-  assert.deepEqual(brief(client.take()), ["event 3 /a", "#5 OK"]);
+  assert.deepEqual(summarizePackets(client.take()), ["event 3 /a", "#5 OK"]);
   await client.call(setData("/a", "y"));
-  assert.deepEqual(brief(client.take()), ["#6 OK"], "a watch fires once");
+  assert.deepEqual(summarizePackets(client.take()), ["#6 OK"], "a watch fires once");
   await bed.stop();
 });
 
@@ -69,7 +69,7 @@ test("when a session closes, watchers get an event for each of its ephemerals, w
   watcher.take();
   await owner.call(closeSession);
   const events = watcher.take();
-  assert.deepEqual(brief(events).toSorted(), [
+  assert.deepEqual(summarizePackets(events).toSorted(), [
     `event ${EventType.NodeDeleted} /e1`,
     `event ${EventType.NodeDeleted} /e2`,
   ]);

@@ -4,7 +4,7 @@ import type { ClientConnection } from "../connections/client-connection.ts";
 import type { PendingRequest } from "../connections/intake.ts";
 import type { ServerStats } from "../metrics/server-stats.ts";
 import type { DataTree, WriteRequest } from "../tree/index.ts";
-import type { TrafficWatch } from "./traffic-watch.ts";
+import type { TrafficMonitor } from "./traffic-watch.ts";
 
 /** A write request with the owner of its session. */
 export interface OwnedWrite extends WriteRequest {
@@ -35,7 +35,7 @@ export interface WriteHost {
   /** Null if auditing is disabled. */
   readonly audit: AuditTrail | null;
   readonly dispatcher: {
-    readonly traffic: TrafficWatch | undefined;
+    readonly traffic: TrafficMonitor | undefined;
     readonly throttle: { orphanEnded(): void };
     readonly heavyWrites: { release(request: PendingRequest): void };
     /** Answers a pending request without a transaction, after all earlier requests. */

@@ -8,7 +8,7 @@ import { promisify } from "node:util";
 import { encode } from "@vivarium/core/jute";
 import { ErrorCode, MultiRequest, OPEN_ACL_UNSAFE, OpCode, Perms, ROLES_PATH } from "@vivarium/core/protocol";
 import { textFormat } from "@vivarium/core/runtime";
-import { auth, brief, create, exists, multi, raw, remove, setACL, setData } from "@vivarium/test-support";
+import { auth, summarizePackets, create, exists, multi, raw, remove, setACL, setData } from "@vivarium/test-support";
 import { TestBed } from "./testing/test-bed.ts";
 
 const SUPER = {
@@ -23,9 +23,9 @@ test("CVE-2026-100235: a write behind an uncommitted setACL is checked against t
   for (const path of ["/a", "/a/child"]) await client.call(create(path));
   client.take();
   const attacks = [setData("/a", "x"), create("/a/new"), remove("/a/child"), setACL("/a", OPEN_ACL_UNSAFE)];
-  client.sendTogether(setACL("/a", READ_ONLY), ...attacks);
+  client.sendBatch(setACL("/a", READ_ONLY), ...attacks);
   await client.call(exists("/a"));
-  assert.deepEqual(brief(client.take()), ["#3 OK", "#4 NOAUTH", "#5 NOAUTH", "#6 NOAUTH", "#7 NOAUTH", "#8 OK"]);
+  assert.deepEqual(summarizePackets(client.take()), ["#3 OK", "#4 NOAUTH", "#5 NOAUTH", "#6 NOAUTH", "#7 NOAUTH", "#8 OK"]);
 });
 
 const readOnlyRoles = { type: OpCode.setData, path: ROLES_PATH, data: Buffer.from(rolesWith("r")), version: -1 };
@@ -86,7 +86,7 @@ test("CVE-2026-100300: invalid quota nodes neither stop the server nor its resta
     await bed.restart();
     assert.equal(await (await bed.client()).outcome(create(path)), "OK");
   }
-  assert.deepEqual(bed.said("error"), []);
+  assert.deepEqual(bed.logged("error"), []);
 });
 
 test("CVE-2026-100302: a multiRead that repeats a large node is refused at multiReadMaxBytes", async () => {
@@ -122,11 +122,11 @@ test("CVE-2026-115448: a tree that is deeper than the call stack is written to a
 test("CVE-2026-84501: an ensemble name or a scheme with a line break cannot forge a log line", async () => {
   const bed = await TestBed.start({ ensembleAuthName: "orders" });
   const forged = "x\n2026-01-01T00:00:00.000Z ERROR forged";
-  const before = bed.said("warn").length;
+  const before = bed.logged("warn").length;
   for (const request of [auth("ensemble", forged), auth(forged, "")]) {
     (await bed.client()).send(request);
     await bed.settle();
   }
-  assert.equal(bed.said("warn").length, before + 2);
+  assert.equal(bed.logged("warn").length, before + 2);
   for (const record of bed.logs.records) assert.match(textFormat()(record), /^[^\n]*\n$/);
 });

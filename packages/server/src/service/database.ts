@@ -15,11 +15,11 @@ import {
 } from "../tree/index.ts";
 import { DigestAlarm } from "./digest-alarm.ts";
 import { storageConfig } from "./server-limits.ts";
-import type { ServerPorts } from "./server-ports.ts";
+import type { ServerEnvironment } from "./server-ports.ts";
 
 export interface DatabaseOptions {
   config: ServerConfig;
-  ports: ServerPorts;
+  environment: ServerEnvironment;
   logger: Logger;
   stats: ServerStats;
   /** Called when everything appended up to this zxid is durable. */
@@ -40,7 +40,7 @@ export const crc32: Crc32 = (bytes, start, end, seed) =>
     : zlibCrc32(end - start === bytes.length ? bytes : bytes.subarray(start, end), seed);
 const ZLIB_CRC_MIN_BYTES = 256;
 /** The minimum interval between log messages about digest mismatches. */
-const DIFFERENCE_INTERVAL_MS = 60_000;
+const MISMATCH_LOG_INTERVAL_MS = 60_000;
 
 /** Discarding a tree of this size forces a garbage collection. V8 would start one only after another 64 MiB. */
 const COLLECTED_TREE_BYTES = 8 << 20;
@@ -67,10 +67,10 @@ export class Database {
 
   /** Creates, locks and validates the data directories. @throws StorageError, DirectoryLockedError */
   static async open(options: DatabaseOptions): Promise<Database> {
-    const { config, ports, logger } = options;
+    const { config, environment, logger } = options;
     let database: Database | null = null;
     const storage = await Storage.open({
-      ...ports,
+      ...environment,
       dataDir: config.dataDir,
       dataLogDir: config.dataLogDir,
       holder: `vivarium server, port ${config.clientPort}`,
@@ -93,26 +93,26 @@ export class Database {
   }
 
   private constructor(options: DatabaseOptions, storage: Storage) {
-    const { config, ports, logger, stats } = options;
+    const { config, environment, logger, stats } = options;
     this.#options = options;
     this.storage = storage;
     this.digestAlarm = new DigestAlarm({
-      disk: ports.disk,
+      disk: environment.disk,
       directory: storage.directories.snapshots,
       logger,
       isEnabled: config.digestEnabled && config.digestOnMismatch === "compare",
       onFatal: options.onFatal,
     });
     // Throttled, because every transaction after the first mismatch also mismatches.
-    const now = (): number => ports.clock.monotonicMs();
-    const differences = new LogThrottle({ logger, now, burst: 1, intervalMs: DIFFERENCE_INTERVAL_MS });
+    const now = (): number => environment.clock.monotonicMs();
+    const mismatchLog = new LogThrottle({ logger, now, burst: 1, intervalMs: MISMATCH_LOG_INTERVAL_MS });
     this.#treeOptions = {
       extendedTypes: config.extendedTypesEnabled,
       emulate353Ttl: config.emulate353TtlNodes,
       digest: config.digestEnabled,
       crc32,
-      hashSeed: ports.random.int(2 ** 32),
-      onApplied: ports.onApplied,
+      hashSeed: environment.random.int(2 ** 32),
+      onApplied: environment.onApplied,
       whileBusy: options.whileBusy,
       peakSize: { bytes: 0 },
       onRoles: (roles, problem) => {
@@ -127,7 +127,7 @@ export class Database {
         stats.digestMismatches++;
         this.#mismatches.add(zxid, expected, actual);
         const fields = { zxid: `0x${zxidHex(zxid)}`, expected: expected.toString(16), actual: actual.toString(16) };
-        differences.error(
+        mismatchLog.error(
           "digest mismatch: the tree differs from the digest in the log; compare this server with other members",
           fields,
         );
@@ -144,7 +144,7 @@ export class Database {
 
   /** Frees the tree before another one is built: a server with a full tree has no memory for two. */
   discardTree(): void {
-    const { clock, memory } = this.#options.ports;
+    const { clock, memory } = this.#options.environment;
     const isLarge = this.tree.peakSizeBytes >= COLLECTED_TREE_BYTES;
     this.#placeholder = new DataTree(this.#treeOptions);
     this.tree = this.#placeholder;
@@ -170,8 +170,8 @@ export class Database {
 
   /** Rebuilds the tree from the files. @throws StorageError */
   async load(): Promise<{ needsSnapshot: boolean; lastProcessedZxid: Zxid }> {
-    const { ports, logger, stats } = this.#options;
-    const startMs = ports.clock.monotonicMs();
+    const { environment, logger, stats } = this.#options;
+    const startMs = environment.clock.monotonicMs();
     let txnsMs = 0;
     this.discardTree();
     await this.digestAlarm.load();
@@ -180,11 +180,11 @@ export class Database {
       createEmpty: () => new DataTree(this.#treeOptions),
       createSink: (zxid) => this.loader(zxid),
       apply: (tree: DataTree, txn: Txn) => {
-        if (txnsMs === 0) txnsMs = ports.clock.monotonicMs();
+        if (txnsMs === 0) txnsMs = environment.clock.monotonicMs();
         tree.apply(txn);
       },
     });
-    const tookMs = ports.clock.monotonicMs() - startMs;
+    const tookMs = environment.clock.monotonicMs() - startMs;
     const txnsTookMs = txnsMs === 0 ? 0 : startMs + tookMs - txnsMs;
     stats.dbInit.add(tookMs);
     stats.startupSnapLoad.add(tookMs - txnsTookMs);
@@ -227,7 +227,7 @@ export class Database {
   }
 
   /** Abandons any snapshot in progress and waits until everything appended is on disk. */
-  async atRest(): Promise<void> {
+  async quiesce(): Promise<void> {
     this.storage.abandonSnapshot();
     await this.storage.drained();
   }
@@ -243,16 +243,16 @@ export class Database {
   }
 
   async #timed(write: () => Promise<SnapshotFile | null>): Promise<SnapshotFile | null> {
-    const { ports, logger, stats } = this.#options;
-    const startMs = ports.clock.monotonicMs();
+    const { environment, logger, stats } = this.#options;
+    const startMs = environment.clock.monotonicMs();
     const file = await write();
-    const tookMs = ports.clock.monotonicMs() - startMs;
+    const tookMs = environment.clock.monotonicMs() - startMs;
     if (file === null) {
       logger.info("snapshot abandoned", { tookMs: Math.round(tookMs) });
       return null;
     }
     stats.snapshots.add(tookMs);
-    this.lastSnapshot = { zxid: file.zxid, wallMs: ports.clock.wallMs() };
+    this.lastSnapshot = { zxid: file.zxid, wallMs: environment.clock.wallMs() };
     logger.info("snapshot written", { file: file.path, tookMs: Math.round(tookMs) });
     return file;
   }

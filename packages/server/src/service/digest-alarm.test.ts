@@ -13,14 +13,14 @@ test("a mismatch found at startup opens an alarm that outlasts a snapshot, and t
   const client = await bed.client();
   bed.server.tree.nodes.treeDigest.add(1);
   await client.call(create("/logged-with-a-wrong-digest"));
-  assert.equal(bed.running.facts().digestAlarm, "closed");
+  assert.equal(bed.running.status().digestAlarm, "closed");
   await bed.restart();
-  assert.equal(bed.running.facts().digestAlarm, "mismatch");
+  assert.equal(bed.running.status().digestAlarm, "mismatch");
 
   assert.equal(await (await bed.client()).outcome(create("/still-served")), "OK");
-  await bed.clock.runUntil(bed.running.facts().takeSnapshot());
+  await bed.clock.runUntil(bed.running.status().takeSnapshot());
   await bed.restart();
-  const { digestAlarm, stats } = bed.running.facts();
+  const { digestAlarm, stats } = bed.running.status();
   assert.deepEqual([digestAlarm, stats.digestMismatches], ["mismatch", 0]);
 
   bed.settings = { "digest.onMismatch": "log" };

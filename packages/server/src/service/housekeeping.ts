@@ -6,19 +6,19 @@ const REAP_SLICE_MS = 100;
 const MINUTE_MS = 60_000;
 
 /** The parts of the server that the reaper uses. */
-type House = Pick<ZooKeeperServer, "clock" | "config" | "deleteContainer" | "logger" | "stats" | "tree">;
+type ReaperHost = Pick<ZooKeeperServer, "clock" | "config" | "deleteContainer" | "logger" | "stats" | "tree">;
 
 /**
  * Deletes empty containers and expired TTL nodes. It runs only on a leader or standalone server; other members receive
  * the deletions as transactions.
  * @see ContainerManager
  */
-export class Housekeeping {
-  readonly #server: House;
+export class ContainerReaper {
+  readonly #server: ReaperHost;
   readonly #clock: Clock;
   #timer: Timer | null = null;
 
-  constructor(server: House) {
+  constructor(server: ReaperHost) {
     this.#server = server;
     this.#clock = server.clock;
   }

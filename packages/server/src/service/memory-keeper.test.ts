@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { MemoryBudget } from "@vivarium/core/base";
-import { boundlessMemory, VirtualClock } from "@vivarium/core/runtime";
-import { MemoryKeeper } from "./memory-keeper.ts";
+import { unlimitedMemory, VirtualClock } from "@vivarium/core/runtime";
+import { MemoryMonitor } from "./memory-keeper.ts";
 
 for (const [when, residentBytes, garbageBytes, expected] of [
   ["far below the limit", 100e6, 50e6, 0],
@@ -18,12 +18,12 @@ for (const [when, residentBytes, garbageBytes, expected] of [
       allocatedBytes = 0;
     };
     const collector = { allocatedBytes: () => allocatedBytes, collect };
-    const gauge = { ...boundlessMemory, totalBytes: 1e9, residentBytes: () => residentBytes, collector };
+    const gauge = { ...unlimitedMemory, totalBytes: 1e9, residentBytes: () => residentBytes, collector };
     const config = { memoryLimit: 500e6, bufferMemoryLimit: 0.15 };
-    const keeper = new MemoryKeeper({ config, budget: new MemoryBudget(), gauge, clock, log: { warn() {} } });
-    keeper.start();
+    const monitor = new MemoryMonitor({ config, budget: new MemoryBudget(), gauge, clock, log: { warn() {} } });
+    monitor.start();
     await clock.run(5000);
-    keeper.stop();
+    monitor.stop();
     assert.equal(collections, expected);
   });
 }
@@ -35,10 +35,10 @@ test("garbage is collected within an event-loop turn that allocates and frees ma
     allocatedBytes = 0;
   };
   const collector = { allocatedBytes: () => allocatedBytes, collect };
-  const gauge = { ...boundlessMemory, totalBytes: 1e9, residentBytes: () => 400e6, collector };
+  const gauge = { ...unlimitedMemory, totalBytes: 1e9, residentBytes: () => 400e6, collector };
   const config = { memoryLimit: 500e6, bufferMemoryLimit: 0.15 };
   const budget = new MemoryBudget();
-  new MemoryKeeper({ config, budget, gauge, clock: new VirtualClock(), log: { warn() {} } }).start();
+  new MemoryMonitor({ config, budget, gauge, clock: new VirtualClock(), log: { warn() {} } }).start();
   const account = budget.open({ kind: "gateway" });
   for (let i = 0; i < 200; i++) {
     allocatedBytes += 1e6;
@@ -55,10 +55,10 @@ for (const [residentBytes, limitBytes] of [
   [490e6, 37.5e6],
 ] as const) {
   test(`a process of ${residentBytes} bytes with a limit of 500 MB has a budget of ${limitBytes} bytes`, () => {
-    const gauge = { ...boundlessMemory, totalBytes: 1e9, residentBytes: () => residentBytes };
+    const gauge = { ...unlimitedMemory, totalBytes: 1e9, residentBytes: () => residentBytes };
     const config = { memoryLimit: 500e6, bufferMemoryLimit: 0.15 };
     const budget = new MemoryBudget();
-    new MemoryKeeper({ config, budget, gauge, clock: new VirtualClock(), log: { warn() {} } }).start();
+    new MemoryMonitor({ config, budget, gauge, clock: new VirtualClock(), log: { warn() {} } }).start();
     assert.equal(budget.limitBytes, limitBytes);
   });
 }

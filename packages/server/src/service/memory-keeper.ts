@@ -13,9 +13,9 @@ const GARBAGE_SHARE = 0.04;
 /** Larger than V8's young generation, which V8 collects promptly on its own. */
 const MIN_GARBAGE_BYTES = 20 << 20;
 /** After a collection the next one waits this many times as long as it took. */
-const REST_FACTOR = 3;
+const COOLDOWN_FACTOR = 3;
 
-export interface MemoryKeeperOptions {
+export interface MemoryMonitorOptions {
   readonly config: Pick<ServerConfig, "memoryLimit" | "bufferMemoryLimit">;
   readonly budget: MemoryBudget;
   readonly gauge: MemoryGauge;
@@ -29,16 +29,16 @@ export interface MemoryKeeperOptions {
  * It also collects garbage while the process is close to its limit. V8 does not know `memoryLimit`, and lets dropped
  * buffers and watches pile up to several times the live data.
  */
-export class MemoryKeeper {
-  readonly #options: MemoryKeeperOptions;
+export class MemoryMonitor {
+  readonly #options: MemoryMonitorOptions;
   #timer: Timer | null = null;
   /** The lowest allocated size seen since the last collection. */
   #liveBytes = 0;
-  #restUntilMs = 0;
+  #cooldownUntilMs = 0;
   /** How far the process was from the size at which garbage is collected, at the last check. */
   #headroomBytes = 0;
 
-  constructor(options: MemoryKeeperOptions) {
+  constructor(options: MemoryMonitorOptions) {
     const { config, budget, gauge, log } = options;
     this.#options = options;
     budget.limitBytes = splitMemory(config, gauge.totalBytes).bufferBytes;
@@ -83,7 +83,7 @@ export class MemoryKeeper {
     // Starts below the point at which the tree stops growing, so that garbage does not take the tree's memory.
     this.#headroomBytes = dataBytes - garbageBytes - residentBytes;
     // Once the safety margin is in use, memory matters more than the time that collections take.
-    if (residentBytes > dataBytes + bufferBytes && residentBytes < processBytes) this.#restUntilMs = 0;
+    if (residentBytes > dataBytes + bufferBytes && residentBytes < processBytes) this.#cooldownUntilMs = 0;
     if (this.#headroomBytes < 0) this.#collectAbove(garbageBytes);
   }
 
@@ -93,10 +93,10 @@ export class MemoryKeeper {
     const allocatedBytes = gauge.collector.allocatedBytes();
     this.#liveBytes = Math.min(this.#liveBytes, allocatedBytes);
     const startMs = clock.monotonicMs();
-    if (allocatedBytes - this.#liveBytes < garbageBytes || startMs < this.#restUntilMs) return;
+    if (allocatedBytes - this.#liveBytes < garbageBytes || startMs < this.#cooldownUntilMs) return;
     gauge.collector.collect();
     const endMs = clock.monotonicMs();
-    this.#restUntilMs = endMs + REST_FACTOR * (endMs - startMs);
+    this.#cooldownUntilMs = endMs + COOLDOWN_FACTOR * (endMs - startMs);
     this.#liveBytes = gauge.collector.allocatedBytes();
   }
 }

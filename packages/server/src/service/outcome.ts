@@ -1,7 +1,7 @@
-import { isFault } from "@vivarium/core/base";
+import { isProgrammingError } from "@vivarium/core/base";
 import type { Logger } from "@vivarium/core/runtime";
 
-export interface OutcomeOptions {
+export interface TerminationOptions {
   readonly logger: Logger;
   /** Destroys all client connections without flushing their output, as if the process had crashed. */
   abandonClients(): void;
@@ -15,14 +15,14 @@ export interface OutcomeOptions {
  * A server must stop if it cannot make writes durable, or if an internal error leaves its memory state untrustworthy.
  * The process keeps running, because the server may be embedded, for example in a test.
  */
-export class Outcome {
+export class Termination {
   readonly promise: Promise<void>;
-  readonly #options: OutcomeOptions;
-  #isOver = false;
+  readonly #options: TerminationOptions;
+  #isSettled = false;
   #resolve: () => void = () => {};
   #reject: (error: Error) => void = () => {};
 
-  constructor(options: OutcomeOptions) {
+  constructor(options: TerminationOptions) {
     this.#options = options;
     this.promise = new Promise((resolve, reject) => {
       this.#resolve = resolve;
@@ -33,7 +33,7 @@ export class Outcome {
   }
 
   done(): void {
-    this.#isOver = true;
+    this.#isSettled = true;
     this.#resolve();
   }
 
@@ -42,18 +42,18 @@ export class Outcome {
    * @param message describes what failed
    */
   fail(message: string, error: Error): void {
-    if (isFault(error)) return this.fault(error);
+    if (isProgrammingError(error)) return this.fault(error);
     this.#end(message, error);
   }
 
   /** Stops the server after an unexpected exception. */
   readonly fault = (error: Error): void => {
-    if (!this.#isOver) this.#options.abandonClients();
+    if (!this.#isSettled) this.#options.abandonClients();
     this.#end("the server is shutting down because of an internal error; please report it", error);
   };
 
   /** Awaits the shutdown. If it fails, `promise` is rejected so that callers do not wait forever. */
-  async of(shutDown: Promise<void>): Promise<void> {
+  async awaitShutdown(shutDown: Promise<void>): Promise<void> {
     try {
       await shutDown;
     } catch (error) {
@@ -63,8 +63,8 @@ export class Outcome {
   }
 
   #end(message: string, error: Error): void {
-    if (this.#isOver) return;
-    this.#isOver = true;
+    if (this.#isSettled) return;
+    this.#isSettled = true;
     const { logger, stop } = this.#options;
     logger.error(message, { error });
     this.#reject(error);

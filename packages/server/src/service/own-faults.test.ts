@@ -6,22 +6,22 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { InvariantError } from "@vivarium/core/base";
 import { CreateMode } from "@vivarium/core/protocol";
-import { create, endOf, exists, setData } from "@vivarium/test-support";
+import { create, trackStop, exists, setData } from "@vivarium/test-support";
 import { TestBed } from "./testing/test-bed.ts";
 
 const SEQUENTIAL = { mode: CreateMode.PERSISTENT_SEQUENTIAL };
 
 test("a standalone server stops on an unexpected exception and can be restarted", async () => {
   const bed = await TestBed.start();
-  for (let looks = 1; looks < 500; looks = Math.ceil(looks * 1.7)) {
+  for (let clockReads = 1; clockReads < 500; clockReads = Math.ceil(clockReads * 1.7)) {
     const client = await bed.client();
-    const end = endOf(bed.running);
-    bed.plantFault(looks);
+    const end = trackStop(bed.running);
+    bed.injectFault(clockReads);
     for (let i = 0; i < 1000 && end.error === undefined; i++) {
-      if (!client.isClosed) client.sendTogether(create("/n-", SEQUENTIAL), exists("/"), setData("/", "x"));
+      if (!client.isClosed) client.sendBatch(create("/n-", SEQUENTIAL), exists("/"), setData("/", "x"));
       await bed.clock.run(10);
     }
-    assert.ok(end.error instanceof InvariantError, `clock read ${looks}: ${end.error}`);
+    assert.ok(end.error instanceof InvariantError, `clock read ${clockReads}: ${end.error}`);
     assert.ok(client.isClosed);
     await bed.clock.runUntil(bed.running.stop().catch(() => {}));
     await bed.start();
@@ -30,10 +30,10 @@ test("a standalone server stops on an unexpected exception and can be restarted"
 
 test("an exception during shutdown still settles the stopped promise", async () => {
   const ends = new Set<string>();
-  for (let looks = 1; looks < 12; looks++) {
+  for (let clockReads = 1; clockReads < 12; clockReads++) {
     const bed = await TestBed.start();
-    const end = endOf(bed.running);
-    bed.plantFault(looks);
+    const end = trackStop(bed.running);
+    bed.injectFault(clockReads);
     await bed.clock.runUntil(bed.running.stop().catch(() => {}));
     await bed.settle();
     ends.add(end.error instanceof InvariantError ? "by the fault" : `${end.error}`);

@@ -8,9 +8,9 @@ import { watchForPauses } from "./pause-monitor.ts";
 test("a pause is logged with its duration, at the level that the thresholds select", () => {
   const { logger, records } = collectLogs();
   const clock = new VirtualClock();
-  let stoodStillMs = 0;
+  let pausedMs = 0;
   const seen = {
-    monotonicMs: () => clock.monotonicMs() + stoodStillMs,
+    monotonicMs: () => clock.monotonicMs() + pausedMs,
     wallMs: () => clock.wallMs(),
     setTimer: clock.setTimer.bind(clock),
     defer: clock.defer.bind(clock),
@@ -19,7 +19,7 @@ test("a pause is logged with its duration, at the level that the thresholds sele
   const config = defaultConfig();
   const stop = watchForPauses({ config, clock: seen, logger, stats });
   for (const pauseMs of [0, 900, 2000, 20_000]) {
-    stoodStillMs += pauseMs;
+    pausedMs += pauseMs;
     clock.advance(config.pauseMonitorIntervalMs);
   }
   assert.deepEqual(

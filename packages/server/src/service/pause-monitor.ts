@@ -18,20 +18,20 @@ export interface PauseMonitorOptions {
 export function watchForPauses({ config, clock, logger, stats }: PauseMonitorOptions): () => void {
   const { pauseMonitorIntervalMs: intervalMs, pauseInfoMs, pauseWarnMs } = config;
   let timer: Timer;
-  const look = (): void => {
+  const schedule = (): void => {
     const beforeMs = clock.monotonicMs();
     timer = clock.setTimer(
       intervalMs,
       () => {
         const pauseMs = Math.max(0, clock.monotonicMs() - beforeMs - intervalMs);
         stats.pauses.add(pauseMs);
-        const say = pauseMs > pauseWarnMs ? "warn" : pauseMs > pauseInfoMs ? "info" : null;
-        if (say !== null) logger[say]("detected a process pause", { pauseMs: Math.round(pauseMs) });
-        look();
+        const level = pauseMs > pauseWarnMs ? "warn" : pauseMs > pauseInfoMs ? "info" : null;
+        if (level !== null) logger[level]("detected a process pause", { pauseMs: Math.round(pauseMs) });
+        schedule();
       },
       { background: true },
     );
   };
-  look();
+  schedule();
   return () => timer.cancel();
 }

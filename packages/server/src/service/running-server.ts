@@ -1,6 +1,6 @@
 import type { Zxid } from "@vivarium/core/protocol";
 import type { Address } from "../connections/client-port.ts";
-import type { ServerFacts } from "./server-facts.ts";
+import type { ServerStatus } from "./server-facts.ts";
 import type { ZooKeeperServer } from "./zookeeper-server.ts";
 
 /**
@@ -21,7 +21,7 @@ export interface RunningServer {
   /**
    * Returns the server's current role, ports, configuration and statistics. Also works while the server is not serving.
    */
-  facts(): ServerFacts;
+  status(): ServerStatus;
   /**
    * Replaces all data, in memory and on disk, with a snapshot. Clients are disconnected and may reconnect. Defined only
    * on a standalone server, because a leader would resync an ensemble member.
@@ -46,7 +46,7 @@ export interface RunningServer {
 }
 
 /** Starts a server and returns it. If startup fails, releases its resources and rethrows the error. */
-export async function started<S extends RunningServer & { start(): Promise<void> }>(server: S): Promise<S> {
+export async function startOrCleanUp<S extends RunningServer & { start(): Promise<void> }>(server: S): Promise<S> {
   try {
     await server.start();
     return server;

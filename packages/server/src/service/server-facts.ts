@@ -4,12 +4,12 @@ import type { MemoryBudget } from "@vivarium/core/base";
 import type { ClusterId, Zxid } from "@vivarium/core/protocol";
 import type { SessionPasswordStatus } from "../auth/index.ts";
 import type { ServerConfig } from "../config/index.ts";
-import type { EnsembleFacts } from "../metrics/ensemble-facts.ts";
+import type { EnsembleStatus } from "../metrics/ensemble-facts.ts";
 import type { ServerStats } from "../metrics/server-stats.ts";
 import type { DigestAlarm } from "./digest-alarm.ts";
 import type { ServerInService } from "./server-in-service.ts";
 
-export interface ServerFacts {
+export interface ServerStatus {
   /** Null while the server is not serving clients. */
   readonly server: ServerInService | null;
   /** The counters and distributions behind the metrics. */
@@ -23,7 +23,7 @@ export interface ServerFacts {
   /** The state of the digest alarm; see docs/digests.md. */
   readonly digestAlarm: DigestAlarm["state"];
   /** Undefined on a standalone server. */
-  readonly ensemble?: EnsembleFacts;
+  readonly ensemble?: EnsembleStatus;
   /** Null until the server has a cluster ID; see docs/cluster-identity.md. */
   readonly clusterId: ClusterId | null;
   /** Undefined until the data is loaded. */

@@ -15,15 +15,15 @@ import {
   plainHandshakes,
   type Random,
 } from "@vivarium/core/runtime";
-import type { TrafficWatch } from "../requests/traffic-watch.ts";
+import type { TrafficMonitor } from "../requests/traffic-watch.ts";
 import type { DataTree } from "../tree/index.ts";
 
-export interface ServerPorts {
+export interface ServerEnvironment {
   readonly clock: Clock;
   readonly random: Random;
   readonly network: Network;
   /** The network for in-process clients, which need no handshake; undefined if there are none. */
-  readonly inside: Network | undefined;
+  readonly inProcess: Network | undefined;
   /** The handshakes, such as TLS, that run on new connections. The server closes them when it stops. */
   readonly handshakes: Handshakes;
   readonly disk: Disk;
@@ -33,16 +33,16 @@ export interface ServerPorts {
   /** Called for every transaction after the tree has applied it, including during log replay. */
   readonly onApplied: ((txn: Txn, tree: DataTree) => void) | undefined;
   /** Observes and rate-limits individual requests. */
-  readonly traffic: TrafficWatch | undefined;
+  readonly traffic: TrafficMonitor | undefined;
 }
 
 /** Creates an environment, using the Node.js implementation for each part that is not given. */
-export function portsOf(given: Partial<ServerPorts> = {}): ServerPorts {
+export function createEnvironment(given: Partial<ServerEnvironment> = {}): ServerEnvironment {
   return {
     clock: given.clock ?? new NodeClock(),
     random: given.random ?? new NodeRandom(),
     network: given.network ?? new NodeNetwork(),
-    inside: given.inside,
+    inProcess: given.inProcess,
     handshakes: given.handshakes ?? plainHandshakes,
     disk: given.disk ?? new NodeDisk(),
     memory: given.memory ?? new NodeMemoryGauge(),

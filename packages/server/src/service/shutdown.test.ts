@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { CreateMode } from "@vivarium/core/protocol";
-import { brief, create, dataOf, exists, getData, setData } from "@vivarium/test-support";
+import { summarizePackets, create, dataOf, exists, getData, setData } from "@vivarium/test-support";
 import { TestBed } from "./testing/test-bed.ts";
 
 test("stop flushes and answers proposed writes, ignores new requests, then closes connections", async () => {
@@ -19,7 +19,7 @@ test("stop flushes and answers proposed writes, ignores new requests, then close
   await bed.clock.runUntil(stopping);
   await bed.settle();
   assert.deepEqual(
-    brief(client.take()),
+    summarizePackets(client.take()),
     Array.from({ length: 10 }, (_, i) => `#${i + 1} OK`),
   );
   assert.deepEqual([client.isClosed, idle.isClosed, late.isClosed], [true, true, true]);
@@ -93,18 +93,18 @@ test("an ephemeral without a session, which a crash of an older version could le
   for (let i = 0; i < 10; i++) await other.call(create(`/n${i}`));
   await bed.restart();
   assert.equal(bed.server.tree.owned.ephemeralCount, 0);
-  assert.ok(bed.said("warn").some((line) => line.includes("not on disk")));
+  assert.ok(bed.logged("warn").some((line) => line.includes("not on disk")));
   await bed.stop();
 });
 
 test("the time of the last snapshot is still reported after a restart", async () => {
   const bed = await TestBed.start();
   await (await bed.client()).call(create("/a"));
-  await bed.clock.runUntil(bed.running.facts().takeSnapshot());
-  const { lastSnapshot } = bed.running.facts();
+  await bed.clock.runUntil(bed.running.status().takeSnapshot());
+  const { lastSnapshot } = bed.running.status();
   assert.equal(lastSnapshot?.wallMs, bed.clock.wallMs());
   await bed.clock.run(60_000);
   await bed.restart();
-  assert.deepEqual(bed.running.facts().lastSnapshot, lastSnapshot);
+  assert.deepEqual(bed.running.status().lastSnapshot, lastSnapshot);
   await bed.stop();
 });

@@ -2,14 +2,14 @@
 import { CLUSTER_ID_BYTES, type ClusterId, formatClusterId, zxidEpoch } from "@vivarium/core/protocol";
 import { clusterIdAt, clusterIdOf, readClusterId, readEpochs, writeClusterId } from "../storage/index.ts";
 import type { Database } from "./database.ts";
-import type { ServerPorts } from "./server-ports.ts";
+import type { ServerEnvironment } from "./server-ports.ts";
 
 /**
  * Reads the ID, or creates one. No ID is created in an ensemble member's directory, because it would keep the member
  * from rejoining.
  * @throws StorageError
  */
-export async function loadStandaloneId(database: Database, { disk, random }: ServerPorts): Promise<ClusterId | null> {
+export async function loadStandaloneId(database: Database, { disk, random }: ServerEnvironment): Promise<ClusterId | null> {
   const directory = database.storage.directories.snapshots;
   const stored = await readClusterId(disk, directory);
   const { currentEpoch } = await readEpochs(disk, directory);
@@ -24,7 +24,7 @@ export async function loadStandaloneId(database: Database, { disk, random }: Ser
  * Renews the ID for a tree that the admin command `restore` has loaded. Servers that load one snapshot get the same ID.
  * @throws StorageError
  */
-export async function renewStandaloneId({ storage, tree }: Database, { disk }: ServerPorts): Promise<ClusterId> {
+export async function renewStandaloneId({ storage, tree }: Database, { disk }: ServerEnvironment): Promise<ClusterId> {
   const clusterId = { id: clusterIdOf(tree), isConfirmed: true, origin: null };
   const epoch = zxidEpoch(tree.lastProcessedZxid);
   await writeClusterId(disk, storage.directories.snapshots, { ...clusterId, epoch });

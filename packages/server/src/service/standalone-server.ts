@@ -4,7 +4,7 @@ import { buildAuth, NO_AUDIT, openAudit, type ServerAuth } from "../auth/index.t
 import type { ServerConfig } from "../config/index.ts";
 import { type Address, ClientPort } from "../connections/client-port.ts";
 import { ServerStats } from "../metrics/server-stats.ts";
-import { type Agreement, LeaderPath } from "../requests/leader-path.ts";
+import { type Replication, LeaderPath } from "../requests/leader-path.ts";
 import { SessionExpiry } from "../sessions/session-expiry.ts";
 import { SessionIds } from "../sessions/session-ids.ts";
 import { SessionSecret } from "../sessions/session-secret.ts";
@@ -12,13 +12,13 @@ import { SessionTracker } from "../sessions/session-tracker.ts";
 import { Sessions } from "../sessions/sessions.ts";
 import { refuseUnfinishedRepair } from "../storage/index.ts";
 import { crc32, Database } from "./database.ts";
-import { Housekeeping } from "./housekeeping.ts";
-import { Outcome } from "./outcome.ts";
+import { ContainerReaper } from "./housekeeping.ts";
+import { Termination } from "./outcome.ts";
 import type { RunningServer } from "./running-server.ts";
-import type { ServerFacts } from "./server-facts.ts";
-import type { ServerPorts } from "./server-ports.ts";
+import type { ServerStatus } from "./server-facts.ts";
+import type { ServerEnvironment } from "./server-ports.ts";
 import { loadStandaloneId, renewStandaloneId } from "./standalone-identity.ts";
-import { supervised, supervisedPorts } from "./supervised-ports.ts";
+import { supervised, supervisedEnvironment } from "./supervised-ports.ts";
 import { ZooKeeperServer } from "./zookeeper-server.ts";
 
 /** A standalone server has no myid. Like Apache ZooKeeper, it issues session IDs as server 1. */
@@ -27,7 +27,7 @@ const STANDALONE_SERVER_ID = 1;
 export interface StandaloneServerOptions {
   config: ServerConfig;
   logger: Logger;
-  ports: ServerPorts;
+  environment: ServerEnvironment;
 }
 
 /**
@@ -40,7 +40,7 @@ export interface StandaloneServerOptions {
 export class StandaloneServer implements RunningServer {
   readonly #options: StandaloneServerOptions;
   readonly #stats = new ServerStats();
-  readonly #outcome: Outcome;
+  readonly #termination: Termination;
   readonly #port: ClientPort;
   #database: Database | null = null;
   /** Authentication and audit state. It lasts for the lifetime of the server, even across a restore. */
@@ -51,34 +51,34 @@ export class StandaloneServer implements RunningServer {
   #server: ZooKeeperServer | null = null;
   #path: LeaderPath | null = null;
   #expiry: SessionExpiry | null = null;
-  #housekeeping: Housekeeping | null = null;
+  #reaper: ContainerReaper | null = null;
   #stopping: Promise<void> | null = null;
 
   constructor(options: StandaloneServerOptions) {
-    this.#outcome = new Outcome({
+    this.#termination = new Termination({
       logger: options.logger,
       abandonClients: () => this.#port.listener.abandon(),
       stop: () => this.stop(),
     });
-    this.#options = { ...options, ports: supervisedPorts(options.ports, this.#outcome.fault) };
+    this.#options = { ...options, environment: supervisedEnvironment(options.environment, this.#termination.fault) };
     this.#port = new ClientPort({
       ...this.#options,
       stats: this.#stats,
-      facts: () => this.facts(),
+      status: () => this.status(),
     });
   }
 
-  facts(): ServerFacts {
+  status(): ServerStatus {
     return {
       server: this.#port.listener.service === null ? null : this.#server,
       stats: this.#stats,
-      budget: this.#options.ports.budget,
+      budget: this.#options.environment.budget,
       digestAlarm: this.#database?.digestAlarm.state ?? "closed",
       serverState: "standalone",
       serverId: 0,
       clusterId: this.#clusterId,
       sessionPasswords: this.#sessionSecret?.status,
-      ...this.#port.numbers,
+      ...this.#port.portNumbers,
       config: this.#options.config,
       lastSnapshot: this.#database?.lastSnapshot ?? null,
       lastSafe: this.#database?.lastSafe ?? 0,
@@ -96,7 +96,7 @@ export class StandaloneServer implements RunningServer {
   }
 
   get stopped(): Promise<void> {
-    return this.#outcome.promise;
+    return this.#termination.promise;
   }
 
   get server(): ZooKeeperServer {
@@ -105,41 +105,41 @@ export class StandaloneServer implements RunningServer {
   }
 
   async start(): Promise<void> {
-    const { config, logger, ports } = this.#options;
+    const { config, logger, environment } = this.#options;
     const database = await Database.open({
       ...this.#options,
       stats: this.#stats,
-      onFlushed: supervised((zxid) => this.#path?.committed(zxid), this.#outcome.fault),
-      onFatal: (message, error) => this.#outcome.fail(message, error),
+      onFlushed: supervised((zxid) => this.#path?.committed(zxid), this.#termination.fault),
+      onFatal: (message, error) => this.#termination.fail(message, error),
     });
     this.#database = database;
-    await refuseUnfinishedRepair(ports.disk, database.storage.directories);
+    await refuseUnfinishedRepair(environment.disk, database.storage.directories);
     const { needsSnapshot } = await database.load();
     database.digestAlarm.refuseIfQuarantined();
-    database.tree.digests.settled();
+    database.tree.digests.markConsistent();
     if (needsSnapshot) await database.takeSnapshot();
-    this.#clusterId = await loadStandaloneId(database, ports);
-    const auth = await buildAuth({ config, ports, logger });
+    this.#clusterId = await loadStandaloneId(database, environment);
+    const auth = await buildAuth({ config, environment, logger });
     this.#auth = auth;
     this.#sessionSecret = await SessionSecret.load({ ...this.#options, database, passwords: auth.sessionPasswords });
     this.#audit = await openAudit({ ...this.#options, auth: auth.registry });
     await this.#serve(database, auth);
     await this.#port.listen();
     database.storage.startPurging();
-    logger.info("serving clients", this.#port.where);
+    logger.info("serving clients", this.#port.logFields);
   }
 
   /** Starts serving clients from the database's current tree. */
   async #serve(database: Database, auth: ServerAuth): Promise<void> {
-    const firstId = firstSessionId(STANDALONE_SERVER_ID, this.#options.ports.clock.wallMs());
+    const firstId = firstSessionId(STANDALONE_SERVER_ID, this.#options.environment.clock.wallMs());
     await this.#sessionSecret?.beginStandalone(this.#clusterId, firstId);
     const server = this.#beginService(database, auth, firstId);
-    server.sessionEnds.closeOrphaned();
+    server.sessionCloser.closeOrphaned();
     await database.storage.drained();
     this.#expiry = new SessionExpiry(server);
     this.#expiry.start();
-    this.#housekeeping = new Housekeeping(server);
-    this.#housekeeping.start();
+    this.#reaper = new ContainerReaper(server);
+    this.#reaper.start();
     this.#port.listener.service = server;
   }
 
@@ -151,26 +151,26 @@ export class StandaloneServer implements RunningServer {
     const tree = await database.read(snapshot);
     try {
       this.#expiry?.stop();
-      this.#housekeeping?.stop();
+      this.#reaper?.stop();
       this.#port.listener.endService("the data is being restored from a snapshot");
-      await database.atRest();
+      await database.quiesce();
       database.tree = tree;
-      this.#clusterId = await renewStandaloneId(database, this.#options.ports);
+      this.#clusterId = await renewStandaloneId(database, this.#options.environment);
       await database.replaceFiles();
-      tree.digests.settled();
+      tree.digests.markConsistent();
       if (this.#stats.digestMismatches === mismatchesBefore) database.digestAlarm.close("a snapshot was restored");
       await this.#serve(database, auth);
     } catch (error) {
       // A partial restore leaves a mix of old and new data, so the server must stop.
-      this.#outcome.fail("a snapshot could not be restored", error as Error);
+      this.#termination.fail("a snapshot could not be restored", error as Error);
       throw error;
     }
     return tree.lastProcessedZxid;
   }
 
   #beginService(database: Database, auth: ServerAuth, firstId: bigint): ZooKeeperServer {
-    const { config, logger, ports } = this.#options;
-    const { clock, random, memory, traffic } = ports;
+    const { config, logger, environment } = this.#options;
+    const { clock, random, memory, traffic } = environment;
     const { tree } = database;
     const ids = new SessionIds({
       first: firstId,
@@ -193,32 +193,32 @@ export class StandaloneServer implements RunningServer {
       // As in Apache ZooKeeper, localSessionsEnabled has no effect on a standalone server.
       sessions: new Sessions({ local: null, global: sessions, canUpgrade: false }),
     });
-    this.#path = new LeaderPath(server, { agreement: ownQuorum(database), sessions, crc32 });
+    this.#path = new LeaderPath(server, { replication: standaloneReplication(database), sessions, crc32 });
     server.path = this.#path;
     this.#server = server;
     return server;
   }
 
   stop(): Promise<void> {
-    this.#stopping ??= this.#outcome.of(this.#shutDown());
+    this.#stopping ??= this.#termination.awaitShutdown(this.#shutDown());
     return this.#stopping;
   }
 
   async #shutDown(): Promise<void> {
     this.#expiry?.stop();
-    this.#housekeeping?.stop();
+    this.#reaper?.stop();
     await this.#port.close(async () => this.#database?.storage.drained());
-    this.#options.ports.handshakes.close();
+    this.#options.environment.handshakes.close();
     this.#server?.log.flush();
     await this.#database?.digestAlarm.saved();
     await this.#database?.storage.close();
     await this.#audit.close();
-    this.#outcome.done();
+    this.#termination.done();
   }
 }
 
 /** Replication for a single server: a transaction is committed once it is on the local disk. */
-function ownQuorum({ storage, tree }: Database): Agreement {
+function standaloneReplication({ storage, tree }: Database): Replication {
   let zxid: Zxid = tree.lastProcessedZxid;
   return {
     nextZxid: () => ++zxid,

@@ -3,12 +3,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { DiskOperation } from "@vivarium/core/runtime";
-import { brief, create, exists, getData } from "@vivarium/test-support";
+import { summarizePackets, create, exists, getData } from "@vivarium/test-support";
 import { type Settings, TestBed } from "./testing/test-bed.ts";
 
 /** Fails one kind of operation on the files whose path matches. */
 function failing(bed: TestBed, operation: DiskOperation, path: RegExp, code: string): void {
-  bed.disk.fault = (asked, file) => (asked === operation && path.test(file) ? code : null);
+  bed.disk.fault = (requested, file) => (requested === operation && path.test(file) ? code : null);
 }
 
 /** Waits for the server to fail, and returns the error. */
@@ -74,7 +74,7 @@ for (const { name, operation, path, code, file, advice, settings } of faults) {
     assert.match(error.file ?? "", file);
     assert.ok(error.message.includes(error.file ?? "?"), error.message);
     assert.match(error.message, advice);
-    assert.equal(bed.said("error").length, 1);
+    assert.equal(bed.logged("error").length, 1);
     assert.deepEqual([client.isClosed, other.isClosed], [true, true]);
     const acknowledged = client.take().filter((packet) => packet.kind === "reply" && packet.err === 0);
 
@@ -121,7 +121,7 @@ for (const { operation, path } of [
     for (; acknowledged < 50 && !client.isClosed; acknowledged++) {
       client.send(create(`/n${acknowledged}`));
       await bed.settle();
-      if (brief(client.take()).length === 0) break;
+      if (summarizePackets(client.take()).length === 0) break;
     }
     const error = await failure(bed);
     assert.match(error.message, /\/data\/version-2\/snapshot\.[0-9a-f]+: writing a snapshot failed.*Free some space/);
@@ -150,8 +150,8 @@ test("reads continue while the disk is slow, and the slow fsync is logged with i
     await bed.clock.run(100);
   }
   await bed.clock.run(1000);
-  assert.deepEqual(brief(writer.take()), ["#1 OK"]);
-  assert.match(bed.said("warn").join("\n"), /log\.[0-9a-f]+ took 1500 ms/);
+  assert.deepEqual(summarizePackets(writer.take()), ["#1 OK"]);
+  assert.match(bed.logged("warn").join("\n"), /log\.[0-9a-f]+ took 1500 ms/);
   bed.disk.syncDelayMs = 0;
   await bed.stop();
 });

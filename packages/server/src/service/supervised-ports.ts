@@ -12,7 +12,7 @@ import {
   type Timer,
   type TimerOptions,
 } from "@vivarium/core/runtime";
-import type { ServerPorts } from "./server-ports.ts";
+import type { ServerEnvironment } from "./server-ports.ts";
 
 type OnFault = (error: Error) => void;
 
@@ -20,20 +20,20 @@ type OnFault = (error: Error) => void;
  * Wraps the clock and networks so that exceptions from their callbacks go to `onFault`. All server code runs from a
  * timer, a connection or a disk promise, so every exception arrives either here or where that promise is awaited.
  */
-export function supervisedPorts(ports: ServerPorts, onFault: OnFault): ServerPorts {
+export function supervisedEnvironment(environment: ServerEnvironment, onFault: OnFault): ServerEnvironment {
   return {
-    ...ports,
-    clock: new SupervisedClock(ports.clock, onFault),
-    network: new SupervisedNetwork(ports.network, onFault),
-    inside: ports.inside && new SupervisedNetwork(ports.inside, onFault),
+    ...environment,
+    clock: new SupervisedClock(environment.clock, onFault),
+    network: new SupervisedNetwork(environment.network, onFault),
+    inProcess: environment.inProcess && new SupervisedNetwork(environment.inProcess, onFault),
   };
 }
 
 /** Wraps `callback` so that its exceptions go to `onFault`. */
-export function supervised<T>(act: (value: T) => void, onFault: OnFault): (value: T) => void {
+export function supervised<T>(callback: (value: T) => void, onFault: OnFault): (value: T) => void {
   return (value) => {
     try {
-      act(value);
+      callback(value);
     } catch (error) {
       onFault(error as Error);
     }
@@ -93,14 +93,14 @@ class SupervisedNetwork implements Network {
   }
 }
 
-const nothing = (): void => {};
+const noop = (): void => {};
 
 class SupervisedConnection implements Connection {
-  onConnect: () => void = nothing;
-  onData: (chunk: Uint8Array) => void = nothing;
-  onDrain: () => void = nothing;
+  onConnect: () => void = noop;
+  onData: (chunk: Uint8Array) => void = noop;
+  onDrain: () => void = noop;
   onEnd: () => void = () => this.end();
-  onClose: (error: Error | null) => void = nothing;
+  onClose: (error: Error | null) => void = noop;
   declare security?: Security;
   readonly #connection: Connection;
 
@@ -114,8 +114,8 @@ class SupervisedConnection implements Connection {
     connection.onClose = supervised((error) => this.onClose(error), onFault);
   }
 
-  get isInside(): boolean {
-    return this.#connection.isInside === true;
+  get isInProcess(): boolean {
+    return this.#connection.isInProcess === true;
   }
 
   get remoteAddress(): string {

@@ -1,4 +1,4 @@
-import { broken, limitInBytes } from "@vivarium/core/base";
+import { unreachable, limitInBytes } from "@vivarium/core/base";
 import { encode, int, Reader } from "@vivarium/core/jute";
 import { type Id, OpCode, PathRequest, Perms, type Txn, type Zxid } from "@vivarium/core/protocol";
 import type { Clock, MemoryGauge, Random } from "@vivarium/core/runtime";
@@ -9,19 +9,19 @@ import type { ClientConnection } from "../connections/client-connection.ts";
 import type { ClientListener, ClientService } from "../connections/client-listener.ts";
 import { type ConnectionKind, ConnectionThrottle } from "../connections/connection-throttle.ts";
 import type { PendingRequest } from "../connections/intake.ts";
-import { Reason } from "../connections/reading.ts";
+import { PauseReason } from "../connections/reading.ts";
 import { WatchLimit } from "../connections/watch-limit.ts";
 import type { ServerStats } from "../metrics/server-stats.ts";
-import { Identification } from "../requests/identification.ts";
+import { ClientAuthenticator } from "../requests/identification.ts";
 import { RequestDispatcher } from "../requests/request-dispatcher.ts";
 import { isWrite } from "../requests/routes.ts";
-import type { TrafficWatch } from "../requests/traffic-watch.ts";
+import type { TrafficMonitor } from "../requests/traffic-watch.ts";
 import type { WriteHost, WritePath } from "../requests/write-path.ts";
 import { LocalSessionPath } from "../sessions/local-session-path.ts";
 import type { Session } from "../sessions/session.ts";
-import { SessionEnds } from "../sessions/session-ends.ts";
+import { SessionCloser } from "../sessions/session-ends.ts";
 import { SessionEstablisher } from "../sessions/session-establisher.ts";
-import { SessionFlood } from "../sessions/session-flood.ts";
+import { SessionFloodLimit } from "../sessions/session-flood.ts";
 import { OWN_CLIENTS } from "../sessions/session-tracker.ts";
 import type { Sessions } from "../sessions/sessions.ts";
 import {
@@ -46,7 +46,7 @@ export interface ZooKeeperServerOptions {
   clock: Clock;
   random: Random;
   memory: MemoryGauge;
-  traffic: TrafficWatch | undefined;
+  traffic: TrafficMonitor | undefined;
   logger: Logger;
   sessions: Sessions;
   /** Whether the server has no quorum and serves only clients that accept read-only mode. Default false. */
@@ -84,14 +84,14 @@ export class ZooKeeperServer implements ClientService, WriteHost {
   readonly audit: AuditTrail | null;
   readonly listener: ClientListener;
   readonly sessions: Sessions;
-  readonly sessionEnds: SessionEnds = new SessionEnds(this, (id) =>
-    this.#submitOwn(id, OpCode.closeSession, new Uint8Array(0)),
+  readonly sessionCloser: SessionCloser = new SessionCloser(this, (id) =>
+    this.#submitInternal(id, OpCode.closeSession, new Uint8Array(0)),
   );
   readonly dispatcher: RequestDispatcher;
   readonly connectionThrottle: ConnectionThrottle;
   readonly startedMs: number;
   readonly #establishedZxid: Zxid;
-  readonly #identification: Identification;
+  readonly #authenticator: ClientAuthenticator;
   readonly #establisher: SessionEstablisher;
   readonly #bySession = new Map<bigint, ClientConnection>();
   readonly #watchLimit: WatchLimit;
@@ -115,7 +115,7 @@ export class ZooKeeperServer implements ClientService, WriteHost {
     this.startedMs = clock.monotonicMs();
     this.#establishedZxid = options.establishedZxid ?? 0;
     this.sessions = options.sessions;
-    this.#identification = new Identification({
+    this.#authenticator = new ClientAuthenticator({
       auth: options.auth,
       config,
       stats: options.stats,
@@ -124,10 +124,10 @@ export class ZooKeeperServer implements ClientService, WriteHost {
       resume: (connection) => listener.postpone(connection),
       warn: (message, fields) => this.log.warn(message, fields),
     });
-    this.dispatcher = this.#makeDispatcher(options);
-    const chance = () => options.random.int(2 ** 32) / 2 ** 32;
-    this.connectionThrottle = new ConnectionThrottle(throttleOptions(config), clock.monotonicMs(), chance);
-    this.#establisher = this.#makeEstablisher(options.isReadOnly ?? false, options.auth.sessionPasswords);
+    this.dispatcher = this.#createDispatcher(options);
+    const random = () => options.random.int(2 ** 32) / 2 ** 32;
+    this.connectionThrottle = new ConnectionThrottle(throttleOptions(config), clock.monotonicMs(), random);
+    this.#establisher = this.#createEstablisher(options.isReadOnly ?? false, options.auth.sessionPasswords);
   }
 
   /** Sets the write path. Must be called before any client is served. */
@@ -166,15 +166,15 @@ export class ZooKeeperServer implements ClientService, WriteHost {
 
   /** Closes a session on the server's initiative. */
   closeSession(sessionId: bigint): void {
-    this.sessionEnds.close(sessionId);
+    this.sessionCloser.close(sessionId);
   }
 
   /** Deletes an empty container or an expired TTL node, unless it has changed in the meantime. */
   deleteContainer(path: string): void {
-    this.#submitOwn(0n, OpCode.deleteContainer, encode(PathRequest, { path }));
+    this.#submitInternal(0n, OpCode.deleteContainer, encode(PathRequest, { path }));
   }
 
-  #submitOwn(sessionId: bigint, type: number, record: Uint8Array, connection: ClientConnection | null = null): void {
+  #submitInternal(sessionId: bigint, type: number, record: Uint8Array, connection: ClientConnection | null = null): void {
     const write = { sessionId, cxid: 0, type, owner: null, authInfo: [], reader: new Reader(record) };
     this.#path.submit(write, connection, null);
   }
@@ -185,7 +185,7 @@ export class ZooKeeperServer implements ClientService, WriteHost {
 
   // ClientService
 
-  mayHear({ aclId, path }: WatchEvent, authInfo: readonly Id[]): boolean {
+  mayReceiveEvent({ aclId, path }: WatchEvent, authInfo: readonly Id[]): boolean {
     const { roles } = this.tree;
     if (roles !== null && !this.auth.checkRoles(roles, path, Perms.READ, authInfo)) return false;
     if (aclId === OPEN_ACL_ID) return true;
@@ -198,10 +198,10 @@ export class ZooKeeperServer implements ClientService, WriteHost {
   }
 
   connect(connection: ClientConnection, nowMs: number): void {
-    if (!this.#identification.recognise(connection)) return;
+    if (!this.#authenticator.authenticateCertificate(connection)) return;
     this.#establisher.connect(connection, nowMs);
     // Pause until the session is established, so that early requests wait in the socket rather than in server memory.
-    if (connection.state === "establishing") connection.intake.reading.stop(Reason.handshake);
+    if (connection.state === "establishing") connection.receiveBuffer.readControl.pause(PauseReason.handshake);
   }
 
   drain(connection: ClientConnection, nowMs: number): void {
@@ -215,7 +215,7 @@ export class ZooKeeperServer implements ClientService, WriteHost {
 
   closing(connection: ClientConnection): void {
     this.dispatcher.closing(connection);
-    this.#identification.forget(connection);
+    this.#authenticator.forget(connection);
     this.#watchLimit.forget(connection);
     const { session } = connection;
     if (session !== null && this.#bySession.get(session.id) === connection) this.#bySession.delete(session.id);
@@ -240,7 +240,7 @@ export class ZooKeeperServer implements ClientService, WriteHost {
     } else if (body.type === OpCode.closeSession) {
       this.audit?.sessionEnded(header.clientId, body.paths2Delete);
       this.sessionEnded(header.clientId, connection);
-      this.sessionEnds.ended(header.clientId);
+      this.sessionCloser.ended(header.clientId);
     }
   }
 
@@ -248,7 +248,7 @@ export class ZooKeeperServer implements ClientService, WriteHost {
   sessionBegun(connection: ClientConnection): void {
     const { session } = connection;
     if (session === null) return;
-    const request = { xid: 0, type: OpCode.createSession, receivedMs: connection.intake.arrivedMs };
+    const request = { xid: 0, type: OpCode.createSession, receivedMs: connection.receiveBuffer.arrivedMs };
     this.#count(connection, request, this.tree.lastProcessedZxid);
     this.#established(connection, session);
   }
@@ -257,10 +257,10 @@ export class ZooKeeperServer implements ClientService, WriteHost {
    * Removes a closed session and closes its connection.
    * @param requester the connection that requested the close; it stays open to receive the reply
    */
-  sessionEnded(id: bigint, asking: ClientConnection | null = null): void {
+  sessionEnded(id: bigint, requester: ClientConnection | null = null): void {
     this.sessions.remove(id);
     const current = this.#bySession.get(id);
-    if (current !== asking) current?.close("the session has ended");
+    if (current !== requester) current?.close("the session has ended");
   }
 
   #established(connection: ClientConnection, session: Session): void {
@@ -268,12 +268,12 @@ export class ZooKeeperServer implements ClientService, WriteHost {
     if (connection.state !== "open") return;
     const nowMs = this.clock.monotonicMs();
     // The client may have waited long for its session, so its timeout starts only now.
-    connection.intake.arrivedMs = nowMs;
+    connection.receiveBuffer.arrivedMs = nowMs;
     this.listener.touch(connection, nowMs);
     this.dispatcher.resumed(connection, session);
     this.drain(connection, nowMs);
-    connection.intake.reading.lift(Reason.handshake);
-    connection.intake.reading.goOn();
+    connection.receiveBuffer.readControl.clear(PauseReason.handshake);
+    connection.receiveBuffer.readControl.resumeIfClear();
   }
 
   /** Records statistics for an answered write, and answers the reads that waited for it. */
@@ -298,7 +298,7 @@ export class ZooKeeperServer implements ClientService, WriteHost {
    * that trickles bytes could hold its locks forever. Returns false for a closing session, because a reply would
    * suggest to its client that the session is alive.
    */
-  #showsLife(connection: ClientConnection, atMs: number): boolean {
+  #touchSession(connection: ClientConnection, atMs: number): boolean {
     const { session } = connection;
     if (session === null || !this.sessions.touch(session, session.timeoutMs, atMs)) return false;
     this.listener.touch(connection, atMs);
@@ -307,7 +307,7 @@ export class ZooKeeperServer implements ClientService, WriteHost {
 
   // Construction of components
 
-  #makeDispatcher({ traffic, writeWindowBytes }: ZooKeeperServerOptions): RequestDispatcher {
+  #createDispatcher({ traffic, writeWindowBytes }: ZooKeeperServerOptions): RequestDispatcher {
     const { tree, auth } = this;
     const { limitBytes } = this.listener.memoryBudget;
     const reads = new Reads({ tree, auth, ...replyLimits(this.config, limitBytes) });
@@ -316,7 +316,7 @@ export class ZooKeeperServer implements ClientService, WriteHost {
       clock: this.clock,
       limits: requestLimits(this.config, limitBytes, writeWindowBytes),
       stats: this.stats,
-      identification: this.#identification,
+      authenticator: this.#authenticator,
       traffic,
       submit: (connection, request, reader) => {
         const { session, authInfo } = connection;
@@ -329,16 +329,16 @@ export class ZooKeeperServer implements ClientService, WriteHost {
           authInfo,
           reader,
         };
-        if (this.audit !== null) request.audited = this.audit.asked(connection, request.type, reader);
+        if (this.audit !== null) request.audited = this.audit.captureRequest(connection, request.type, reader);
         this.#path.submit(write, connection, request);
       },
       sync: (connection, request) => this.#path.sync(connection, request),
-      read: (connection, type, reader, out) => reads.answer(type, connection, reader, out),
+      read: (connection, type, reader, out) => reads.execute(type, connection, reader, out),
       lastProcessedZxid: () => tree.lastProcessedZxid,
-      showsLife: (connection, atMs) => this.#showsLife(connection, atMs),
-      isTurnOver: () => this.listener.budget.isOver(),
+      touchSession: (connection, atMs) => this.#touchSession(connection, atMs),
+      isBudgetExhausted: () => this.listener.budget.isExhausted(),
       postpone: (connection) => this.listener.postpone(connection),
-      nonsense: (connection, error) => this.listener.nonsense(connection, error),
+      closeOnProtocolError: (connection, error) => this.listener.closeOnProtocolError(connection, error),
       log: (level, message, fields) => this.log[level](message, fields),
       answered: (connection, request, zxid) => {
         this.#count(connection, request, zxid);
@@ -350,16 +350,16 @@ export class ZooKeeperServer implements ClientService, WriteHost {
   }
 
   #count(connection: ClientConnection, request: { xid: number; type: number; receivedMs: number }, zxid: Zxid): void {
-    connection.figures.answered(request, zxid, this.listener.turn.monotonicMs);
+    connection.stats.answered(request, zxid, this.listener.turn.monotonicMs);
     const { stats } = this;
     stats.operation(request.type);
     const isUpdate = isWrite(request.type) || request.type === OpCode.createSession;
-    (isUpdate ? stats.updateLatency : stats.readLatency).add(connection.figures.lastLatencyMs);
+    (isUpdate ? stats.updateLatency : stats.readLatency).add(connection.stats.lastLatencyMs);
   }
 
-  #makeEstablisher(isReadOnly: boolean, passwords: SessionPasswords): SessionEstablisher {
+  #createEstablisher(isReadOnly: boolean, passwords: SessionPasswords): SessionEstablisher {
     const { config, sessions, connectionThrottle } = this;
-    const flood = new SessionFlood({
+    const flood = new SessionFloodLimit({
       budget: this.listener.memoryBudget,
       periodMs: config.maxSessionTimeoutMs,
       sessionCount: () => this.tree.sessions.size + (sessions.local?.size ?? 0),
@@ -369,7 +369,7 @@ export class ZooKeeperServer implements ClientService, WriteHost {
       sessions,
       isReadOnly,
       passwords,
-      takesTraces: this.dispatcher.traffic?.takesTraces ?? false,
+      acceptsTraceContext: this.dispatcher.traffic?.acceptsTraceContext ?? false,
       limits: config,
       lastProcessedZxid: () => this.lastZxid,
       admit: (kind: ConnectionKind, nowMs) => {
@@ -382,11 +382,11 @@ export class ZooKeeperServer implements ClientService, WriteHost {
       connectionOf: (sessionId) => this.#bySession.get(sessionId),
       attach: (connection, session) => this.#attach(connection, session),
       createSession: (connection, session) => {
-        this.#submitOwn(session.id, OpCode.createSession, encode(int, session.timeoutMs), connection);
+        this.#submitInternal(session.id, OpCode.createSession, encode(int, session.timeoutMs), connection);
       },
-      resume: (asked, answer) => {
+      resume: (resumption, answer) => {
         this.stats.revalidations++;
-        sessions.resume(asked, answer);
+        sessions.resume(resumption, answer);
       },
       resumed: (connection, session) => this.#established(connection, session),
       log: (level, message, fields) => this.log[level](message, fields),
@@ -406,7 +406,7 @@ function dataOf({ nodes }: DataTree, path: string): Uint8Array | null | undefine
 
 const NO_PATH: WritePath = {
   submit: () => {
-    broken("the write path is set before the first write");
+    unreachable("the write path is set before the first write");
   },
   sync: () => false,
 };

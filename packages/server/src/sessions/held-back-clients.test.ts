@@ -21,7 +21,7 @@ async function heldBack(limit: Settings, dataBytes: number) {
   const bed = await TestBed.start({ ...limit, ...SHORT_CONNECTION_TIMEOUT });
   const client = await bed.client({ timeOut: TIMEOUT_MS });
   bed.disk.syncDelayMs = SYNC_MS;
-  client.sendTogether(...["/a", "/b", "/c"].map((path) => create(path, { data: "x".repeat(dataBytes) })));
+  client.sendBatch(...["/a", "/b", "/c"].map((path) => create(path, { data: "x".repeat(dataBytes) })));
   await bed.settle();
   bed.disk.syncDelayMs = 0;
   return { bed, client };
@@ -65,7 +65,7 @@ test("a client that is held back because it does not read its replies loses its 
   client.connection.pause();
   for (let i = 0; i < 20; i++) client.send(getData("/large"));
   await bed.settle();
-  assert.equal(bed.server.connectionOf(client.session.sessionId)?.isRead, false);
+  assert.equal(bed.server.connectionOf(client.session.sessionId)?.isReading, false);
   await bed.clock.run(2 * TIMEOUT_MS);
   assert.equal(bed.server.sessions.size, 0);
   await bed.stop();

@@ -18,7 +18,7 @@ const TIME_BITS = 56n;
  * ephemerals.
  * @see LeaderSessionTracker, checkSession and checkGlobalSession
  */
-export function leaderCheck({ local, global, serverId }: LeaderCheckOptions) {
+export function leaderSessionCheck({ local, global, serverId }: LeaderCheckOptions) {
   const own = BigInt.asIntN(SERVER_BITS, BigInt(serverId));
   return ({ sessionId, owner }: OwnedWrite, isEphemeral: boolean): number => {
     if (local.get(sessionId) !== undefined)

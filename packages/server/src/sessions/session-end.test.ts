@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { CreateMode } from "@vivarium/core/protocol";
-import { brief, closeSession, create, exists, getData, ping, requestFrame, setData } from "@vivarium/test-support";
+import { summarizePackets, closeSession, create, exists, getData, ping, requestFrame, setData } from "@vivarium/test-support";
 import { TestBed } from "../service/testing/test-bed.ts";
 
 const EPHEMERAL = { mode: CreateMode.EPHEMERAL };
@@ -18,7 +18,7 @@ test("closeSession is answered, deletes ephemerals and closes the connection; la
   client.send(create("/after"));
   client.send(exists("/before"));
   await bed.settle();
-  assert.deepEqual(brief(client.take()), ["#2 OK", "#3 OK"]);
+  assert.deepEqual(summarizePackets(client.take()), ["#2 OK", "#3 OK"]);
   assert.equal(client.isClosed, true);
   assert.equal(await other.outcome(exists("/e")), "NONODE");
   assert.equal(await other.outcome(exists("/before")), "OK");
@@ -38,11 +38,11 @@ test("a silent session expires within one tick after its timeout, which deletes 
   await bed.clock.run(3999);
   assert.equal(await other.outcome(exists("/e")), "OK");
   await bed.clock.run(1002);
-  assert.deepEqual(brief(other.take()).slice(1), ["event 2 /e"]);
+  assert.deepEqual(summarizePackets(other.take()).slice(1), ["event 2 /e"]);
   assert.equal(silent.isClosed, true);
   assert.equal(bed.server.sessions.size, 1);
-  assert.ok(bed.said("info").includes("session expired"));
-  assert.match(await bed.word("mntr"), /^zk_stale_sessions_expired\t1$/m);
+  assert.ok(bed.logged("info").includes("session expired"));
+  assert.match(await bed.fourLetterWord("mntr"), /^zk_stale_sessions_expired\t1$/m);
   await bed.stop();
 });
 
@@ -105,7 +105,7 @@ test("a throttled request resets the session timeout from its arrival, not from 
   await client.call(create("/e", EPHEMERAL));
   client.take();
   bed.disk.syncDelayMs = 3000;
-  client.sendTogether(setData("/e", "1"), setData("/e", "2"), setData("/e", "3"), setData("/e", "4"));
+  client.sendBatch(setData("/e", "1"), setData("/e", "2"), setData("/e", "3"), setData("/e", "4"));
   await bed.clock.run(2900);
   assert.equal(client.take().length, 0);
   bed.disk.syncDelayMs = 0;
@@ -151,10 +151,10 @@ test("a closing session gets no replies, which would suggest that it is alive", 
   client.send(ping);
   client.send(getData("/"));
   await bed.clock.run(1000);
-  assert.deepEqual(brief(client.take()), []);
+  assert.deepEqual(summarizePackets(client.take()), []);
   assert.equal(client.isClosed, false);
   await bed.clock.run(5000);
-  assert.deepEqual(brief(client.take()), []);
+  assert.deepEqual(summarizePackets(client.take()), []);
   assert.equal(client.isClosed, true);
   await bed.stop();
 });

@@ -12,7 +12,7 @@ import type { Sessions } from "./sessions.ts";
 const EXPIRE_LIMIT = 192;
 const EXPIRE_SLICE = 16;
 
-export interface SessionEndsHost {
+export interface SessionCloserHost {
   readonly config: ServerConfig;
   readonly tree: DataTree;
   readonly sessions: Sessions;
@@ -28,15 +28,15 @@ export interface SessionEndsHost {
  * lists all ephemerals of its session and can reach 60 MB. Large ones therefore wait while `globalOutstandingBytes` of
  * them are in flight, like heavy client writes.
  */
-export class SessionEnds {
-  readonly #host: SessionEndsHost;
+export class SessionCloser {
+  readonly #host: SessionCloserHost;
   readonly #propose: (sessionId: bigint) => void;
   readonly #waiting = new Set<bigint>();
   /** The large closeSession transactions in flight, with their sizes. */
-  readonly #underWay = new Map<bigint, number>();
+  readonly #inFlight = new Map<bigint, number>();
   #bytes = 0;
 
-  constructor(host: SessionEndsHost, propose: (sessionId: bigint) => void) {
+  constructor(host: SessionCloserHost, propose: (sessionId: bigint) => void) {
     this.#host = host;
     this.#propose = propose;
   }
@@ -54,10 +54,10 @@ export class SessionEnds {
   /** Expires due sessions until the turn's time budget is used. Returns whether more may be due. */
   expireDue(): boolean {
     const { listener, sessions, nowMs } = this.#host;
-    listener.budget.beginShare(nowMs);
+    listener.budget.beginSlice(nowMs);
     let expired = 0;
     let isMore = true;
-    while (isMore && expired < EXPIRE_LIMIT && !(expired > 0 && listener.budget.isOver())) {
+    while (isMore && expired < EXPIRE_LIMIT && !(expired > 0 && listener.budget.isExhausted())) {
       const due = sessions.expire(nowMs, EXPIRE_SLICE);
       for (const session of due) this.#expire(session);
       expired += due.length;
@@ -76,24 +76,24 @@ export class SessionEnds {
 
   close(sessionId: bigint): void {
     if (this.#host.tree.owned.ephemeralPathBytes(sessionId) <= LIGHT_WRITE_BYTES) return this.#propose(sessionId);
-    if (!this.#underWay.has(sessionId)) this.#waiting.add(sessionId);
-    this.#goOn();
+    if (!this.#inFlight.has(sessionId)) this.#waiting.add(sessionId);
+    this.#proposeWaiting();
   }
 
   /** Called when any session has closed, to release its capacity. */
   ended(sessionId: bigint): void {
-    this.#bytes -= this.#underWay.get(sessionId) ?? 0;
+    this.#bytes -= this.#inFlight.get(sessionId) ?? 0;
     this.#waiting.delete(sessionId);
-    if (this.#underWay.delete(sessionId)) this.#goOn();
+    if (this.#inFlight.delete(sessionId)) this.#proposeWaiting();
   }
 
-  #goOn(): void {
+  #proposeWaiting(): void {
     const { tree, config } = this.#host;
     for (const sessionId of this.#waiting) {
       if (this.#bytes >= config.globalOutstandingBytes) return;
       const bytes = tree.owned.ephemeralPathBytes(sessionId);
       this.#waiting.delete(sessionId);
-      this.#underWay.set(sessionId, bytes);
+      this.#inFlight.set(sessionId, bytes);
       this.#bytes += bytes;
       this.#propose(sessionId);
     }

@@ -4,18 +4,18 @@ import type { SessionPasswords } from "../auth/index.ts";
 import type { ClientConnection } from "../connections/client-connection.ts";
 import type { ConnectionKind } from "../connections/connection-throttle.ts";
 import type { Session } from "./session.ts";
-import type { SessionFlood } from "./session-flood.ts";
-import type { Resumed, Resumption } from "./session-policy.ts";
+import type { SessionFloodLimit } from "./session-flood.ts";
+import type { ResumeResult, Resumption } from "./session-policy.ts";
 import type { Sessions } from "./sessions.ts";
 
-export interface Establishing {
+export interface SessionEstablisherHost {
   readonly sessions: Pick<Sessions, "create" | "local">;
   /** Whether the server has no quorum and serves only clients that accept read-only mode. */
   readonly isReadOnly: boolean;
   /** Whether clients may negotiate sending trace context. */
-  readonly takesTraces: boolean;
+  readonly acceptsTraceContext: boolean;
   readonly passwords: SessionPasswords;
-  readonly flood: SessionFlood;
+  readonly flood: SessionFloodLimit;
   readonly limits: { minSessionTimeoutMs: number; maxSessionTimeoutMs: number };
   lastProcessedZxid(): number;
   admit(kind: ConnectionKind, nowMs: number): boolean;
@@ -26,7 +26,7 @@ export interface Establishing {
   /** Submits a createSession transaction. `established` answers the client once it is applied. */
   createSession(connection: ClientConnection, session: Session): void;
   /** See `Sessions.resume`. */
-  resume(asked: Resumption, answer: (session: Resumed) => void): void;
+  resume(resumption: Resumption, answer: (session: ResumeResult) => void): void;
   /** Called after a resumed session is attached. Must call `established` and start processing requests. */
   resumed(connection: ClientConnection, session: Session): void;
   log(level: "info" | "warn", message: string, fields: Record<string, unknown>): void;
@@ -42,24 +42,24 @@ export interface Establishing {
  * who knows only the session ID cannot cause that. An expired session is reported to the client as timeout 0.
  */
 export class SessionEstablisher {
-  readonly #host: Establishing;
+  readonly #host: SessionEstablisherHost;
   /** Connections whose ConnectRequest had no read-only byte. Their response must not have one either. */
   readonly #oldClients = new WeakSet<ClientConnection>();
   /** Connections that negotiated trace context. Their response confirms it. */
   readonly #tracing = new WeakSet<ClientConnection>();
 
-  constructor(host: Establishing) {
+  constructor(host: SessionEstablisherHost) {
     this.#host = host;
   }
 
   /** Handles the ConnectRequest that is the connection's current frame. */
   connect(connection: ClientConnection, nowMs: number): void {
-    const { bytes, start, end } = connection.intake.frames;
+    const { bytes, start, end } = connection.receiveBuffer.frames;
     const reader = new Reader(bytes, start, end);
     const request = ConnectRequest.read(reader);
     if (reader.remaining === 0) this.#oldClients.add(connection);
     const mayBeReadOnly = reader.remaining > 0 && reader.bool();
-    if (this.#host.takesTraces && reader.remaining === 1 && reader.byte() === TRACES_BYTE)
+    if (this.#host.acceptsTraceContext && reader.remaining === 1 && reader.byte() === TRACES_BYTE)
       this.#tracing.add(connection);
 
     const isNew = request.sessionId === 0n;
@@ -74,11 +74,11 @@ export class SessionEstablisher {
         request,
       );
     }
-    const ours = this.#host.lastProcessedZxid();
-    if (request.lastZxidSeen > ours) {
+    const serverZxid = this.#host.lastProcessedZxid();
+    if (request.lastZxidSeen > serverZxid) {
       return this.#refuse(connection, "the client has seen a later zxid than this server has", {
         ...request,
-        lastProcessedZxid: ours,
+        lastProcessedZxid: serverZxid,
       });
     }
     if (isNew && !this.#host.flood.admits(connection.socket.remoteAddress, nowMs)) {
@@ -114,7 +114,7 @@ export class SessionEstablisher {
     nowMs: number,
   ): void {
     const { sessionId, timeoutMs } = request;
-    if (!this.#host.passwords.isRight(sessionId, request.passwd)) return this.#expired(connection, sessionId);
+    if (!this.#host.passwords.verify(sessionId, request.passwd)) return this.#expired(connection, sessionId);
     this.#host.connectionOf(sessionId)?.close("the session moved to another connection");
     this.#host.resume({ id: sessionId, timeoutMs, nowMs }, (session) => {
       if (connection.state !== "establishing") return;
@@ -153,6 +153,6 @@ export class SessionEstablisher {
     new DataView(packet.buffer).setInt32(0, record.length + tail.length);
     packet.set(record, 4);
     packet.set(tail, 4 + record.length);
-    connection.outlet.send(packet);
+    connection.sendBuffer.send(packet);
   }
 }

@@ -1,12 +1,12 @@
 import type { Clock, Timer } from "@vivarium/core/runtime";
 import type { ListeningTime } from "./listening-clock.ts";
-import type { SessionEnds } from "./session-ends.ts";
+import type { SessionCloser } from "./session-ends.ts";
 
 export interface SessionExpiryHost {
   readonly clock: Clock;
   readonly config: { readonly tickTimeMs: number };
   readonly listener: { readonly listening: ListeningTime };
-  readonly sessionEnds: SessionEnds;
+  readonly sessionCloser: SessionCloser;
 }
 
 /**
@@ -39,7 +39,7 @@ export class SessionExpiry {
   }
 
   #expire(): void {
-    if (this.#host.sessionEnds.expireDue()) this.#timer = this.#host.clock.setTimer(0, () => this.#expire());
+    if (this.#host.sessionCloser.expireDue()) this.#timer = this.#host.clock.setTimer(0, () => this.#expire());
     else this.start();
   }
 }

@@ -8,7 +8,7 @@ const SCARCE_SHARE = 1 / 4;
 /** While they are scarce, an address may open this many per period. */
 const SESSIONS_PER_ADDRESS = 100;
 
-export interface SessionFloodOptions {
+export interface SessionFloodLimitOptions {
   readonly budget: Pick<MemoryBudget, "limitBytes">;
   /** The longest time that a session outlives its connection. */
   readonly periodMs: number;
@@ -20,13 +20,13 @@ export interface SessionFloodOptions {
  * Bounds the sessions that clients open and abandon. A session cannot be shed, because its client may be connected to
  * another member. So when there are too many, addresses that open many are refused further ones.
  */
-export class SessionFlood {
-  readonly #options: SessionFloodOptions;
+export class SessionFloodLimit {
+  readonly #options: SessionFloodLimitOptions;
   /** Sessions opened in the current period, by address or IPv6 /64. Counted only while sessions are scarce. */
   readonly #opened = new Map<string, number>();
   #periodEndMs = 0;
 
-  constructor(options: SessionFloodOptions) {
+  constructor(options: SessionFloodLimitOptions) {
     this.#options = options;
   }
 

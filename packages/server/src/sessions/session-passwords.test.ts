@@ -9,9 +9,9 @@ import { sessionPassword } from "@vivarium/core/protocol";
 import { TestBed } from "../service/testing/test-bed.ts";
 
 const steps = [
-  { passwords: "computed", givesComputed: true, takesComputed: true },
-  { passwords: "both", givesComputed: false, takesComputed: true },
-  { passwords: "secret", givesComputed: false, takesComputed: false },
+  { passwords: "computed", issuesComputed: true, acceptsComputed: true },
+  { passwords: "both", issuesComputed: false, acceptsComputed: true },
+  { passwords: "secret", issuesComputed: false, acceptsComputed: false },
 ];
 
 test("passwords derived from a secret survive a restart and differ from computed passwords", async (t) => {
@@ -21,15 +21,15 @@ test("passwords derived from a secret survive a restart and differ from computed
   await writeFile(file, `${"s".repeat(32)}\n`);
   const bed = await TestBed.start({ "session.secretFile": file }, { readsFiles: true });
   const secret = (await bed.client()).session;
-  for (const { passwords, givesComputed, takesComputed } of steps) {
+  for (const { passwords, issuesComputed, acceptsComputed } of steps) {
     await bed.stop();
     bed.settings = { "session.secretFile": file, "session.passwords": passwords };
     await bed.start();
     const { sessionId, passwd } = (await bed.client()).session;
     const computed = sessionPassword(sessionId);
-    assert.equal(Buffer.compare(passwd ?? computed, computed) === 0, givesComputed, passwords);
+    assert.equal(Buffer.compare(passwd ?? computed, computed) === 0, issuesComputed, passwords);
     const resumed = async (session: object) => ((await (await bed.connect()).hello(session))?.sessionId ?? 0n) !== 0n;
-    assert.equal(await resumed({ sessionId, passwd: computed }), takesComputed, passwords);
+    assert.equal(await resumed({ sessionId, passwd: computed }), acceptsComputed, passwords);
     assert.equal(await resumed(secret), true, "a password issued before the restart is accepted");
     assert.equal(await resumed({ sessionId, passwd: secret.passwd }), false, "another session's password is refused");
   }

@@ -24,7 +24,7 @@ export interface SessionPolicy {
   /** Creates a session. The client is answered once the createSession transaction is applied. */
   create(timeoutMs: number, nowMs: number): Session;
   /** Resumes a session with a new timeout. `answer` is called once, possibly asynchronously. */
-  resume(asked: Resumption, answer: (session: Resumed) => void): void;
+  resume(resumption: Resumption, answer: (session: ResumeResult) => void): void;
   /** Records client activity. Returns false if the session is closing and must not be served. */
   touch(session: Session, timeoutMs: number, nowMs: number): boolean;
   /** Keeps the session from expiring for `forMs`, because the server is not reading from its client. */
@@ -43,7 +43,7 @@ export interface SessionPolicy {
  * The result of resuming a session. "unknown" means that it cannot be validated here and the client must try another
  * server.
  */
-export type Resumed = Session | "expired" | "unknown";
+export type ResumeResult = Session | "expired" | "unknown";
 
 export interface Resumption {
   readonly id: bigint;

@@ -25,9 +25,9 @@ async function canTakeOver(bed: TestBed): Promise<boolean> {
 async function restart(bed: TestBed, settings: Settings): Promise<boolean> {
   await bed.stop();
   bed.settings = settings;
-  const before = bed.said("warn").length;
+  const before = bed.logged("warn").length;
   await bed.start();
-  return bed.said("warn").slice(before).join().includes("session passwords are predictable");
+  return bed.logged("warn").slice(before).join().includes("session passwords are predictable");
 }
 
 test("a new server refuses computed passwords, and keeps its secret across a power failure", async () => {
@@ -42,7 +42,7 @@ test("a new server refuses computed passwords, and keeps its secret across a pow
   assert.equal(await restart(bed, {}), false);
   assert.equal(await canTakeOver(bed), false);
   assert.deepEqual(
-    bed.said("warn").filter((line) => line.includes("predictable")),
+    bed.logged("warn").filter((line) => line.includes("predictable")),
     [],
   );
   await bed.stop();
@@ -92,7 +92,7 @@ test("sessions opened by a server without the secret stay valid when the secret 
 test("the secret stays in use when the zxid of a standalone server overflows into the next epoch", async () => {
   const bed = await TestBed.start();
   bed.server.tree.lastProcessedZxid = MAX_COUNTER;
-  await bed.clock.runUntil(bed.running.facts().takeSnapshot());
+  await bed.clock.runUntil(bed.running.status().takeSnapshot());
   await bed.restart();
   await bed.client();
   assert.equal(zxidEpoch(bed.server.tree.lastProcessedZxid), 1);

@@ -3,7 +3,7 @@ import type { Logger } from "@vivarium/core/runtime";
 import type { SessionPasswordStatus, SessionPasswords } from "../auth/index.ts";
 import type { ServerConfig } from "../config/index.ts";
 import type { Database } from "../service/database.ts";
-import type { ServerPorts } from "../service/server-ports.ts";
+import type { ServerEnvironment } from "../service/server-ports.ts";
 import { readEpochs, readSessionSecret, type StoredSessionSecret, writeSessionSecret } from "../storage/index.ts";
 
 const SECRET_BYTES = 32;
@@ -17,7 +17,7 @@ export const SESSION_PASSWORD_ADVICE =
 
 export interface SessionSecretOptions {
   readonly config: ServerConfig;
-  readonly ports: ServerPorts;
+  readonly environment: ServerEnvironment;
   readonly logger: Logger;
   /** Must be loaded. */
   readonly database: Database;
@@ -44,7 +44,7 @@ export class SessionSecret {
   /** @throws StorageError */
   static async load(options: SessionSecretOptions): Promise<SessionSecret> {
     const loaded = new SessionSecret(options);
-    const stored = await readSessionSecret(options.ports.disk, loaded.#directory);
+    const stored = await readSessionSecret(options.environment.disk, loaded.#directory);
     const isCurrent = stored !== null && !(await loaded.#hasMissedEpoch(stored)) && !loaded.#hasForeignSession(stored);
     loaded.#use(stored?.secret, isCurrent);
     // An empty or newly restored member learns from its first leader whether the ensemble has a secret.
@@ -63,13 +63,13 @@ export class SessionSecret {
 
   /** The secret for a term that this server leads: the current one, a new one if the configuration calls for it, or none. */
   propose(clusterId: ClusterId | null): string | undefined {
-    const { config, ports } = this.#options;
+    const { config, environment } = this.#options;
     if (config.sessionSecretFile !== undefined) return undefined;
     if (this.#isCurrent) return this.#secret;
     const isRequested = config.given.has("session.passwords") && config.sessionPasswords !== "computed";
     const isAutomatic = (config.sessionGenerateSecret ?? !config.isDistributed) && this.#isNewHistory(clusterId);
     if (!isRequested && !isAutomatic) return undefined;
-    return this.#secret ?? Buffer.from(ports.random.bytes(SECRET_BYTES)).toString("hex");
+    return this.#secret ?? Buffer.from(environment.random.bytes(SECRET_BYTES)).toString("hex");
   }
 
   /**
@@ -108,14 +108,14 @@ export class SessionSecret {
   }
 
   async #dataEpoch(): Promise<number> {
-    const { currentEpoch } = await readEpochs(this.#options.ports.disk, this.#directory);
+    const { currentEpoch } = await readEpochs(this.#options.environment.disk, this.#directory);
     return Math.max(currentEpoch, zxidEpoch(this.#lastZxid));
   }
 
   /** A standalone server's zxid overflows into the next epoch after 2^32 transactions, so only an election counts there. */
   async #hasMissedEpoch({ epoch, start }: StoredSessionSecret): Promise<boolean> {
     if (start === undefined) return epoch < (await this.#dataEpoch());
-    return epoch < (await readEpochs(this.#options.ports.disk, this.#directory)).currentEpoch;
+    return epoch < (await readEpochs(this.#options.environment.disk, this.#directory)).currentEpoch;
   }
 
   /** Whether the data is empty, or fresh from `restore` or `recover`, and has no session. */
@@ -148,7 +148,7 @@ export class SessionSecret {
   }
 
   #write(stored: StoredSessionSecret): Promise<void> {
-    return writeSessionSecret(this.#options.ports.disk, this.#directory, stored);
+    return writeSessionSecret(this.#options.environment.disk, this.#directory, stored);
   }
 
   #warnIfPredictable(): void {

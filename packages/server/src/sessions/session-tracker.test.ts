@@ -49,14 +49,14 @@ test("claiming a session changes its owner, unless it is closing", () => {
   const tracker = make();
   const { id } = tracker.create(4000, 0);
   const learner = {};
-  const asked = { id, timeoutMs: 6000, nowMs: 100 };
-  assert.equal(tracker.claim({ ...asked, owner: learner })?.timeoutMs, 6000);
+  const resumption = { id, timeoutMs: 6000, nowMs: 100 };
+  assert.equal(tracker.claim({ ...resumption, owner: learner })?.timeoutMs, 6000);
   assert.equal(tracker.check(id, OWN_CLIENTS), ErrorCode.SESSIONMOVED);
-  tracker.resume(asked, (session) => assert.equal(session, tracker.get(id)));
+  tracker.resume(resumption, (session) => assert.equal(session, tracker.get(id)));
   assert.equal(tracker.check(id, learner), ErrorCode.SESSIONMOVED);
   tracker.setClosing(id);
-  assert.equal(tracker.claim({ ...asked, owner: learner }), null);
-  tracker.resume({ ...asked, id: 0x9999n }, (session) => assert.equal(session, "expired"));
+  assert.equal(tracker.claim({ ...resumption, owner: learner }), null);
+  tracker.resume({ ...resumption, id: 0x9999n }, (session) => assert.equal(session, "expired"));
 });
 
 test("many sessions that are due together are returned in slices", () => {

@@ -1,10 +1,10 @@
-import { ClientVigils, type DetectorChoice } from "@vivarium/core/failure-detector";
+import { ClientLivenessMonitors, type DetectorChoice } from "@vivarium/core/failure-detector";
 import { ErrorCode } from "@vivarium/core/protocol";
 import { ExpiryQueue } from "./expiry-queue.ts";
 import { type ListeningTime, NEVER_STALLED } from "./listening-clock.ts";
 import type { Session } from "./session.ts";
 import type { SessionIds } from "./session-ids.ts";
-import type { Resumed, Resumption, SessionPolicy } from "./session-policy.ts";
+import type { ResumeResult, Resumption, SessionPolicy } from "./session-policy.ts";
 
 /** The owner of sessions whose clients are connected to this server. Each learner is the owner for its clients. */
 export const OWN_CLIENTS: object = Object.freeze({});
@@ -44,14 +44,14 @@ export class SessionTracker implements SessionPolicy {
   readonly #ids: SessionIds;
   readonly #listening: ListeningTime;
   readonly #isLocal: boolean;
-  readonly #vigils: ClientVigils | undefined;
-  readonly #longestMs: number;
+  readonly #monitors: ClientLivenessMonitors | undefined;
+  readonly #maxTimeoutMs: number;
 
   constructor(options: SessionTrackerOptions) {
     const { tickTimeMs, ids, isLocal = false, sessionDetector, maxSessionTimeoutMs = 0 } = options;
     this.#listening = options.listening ?? NEVER_STALLED;
-    this.#vigils = sessionDetector && new ClientVigils(sessionDetector);
-    this.#longestMs = maxSessionTimeoutMs;
+    this.#monitors = sessionDetector && new ClientLivenessMonitors(sessionDetector);
+    this.#maxTimeoutMs = maxSessionTimeoutMs;
     this.#isLocal = isLocal;
     this.#expiry = new ExpiryQueue(tickTimeMs);
     this.#ids = ids;
@@ -74,7 +74,7 @@ export class SessionTracker implements SessionPolicy {
     return this.track(this.#ids.next(), timeoutMs, nowMs);
   }
 
-  resume({ id, timeoutMs, nowMs }: Resumption, answer: (session: Resumed) => void): void {
+  resume({ id, timeoutMs, nowMs }: Resumption, answer: (session: ResumeResult) => void): void {
     answer(this.claim({ id, timeoutMs, nowMs, owner: OWN_CLIENTS }) ?? "expired");
   }
 
@@ -114,8 +114,8 @@ export class SessionTracker implements SessionPolicy {
     if (session.closing) return false;
     session.timeoutMs = timeoutMs;
     const heardMs = this.#listening.at(nowMs);
-    const learntMs = this.#vigils?.heard(session, timeoutMs, heardMs) ?? 0;
-    session.maxSilenceMs = Math.max(timeoutMs, Math.min(learntMs, this.#longestMs));
+    const detectorTimeoutMs = this.#monitors?.recordActivity(session, timeoutMs, heardMs) ?? 0;
+    session.maxSilenceMs = Math.max(timeoutMs, Math.min(detectorTimeoutMs, this.#maxTimeoutMs));
     this.#expiry.touch(session, session.maxSilenceMs, heardMs);
     return true;
   }
@@ -171,7 +171,7 @@ export function newSession({ id, timeoutMs, isLocal }: Pick<Session, "id" | "tim
     isLocal,
     closing: false,
     owner: null,
-    hasWritesUnderWay: false,
+    hasWritesInFlight: false,
     dueMs: 0,
     keptUntilMs: 0,
   };

@@ -13,5 +13,5 @@ export interface Session extends Expiring {
   /** The server that the client is connected to; null until its first request. */
   owner: object | null;
   /** Whether a connection to this server was lost while the session had writes in flight. */
-  hasWritesUnderWay: boolean;
+  hasWritesInFlight: boolean;
 }

@@ -11,7 +11,7 @@
  */
 import { invariant } from "@vivarium/core/base";
 import type { Session } from "./session.ts";
-import type { Resumed, Resumption, SessionPolicy } from "./session-policy.ts";
+import type { ResumeResult, Resumption, SessionPolicy } from "./session-policy.ts";
 import type { SessionTracker } from "./session-tracker.ts";
 
 export class Sessions {
@@ -44,9 +44,9 @@ export class Sessions {
     return (this.local ?? this.global).create(timeoutMs, nowMs);
   }
 
-  resume(asked: Resumption, answer: (session: Resumed) => void): void {
-    const isLocal = this.local?.get(asked.id) !== undefined;
-    (isLocal ? this.#locals : this.global).resume(asked, answer);
+  resume(resumption: Resumption, answer: (session: ResumeResult) => void): void {
+    const isLocal = this.local?.get(resumption.id) !== undefined;
+    (isLocal ? this.#locals : this.global).resume(resumption, answer);
   }
 
   touch(session: Session, timeoutMs: number, nowMs: number): boolean {

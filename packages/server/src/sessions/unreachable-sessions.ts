@@ -3,9 +3,9 @@
  * another server. A session that this server has never seen is treated as expired.
  * @see ReadOnlyZooKeeperServer
  */
-import { broken } from "@vivarium/core/base";
+import { unreachable } from "@vivarium/core/base";
 import type { Session } from "./session.ts";
-import type { Resumed, Resumption, SessionPolicy } from "./session-policy.ts";
+import type { ResumeResult, Resumption, SessionPolicy } from "./session-policy.ts";
 
 export class UnreachableSessions implements SessionPolicy {
   readonly size = 0;
@@ -16,12 +16,12 @@ export class UnreachableSessions implements SessionPolicy {
     this.#isKnown = isKnown;
   }
 
-  resume({ id }: Resumption, answer: (session: Resumed) => void): void {
+  resume({ id }: Resumption, answer: (session: ResumeResult) => void): void {
     answer(this.#isKnown(id) ? "unknown" : "expired");
   }
 
   create(): Session {
-    return broken("without a quorum all new sessions are local");
+    return unreachable("without a quorum all new sessions are local");
   }
 
   get(): undefined {}

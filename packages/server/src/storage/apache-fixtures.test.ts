@@ -62,9 +62,9 @@ for (const name of readdirSync(fixtures)) {
     assert.deepEqual(files.map((file) => basename(file.path)).sort(), expected.logs.map((log) => log.name).sort());
     for (const log of expected.logs) {
       const file = await disk.open(join(directory, log.name), "read");
-      const again = new Writer();
+      const rewritten = new Writer();
       const entry = new Writer();
-      writeLogHeader(again);
+      writeLogHeader(rewritten);
       const seen: Omit<ExpectedTxn, "entrySizeBytes">[] = [];
       const end = await scanLogFile(file, (reader, zxid, offset) => {
         const size = reader.remaining;
@@ -72,7 +72,7 @@ for (const name of readdirSync(fixtures)) {
         assert.equal(txn.header.zxid, zxid);
         entry.reset();
         writeTxn(entry, txn);
-        writeRecord(again, entry.written());
+        writeRecord(rewritten, entry.written());
         const { clientId, cxid, time, type } = txn.header;
         const digest = txn.digest === null ? null : BigInt.asUintN(64, digestToBigInt(txn.digest)).toString();
         seen.push({ zxid: String(zxid), clientId: hex(clientId), cxid, time, type, digest, end: offset + size + 13 });
@@ -85,8 +85,8 @@ for (const name of readdirSync(fixtures)) {
       });
       assert.deepEqual(seen, wanted);
       if (name === "no-digest-no-close-paths") continue; // Missing bodies are rewritten as empty lists, so the bytes differ.
-      const written = readFileSync(join(directory, log.name)).subarray(0, again.length);
-      assert.deepEqual(Buffer.from(again.written()), written);
+      const written = readFileSync(join(directory, log.name)).subarray(0, rewritten.length);
+      assert.deepEqual(Buffer.from(rewritten.written()), written);
     }
   });
 

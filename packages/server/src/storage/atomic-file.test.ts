@@ -21,9 +21,9 @@ test("a rewritten file and its copy keep the restrictive permissions of the orig
   await writeFileAtomically(disk, file, "ssl.keyStore.password=new");
   await writeFileAtomically(disk, copy, "ssl.keyStore.password=new", { like: file });
   await writeFileAtomically(disk, other, "");
-  const rights = (path: string): number => statSync(path).mode & 0o777;
+  const permissions = (path: string): number => statSync(path).mode & 0o777;
   assert.equal(readFileSync(file, "utf8"), "ssl.keyStore.password=new");
-  assert.deepEqual([rights(file), rights(copy)], [0o600, 0o600]);
-  assert.equal(rights(other), 0o640 & ~process.umask());
+  assert.deepEqual([permissions(file), permissions(copy)], [0o600, 0o600]);
+  assert.equal(permissions(other), 0o640 & ~process.umask());
   rmSync(home, { recursive: true });
 });

@@ -8,7 +8,7 @@ import fc from "fast-check";
 import { Compression, type StorageConfig } from "./index.ts";
 import {
   contentOf,
-  type Life,
+  type ServerRun,
   makeWorld,
   putContent,
   start,
@@ -16,16 +16,16 @@ import {
   type World,
 } from "./testing/memory-storage.ts";
 
-const LIVES = 4;
+const RUNS = 4;
 
-async function liveAndDie(seed: number, config: Partial<StorageConfig>): Promise<void> {
+async function runWithCrashes(seed: number, config: Partial<StorageConfig>): Promise<void> {
   const world = makeWorld(seed);
   const { random, disk } = world;
   let next = 1;
   let acknowledged = 0;
-  for (let number = 0; number < LIVES; number++) {
-    const life = await start(world, config);
-    const zxids = life.state.createdZxids().sort((a, b) => a - b);
+  for (let number = 0; number < RUNS; number++) {
+    const server = await start(world, config);
+    const zxids = server.state.createdZxids().sort((a, b) => a - b);
     const last = zxids.at(-1) ?? 0;
     assert.deepEqual(
       zxids,
@@ -34,24 +34,24 @@ async function liveAndDie(seed: number, config: Partial<StorageConfig>): Promise
     );
     assert.ok(last >= acknowledged, `${acknowledged} was acknowledged, but the recovered log ends at ${last}`);
     assert.ok(last < next, `${last} was never written`);
-    assert.equal(life.recovered.lastProcessedZxid, last);
+    assert.equal(server.recovered.lastProcessedZxid, last);
     next = last + 1;
     disk.syncDelayMs = random.int(4);
-    next = await writeForAWhile(life, next, random.int(30), world);
-    assert.deepEqual(life.errors, []);
-    acknowledged = Math.max(acknowledged, life.flushed.at(-1) ?? 0);
+    next = await writeRandomly(server, next, random.int(30), world);
+    assert.deepEqual(server.errors, []);
+    acknowledged = Math.max(acknowledged, server.flushed.at(-1) ?? 0);
     if (random.int(4) === 0) disk.kill();
     else disk.crash();
   }
 }
 
-async function writeForAWhile(life: Life, first: number, rounds: number, world: World): Promise<number> {
+async function writeRandomly(server: ServerRun, first: number, rounds: number, world: World): Promise<number> {
   const int = (below: number): number => world.random.int(below);
   let next = first;
   for (let round = 0; round < rounds; round++) {
-    for (let i = int(6); i > 0; i--) life.write(next++, int(3) === 0 ? int(3000) : int(60));
-    if (int(8) === 0) life.storage.rollLog();
-    if (int(10) === 0) await world.settle(life.storage.purge());
+    for (let i = int(6); i > 0; i--) server.write(next++, int(3) === 0 ? int(3000) : int(60));
+    if (int(8) === 0) server.storage.rollLog();
+    if (int(10) === 0) await world.settle(server.storage.purge());
     if (int(2) === 0) await world.clock.run(int(4));
   }
   return next;
@@ -64,7 +64,7 @@ test("a power failure at any time loses no acknowledged transaction", async () =
       fc.constantFrom(0, 4, 16),
       fc.constantFrom<Compression>(Compression.none, Compression.snappy),
       (seed, preAllocSizeKb, snapshotCompression) =>
-        liveAndDie(seed, { preAllocSizeKb, snapshotCompression, snapCount: 12, txnLogSizeLimitInKb: 8 }),
+        runWithCrashes(seed, { preAllocSizeKb, snapshotCompression, snapCount: 12, txnLogSizeLimitInKb: 8 }),
     ),
     { numRuns: 60, includeErrorInReport: true },
   );
@@ -105,9 +105,9 @@ test("a garbled sector followed by other records is not mistaken for the start o
   const path = `${VERSION_DIR}/log.1`;
   const content = await world.settle(contentOf(world.disk, path));
   for (const offset of [16, recordStart(content, 1), recordStart(content, 2)]) {
-    const spoiled = content.slice();
-    for (let i = 4; i < 300; i++) spoiled[offset + i] = 0x3f ^ i;
-    await world.settle(putContent(world.disk, path, spoiled));
+    const corrupted = content.slice();
+    for (let i = 4; i < 300; i++) corrupted[offset + i] = 0x3f ^ i;
+    await world.settle(putContent(world.disk, path, corrupted));
     await assert.rejects(start(world), /is corrupt/, `at ${offset}`);
     world.disk.kill();
   }
@@ -121,7 +121,7 @@ function recordStart(content: Uint8Array, count: number): number {
   return at;
 }
 
-async function giveUpOn(dataBytes: number, seeds: number): Promise<void> {
+async function checkRestartAfterFailedSync(dataBytes: number, seeds: number): Promise<void> {
   for (let seed = 0; seed < seeds; seed++) {
     const world = makeWorld(seed);
     const first = await start(world);
@@ -145,7 +145,7 @@ async function giveUpOn(dataBytes: number, seeds: number): Promise<void> {
   }
 }
 
-test("data from a failed sync is rewritten before the restarted server appends to the log", () => giveUpOn(10, 20));
+test("data from a failed sync is rewritten before the restarted server appends to the log", () => checkRestartAfterFailedSync(10, 20));
 
 test("an entry larger than a group is also rewritten after a failed sync", () =>
-  giveUpOn(LARGER_THAN_A_GROUP_BYTES, 3));
+  checkRestartAfterFailedSync(LARGER_THAN_A_GROUP_BYTES, 3));

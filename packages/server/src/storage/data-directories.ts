@@ -39,11 +39,11 @@ export class DataDirectories {
     const directories = new DataDirectories(options);
     const { dataDir, dataLogDir, snapshots, logs } = directories;
     try {
-      for (const directory of new Set([snapshots, logs])) await provide(disk, directory, autoCreate);
+      for (const directory of new Set([snapshots, logs])) await ensureDirectory(disk, directory, autoCreate);
       for (const directory of new Set([dataDir, dataLogDir])) {
         directories.#locks.push(await lock(disk, directory, holder));
       }
-      if (snapshots !== logs) await refuseMixing(disk, directories);
+      if (snapshots !== logs) await rejectMisplacedFiles(disk, directories);
       await removeUnfinished(disk, snapshots);
       return directories;
     } catch (error) {
@@ -62,7 +62,7 @@ export class DataDirectories {
   }
 }
 
-async function provide(disk: Disk, directory: string, autoCreate: boolean): Promise<void> {
+async function ensureDirectory(disk: Disk, directory: string, autoCreate: boolean): Promise<void> {
   try {
     const found = await disk.stat(directory);
     if (found?.kind === "directory") return;
@@ -90,7 +90,7 @@ async function lock(disk: Disk, directory: string, holder: string): Promise<Disk
   }
 }
 
-async function refuseMixing(disk: Disk, { snapshots, logs }: DataDirectories): Promise<void> {
+async function rejectMisplacedFiles(disk: Disk, { snapshots, logs }: DataDirectories): Promise<void> {
   const [strayLog] = await listLogs(disk, snapshots);
   const [straySnapshot] = await listSnapshots(disk, logs);
   const stray = strayLog ?? straySnapshot;

@@ -3,16 +3,16 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { makeZxid, type Zxid, zxidHex } from "@vivarium/core/protocol";
 import { changeFile, flipBit, range, receiveSnapshot, writeAll } from "./testing/data-files.ts";
-import { type Life, makeWorld, start, type World } from "./testing/memory-storage.ts";
+import { type ServerRun, makeWorld, start, type World } from "./testing/memory-storage.ts";
 
 const FIRST_EPOCH = range(makeZxid(1, 1), makeZxid(1, 5));
 
-async function afterFirstEpoch(): Promise<{ world: World; life: Life }> {
+async function afterFirstEpoch(): Promise<{ world: World; server: ServerRun }> {
   const world = makeWorld();
-  const life = await start(world);
-  await world.settle(life.storage.takeSnapshot(life.state.source()));
-  await writeAll(world, life, FIRST_EPOCH);
-  return { world, life };
+  const server = await start(world);
+  await world.settle(server.storage.takeSnapshot(server.state.source()));
+  await writeAll(world, server, FIRST_EPOCH);
+  return { world, server };
 }
 
 const removeWatermark = (world: World): void => changeFile(world, "vivarium.watermark", () => null);
@@ -25,9 +25,9 @@ for (const [name, received, later] of [
 ] as [string, Zxid, Zxid[]][]) {
   const snapshot = `snapshot.${zxidHex(received)}`;
   const synced = async (): Promise<World> => {
-    const { world, life } = await afterFirstEpoch();
-    await receiveSnapshot(world, life, received);
-    await writeAll(world, life, later);
+    const { world, server } = await afterFirstEpoch();
+    await receiveSnapshot(world, server, received);
+    await writeAll(world, server, later);
     world.disk.crash();
     return world;
   };
@@ -68,8 +68,8 @@ for (const [name, received, later] of [
 }
 
 test("the state that a snapshot replaced is not rebuilt from the log, even if the log reaches its zxid", async () => {
-  const { world, life } = await afterFirstEpoch();
-  await receiveSnapshot(world, life, makeZxid(1, 5));
+  const { world, server } = await afterFirstEpoch();
+  await receiveSnapshot(world, server, makeZxid(1, 5));
   world.disk.crash();
   changeFile(world, "snapshot.100000005", flipBit(30));
   await assert.rejects(start(world), { damage: "gap" });
@@ -77,12 +77,12 @@ test("the state that a snapshot replaced is not rebuilt from the log, even if th
 
 /** Three log files, of which the second ends epoch 1 and the third starts epoch 2. */
 async function twoEpochs(): Promise<World> {
-  const { world, life } = await afterFirstEpoch();
+  const { world, server } = await afterFirstEpoch();
   for (const zxid of [makeZxid(1, 6), makeZxid(2, 1)]) {
-    life.storage.rollLog();
-    await writeAll(world, life, [zxid]);
+    server.storage.rollLog();
+    await writeAll(world, server, [zxid]);
   }
-  await world.settle(life.storage.close());
+  await world.settle(server.storage.close());
   return world;
 }
 
@@ -121,14 +121,14 @@ test("a boundary that one start has replayed stays unproven, and a later loss be
 });
 
 test("after a purge, a member with a gap recovers from each snapshot that remains", async () => {
-  const { world, life } = await afterFirstEpoch();
-  await receiveSnapshot(world, life, makeZxid(1, 20));
+  const { world, server } = await afterFirstEpoch();
+  await receiveSnapshot(world, server, makeZxid(1, 20));
   for (const zxid of range(makeZxid(2, 1), makeZxid(2, 2))) {
-    await writeAll(world, life, [zxid]);
-    await world.settle(life.storage.takeSnapshot(life.state.source()));
-    life.storage.rollLog();
+    await writeAll(world, server, [zxid]);
+    await world.settle(server.storage.takeSnapshot(server.state.source()));
+    server.storage.rollLog();
   }
-  assert.deepEqual(await world.settle(life.storage.purge()), ["/data/version-2/snapshot.0"]);
+  assert.deepEqual(await world.settle(server.storage.purge()), ["/data/version-2/snapshot.0"]);
   for (const name of ["snapshot.200000002", "snapshot.200000001"]) {
     world.disk.crash();
     changeFile(world, name, flipBit(30));
@@ -140,7 +140,7 @@ for (const zxid of [makeZxid(1, 5), makeZxid(1, 7), makeZxid(2, 2)]) {
   test(`appending 0x${zxidHex(zxid)} after 0x100000005 breaks an invariant, also after a restart`, async () => {
     const { world } = await afterFirstEpoch();
     world.disk.crash();
-    const life = await start(world);
-    assert.throws(() => life.write(zxid), /a transaction follows the one before it or starts an epoch/);
+    const server = await start(world);
+    assert.throws(() => server.write(zxid), /a transaction follows the one before it or starts an epoch/);
   });
 }

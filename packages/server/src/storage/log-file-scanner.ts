@@ -46,7 +46,7 @@ export async function scanLogFile(file: ReadableFile, visit: VisitRecord, from =
   try {
     if (from > 0) return await scanRecords(window, visit);
     if (!(await window.fill(LOG_HEADER_BYTES))) return { kind: "headerless", goodBytes: 0 };
-    if (window.reader.int() !== LOG_MAGIC) return await withoutHeader(window);
+    if (window.reader.int() !== LOG_MAGIC) return await classifyMissingHeader(window);
     window.reader.offset = LOG_HEADER_BYTES;
     return await scanRecords(window, visit);
   } finally {
@@ -72,7 +72,7 @@ export async function scanFile(disk: Disk, path: string, visit: VisitRecord, fro
  * Classifies a file without the magic number. An interrupted first write may have persisted any of its sectors, but a
  * lost header sector is all zeros.
  */
-async function withoutHeader(window: FileWindow): Promise<LogFileEnd> {
+async function classifyMissingHeader(window: FileWindow): Promise<LogFileEnd> {
   window.reader.offset = 0;
   const start = await window.peek(2 * MAX_GROUP_BYTES);
   const headerIsLost = isZero(start, 0, Math.min(SECTOR_BYTES, start.length));
@@ -84,25 +84,25 @@ async function scanRecords(window: FileWindow, visit: VisitRecord): Promise<LogF
   const entry = new Reader(window.reader.bytes);
   for (;;) {
     if (window.available < RECORD_HEADER_BYTES && !(await window.fill(RECORD_HEADER_BYTES))) {
-      return window.restIsZero() ? { kind: "complete", goodBytes: window.position } : bad(window, "it is truncated");
+      return window.restIsZero() ? { kind: "complete", goodBytes: window.position } : classifyInvalidRecord(window, "it is truncated");
     }
     const { view } = window.reader;
     const at = window.reader.offset;
     const size = view.getInt32(at + 8);
     const checksum = view.getUint32(at + 4);
     if (size === 0 && checksum === 0) return endAtZeros(window);
-    if (size < ENTRY_MIN_BYTES) return bad(window, `its length is ${size}`);
+    if (size < ENTRY_MIN_BYTES) return classifyInvalidRecord(window, `its length is ${size}`);
     const total = size + RECORD_OVERHEAD_BYTES;
     if (window.available < total) {
-      if (!(await window.fill(total))) return bad(window, `its length is ${size}, but the file ends before that`);
+      if (!(await window.fill(total))) return classifyInvalidRecord(window, `its length is ${size}, but the file ends before that`);
       continue;
     }
     const start = at + RECORD_HEADER_BYTES;
     const end = start + size;
     const { bytes } = window.reader;
-    if (bytes[end] !== RECORD_END) return bad(window, "its end mark is missing");
+    if (bytes[end] !== RECORD_END) return classifyInvalidRecord(window, "its end mark is missing");
     if (view.getUint32(at) !== 0 || adler32(bytes, start, end) !== checksum)
-      return bad(window, "its checksum is wrong");
+      return classifyInvalidRecord(window, "its checksum is wrong");
     entry.reset(bytes, start, end);
     if (!visit(entry, entryZxid(view, start), window.position)) return { kind: "stopped", goodBytes: window.position };
     window.reader.offset = end + 1;
@@ -121,7 +121,7 @@ async function endAtZeros(window: FileWindow): Promise<LogFileEnd> {
  * Classifies an invalid record as torn or corrupt. A torn write spans at most one group, or one larger record that was
  * written alone.
  */
-async function bad(window: FileWindow, reason: string): Promise<LogFileEnd> {
+async function classifyInvalidRecord(window: FileWindow, reason: string): Promise<LogFileEnd> {
   const goodBytes = window.position;
   const { reader, available } = window;
   const size = available < RECORD_HEADER_BYTES ? 0 : reader.view.getInt32(reader.offset + 8);

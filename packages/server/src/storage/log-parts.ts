@@ -63,7 +63,7 @@ export interface LogPartsOptions extends Pick<ReadTxnLogOptions, "continuity" | 
   readonly from?: LogMark;
 }
 
-interface Growing {
+interface PartBuilder {
   readonly path: string;
   readonly start: number;
   readonly first: Zxid;
@@ -79,7 +79,7 @@ interface Growing {
  * @throws StorageError if transactions are missing or corrupt
  */
 export async function findLogParts(options: LogPartsOptions): Promise<LogPart[]> {
-  const found: Growing[] = [];
+  const found: PartBuilder[] = [];
   await readTxnLog({
     ...options,
     visit({ view, offset: at, end }, zxid, path, offset) {
@@ -117,8 +117,8 @@ export async function findTransaction(
   const log = (await listLogs(disk, directory)).findLast((file) => file.zxid <= zxid);
   if (log === undefined) return null;
   if (basename(log.path) === seen?.file) {
-    const there = await markAt(disk, log.path, seen.offset);
-    if (there.zxid === zxid) return there;
+    const candidate = await markAt(disk, log.path, seen.offset);
+    if (candidate.zxid === zxid) return candidate;
   }
   let foundAt = -1;
   await scanFile(disk, log.path, (_, found, offset) => {

@@ -17,11 +17,11 @@ export interface MakeDurableOptions {
  * data from its cache, and later syncs succeed without writing it. The previous process may have exited because of such
  * an error, so its last group is rewritten with the same bytes.
  */
-export async function makeDurable(disk: Disk, path: string, doubtful?: MakeDurableOptions): Promise<void> {
+export async function makeDurable(disk: Disk, path: string, rewrite?: MakeDurableOptions): Promise<void> {
   try {
     const file = await disk.open(path, "update");
     try {
-      if (doubtful !== undefined) await writeAgain(file, doubtful);
+      if (rewrite !== undefined) await writeAgain(file, rewrite);
       await file.datasync();
     } finally {
       await file.close();

@@ -8,7 +8,7 @@ import type { Disk } from "@vivarium/core/runtime";
 import type { DataDirectories } from "./data-directories.ts";
 import { DIGEST_ALARM_FILE, readDigestAlarm } from "./digest-alarm-file.ts";
 import { listLogs, listSnapshots, type SnapshotFile } from "./file-names.ts";
-import { looksWhole } from "./snapshot-reader.ts";
+import { looksComplete } from "./snapshot-reader.ts";
 import { StorageError, storageErrorFrom } from "./storage-error.ts";
 
 /** The same minimum as in Apache. */
@@ -29,7 +29,7 @@ export async function findPurgeable(
   disk: Disk,
   directories: DataDirectories,
   snapRetainCount: number,
-  isUsable = isWhole,
+  isUsable = isComplete,
 ): Promise<string[]> {
   if (snapRetainCount < MIN_SNAP_RETAIN_COUNT) {
     throw new RangeError(`autopurge.snapRetainCount must be at least ${MIN_SNAP_RETAIN_COUNT}, not ${snapRetainCount}`);
@@ -71,10 +71,10 @@ export async function deleteFiles(disk: Disk, paths: readonly string[]): Promise
   }
 }
 
-async function isWhole(disk: Disk, snapshot: SnapshotFile): Promise<boolean> {
+async function isComplete(disk: Disk, snapshot: SnapshotFile): Promise<boolean> {
   const file = await disk.open(snapshot.path, "read");
   try {
-    return await looksWhole(file, snapshot.compression);
+    return await looksComplete(file, snapshot.compression);
   } finally {
     await file.close();
   }

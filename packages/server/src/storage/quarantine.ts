@@ -8,7 +8,7 @@
  * The caller must hold the locks of the directories and must have no log open.
  */
 import { join } from "node:path";
-import { broken } from "@vivarium/core/base";
+import { unreachable } from "@vivarium/core/base";
 import type { Disk } from "@vivarium/core/runtime";
 import { readSmallFile, writeFileAtomically } from "./atomic-file.ts";
 import { DataDirectories } from "./data-directories.ts";
@@ -112,8 +112,8 @@ export async function quarantineFiles(
   directories: DataDirectories,
   marker: RepairMarker,
 ): Promise<RepairMarker> {
-  const target = quarantineDirectories(directories, marker.quarantine ?? broken("a quarantine is named first"));
-  await makeQuarantine(disk, target);
+  const target = quarantineDirectories(directories, marker.quarantine ?? unreachable("a quarantine is named first"));
+  await createQuarantine(disk, target);
   await moveFiles(disk, directories, target, EPOCH_FILES);
   for (const name of EPOCH_FILES) {
     const original = join(directories.snapshots, name);
@@ -139,7 +139,7 @@ export async function undoRepair(
   marker: RepairMarker,
   wallMs: number,
 ): Promise<void> {
-  const original = quarantineDirectories(directories, marker.original ?? broken("there are files to move back"));
+  const original = quarantineDirectories(directories, marker.original ?? unreachable("there are files to move back"));
   if (marker.step === "quarantine") await quarantineFiles(disk, directories, marker);
   for (const directory of [original.snapshots, original.logs]) {
     if (await exists(disk, directory)) continue;
@@ -148,7 +148,7 @@ export async function undoRepair(
   }
   if (marker.step !== "undo") {
     const partial = quarantineDirectories(directories, await nextName(disk, directories, "undo", wallMs));
-    await makeQuarantine(disk, partial);
+    await createQuarantine(disk, partial);
     // The epoch files stay until their copies replace them: a crash must not leave the directory without them.
     await moveFiles(disk, directories, partial, EPOCH_FILES);
     await writeRepairMarker(disk, directories, { ...marker, step: "undo" });
@@ -168,7 +168,7 @@ async function nextName(
   return `${sequence}-${time}-${kind}`;
 }
 
-async function makeQuarantine(disk: Disk, { snapshots, logs }: DataDirectories): Promise<void> {
+async function createQuarantine(disk: Disk, { snapshots, logs }: DataDirectories): Promise<void> {
   for (const directory of new Set([snapshots, logs])) {
     try {
       await disk.makeDirectory(directory);

@@ -47,24 +47,24 @@ async function putSnapshot(world: World, zxid: Zxid): Promise<string> {
     lastProcessedZxid: true,
     unfinishedSuffix: "1",
     signal,
-    onWhole: () => {},
+    onComplete: () => {},
   });
   return (await world.settle(written))?.path ?? "";
 }
 
-async function begin(world: World, config: Partial<StorageConfig> = {}) {
-  const life = await start(world, { trustEmptySnapshot: false, ...config });
+async function recoverServer(world: World, config: Partial<StorageConfig> = {}) {
+  const server = await start(world, { trustEmptySnapshot: false, ...config });
   return {
-    ...life,
-    created: life.state.createdZxids().sort((a, b) => a - b),
-    last: life.recovered.lastProcessedZxid,
+    ...server,
+    created: server.state.createdZxids().sort((a, b) => a - b),
+    last: server.recovered.lastProcessedZxid,
   };
 }
 
 test("without files, the state is empty at zxid 0, or at -1 if db.autocreate is false", async () => {
-  const trusted = await begin(makeWorld());
+  const trusted = await recoverServer(makeWorld());
   assert.deepEqual([trusted.last, trusted.recovered.needsSnapshot], [0, true]);
-  const distrusted = await begin(makeWorld(), { dbAutoCreate: false });
+  const distrusted = await recoverServer(makeWorld(), { dbAutoCreate: false });
   assert.deepEqual([distrusted.last, distrusted.recovered.needsSnapshot], [-1, false]);
 });
 
@@ -72,18 +72,18 @@ test("the file `initialize` makes an empty state trusted, once", async () => {
   const world = makeWorld();
   await world.settle(world.disk.makeDirectory(DATA_DIR));
   await world.settle(putContent(world.disk, `${DATA_DIR}/initialize`, new Uint8Array(0)));
-  assert.equal((await begin(world, { dbAutoCreate: false })).last, 0);
+  assert.equal((await recoverServer(world, { dbAutoCreate: false })).last, 0);
   world.disk.kill();
-  assert.equal((await begin(world, { dbAutoCreate: false })).last, -1);
+  assert.equal((await recoverServer(world, { dbAutoCreate: false })).last, -1);
 });
 
 test("a log without a snapshot is refused unless snapshot.trust.empty is set", async () => {
   const world = makeWorld();
   await putLog(world, 1, 2, 3);
-  await assert.rejects(begin(world), /log\.1: there is a log, but no snapshot.*trust\.empty=true/);
+  await assert.rejects(recoverServer(world), /log\.1: there is a log, but no snapshot.*trust\.empty=true/);
   world.disk.kill();
-  const life = await begin(world, { trustEmptySnapshot: true });
-  assert.deepEqual([life.created, life.last, life.recovered.needsSnapshot], [[1, 2, 3], 3, true]);
+  const server = await recoverServer(world, { trustEmptySnapshot: true });
+  assert.deepEqual([server.created, server.last, server.recovered.needsSnapshot], [[1, 2, 3], 3, true]);
 });
 
 test("replays the log after the snapshot, across files and into a new epoch", async () => {
@@ -91,10 +91,10 @@ test("replays the log after the snapshot, across files and into a new epoch", as
   await putSnapshot(world, 3);
   await putLog(world, 1, 2, 3, 4);
   await putLog(world, 5, 6, 0x1_0000_0001);
-  const life = await begin(world);
-  assert.deepEqual(life.created, [1, 2, 3, 4, 5, 6, 0x1_0000_0001]);
-  assert.equal(life.recovered.snapshot?.zxid, 3);
-  assert.equal(life.recovered.replayed, 4);
+  const server = await recoverServer(world);
+  assert.deepEqual(server.created, [1, 2, 3, 4, 5, 6, 0x1_0000_0001]);
+  assert.equal(server.recovered.snapshot?.zxid, 3);
+  assert.equal(server.recovered.replayed, 4);
 });
 
 test("reports missing transactions after the snapshot, between files and within a file", async () => {
@@ -111,28 +111,28 @@ test("reports missing transactions after the snapshot, between files and within 
     const world = makeWorld();
     await putSnapshot(world, 3);
     for (const zxids of logs) await putLog(world, ...zxids);
-    await assert.rejects(begin(world), message, what);
+    await assert.rejects(recoverServer(world), message, what);
   }
 });
 
 test("discards a corrupt snapshot and replays the log from the previous snapshot", async () => {
-  const spoil: Record<string, (content: Uint8Array) => Uint8Array> = {
+  const corruptions: Record<string, (content: Uint8Array) => Uint8Array> = {
     truncated: (content) => content.slice(0, -1),
     empty: () => new Uint8Array(0),
     "a changed byte": (content) => content.map((byte, i) => (i === 60 ? byte ^ 1 : byte)),
     "an impossible length": (content) => content.map((byte, i) => (i === 24 ? 0x7f : byte)),
     "one byte too many before the end": (content) => Uint8Array.of(...content.slice(0, -13), 0, ...content.slice(-13)),
   };
-  for (const [what, change] of Object.entries(spoil)) {
+  for (const [what, change] of Object.entries(corruptions)) {
     const world = makeWorld();
     await putSnapshot(world, 3);
     await putLog(world, 1, 2, 3, 4, 5, 6);
     const newest = await putSnapshot(world, 5);
     await putContentAt(world, newest, change);
-    const life = await begin(world);
-    assert.deepEqual(life.created, [1, 2, 3, 4, 5, 6], what);
-    assert.equal(life.recovered.snapshot?.zxid, 3, what);
-    assert.match(life.warnings.join(), /snapshot\.5: not usable/);
+    const server = await recoverServer(world);
+    assert.deepEqual(server.created, [1, 2, 3, 4, 5, 6], what);
+    assert.equal(server.recovered.snapshot?.zxid, 3, what);
+    assert.match(server.warnings.join(), /snapshot\.5: not usable/);
   }
 });
 
@@ -145,7 +145,7 @@ test("if no snapshot can be read the server does not start empty", async () => {
   const world = makeWorld();
   const path = await putSnapshot(world, 3);
   await putContentAt(world, path, (content) => content.fill(0, 20, 40));
-  await assert.rejects(begin(world), /snapshot\.3: neither this snapshot nor any older one can be read/);
+  await assert.rejects(recoverServer(world), /snapshot\.3: neither this snapshot nor any older one can be read/);
 });
 
 test("a transaction of an unknown type fails recovery with an error that names its zxid", async () => {
@@ -157,7 +157,7 @@ test("a transaction of an unknown type fails recovery with an error that names i
   writeLogHeader(writer);
   writeRecord(writer, entry);
   await putFile(world, "log.4", writer.copy());
-  await assert.rejects(begin(world), /transaction 4 in the log has a valid checksum but cannot be decoded/);
+  await assert.rejects(recoverServer(world), /transaction 4 in the log has a valid checksum but cannot be decoded/);
 });
 
 test("a read error is not treated as a corrupt snapshot", async () => {
@@ -165,7 +165,7 @@ test("a read error is not treated as a corrupt snapshot", async () => {
   await putSnapshot(world, 3);
   await putSnapshot(world, 5);
   world.disk.fault = (operation, path) => (operation === "read" && path.includes("snapshot.5") ? "EIO" : null);
-  await assert.rejects(begin(world), /snapshot\.5: reading the snapshot failed.*hardware error/);
+  await assert.rejects(recoverServer(world), /snapshot\.5: reading the snapshot failed.*hardware error/);
 });
 
 test("with a separate dataLogDir, logs among the snapshots and snapshots among the logs are refused", async () => {
@@ -181,10 +181,10 @@ test("with a separate dataLogDir, logs among the snapshots and snapshots among t
 
 test("a locked or missing directory is refused, and closing the storage releases the lock", async () => {
   const world = makeWorld();
-  const life = await begin(world);
-  await assert.rejects(begin(world), { name: "DirectoryLockedError", holder: "the test's server" });
-  await world.settle(life.storage.close());
-  await world.settle((await begin(world)).storage.close());
+  const server = await recoverServer(world);
+  await assert.rejects(recoverServer(world), { name: "DirectoryLockedError", holder: "the test's server" });
+  await world.settle(server.storage.close());
+  await world.settle((await recoverServer(world)).storage.close());
   const options = { disk: world.disk, dataDir: "/none", autoCreate: false, holder: "us" };
   await assert.rejects(world.settle(DataDirectories.open(options)), /none.*does not exist.*datadir\.autocreate/);
 });
@@ -195,7 +195,7 @@ test("startup removes unfinished snapshots and keeps unrelated files", async () 
   for (const name of ["snapshot.9.tmp", "snapshot.9.gz.tmp", "snapshot.9.12ab.tmp", "notes.tmp", "currentEpoch.tmp"]) {
     await putFile(world, name, Uint8Array.of(1));
   }
-  await begin(world);
+  await recoverServer(world);
   const names = await world.settle(world.disk.readDirectory(VERSION_DIR));
   assert.deepEqual(names.sort(), ["currentEpoch.tmp", "notes.tmp", "snapshot.3", "vivarium.watermark"]);
 });

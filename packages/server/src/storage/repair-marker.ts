@@ -43,9 +43,9 @@ const DAMAGED_MARKER: RepairMarker = {
   epochsLost: true,
 };
 
-type MarkerPlace = Pick<DataDirectories, "snapshots">;
+type MarkerLocation = Pick<DataDirectories, "snapshots">;
 
-export function repairMarkerPath({ snapshots }: MarkerPlace): string {
+export function repairMarkerPath({ snapshots }: MarkerLocation): string {
   return join(snapshots, REPAIR_MARKER_FILE);
 }
 
@@ -54,7 +54,7 @@ export function repairMarkerPath({ snapshots }: MarkerPlace): string {
  * @returns null if the directory is not being repaired
  * @throws StorageError if the file cannot be read
  */
-export async function readRepairMarker(disk: Disk, directories: MarkerPlace): Promise<RepairMarker | null> {
+export async function readRepairMarker(disk: Disk, directories: MarkerLocation): Promise<RepairMarker | null> {
   const bytes = await readSmallFile(disk, repairMarkerPath(directories));
   if (bytes === null) return null;
   const [json = "", checksum] = bytes.split("\n");
@@ -67,7 +67,7 @@ export async function readRepairMarker(disk: Disk, directories: MarkerPlace): Pr
  * standalone server.
  * @throws DamagedDataError if the marker exists
  */
-export async function refuseUnfinishedRepair(disk: Disk, directories: MarkerPlace): Promise<void> {
+export async function refuseUnfinishedRepair(disk: Disk, directories: MarkerLocation): Promise<void> {
   const marker = await readRepairMarker(disk, directories);
   if (marker === null) return;
   const undo =
@@ -81,13 +81,13 @@ export async function refuseUnfinishedRepair(disk: Disk, directories: MarkerPlac
 }
 
 /** @throws StorageError */
-export async function writeRepairMarker(disk: Disk, directories: MarkerPlace, marker: RepairMarker): Promise<void> {
+export async function writeRepairMarker(disk: Disk, directories: MarkerLocation, marker: RepairMarker): Promise<void> {
   const json = Buffer.from(JSON.stringify(marker)).toString("latin1");
   await writeFileAtomically(disk, repairMarkerPath(directories), `${json}\n${checksumOf(json)}\n`);
 }
 
 /** @throws StorageError */
-export async function removeRepairMarker(disk: Disk, directories: MarkerPlace): Promise<void> {
+export async function removeRepairMarker(disk: Disk, directories: MarkerLocation): Promise<void> {
   const path = repairMarkerPath(directories);
   try {
     await disk.unlink(path);

@@ -26,10 +26,10 @@ export function snappyCompress(plain: Uint8Array): Uint8Array {
   let at = 0;
   const lastStart = plain.length - MIN_MATCH;
   while (at <= lastStart) {
-    const hash = Math.imul(word(plain, at), 0x1e35a7bd) >>> (32 - HASH_BITS);
+    const hash = Math.imul(int32At(plain, at), 0x1e35a7bd) >>> (32 - HASH_BITS);
     const candidate = table[hash] as number;
     table[hash] = at;
-    if (candidate >= at || word(plain, candidate) !== word(plain, at)) {
+    if (candidate >= at || int32At(plain, candidate) !== int32At(plain, at)) {
       // Take larger steps the longer no match is found, to skip quickly over incompressible data.
       at += 1 + ((at - literalStart) >> 5);
       continue;
@@ -44,7 +44,7 @@ export function snappyCompress(plain: Uint8Array): Uint8Array {
   return out.subarray(0, writeLiteral(out, to, plain, literalStart, plain.length));
 }
 
-function word(bytes: Uint8Array, at: number): number {
+function int32At(bytes: Uint8Array, at: number): number {
   return (
     (bytes[at] as number) |
     ((bytes[at + 1] as number) << 8) |

@@ -28,7 +28,7 @@ export function compress(chunks: Chunks, compression: Compression): Chunks {
     case Compression.gzip:
       return throughStream(chunks, createGzip());
     case Compression.snappy:
-      return snappyStream(chunks);
+      return compressSnappyStream(chunks);
   }
 }
 
@@ -39,7 +39,7 @@ export function decompress(chunks: Chunks, compression: Compression): Chunks {
     case Compression.gzip:
       return throughStream(chunks, createGunzip());
     case Compression.snappy:
-      return snappyUnstream(chunks);
+      return decompressSnappyStream(chunks);
   }
 }
 
@@ -53,7 +53,7 @@ async function* copies(chunks: Chunks): AsyncGenerator<Uint8Array> {
   for await (const chunk of chunks) yield chunk.slice();
 }
 
-async function* snappyStream(chunks: Chunks): AsyncGenerator<Uint8Array> {
+async function* compressSnappyStream(chunks: Chunks): AsyncGenerator<Uint8Array> {
   yield SNAPPY_MAGIC;
   yield SNAPPY_VERSIONS;
   const block = new Uint8Array(SNAPPY_BLOCK_BYTES);
@@ -80,7 +80,7 @@ function framedBlock(plain: Uint8Array): Uint8Array {
   return framed;
 }
 
-async function* snappyUnstream(chunks: Chunks): AsyncGenerator<Uint8Array> {
+async function* decompressSnappyStream(chunks: Chunks): AsyncGenerator<Uint8Array> {
   let pending = new Uint8Array(0);
   let needed = SNAPPY_HEADER_BYTES;
   let inHeader = true;

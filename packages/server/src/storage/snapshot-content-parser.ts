@@ -112,11 +112,11 @@ export class SnapshotContentParser {
         reader.offset = pathAt + 1;
         return this.#enter("end");
       }
-      this.#believe(pathSize, 0);
+      this.#checkLength(pathSize, 0);
       const pathEnd = pathAt + pathSize;
       if (pathEnd + 4 > end) break;
       const dataLength = view.getInt32(pathEnd);
-      this.#believe(dataLength, -1);
+      this.#checkLength(dataLength, -1);
       const dataAt = pathEnd + 4;
       const tailAt = dataLength > 0 ? dataAt + dataLength : dataAt;
       if (tailAt + NODE_TAIL_BYTES > end) break;
@@ -144,7 +144,7 @@ export class SnapshotContentParser {
     node.statAt = tailAt + 8;
   }
 
-  #believe(size: number, least: number): void {
-    if (size < least || size > this.#maxRecordBytes) throw new ProtocolError(`unreasonable length ${size} in a node`);
+  #checkLength(size: number, minimum: number): void {
+    if (size < minimum || size > this.#maxRecordBytes) throw new ProtocolError(`unreasonable length ${size} in a node`);
   }
 }

@@ -100,7 +100,7 @@ export async function readSnapshotFile(
   compression: Compression,
   sink: SnapshotSink,
 ): Promise<SnapshotParser> {
-  if (!(await looksWhole(file, compression))) throw new ProtocolError("it is incomplete");
+  if (!(await looksComplete(file, compression))) throw new ProtocolError("it is incomplete");
   const parser = new SnapshotParser(sink);
   let bytes = 0;
   const sizeBytes = await file.size();
@@ -116,19 +116,19 @@ export async function readSnapshotFile(
 }
 
 /** Checks only the first or last bytes, as Apache does. This is cheap and detects a truncated uncompressed file. */
-export async function looksWhole(file: ReadableFile, compression: Compression): Promise<boolean> {
+export async function looksComplete(file: ReadableFile, compression: Compression): Promise<boolean> {
   const size = await file.size();
   switch (compression) {
     case Compression.none:
-      return size >= PLAIN_MIN_BYTES && (await holds(file, size - END_MARK.length, END_MARK));
+      return size >= PLAIN_MIN_BYTES && (await hasBytesAt(file, size - END_MARK.length, END_MARK));
     case Compression.gzip:
-      return holds(file, 0, GZIP_MAGIC);
+      return hasBytesAt(file, 0, GZIP_MAGIC);
     case Compression.snappy:
-      return holds(file, 0, SNAPPY_MAGIC);
+      return hasBytesAt(file, 0, SNAPPY_MAGIC);
   }
 }
 
-async function holds(file: ReadableFile, position: number, expected: Uint8Array): Promise<boolean> {
+async function hasBytesAt(file: ReadableFile, position: number, expected: Uint8Array): Promise<boolean> {
   const found = new Uint8Array(expected.length);
   const count = await file.read(found, position);
   return count === expected.length && expected.every((byte, i) => found[i] === byte);

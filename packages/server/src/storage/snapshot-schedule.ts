@@ -29,12 +29,12 @@ export class SnapshotSchedule {
   restart(txns: number): void {
     this.#txns = txns;
     this.#bytes = 0;
-    this.#txnLimit = this.#halfCount + this.#below(this.#halfCount);
-    this.#byteLimit = this.#halfBytes + (Number.isFinite(this.#halfBytes) ? this.#below(this.#halfBytes) : 0);
+    this.#txnLimit = this.#halfCount + this.#randomBelow(this.#halfCount);
+    this.#byteLimit = this.#halfBytes + (Number.isFinite(this.#halfBytes) ? this.#randomBelow(this.#halfBytes) : 0);
   }
 
   /** Makes a snapshot due at the next transaction. Called when a snapshot is abandoned. */
-  owe(): void {
+  makeDue(): void {
     this.#txnLimit = 0;
   }
 
@@ -45,7 +45,7 @@ export class SnapshotSchedule {
     return this.#txns > this.#txnLimit || this.#bytes > this.#byteLimit;
   }
 
-  #below(limit: number): number {
+  #randomBelow(limit: number): number {
     return Math.floor((this.#random.int(TWO_POW_32) / TWO_POW_32) * limit);
   }
 }

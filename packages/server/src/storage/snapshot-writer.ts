@@ -25,7 +25,7 @@ export interface WriteSnapshotOptions {
   /** Discards the snapshot if aborted before `onComplete` is called. */
   signal: AbortSignal;
   /** Called when the content is durable, just before the file is renamed. */
-  onWhole(): void;
+  onComplete(): void;
 }
 
 /** Periodic syncs keep the final sync short, and also the concurrent syncs of the log. */
@@ -42,7 +42,7 @@ export async function writeSnapshot(
   source: SnapshotSource,
   options: WriteSnapshotOptions,
 ): Promise<SnapshotFile | null> {
-  const { disk, clock, directory, compression, unfinishedSuffix, signal, onWhole } = options;
+  const { disk, clock, directory, compression, unfinishedSuffix, signal, onComplete } = options;
   const path = snapshotPath(directory, source.zxid, compression);
   const unfinished = `${path}.${unfinishedSuffix}.tmp`;
   try {
@@ -53,7 +53,7 @@ export async function writeSnapshot(
       await file.close();
     }
     signal.throwIfAborted();
-    onWhole();
+    onComplete();
     await disk.rename(unfinished, path);
     await disk.syncDirectory(dirname(path));
     return { path, zxid: source.zxid, compression };

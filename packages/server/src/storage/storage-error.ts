@@ -1,4 +1,4 @@
-import { isFault } from "@vivarium/core/base";
+import { isProgrammingError } from "@vivarium/core/base";
 
 /**
  * A disk operation failed or a file is invalid. The server stops on this error, because its in-memory state may no
@@ -31,9 +31,9 @@ const ADVICE_BY_CODE: Record<string, string> = {
  * Wraps an operating system error in a StorageError with advice for the operator. StorageErrors and programming errors
  * are returned unchanged.
  */
-export function storageErrorFrom(error: unknown, file: string, doing: string): Error {
+export function storageErrorFrom(error: unknown, file: string, operation: string): Error {
   const { code = "", message } = error as Error & { code?: string };
-  if (error instanceof StorageError || isFault(error)) return error as Error;
+  if (error instanceof StorageError || isProgrammingError(error)) return error as Error;
   const advice = ADVICE_BY_CODE[code] ?? "Check this path and its disk, then start the server again";
-  return new StorageError(file, `${doing} failed: ${message}`, `${advice}.`.replace(/\.\.$/, "."), error);
+  return new StorageError(file, `${operation} failed: ${message}`, `${advice}.`.replace(/\.\.$/, "."), error);
 }

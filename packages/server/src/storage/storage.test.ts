@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { EpochFiles } from "./index.ts";
 import {
   contentOf,
-  type Life,
+  type ServerRun,
   makeWorld,
   putContent,
   start,
@@ -12,10 +12,10 @@ import {
   type World,
 } from "./testing/memory-storage.ts";
 
-async function write(world: World, life: Life, first: number, last: number): Promise<void> {
+async function write(world: World, server: ServerRun, first: number, last: number): Promise<void> {
   for (let zxid = first; zxid <= last; zxid++) {
-    life.write(zxid);
-    if (zxid % 3 === 0) await world.settle(life.storage.drained());
+    server.write(zxid);
+    if (zxid % 3 === 0) await world.settle(server.storage.drained());
   }
   await world.clock.run(10);
 }
@@ -24,28 +24,28 @@ const filesOf = async (world: World) => (await world.settle(world.disk.readDirec
 
 test("a snapshot is taken every snapCount/2 to snapCount transactions, each with a new log file", async () => {
   const world = makeWorld();
-  const life = await start(world, { snapCount: 20 });
-  await write(world, life, 1, 100);
+  const server = await start(world, { snapCount: 20 });
+  await write(world, server, 1, 100);
   const names = await filesOf(world);
   const snapshots = names.filter((name) => name.startsWith("snapshot."));
   const logs = names.filter((name) => name.startsWith("log."));
   assert.ok(snapshots.length >= 5 && snapshots.length <= 10, names.join(" "));
   assert.equal(logs.length, snapshots.length + 1);
-  assert.deepEqual(life.errors, []);
+  assert.deepEqual(server.errors, []);
 });
 
 test("a snapshot is taken when the log reaches snapSizeLimitInKb", async () => {
   const world = makeWorld();
-  const life = await start(world, { snapSizeLimitInKb: 8 });
-  for (let zxid = 1; zxid <= 40; zxid++) life.write(zxid, 1000);
+  const server = await start(world, { snapSizeLimitInKb: 8 });
+  for (let zxid = 1; zxid <= 40; zxid++) server.write(zxid, 1000);
   await world.clock.run(100);
   assert.ok((await filesOf(world)).some((name) => name.startsWith("snapshot.")));
 });
 
 test("purge keeps the newest complete snapshots and the logs they need", async () => {
   const world = makeWorld();
-  const life = await start(world, { snapCount: 20, snapRetainCount: 3 });
-  await write(world, life, 1, 120);
+  const server = await start(world, { snapCount: 20, snapRetainCount: 3 });
+  await write(world, server, 1, 120);
   const before = await filesOf(world);
   const snapshots = before
     .filter((name) => name.startsWith("snapshot."))
@@ -54,7 +54,7 @@ test("purge keeps the newest complete snapshots and the logs they need", async (
   const newest = `${VERSION_DIR}/snapshot.${snapshots[0]?.toString(16)}`;
   const content = await world.settle(contentOf(world.disk, newest));
   await world.settle(putContent(world.disk, newest, content.slice(0, -2)));
-  const deleted = await world.settle(life.storage.purge());
+  const deleted = await world.settle(server.storage.purge());
   const after = await filesOf(world);
   assert.deepEqual([...after, ...deleted.map((path) => path.split("/").at(-1))].sort(), before);
   const kept = snapshots.slice(0, 4).map((zxid) => `snapshot.${zxid.toString(16)}`);
@@ -68,27 +68,27 @@ test("purge keeps the newest complete snapshots and the logs they need", async (
 
 test("purging runs immediately and then every purgeIntervalHours", async () => {
   const world = makeWorld();
-  const life = await start(world, { snapCount: 20, purgeIntervalHours: 2 });
-  await write(world, life, 1, 100);
-  life.storage.startPurging();
+  const server = await start(world, { snapCount: 20, purgeIntervalHours: 2 });
+  await write(world, server, 1, 100);
+  server.storage.startPurging();
   await world.clock.run(10);
   const snapshots = async () => (await filesOf(world)).filter((name) => name.startsWith("snapshot.")).length;
   assert.equal(await snapshots(), 3);
-  await write(world, life, 101, 200);
+  await write(world, server, 101, 200);
   assert.ok((await snapshots()) > 3);
   await world.clock.run(2 * 3600 * 1000);
   assert.equal(await snapshots(), 3);
-  await world.settle(life.storage.close());
+  await world.settle(server.storage.close());
   assert.equal(world.clock.nextDueMs(), null);
 });
 
 for (const cutAfter of [7, 33, 60, 99]) {
   test(`truncate after ${cutAfter}: removes later transactions and snapshots, and writing continues`, async () => {
     const world = makeWorld();
-    const life = await start(world, { snapCount: 20 });
-    await world.settle(life.storage.takeSnapshot(life.state.source()));
-    await write(world, life, 1, 100);
-    await world.settle(life.storage.truncate(cutAfter));
+    const server = await start(world, { snapCount: 20 });
+    await world.settle(server.storage.takeSnapshot(server.state.source()));
+    await write(world, server, 1, 100);
+    await world.settle(server.storage.truncate(cutAfter));
     world.disk.crash();
     const next = await start(world, { snapCount: 20, trustEmptySnapshot: false });
     assert.equal(next.recovered.lastProcessedZxid, cutAfter);
@@ -101,12 +101,12 @@ for (const cutAfter of [7, 33, 60, 99]) {
 
 test("truncate to before the oldest snapshot is refused and changes nothing", async () => {
   const world = makeWorld();
-  const life = await start(world);
-  await write(world, life, 1, 10);
-  await world.settle(life.storage.takeSnapshot(life.state.source()));
+  const server = await start(world);
+  await write(world, server, 1, 10);
+  await world.settle(server.storage.takeSnapshot(server.state.source()));
   const before = await filesOf(world);
   await assert.rejects(
-    world.settle(life.storage.truncate(5)),
+    world.settle(server.storage.truncate(5)),
     /rollback to transaction 5, but no snapshot is that old/,
   );
   assert.deepEqual(await filesOf(world), before);
@@ -115,19 +115,19 @@ test("truncate to before the oldest snapshot is refused and changes nothing", as
 const EPOCH = 2 ** 32;
 
 /** Simulates a SNAP sync: replaces the stored state with one at `zxid`. */
-async function replaceAt(world: World, life: Life, zxid: number): Promise<void> {
-  await world.settle(life.storage.drained());
-  life.state.lastZxid = zxid;
-  await world.settle(life.storage.replace(life.state.source()));
+async function replaceAt(world: World, server: ServerRun, zxid: number): Promise<void> {
+  await world.settle(server.storage.drained());
+  server.state.lastZxid = zxid;
+  await world.settle(server.storage.replace(server.state.source()));
 }
 
 test("replace: stores the new state, and the log continues from it", async () => {
   const world = makeWorld();
-  const life = await start(world);
-  await world.settle(life.storage.takeSnapshot(life.state.source()));
-  await write(world, life, 1, 10);
-  await replaceAt(world, life, 20);
-  await write(world, life, 21, 25);
+  const server = await start(world);
+  await world.settle(server.storage.takeSnapshot(server.state.source()));
+  await write(world, server, 1, 10);
+  await replaceAt(world, server, 20);
+  await write(world, server, 21, 25);
   world.disk.crash();
   const next = await start(world, { trustEmptySnapshot: false });
   assert.equal(next.recovered.lastProcessedZxid, 25);
@@ -136,10 +136,10 @@ test("replace: stores the new state, and the log continues from it", async () =>
 
 test("replace with an older state removes all files, even if no snapshot is that old", async () => {
   const world = makeWorld();
-  const life = await start(world);
-  await write(world, life, 1, 10);
-  await world.settle(life.storage.takeSnapshot(life.state.source()));
-  await replaceAt(world, life, 5);
+  const server = await start(world);
+  await write(world, server, 1, 10);
+  await world.settle(server.storage.takeSnapshot(server.state.source()));
+  await replaceAt(world, server, 5);
   world.disk.crash();
   const next = await start(world, { trustEmptySnapshot: false });
   assert.deepEqual([next.recovered.lastProcessedZxid, next.recovered.snapshot?.zxid], [5, 5]);
@@ -148,25 +148,25 @@ test("replace with an older state removes all files, even if no snapshot is that
 
 test("readLog never crosses a gap that only a snapshot covers, even into a new epoch", async () => {
   const world = makeWorld();
-  const life = await start(world);
-  await world.settle(life.storage.takeSnapshot(life.state.source()));
-  await write(world, life, 1, 10);
-  await replaceAt(world, life, 20);
-  await write(world, life, EPOCH + 1, EPOCH + 3);
-  const read = (after: number) => world.settle(life.storage.readLog(after, () => true));
+  const server = await start(world);
+  await world.settle(server.storage.takeSnapshot(server.state.source()));
+  await write(world, server, 1, 10);
+  await replaceAt(world, server, 20);
+  await write(world, server, EPOCH + 1, EPOCH + 3);
+  const read = (after: number) => world.settle(server.storage.readLog(after, () => true));
   await assert.rejects(read(4), /the server continued from a snapshot/);
   assert.equal(await read(20), EPOCH + 3);
 });
 
 test("readLog visits only flushed transactions after a zxid while writes are in flight", async () => {
   const world = makeWorld();
-  const life = await start(world, { txnLogSizeLimitInKb: 1 });
-  await write(world, life, 1, 30);
+  const server = await start(world, { txnLogSizeLimitInKb: 1 });
+  await write(world, server, 1, 30);
   world.disk.syncDelayMs = 100;
-  for (let zxid = 31; zxid <= 35; zxid++) life.write(zxid);
+  for (let zxid = 31; zxid <= 35; zxid++) server.write(zxid);
   await world.clock.run(5);
   const seen: number[] = [];
-  const last = await world.settle(life.storage.readLog(12, (_, zxid) => seen.push(zxid) > 0));
+  const last = await world.settle(server.storage.readLog(12, (_, zxid) => seen.push(zxid) > 0));
   assert.equal(last, 30);
   assert.deepEqual(
     seen,
@@ -176,38 +176,38 @@ test("readLog visits only flushed transactions after a zxid while writes are in 
 
 test("a failed snapshot leaves no file and names it in the error, and the next snapshot succeeds", async () => {
   const world = makeWorld();
-  const life = await start(world);
-  await write(world, life, 1, 5);
+  const server = await start(world);
+  await write(world, server, 1, 5);
   for (const operation of ["open", "write", "datasync", "rename", "syncDirectory"] as const) {
     world.disk.fault = (what) => (what === operation ? "ENOSPC" : null);
-    const failing = world.settle(life.storage.takeSnapshot(life.state.source()));
+    const failing = world.settle(server.storage.takeSnapshot(server.state.source()));
     await assert.rejects(failing, /snapshot\.5: writing a snapshot failed.*Free some space/, operation);
     world.disk.fault = () => null;
     assert.ok(!(await filesOf(world)).some((name) => name.endsWith(".tmp")));
   }
-  const file = await world.settle(life.storage.takeSnapshot(life.state.source()));
+  const file = await world.settle(server.storage.takeSnapshot(server.state.source()));
   assert.equal(file?.path, `${VERSION_DIR}/snapshot.5`);
 });
 
 test("a snapshot on a slow disk is abandoned without waiting, and another is due with the next transaction", async () => {
   const world = makeWorld();
-  const life = await start(world);
-  await write(world, life, 1, 5);
+  const server = await start(world);
+  await write(world, server, 1, 5);
   const slow = (operation: string, path: string) => operation === "datasync" && path.includes("snapshot");
   const { perform } = world.disk;
   world.disk.perform = function (operation, path, act, delayMs) {
     return perform.call(this, operation, path, act, slow(operation, path) ? 60_000 : delayMs) as never;
   };
-  const abandoned = life.storage.takeSnapshot(life.state.source());
+  const abandoned = server.storage.takeSnapshot(server.state.source());
   await world.clock.run(100);
   const startMs = world.clock.monotonicMs();
-  life.storage.abandonSnapshot();
-  await world.settle(life.storage.drained());
+  server.storage.abandonSnapshot();
+  await world.settle(server.storage.drained());
   assert.ok(world.clock.monotonicMs() - startMs < 100);
-  assert.equal(life.storage.snapshotRunning, false);
+  assert.equal(server.storage.snapshotRunning, false);
   world.disk.perform = perform;
-  life.write(6);
-  assert.equal(life.storage.snapshotRunning, true);
+  server.write(6);
+  assert.equal(server.storage.snapshotRunning, true);
   await world.clock.run(1000);
   const snapshots = async () => (await filesOf(world)).filter((name) => name.startsWith("snapshot"));
   assert.equal(
@@ -221,38 +221,38 @@ test("a snapshot on a slow disk is abandoned without waiting, and another is due
 
 test("a snapshot that is already complete when abandoned is still renamed", async () => {
   const world = makeWorld();
-  const life = await start(world);
-  await write(world, life, 1, 5);
+  const server = await start(world);
+  await write(world, server, 1, 5);
   let isNamed = false;
   world.disk.fault = (operation) => {
     if (operation === "rename" && !isNamed) {
       isNamed = true;
-      life.storage.abandonSnapshot();
+      server.storage.abandonSnapshot();
     }
     return null;
   };
-  const file = await world.settle(life.storage.takeSnapshot(life.state.source()));
+  const file = await world.settle(server.storage.takeSnapshot(server.state.source()));
   assert.equal(file?.path, `${VERSION_DIR}/snapshot.5`);
 });
 
 test("one snapshot at a time: a second request gets the first one's file", async () => {
   const world = makeWorld();
-  const life = await start(world);
-  await write(world, life, 1, 5);
-  const first = life.storage.takeSnapshot(life.state.source());
-  assert.equal(life.storage.snapshotRunning, true);
+  const server = await start(world);
+  await write(world, server, 1, 5);
+  const first = server.storage.takeSnapshot(server.state.source());
+  assert.equal(server.storage.snapshotRunning, true);
   const closed: string[] = [];
-  const second = life.storage.takeSnapshot({ ...life.state.source(), close: () => void closed.push("second") });
+  const second = server.storage.takeSnapshot({ ...server.state.source(), close: () => void closed.push("second") });
   assert.deepEqual(closed, ["second"]);
   assert.deepEqual(await world.settle(second), await world.settle(first));
-  assert.equal(life.storage.snapshotRunning, false);
+  assert.equal(server.storage.snapshotRunning, false);
 });
 
 test("sizes reports the total size of the files", async () => {
   const world = makeWorld();
-  const life = await start(world, { preAllocSizeKb: 64 });
-  await write(world, life, 1, 5);
-  const { dataLogDirBytes } = await world.settle(life.storage.sizes());
+  const server = await start(world, { preAllocSizeKb: 64 });
+  await write(world, server, 1, 5);
+  const { dataLogDirBytes } = await world.settle(server.storage.sizes());
   const watermark = await world.settle(contentOf(world.disk, `${VERSION_DIR}/vivarium.watermark`));
   assert.equal(dataLogDirBytes, 16 + 64 * 1024 + watermark.length);
 });

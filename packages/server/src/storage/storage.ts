@@ -45,7 +45,7 @@ export interface StorageOptions {
 interface RunningSnapshot {
   readonly file: Promise<SnapshotFile | null>;
   readonly controller: AbortController;
-  isWhole: boolean;
+  isComplete: boolean;
 }
 
 const TWO_POW_32 = 0x1_0000_0000;
@@ -222,13 +222,13 @@ export class Storage {
       lastProcessedZxid: this.#config.serializeLastProcessedZxid,
       unfinishedSuffix: this.#options.random.int(TWO_POW_32).toString(16),
       signal: controller.signal,
-      onWhole: () => {
-        running.isWhole = true;
+      onComplete: () => {
+        running.isComplete = true;
       },
     }).finally(() => {
       if (this.#snapshot === running) this.#snapshot = null;
     });
-    const running: RunningSnapshot = { file, controller, isWhole: false };
+    const running: RunningSnapshot = { file, controller, isComplete: false };
     this.#snapshot = running;
     return file;
   }
@@ -240,15 +240,15 @@ export class Storage {
    */
   abandonSnapshot(): void {
     const running = this.#snapshot;
-    if (running === null || running.isWhole) return;
+    if (running === null || running.isComplete) return;
     invariant(!this.#isReplacing, "a snapshot that replaces all files is never abandoned");
     running.controller.abort();
     this.#snapshot = null;
-    this.#schedule.owe();
+    this.#schedule.makeDue();
   }
 
   /** Abandons or awaits the running snapshot, so that no snapshot file appears afterwards. */
-  async #withoutSnapshots(): Promise<void> {
+  async #stopSnapshots(): Promise<void> {
     this.abandonSnapshot();
     await this.#snapshot?.file.catch(() => {});
   }
@@ -286,7 +286,7 @@ export class Storage {
    * @throws StorageError
    */
   async truncate(zxid: Zxid): Promise<void> {
-    await this.#withoutSnapshots();
+    await this.#stopSnapshots();
     await this.#log.close();
     await this.#truncateFiles({ zxid, mayEmpty: false }).finally(() => this.#watermark.suspend());
   }
@@ -308,7 +308,7 @@ export class Storage {
   async replace(source: SnapshotSource): Promise<SnapshotFile | null> {
     const { zxid } = source;
     try {
-      await this.#withoutSnapshots();
+      await this.#stopSnapshots();
       await this.#log.close();
       await this.#truncateFiles({ zxid, mayEmpty: true });
     } catch (error) {
@@ -330,7 +330,7 @@ export class Storage {
    * @throws StorageError, or what `moveFiles` throws
    */
   async withFilesClosed<T>(moveFiles: () => Promise<T>): Promise<T> {
-    await this.#withoutSnapshots();
+    await this.#stopSnapshots();
     await this.#log.close();
     await this.#watermark.suspend();
     this.#last = -1;

@@ -45,14 +45,14 @@ for (const reservedBytes of [0, 16384]) {
     const { content, ends } = makeLog(12, reservedBytes);
     const firstCut = ends[7] as number;
     for (let cut = firstCut; cut <= (ends.at(-1) as number); cut++) {
-      const whole = upTo(ends.filter((end) => end <= cut).length);
+      const complete = upTo(ends.filter((end) => end <= cut).length);
       const world = makeWorld();
       const left = reservedBytes === 0 ? content.slice(0, cut) : content.slice().fill(0, cut);
       await world.settle(putContent(world.disk, "/log.1", left));
       // A torn write ends at a sector boundary. Zeros that start in the middle of a sector are corruption.
       if (reservedBytes > 0 && cut % 512 !== 0 && !ends.includes(cut)) continue;
-      assert.deepEqual(await readAll(world), whole, `cut at ${cut}`);
-      assert.deepEqual(await readAll(world), whole, `cut at ${cut}, second start`);
+      assert.deepEqual(await readAll(world), complete, `cut at ${cut}`);
+      assert.deepEqual(await readAll(world), complete, `cut at ${cut}, second start`);
     }
   });
 
@@ -60,16 +60,16 @@ for (const reservedBytes of [0, 16384]) {
     const { content, ends } = makeLog(5, reservedBytes);
     const world = makeWorld();
     for (let at = 16; at < (ends.at(-1) as number); at++) {
-      const spoiled = content.slice();
-      spoiled[at] = (spoiled[at] as number) ^ (1 << (at % 8));
-      await world.settle(putContent(world.disk, "/log.1", spoiled));
+      const corrupted = content.slice();
+      corrupted[at] = (corrupted[at] as number) ^ (1 << (at % 8));
+      await world.settle(putContent(world.disk, "/log.1", corrupted));
       await assert.rejects(readAll(world), (error: Error) => {
         assert.ok(error instanceof StorageError, `byte ${at}: ${error}`);
         assert.equal(error.file, "/log.1");
         assert.match(error.message, /record at offset \d+ is corrupt/);
         return true;
       });
-      assert.deepEqual(await world.settle(contentOf(world.disk, "/log.1")), spoiled, "nothing was changed");
+      assert.deepEqual(await world.settle(contentOf(world.disk, "/log.1")), corrupted, "nothing was changed");
     }
   });
 }
@@ -81,10 +81,10 @@ test("a flipped bit is detected even in a record full of zeros, which resembles 
   writeRecord(writer, entry);
   const world = makeWorld();
   for (let at = 16; at < writer.length; at++) {
-    const spoiled = new Uint8Array(8192);
-    spoiled.set(writer.written());
-    spoiled[at] = (spoiled[at] as number) ^ (1 << (at % 8));
-    await world.settle(putContent(world.disk, "/log.1", spoiled));
+    const corrupted = new Uint8Array(8192);
+    corrupted.set(writer.written());
+    corrupted[at] = (corrupted[at] as number) ^ (1 << (at % 8));
+    await world.settle(putContent(world.disk, "/log.1", corrupted));
     await assert.rejects(readAll(world), /record at offset 16 is corrupt/, `byte ${at}`);
   }
 });
@@ -135,16 +135,16 @@ test("a record counts as torn if a lost sector ends anywhere in its header", asy
 });
 
 test("a file without a header is removed if it is the last one, and is an error otherwise", async () => {
-  for (const unbegun of [new Uint8Array(0), new Uint8Array(9), new Uint8Array(4096)]) {
+  for (const headerless of [new Uint8Array(0), new Uint8Array(9), new Uint8Array(4096)]) {
     const world = makeWorld();
     await world.settle(putContent(world.disk, "/log.1", makeLog(3, 0).content));
-    await world.settle(putContent(world.disk, "/log.4", unbegun));
+    await world.settle(putContent(world.disk, "/log.4", headerless));
     assert.deepEqual(await readAll(world), [1, 2, 3]);
     assert.deepEqual(await world.settle(world.disk.readDirectory("/")), ["log.1"]);
     const writer = new Writer();
     writeLogHeader(writer);
     writeRecord(writer, createEntry(5));
-    await world.settle(putContent(world.disk, "/log.4", unbegun));
+    await world.settle(putContent(world.disk, "/log.4", headerless));
     await world.settle(putContent(world.disk, "/log.5", writer.copy()));
     await assert.rejects(readAll(world), /log\.4: the file is empty, but it is not the last/);
   }

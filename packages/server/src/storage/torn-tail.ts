@@ -31,7 +31,7 @@ export function looksTorn(bytes: Uint8Array, fileOffset: number): boolean {
   const checksum = view.getUint32(4);
   const size = view.getInt32(8);
   if (view.getUint32(0) !== 0 || size < 0) return false;
-  if (isWholeUnderAnotherLength(bytes, checksum)) return false;
+  if (matchesWithOtherLength(bytes, checksum)) return false;
   const end = RECORD_HEADER_BYTES + size;
   if (end >= bytes.length) return true;
   const computed = adler32(bytes, RECORD_HEADER_BYTES, end);
@@ -65,7 +65,7 @@ export function findRecord(bytes: Uint8Array): number {
  * Whether the checksum matches an entry that ends at some other end mark ('B'), which means that only the length is
  * corrupt.
  */
-function isWholeUnderAnotherLength(bytes: Uint8Array, checksum: number): boolean {
+function matchesWithOtherLength(bytes: Uint8Array, checksum: number): boolean {
   let adler = ADLER32_START;
   let summedTo = RECORD_HEADER_BYTES;
   const first = RECORD_HEADER_BYTES + ENTRY_MIN_BYTES;

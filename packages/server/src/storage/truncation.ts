@@ -48,7 +48,7 @@ export async function truncateAfter(options: TruncateOptions): Promise<void> {
       "Run `vivarium repair` on this member: it keeps a copy of its files and syncs from the leader.",
     );
   }
-  const cut = await findCut(disk, logs, zxid);
+  const cut = await findTruncationPoint(disk, logs, zxid);
   const kept = Math.max(base.zxid, cut?.last ?? -1);
   const tail = cut === null || mayEmpty || kept === zxid ? null : await tailOf(disk, cut.path, cut.end);
   if (tail !== null) {
@@ -63,7 +63,7 @@ export async function truncateAfter(options: TruncateOptions): Promise<void> {
       snapshots.filter((snapshot) => snapshot.zxid > zxid),
     );
     await removeAll(disk, directories.logs, logs.filter((log) => log.zxid > zxid).reverse());
-    if (cut !== null) await cutFile(disk, cut);
+    if (cut !== null) await truncateFile(disk, cut);
   } catch (error) {
     throw storageErrorFrom(error, directories.logs, "truncating the log");
   }
@@ -81,14 +81,14 @@ async function removeAll(disk: Disk, directory: string, files: readonly { path: 
 }
 
 /** The file in which the log will end. */
-interface Cut {
+interface TruncationPoint {
   readonly path: string;
   readonly end: LogFileEnd;
   /** The last zxid that remains in it, -1 if none does. */
   readonly last: Zxid;
 }
 
-async function findCut(disk: Disk, logs: readonly LogFile[], zxid: Zxid): Promise<Cut | null> {
+async function findTruncationPoint(disk: Disk, logs: readonly LogFile[], zxid: Zxid): Promise<TruncationPoint | null> {
   const log = logs.findLast((each) => each.zxid <= zxid);
   if (log === undefined) return null;
   let last = -1;
@@ -100,7 +100,7 @@ async function findCut(disk: Disk, logs: readonly LogFile[], zxid: Zxid): Promis
   return { path: log.path, end, last };
 }
 
-async function cutFile(disk: Disk, { path, end }: Cut): Promise<void> {
+async function truncateFile(disk: Disk, { path, end }: TruncationPoint): Promise<void> {
   const file = await disk.open(path, "update");
   try {
     await file.truncate(end.goodBytes);

@@ -152,7 +152,7 @@ export class TxnLogWriter {
     if (this.#failed) return;
     invariant(zxid > this.#lastAppended, "the log grows in the order of zxids");
     let group = this.#waiting.at(-1);
-    if (group === undefined || this.#startsFile || !hasRoom(group, entry)) {
+    if (group === undefined || this.#startsFile || !fitsInGroup(group, entry)) {
       group = this.#openGroup(zxid);
     }
     writeRecord(group.bytes, entry);
@@ -229,7 +229,7 @@ export class TxnLogWriter {
       invariant(lastZxid <= this.#lastDurable || !this.#options.forceSync, "a group is durable before it is reported");
       const lastEntryAt = bytes.length - 1 - lastEntryBytes;
       this.#latestTimeMs = Math.max(this.#latestTimeMs, entryTimeMs(bytes.view, lastEntryAt));
-      this.#giveBack(bytes);
+      this.#recycleBuffer(bytes);
       this.#lastFlushed = flushed.lastZxid;
       this.#options.onFlushed(flushed.lastZxid);
       if (group === undefined) [group, writing] = this.#startNext();
@@ -255,7 +255,7 @@ export class TxnLogWriter {
     }
   }
 
-  #giveBack(buffer: Writer): void {
+  #recycleBuffer(buffer: Writer): void {
     if (buffer.bytes.length > KEPT_BUFFER_BYTES || this.#spareBuffers.length === KEPT_BUFFERS) return;
     buffer.reset();
     this.#spareBuffers.push(buffer);
@@ -287,16 +287,16 @@ export class TxnLogWriter {
 
   /** Returns the open file if the group can be written to it without rolling or preallocating. */
   #readyFor(group: Group): DiskFile | null {
-    return group.startsFile || this.#isShortOfRoom ? null : this.#file;
+    return group.startsFile || this.#needsPreallocation ? null : this.#file;
   }
 
-  get #isShortOfRoom(): boolean {
+  get #needsPreallocation(): boolean {
     return this.#options.preAllocBytes > 0 && this.#position + PADDING_MARGIN_BYTES >= this.#reserved;
   }
 
   async #fileFor(group: Group): Promise<DiskFile> {
     if (group.startsFile || this.#file === null) return this.#openFile(group.firstZxid);
-    await this.#reserve(this.#file);
+    await this.#preallocate(this.#file);
     return this.#file;
   }
 
@@ -317,8 +317,8 @@ export class TxnLogWriter {
    * Preallocates space, so that most syncs need not also persist a new file size. Called only after the header is
    * synced, because a power failure must not leave a file of only zeros.
    */
-  async #reserve(file: DiskFile): Promise<void> {
-    while (this.#isShortOfRoom) this.#reserved += this.#options.preAllocBytes;
+  async #preallocate(file: DiskFile): Promise<void> {
+    while (this.#needsPreallocation) this.#reserved += this.#options.preAllocBytes;
     await file.truncate(this.#reserved);
   }
 
@@ -346,19 +346,19 @@ export class TxnLogWriter {
     );
   }
 
-  #fail(error: unknown, doing: string): void {
+  #fail(error: unknown, operation: string): void {
     this.#hasFailed = true;
     if (this.#failed) return;
     this.#failed = true;
     this.#waiting.length = 0;
-    this.#options.onError(storageErrorFrom(error, this.#file?.path ?? this.#options.directory, doing));
+    this.#options.onError(storageErrorFrom(error, this.#file?.path ?? this.#options.directory, operation));
   }
 }
 
 const DONE = Promise.resolve(true);
 
 /** Whether the entry fits in the group, leaving space for a file header that may be added later. */
-function hasRoom({ bytes }: Group, entry: Uint8Array): boolean {
+function fitsInGroup({ bytes }: Group, entry: Uint8Array): boolean {
   return bytes.length + entry.length + RECORD_OVERHEAD_BYTES + LOG_HEADER_BYTES <= MAX_GROUP_BYTES;
 }
 

@@ -1,4 +1,4 @@
-import { invariant, isFault } from "@vivarium/core/base";
+import { invariant, isProgrammingError } from "@vivarium/core/base";
 import type { Zxid } from "@vivarium/core/protocol";
 import type { Clock, Disk, Timer } from "@vivarium/core/runtime";
 import type { Epochs } from "./epoch-files.ts";
@@ -152,7 +152,7 @@ export class WatermarkKeeper {
         await writeWatermark(disk, directories, { ...this.#state, isClean: isClean && isComplete });
         this.#isFailing = false;
       } catch (error) {
-        if (isFault(error)) throw error;
+        if (isProgrammingError(error)) throw error;
         const effect = "the watermark cannot be updated, so corruption of recent transactions may go undetected";
         if (!this.#isFailing) onWarning(`${effect}: ${(error as Error).message}`);
         this.#isFailing = true;

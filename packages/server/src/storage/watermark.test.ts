@@ -12,7 +12,7 @@ import {
   watermarkZxid,
   writeAll,
 } from "./testing/data-files.ts";
-import { DATA_DIR, type Life, makeWorld, start, VERSION_DIR, type World } from "./testing/memory-storage.ts";
+import { DATA_DIR, type ServerRun, makeWorld, start, VERSION_DIR, type World } from "./testing/memory-storage.ts";
 import { createEntry, testStateBuilder } from "./testing/test-state.ts";
 
 const INTERVAL_MS = 1000;
@@ -22,22 +22,22 @@ const zeroSector = (content: Uint8Array) => content.fill(0, 1024, 1536);
 const endOf = (zxid: number): number => logContent(range(1, zxid)).length;
 
 /** A running server with snapshot.0 and the transactions 1 to 30 in log.1. */
-async function written(config: Partial<StorageConfig> = {}, seed = 1): Promise<{ world: World; life: Life }> {
+async function written(config: Partial<StorageConfig> = {}, seed = 1): Promise<{ world: World; server: ServerRun }> {
   const world = makeWorld(seed);
-  const life = await start(world, config);
-  await world.settle(life.storage.takeSnapshot(life.state.source()));
-  await writeAll(world, life, range(1, 30));
-  return { world, life };
+  const server = await start(world, config);
+  await world.settle(server.storage.takeSnapshot(server.state.source()));
+  await writeAll(world, server, range(1, 30));
+  return { world, server };
 }
 
 async function stopped(): Promise<World> {
-  const { world, life } = await written();
-  await world.settle(life.storage.close());
+  const { world, server } = await written();
+  await world.settle(server.storage.close());
   return world;
 }
 
-const STOPS: Record<string, (world: World, life: Life) => Promise<void>> = {
-  "a clean stop": (world, life) => world.settle(life.storage.close()),
+const STOPS: Record<string, (world: World, server: ServerRun) => Promise<void>> = {
+  "a clean stop": (world, server) => world.settle(server.storage.close()),
   async "a crash after an idle interval"(world) {
     await world.clock.run(INTERVAL_MS + 10);
     world.disk.crash();
@@ -55,8 +55,8 @@ for (const [stop, perform] of Object.entries(STOPS)) {
   ] as [string, (content: Uint8Array) => Uint8Array | null, string, RegExp][]) {
     test(`after ${stop}, ${name} is refused and nothing is changed`, async () => {
       for (const forceSync of [true, false]) {
-        const { world, life } = await written({ forceSync });
-        await perform(world, life);
+        const { world, server } = await written({ forceSync });
+        await perform(world, server);
         changeFile(world, "log.1", change);
         const before = world.disk.contents();
         await assert.rejects(start(world), { damage, message });
@@ -106,31 +106,31 @@ test("only the newest copies of truncated tails are kept", async () => {
 test("recovery from a power failure never needs an operator, even without forceSync", async () => {
   for (let seed = 0; seed < 40; seed++) {
     const config = { forceSync: seed % 4 === 0, watermarkIntervalMs: 5, txnLogSizeLimitInKb: 2 };
-    const { world, life } = await written(config, seed);
+    const { world, server } = await written(config, seed);
     world.disk.syncDelayMs = 2;
     for (const zxid of range(31, 31 + world.random.int(60))) {
-      life.write(zxid, 200);
+      server.write(zxid, 200);
       await world.clock.run(world.random.int(3));
     }
     world.disk.crash();
-    life.clock.isOver = true;
+    server.clock.isOver = true;
     const durable = (await watermarkZxid(world)) as number;
     assert.ok((await start(world, config)).recovered.lastProcessedZxid >= durable, `seed ${seed}`);
   }
 });
 
 for (const [name, shorten, last] of [
-  ["a truncation", (world, life) => world.settle(life.storage.truncate(10)), 10],
-  ["a SNAP sync to an earlier zxid", (world, life) => receiveSnapshot(world, life, 10), 10],
-  ["a SNAP sync to a later zxid", (world, life) => receiveSnapshot(world, life, 50), 50],
-] as [string, (world: World, life: Life) => Promise<void>, number][]) {
+  ["a truncation", (world, server) => world.settle(server.storage.truncate(10)), 10],
+  ["a SNAP sync to an earlier zxid", (world, server) => receiveSnapshot(world, server, 10), 10],
+  ["a SNAP sync to a later zxid", (world, server) => receiveSnapshot(world, server, 50), 50],
+] as [string, (world: World, server: ServerRun) => Promise<void>, number][]) {
   test(`a crash at any step of ${name} does not look like lost data`, async () => {
     for (let allowed = 0, isDone = false; !isDone; allowed++) {
-      const { world, life } = await written();
+      const { world, server } = await written();
       await world.clock.run(INTERVAL_MS + 10);
       let operations = 0;
       world.disk.fault = () => (operations++ < allowed ? null : "EIO");
-      isDone = await shorten(world, life).then(
+      isDone = await shorten(world, server).then(
         () => true,
         () => false,
       );
@@ -143,9 +143,9 @@ for (const [name, shorten, last] of [
 }
 
 test("a truncation does not cut the log at damage before its target", async () => {
-  const { world, life } = await written();
+  const { world, server } = await written();
   changeFile(world, "log.1", zeroSector);
-  await assert.rejects(world.settle(life.storage.truncate(25)), { damage: "corrupt", message: /cannot be truncated/ });
+  await assert.rejects(world.settle(server.storage.truncate(25)), { damage: "corrupt", message: /cannot be truncated/ });
 });
 
 function joinEpoch(world: World): void {
@@ -197,11 +197,11 @@ test("corruption in what another program appended after a clean stop is refused"
 
 test("a crash at any step of storing an epoch does not make the watermark stale", async () => {
   for (let allowed = 0, isDone = false; !isDone; allowed++) {
-    const { world, life } = await written();
+    const { world, server } = await written();
     await world.clock.run(INTERVAL_MS + 10);
     let operations = 0;
     world.disk.fault = () => (operations++ < allowed ? null : "EIO");
-    isDone = await world.settle(life.storage.epochs.setAcceptedEpoch(1)).then(
+    isDone = await world.settle(server.storage.epochs.setAcceptedEpoch(1)).then(
       () => true,
       () => false,
     );
@@ -226,10 +226,10 @@ test("a directory that lost everything but the watermark starts empty only with 
 
 test("damage below the watermark is refused if a snapshot covers it, but not the transactions after it", async () => {
   for (const change of [zeroSector, flipBit(1100)]) {
-    const { world, life } = await written();
-    await world.settle(life.storage.takeSnapshot(life.state.source()));
+    const { world, server } = await written();
+    await world.settle(server.storage.takeSnapshot(server.state.source()));
     await world.clock.run(INTERVAL_MS + 10);
-    await writeAll(world, life, [31]);
+    await writeAll(world, server, [31]);
     world.disk.crash();
     changeFile(world, "log.1", change);
     await assert.rejects(start(world), { damage: "corrupt", message: /intact transactions follow.*to 0x1f/ });
@@ -238,9 +238,9 @@ test("damage below the watermark is refused if a snapshot covers it, but not the
 
 test("damage in a log that a snapshot covers loses nothing", async () => {
   for (const change of [zeroSector, flipBit(1100), flipBit(0), () => null]) {
-    const { world, life } = await written();
-    await world.settle(life.storage.takeSnapshot(life.state.source()));
-    await world.settle(life.storage.close());
+    const { world, server } = await written();
+    await world.settle(server.storage.takeSnapshot(server.state.source()));
+    await world.settle(server.storage.close());
     changeFile(world, "log.1", change);
     const next = await start(world);
     await writeAll(world, next, [31]);
@@ -250,15 +250,15 @@ test("damage in a log that a snapshot covers loses nothing", async () => {
 });
 
 test("the watermark is written once per interval, and a failure to write it only warns", async () => {
-  const { world, life } = await written();
+  const { world, server } = await written();
   let attempts = 0;
   world.disk.fault = (operation, path) =>
     operation === "rename" && /watermark/.test(path) && ++attempts ? "EIO" : null;
   for (const zxid of range(31, 55)) {
-    await writeAll(world, life, [zxid]);
+    await writeAll(world, server, [zxid]);
     await world.clock.run(INTERVAL_MS / 10);
   }
-  assert.deepEqual([attempts, life.errors, life.warnings.length], [2, [], 1]);
+  assert.deepEqual([attempts, server.errors, server.warnings.length], [2, [], 1]);
   world.disk.fault = () => null;
   await world.clock.run(INTERVAL_MS);
   assert.equal(await watermarkZxid(world), 55);
@@ -269,10 +269,10 @@ test("a flipped bit in an epoch file is refused or leaves an epoch that is at le
   const flips = range(0, 7).map((bit) => (content: Uint8Array) => content.map((byte) => byte ^ (1 << bit)));
   for (const name of ["acceptedEpoch", "currentEpoch"]) {
     for (const change of [...damages, ...flips]) {
-      const { world, life } = await written();
-      await world.settle(life.storage.epochs.setAcceptedEpoch(5));
-      await world.settle(life.storage.epochs.setCurrentEpoch(5));
-      await world.settle(life.storage.close());
+      const { world, server } = await written();
+      await world.settle(server.storage.epochs.setAcceptedEpoch(5));
+      await world.settle(server.storage.epochs.setCurrentEpoch(5));
+      await world.settle(server.storage.close());
       changeFile(world, name, change);
       const { epochs } = (await start(world)).storage;
       await world.settle(epochs.load(30)).then(

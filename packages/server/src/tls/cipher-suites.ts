@@ -23,7 +23,7 @@ export function opensslCiphers(names: readonly string[]): string {
   const known = new Set(getCiphers());
   const ciphers = names.map((name) => {
     const cipher = opensslName(name);
-    if (known.has(cipher.toLowerCase()) || isTaken(cipher)) return cipher;
+    if (known.has(cipher.toLowerCase()) || isAcceptedByOpenssl(cipher)) return cipher;
     throw new StoreError(`"${name}" is not a cipher suite that Node.js supports`, "Remove it, or correct its name.");
   });
   return ciphers.join(":");
@@ -33,7 +33,7 @@ export function opensslCiphers(names: readonly string[]): string {
  * `getCiphers()` omits some supported suites, depending on the Node.js version, so this tries the name. The pattern
  * excludes OpenSSL's group keywords, which have no dash.
  */
-function isTaken(cipher: string): boolean {
+function isAcceptedByOpenssl(cipher: string): boolean {
   try {
     return /^\w+(-\w+)+$/.test(cipher) && createSecureContext({ ciphers: cipher }) !== undefined;
   } catch {

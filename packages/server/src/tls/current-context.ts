@@ -1,13 +1,13 @@
 import { stat } from "node:fs/promises";
 import { errorMessage } from "@vivarium/core/base";
 import type { Clock, Logger, Timer } from "@vivarium/core/runtime";
-import { Revocations } from "./revocations.ts";
+import { RevocationChecker } from "./revocations.ts";
 import { filesOf, loadContext, type TlsContext, type TlsFiles } from "./tls-context.ts";
 
 /** The files are polled, because change notifications miss the symlink swaps with which Kubernetes updates secrets. */
-const LOOK_MS = 2000;
+const POLL_INTERVAL_MS = 2000;
 
-export interface CurrentContextOptions {
+export interface ReloadingContextOptions {
   readonly files: TlsFiles;
   readonly reload: boolean;
   readonly clock: Clock;
@@ -19,31 +19,31 @@ export interface CurrentContextOptions {
  * connections use the new certificates. If the new files are invalid, a warning is logged and the previous context
  * stays active.
  */
-export class CurrentContext {
+export class ReloadingContext {
   #current: TlsContext;
   /** Null if OCSP is disabled. */
-  readonly revocations: Revocations | null;
-  readonly #options: CurrentContextOptions;
-  #seen: string;
+  readonly revocations: RevocationChecker | null;
+  readonly #options: ReloadingContextOptions;
+  #filesVersion: string;
   #timer: Timer | null = null;
   #isClosed = false;
 
-  private constructor(options: CurrentContextOptions, current: TlsContext, seen: string) {
+  private constructor(options: ReloadingContextOptions, current: TlsContext, filesVersion: string) {
     this.#options = options;
     this.#current = current;
-    this.#seen = seen;
+    this.#filesVersion = filesVersion;
     const { settings } = options.files;
     const trusted = () => this.#current.trusted;
-    const asked = { responderUrl: settings.ocspResponderUrl, clock: options.clock, trusted };
-    this.revocations = settings.ocsp ? new Revocations(asked) : null;
-    if (options.reload) this.#lookLater();
+    const ocspOptions = { responderUrl: settings.ocspResponderUrl, clock: options.clock, trusted };
+    this.revocations = settings.ocsp ? new RevocationChecker(ocspOptions) : null;
+    if (options.reload) this.#schedulePoll();
   }
 
   /** @throws ConfigError */
-  static async open(options: CurrentContextOptions): Promise<CurrentContext> {
-    const seen = await signature(options.files);
-    const opened = new CurrentContext(options, await loadContext(options.files), seen);
-    opened.#tell("TLS certificate");
+  static async open(options: ReloadingContextOptions): Promise<ReloadingContext> {
+    const filesVersion = await filesVersionOf(options.files);
+    const opened = new ReloadingContext(options, await loadContext(options.files), filesVersion);
+    opened.#logCertificate("TLS certificate");
     return opened;
   }
 
@@ -56,28 +56,28 @@ export class CurrentContext {
     this.#timer?.cancel();
   }
 
-  #lookLater(): void {
+  #schedulePoll(): void {
     if (this.#isClosed) return;
-    this.#timer = this.#options.clock.setTimer(LOOK_MS, () => void this.#look(), { background: true });
+    this.#timer = this.#options.clock.setTimer(POLL_INTERVAL_MS, () => void this.#reloadIfChanged(), { background: true });
   }
 
-  async #look(): Promise<void> {
+  async #reloadIfChanged(): Promise<void> {
     const { files, logger } = this.#options;
-    const seen = await signature(files);
-    if (seen !== this.#seen) {
-      this.#seen = seen;
+    const filesVersion = await filesVersionOf(files);
+    if (filesVersion !== this.#filesVersion) {
+      this.#filesVersion = filesVersion;
       try {
         this.#current = await loadContext(files);
-        this.#tell("TLS certificates were reloaded; existing connections keep the previous ones");
+        this.#logCertificate("TLS certificates were reloaded; existing connections keep the previous ones");
       } catch (error) {
         const problem = errorMessage(error);
         logger.warn("TLS files changed but cannot be used; keeping the previous ones", { problem });
       }
     }
-    this.#lookLater();
+    this.#schedulePoll();
   }
 
-  #tell(message: string): void {
+  #logCertificate(message: string): void {
     const { files, logger } = this.#options;
     const { subject, validTo } = this.#current.certificate;
     logger.info(message, { settings: files.prefix, subject: subject.replaceAll("\n", ", "), validTo });
@@ -88,10 +88,10 @@ export class CurrentContext {
 }
 
 /** Returns a string that changes whenever one of the files does. */
-async function signature(files: TlsFiles): Promise<string> {
-  const marks = filesOf(files).map(async (path) => {
+async function filesVersionOf(files: TlsFiles): Promise<string> {
+  const versions = filesOf(files).map(async (path) => {
     const info = await stat(path).catch(() => null);
     return info === null ? "missing" : `${info.ino} ${info.mtimeMs} ${info.size}`;
   });
-  return (await Promise.all(marks)).join();
+  return (await Promise.all(versions)).join();
 }

@@ -4,11 +4,11 @@ import { once } from "node:events";
 import { type AddressInfo, connect, createServer } from "node:net";
 import { test } from "node:test";
 import { SeededRandom } from "@vivarium/core/runtime";
-import { answerTo, clientSettings, SecurePort } from "./testing/secure-port.ts";
+import { echoFrom, clientSettings, SecurePort } from "./testing/secure-port.ts";
 
 const CLIENTS = 160;
-const AT_ONCE = 40;
-const PATIENCE_MS = 1000;
+const CONCURRENCY = 40;
+const TIMEOUT_MS = 1000;
 
 test("one corrupted byte anywhere in a client's stream affects no other client", async (t) => {
   const port = await SecurePort.open(clientSettings);
@@ -17,7 +17,7 @@ test("one corrupted byte anywhere in a client's stream affects no other client",
   // The stream's length depends on the OpenSSL version, so the first connection is measured instead of corrupted.
   let sentBytes = 0;
   // A proxy between the client and the server that flips one bit.
-  const line = createServer((client) => {
+  const proxy = createServer((client) => {
     const server = connect(port.port, "127.0.0.1");
     const isFirst = sentBytes === 0;
     let left = isFirst ? -1 : random.int(Math.ceil(1.2 * sentBytes));
@@ -37,20 +37,20 @@ test("one corrupted byte anywhere in a client's stream affects no other client",
       one.on("close", () => other.destroy());
     }
   }).listen(0, "127.0.0.1");
-  t.after(() => line.close());
-  await once(line, "listening");
-  const { port: damaged } = line.address() as AddressInfo;
+  t.after(() => proxy.close());
+  await once(proxy, "listening");
+  const { port: proxyPort } = proxy.address() as AddressInfo;
   // If a length field is corrupted, both sides wait for more data until the client times out.
-  const ask = () => {
-    const client = port.connect("bob.pem", { port: damaged });
-    return answerTo(client.setTimeout(PATIENCE_MS, () => client.destroy()));
+  const echo = () => {
+    const client = port.connect("bob.pem", { port: proxyPort });
+    return echoFrom(client.setTimeout(TIMEOUT_MS, () => client.destroy()));
   };
-  assert.equal(await answerTo(port.connect("bob.pem", { port: damaged })), "hello");
-  const answers: string[] = [];
-  for (let i = 0; i < CLIENTS; i += AT_ONCE) {
-    answers.push(...(await Promise.all(Array.from({ length: AT_ONCE }, ask))));
+  assert.equal(await echoFrom(port.connect("bob.pem", { port: proxyPort })), "hello");
+  const results: string[] = [];
+  for (let i = 0; i < CLIENTS; i += CONCURRENCY) {
+    results.push(...(await Promise.all(Array.from({ length: CONCURRENCY }, echo))));
   }
-  assert.ok(answers.includes("closed"));
-  assert.deepEqual([...new Set(answers)].sort(), ["closed", "hello"], "corrupted data is never delivered");
-  assert.equal(await port.ask("bob.pem"), "hello");
+  assert.ok(results.includes("closed"));
+  assert.deepEqual([...new Set(results)].sort(), ["closed", "hello"], "corrupted data is never delivered");
+  assert.equal(await port.sendHello("bob.pem"), "hello");
 });

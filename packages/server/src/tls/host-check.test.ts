@@ -57,11 +57,11 @@ const cases: readonly Case[] = [
   ["a joiner with a forged PTR record", "zk1.example", joiner("10.0.0.66"), "is refused"],
 ];
 
-for (const [title, host, ask, outcome] of cases) {
+for (const [title, host, run, outcome] of cases) {
   test(`${title} ${outcome}`, async () => {
     const { certificate } = issue("subject", { hosts: [host] });
     const results = [true, false].map((allowReverseDnsLookup) =>
-      ask(new HostCheck(certificate, { resolver, allowReverseDnsLookup })),
+      run(new HostCheck(certificate, { resolver, allowReverseDnsLookup })),
     );
     assert.deepEqual(await Promise.all(results), [outcome !== "is refused", outcome === "matches"]);
   });
@@ -78,14 +78,14 @@ test("the common name counts only without alternative names, and never as a wild
 });
 
 test("a certificate with many names causes a bounded number of lookups", async () => {
-  const asked: string[] = [];
+  const lookups: string[] = [];
   const addressesOf = async (name: string) => {
-    asked.push(name);
+    lookups.push(name);
     return [];
   };
   const { certificate } = issue("many", { hosts: Array.from({ length: 100 }, (_, index) => `h${index}.example`) });
   const check = new HostCheck(certificate, { resolver: { ...resolver, addressesOf }, allowReverseDnsLookup: true });
-  assert.deepEqual([await check.matchesJoiner("10.0.0.4"), asked.length], [false, 16]);
+  assert.deepEqual([await check.matchesJoiner("10.0.0.4"), lookups.length], [false, 16]);
 });
 
 test("the system resolver finds the addresses of a name", async () => {

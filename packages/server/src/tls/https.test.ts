@@ -7,7 +7,7 @@ import { connect } from "node:tls";
 import { collectLogs, NodeClock } from "@vivarium/core/runtime";
 import { Https, type HttpsOptions } from "./https.ts";
 import { OcspResponder } from "./testing/ocsp-responder.ts";
-import { answerTo, clientSettings, configOf, type Settings } from "./testing/secure-port.ts";
+import { echoFrom, clientSettings, configOf, type Settings } from "./testing/secure-port.ts";
 import { readTestdata, testdata } from "./testing/testdata.ts";
 
 /** Opens an HTTPS port with an echo server in place of the HTTP server. */
@@ -18,7 +18,7 @@ async function openPort(t: TestContext, settings: Settings, options: Partial<Htt
     logger: collectLogs().logger,
     prefix: "ssl.",
     allowsPlain: false,
-    certificateNeededBy: "ssl.clientAuth",
+    certificateRequiredBy: "ssl.clientAuth",
     onPlain: () => {},
     ...options,
   });
@@ -33,19 +33,19 @@ async function openPort(t: TestContext, settings: Settings, options: Partial<Htt
   const to = { host: "127.0.0.1", port: (server.address() as AddressInfo).port };
   const ask = (file: string | null) => {
     const own = file === null ? {} : { key: readTestdata(file), cert: readTestdata(file) };
-    return answerTo(connect({ ...to, ...own, ca: readTestdata("ca.pem") }));
+    return echoFrom(connect({ ...to, ...own, ca: readTestdata("ca.pem") }));
   };
   return { to, ask };
 }
 
 test("HTTPS refuses plain connections, and missing or untrusted certificates", async (t) => {
   const { to, ask } = await openPort(t, {});
-  const answers = [ask("bob.pem"), ask(null), ask("untrusted.pem"), answerTo(connectPlainly(to))];
-  assert.deepEqual(await Promise.all(answers), ["hello", "closed", "closed", "closed"]);
+  const results = [ask("bob.pem"), ask(null), ask("untrusted.pem"), echoFrom(connectPlainly(to))];
+  assert.deepEqual(await Promise.all(results), ["hello", "closed", "closed", "closed"]);
 });
 
 test("HTTPS verifies an optional certificate, and requests a required one regardless of clientAuth", async (t) => {
-  const optional = await openPort(t, { "ssl.clientAuth": "want" }, { certificateNeededBy: null });
+  const optional = await openPort(t, { "ssl.clientAuth": "want" }, { certificateRequiredBy: null });
   assert.deepEqual([await optional.ask(null), await optional.ask("untrusted.pem")], ["hello", "closed"]);
   const required = await openPort(t, { "ssl.clientAuth": "none" });
   assert.equal(await required.ask(null), "closed");

@@ -4,10 +4,10 @@ import { TLSSocket } from "node:tls";
 import { type Clock, DEFAULT_HANDSHAKE_LIMITS, type Logger, LogThrottle, type Security } from "@vivarium/core/runtime";
 import { ConfigError, type ServerConfig } from "../config/index.ts";
 import { certificateOf, chainOf } from "./client-certificate.ts";
-import { CurrentContext } from "./current-context.ts";
+import { ReloadingContext } from "./current-context.ts";
 import { TlsAcceptor } from "./tls-acceptor.ts";
 import { HANDSHAKE_RECORD } from "./tls-handshake.ts";
-import { TurnQueue } from "./turn-queue.ts";
+import { HandshakeQueue } from "./turn-queue.ts";
 
 export interface HttpsOptions {
   readonly config: ServerConfig;
@@ -21,7 +21,7 @@ export interface HttpsOptions {
   /** Whether plain HTTP connections are accepted too. */
   readonly allowsPlain: boolean;
   /** The name of the setting that requires a client certificate, or null if none is required. */
-  readonly certificateNeededBy: string | null;
+  readonly certificateRequiredBy: string | null;
   /** Called for each plain HTTP connection that is accepted. */
   readonly onPlain: () => void;
 }
@@ -38,20 +38,20 @@ export interface HttpsOptions {
  */
 export class Https {
   readonly #options: HttpsOptions;
-  readonly #current: CurrentContext;
+  readonly #current: ReloadingContext;
   readonly #acceptor: TlsAcceptor;
-  readonly #turns: TurnQueue;
+  readonly #queue: HandshakeQueue;
   readonly #log: LogThrottle;
-  readonly #underWay = new Set<Socket>();
-  #speakHttp: (socket: Socket) => void = () => {};
+  readonly #handshaking = new Set<Socket>();
+  #serveHttp: (socket: Socket) => void = () => {};
 
-  private constructor(options: HttpsOptions, current: CurrentContext) {
-    const { clock, logger, certificateNeededBy: requiredBy, prefix, config } = options;
+  private constructor(options: HttpsOptions, current: ReloadingContext) {
+    const { clock, logger, certificateRequiredBy: requiredBy, prefix, config } = options;
     const requestCert = requiredBy !== null || (prefix === "ssl." && config.clientTls.clientAuth !== "none");
     this.#options = options;
     this.#current = current;
     this.#acceptor = new TlsAcceptor({ context: () => current.tls, requestCert, requiredBy, clock, logger });
-    this.#turns = new TurnQueue(clock);
+    this.#queue = new HandshakeQueue(clock);
     this.#log = new LogThrottle({ logger, now: () => clock.monotonicMs() });
   }
 
@@ -63,7 +63,7 @@ export class Https {
     const reload = prefix === "ssl." ? config.clientCertReload : config.sslQuorumReloadCertFiles;
     if (settings.keyStore === undefined) throw new ConfigError([{ file, ...noKeyStore(prefix) }]);
     const files = { settings, prefix, file };
-    return new Https(options, await CurrentContext.open({ files, reload, clock, logger }));
+    return new Https(options, await ReloadingContext.open({ files, reload, clock, logger }));
   }
 
   /**
@@ -72,7 +72,7 @@ export class Https {
    */
   layUnder(server: Server): void {
     const listeners = server.listeners("connection");
-    this.#speakHttp = (socket) => {
+    this.#serveHttp = (socket) => {
       for (const listener of listeners) listener.call(server, socket);
     };
     server.removeAllListeners("connection");
@@ -88,7 +88,7 @@ export class Https {
   /** Stops reloading the files, and closes the connections whose handshake is in progress. */
   close(): void {
     this.#current.close();
-    for (const socket of this.#underWay) socket.destroy();
+    for (const socket of this.#handshaking) socket.destroy();
   }
 
   #accept(socket: Socket): void {
@@ -98,23 +98,23 @@ export class Https {
     const timer = clock.setTimer(timeoutMs, () => socket.destroy(), { background: true });
     const onReady = (ready: Socket) => {
       timer.cancel();
-      this.#underWay.delete(socket);
-      this.#speakHttp(ready);
+      this.#handshaking.delete(socket);
+      this.#serveHttp(ready);
     };
-    this.#underWay.add(socket);
+    this.#handshaking.add(socket);
     socket.once("close", () => {
       timer.cancel();
-      this.#underWay.delete(socket);
+      this.#handshaking.delete(socket);
     });
     const onError = ({ message: problem }: Error): void => {
       // After the handshake, the HTTP server handles errors.
-      if (this.#underWay.has(socket)) this.#log.warn("a connection for HTTPS failed", { client, problem });
+      if (this.#handshaking.has(socket)) this.#log.warn("a connection for HTTPS failed", { client, problem });
     };
     socket.on("error", onError);
     socket.once("data", (first: Buffer) => {
       socket.pause();
       socket.unshift(first);
-      if (first[0] === HANDSHAKE_RECORD) return this.#turns.push(() => this.#secure(socket, onReady, onError));
+      if (first[0] === HANDSHAKE_RECORD) return this.#queue.push(() => this.#secure(socket, onReady, onError));
       if (!allowsPlain) return socket.destroy(new Error(PLAIN_REFUSED));
       onPlain();
       onReady(socket);

@@ -22,9 +22,9 @@ const PHRASE = "Mighty Aphrodite";
 export function readJks(bytes: Buffer, password: string): StoredEntries {
   const secret = Buffer.from(password, "utf16le").swap16();
   const content = bytes.subarray(0, -DIGEST_BYTES);
-  const seal = sha1(secret, Buffer.from(PHRASE), content);
+  const checksum = sha1(secret, Buffer.from(PHRASE), content);
   // As in Java, the integrity check is skipped if there is no password.
-  if (password !== "" && !seal.equals(bytes.subarray(-DIGEST_BYTES))) throw new StoreError(WRONG_PASSWORD);
+  if (password !== "" && !checksum.equals(bytes.subarray(-DIGEST_BYTES))) throw new StoreError(WRONG_PASSWORD);
   try {
     return readEntries(content, secret);
   } catch (error) {
@@ -61,7 +61,7 @@ function readEntries(content: Buffer, secret: Buffer): StoredEntries {
       continue;
     }
     if (kind !== KEY) throw new StoreError(`it has an entry of unknown type ${kind}`);
-    const key = reveal(octetsOf(elementsOf(decode(take(int())))[1]), secret);
+    const key = decryptKey(octetsOf(elementsOf(decode(take(int())))[1]), secret);
     const certificates: X509Certificate[] = [];
     for (let chain = int(); chain > 0; chain--) certificates.push(certificate());
     keys.push({ key, certificates });
@@ -69,14 +69,14 @@ function readEntries(content: Buffer, secret: Buffer): StoredEntries {
   return { keys, trusted };
 }
 
-function reveal(hidden: Uint8Array, secret: Buffer): KeyObject {
-  const plain = Buffer.from(hidden.subarray(DIGEST_BYTES, -DIGEST_BYTES));
-  let digest: Buffer = Buffer.from(hidden.subarray(0, DIGEST_BYTES));
+function decryptKey(encrypted: Uint8Array, secret: Buffer): KeyObject {
+  const plain = Buffer.from(encrypted.subarray(DIGEST_BYTES, -DIGEST_BYTES));
+  let digest: Buffer = Buffer.from(encrypted.subarray(0, DIGEST_BYTES));
   for (let at = 0; at < plain.length; at++) {
     if (at % DIGEST_BYTES === 0) digest = sha1(secret, digest);
     plain[at] = (plain[at] as number) ^ (digest[at % DIGEST_BYTES] as number);
   }
-  if (!sha1(secret, plain).equals(hidden.subarray(-DIGEST_BYTES))) {
+  if (!sha1(secret, plain).equals(encrypted.subarray(-DIGEST_BYTES))) {
     const hint = "Set the key's password to that of the store with keytool -keypasswd.";
     throw new StoreError("its key has a different password from the store", hint);
   }

@@ -106,7 +106,7 @@ function withForeignCertificate(): Buffer {
 }
 
 const damaged = (name: string) => Buffer.from(file(name)).fill(0, 300, 310);
-const refusals: readonly (readonly [what: string, bytes: Buffer, password: string, message: RegExp])[] = [
+const invalidStores: readonly (readonly [what: string, bytes: Buffer, password: string, message: RegExp])[] = [
   ["a PKCS12 file with the wrong password", file("server.p12"), "secret", /^its password is wrong/],
   ["a legacy PKCS12 file with the wrong password", file("server-java8.p12"), "secret", /^its password is wrong/],
   ["a JKS file with the wrong password", file("server.jks"), "secret", /^its password is wrong/],
@@ -126,7 +126,7 @@ const refusals: readonly (readonly [what: string, bytes: Buffer, password: strin
   ["nothing", Buffer.alloc(0), "changeit", /not a key store/],
 ];
 
-for (const [what, bytes, password, message] of refusals) {
+for (const [what, bytes, password, message] of invalidStores) {
   test(`${what} is refused with a message that contains no secret`, async () => {
     await assert.rejects(readIdentities(bytes, password), (error: Error) => {
       assert.equal(error.name, "StoreError");
@@ -139,9 +139,9 @@ for (const [what, bytes, password, message] of refusals) {
 
 test("corrupting any byte of a store yields a StoreError or the same key", async () => {
   for (const name of ["server.jks", "server.p12"]) {
-    const whole = file(name);
-    for (let at = 0; at < whole.length; at += 37) {
-      const bytes = Buffer.from(whole);
+    const original = file(name);
+    for (let at = 0; at < original.length; at += 37) {
+      const bytes = Buffer.from(original);
       bytes[at] = (bytes[at] as number) ^ 0x41;
       const outcome = await readIdentities(bytes, "changeit").then(
         ([identity]) => identity?.chain[0].subject,

@@ -3,7 +3,7 @@ import { X509Certificate } from "node:crypto";
 import { once } from "node:events";
 import { networkInterfaces } from "node:os";
 import { connect } from "node:tls";
-import { isEveryAddress } from "@vivarium/core/runtime";
+import { isWildcardAddress } from "@vivarium/core/runtime";
 import type { ServerConfig } from "../config/index.ts";
 import { HostCheck } from "./host-check.ts";
 import { type HostResolver, systemResolver } from "./host-resolver.ts";
@@ -39,7 +39,7 @@ export async function checkMemberCertificates(options: MemberCertificatesOptions
   const checks = config.membership.members.flatMap(({ id, addresses }) =>
     addresses.map(async ({ host, electionPort: port }) => {
       // With 0.0.0.0 in its own line, the name by which the others know this server is not available here.
-      if (id === config.id) return mismatch(id, own.certificate, isEveryAddress(host) ? localAddresses() : [host]);
+      if (id === config.id) return mismatch(id, own.certificate, isWildcardAddress(host) ? localAddresses() : [host]);
       return fetchCertificate({ host, port, own, timeoutMs }).then(
         (certificate) => mismatch(id, certificate, [host]),
         (error: Error) => [

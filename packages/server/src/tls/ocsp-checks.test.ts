@@ -2,28 +2,28 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { encodeOcspRequest, verifyOcspResponse } from "./ocsp.ts";
-import { Revocations } from "./revocations.ts";
+import { RevocationChecker } from "./revocations.ts";
 import { type IssueOptions, issue } from "./testing/certificates.ts";
-import { type AnswerOptions, answerOf, OcspResponder } from "./testing/ocsp-responder.ts";
+import { type ResponseOptions, responseFor, OcspResponder } from "./testing/ocsp-responder.ts";
 
 const NOW = Date.UTC(2050, 0);
 const ca = issue("ca", { isCa: true });
 /** Has the CA's name, but a different key. */
 const forgedCa = issue("ca", { isCa: true });
 const leaf = issue("leaf", { issuer: ca });
-const question = { certificate: leaf.certificate, issuer: ca.certificate };
+const query = { certificate: leaf.certificate, issuer: ca.certificate };
 
 const delegate = (options: IssueOptions) => ({
   signer: issue("responder", { issuer: ca, signsOcsp: true, ...options }),
 });
-const read = (options: AnswerOptions, request = encodeOcspRequest(question)) =>
-  verifyOcspResponse(answerOf(request, { nowMs: NOW, signer: ca, ...options }), question, NOW);
+const read = (options: ResponseOptions, request = encodeOcspRequest(query)) =>
+  verifyOcspResponse(responseFor(request, { nowMs: NOW, signer: ca, ...options }), query, NOW);
 
 test("a response signed by the CA or by its delegated responder is accepted", () => {
   assert.deepEqual([read({}).isRevoked, read(delegate({})).isRevoked], [false, false]);
 });
 
-const defects: readonly (readonly [defect: string, options: AnswerOptions, message: RegExp])[] = [
+const defects: readonly (readonly [defect: string, options: ResponseOptions, message: RegExp])[] = [
   ["the status unknown", { isUnknown: true }, /does not know the certificate/],
   ["a SHA-1 signature", { signsWithSha1: true }, /insecure or unsupported/],
   ["a responder without the OCSP signing usage", delegate({ signsOcsp: false }), /not signed by/],
@@ -38,9 +38,9 @@ for (const [defect, options, message] of defects) {
 }
 
 test("a signed body under an unsuccessful response status is refused", () => {
-  const answer = Buffer.from(answerOf(encodeOcspRequest(question), { nowMs: NOW, signer: ca }));
-  answer[answer.indexOf(Uint8Array.of(0x0a, 1, 0)) + 2] = 3;
-  assert.throws(() => verifyOcspResponse(answer, question, NOW), /status 3/);
+  const response = Buffer.from(responseFor(encodeOcspRequest(query), { nowMs: NOW, signer: ca }));
+  response[response.indexOf(Uint8Array.of(0x0a, 1, 0)) + 2] = 3;
+  assert.throws(() => verifyOcspResponse(response, query, NOW), /status 3/);
 });
 
 for (const [field, offset] of Object.entries({
@@ -50,7 +50,7 @@ for (const [field, offset] of Object.entries({
   "serial number": 68,
 })) {
   test(`a response whose CertID has another ${field} is refused`, () => {
-    const request = encodeOcspRequest(question).map((byte, at) => (at === offset ? byte ^ 1 : byte));
+    const request = encodeOcspRequest(query).map((byte, at) => (at === offset ? byte ^ 1 : byte));
     assert.throws(() => read({}, request), /another certificate/);
   });
 }
@@ -59,9 +59,9 @@ async function setUp(t: TestContext, trusted = [ca.certificate]) {
   const responder = await OcspResponder.start();
   t.after(() => responder.stop());
   const clock = { nowMs: NOW, wallMs: () => clock.nowMs };
-  const good = (request: Uint8Array) => answerOf(request, { nowMs: NOW, signer: ca });
+  const good = (request: Uint8Array) => responseFor(request, { nowMs: NOW, signer: ca });
   responder.respond = (request, response) => void response.end(good(request));
-  const revocations = new Revocations({ responderUrl: responder.url, clock, trusted: () => trusted });
+  const revocations = new RevocationChecker({ responderUrl: responder.url, clock, trusted: () => trusted });
   return { responder, clock, revocations, good };
 }
 
@@ -71,7 +71,7 @@ test("a good status is cached for five minutes at most", async (t) => {
   for (const minutes of [0, 4, 6]) {
     clock.nowMs = NOW + minutes * 60_000;
     assert.equal(await revocations.problemOf([leaf.certificate]), null);
-    requests.push(responder.questions);
+    requests.push(responder.requestCount);
   }
   assert.deepEqual(requests, [1, 1, 2]);
 });
@@ -79,11 +79,11 @@ test("a good status is cached for five minutes at most", async (t) => {
 test("a status is not cached beyond its nextUpdate", async (t) => {
   const { responder, clock, revocations } = await setUp(t);
   responder.respond = (request, response) =>
-    void response.end(answerOf(request, { nowMs: NOW, signer: ca, namesEnd: false }));
+    void response.end(responseFor(request, { nowMs: NOW, signer: ca, hasNextUpdate: false }));
   await revocations.problemOf([leaf.certificate]);
   clock.nowMs += 1000;
   await revocations.problemOf([leaf.certificate]);
-  assert.equal(responder.questions, 2);
+  assert.equal(responder.requestCount, 2);
 });
 
 test("an HTTP error, a redirect, an oversized body and a timeout all cause the certificate to be rejected", {
@@ -119,7 +119,7 @@ test("a chain of more than eight certificates is refused", async (t) => {
   for (let length = 1; length <= 9; length++)
     chain.unshift(issue(`ca-${length}`, { isCa: true, issuer: chain[0] ?? ca }));
   responder.respond = (request, response) =>
-    void response.end(answerOf(request, { nowMs: NOW, signer: chain[responder.questions] ?? ca }));
+    void response.end(responseFor(request, { nowMs: NOW, signer: chain[responder.requestCount] ?? ca }));
   const [first = ca.certificate, ...others] = chain.map(({ certificate }) => certificate);
   assert.match(String(await revocations.problemOf([first, ...others])), /more than 8/);
 });

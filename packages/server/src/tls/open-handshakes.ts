@@ -1,10 +1,10 @@
 import { type Clock, type Handshakes, type Logger, plainHandshakes } from "@vivarium/core/runtime";
 import type { ServerConfig, TlsSettings } from "../config/index.ts";
-import { CurrentContext } from "./current-context.ts";
+import { ReloadingContext } from "./current-context.ts";
 import { type HostResolver, systemResolver } from "./host-resolver.ts";
 import { TlsAcceptor } from "./tls-acceptor.ts";
 import { TlsHandshake } from "./tls-handshake.ts";
-import { TurnQueue } from "./turn-queue.ts";
+import { HandshakeQueue } from "./turn-queue.ts";
 
 export interface OpenHandshakesOptions {
   readonly config: ServerConfig;
@@ -22,13 +22,13 @@ export interface OpenHandshakesOptions {
 export async function openHandshakes(options: OpenHandshakesOptions): Promise<Handshakes> {
   const { config, clock, logger, resolver = systemResolver } = options;
   const { file, clientTls, peerTls, clientPortUnification, sslQuorum, portUnification } = config;
-  const opened: CurrentContext[] = [];
-  const open = async (settings: TlsSettings, prefix: string, reload: boolean): Promise<CurrentContext> => {
-    const current = await CurrentContext.open({ files: { settings, prefix, file }, reload, clock, logger });
+  const opened: ReloadingContext[] = [];
+  const open = async (settings: TlsSettings, prefix: string, reload: boolean): Promise<ReloadingContext> => {
+    const current = await ReloadingContext.open({ files: { settings, prefix, file }, reload, clock, logger });
     opened.push(current);
     return current;
   };
-  const acceptorFor = (current: CurrentContext, { clientAuth }: TlsSettings): TlsAcceptor => {
+  const acceptorFor = (current: ReloadingContext, { clientAuth }: TlsSettings): TlsAcceptor => {
     const requiredBy = clientAuth === "need" ? "clientAuth=need" : null;
     return new TlsAcceptor({
       context: () => current.tls,
@@ -42,13 +42,13 @@ export async function openHandshakes(options: OpenHandshakesOptions): Promise<Ha
     for (const current of opened) current.close();
   };
   const handshakes = { ...plainHandshakes, close };
-  const turns = new TurnQueue(clock);
+  const queue = new HandshakeQueue(clock);
   try {
     if (config.secureClientPort !== undefined || clientPortUnification) {
       const current = await open(clientTls, "ssl.", config.clientCertReload);
       const hostRules = { dialled: "none", accepted: verifiesCallers(clientTls) ? "address" : "none" } as const;
       const acceptor = acceptorFor(current, clientTls);
-      const common = { current, acceptor, turns, resolver, settings: clientTls, dialsTls: false, hostRules };
+      const common = { current, acceptor, queue, resolver, settings: clientTls, dialsTls: false, hostRules };
       handshakes.secureClients = new TlsHandshake({ ...common, allowsPlain: false });
       if (clientPortUnification) handshakes.clients = new TlsHandshake({ ...common, allowsPlain: true });
     }
@@ -59,7 +59,7 @@ export async function openHandshakes(options: OpenHandshakesOptions): Promise<Ha
         accepted: verifiesCallers(peerTls) ? "claimedServer" : "none",
       } as const;
       const acceptor = acceptorFor(current, peerTls);
-      const common = { current, acceptor, turns, resolver, settings: peerTls, hostRules };
+      const common = { current, acceptor, queue, resolver, settings: peerTls, hostRules };
       handshakes.peers = new TlsHandshake({ ...common, allowsPlain: portUnification, dialsTls: sslQuorum });
     }
     return handshakes;

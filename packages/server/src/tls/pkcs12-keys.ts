@@ -9,7 +9,7 @@ import { setImmediate as turn } from "node:timers/promises";
 export const Purpose = { encryption: 1, iv: 2, mac: 3 } as const;
 
 /** The number of iterations between yields: about a millisecond. */
-const SLICE = 1000;
+const ITERATIONS_PER_YIELD = 1000;
 
 export interface KeyRequest {
   readonly hash: string;
@@ -29,7 +29,7 @@ export async function pkcs12Key({ hash, password, salt, iterations, purpose, siz
     let digest = digestOf(hash, Buffer.concat([Buffer.alloc(blockBytes, purpose), input]), "buffer");
     for (let i = 1; i < iterations; i++) {
       digest = digestOf(hash, digest, "buffer");
-      if (i % SLICE === 0) await turn();
+      if (i % ITERATIONS_PER_YIELD === 0) await turn();
     }
     pieces.push(digest);
     addToBlocks(input, filled(digest, blockBytes).subarray(0, blockBytes));

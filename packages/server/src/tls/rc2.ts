@@ -60,9 +60,9 @@ function decryptBlock(block: Uint8Array, keys: Uint16Array): Uint16Array {
   const word = (i: number) => words[i & 3] as number;
   for (let round = 15; round >= 0; round--) {
     for (let i = 3; i >= 0; i--) {
-      const turn = ROTATIONS[i] as number;
-      const turned = (word(i) >> turn) | (word(i) << (16 - turn));
-      words[i] = turned - (keys[4 * round + i] as number) - (word(i - 1) & word(i - 2)) - (~word(i - 1) & word(i - 3));
+      const rotation = ROTATIONS[i] as number;
+      const rotated = (word(i) >> rotation) | (word(i) << (16 - rotation));
+      words[i] = rotated - (keys[4 * round + i] as number) - (word(i - 1) & word(i - 2)) - (~word(i - 1) & word(i - 3));
     }
     if (round !== 11 && round !== 5) continue;
     for (let i = 3; i >= 0; i--) words[i] = word(i) - (keys[word(i - 1) & 63] as number);

@@ -3,31 +3,31 @@ import assert from "node:assert/strict";
 import { X509Certificate } from "node:crypto";
 import { type TestContext, test } from "node:test";
 import { encodeOcspRequest, OcspError, verifyOcspResponse } from "./ocsp.ts";
-import { answerOf, OcspResponder } from "./testing/ocsp-responder.ts";
-import { answerTo, clientSettings, SecurePort } from "./testing/secure-port.ts";
+import { responseFor, OcspResponder } from "./testing/ocsp-responder.ts";
+import { echoFrom, clientSettings, SecurePort } from "./testing/secure-port.ts";
 import { readTestdata, testdata } from "./testing/testdata.ts";
 
 const file = (name: string) => readTestdata(`ocsp/${name}`);
 const certificateOf = (name: string) => new X509Certificate(file(name));
 const issuer = certificateOf("ca.pem");
-const question = { certificate: certificateOf("good.pem"), issuer };
+const query = { certificate: certificateOf("good.pem"), issuer };
 const NOW = Date.UTC(2050, 0);
 
 test("a request is byte-identical to OpenSSL's", () => {
-  assert.deepEqual(Buffer.from(encodeOcspRequest(question)), file("request.der"));
+  assert.deepEqual(Buffer.from(encodeOcspRequest(query)), file("request.der"));
 });
 
 test("reads OpenSSL's responses: good from the CA, good from a delegated responder, and revoked", () => {
-  const { isRevoked, untilMs } = verifyOcspResponse(file("good.der"), question, NOW);
+  const { isRevoked, untilMs } = verifyOcspResponse(file("good.der"), query, NOW);
   assert.deepEqual([isRevoked, untilMs > NOW], [false, true]);
-  assert.equal(verifyOcspResponse(file("good-by-helper.der"), question, NOW).isRevoked, false);
+  assert.equal(verifyOcspResponse(file("good-by-helper.der"), query, NOW).isRevoked, false);
   assert.equal(
     verifyOcspResponse(file("bad.der"), { certificate: certificateOf("bad.pem"), issuer }, NOW).isRevoked,
     true,
   );
 });
 
-const useless: readonly (readonly [name: string, answer: Uint8Array, why: RegExp, nowMs?: number])[] = [
+const rejected: readonly (readonly [name: string, answer: Uint8Array, why: RegExp, nowMs?: number])[] = [
   ["signed by an unrelated key", file("good-by-unrelated-key.der"), /not signed by/],
   ["for another certificate", file("bad.der"), /another certificate/],
   ["expired", file("good.der"), /expired or not yet valid/, Date.UTC(2200, 0)],
@@ -37,10 +37,10 @@ const useless: readonly (readonly [name: string, answer: Uint8Array, why: RegExp
   ["nothing", new Uint8Array(0), /malformed/],
   ["truncated", file("good.der").subarray(0, 200), /malformed/],
 ];
-for (const [name, answer, why, nowMs = NOW] of useless) {
+for (const [name, response, why, nowMs = NOW] of rejected) {
   test(`a response is rejected: ${name}`, () => {
     assert.throws(
-      () => verifyOcspResponse(answer, question, nowMs),
+      () => verifyOcspResponse(response, query, nowMs),
       (error) => error instanceof OcspError && why.test(error.message),
     );
   });
@@ -48,9 +48,9 @@ for (const [name, answer, why, nowMs = NOW] of useless) {
 
 test("no single-byte corruption of a response turns a revoked status into good", () => {
   const bad = { certificate: certificateOf("bad.pem"), issuer };
-  const answer = file("bad.der");
-  for (let at = 0; at < answer.length; at++) {
-    const damaged = Buffer.from(answer);
+  const response = file("bad.der");
+  for (let at = 0; at < response.length; at++) {
+    const damaged = Buffer.from(response);
     damaged[at] = (damaged[at] ?? 0) ^ 0x21;
     try {
       assert.equal(verifyOcspResponse(damaged, bad, NOW).isRevoked, true, `byte ${at}`);
@@ -64,27 +64,27 @@ test("a port caches the status, accepts a good certificate, and rejects one that
   const responder = await OcspResponder.start();
   const settings = { ...clientSettings, "ssl.trustStore.location": testdata("ocsp/ca.pem"), "ssl.ocsp": true };
   const port = await SecurePort.open({ ...settings, "ssl.ocsp.responderUrl": responder.url });
-  assert.deepEqual([await port.ask("ocsp/good.pem"), await port.ask("ocsp/good.pem")], ["hello", "hello"]);
-  assert.equal(responder.questions, 1);
-  assert.equal(await port.ask("ocsp/bad.pem"), "closed");
+  assert.deepEqual([await port.sendHello("ocsp/good.pem"), await port.sendHello("ocsp/good.pem")], ["hello", "hello"]);
+  assert.equal(responder.requestCount, 1);
+  assert.equal(await port.sendHello("ocsp/bad.pem"), "closed");
   assert.match(String(port.problems[0]), /certificate was revoked \(O=Example\nCN=bad\)/);
   await port.close();
   await responder.stop();
   // The responder URL in the certificate points to a closed port.
-  const alone = await SecurePort.open(settings);
-  assert.deepEqual([await alone.ask("ocsp/good.pem"), await alone.ask("ocsp/bad.pem")], ["closed", "closed"]);
-  assert.match(String(alone.problems[0]), /OCSP check of its certificate failed: /);
-  assert.match(String(alone.problems[1]), /has no responder URL; set ssl\.ocsp\.responderUrl/);
-  await alone.close();
+  const withoutResponder = await SecurePort.open(settings);
+  assert.deepEqual([await withoutResponder.sendHello("ocsp/good.pem"), await withoutResponder.sendHello("ocsp/bad.pem")], ["closed", "closed"]);
+  assert.match(String(withoutResponder.problems[0]), /OCSP check of its certificate failed: /);
+  assert.match(String(withoutResponder.problems[1]), /has no responder URL; set ssl\.ocsp\.responderUrl/);
+  await withoutResponder.close();
 });
 
 test("a response without nextUpdate is valid when it is issued, and cannot be replayed later", () => {
-  const answer = answerOf(encodeOcspRequest(question), { nowMs: NOW, namesEnd: false });
-  assert.equal(verifyOcspResponse(answer, question, NOW + 1000).isRevoked, false);
-  assert.throws(() => verifyOcspResponse(answer, question, NOW + 3_600_000), /expired or not yet valid/);
+  const response = responseFor(encodeOcspRequest(query), { nowMs: NOW, hasNextUpdate: false });
+  assert.equal(verifyOcspResponse(response, query, NOW + 1000).isRevoked, false);
+  assert.throws(() => verifyOcspResponse(response, query, NOW + 3_600_000), /expired or not yet valid/);
 });
 
-async function askingPort(t: TestContext) {
+async function openOcspPort(t: TestContext) {
   const responder = await OcspResponder.start();
   const port = await SecurePort.open({
     ...clientSettings,
@@ -98,19 +98,19 @@ async function askingPort(t: TestContext) {
 
 for (const maxVersion of ["TLSv1.2", "TLSv1.3"] as const) {
   test(`${maxVersion}: an intermediate CA is checked too, including when the client tries to resume its session`, async (t) => {
-    const { port, responder } = await askingPort(t);
+    const { port, responder } = await openOcspPort(t);
     const first = port.connect("ocsp/far.pem", { maxVersion });
     let session: Buffer | undefined;
     first.on("session", (given) => (session = given));
-    assert.equal(await answerTo(first), "hello");
-    assert.equal(await port.ask("ocsp/far.pem", { maxVersion, session }), "hello");
-    assert.equal(responder.questions, 2);
+    assert.equal(await echoFrom(first), "hello");
+    assert.equal(await port.sendHello("ocsp/far.pem", { maxVersion, session }), "hello");
+    assert.equal(responder.requestCount, 2);
   });
 }
 
 test("a connection that closes during the OCSP check never reaches the protocol", async (t) => {
-  const { port, responder } = await askingPort(t);
-  responder.onQuestion = () => port.arrived[0]?.destroy();
-  assert.deepEqual([await port.ask("ocsp/good.pem"), await port.ask("ocsp/good.pem")], ["closed", "hello"]);
+  const { port, responder } = await openOcspPort(t);
+  responder.onRequest = () => port.arrived[0]?.destroy();
+  assert.deepEqual([await port.sendHello("ocsp/good.pem"), await port.sendHello("ocsp/good.pem")], ["closed", "hello"]);
   assert.equal(port.accepted.length, 1);
 });

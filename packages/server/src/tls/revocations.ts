@@ -4,7 +4,7 @@ import type { Clock } from "@vivarium/core/runtime";
 import type { Chain } from "./client-certificate.ts";
 import type { OcspQuery, OcspStatus } from "./ocsp.ts";
 
-export interface RevocationsOptions {
+export interface RevocationCheckerOptions {
   /** If undefined, the responder URL in each certificate is used. */
   readonly responderUrl: string | undefined;
   readonly clock: Pick<Clock, "wallMs">;
@@ -13,22 +13,22 @@ export interface RevocationsOptions {
 }
 
 /** The timeout of an OCSP request, during which the handshake waits. */
-const PATIENCE_MS = 4_000;
+const REQUEST_TIMEOUT_MS = 4_000;
 /**
  * Real responses have a few kilobytes. A response is decoded before its signature is verified, and asn1js needs quadratic
  * time for a long OID: a forged response of 64 KiB would block the event loop for half a second.
  */
-const MAX_ANSWER_BYTES = 16 * 1024;
+const MAX_RESPONSE_BYTES = 16 * 1024;
 /**
  * The maximum time that a status is cached, regardless of its nextUpdate. It bounds how long a revocation goes
  * unnoticed.
  */
-const REMEMBERED_MS = 5 * 60 * 1000;
-const MAX_REMEMBERED = 10_000;
+const MAX_CACHE_AGE_MS = 5 * 60 * 1000;
+const MAX_CACHE_ENTRIES = 10_000;
 /** Longer than any legitimate chain. */
 const MAX_CHAIN = 8;
 
-interface Remembered {
+interface CacheEntry {
   untilMs: number;
   readonly isRevoked: Promise<boolean>;
 }
@@ -38,17 +38,17 @@ interface Remembered {
  * would only need to block the responder. As in Java, it covers the peer's certificate and every intermediate CA below
  * the trust anchor.
  */
-export class Revocations {
-  readonly #options: RevocationsOptions;
+export class RevocationChecker {
+  readonly #options: RevocationCheckerOptions;
   /** Statuses by certificate fingerprint, oldest first. */
-  readonly #known = new Map<string, Remembered>();
+  readonly #cache = new Map<string, CacheEntry>();
 
-  constructor(options: RevocationsOptions) {
+  constructor(options: RevocationCheckerOptions) {
     this.#options = options;
   }
 
   /** Returns the reason to reject the chain, or null if no certificate in it is revoked. */
-  async problemOf([leaf, ...shown]: Chain): Promise<string | null> {
+  async problemOf([leaf, ...presented]: Chain): Promise<string | null> {
     try {
       const trusted = this.#options.trusted();
       const isTrusted = (one: X509Certificate) =>
@@ -56,7 +56,7 @@ export class Revocations {
       let certificate = leaf;
       for (let length = 0; !isTrusted(certificate); length++) {
         if (length === MAX_CHAIN) throw new Error(`its chain has more than ${MAX_CHAIN} certificates`);
-        const issuer = issuerOf(certificate, [...trusted, ...shown]);
+        const issuer = issuerOf(certificate, [...trusted, ...presented]);
         if (await this.#isRevoked({ certificate, issuer }))
           return `its certificate was revoked (${certificate.subject})`;
         certificate = issuer;
@@ -68,29 +68,29 @@ export class Revocations {
     }
   }
 
-  #isRevoked(question: OcspQuery): Promise<boolean> {
-    const { fingerprint256: name } = question.certificate;
-    const known = this.#known.get(name);
-    if (known !== undefined && known.untilMs > this.#options.clock.wallMs()) return known.isRevoked;
-    this.#known.delete(name);
-    const [oldest] = this.#known.keys();
-    if (oldest !== undefined && this.#known.size >= MAX_REMEMBERED) this.#known.delete(oldest);
-    const answer = this.#ask(question);
+  #isRevoked(query: OcspQuery): Promise<boolean> {
+    const { fingerprint256: name } = query.certificate;
+    const cached = this.#cache.get(name);
+    if (cached !== undefined && cached.untilMs > this.#options.clock.wallMs()) return cached.isRevoked;
+    this.#cache.delete(name);
+    const [oldest] = this.#cache.keys();
+    if (oldest !== undefined && this.#cache.size >= MAX_CACHE_ENTRIES) this.#cache.delete(oldest);
+    const status = this.#fetchStatus(query);
     // Concurrent checks of the same certificate share one request.
-    const asked: Remembered = { untilMs: Number.POSITIVE_INFINITY, isRevoked: answer.then((one) => one.isRevoked) };
-    this.#known.set(name, asked);
-    answer.then(
-      ({ untilMs }) => (asked.untilMs = Math.min(untilMs, this.#options.clock.wallMs() + REMEMBERED_MS)),
-      () => (asked.untilMs = 0),
+    const entry: CacheEntry = { untilMs: Number.POSITIVE_INFINITY, isRevoked: status.then((one) => one.isRevoked) };
+    this.#cache.set(name, entry);
+    status.then(
+      ({ untilMs }) => (entry.untilMs = Math.min(untilMs, this.#options.clock.wallMs() + MAX_CACHE_AGE_MS)),
+      () => (entry.untilMs = 0),
     );
-    return asked.isRevoked;
+    return entry.isRevoked;
   }
 
-  async #ask(question: OcspQuery): Promise<OcspStatus> {
+  async #fetchStatus(query: OcspQuery): Promise<OcspStatus> {
     const { clock, responderUrl } = this.#options;
-    const url = responderUrl ?? responderIn(question.certificate);
+    const url = responderUrl ?? responderIn(query.certificate);
     const { encodeOcspRequest, verifyOcspResponse } = await import("./ocsp.ts");
-    return verifyOcspResponse(await post(url, encodeOcspRequest(question)), question, clock.wallMs());
+    return verifyOcspResponse(await post(url, encodeOcspRequest(query)), query, clock.wallMs());
   }
 }
 
@@ -110,10 +110,10 @@ function responderIn({ infoAccess }: X509Certificate): string {
   return url;
 }
 
-async function post(url: string, question: Uint8Array): Promise<Uint8Array> {
+async function post(url: string, query: Uint8Array): Promise<Uint8Array> {
   const headers = { "content-type": "application/ocsp-request" };
-  const signal = AbortSignal.timeout(PATIENCE_MS);
-  const response = await fetch(url, { method: "POST", body: question, headers, signal, redirect: "error" }).catch(
+  const signal = AbortSignal.timeout(REQUEST_TIMEOUT_MS);
+  const response = await fetch(url, { method: "POST", body: query, headers, signal, redirect: "error" }).catch(
     (error: Error) => {
       throw new Error(`${url} did not respond (${(error.cause instanceof Error ? error.cause : error).message})`);
     },
@@ -123,7 +123,7 @@ async function post(url: string, question: Uint8Array): Promise<Uint8Array> {
   let size = 0;
   for await (const chunk of response.body) {
     size += chunk.length;
-    if (size > MAX_ANSWER_BYTES) throw new Error(`the response is larger than ${MAX_ANSWER_BYTES} bytes (${url})`);
+    if (size > MAX_RESPONSE_BYTES) throw new Error(`the response is larger than ${MAX_RESPONSE_BYTES} bytes (${url})`);
     chunks.push(chunk);
   }
   return Buffer.concat(chunks);

@@ -36,7 +36,7 @@ export function filesOf({ settings }: TlsFiles): string[] {
 export async function loadContext(files: TlsFiles): Promise<TlsContext> {
   const { settings } = files;
   const { keyStore = "", trustStore, crl, crlLocation, cipherSuites } = settings;
-  const identities = await naming(files, "keyStore.location", keyStore, async () =>
+  const identities = await forSetting(files, "keyStore.location", keyStore, async () =>
     readIdentities(await readFile(keyStore), await passwordOf(files, "keyStore")),
   );
   const options: SecureContextOptions = {
@@ -51,22 +51,22 @@ export async function loadContext(files: TlsFiles): Promise<TlsContext> {
     sessionIdContext: "vivarium",
     // Without DH parameters, the TLS_DHE suites are unavailable even if they are configured.
     dhparam: "auto",
-    ciphers: await naming(files, "ciphersuites", undefined, async () =>
+    ciphers: await forSetting(files, "ciphersuites", undefined, async () =>
       opensslCiphers(cipherSuites ?? DEFAULT_CIPHER_SUITES),
     ),
   };
   let trusted: readonly X509Certificate[] = [];
   if (trustStore !== undefined) {
-    trusted = await naming(files, "trustStore.location", trustStore, async () =>
+    trusted = await forSetting(files, "trustStore.location", trustStore, async () =>
       readTrusted(await readFile(trustStore), await passwordOf(files, "trustStore")),
     );
     // As in Java, every certificate in the trust store is a trust anchor, not only self-signed root CAs.
     Object.assign(options, { ca: trusted.map(String), allowPartialTrustChain: true });
   }
   if (crl && crlLocation !== undefined) {
-    options.crl = await naming(files, "crl.location", crlLocation, async () => readRevocationLists(crlLocation));
+    options.crl = await forSetting(files, "crl.location", crlLocation, async () => readRevocationLists(crlLocation));
   }
-  const context = await naming(files, "keyStore.location", keyStore, async () => createSecureContext(options));
+  const context = await forSetting(files, "keyStore.location", keyStore, async () => createSecureContext(options));
   const [{ chain }] = identities as [(typeof identities)[0]];
   return { context, options, certificate: chain[0], trusted };
 }
@@ -75,8 +75,8 @@ function versionsOf({ protocol, enabledProtocols }: TlsSettings): {
   minVersion: SecureVersion;
   maxVersion: SecureVersion;
 } {
-  const asked = enabledProtocols ?? (protocol === "TLSv1.2" ? ["TLSv1.2"] : ["TLSv1.2", "TLSv1.3"]);
-  const allows = (version: string) => asked.includes(version) || asked.includes("TLS");
+  const requested = enabledProtocols ?? (protocol === "TLSv1.2" ? ["TLSv1.2"] : ["TLSv1.2", "TLSv1.3"]);
+  const allows = (version: string) => requested.includes(version) || requested.includes("TLS");
   return {
     minVersion: allows("TLSv1.2") ? "TLSv1.2" : "TLSv1.3",
     maxVersion: allows("TLSv1.3") ? "TLSv1.3" : "TLSv1.2",
@@ -87,7 +87,7 @@ async function passwordOf(files: TlsFiles, store: "keyStore" | "trustStore"): Pr
   const path = files.settings[`${store}PasswordPath`];
   if (path === undefined) return files.settings[`${store}Password`] ?? "";
   // Editors add a final newline, which is not part of the password.
-  return naming(files, `${store}.passwordPath`, path, async () =>
+  return forSetting(files, `${store}.passwordPath`, path, async () =>
     (await readFile(path, "utf8")).replace(/[\r\n]+$/, ""),
   );
 }
@@ -103,7 +103,7 @@ async function readRevocationLists(path: string): Promise<string[]> {
 }
 
 /** Runs `act`, and converts its errors to a ConfigError for the named setting. */
-async function naming<T>(
+async function forSetting<T>(
   { prefix, file }: TlsFiles,
   name: string,
   path: string | undefined,

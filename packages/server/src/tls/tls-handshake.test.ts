@@ -8,13 +8,13 @@ import { Duplex } from "node:stream";
 import { test } from "node:test";
 import type { Connection } from "@vivarium/core/runtime";
 import { openHandshakes } from "./open-handshakes.ts";
-import { answerTo, clientSettings, configOf, SecurePort, type Settings } from "./testing/secure-port.ts";
+import { echoFrom, clientSettings, configOf, SecurePort, type Settings } from "./testing/secure-port.ts";
 import { testdata } from "./testing/testdata.ts";
 
 interface Case {
   readonly settings?: Settings;
   readonly certificate: string | null;
-  readonly answer: "hello" | "closed";
+  readonly result: "hello" | "closed";
   readonly problem?: RegExp;
 }
 
@@ -23,47 +23,47 @@ function storeSettings(store: string, file: string): Settings {
 }
 
 const cases: Readonly<Record<string, Case>> = {
-  "with a trusted certificate": { certificate: "bob.pem", answer: "hello" },
-  "without a certificate": { certificate: null, answer: "closed", problem: /presented no certificate/ },
+  "with a trusted certificate": { certificate: "bob.pem", result: "hello" },
+  "without a certificate": { certificate: null, result: "closed", problem: /presented no certificate/ },
   "without a certificate, with clientAuth=want,": {
     settings: { "ssl.clientAuth": "want" },
     certificate: null,
-    answer: "hello",
+    result: "hello",
   },
   "without a certificate, with clientAuth=none,": {
     settings: { "ssl.clientAuth": "none" },
     certificate: null,
-    answer: "hello",
+    result: "hello",
   },
-  "with an untrusted certificate": { certificate: "untrusted.pem", answer: "closed", problem: /not trusted/ },
+  "with an untrusted certificate": { certificate: "untrusted.pem", result: "closed", problem: /not trusted/ },
   "with an untrusted certificate, with clientAuth=want,": {
     settings: { "ssl.clientAuth": "want" },
     certificate: "untrusted.pem",
-    answer: "closed",
+    result: "closed",
     problem: /not trusted/,
   },
-  "with a revoked certificate, with CRL checks off,": { certificate: "revoked.pem", answer: "hello" },
+  "with a revoked certificate, with CRL checks off,": { certificate: "revoked.pem", result: "hello" },
   "with a revoked certificate": {
     settings: { "ssl.crl": true, "ssl.crl.location": testdata("crl.pem") },
     certificate: "revoked.pem",
-    answer: "closed",
+    result: "closed",
     problem: /revoked/,
   },
   "with a valid certificate, with CRL checks on,": {
     settings: { "ssl.crl": true, "ssl.crl.location": testdata("crl.pem") },
     certificate: "bob.pem",
-    answer: "hello",
+    result: "hello",
   },
   "with a certificate for another host": {
     settings: { "ssl.clientHostnameVerification": true },
     certificate: "elsewhere.pem",
-    answer: "closed",
+    result: "closed",
     problem: /certificate is not for 127\.0\.0\.1/,
   },
   "with a certificate for another host, with hostnameVerification=false,": {
     settings: { "ssl.clientHostnameVerification": true, "ssl.hostnameVerification": false },
     certificate: "elsewhere.pem",
-    answer: "hello",
+    result: "hello",
   },
   ...Object.fromEntries(
     ["server.p12", "server-java8.p12", "server.jks"].flatMap((store): [string, Case][] => {
@@ -74,23 +74,23 @@ const cases: Readonly<Record<string, Case>> = {
       return [
         [
           `with a certificate from the CA of the key in ${store}, which is also the trust store,`,
-          { settings, certificate: "bob.pem", answer: "closed", problem: /not trusted/ },
+          { settings, certificate: "bob.pem", result: "closed", problem: /not trusted/ },
         ],
-        [`with the certificate of the key in ${store}`, { settings, certificate: "server.pem", answer: "hello" }],
+        [`with the certificate of the key in ${store}`, { settings, certificate: "server.pem", result: "hello" }],
       ];
     }),
   ),
   "with a certificate for its address": {
     settings: { "ssl.clientHostnameVerification": true },
     certificate: "server.pem",
-    answer: "hello",
+    result: "hello",
   },
 };
 
-for (const [how, { settings, certificate, answer, problem }] of Object.entries(cases)) {
-  test(`a client ${how} is ${answer === "hello" ? "served" : "rejected, and the reason is logged"}`, async () => {
+for (const [how, { settings, certificate, result, problem }] of Object.entries(cases)) {
+  test(`a client ${how} is ${result === "hello" ? "served" : "rejected, and the reason is logged"}`, async () => {
     const port = await SecurePort.open({ ...clientSettings, ...settings });
-    assert.equal(await port.ask(certificate), answer);
+    assert.equal(await port.sendHello(certificate), result);
     if (problem === undefined) assert.deepEqual(port.problems, []);
     else assert.match(String(port.problems[0]), problem);
     await port.close();
@@ -103,9 +103,9 @@ test("the connection reports the client's certificate, including when the client
     const first = port.connect("bob.pem", { maxVersion });
     let session: Buffer | undefined;
     first.on("session", (given) => (session = given));
-    assert.equal(await answerTo(first), "hello");
+    assert.equal(await echoFrom(first), "hello");
     const second = port.connect("bob.pem", { maxVersion, session });
-    assert.equal(await answerTo(second), "hello");
+    assert.equal(await echoFrom(second), "hello");
     assert.deepEqual(
       port.accepted.map(({ security }) => [security?.protocol, security?.certificate?.subject]),
       [
@@ -119,24 +119,24 @@ test("the connection reports the client's certificate, including when the client
 
 test("TLS 1.1 is rejected, and TLS 1.2 is accepted only if it is enabled", async () => {
   const port = await SecurePort.open({ ...clientSettings, "ssl.enabledProtocols": "TLSv1.3" });
-  assert.equal(await port.ask("bob.pem", { maxVersion: "TLSv1.2" }), "closed");
-  assert.equal(await port.ask("bob.pem", { minVersion: "TLSv1.3" }), "hello");
+  assert.equal(await port.sendHello("bob.pem", { maxVersion: "TLSv1.2" }), "closed");
+  assert.equal(await port.sendHello("bob.pem", { minVersion: "TLSv1.3" }), "hello");
   assert.match(String(port.problems[0]), /^TLS failed \(unsupported protocol\): compare versions/);
   await port.close();
   const wide = await SecurePort.open(clientSettings);
   const old = { minVersion: "TLSv1.1", maxVersion: "TLSv1.1", ciphers: "DEFAULT@SECLEVEL=0" };
-  assert.equal(await wide.ask("bob.pem", old), "closed");
+  assert.equal(await wide.sendHello("bob.pem", old), "closed");
   await wide.close();
 });
 
 test("a plaintext client is rejected by the secure port and served by a unified port", async () => {
   const secure = await SecurePort.open(clientSettings);
-  assert.equal(await answerTo(connectPlainly(secure.port, "127.0.0.1")), "closed");
+  assert.equal(await echoFrom(connectPlainly(secure.port, "127.0.0.1")), "closed");
   assert.match(String(secure.problems[0]), /does not use TLS/);
   await secure.close();
   const unified = await SecurePort.open({ ...clientSettings, "client.portUnification": true }, "clients");
-  assert.equal(await answerTo(connectPlainly(unified.port, "127.0.0.1")), "hello");
-  assert.equal(await unified.ask("bob.pem"), "hello");
+  assert.equal(await echoFrom(connectPlainly(unified.port, "127.0.0.1")), "hello");
+  assert.equal(await unified.sendHello("bob.pem"), "hello");
   assert.deepEqual(unified.problems, []);
   await unified.close();
 });
@@ -200,20 +200,20 @@ test("changed files are reloaded: existing connections stay open, and new ones g
   });
   const message = (pattern: RegExp) =>
     new Promise<void>((resolve) => {
-      const look = () =>
-        port.logs.records.some((one) => pattern.test(one.message)) ? resolve() : setTimeout(look, 50);
-      look();
+      const poll = () =>
+        port.logs.records.some((one) => pattern.test(one.message)) ? resolve() : setTimeout(poll, 50);
+      poll();
     });
   const early = port.connect("bob.pem");
   await new Promise((resolve) => early.once("secureConnect", resolve));
   writeFileSync(keyStore, "half a fi");
   await message(/cannot be used; keeping the previous/);
-  assert.equal(await port.ask("bob.pem"), "hello");
+  assert.equal(await port.sendHello("bob.pem"), "hello");
   copyFileSync(testdata("elsewhere.pem"), keyStore);
   await message(/were reloaded/);
   const late = port.connect("bob.pem", { servername: "elsewhere.example" });
-  assert.equal(await answerTo(late), "hello");
-  assert.equal(await answerTo(early), "hello");
+  assert.equal(await echoFrom(late), "hello");
+  assert.equal(await echoFrom(early), "hello");
   await port.close();
   rmSync(directory, { recursive: true });
 });
@@ -228,8 +228,8 @@ const peerSettings = {
 /** Connects to `port` as a server with these settings, expecting `host`. Returns the echo or the error message. */
 async function dial(port: SecurePort, host: string, settings: Settings): Promise<string> {
   const handshakes = await openHandshakes({ config: configOf(settings), clock: port.clock, logger: port.logs.logger });
-  const connection: Connection = port.network.connect({ host: "127.0.0.1", port: port.port, lendsInput: true });
-  const answer = await new Promise<string>((resolve) => {
+  const connection: Connection = port.network.connect({ host: "127.0.0.1", port: port.port, zeroCopyReads: true });
+  const result = await new Promise<string>((resolve) => {
     connection.onClose = (error) => resolve(error?.message ?? "closed");
     connection.onConnect = () =>
       handshakes.peers.dial(connection, host, () => {
@@ -239,7 +239,7 @@ async function dial(port: SecurePort, host: string, settings: Settings): Promise
   });
   connection.destroy();
   handshakes.close();
-  return answer;
+  return result;
 }
 
 test("servers connect over TLS, and a unified port also accepts plaintext servers", async () => {
@@ -290,8 +290,8 @@ test("TLS sessions are never resumed, so every connection has its certificate ve
     const first = port.connect("bob.pem", { maxVersion });
     let session: Buffer | undefined;
     first.on("session", (given) => (session = given));
-    await answerTo(first);
-    assert.equal(await port.ask(null, { maxVersion, session }), "closed");
+    await echoFrom(first);
+    assert.equal(await port.sendHello(null, { maxVersion, session }), "closed");
   }
 });
 
@@ -303,10 +303,10 @@ test("CBC cipher suites are offered only if they are configured", async (t) => {
     "ssl.ciphersuites": "TLS_ECDHE_ECDSA_WITH_AES_256_CBC_SHA",
   });
   t.after(() => Promise.all([byDefault.close(), named.close()]));
-  assert.deepEqual([await byDefault.ask("bob.pem", client), await named.ask("bob.pem", client)], ["closed", "hello"]);
+  assert.deepEqual([await byDefault.sendHello("bob.pem", client), await named.sendHello("bob.pem", client)], ["closed", "hello"]);
 });
 
-const broken: readonly (readonly [settings: Settings, message: RegExp])[] = [
+const invalidFiles: readonly (readonly [settings: Settings, message: RegExp])[] = [
   [{ "ssl.keyStore.location": "/no/such.p12" }, /^ssl\.keyStore\.location: \/no\/such\.p12 cannot be used: ENOENT/],
   [
     { "ssl.keyStore.location": testdata("server.p12"), "ssl.keyStore.password": "secret" },
@@ -322,7 +322,7 @@ const broken: readonly (readonly [settings: Settings, message: RegExp])[] = [
 ];
 
 test("an unusable file prevents startup, and the error gives the setting, the file and the reason", async () => {
-  for (const [settings, message] of broken) {
+  for (const [settings, message] of invalidFiles) {
     await assert.rejects(SecurePort.open({ ...clientSettings, ...settings }), (error: Error) => {
       assert.equal(error.name, "ConfigError");
       assert.match(error.message, message);

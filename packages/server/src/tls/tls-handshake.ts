@@ -3,11 +3,11 @@ import { connect, type TLSSocket } from "node:tls";
 import { type Connection, type Handshake, plainHandshake, startTls } from "@vivarium/core/runtime";
 import type { TlsSettings } from "../config/index.ts";
 import { certificateOf, chainOf, decodingProblem } from "./client-certificate.ts";
-import type { CurrentContext } from "./current-context.ts";
+import type { ReloadingContext } from "./current-context.ts";
 import { HostCheck } from "./host-check.ts";
 import type { HostResolver } from "./host-resolver.ts";
 import type { HandshakeCallback, TlsAcceptor } from "./tls-acceptor.ts";
-import type { TurnQueue } from "./turn-queue.ts";
+import type { HandshakeQueue } from "./turn-queue.ts";
 
 /**
  * The first byte of a TLS handshake record. No ZooKeeper request, HTTP request, election message or four-letter word
@@ -34,9 +34,9 @@ interface HandshakeSide {
 }
 
 export interface TlsHandshakeOptions {
-  readonly current: CurrentContext;
+  readonly current: ReloadingContext;
   readonly acceptor: TlsAcceptor;
-  readonly turns: TurnQueue;
+  readonly queue: HandshakeQueue;
   readonly settings: TlsSettings;
   /** Whether plaintext connections are accepted too. */
   readonly allowsPlain: boolean;
@@ -95,7 +95,7 @@ export class TlsHandshake implements Handshake {
   /** Queues the handshake. Data that arrives in the meantime stays in the socket. */
   #acceptSoon(connection: Connection, received: Uint8Array, onReady: () => void): void {
     connection.pause();
-    this.#options.turns.push(() => {
+    this.#options.queue.push(() => {
       connection.resume();
       this.#acceptTls(connection, received, onReady);
     });

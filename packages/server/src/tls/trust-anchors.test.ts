@@ -61,7 +61,7 @@ for (const [title, anchor, chain, isAccepted] of cases) {
     const ciphers = "DEFAULT:@SECLEVEL=0";
     for (const maxVersion of ["TLSv1.2", "TLSv1.3"]) {
       assert.equal(
-        await port.ask(null, { key, cert, ciphers, maxVersion }),
+        await port.sendHello(null, { key, cert, ciphers, maxVersion }),
         isAccepted ? "hello" : "closed",
         maxVersion,
       );
@@ -86,8 +86,8 @@ test("an intermediate CA stops being trusted when it expires while the server ru
   const port = await SecurePort.open({ ...clientSettings, "ssl.trustStore.location": trustStore });
   t.after(() => port.close());
   const client = { key: leaf.key.export({ format: "pem", type: "pkcs8" }), cert: leaf.certificate.toString() };
-  assert.equal(await port.ask(null, client), "hello");
+  assert.equal(await port.sendHello(null, client), "hello");
   // OpenSSL still sees the real time, so the leaf stays valid.
   t.mock.method(Date, "now", () => Date.parse(intermediate.certificate.validTo));
-  assert.equal(await port.ask(null, client), "closed");
+  assert.equal(await port.sendHello(null, client), "closed");
 });

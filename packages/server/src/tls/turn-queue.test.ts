@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { VirtualClock } from "@vivarium/core/runtime";
-import { TurnQueue } from "./turn-queue.ts";
+import { HandshakeQueue } from "./turn-queue.ts";
 
 /** A clock that advances only by `spentMs`. */
-class Workday extends VirtualClock {
+class ManualClock extends VirtualClock {
   spentMs = 0;
 
   override monotonicMs(): number {
@@ -13,8 +13,8 @@ class Workday extends VirtualClock {
 }
 
 test("queued handshakes run in order, a few per event-loop turn, with other work in between", async () => {
-  const clock = new Workday();
-  const queue = new TurnQueue(clock);
+  const clock = new ManualClock();
+  const queue = new HandshakeQueue(clock);
   const log: string[] = [];
   for (let i = 0; i < 10; i++) {
     queue.push(() => {

@@ -2,16 +2,16 @@ import { Fifo } from "@vivarium/core/base";
 import type { Clock } from "@vivarium/core/runtime";
 
 /** The time budget for handshakes in one event-loop turn. */
-const TURN_MS = 4;
+const BUDGET_PER_TURN_MS = 4;
 
 /**
  * Spreads the start of TLS handshakes over event-loop turns. Each handshake begins with a signature that takes about a
  * millisecond, so hundreds of reconnecting clients would otherwise stall the connected ones.
  */
-export class TurnQueue {
+export class HandshakeQueue {
   readonly #clock: Clock;
   readonly #waiting = new Fifo<() => void>();
-  #isDue = false;
+  #isScheduled = false;
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -24,9 +24,9 @@ export class TurnQueue {
   }
 
   #workSoon(): void {
-    if (this.#isDue) return;
-    this.#isDue = true;
-    this.#clock.defer(() => this.#workUntil(this.#clock.monotonicMs() + TURN_MS));
+    if (this.#isScheduled) return;
+    this.#isScheduled = true;
+    this.#clock.defer(() => this.#workUntil(this.#clock.monotonicMs() + BUDGET_PER_TURN_MS));
   }
 
   #workUntil(endMs: number): void {
@@ -34,7 +34,7 @@ export class TurnQueue {
     // A new TLS socket does its work in the next tick, so the elapsed time is measured after that.
     process.nextTick(() => {
       if (this.#waiting.length > 0 && this.#clock.monotonicMs() < endMs) return this.#workUntil(endMs);
-      this.#isDue = false;
+      this.#isScheduled = false;
       if (this.#waiting.length > 0) this.#workSoon();
     });
   }

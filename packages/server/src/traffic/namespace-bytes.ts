@@ -1,7 +1,7 @@
 import { Reader, utf8Read, type Writer } from "@vivarium/core/jute";
 import { ErrorCode, MultiResponse, OpCode, type TxnBody } from "@vivarium/core/protocol";
 import { Distribution, type Read, type ServerStats } from "../service/index.ts";
-import { pathsOf, shortened } from "./onlooker.ts";
+import { pathsOf, truncatedCopy } from "./onlooker.ts";
 
 const STAT_BYTES = 68;
 const SIZE_BYTES = 4;
@@ -14,13 +14,13 @@ type Sums = Map<string, Distribution>;
  * The most recently used namespace. `root` includes the leading slash. `sums` detects a reset by `srst`, which replaces
  * the map.
  */
-interface Last {
+interface CachedNamespace {
   readonly sums: Sums | null;
   readonly root: string;
   readonly sum: Distribution | null;
 }
 
-const NONE: Last = { sums: null, root: "", sum: null };
+const NONE: CachedNamespace = { sums: null, root: "", sum: null };
 
 /**
  * Collects the metrics read_per_namespace and write_per_namespace: the bytes of each read and applied write, by
@@ -60,7 +60,7 @@ export class NamespaceBytes {
     const pathBytes = reader.int();
     const { bytes, offset } = reader;
     const sums = this.#stats.readBytes;
-    if (this.#read.sums !== sums || !liesIn(this.#read.root, bytes, offset, pathBytes))
+    if (this.#read.sums !== sums || !isUnder(this.#read.root, bytes, offset, pathBytes))
       this.#read = this.#find(sums, utf8Read(bytes, offset, offset + pathBytes));
     this.#read.sum?.add(pathBytes + replyBytes);
   }
@@ -102,7 +102,7 @@ export class NamespaceBytes {
     this.#written.sum?.add(path.length + dataBytes);
   }
 
-  #find(sums: Sums, path: string): Last {
+  #find(sums: Sums, path: string): CachedNamespace {
     const end = path.indexOf("/", 1);
     const root = end === -1 ? path : path.slice(0, end);
     const name = root.slice(1);
@@ -110,7 +110,7 @@ export class NamespaceBytes {
   }
 
   #begin(sums: Sums, name: string): Distribution {
-    const key = sums.size < this.#maxNamespaces ? shortened(name) : OTHERS;
+    const key = sums.size < this.#maxNamespaces ? truncatedCopy(name) : OTHERS;
     const sum = sums.get(key) ?? new Distribution();
     sums.set(key, sum);
     return sum;
@@ -132,11 +132,11 @@ function bytesOfReply(type: number, out: Writer, bodyAt: number): number {
 /**
  * Whether the encoded path is `root` or below it. Always false for a non-ASCII root, which falls back to a map lookup.
  */
-function liesIn(root: string, bytes: Uint8Array, start: number, size: number): boolean {
+function isUnder(root: string, bytes: Uint8Array, start: number, size: number): boolean {
   if (size < root.length || (size > root.length && bytes[start + root.length] !== SLASH)) return false;
   for (let at = 1; at < root.length; at++) {
-    const letter = root.charCodeAt(at);
-    if (letter !== bytes[start + at] || letter > 0x7f) return false;
+    const charCode = root.charCodeAt(at);
+    if (charCode !== bytes[start + at] || charCode > 0x7f) return false;
   }
   return true;
 }

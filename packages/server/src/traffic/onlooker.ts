@@ -3,23 +3,23 @@ import { ProtocolError, type Reader } from "@vivarium/core/jute";
 import { type Id, MultiRequest, OpCode, type Zxid } from "@vivarium/core/protocol";
 import type { ClientConnection, PendingRequest } from "../service/index.ts";
 
-export interface Outcome {
+export interface RequestOutcome {
   readonly err: number;
   readonly zxid: Zxid;
   readonly replyBytes: number;
 }
 
 /** Observes individual requests, for sampling or tracing. */
-export interface Onlooker {
+export interface RequestHook {
   /**
    * Called before a request is executed. `request` and `reader` are borrowed and valid only during this call.
    * @returns a callback for the outcome, or undefined to ignore the request
    */
-  asked(
+  onRequest(
     connection: ClientConnection,
     request: PendingRequest,
     reader: Reader,
-  ): ((outcome: Outcome) => void) | undefined;
+  ): ((outcome: RequestOutcome) => void) | undefined;
 }
 
 const beginsWithPath = new Set<number>([
@@ -72,12 +72,12 @@ export function nameOf({ scheme, id }: Id): string {
   return `${scheme}:${scheme === "digest" ? id?.split(":", 1)[0] : id}`;
 }
 
-const MAX_KEPT_LETTERS = 256;
+const MAX_KEPT_CHARS = 256;
 
 /**
  * Truncates and copies client-supplied text for storage. A V8 slice would keep the original string, up to a megabyte,
  * in memory.
  */
-export function shortened(text: string): string {
-  return Buffer.from(text.slice(0, MAX_KEPT_LETTERS)).toString();
+export function truncatedCopy(text: string): string {
+  return Buffer.from(text.slice(0, MAX_KEPT_CHARS)).toString();
 }

@@ -2,12 +2,12 @@ import type { Reader } from "@vivarium/core/jute";
 import { ErrorCode, OpCode } from "@vivarium/core/protocol";
 import { type Clock, type Logger, LogThrottle } from "@vivarium/core/runtime";
 import type { ServerConfig } from "../config/index.ts";
-import { type ClientConnection, type PendingRequest, Reason, type TrafficHost } from "../service/index.ts";
+import { type ClientConnection, type PendingRequest, PauseReason, type TrafficHost } from "../service/index.ts";
 import { identityOf, nameOf, pathsOf } from "./onlooker.ts";
 import { Rate } from "./rate.ts";
 
 /** Exempt requests: those that a client needs to keep or close its session and to restore its watches. */
-const spared = new Set<number>([OpCode.ping, OpCode.closeSession, OpCode.setWatches, OpCode.setWatches2]);
+const exempt = new Set<number>([OpCode.ping, OpCode.closeSession, OpCode.setWatches, OpCode.setWatches2]);
 /** Clients ping after a third of their timeout, and disconnect after two thirds without a response. */
 const SHARE_OF_TIMEOUT = 1 / 4;
 
@@ -36,35 +36,35 @@ export class RateLimits {
     this.#log = new LogThrottle({ logger, now: () => clock.monotonicMs() });
   }
 
-  asked(connection: ClientConnection, request: PendingRequest, reader: Reader, nowMs: number): void {
-    if (spared.has(request.type) || request.refusal !== ErrorCode.OK) return;
-    const bills = this.#billsFor(connection, request.type, reader);
+  onRequest(connection: ClientConnection, request: PendingRequest, reader: Reader, nowMs: number): void {
+    if (exempt.has(request.type) || request.refusal !== ErrorCode.OK) return;
+    const charges = this.#chargesFor(connection, request.type, reader);
     const maxWaitMs = Math.min(this.#maxWaitMs, (connection.session?.timeoutMs ?? 0) * SHARE_OF_TIMEOUT);
-    const patienceMs = Math.max(0, request.receivedMs + maxWaitMs - nowMs);
-    for (const { rate, account } of bills) {
-      if (rate.waitMs(account, nowMs) > patienceMs) return this.#refuse(connection, request, rate);
+    const remainingWaitMs = Math.max(0, request.receivedMs + maxWaitMs - nowMs);
+    for (const { rate, account } of charges) {
+      if (rate.waitMs(account, nowMs) > remainingWaitMs) return this.#refuse(connection, request, rate);
     }
     let pauseMs = 0;
-    for (const { rate, account, count } of bills) {
+    for (const { rate, account, count } of charges) {
       rate.charge(account, count, nowMs);
-      const waitMs = Math.min(rate.waitMs(account, nowMs), patienceMs);
+      const waitMs = Math.min(rate.waitMs(account, nowMs), remainingWaitMs);
       if (waitMs > 0) countFor(rate, this.#host.stats.rateWaits);
       pauseMs = Math.max(pauseMs, waitMs);
     }
     if (pauseMs > 0) this.#pause(connection, pauseMs);
   }
 
-  #billsFor(connection: ClientConnection, type: number, reader: Reader) {
-    const bills = [];
+  #chargesFor(connection: ClientConnection, type: number, reader: Reader) {
+    const charges = [];
     let paths: string[] | undefined;
     for (const rate of this.#rates) {
       const account = rate.accountOf(connection, type);
       if (account === undefined) continue;
       paths ??= pathsOf(type, reader);
       const count = rate.count(paths);
-      if (count > 0) bills.push({ rate, account, count });
+      if (count > 0) charges.push({ rate, account, count });
     }
-    return bills;
+    return charges;
   }
 
   #refuse(connection: ClientConnection, request: PendingRequest, rate: Rate): void {
@@ -78,17 +78,17 @@ export class RateLimits {
   }
 
   #pause(connection: ClientConnection, pauseMs: number): void {
-    const { reading } = connection.intake;
-    reading.stop(Reason.rate);
-    const goOn = () => {
+    const { readControl } = connection.receiveBuffer;
+    readControl.pause(PauseReason.rate);
+    const resume = () => {
       if (connection.state !== "open") return;
       // Keep the socket paused until buffered requests are processed, because new input would overwrite their arrival
       // time.
-      reading.stop(Reason.turn);
-      reading.lift(Reason.rate);
+      readControl.pause(PauseReason.turn);
+      readControl.clear(PauseReason.rate);
       this.#host.postpone(connection);
     };
-    this.#clock.setTimer(Math.ceil(pauseMs), goOn, { background: true });
+    this.#clock.setTimer(Math.ceil(pauseMs), resume, { background: true });
   }
 }
 

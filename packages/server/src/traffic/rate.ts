@@ -30,7 +30,7 @@ export class Rate {
     if (this.rule.of === (isWrite(type) ? "reads" : "writes")) return undefined;
     let known = this.#accounts.get(connection.authInfo);
     if (known === undefined) {
-      known = { account: accountFor(this.rule.who, connection) };
+      known = { account: accountFor(this.rule.identity, connection) };
       this.#accounts.set(connection.authInfo, known);
     }
     return known.account;
@@ -57,7 +57,7 @@ export class Rate {
   }
 }
 
-function accountFor(who: RateRule["who"], connection: ClientConnection): string | undefined {
+function accountFor(who: RateRule["identity"], connection: ClientConnection): string | undefined {
   if (who === undefined) return "";
   const found =
     who === "*"

@@ -2,10 +2,10 @@ import type { Reader } from "@vivarium/core/jute";
 import { OpCode, opName, sessionHex } from "@vivarium/core/protocol";
 import type { Clock, Random } from "@vivarium/core/runtime";
 import type { ClientConnection, PendingRequest } from "../service/index.ts";
-import { type Onlooker, type Outcome, pathsOf, shortened } from "./onlooker.ts";
+import { type RequestHook, type RequestOutcome, pathsOf, truncatedCopy } from "./onlooker.ts";
 
 /** The span of a request that has just been answered. */
-export interface RequestSpan extends Outcome {
+export interface RequestSpan extends RequestOutcome {
   /** The client's traceparent, not validated; undefined if it sent none. */
   readonly traceParent: string | undefined;
   readonly op: string;
@@ -24,13 +24,13 @@ interface SpansOptions {
   send(span: RequestSpan): void;
 }
 
-const LOTS = 2 ** 30;
+const RANDOM_RANGE = 2 ** 30;
 
 /**
  * Creates tracing spans for requests with client-supplied trace context, and for a random sample of the others. The
  * `admin` module exports them.
  */
-export class Spans implements Onlooker {
+export class Spans implements RequestHook {
   readonly #options: SpansOptions;
   readonly #announced = new WeakMap<ClientConnection, { xid: number; traceParent: string }>();
 
@@ -39,15 +39,15 @@ export class Spans implements Onlooker {
   }
 
   traced(connection: ClientConnection, xid: number, traceParent: string): void {
-    this.#announced.set(connection, { xid, traceParent: shortened(traceParent) });
+    this.#announced.set(connection, { xid, traceParent: truncatedCopy(traceParent) });
   }
 
-  asked(connection: ClientConnection, request: PendingRequest, reader: Reader) {
+  onRequest(connection: ClientConnection, request: PendingRequest, reader: Reader) {
     const announced = this.#announced.get(connection);
     if (announced?.xid === request.xid) return this.#begin(connection, request, reader, announced.traceParent);
     const { sampleRate, random } = this.#options;
-    const isDrawn = sampleRate > 0 && request.type !== OpCode.ping && random.int(LOTS) < sampleRate * LOTS;
-    return isDrawn ? this.#begin(connection, request, reader, undefined) : undefined;
+    const isSampled = sampleRate > 0 && request.type !== OpCode.ping && random.int(RANDOM_RANGE) < sampleRate * RANDOM_RANGE;
+    return isSampled ? this.#begin(connection, request, reader, undefined) : undefined;
   }
 
   #begin(
@@ -60,10 +60,10 @@ export class Spans implements Onlooker {
     const asked = {
       traceParent,
       op: opName(type),
-      path: shortened(pathsOf(type, reader)[0] ?? "/"),
+      path: truncatedCopy(pathsOf(type, reader)[0] ?? "/"),
       session: `0x${sessionHex(connection.sessionId)}`,
       clientAddress: connection.socket.remoteAddress,
     };
-    return (outcome: Outcome) => send({ ...asked, ...outcome, tookMs: clock.monotonicMs() - receivedMs });
+    return (outcome: RequestOutcome) => send({ ...asked, ...outcome, tookMs: clock.monotonicMs() - receivedMs });
   }
 }

@@ -2,7 +2,7 @@ import type { Reader } from "@vivarium/core/jute";
 import { OpCode, sessionHex } from "@vivarium/core/protocol";
 import type { Random } from "@vivarium/core/runtime";
 import { type ClientConnection, isWrite, type PendingRequest } from "../service/index.ts";
-import { identityOf, nameOf, type Onlooker, type Outcome, pathsOf, shortened } from "./onlooker.ts";
+import { identityOf, nameOf, type RequestHook, type RequestOutcome, pathsOf, truncatedCopy } from "./onlooker.ts";
 
 /** Estimated totals for the sampling period. Each operation of a multi counts. */
 export interface TopRow {
@@ -40,7 +40,7 @@ const MAX_ROWS = 4000;
  * average, every fourth, and so on, and weights each sample accordingly. A quiet server is measured exactly, and a busy
  * one inspects only a few thousand requests. The gaps are random, because clients send requests in periodic patterns.
  */
-export class TopSample implements Onlooker {
+export class TopSample implements RequestHook {
   readonly #options: TopOptions;
   readonly #random: Random;
   readonly #paths = new Map<string, TopRow>();
@@ -57,7 +57,7 @@ export class TopSample implements Onlooker {
     this.#stride = Math.round(1 / (options.sampleRate ?? 1));
   }
 
-  asked(connection: ClientConnection, request: PendingRequest, reader: Reader) {
+  onRequest(connection: ClientConnection, request: PendingRequest, reader: Reader) {
     if (request.type === OpCode.ping || ++this.#passed < this.#gap) return undefined;
     const weight = this.#passed;
     this.#passed = 0;
@@ -67,21 +67,21 @@ export class TopSample implements Onlooker {
   }
 
   #count(connection: ClientConnection, { type, size }: PendingRequest, paths: string[], weight: number) {
-    const who = `${connection.peer} 0x${sessionHex(connection.sessionId)} ${nameOf(identityOf(connection))}`;
-    const client = this.#row(this.#clients, who);
+    const clientName = `${connection.peer} 0x${sessionHex(connection.sessionId)} ${nameOf(identityOf(connection))}`;
+    const client = this.#row(this.#clients, clientName);
     const rows = paths.flatMap((path) => [
       client,
       this.#row(this.#paths, path.split("/", this.#options.depth + 1).join("/")),
     ]);
     for (const row of rows) row[isWrite(type) ? "writes" : "reads"] += weight;
-    return ({ replyBytes }: Outcome) => {
+    return ({ replyBytes }: RequestOutcome) => {
       for (const row of rows) row.bytes += Math.round((weight * (size + replyBytes)) / paths.length);
     };
   }
 
   #row(rows: Map<string, TopRow>, text: string): TopRow {
     if (rows.size >= MAX_ROWS) for (const { name } of this.#sorted(rows).slice(MAX_ROWS / 2)) rows.delete(name);
-    const name = shortened(text);
+    const name = truncatedCopy(text);
     const row = rows.get(name) ?? { name, reads: 0, writes: 0, bytes: 0 };
     rows.set(name, row);
     return row;

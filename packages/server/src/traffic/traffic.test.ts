@@ -20,7 +20,7 @@ import {
   setData,
 } from "@vivarium/test-support";
 import { parseConfig } from "../config/index.ts";
-import { type Distribution, portsOf, StandaloneServer, started } from "../service/index.ts";
+import { type Distribution, createEnvironment, StandaloneServer, startOrCleanUp } from "../service/index.ts";
 import { Traffic } from "./traffic.ts";
 
 const configOf = (lines: string) =>
@@ -34,9 +34,9 @@ async function start(lines = "") {
   const network = new MemoryNetwork({ clock });
   // Its own random stream keeps the samples independent of what else the server draws.
   const traffic = new Traffic({ config, clock, random: new SeededRandom(1), logger });
-  const ports = portsOf({ clock, random, disk: new MemoryDisk({ clock, random }), network: network.host("10.0.0.1") });
+  const ports = createEnvironment({ clock, random, disk: new MemoryDisk({ clock, random }), network: network.host("10.0.0.1") });
   const server = await clock.runUntil(
-    started(new StandaloneServer({ config, logger, ports: traffic.watching(ports) })),
+    startOrCleanUp(new StandaloneServer({ config, logger, environment: traffic.installIn(ports) })),
   );
   const client = async (user?: string, address = "10.0.0.9") => {
     const one = new RawClient(network.host(address).connect({ host: "10.0.0.1", port: 2181 }), () => clock.run(0));
@@ -46,7 +46,7 @@ async function start(lines = "") {
     one.take();
     return one;
   };
-  return { clock, traffic, records, client, stats: server.facts().stats };
+  return { clock, traffic, records, client, stats: server.status().stats };
 }
 
 const times = (count: number, request: Request) => new Array<Request>(count).fill(request);
@@ -75,7 +75,7 @@ for (const [rule, request, wanted] of [
     const { client, clock } = await start(`rateLimit.maxWait=0\nrateLimit.r=${rule}`);
     const all = [await client("bob:guess"), await client("bob:pw"), await client("bob:pw", "10.0.0.8"), await client()];
     for (const one of all) {
-      one.sendTogether(...times(20, request));
+      one.sendBatch(...times(20, request));
       await clock.run(0);
     }
     assert.deepEqual(all.map(served), wanted);
@@ -104,7 +104,7 @@ test("a client far above its rate is answered in order and keeps its session, an
   const { client, clock, stats } = await start("rateLimit.r=10 writes");
   const greedy = await client();
   for (let second = 0; second < 10; second++) {
-    greedy.sendTogether(...times(200, setData("/", "x")));
+    greedy.sendBatch(...times(200, setData("/", "x")));
     await clock.run(500);
     const other = await client();
     assert.equal(await other.outcome(exists("/")), "OK");
@@ -153,7 +153,7 @@ test("sampling finds the busy subtrees among thousands of quiet ones, within 10%
   const end = traffic.sample({ depth: 2, rows: 2, by: "requests" });
   for (let round = 0; round < 8000; round++) {
     const light = [1, 2, 3, 4, 5].map((at) => exists(`/light/${round}-${at}`));
-    bob.sendTogether(...times(2, exists(`/app/hot/${round}`)), exists("/warm"), ...light);
+    bob.sendBatch(...times(2, exists(`/app/hot/${round}`)), exists("/warm"), ...light);
   }
   await clock.run(0);
   const { paths, clients } = end();
@@ -165,7 +165,7 @@ test("sampling finds the busy subtrees among thousands of quiet ones, within 10%
     ],
   );
   assert.match(clients[0]?.name ?? "", /^10\.0\.0\.9:\d+ 0x\w+ digest:bob$/);
-  assert.equal(traffic.onlookers, 0);
+  assert.equal(traffic.hookCount, 0);
 });
 
 test("pathStats.enabled logs the paths requested since the last report", async () => {
@@ -174,9 +174,9 @@ test("pathStats.enabled logs the paths requested since the last report", async (
     await (await client()).call(exists(path));
     await clock.run(300_000);
   }
-  const told = records.filter(({ message }) => message === "a busy path").map(({ fields }) => fields);
+  const reported = records.filter(({ message }) => message === "a busy path").map(({ fields }) => fields);
   assert.deepEqual(
-    told,
+    reported,
     ["/a", "/b"].map((path) => ({ path, reads: 1, writes: 0, bytes: 31 })),
   );
 });

@@ -6,13 +6,13 @@ import type {
   ClientConnection,
   PendingRequest,
   Read,
-  ServerPorts,
+  ServerEnvironment,
   ServerStats,
   TrafficHost,
-  TrafficWatch,
+  TrafficMonitor,
 } from "../service/index.ts";
 import { NamespaceBytes } from "./namespace-bytes.ts";
-import type { Onlooker, Outcome } from "./onlooker.ts";
+import type { RequestHook, RequestOutcome } from "./onlooker.ts";
 import { RateLimits } from "./rate-limits.ts";
 import { type RequestSpan, Spans } from "./spans.ts";
 import { type Top, type TopOptions, TopSample } from "./top-sample.ts";
@@ -30,11 +30,11 @@ interface TrafficOptions {
  *   onRequest ─► RateLimits ─► each RequestHook (sampling, tracing) ─► … ─► onResponse ─► the hooks' callbacks
  *   read, applied ─► NamespaceBytes
  */
-export class Traffic implements TrafficWatch {
+export class Traffic implements TrafficMonitor {
   readonly #options: TrafficOptions;
-  #onlookers: readonly Onlooker[] = [];
+  #hooks: readonly RequestHook[] = [];
   /** Outcome callbacks by request. A WeakMap, because a request on a lost connection is never answered. */
-  readonly #awaited = new WeakMap<PendingRequest, ((outcome: Outcome) => void)[]>();
+  readonly #awaited = new WeakMap<PendingRequest, ((outcome: RequestOutcome) => void)[]>();
   #stats: ServerStats | undefined;
   #rates: RateLimits | undefined;
   #namespaces: NamespaceBytes | undefined;
@@ -46,19 +46,19 @@ export class Traffic implements TrafficWatch {
   }
 
   /** Returns a server environment with this monitor installed. */
-  watching(ports: ServerPorts): ServerPorts {
-    const onApplied: ServerPorts["onApplied"] = (txn, tree) => {
+  installIn(environment: ServerEnvironment): ServerEnvironment {
+    const onApplied: ServerEnvironment["onApplied"] = (txn, tree) => {
       this.#namespaces?.applied(txn.body);
-      ports.onApplied?.(txn, tree);
+      environment.onApplied?.(txn, tree);
     };
-    return { ...ports, traffic: this, onApplied };
+    return { ...environment, traffic: this, onApplied };
   }
 
   /** Enables tracing. Call it before the server starts serving. */
   sendSpans(send: (span: RequestSpan) => void): void {
     const { config, clock, random } = this.#options;
     this.#spans = new Spans({ sampleRate: config.otlpSampleRate, clock, random, send });
-    this.#onlookers = [...this.#onlookers, this.#spans];
+    this.#hooks = [...this.#hooks, this.#spans];
   }
 
   /**
@@ -67,16 +67,16 @@ export class Traffic implements TrafficWatch {
    */
   sample(options: TopOptions): () => Top {
     const sample = new TopSample(options, this.#options.random);
-    this.#onlookers = [...this.#onlookers, sample];
+    this.#hooks = [...this.#hooks, sample];
     return () => {
-      this.#onlookers = this.#onlookers.filter((one) => one !== sample);
+      this.#hooks = this.#hooks.filter((one) => one !== sample);
       return sample.top();
     };
   }
 
   /** The number of active request hooks. */
-  get onlookers(): number {
-    return this.#onlookers.length;
+  get hookCount(): number {
+    return this.#hooks.length;
   }
 
   /** Stops the periodic report. */
@@ -99,7 +99,7 @@ export class Traffic implements TrafficWatch {
 
   // TrafficMonitor
 
-  get takesTraces(): boolean {
+  get acceptsTraceContext(): boolean {
     return this.#spans !== undefined;
   }
 
@@ -116,27 +116,27 @@ export class Traffic implements TrafficWatch {
     this.#spans?.traced(connection, xid, traceParent);
   }
 
-  asked(connection: ClientConnection, request: PendingRequest, reader: Reader, nowMs: number): void {
-    this.#rates?.asked(connection, request, reader, nowMs);
-    if (this.#onlookers.length > 0) this.#show(connection, request, reader);
+  onRequest(connection: ClientConnection, request: PendingRequest, reader: Reader, nowMs: number): void {
+    this.#rates?.onRequest(connection, request, reader, nowMs);
+    if (this.#hooks.length > 0) this.#runHooks(connection, request, reader);
   }
 
-  answered(request: PendingRequest, err: number, zxid: Zxid): void {
-    if (this.#onlookers.length > 0) this.#tell(request, err, zxid);
+  onResponse(request: PendingRequest, err: number, zxid: Zxid): void {
+    if (this.#hooks.length > 0) this.#reportOutcome(request, err, zxid);
   }
 
-  #show(connection: ClientConnection, request: PendingRequest, reader: Reader): void {
-    for (const onlooker of this.#onlookers) {
-      const told = onlooker.asked(connection, request, reader);
-      if (told !== undefined) this.#awaited.set(request, [...(this.#awaited.get(request) ?? []), told]);
+  #runHooks(connection: ClientConnection, request: PendingRequest, reader: Reader): void {
+    for (const hook of this.#hooks) {
+      const callback = hook.onRequest(connection, request, reader);
+      if (callback !== undefined) this.#awaited.set(request, [...(this.#awaited.get(request) ?? []), callback]);
     }
   }
 
-  #tell(request: PendingRequest, err: number, zxid: Zxid): void {
+  #reportOutcome(request: PendingRequest, err: number, zxid: Zxid): void {
     const waiting = this.#awaited.get(request);
     if (waiting === undefined) return;
     // The dispatcher reuses the request object for the next read.
     this.#awaited.delete(request);
-    for (const told of waiting) told({ err, zxid, replyBytes: this.#stats?.lastResponseBytes ?? 0 });
+    for (const callback of waiting) callback({ err, zxid, replyBytes: this.#stats?.lastResponseBytes ?? 0 });
   }
 }

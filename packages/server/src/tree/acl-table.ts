@@ -1,7 +1,7 @@
 import { type ACL, OPEN_ACL_UNSAFE, Perms } from "@vivarium/core/protocol";
 import { HashMap } from "./hash-map.ts";
 import { heapOfAcl } from "./heap-size.ts";
-import { hashOfText, mixed } from "./text-hash.ts";
+import { hashOfText, mixHash } from "./text-hash.ts";
 
 /** The ID of the open ACL (world:anyone with all permissions). It is stored neither in this table nor in snapshots. */
 export const OPEN_ACL_ID = -1;
@@ -10,7 +10,7 @@ const OPEN: readonly ACL[] = [{ perms: Perms.ALL, id: { scheme: "world", id: "an
  * Substitutes for an ID that a snapshot's nodes use but its table lacks, as in some snapshots written by Apache. It
  * denies all access until log replay supplies the list.
  */
-const NOBODY: readonly ACL[] = [{ perms: 0, id: { scheme: "world", id: "anyone" } }];
+const DENY_ALL: readonly ACL[] = [{ perms: 0, id: { scheme: "world", id: "anyone" } }];
 
 interface Entry {
   readonly acl: readonly ACL[];
@@ -52,7 +52,7 @@ export class AclTable {
   /** Returns the list for an ID, or a list that grants nothing if the ID is unknown. */
   get(id: number): readonly ACL[] {
     if (id === OPEN_ACL_ID) return OPEN;
-    return this.#entries.get(id)?.acl ?? NOBODY;
+    return this.#entries.get(id)?.acl ?? DENY_ALL;
   }
 
   /** Returns the ID of a list, adding it if necessary, and increments its reference count. */
@@ -135,6 +135,6 @@ function isSame(one: readonly ACL[], other: readonly ACL[]): boolean {
 }
 
 function hashOfAcl(seed: number, acl: readonly ACL[]): number {
-  const withText = (hash: number, text: string | null) => hashOfText(mixed(hash, text?.length ?? -1), text ?? "");
-  return acl.reduce((hash, { perms, id }) => withText(withText(mixed(hash, perms), id.scheme), id.id), seed);
+  const withText = (hash: number, text: string | null) => hashOfText(mixHash(hash, text?.length ?? -1), text ?? "");
+  return acl.reduce((hash, { perms, id }) => withText(withText(mixHash(hash, perms), id.scheme), id.id), seed);
 }

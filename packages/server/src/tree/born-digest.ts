@@ -29,7 +29,7 @@ fillTable(4, (value) => crcOf(TIMES_AT, 4, value));
  * Returns the digest of a newly created node as a signed integer. `prefixCrc` is the checksum of its path and data. Its
  * czxid and ctime occupy two ints each in `record`, at the given offsets.
  */
-export function bornDigest(prefixCrc: number, record: Int32Array, czxidAt: number, ctimeAt: number): number {
+export function newNodeDigest(prefixCrc: number, record: Int32Array, czxidAt: number, ctimeAt: number): number {
   return ~(
     contribution(0, ~prefixCrc) ^
     contribution(1, record[czxidAt] as number) ^

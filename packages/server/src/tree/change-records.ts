@@ -1,4 +1,4 @@
-import { broken, invariant } from "@vivarium/core/base";
+import { unreachable, invariant } from "@vivarium/core/base";
 import { utf8Length } from "@vivarium/core/jute";
 import { type ACL, parentPath, type Zxid } from "@vivarium/core/protocol";
 import { type Crc32, crc32OfView, crc32 as portableCrc32 } from "./crc32.ts";
@@ -45,7 +45,7 @@ export class ChangeRecord {
   }
 
   /** Initializes the record for a newly created node. */
-  born(zxid: Zxid, time: number, kind: Kind, owner: bigint, acl: readonly ACL[], dataLength: number): void {
+  initCreated(zxid: Zxid, time: number, kind: Kind, owner: bigint, acl: readonly ACL[], dataLength: number): void {
     this.exists = true;
     this.czxid = zxid;
     this.mzxid = zxid;
@@ -201,13 +201,13 @@ export class ChangeRecords {
 
   /** Marks a node as deleted. */
   remove(node: ChangeRecord, parent: ChangeRecord, zxid: Zxid): void {
-    this.#loseChildren(parent, 1, zxid);
+    this.#removeChildren(parent, 1, zxid);
     this.changing(node, zxid);
     node.exists = false;
     this.changed(node);
   }
 
-  #loseChildren(parent: ChangeRecord, count: number, zxid: Zxid): void {
+  #removeChildren(parent: ChangeRecord, count: number, zxid: Zxid): void {
     this.changing(parent, zxid);
     parent.numChildren -= count;
     parent.pzxid = zxid;
@@ -224,7 +224,7 @@ export class ChangeRecords {
     const paths = this.#ended.has(sessionId) ? [] : this.#endInTree(sessionId, zxid);
     for (const record of [...(this.#owned.get(sessionId)?.records.keys() ?? [])]) {
       paths.push(record.path);
-      this.remove(record, this.parentOf(record.path) ?? broken("a node that will exist has a parent"), zxid);
+      this.remove(record, this.parentOf(record.path) ?? unreachable("a node that will exist has a parent"), zxid);
     }
     return paths;
   }
@@ -245,8 +245,8 @@ export class ChangeRecords {
       lost.set(parent, (lost.get(parent) ?? 0) + 1);
     }
     for (const [parent, count] of lost) {
-      const record = this.find(nodes.path(parent)) ?? broken("a node that will exist has a parent");
-      this.#loseChildren(record, count, zxid);
+      const record = this.find(nodes.path(parent)) ?? unreachable("a node that will exist has a parent");
+      this.#removeChildren(record, count, zxid);
     }
     if (paths.length > 0) this.#ended.set(sessionId, zxid);
     return paths;
@@ -264,7 +264,7 @@ export class ChangeRecords {
       if (this.#free.length < FREE_RECORDS) this.#free.push(record);
     }
     if (this.#ended.size > 0) this.#forgetEnded(zxid);
-    if (this.#oldest === this.#zxids.length || this.#oldest >= FORGET_AFTER) this.#forget(this.#oldest);
+    if (this.#oldest === this.#zxids.length || this.#oldest >= COMPACT_AFTER) this.#forget(this.#oldest);
   }
 
   #forgetEnded(zxid: Zxid): void {
@@ -287,7 +287,7 @@ export class ChangeRecords {
 
   /** Reverts the transaction's changes since {@link begin}. */
   rollback(zxid: Zxid): void {
-    const savepoint = this.#savepoint ?? broken("rollback is preceded by begin");
+    const savepoint = this.#savepoint ?? unreachable("rollback is preceded by begin");
     this.#savepoint = undefined;
     this.digest.assign(savepoint.digest);
     for (const [path, before] of savepoint.before) {
@@ -369,7 +369,7 @@ export class ChangeRecords {
 
 const UNDIGESTED = "/zookeeper/";
 /** Consumed queue entries are removed in batches of this size, because removal shifts all later entries. */
-const FORGET_AFTER = 4096;
+const COMPACT_AFTER = 4096;
 /** Enough for a node and its parent for each in-flight request at the default globalOutstandingLimit. */
 const FREE_RECORDS = 2048;
 

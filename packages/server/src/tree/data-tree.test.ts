@@ -28,7 +28,7 @@ const options: DataTreeOptions = {
 };
 const OPEN: ACL[] = [{ perms: 31, id: { scheme: "world", id: "anyone" } }];
 
-function described(tree: DataTree, path: string): ExpectedNode {
+function describeNode(tree: DataTree, path: string): ExpectedNode {
   const { nodes } = tree;
   const id = nodes.findPath(path);
   assert.notEqual(id, NONE, path);
@@ -51,9 +51,9 @@ function textOf(key: string, value: number | bigint): string | number {
   return /zxid|time|Owner/.test(key) ? `${value}` : Number(value);
 }
 
-function assertIs(tree: DataTree, expected: Expected): void {
+function assertTreeEquals(tree: DataTree, expected: Expected): void {
   for (const [path, node] of Object.entries(expected.tree)) {
-    const actual = described(tree, path);
+    const actual = describeNode(tree, path);
     assert.deepEqual(
       { ...actual, children: actual.children.sort() },
       { ...node, children: node.children.sort() },
@@ -77,7 +77,7 @@ for (const name of [...directories, "snapshot-no-zxid-section", "ensemble"]) {
       directory.readSnapshot(snapshot, loader);
       const tree = loader.finish();
       for (const txn of directory.txns(zxid + 1)) tree.apply(txn);
-      assertIs(tree, directory.expected);
+      assertTreeEquals(tree, directory.expected);
     });
   }
 }
@@ -90,7 +90,7 @@ test("a snapshot taken after any transaction replays to the same final tree", ()
     const copy = reloaded(live);
     assert.equal(copy.digest(), live.digest());
     for (const txn of txns.slice(i)) copy.apply(txn);
-    assertIs(copy, directory.expected);
+    assertTreeEquals(copy, directory.expected);
     if (i < txns.length) live.apply(txns[i] as Txn);
   }
 });
@@ -110,7 +110,7 @@ test("a fuzzy snapshot started at any transaction replays to the same final tree
       }
       const copy = snapshot.load();
       for (const txn of txns.slice(from)) copy.apply(txn);
-      assertIs(copy, directory.expected);
+      assertTreeEquals(copy, directory.expected);
     }
   }
 });
@@ -138,7 +138,7 @@ test("fuzzy snapshots during random transactions replay to the same final tree",
     const copy = snapshot.load();
     for (const txn of txns.slice(from)) copy.apply(txn);
     // This also compares the order of children, which is creation order in both trees.
-    assert.deepEqual(everything(copy), everything(live), `seed ${seed}`);
+    assert.deepEqual(describeAllNodes(copy), describeAllNodes(live), `seed ${seed}`);
     for (const tree of [copy, live]) assertCounted(tree);
     assert.equal(copy.digest(), live.digest());
     assert.equal(copy.acls.size, live.acls.size);
@@ -190,10 +190,10 @@ function assertCounted({ nodes }: DataTree): void {
   }
 }
 
-function everything(tree: DataTree): [string, ExpectedNode][] {
+function describeAllNodes(tree: DataTree): [string, ExpectedNode][] {
   const all: [string, ExpectedNode][] = [];
   for (let id = ROOT; id !== NONE; id = tree.nodes.nextInSubtree(id, ROOT)) {
-    all.push([tree.nodes.path(id), described(tree, tree.nodes.path(id))]);
+    all.push([tree.nodes.path(id), describeNode(tree, tree.nodes.path(id))]);
   }
   return all.sort(([a], [b]) => (a < b ? -1 : 1));
 }
@@ -442,7 +442,7 @@ test("children are listed in creation order, including after a restart and a rep
     const { nodes } = live;
     return create(`/q/${name}`, { parentCVersion: nodes.cversion(nodes.findPath("/q")) + 1 });
   };
-  const listed = (tree: DataTree) => described(tree, "/q").children;
+  const listed = (tree: DataTree) => describeNode(tree, "/q").children;
   apply(create("/q"));
   for (const name of ["n3", "n1", "n2", "n0"]) apply(child(name));
   apply({ type: OpCode.delete, path: "/q/n1" });
@@ -471,22 +471,22 @@ test("replaying a delete also removes descendants that a fuzzy snapshot already 
 });
 
 test("a mismatch is reported with both digests", () => {
-  const told: unknown[] = [];
-  const tree = new DataTree({ ...options, onDigestMismatch: (...mismatch) => told.push(mismatch) });
+  const reported: unknown[] = [];
+  const tree = new DataTree({ ...options, onDigestMismatch: (...mismatch) => reported.push(mismatch) });
   const header = { clientId: 1n, cxid: 1, zxid: 1, time: 1, type: OpCode.createSession };
   const body = { type: OpCode.createSession, timeOut: 1 };
   tree.apply({ header, body, digest: digestFromBigInt(1371985504n) });
-  assert.deepEqual(told, []);
+  assert.deepEqual(reported, []);
   tree.apply({ header: { ...header, zxid: 2 }, body, digest: digestFromBigInt(5n) });
-  assert.deepEqual(told, [[2, 5n, 1371985504n]]);
+  assert.deepEqual(reported, [[2, 5n, 1371985504n]]);
 });
 
-const unsettledCases: { name: string; digests: (bigint | "settled")[]; told: number[] }[] = [
-  { name: "no mismatch is reported before the first match", digests: [5n, 6n, 1371985504n], told: [] },
-  { name: "mismatches are reported after a match", digests: [5n, 1371985504n, 6n], told: [3] },
-  { name: "mismatches are reported once the tree is marked consistent", digests: [5n, "settled", 6n], told: [3] },
+const unsettledCases: { name: string; digests: (bigint | "settled")[]; reported: number[] }[] = [
+  { name: "no mismatch is reported before the first match", digests: [5n, 6n, 1371985504n], reported: [] },
+  { name: "mismatches are reported after a match", digests: [5n, 1371985504n, 6n], reported: [3] },
+  { name: "mismatches are reported once the tree is marked consistent", digests: [5n, "settled", 6n], reported: [3] },
 ];
-for (const { name, digests, told } of unsettledCases) {
+for (const { name, digests, reported } of unsettledCases) {
   test(`a snapshot without a digest: ${name}`, () => {
     const zxids: number[] = [];
     const loader = new SnapshotLoader({ ...options, onDigestMismatch: (zxid) => zxids.push(zxid) }, 0);
@@ -496,17 +496,17 @@ for (const { name, digests, told } of unsettledCases) {
     source.close();
     readNodes(new Reader(writer.written()), loader);
     const tree = loader.finish();
-    assert.equal(tree.digests.isUnsettled, true);
+    assert.equal(tree.digests.mayBeInconsistent, true);
     const walk = tree.snapshotSource();
     assert.deepEqual(walk.digest(), { zxid: 0, treeDigest: 0n });
     walk.close();
     const header = { clientId: 1n, cxid: 1, time: 1, type: OpCode.createSession };
     const body = { type: OpCode.createSession, timeOut: 1 };
     for (const [index, treeDigest] of digests.entries()) {
-      if (treeDigest === "settled") tree.digests.settled();
+      if (treeDigest === "settled") tree.digests.markConsistent();
       else tree.apply({ header: { ...header, zxid: index + 1 }, body, digest: digestFromBigInt(treeDigest) });
     }
-    assert.deepEqual(zxids, told);
+    assert.deepEqual(zxids, reported);
   });
 }
 
@@ -521,9 +521,9 @@ test("every 128th digest is recorded", () => {
 });
 
 test("a snapshot of a tree that is ahead of its replay records the zxid at which it becomes consistent", () => {
-  const told: unknown[] = [];
+  const reported: unknown[] = [];
   const load = (source: DataTree, digest: { zxid: number; treeDigest: bigint }, zxid: number): DataTree => {
-    const loader = new SnapshotLoader({ ...options, onDigestMismatch: (...mismatch) => told.push(mismatch) }, zxid);
+    const loader = new SnapshotLoader({ ...options, onDigestMismatch: (...mismatch) => reported.push(mismatch) }, zxid);
     const walk = source.snapshotSource();
     const writer = new Writer();
     walk.writeNodes(writer, Number.POSITIVE_INFINITY);
@@ -545,7 +545,7 @@ test("a snapshot of a tree that is ahead of its replay records the zxid at which
   const error: TxnBody = { type: OpCode.error, err: -101 };
   again.apply({ header: { ...header, zxid: 2, type: OpCode.error }, body: error, digest: digestFromBigInt(5n) });
   again.apply({ header, body, digest: digestFromBigInt(later.digest()) });
-  assert.deepEqual(told, []);
+  assert.deepEqual(reported, []);
   const settled = again.snapshotSource();
   assert.deepEqual(settled.digest(), { zxid: 3, treeDigest: later.digest() });
   settled.close();

@@ -202,7 +202,7 @@ export class DataTree {
       const result =
         failedAt === -1 || body.type === OpCode.error
           ? this.#applyBody(body, header, hints?.[i])
-          : notCarriedOut(i < failedAt ? ErrorCode.OK : ErrorCode.RUNTIMEINCONSISTENCY);
+          : skippedResult(i < failedAt ? ErrorCode.OK : ErrorCode.RUNTIMEINCONSISTENCY);
       if (result.node !== NONE) result.stat ??= this.#znodes.statOf(result.node);
       if (err === ErrorCode.OK) err = result.err;
       results.push(result);
@@ -284,7 +284,7 @@ export class DataTree {
   finishLoading(digest: ZxidDigest | undefined): void {
     this.#znodes.finishLoading();
     if (this.nodes.findPath(PROC_PATH) !== NONE && this.nodes.findPath(CONFIG_PATH) === NONE) this.#addConfigNode();
-    if (digest === undefined) this.digests.unsettled();
+    if (digest === undefined) this.digests.markInconsistent();
     else if (this.digestEnabled) this.digests.expect(digest, this.lastProcessedZxid);
   }
 
@@ -301,6 +301,6 @@ export class DataTree {
   }
 }
 
-function notCarriedOut(err: number): TxnResult {
+function skippedResult(err: number): TxnResult {
   return { type: OpCode.error, err, node: NONE };
 }

@@ -29,8 +29,8 @@ export class DigestHistory {
   readonly #tree: TreeDigest;
   readonly #onMismatch: DigestMismatch | undefined;
   readonly #history: ZxidDigest[] = [];
-  #ofSnapshot: ZxidDigest | undefined;
-  #isUnsettled = false;
+  #snapshotDigest: ZxidDigest | undefined;
+  #mayBeInconsistent = false;
   #matchedZxid: Zxid = -1;
   #waiter: { readonly zxid: Zxid; readonly action: () => void } | null = null;
 
@@ -45,8 +45,8 @@ export class DigestHistory {
   }
 
   /** True after loading a snapshot without a digest, until the tree is known to be consistent. */
-  get isUnsettled(): boolean {
-    return this.#isUnsettled;
+  get mayBeInconsistent(): boolean {
+    return this.#mayBeInconsistent;
   }
 
   /**
@@ -54,12 +54,12 @@ export class DigestHistory {
    * fuzzy up to the same zxid.
    */
   get awaited(): ZxidDigest | undefined {
-    return this.#ofSnapshot;
+    return this.#snapshotDigest;
   }
 
   /** Whether the tree may contain effects of transactions after its last zxid, which makes its digest meaningless. */
   get isFuzzy(): boolean {
-    return this.#isUnsettled || this.#ofSnapshot !== undefined;
+    return this.#mayBeInconsistent || this.#snapshotDigest !== undefined;
   }
 
   /** The last zxid at which the tree matched the digest of a transaction or snapshot; -1 if there was none. */
@@ -77,23 +77,23 @@ export class DigestHistory {
     this.#waiter = null;
   }
 
-  unsettled(): void {
-    this.#isUnsettled = true;
+  markInconsistent(): void {
+    this.#mayBeInconsistent = true;
   }
 
   /** Call once every transaction that the snapshot may include has been applied. */
-  settled(): void {
-    this.#isUnsettled = false;
+  markConsistent(): void {
+    this.#mayBeInconsistent = false;
   }
 
   /**
    * Registers the digest of a newly loaded snapshot, to be compared when replay reaches its zxid (possibly
    * immediately).
    */
-  expect(ofSnapshot: ZxidDigest, lastProcessedZxid: Zxid): void {
+  expect(snapshotDigest: ZxidDigest, lastProcessedZxid: Zxid): void {
     // Zxid 0 means that the writer had no digest. A zxid before the snapshot's zxid describes a different state.
-    if (ofSnapshot.zxid <= 0 || ofSnapshot.zxid < lastProcessedZxid) return;
-    this.#ofSnapshot = ofSnapshot;
+    if (snapshotDigest.zxid <= 0 || snapshotDigest.zxid < lastProcessedZxid) return;
+    this.#snapshotDigest = snapshotDigest;
     this.#compareSnapshot(lastProcessedZxid);
   }
 
@@ -107,14 +107,14 @@ export class DigestHistory {
   }
 
   #check(zxid: Zxid, digest: TxnDigest | null): void {
-    if (this.#ofSnapshot !== undefined) {
+    if (this.#snapshotDigest !== undefined) {
       this.#compareSnapshot(zxid);
       return;
     }
     const given = digest !== null && digest.version === DIGEST_VERSION ? digest : undefined;
-    if (this.#isUnsettled) {
+    if (this.#mayBeInconsistent) {
       if (given === undefined || !this.#tree.equals(given)) return;
-      this.#isUnsettled = false;
+      this.#mayBeInconsistent = false;
     }
     if (zxidCounter(zxid) % HISTORY_INTERVAL === 0) {
       this.#history.push({ zxid, treeDigest: this.#tree.toBigInt() });
@@ -124,9 +124,9 @@ export class DigestHistory {
   }
 
   #compareSnapshot(zxid: Zxid): void {
-    const expected = this.#ofSnapshot;
+    const expected = this.#snapshotDigest;
     if (expected === undefined || zxid < expected.zxid) return;
-    this.#ofSnapshot = undefined;
+    this.#snapshotDigest = undefined;
     if (zxid === expected.zxid) this.#compare(zxid, digestFromBigInt(expected.treeDigest));
   }
 

@@ -71,7 +71,7 @@ export class DigestScan {
   /** Called by the tree before a node without children is deleted. */
   removing(id: NodeId): void {
     this.changing(id);
-    if (id === this.#cursor) this.#cursor = this.#parts.nodes.nextBeside(id, ROOT);
+    if (id === this.#cursor) this.#cursor = this.#parts.nodes.nextAfterSubtree(id, ROOT);
   }
 
   /** Returns false if the node was marked already. */

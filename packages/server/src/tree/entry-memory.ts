@@ -1,5 +1,5 @@
 import { internalSizes } from "@vivarium/core/base";
-import { SpareMemory, Writer } from "@vivarium/core/jute";
+import { BufferPool, Writer } from "@vivarium/core/jute";
 import type { Zxid } from "@vivarium/core/protocol";
 
 /** The maximum total size of the chunks kept for reuse. */
@@ -23,7 +23,7 @@ export class EntryMemory {
   readonly writer = new Writer(internalSizes.entryChunkBytes);
   readonly #released: Released | undefined;
   readonly #full: FullChunk[] = [];
-  readonly #spare = new SpareMemory(SPARE_BYTES);
+  readonly #spare = new BufferPool(SPARE_BYTES);
   #lastZxid: Zxid = -1;
 
   constructor(released?: Released) {
@@ -48,15 +48,15 @@ export class EntryMemory {
     const { writer } = this;
     if (this.#released !== undefined) {
       this.#full.push({ memory: writer.bytes, lastZxid: this.#lastZxid });
-      this.#takeBack(this.#released());
+      this.#recycleChunks(this.#released());
     }
-    writer.moveTo(this.#spare.take(Math.max(internalSizes.entryChunkBytes, bytes)));
+    writer.moveTo(this.#spare.acquire(Math.max(internalSizes.entryChunkBytes, bytes)));
   }
 
-  #takeBack(released: Zxid): void {
+  #recycleChunks(released: Zxid): void {
     for (let first = this.#full[0]; first !== undefined && first.lastZxid <= released; first = this.#full[0]) {
       this.#full.shift();
-      this.#spare.give(first.memory);
+      this.#spare.release(first.memory);
     }
   }
 }

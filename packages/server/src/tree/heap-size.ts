@@ -7,20 +7,20 @@ import type { ACL } from "@vivarium/core/protocol";
 import { LONG_ACL_ENTRIES } from "./auth/grants.ts";
 
 /** One character outside Latin-1 makes V8 use two bytes for every character of a string. */
-const LETTER_BYTES = 2;
+const CHAR_BYTES = 2;
 
 /** A watched path of this length, with its entries in two maps. */
 export function heapOfPath(length: number): number {
-  return 128 + LETTER_BYTES * length;
+  return 128 + CHAR_BYTES * length;
 }
 
 /** An entry of a SubtreeMap. */
 export function heapOfSubtree(top: string): number {
-  return 320 + LETTER_BYTES * top.length;
+  return 320 + CHAR_BYTES * top.length;
 }
 
 /** A list in the ACL table. A long list also has an index. */
 export function heapOfAcl(acl: readonly ACL[]): number {
-  const bytes = acl.reduce((sum, { id }) => sum + 144 + LETTER_BYTES * (id.id?.length ?? 0), 256);
+  const bytes = acl.reduce((sum, { id }) => sum + 144 + CHAR_BYTES * (id.id?.length ?? 0), 256);
   return acl.length > LONG_ACL_ENTRIES ? 2 * bytes : bytes;
 }

@@ -1,6 +1,6 @@
 /** The replicated state: znodes, watches, ACLs, quotas, digest. Pure: no I/O, no clock. */
 export { AclTable, OPEN_ACL_ID } from "./acl-table.ts";
-export type { AuthContext, AuthProvider, Proof } from "./auth/auth-provider.ts";
+export type { AuthContext, AuthProvider, AuthResult } from "./auth/auth-provider.ts";
 export { AuthRegistry, bytesOfIds, maskDigests, withIds } from "./auth/auth-registry.ts";
 export { DigestProvider, type DigestProviderOptions } from "./auth/digest-provider.ts";
 export { EnsembleProvider } from "./auth/ensemble-provider.ts";

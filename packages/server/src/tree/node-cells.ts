@@ -14,7 +14,7 @@ export class NodeCells {
   }
 
   /** Allocates a cell for name and data, and copies the name into it. Leaves the slab positioned at the new cell. */
-  make(id: NodeId, bytes: Uint8Array, nameStart: number, nameLength: number, dataLength: number): void {
+  allocate(id: NodeId, bytes: Uint8Array, nameStart: number, nameLength: number, dataLength: number): void {
     const { slab, records } = this.#memory;
     const size = dataLength > 0 ? nameLength + dataLength : nameLength;
     const cell = slab.allocate(size);
@@ -35,19 +35,19 @@ export class NodeCells {
   }
 
   /** Replaces the data, in place if it needs the same slot size. */
-  exchangeData(id: NodeId, data: Uint8Array | null): void {
+  replaceData(id: NodeId, data: Uint8Array | null): void {
     const { records, slab } = this.#memory;
     const cell = records.int(id, at.CELL);
     const size = this.#memory.cellLength(id);
     const nameLength = records.int(id, at.NAME_LENGTH);
     const dataLength = data === null ? -1 : data.length;
     const newSize = nameLength + Math.max(0, dataLength);
-    if (newSize !== size) this.#links.countBelow(records.int(id, at.PARENT), 0, newSize - size);
+    if (newSize !== size) this.#links.addToTotals(records.int(id, at.PARENT), 0, newSize - size);
     if (slab.fits(size, newSize)) {
       records.setInt(id, at.DATA_LENGTH, dataLength);
     } else {
       slab.locate(cell, size);
-      this.make(id, slab.memory.bytes, slab.at, nameLength, dataLength);
+      this.allocate(id, slab.memory.bytes, slab.at, nameLength, dataLength);
       slab.free(cell, size);
     }
     if (data !== null) this.fill(id, data);

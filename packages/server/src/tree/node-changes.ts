@@ -8,7 +8,7 @@ import { copyPath, pathLength } from "./node-path.ts";
 import * as at from "./node-record.ts";
 
 /** The zxid and time of a change, from the transaction header. */
-export interface When {
+export interface ChangeStamp {
   readonly zxid: number;
   readonly time: number;
 }
@@ -37,9 +37,9 @@ export class NodeChanges {
     const id = this.#memory.records.allocate();
     this.scan?.created(id);
     index.insert(path, 0, pathEnd, id);
-    cells.make(id, path, nameStart, pathEnd - nameStart, data === null ? -1 : data.length);
+    cells.allocate(id, path, nameStart, pathEnd - nameStart, data === null ? -1 : data.length);
     if (data !== null) cells.fill(id, data);
-    links.join(parent, id, pathEnd);
+    links.attach(parent, id, pathEnd);
     return id;
   }
 
@@ -48,7 +48,7 @@ export class NodeChanges {
    * @param crc the checksum of its path and data
    * @param digest its digest, if already known
    */
-  born(id: NodeId, aclId: number, owner: bigint, { zxid, time }: When, crc: number, digest?: number): void {
+  initStat(id: NodeId, aclId: number, owner: bigint, { zxid, time }: ChangeStamp, crc: number, digest?: number): void {
     const { digests, extras } = this.#parts;
     const memory = this.#memory;
     memory.records.setNumber(id, at.CZXID, zxid);
@@ -57,7 +57,7 @@ export class NodeChanges {
     if (aclId !== OPEN_ACL_ID) memory.extras.setInt(extras.ensure(id, crc), at.ACL_ID, aclId);
     if (owner !== 0n) extras.setOwner(extras.ensure(id, crc), owner);
     if (memory.records.int(id, at.DATA_LENGTH) > LARGE_DATA_BYTES) extras.ensure(id, crc);
-    digests.renew(id, crc, digest);
+    digests.update(id, crc, digest);
   }
 
   /** Removes a node without children. Only the parent's child count changes. */
@@ -69,7 +69,7 @@ export class NodeChanges {
     copyPath(memory, id, path, 0);
     index.remove(path, 0, pathEnd, id);
     memory.removals++;
-    links.leave(id, pathEnd);
+    links.detach(id, pathEnd);
     digests.ofTree.subtract(nodes.digest(id));
     cells.free(id);
     const extra = memory.records.int(id, at.EXTRA);
@@ -77,10 +77,10 @@ export class NodeChanges {
     memory.records.free(id);
   }
 
-  setData(id: NodeId, data: Uint8Array | null, version: number, { zxid, time }: When, hints?: Hints): void {
+  setData(id: NodeId, data: Uint8Array | null, version: number, { zxid, time }: ChangeStamp, hints?: Hints): void {
     const { digests, cells } = this.#parts;
     this.scan?.changing(id);
-    cells.exchangeData(id, data);
+    cells.replaceData(id, data);
     const crc = hints === undefined ? digests.computePrefixCrc(id) : hints.prefixCrc;
     const extra = this.#parts.extras.ensure(id, crc);
     const { extras } = this.#memory;
@@ -88,17 +88,17 @@ export class NodeChanges {
     extras.setInt(extra, at.VERSION, version);
     extras.setNumber(extra, at.MZXID, zxid);
     extras.setNumber(extra, at.MTIME, time);
-    digests.renew(id, crc, hints?.digest);
+    digests.update(id, crc, hints?.digest);
   }
 
   /** Changes the data without changing versions or timestamps. Used for quota statistics. */
   replaceData(id: NodeId, data: Uint8Array | null): void {
     const { digests, cells, extras } = this.#parts;
     this.scan?.changing(id);
-    cells.exchangeData(id, data);
+    cells.replaceData(id, data);
     const crc = digests.computePrefixCrc(id);
     this.#memory.extras.setInt(extras.ensure(id, crc), at.PREFIX_CRC, crc);
-    digests.renew(id, crc);
+    digests.update(id, crc);
   }
 
   setAcl(id: NodeId, aclId: number, aversion: number): void {
@@ -107,7 +107,7 @@ export class NodeChanges {
     extras.setInt(extra, at.ACL_ID, aclId);
     if (aversion === extras.int(extra, at.AVERSION)) return;
     extras.setInt(extra, at.AVERSION, aversion);
-    this.#parts.digests.renew(id);
+    this.#parts.digests.update(id);
   }
 
   /** Updates a parent's cversion and pzxid after a child is created or deleted. */
@@ -117,11 +117,11 @@ export class NodeChanges {
     const extra = this.#parts.extras.ensure(id);
     extras.setInt(extra, at.CVERSION, cversion);
     extras.setNumber(extra, at.PZXID, pzxid);
-    this.#parts.digests.renew(id, undefined, digest);
+    this.#parts.digests.update(id, undefined, digest);
   }
 
   /** Moves a node to the end of its parent's children, as if it had just been created. */
-  moveBehind(id: NodeId): void {
-    this.#parts.links.moveBehind(id);
+  moveToEnd(id: NodeId): void {
+    this.#parts.links.moveToEnd(id);
   }
 }

@@ -1,4 +1,4 @@
-import { bornDigest } from "./born-digest.ts";
+import { newNodeDigest } from "./born-digest.ts";
 import { type Crc32, crc32OfView, crc32 as portableCrc32 } from "./crc32.ts";
 import { NONE, type NodeId, type NodeMemory, ROOT } from "./node-memory.ts";
 import { copyPath, nameOf, pathLength } from "./node-path.ts";
@@ -89,7 +89,7 @@ export class NodeDigests {
    * Updates the node's digest and the tree digest after a change. Pass the prefix checksum and the digest if they are
    * already known.
    */
-  renew(id: NodeId, prefixCrc?: number, known?: number): void {
+  update(id: NodeId, prefixCrc?: number, known?: number): void {
     if (!this.isEnabled) return;
     const memory = this.#memory;
     const { records, extras } = memory;
@@ -99,7 +99,7 @@ export class NodeDigests {
     const crc = prefixCrc ?? this.prefixCrc(id);
     if (extra === at.NO_EXTRA) {
       const r = records.start(id);
-      return this.#set(id, bornDigest(crc, records.chunk(id), r + at.CZXID, r + at.CTIME));
+      return this.#set(id, newNodeDigest(crc, records.chunk(id), r + at.CZXID, r + at.CTIME));
     }
     copyDigestedStat(memory, id, this.#stat);
     this.#set(id, crc32OfView(this.#stat, 0, DIGEST_STAT_BYTES, crc));

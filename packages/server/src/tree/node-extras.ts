@@ -6,7 +6,7 @@ import * as at from "./node-record.ts";
 import { Kind } from "./node-record.ts";
 
 /** Pairs of a field in a new extra and the field of the main record that provides its initial value. */
-const AS_BORN = [
+const INITIAL_FIELDS = [
   [at.MZXID, at.CZXID],
   [at.MTIME, at.CTIME],
   [at.PZXID, at.CZXID],
@@ -38,16 +38,16 @@ export class NodeExtras {
     if (before !== at.NO_EXTRA) return before;
     const crc = prefixCrc ?? this.#digests.prefixCrc(id);
     const extra = extras.allocate();
-    const facts = extras.chunk(extra);
+    const fields = extras.chunk(extra);
     const f = extras.start(extra);
-    facts.fill(0, f, f + at.EXTRA_INTS);
-    facts[f + at.ACL_ID] = OPEN_ACL_ID;
-    facts[f + at.PREFIX_CRC] = crc;
+    fields.fill(0, f, f + at.EXTRA_INTS);
+    fields[f + at.ACL_ID] = OPEN_ACL_ID;
+    fields[f + at.PREFIX_CRC] = crc;
     const record = records.chunk(id);
     const r = records.start(id);
-    for (const [of, from] of AS_BORN) {
-      facts[f + of] = record[r + from] as number;
-      facts[f + of + 1] = record[r + from + 1] as number;
+    for (const [of, from] of INITIAL_FIELDS) {
+      fields[f + of] = record[r + from] as number;
+      fields[f + of + 1] = record[r + from + 1] as number;
     }
     record[r + at.EXTRA] = extra;
     return extra;

@@ -17,7 +17,7 @@ export class NodeLinks {
   }
 
   /** Appends a new node, whose name and data are already stored, to its parent's children. */
-  join(parent: NodeId, id: NodeId, pathLength: number): void {
+  attach(parent: NodeId, id: NodeId, pathLength: number): void {
     const { records, extras } = this.#memory;
     const extra = this.#extras.ensure(parent);
     const branch = this.#branchOf(extra);
@@ -30,17 +30,17 @@ export class NodeLinks {
     record[r + at.EXTRA] = at.NO_EXTRA;
     record[r + at.DIGEST] = 0;
     this.#memory.pathBytes += pathLength;
-    this.countBelow(parent, 1, Math.max(0, record[r + at.DATA_LENGTH] as number));
+    this.addToTotals(parent, 1, Math.max(0, record[r + at.DATA_LENGTH] as number));
   }
 
   /** Removes a node from its parent's children. */
-  leave(id: NodeId, pathLength: number): void {
+  detach(id: NodeId, pathLength: number): void {
     const { records, extras, branches } = this.#memory;
     const parent = records.int(id, at.PARENT);
     const extra = records.int(parent, at.EXTRA);
     const branch = extras.int(extra, at.BRANCH);
     invariant(branch !== at.NO_BRANCH, "a node's parent has children");
-    this.countBelow(parent, -1, -Math.max(0, records.int(id, at.DATA_LENGTH)));
+    this.addToTotals(parent, -1, -Math.max(0, records.int(id, at.DATA_LENGTH)));
     this.#unlink(branch, id);
     this.#countName(branch, -records.int(id, at.NAME_LENGTH));
     const numChildren = extras.int(extra, at.NUM_CHILDREN) - 1;
@@ -53,7 +53,7 @@ export class NodeLinks {
   }
 
   /** Moves a node to the end of its parent's children, as if it had just been created. */
-  moveBehind(id: NodeId): void {
+  moveToEnd(id: NodeId): void {
     const { records } = this.#memory;
     const branch = this.#memory.extraInt(records.int(id, at.PARENT), at.BRANCH);
     this.#unlink(branch, id);
@@ -61,7 +61,7 @@ export class NodeLinks {
   }
 
   /** Adds the (possibly negative) deltas to the descendant totals of `parent` and all its ancestors. */
-  countBelow(parent: NodeId, nodes: number, bytes: number): void {
+  addToTotals(parent: NodeId, nodes: number, bytes: number): void {
     const { records, branches } = this.#memory;
     for (let node = parent; node !== NONE; node = records.int(node, at.PARENT)) {
       const branch = this.#memory.extraInt(node, at.BRANCH);

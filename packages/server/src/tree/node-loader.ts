@@ -30,30 +30,30 @@ export class NodeLoader {
    * Adds a snapshot node other than the root.
    * @throws ProtocolError if its parent is missing, or if its path is a duplicate (which may be detected only later)
    */
-  load(given: SnapshotNode): NodeId {
-    const { bytes, view, pathAt, pathEnd, dataAt, dataLength } = given;
+  load(snapshotNode: SnapshotNode): NodeId {
+    const { bytes, view, pathAt, pathEnd, dataAt, dataLength } = snapshotNode;
     let nameStart = pathEnd;
     while (nameStart > pathAt && bytes[nameStart - 1] !== SLASH) nameStart--;
-    const parent = this.#findParent(given, nameStart);
+    const parent = this.#findParent(snapshotNode, nameStart);
     const { memory, cells, links, index } = this.#parts;
     const id = memory.records.allocate();
-    cells.make(id, bytes, nameStart, pathEnd - nameStart, dataLength);
+    cells.allocate(id, bytes, nameStart, pathEnd - nameStart, dataLength);
     const { memory: slot, at: slotAt } = memory.slab;
     const to = slotAt + pathEnd - nameStart;
     if (dataLength > WORDS_MAX_BYTES) copyBytes(bytes, dataAt, dataLength, slot.bytes, to);
     else if (dataLength > 0) copyWords(view, dataAt, dataLength, slot.view, to);
-    links.join(parent, id, pathEnd - pathAt);
+    links.attach(parent, id, pathEnd - pathAt);
     const { hashState, crc, hasUndigested } = this.#lastParent;
-    this.#readStat(id, given, crc32OfView(view, nameStart - 1, pathEnd, crc), hasUndigested);
+    this.#readStat(id, snapshotNode, crc32OfView(view, nameStart - 1, pathEnd, crc), hasUndigested);
     index.insertLater(extendHash(hashState, bytes, nameStart - 1, pathEnd), id);
     this.#loaded = id;
     return id;
   }
 
   /** Restores the root's data and Stat from a snapshot. */
-  restoreRoot(given: SnapshotNode): void {
-    this.#parts.cells.exchangeData(ROOT, given.data);
-    this.#readStat(ROOT, given, 0, false);
+  restoreRoot(snapshotNode: SnapshotNode): void {
+    this.#parts.cells.replaceData(ROOT, snapshotNode.data);
+    this.#readStat(ROOT, snapshotNode, 0, false);
   }
 
   /** Finds the parent of a snapshot node and caches it as the {@link LastParent}. */
@@ -68,7 +68,7 @@ export class NodeLoader {
       const path = utf8Read(bytes, pathAt, pathEnd);
       throw new ProtocolError(`the snapshot has ${path} but not its parent before it: the file is damaged`);
     }
-    last.become(parent, bytes, pathAt, end);
+    last.set(parent, bytes, pathAt, end);
     last.hashState = extendHash(index.emptyPath, bytes, pathAt, end);
     last.crc = crc32OfView(view, pathAt, end, 0);
     last.hasUndigested = digests.hasUndigested(parent);
@@ -85,19 +85,19 @@ export class NodeLoader {
   }
 
   /** Restores the Stat of a node whose path and data are already stored. */
-  #readStat(id: NodeId, given: SnapshotNode, pathCrc: number, isUndigested: boolean): void {
-    const { view, aclId, statAt } = given;
+  #readStat(id: NodeId, snapshotNode: SnapshotNode, pathCrc: number, isUndigested: boolean): void {
+    const { view, aclId, statAt } = snapshotNode;
     const { memory, digests, extras } = this.#parts;
     const record = memory.records.chunk(id);
     const r = memory.records.start(id);
     copyLong(view, statAt, record, r + at.CZXID);
     copyLong(view, statAt + 16, record, r + at.CTIME);
-    const crc = digests.isEnabled ? this.#withData(pathCrc, given) : 0;
-    const hasExtra = (record[r + at.EXTRA] as number) !== at.NO_EXTRA || given.dataLength > LARGE_DATA_BYTES;
-    if (hasExtra || isUndigested || aclId !== OPEN_ACL_ID || !isAsBorn(view, statAt)) {
-      this.#readExtra(extras.ensure(id, crc), given, { crc, isUndigested });
+    const crc = digests.isEnabled ? this.#withData(pathCrc, snapshotNode) : 0;
+    const hasExtra = (record[r + at.EXTRA] as number) !== at.NO_EXTRA || snapshotNode.dataLength > LARGE_DATA_BYTES;
+    if (hasExtra || isUndigested || aclId !== OPEN_ACL_ID || !isInitialStat(view, statAt)) {
+      this.#readExtra(extras.ensure(id, crc), snapshotNode, { crc, isUndigested });
     }
-    digests.renew(id, crc);
+    digests.update(id, crc);
   }
 
   #withData(pathCrc: number, { bytes, view, dataAt, dataLength }: SnapshotNode): number {
@@ -112,22 +112,22 @@ export class NodeLoader {
     { crc, isUndigested }: { crc: number; isUndigested: boolean },
   ): void {
     const { memory, extras } = this.#parts;
-    const facts = memory.extras.chunk(extra);
+    const fields = memory.extras.chunk(extra);
     const f = memory.extras.start(extra);
-    copyLong(view, statAt + 8, facts, f + at.MZXID);
-    copyLong(view, statAt + 24, facts, f + at.MTIME);
-    copyLong(view, statAt + 52, facts, f + at.PZXID);
-    for (let i = 0; i < 3; i++) facts[f + at.VERSION + i] = view.getInt32(statAt + 32 + 4 * i);
-    facts[f + at.ACL_ID] = aclId;
-    facts[f + at.PREFIX_CRC] = crc;
-    facts[f + at.FLAGS] = isUndigested ? at.UNDIGESTED : 0;
+    copyLong(view, statAt + 8, fields, f + at.MZXID);
+    copyLong(view, statAt + 24, fields, f + at.MTIME);
+    copyLong(view, statAt + 52, fields, f + at.PZXID);
+    for (let i = 0; i < 3; i++) fields[f + at.VERSION + i] = view.getInt32(statAt + 32 + 4 * i);
+    fields[f + at.ACL_ID] = aclId;
+    fields[f + at.PREFIX_CRC] = crc;
+    fields[f + at.FLAGS] = isUndigested ? at.UNDIGESTED : 0;
     const isOwned = view.getInt32(statAt + 44) !== 0 || view.getInt32(statAt + 48) !== 0;
     extras.setOwner(extra, isOwned ? view.getBigInt64(statAt + 44) : 0n);
   }
 }
 
 /** Whether a StatPersisted is that of a newly created node, and so is determined by czxid and ctime. */
-function isAsBorn(view: DataView, statAt: number): boolean {
+function isInitialStat(view: DataView, statAt: number): boolean {
   const int = (offset: number) => view.getInt32(statAt + offset);
   const mzxid = (int(0) ^ int(8)) | (int(4) ^ int(12));
   const pzxid = (int(0) ^ int(52)) | (int(4) ^ int(56));
@@ -163,7 +163,7 @@ class LastParent {
     return true;
   }
 
-  become(id: NodeId, bytes: Uint8Array, start: number, end: number): void {
+  set(id: NodeId, bytes: Uint8Array, start: number, end: number): void {
     const length = end - start;
     if (length > this.#path.length) this.#path = new Uint8Array(2 * length);
     for (let i = 0; i < length; i++) this.#path[i] = bytes[start + i] as number;

@@ -5,7 +5,7 @@ import { NodeDigests } from "./node-digests.ts";
 import { NodeExtras } from "./node-extras.ts";
 import { NodeLinks } from "./node-links.ts";
 import { NodeMemory, ROOT } from "./node-memory.ts";
-import { isAt, isTwin } from "./node-path.ts";
+import { isAt, hasSamePath } from "./node-path.ts";
 import { NodeStore } from "./node-store.ts";
 import { PathIndex } from "./path-index.ts";
 
@@ -32,7 +32,7 @@ export class NodeParts {
     const { memory } = this;
     const matcher = {
       isAt: (id: number, bytes: Uint8Array, start: number, end: number) => isAt(memory, id, bytes, start, end),
-      isTwin: (id: number, other: number) => isTwin(memory, id, other),
+      hasSamePath: (id: number, other: number) => hasSamePath(memory, id, other),
     };
     this.index = new PathIndex(matcher, options.hashSeed);
     this.digests = new NodeDigests(memory, options);
@@ -41,6 +41,6 @@ export class NodeParts {
     this.cells = new NodeCells(memory, this.links);
     this.nodes = new NodeStore(this);
     this.extras.ensure(ROOT);
-    this.digests.renew(ROOT);
+    this.digests.update(ROOT);
   }
 }

@@ -53,7 +53,7 @@ export function isAt(memory: NodeMemory, id: NodeId, bytes: Uint8Array, start: n
 }
 
 /** Whether two nodes have the same path. */
-export function isTwin(memory: NodeMemory, id: NodeId, other: NodeId): boolean {
+export function hasSamePath(memory: NodeMemory, id: NodeId, other: NodeId): boolean {
   const { records } = memory;
   return records.int(id, at.PARENT) === records.int(other, at.PARENT) && nameOf(memory, id) === nameOf(memory, other);
 }

@@ -7,7 +7,7 @@
  *
  * Fields are offsets in 32-bit integers of native byte order. A 64-bit field is two integers, high half first.
  */
-import { freed } from "@vivarium/core/base";
+import { markFreed } from "@vivarium/core/base";
 import { SlotPool } from "./slot-pool.ts";
 
 // Fields of the main record
@@ -103,7 +103,7 @@ export class RecordPool extends SlotPool {
 
   protected setNextFree(id: number, next: number): void {
     const start = this.start(id);
-    freed(this.chunk(id), start, start + this.#recordInts);
+    markFreed(this.chunk(id), start, start + this.#recordInts);
     this.setInt(id, 0, next);
   }
 

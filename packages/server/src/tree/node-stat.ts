@@ -7,12 +7,12 @@ import * as at from "./node-record.ts";
 import { Kind } from "./node-record.ts";
 
 /** The field offsets that differ between the 60-byte Stat layouts of snapshots and of digests. */
-interface Places {
+interface StatLayout {
   readonly pzxid: number;
   readonly times: number;
 }
-const PERSISTED: Places = { pzxid: 52, times: 16 };
-const DIGESTED: Places = { pzxid: 16, times: 24 };
+const PERSISTED: StatLayout = { pzxid: 52, times: 16 };
+const DIGESTED: StatLayout = { pzxid: 16, times: 24 };
 
 /** Writes the 68-byte Stat that clients receive. */
 export function copyStat({ records, extras }: NodeMemory, id: NodeId, target: DataView, offset: number): void {
@@ -31,32 +31,32 @@ export function copyStat({ records, extras }: NodeMemory, id: NodeId, target: Da
     copyLong(record, r + at.CZXID, target, offset + 60);
     return;
   }
-  const facts = extras.chunk(extra);
+  const fields = extras.chunk(extra);
   const f = extras.start(extra);
-  const numChildren = facts[f + at.NUM_CHILDREN] as number;
-  const isEphemeral = ((facts[f + at.FLAGS] as number) & at.KIND_MASK) === Kind.ephemeral;
-  copyLong(facts, f + at.MZXID, target, offset + 8);
-  copyLong(facts, f + at.MTIME, target, offset + 24);
-  target.setInt32(offset + 32, facts[f + at.VERSION] as number);
-  target.setInt32(offset + 36, 2 * (facts[f + at.CVERSION] as number) - numChildren);
-  target.setInt32(offset + 40, facts[f + at.AVERSION] as number);
-  target.setInt32(offset + 44, isEphemeral ? (facts[f + at.OWNER] as number) : 0);
-  target.setInt32(offset + 48, isEphemeral ? (facts[f + at.OWNER + 1] as number) : 0);
+  const numChildren = fields[f + at.NUM_CHILDREN] as number;
+  const isEphemeral = ((fields[f + at.FLAGS] as number) & at.KIND_MASK) === Kind.ephemeral;
+  copyLong(fields, f + at.MZXID, target, offset + 8);
+  copyLong(fields, f + at.MTIME, target, offset + 24);
+  target.setInt32(offset + 32, fields[f + at.VERSION] as number);
+  target.setInt32(offset + 36, 2 * (fields[f + at.CVERSION] as number) - numChildren);
+  target.setInt32(offset + 40, fields[f + at.AVERSION] as number);
+  target.setInt32(offset + 44, isEphemeral ? (fields[f + at.OWNER] as number) : 0);
+  target.setInt32(offset + 48, isEphemeral ? (fields[f + at.OWNER + 1] as number) : 0);
   target.setInt32(offset + 56, numChildren);
-  copyLong(facts, f + at.PZXID, target, offset + 60);
+  copyLong(fields, f + at.PZXID, target, offset + 60);
 }
 
 /** Writes the 60-byte StatPersisted that snapshots store. */
 export function copyPersistedStat(memory: NodeMemory, id: NodeId, target: DataView, offset: number): void {
-  copyFacts(memory, id, target, offset, PERSISTED);
+  copyStatFields(memory, id, target, offset, PERSISTED);
 }
 
 /** Writes the 60 Stat bytes that follow path and data in a node's digest. */
 export function copyDigestedStat(memory: NodeMemory, id: NodeId, target: DataView): void {
-  copyFacts(memory, id, target, 0, DIGESTED);
+  copyStatFields(memory, id, target, 0, DIGESTED);
 }
 
-function copyFacts({ records, extras }: NodeMemory, id: NodeId, target: DataView, start: number, to: Places): void {
+function copyStatFields({ records, extras }: NodeMemory, id: NodeId, target: DataView, start: number, to: StatLayout): void {
   const pzxidAt = start + to.pzxid;
   const timesAt = start + to.times;
   const record = records.chunk(id);
@@ -71,13 +71,13 @@ function copyFacts({ records, extras }: NodeMemory, id: NodeId, target: DataView
     copyLong(record, r + at.CZXID, target, pzxidAt);
     return;
   }
-  const facts = extras.chunk(extra);
+  const fields = extras.chunk(extra);
   const f = extras.start(extra);
-  copyLong(facts, f + at.MZXID, target, start + 8);
-  copyLong(facts, f + at.MTIME, target, timesAt + 8);
+  copyLong(fields, f + at.MZXID, target, start + 8);
+  copyLong(fields, f + at.MTIME, target, timesAt + 8);
   // Version, cversion, aversion and owner are consecutive in both layouts.
-  for (let i = 0; i < 5; i++) target.setInt32(timesAt + 16 + 4 * i, facts[f + at.VERSION + i] as number);
-  copyLong(facts, f + at.PZXID, target, pzxidAt);
+  for (let i = 0; i < 5; i++) target.setInt32(timesAt + 16 + 4 * i, fields[f + at.VERSION + i] as number);
+  copyLong(fields, f + at.PZXID, target, pzxidAt);
 }
 
 /** Copies a 64-bit field in network byte order. */

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { crc32 as zlibCrc32 } from "node:zlib";
 import { SnapshotNode, ZERO_STAT } from "@vivarium/core/protocol";
-import { bornDigest } from "./born-digest.ts";
+import { newNodeDigest } from "./born-digest.ts";
 import { crc32, crc32OfView } from "./crc32.ts";
 import { NodeLoader } from "./node-loader.ts";
 import { NONE, ROOT } from "./node-store.ts";
@@ -35,7 +35,7 @@ test("the digest of a new node equals the checksum over its full Stat", () => {
       7,
       ...[czxid >> 32n, czxid, ctime >> 32n, ctime].map((n) => Number(BigInt.asIntN(32, n))),
     );
-    assert.equal(bornDigest(prefix, record, 1, 3) >>> 0, zlibCrc32(new Uint8Array(stat.buffer), prefix));
+    assert.equal(newNodeDigest(prefix, record, 1, 3) >>> 0, zlibCrc32(new Uint8Array(stat.buffer), prefix));
   }
 });
 

@@ -127,11 +127,11 @@ export class NodeStore {
   /** The next node in a pre-order traversal of the subtree at `top`; NONE at the end. */
   nextInSubtree(id: NodeId, top: NodeId): NodeId {
     const child = this.firstChild(id);
-    return child === NONE ? this.nextBeside(id, top) : child;
+    return child === NONE ? this.nextAfterSubtree(id, top) : child;
   }
 
   /** Like {@link nextInSubtree}, but skips the descendants of `id`. */
-  nextBeside(id: NodeId, top: NodeId): NodeId {
+  nextAfterSubtree(id: NodeId, top: NodeId): NodeId {
     for (let node = id; node !== top; node = this.parent(node)) {
       const next = this.nextSibling(node);
       if (next !== NONE) return next;

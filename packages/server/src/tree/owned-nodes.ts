@@ -1,4 +1,4 @@
-import { broken } from "@vivarium/core/base";
+import { unreachable } from "@vivarium/core/base";
 import { ownerTtlMs } from "@vivarium/core/protocol";
 import { NodeList } from "./node-list.ts";
 import type { NodeMemory } from "./node-memory.ts";
@@ -14,7 +14,7 @@ interface Ephemerals {
 }
 
 /** Limits the total length of the paths returned per reaper round. The remaining nodes wait for the next round. */
-const REAPED_LETTERS = 4 << 20;
+const MAX_REAPED_CHARS = 4 << 20;
 
 /** The serialized size of a path in a transaction, including its length prefix. */
 export function writtenPathBytes(pathLength: number): number {
@@ -33,14 +33,14 @@ export class OwnedNodes {
   readonly #nodes: NodeStore;
   readonly #bySession = new Map<bigint, Ephemerals>();
   readonly #memory: NodeMemory;
-  readonly #nobodys: Ephemerals;
+  readonly #noEphemerals: Ephemerals;
   #ephemeralCount = 0;
 
   constructor({ nodes, memory }: { nodes: NodeStore; memory: NodeMemory }) {
     this.#memory = memory;
     this.containers = new NodeList(memory);
     this.ttls = new NodeList(memory);
-    this.#nobodys = { sessionId: 0n, nodes: new NodeList(memory), pathBytes: 0 };
+    this.#noEphemerals = { sessionId: 0n, nodes: new NodeList(memory), pathBytes: 0 };
     this.#nodes = nodes;
   }
 
@@ -63,7 +63,7 @@ export class OwnedNodes {
   }
 
   #ephemeralsOf(sessionId: bigint): Ephemerals {
-    return this.#bySession.get(sessionId) ?? this.#nobodys;
+    return this.#bySession.get(sessionId) ?? this.#noEphemerals;
   }
 
   /** Call after a node's owner is set. */
@@ -102,17 +102,17 @@ export class OwnedNodes {
    */
   reapCandidates(nowMs: number, options: { maxNeverUsedMs: number }): string[] {
     const paths: string[] = [];
-    let letters = 0;
-    for (const id of this.#outlived(nowMs, options.maxNeverUsedMs)) {
+    let chars = 0;
+    for (const id of this.#expired(nowMs, options.maxNeverUsedMs)) {
       const path = this.#nodes.path(id);
       paths.push(path);
-      letters += path.length;
-      if (letters > REAPED_LETTERS) break;
+      chars += path.length;
+      if (chars > MAX_REAPED_CHARS) break;
     }
     return paths;
   }
 
-  *#outlived(nowMs: number, maxNeverUsedMs: number): Iterable<NodeId> {
+  *#expired(nowMs: number, maxNeverUsedMs: number): Iterable<NodeId> {
     const nodes = this.#nodes;
     for (const id of this.containers) {
       if (nodes.numChildren(id) > 0) continue;
@@ -139,7 +139,7 @@ export class OwnedNodes {
   }
 
   #removeEphemeral(id: NodeId): void {
-    const owned = this.#bySession.get(this.#nodes.owner(id)) ?? broken("an ephemeral is listed under its session");
+    const owned = this.#bySession.get(this.#nodes.owner(id)) ?? unreachable("an ephemeral is listed under its session");
     owned.nodes.delete(id);
     owned.pathBytes -= writtenPathBytes(this.#nodes.pathLength(id));
     this.#ephemeralCount--;

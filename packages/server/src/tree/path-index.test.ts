@@ -7,7 +7,7 @@ import { extendHash, PathIndex } from "./path-index.ts";
 class Paths {
   readonly byId: Buffer[] = [];
   comparisons = 0;
-  isTwin(id: number, other: number): boolean {
+  hasSamePath(id: number, other: number): boolean {
     return (this.byId[id] as Buffer).equals(this.byId[other] as Buffer);
   }
   isAt(id: number, bytes: Uint8Array, start: number, end: number): boolean {
@@ -67,7 +67,7 @@ test("deferred inserts are found before and after reserving capacity, and duplic
   for (let i = 0; i < 200_000; i++) paths.byId.push(Buffer.from(`/parent/child-${i}`));
   for (let id = 0; id < 1000; id++) insertLater(id);
   mustFind(1000);
-  index.makeRoom(50_000);
+  index.reserve(50_000);
   const { bytes } = index;
   for (let id = 1000; id < 50_000; id++) insertLater(id);
   mustFind(50_000);
@@ -76,7 +76,7 @@ test("deferred inserts are found before and after reserving capacity, and duplic
   mustFind(200_000);
   const twin = paths.byId.push(paths.byId[77_777] as Buffer) - 1;
   insertLater(twin);
-  assert.throws(() => index.insertWaiting(), /two nodes of one path/);
+  assert.throws(() => index.flushDeferred(), /two nodes of one path/);
 });
 
 test("a lookup compares about one path, because hashes differ", () => {

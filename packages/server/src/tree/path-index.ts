@@ -12,11 +12,11 @@ const FNV_OFFSET = 0x811c9dc5;
 export interface PathMatcher {
   isAt(id: number, bytes: Uint8Array, start: number, end: number): boolean;
   /** Whether two nodes have the same path. */
-  isTwin(id: number, other: number): boolean;
+  hasSamePath(id: number, other: number): boolean;
 }
 
 /** The maximum number of deferred inserts. */
-const WAITING = 64 * 1024;
+const MAX_DEFERRED = 64 * 1024;
 const FIRST_WAITING = 256;
 
 /**
@@ -37,7 +37,7 @@ export class PathIndex {
   readonly #counts = new Int32Array(SEGMENTS);
   /** The hash and ID of each deferred insert. */
   #waiting = new Int32Array(0);
-  #waits = 0;
+  #deferredCount = 0;
 
   /** @param seed any integer; a secret seed prevents hash flooding with chosen paths */
   constructor(matcher: PathMatcher, seed = 0) {
@@ -47,7 +47,7 @@ export class PathIndex {
 
   /** The node whose path is `bytes[start, end)`, or -1. */
   find(bytes: Uint8Array, start: number, end: number): number {
-    if (this.#waits > 0) this.insertWaiting();
+    if (this.#deferredCount > 0) this.flushDeferred();
     const hash = hashOf(extendHash(this.emptyPath, bytes, start, end));
     const slots = this.#segments[hash >>> 24] as Int32Array;
     const mask = slots.length - 1;
@@ -60,9 +60,9 @@ export class PathIndex {
 
   /** Adds a node that is not in the index. */
   insert(bytes: Uint8Array, start: number, end: number, id: number): void {
-    if (this.#waits > 0) this.insertWaiting();
+    if (this.#deferredCount > 0) this.flushDeferred();
     const hash = hashOf(extendHash(this.emptyPath, bytes, start, end));
-    place(this.#withRoom(hash >>> 24), hash, id + 1);
+    place(this.#segmentForInsert(hash >>> 24), hash, id + 1);
   }
 
   /**
@@ -71,24 +71,24 @@ export class PathIndex {
    * @throws ProtocolError if a deferred node has a duplicate path
    */
   insertLater(state: number, id: number): void {
-    if (2 * this.#waits === this.#waiting.length) {
+    if (2 * this.#deferredCount === this.#waiting.length) {
       // Grow on demand, because most trees are small.
-      const grown = new Int32Array(2 * Math.max(FIRST_WAITING, 16 * this.#waits));
+      const grown = new Int32Array(2 * Math.max(FIRST_WAITING, 16 * this.#deferredCount));
       grown.set(this.#waiting);
       this.#waiting = grown;
     }
-    this.#waiting[2 * this.#waits] = hashOf(state);
-    this.#waiting[2 * this.#waits + 1] = id;
-    if (++this.#waits === WAITING) this.insertWaiting();
+    this.#waiting[2 * this.#deferredCount] = hashOf(state);
+    this.#waiting[2 * this.#deferredCount + 1] = id;
+    if (++this.#deferredCount === MAX_DEFERRED) this.flushDeferred();
   }
 
-  insertWaiting(): void {
+  flushDeferred(): void {
     const waiting = this.#waiting;
     const order = this.#waitingBySegment();
-    this.#waits = 0;
+    this.#deferredCount = 0;
     for (let i = 0; i < order.length; i++) {
       const at = 2 * (order[i] as number);
-      this.#insertUnlessThere(waiting[at] as number, waiting[at + 1] as number);
+      this.#insertUnique(waiting[at] as number, waiting[at + 1] as number);
     }
   }
 
@@ -98,7 +98,7 @@ export class PathIndex {
    */
   #waitingBySegment(): Int32Array {
     const waiting = this.#waiting;
-    const count = this.#waits;
+    const count = this.#deferredCount;
     const next = new Int32Array(SEGMENTS + 1);
     for (let i = 0; i < count; i++) {
       const after = ((waiting[2 * i] as number) >>> 24) + 1;
@@ -117,12 +117,12 @@ export class PathIndex {
     return order;
   }
 
-  #insertUnlessThere(hash: number, id: number): void {
-    const slots = this.#withRoom(hash >>> 24);
+  #insertUnique(hash: number, id: number): void {
+    const slots = this.#segmentForInsert(hash >>> 24);
     const mask = slots.length - 1;
     let i = (hash << 1) & mask;
     for (; slots[i + 1] !== 0; i = (i + 2) & mask) {
-      if (slots[i] !== hash || !this.#matcher.isTwin((slots[i + 1] as number) - 1, id)) continue;
+      if (slots[i] !== hash || !this.#matcher.hasSamePath((slots[i + 1] as number) - 1, id)) continue;
       throw new ProtocolError("two nodes of one path: the file is damaged");
     }
     slots[i] = hash;
@@ -130,7 +130,7 @@ export class PathIndex {
   }
 
   /** Sizes the tables for `nodes` entries in advance, to avoid repeated doubling. */
-  makeRoom(nodes: number): void {
+  reserve(nodes: number): void {
     const perSegment = nodes / SEGMENTS;
     if (perSegment < FIRST_SLOTS) return;
     const slots = 2 ** Math.ceil(Math.log2((4 / 3) * perSegment));
@@ -142,7 +142,7 @@ export class PathIndex {
   }
 
   /** Counts one more entry in a segment, grows the segment if necessary, and returns it. */
-  #withRoom(segment: number): Int32Array {
+  #segmentForInsert(segment: number): Int32Array {
     const slots = this.#segments[segment] as Int32Array;
     const count = (this.#counts[segment] as number) + 1;
     this.#counts[segment] = count;
@@ -155,7 +155,7 @@ export class PathIndex {
 
   /** Removes a node, which must be in the index. */
   remove(bytes: Uint8Array, start: number, end: number, id: number): void {
-    if (this.#waits > 0) this.insertWaiting();
+    if (this.#deferredCount > 0) this.flushDeferred();
     const hash = hashOf(extendHash(this.emptyPath, bytes, start, end));
     const slots = this.#segments[hash >>> 24] as Int32Array;
     const mask = slots.length - 1;

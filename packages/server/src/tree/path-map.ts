@@ -38,9 +38,9 @@ export class PathMap<V> {
   }
 
   delete(path: string): boolean {
-    const isThere = path.length <= HASHED_LENGTH ? this.#partOf(path).delete(path) : this.#deleteLong(path);
-    if (isThere && --this.#size === 0 && this.#parts.length > 1) this.#parts = [new Map()];
-    return isThere;
+    const existed = path.length <= HASHED_LENGTH ? this.#partOf(path).delete(path) : this.#deleteLong(path);
+    if (existed && --this.#size === 0 && this.#parts.length > 1) this.#parts = [new Map()];
+    return existed;
   }
 
   /** Entries may be deleted during iteration. Entries added during iteration may or may not be visited. */

@@ -8,7 +8,7 @@ import { Reader } from "@vivarium/core/jute";
 import { CreateMode, ErrorCode, type Id, OPEN_ACL_UNSAFE, OpCode, Perms, readTxn } from "@vivarium/core/protocol";
 import fc from "fast-check";
 import { DataTree } from "./data-tree.ts";
-import { digestProvider, encodeRequest, type Fields, here, Workbench } from "./testing/workbench.ts";
+import { digestProvider, encodeRequest, type Fields, localIpId, Workbench } from "./testing/workbench.ts";
 
 interface Step {
   fields: Fields;
@@ -18,7 +18,7 @@ interface Step {
 }
 
 const bob: Id = { scheme: "digest", id: digestProvider.digest("bob:secret") };
-const acls = [OPEN_ACL_UNSAFE, [{ perms: Perms.ALL - Perms.DELETE, id: bob }], [{ perms: Perms.READ, id: here }]];
+const acls = [OPEN_ACL_UNSAFE, [{ perms: Perms.ALL - Perms.DELETE, id: bob }], [{ perms: Perms.READ, id: localIpId }]];
 
 const path = fc.constantFrom(
   "/",
@@ -77,8 +77,8 @@ function run(steps: readonly Step[], apply: (step: Step) => number): { bench: Wo
   const entries: Uint8Array[] = [];
   for (const each of steps) {
     const type = each.fields["type"] as number;
-    const authInfo = each.sessionId === 1n ? [here, bob] : [here];
-    const prepared = bench.decide(type, encodeRequest(type, each.fields), { sessionId: each.sessionId, authInfo });
+    const authInfo = each.sessionId === 1n ? [localIpId, bob] : [localIpId];
+    const prepared = bench.submit(type, encodeRequest(type, each.fields), { sessionId: each.sessionId, authInfo });
     assert.deepEqual(
       readTxn(new Reader(prepared.entry)),
       prepared.txn,
@@ -131,7 +131,7 @@ test("an entry's memory is reused only after its transaction is applied", () => 
   const writes = (count: number) =>
     Array.from({ length: count }, (_, i) => {
       const text = `${i}`.padStart(1000, "x");
-      const { entry } = bench.decide(
+      const { entry } = bench.submit(
         OpCode.setData,
         encodeRequest(OpCode.setData, { path: "/n", data: text, version: -1 }),
       );

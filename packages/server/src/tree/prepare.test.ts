@@ -14,7 +14,7 @@ import {
   type TxnBody,
   writeTxn,
 } from "@vivarium/core/protocol";
-import { digestProvider, encodeRequest, type Fields, here, Workbench } from "./testing/workbench.ts";
+import { digestProvider, encodeRequest, type Fields, localIpId, Workbench } from "./testing/workbench.ts";
 
 const { create, create2, createContainer, createTTL, deleteContainer, setData, setACL, multi, closeSession } = OpCode;
 const remove = OpCode.delete;
@@ -147,8 +147,8 @@ test("a request that cannot be decoded has no effect and uses no zxid", () => {
     [createContainer, Uint8Array.of(255, 255, 255, 255)],
     [OpCode.reconfig, Uint8Array.of(255, 255, 255, 255)],
   ];
-  for (const [type, bytes] of undecodable) assert.equal(it.tryToDecide(type, bytes), undefined);
-  const { txn } = it.decide(create, encodeRequest(create, { path: "/x" }));
+  for (const [type, bytes] of undecodable) assert.equal(it.trySubmit(type, bytes), undefined);
+  const { txn } = it.submit(create, encodeRequest(create, { path: "/x" }));
   assert.equal(txn.header.zxid, it.tree.lastProcessedZxid + 1);
 });
 
@@ -177,7 +177,7 @@ test("a decodable but invalid request becomes a MARSHALLINGERROR transaction wit
   const it = bench();
   let last = it.tree.lastProcessedZxid;
   for (const [type, bytes] of bad) {
-    const { txn, entry, err } = it.decide(type, bytes);
+    const { txn, entry, err } = it.submit(type, bytes);
     assert.equal(err, E.MARSHALLINGERROR);
     assert.deepEqual(txn.body, { type: OpCode.error, err });
     assert.equal(txn.header.zxid, ++last);
@@ -228,7 +228,7 @@ test("a reserved child name raises the parent's sequence counter, with ADMIN per
 test("sequence numbers count all creates, including those in flight", () => {
   const it = bench();
   const paths = [2, 3, 2].map((flags) => {
-    const { body } = it.decide(create, encodeRequest(create, { path: "/a/s", flags })).txn;
+    const { body } = it.submit(create, encodeRequest(create, { path: "/a/s", flags })).txn;
     return (body as TxnBody & { path: string }).path;
   });
   it.err(create, { path: "/a/plain" });
@@ -250,7 +250,7 @@ test("a failed multi is rolled back and keeps earlier outstanding changes", () =
     { type: OpCode.check, path: "/a", version: 9 },
     { type: remove, path: "/a/b" },
   ];
-  const { txn, err, entry } = it.decide(multi, encodeRequest(multi, { ops }));
+  const { txn, err, entry } = it.submit(multi, encodeRequest(multi, { ops }));
   assert.equal(err, E.BADVERSION);
   const codes = [E.OK, E.OK, E.OK, E.OK, E.BADVERSION, E.RUNTIMEINCONSISTENCY];
   assert.deepEqual(txn.body, { type: multi, txns: codes.map((code) => ({ type: OpCode.error, err: code })) });
@@ -258,8 +258,8 @@ test("a failed multi is rolled back and keeps earlier outstanding changes", () =
   assert.equal(it.err(create, { path: "/m" }), E.OK);
   assert.equal(it.err(setData, { path: "/a", version: 1 }), E.OK, "the outstanding change still counts");
   assert.equal(it.err(remove, { path: "/e", version: 0 }), E.OK);
-  assert.equal(it.decide(create, encodeRequest(create, { path: "/a/s", flags: 2 })).err, E.OK);
-  assert.deepEqual(it.decide(closeSession, new Uint8Array(0)).txn.body, { type: closeSession, paths2Delete: [] });
+  assert.equal(it.submit(create, encodeRequest(create, { path: "/a/s", flags: 2 })).err, E.OK);
+  assert.deepEqual(it.submit(closeSession, new Uint8Array(0)).txn.body, { type: closeSession, paths2Delete: [] });
   assert.equal(it.apply().at(-2)?.path, "/a/s0000000001");
   assert.deepEqual(it.digestMismatches, []);
 });
@@ -277,7 +277,7 @@ test("in a multi the flags decide the kind of node", () => {
   ];
   for (const [fields, type, err] of cases) {
     const it = new Workbench();
-    const { txn, err: actual } = it.decide(multi, encodeRequest(multi, { ops: [{ path: "/x", ...fields }] }));
+    const { txn, err: actual } = it.submit(multi, encodeRequest(multi, { ops: [{ path: "/x", ...fields }] }));
     assert.deepEqual([(txn.body as { txns: TxnBody[] }).txns[0]?.type, actual], [type, err]);
     it.apply();
     assert.deepEqual(it.digestMismatches, []);
@@ -308,11 +308,11 @@ test("closing a session deletes its ephemerals according to the pending state", 
   it.err(create, { path: "/taken", flags: ephemeral }, other);
   it.err(create, { path: "/a/new", flags: ephemeral });
   it.err(create, { path: "/a/plain" });
-  const { body } = it.decide(closeSession, new Uint8Array(0)).txn;
+  const { body } = it.submit(closeSession, new Uint8Array(0)).txn;
   const paths = (body as { paths2Delete: string[] }).paths2Delete;
   assert.deepEqual([...paths].sort(), ["/a/new", "/changed", "/e"]);
   assert.equal(it.err(setData, { path: "/e" }), E.NONODE);
-  const again = it.decide(closeSession, new Uint8Array(0)).txn.body;
+  const again = it.submit(closeSession, new Uint8Array(0)).txn.body;
   assert.deepEqual(again, { type: closeSession, paths2Delete: [] });
   it.apply();
   assert.deepEqual(it.tree.ephemerals(1n), []);
@@ -322,11 +322,11 @@ test("closing a session deletes its ephemerals according to the pending state", 
 
 test("createSession and closeSession add and remove the session", () => {
   const it = new Workbench();
-  const { txn } = it.decide(OpCode.createSession, Uint8Array.of(0, 0, 0x27, 0x10), { sessionId: 77n });
+  const { txn } = it.submit(OpCode.createSession, Uint8Array.of(0, 0, 0x27, 0x10), { sessionId: 77n });
   assert.deepEqual(txn.body, { type: OpCode.createSession, timeOut: 10000 });
   it.apply();
   assert.equal(it.tree.sessions.get(77n), 10000);
-  it.decide(closeSession, new Uint8Array(0), { sessionId: 77n });
+  it.submit(closeSession, new Uint8Array(0), { sessionId: 77n });
   it.apply();
   assert.equal(it.tree.sessions.size, 0);
 });
@@ -355,8 +355,8 @@ test("a session's ephemerals are limited by the size of their paths in its close
   const refused: bigint[] = [];
   const it = new Workbench({ rules: { ephemeralPathBytes: 30, onTooManyEphemerals: (id) => refused.push(id) } });
   const one = { sessionId: 1n };
-  const make = (path: string, flags: CreateMode, asker = one) => {
-    const err = it.err(create, { path, flags }, asker);
+  const make = (path: string, flags: CreateMode, caller = one) => {
+    const err = it.err(create, { path, flags }, caller);
     it.apply();
     return err;
   };
@@ -386,9 +386,9 @@ test("reconfig checks the session, then the new configuration, then the ACL", ()
   it.session = () => E.SESSIONEXPIRED;
   assert.equal(it.err(OpCode.reconfig, {}, superUser), E.SESSIONEXPIRED);
   it.session = () => E.OK;
-  assert.equal(it.err(OpCode.reconfig, {}, { authInfo: [here] }), E.NEWCONFIGNOQUORUM);
+  assert.equal(it.err(OpCode.reconfig, {}, { authInfo: [localIpId] }), E.NEWCONFIGNOQUORUM);
   answer = config;
-  assert.equal(it.err(OpCode.reconfig, {}, { authInfo: [here] }), E.NOAUTH);
+  assert.equal(it.err(OpCode.reconfig, {}, { authInfo: [localIpId] }), E.NOAUTH);
   assert.equal(it.err(OpCode.reconfig, {}, superUser), E.OK);
   it.apply();
   const node = it.tree.nodes.findPath(CONFIG_PATH);
@@ -418,7 +418,7 @@ test("the entry matches the transaction, and neither references the request's me
   ];
   for (const [type, fields] of requests) {
     const bytes = encodeRequest(type, fields);
-    const { txn, entry, err } = it.decide(type, bytes, { authInfo: [bob] });
+    const { txn, entry, err } = it.submit(type, bytes, { authInfo: [bob] });
     assert.equal(err, E.OK);
     bytes.fill(0xee);
     for (const same of [txn, readTxn(new Reader(entry))]) {
@@ -433,7 +433,7 @@ test("the entry matches the transaction, and neither references the request's me
 
 test("transactions have no digest when digests are disabled", () => {
   const it = bench({ digest: false });
-  assert.equal(it.decide(create, encodeRequest(create, { path: "/x", data: "d" })).txn.digest, null);
+  assert.equal(it.submit(create, encodeRequest(create, { path: "/x", data: "d" })).txn.digest, null);
 });
 
 test("a pending closeSession hides the session's ephemerals from later requests", () => {
@@ -442,7 +442,7 @@ test("a pending closeSession hides the session's ephemerals from later requests"
   for (const path of ["/p/mine", "/p/changed", "/mine"]) it.do(create, { path, flags: 1 }, { sessionId: 7n });
   it.do(create, { path: "/p/theirs", flags: 1 }, { sessionId: 8n });
   assert.equal(it.err(setData, { path: "/p/changed" }), E.OK);
-  const { body } = it.decide(closeSession, new Uint8Array(0), { sessionId: 7n }).txn;
+  const { body } = it.submit(closeSession, new Uint8Array(0), { sessionId: 7n }).txn;
   assert.deepEqual(body, { type: closeSession, paths2Delete: ["/p/mine", "/mine", "/p/changed"] });
   for (const path of ["/p/mine", "/p/changed", "/mine"]) assert.equal(it.err(setData, { path }), E.NONODE, path);
   assert.equal(it.err(remove, { path: "/p" }), E.NOTEMPTY);

@@ -1,4 +1,4 @@
-import { broken } from "@vivarium/core/base";
+import { unreachable } from "@vivarium/core/base";
 import { ProtocolError, type Reader } from "@vivarium/core/jute";
 import {
   CONFIG_PATH,
@@ -19,7 +19,7 @@ import type { Released } from "./entry-memory.ts";
 import type { Hints } from "./hints.ts";
 import { NONE } from "./node-store.ts";
 import { type Prepared, TxnDraft } from "./txn-draft.ts";
-import { WriteJudge } from "./write-judge.ts";
+import { WriteValidator } from "./write-judge.ts";
 import { isSingleWrite, readMultiOps, readWriteOp, type WriteOp, type WriteRequest } from "./write-request.ts";
 import type { WriteRules } from "./write-rules.ts";
 
@@ -61,7 +61,7 @@ export class Prepare {
   readonly #nextZxid: () => Zxid;
   readonly #reconfig: PrepareOptions["reconfig"];
   readonly #records: ChangeRecords;
-  readonly #judge: WriteJudge;
+  readonly #validator: WriteValidator;
   readonly #draft: TxnDraft;
 
   constructor(options: PrepareOptions) {
@@ -72,7 +72,7 @@ export class Prepare {
     this.#reconfig = options.reconfig;
     this.#draft = new TxnDraft(options.released);
     this.#records = new ChangeRecords({ tree, crc32: options.crc32 });
-    this.#judge = new WriteJudge({ tree, records: this.#records, auth, rules });
+    this.#validator = new WriteValidator({ tree, records: this.#records, auth, rules });
   }
 
   /** The number of nodes with changes that are prepared but not applied. */
@@ -88,12 +88,12 @@ export class Prepare {
   prepare(request: WriteRequest, timeMs: number): Prepared | undefined {
     const { sessionId: clientId, cxid, type } = request;
     const requestBytes = request.reader.remaining;
-    const op = isSingleWrite(type) ? decodable(request) : null;
+    const op = isSingleWrite(type) ? tryReadWriteOp(request) : null;
     if (op === undefined || (type === OpCode.reconfig && !isReconfig(request.reader))) return undefined;
     const header: TxnHeader = { clientId, cxid, zxid: this.#nextZxid(), time: timeMs, type };
     this.#records.refresh();
     this.#draft.begin(header, requestBytes);
-    const body = op === null ? this.#decide(request) : this.#judge.perform(op, request, this.#draft);
+    const body = op === null ? this.#prepareBody(request) : this.#validator.perform(op, request, this.#draft);
     if (typeof body === "number") return this.#draft.refused(body);
     return this.#draft.finished(body, this.#tree.digestEnabled ? this.#records.digest : null, multiError(body));
   }
@@ -113,10 +113,10 @@ export class Prepare {
   /** To be called once a transaction is applied to the tree. */
   applied(zxid: Zxid): void {
     this.#records.applied(zxid);
-    this.#judge.pendingRoles.applied(zxid);
+    this.#validator.pendingRoles.applied(zxid);
   }
 
-  #decide(request: WriteRequest): TxnBody | number {
+  #prepareBody(request: WriteRequest): TxnBody | number {
     try {
       switch (request.type) {
         case OpCode.multi:
@@ -126,13 +126,13 @@ export class Prepare {
         case OpCode.closeSession:
           return this.#closeSession(this.#draft.header);
         case OpCode.reconfig:
-          return this.#decideReconfig(request);
+          return this.#prepareReconfig(request);
       }
     } catch (error) {
       if (error instanceof ProtocolError) return ErrorCode.MARSHALLINGERROR;
       throw error;
     }
-    broken(`only writes are prepared, not ${opName(request.type)}`);
+    unreachable(`only writes are prepared, not ${opName(request.type)}`);
   }
 
   /**
@@ -151,10 +151,10 @@ export class Prepare {
       writer.int(op.type);
       const sizeAt = writer.claim(4);
       draft.hints = undefined;
-      const body = this.#judge.perform(op, request, draft);
+      const body = this.#validator.perform(op, request, draft);
       if (typeof body === "number") {
         this.#records.rollback(draft.header.zxid);
-        this.#judge.pendingRoles.rollback(draft.header.zxid);
+        this.#validator.pendingRoles.rollback(draft.header.zxid);
         writer.truncate(bodyStart);
         if (body === ErrorCode.MARSHALLINGERROR) return body;
         draft.hints = undefined;
@@ -175,7 +175,7 @@ export class Prepare {
     return this.#draft.write({ type: OpCode.closeSession, paths2Delete });
   }
 
-  #decideReconfig(request: WriteRequest): TxnBody | number {
+  #prepareReconfig(request: WriteRequest): TxnBody | number {
     if (this.#reconfig === undefined) return ErrorCode.RECONFIGDISABLED;
     const refused = this.#rules.checkSession(request, false);
     if (refused !== ErrorCode.OK) return refused;
@@ -183,12 +183,12 @@ export class Prepare {
     if (typeof config === "number") return config;
     const node = this.#records.find(CONFIG_PATH);
     if (node === undefined) return ErrorCode.NONODE;
-    if (!this.#judge.may(node, Perms.WRITE, request)) return ErrorCode.NOAUTH;
-    return this.#judge.writeData(OpCode.reconfig, node, { data: config, version: -1 }, this.#draft);
+    if (!this.#validator.hasPermission(node, Perms.WRITE, request)) return ErrorCode.NOAUTH;
+    return this.#validator.writeData(OpCode.reconfig, node, { data: config, version: -1 }, this.#draft);
   }
 }
 
-function decodable({ type, reader }: WriteRequest): WriteOp | undefined {
+function tryReadWriteOp({ type, reader }: WriteRequest): WriteOp | undefined {
   try {
     return readWriteOp(type, reader);
   } catch (error) {

@@ -14,12 +14,12 @@ export interface QuotaChange {
  * @see ZooKeeperServer.checkQuota
  */
 export function quotaExceeded(limits: StatsTrack, stats: StatsTrack, change: QuotaChange): "hard" | "soft" | undefined {
-  const byCount = passes(stats.count, change.count, limits.countHardLimit, limits.count);
-  const byBytes = passes(stats.bytes, change.bytes, limits.byteHardLimit, limits.bytes);
+  const byCount = exceededLimit(stats.count, change.count, limits.countHardLimit, limits.count);
+  const byBytes = exceededLimit(stats.bytes, change.bytes, limits.byteHardLimit, limits.bytes);
   return byCount === "hard" ? byCount : (byBytes ?? byCount);
 }
 
-function passes(now: number, change: number, hard: number, soft: number): "hard" | "soft" | undefined {
+function exceededLimit(now: number, change: number, hard: number, soft: number): "hard" | "soft" | undefined {
   if (change === 0) return undefined;
   if (hard > UNLIMITED) return now + change > hard ? "hard" : undefined;
   return soft > UNLIMITED && now + change > soft ? "soft" : undefined;

@@ -27,10 +27,10 @@ export function readWeight(tree: DataTree, read: ReadToWeigh): number {
   const at = reader.offset;
   let weight = reader.remaining * PARSED_BYTE_WEIGHT;
   try {
-    if (read.type !== OpCode.multiRead) return weight + weightOfAnswer(tree, read.type, read);
+    if (read.type !== OpCode.multiRead) return weight + weightOfResponse(tree, read.type, read);
     for (let part = MultiHeader.read(reader); !part.done; part = MultiHeader.read(reader)) {
       if (part.type !== OpCode.getData && part.type !== OpCode.getChildren) break;
-      weight += weightOfAnswer(tree, part.type, read);
+      weight += weightOfResponse(tree, part.type, read);
       reader.bool();
     }
     return weight;
@@ -43,7 +43,7 @@ export function readWeight(tree: DataTree, read: ReadToWeigh): number {
   }
 }
 
-function weightOfAnswer(tree: DataTree, type: number, { caller, reader, growthBytes }: ReadToWeigh): number {
+function weightOfResponse(tree: DataTree, type: number, { caller, reader, growthBytes }: ReadToWeigh): number {
   switch (type) {
     case OpCode.getData:
     case OpCode.getChildren:

@@ -71,33 +71,33 @@ function setup(authInfo: Id[] = [{ scheme: "ip", id: "127.0.0.1" }]) {
   const raw = (type: number, bytes: Uint8Array) => {
     const writer = new Writer(8);
     writer.byte(7); // Bytes written before the body must be preserved.
-    const err = reads.answer(type, caller, new Reader(bytes), writer);
+    const err = reads.execute(type, caller, new Reader(bytes), writer);
     if (err !== ErrorCode.OK) assert.equal(writer.length, 1, "an error has no body");
     assert.equal(writer.bytes[0], 7);
     return { err, body: writer.copy().subarray(1) };
   };
-  const ask = <Q, A>(type: number, request: Codec<Q>, value: Q, response: Codec<A>): A | number => {
+  const send = <Q, A>(type: number, request: Codec<Q>, value: Q, response: Codec<A>): A | number => {
     const { err, body } = raw(type, encode(request, value));
     return err === ErrorCode.OK ? decode(response, body) : err;
   };
-  return { tree, nodes, events, raw, ask, add };
+  return { tree, nodes, events, raw, send, add };
 }
 
 const path = (at: string, watch = false) => ({ path: at, watch });
-const text = (answer: unknown) => {
-  const data = (answer as GetDataResponse).data;
+const text = (response: unknown) => {
+  const data = (response as GetDataResponse).data;
   return data === null ? null : new TextDecoder().decode(data);
 };
 
 test("getData: data, null data, Stat, root by both names", () => {
-  const { ask, nodes } = setup();
-  const answer = ask(OpCode.getData, WatchedPathRequest, path("/a"), GetDataResponse) as GetDataResponse;
-  assert.equal(text(answer), "hello");
-  assert.deepEqual(answer.stat, nodes.stat(nodes.findPath("/a")));
-  assert.equal(text(ask(OpCode.getData, WatchedPathRequest, path("/a/y"), GetDataResponse)), null);
-  assert.equal(text(ask(OpCode.getData, WatchedPathRequest, path("/a/x"), GetDataResponse)), "");
+  const { send, nodes } = setup();
+  const response = send(OpCode.getData, WatchedPathRequest, path("/a"), GetDataResponse) as GetDataResponse;
+  assert.equal(text(response), "hello");
+  assert.deepEqual(response.stat, nodes.stat(nodes.findPath("/a")));
+  assert.equal(text(send(OpCode.getData, WatchedPathRequest, path("/a/y"), GetDataResponse)), null);
+  assert.equal(text(send(OpCode.getData, WatchedPathRequest, path("/a/x"), GetDataResponse)), "");
   for (const root of ["", "/"]) {
-    const { stat } = ask(OpCode.getData, WatchedPathRequest, path(root), GetDataResponse) as GetDataResponse;
+    const { stat } = send(OpCode.getData, WatchedPathRequest, path(root), GetDataResponse) as GetDataResponse;
     assert.equal(stat.numChildren, 4);
   }
 });
@@ -105,13 +105,13 @@ test("getData: data, null data, Stat, root by both names", () => {
 test("errors of reads: missing node, no READ, unknown ACL, unreadable request", () => {
   const ops = [OpCode.getData, OpCode.exists, OpCode.getChildren, OpCode.getChildren2];
   for (const op of ops) {
-    const { ask, raw, tree } = setup();
+    const { send, raw, tree } = setup();
     for (const missing of ["/b", "/a/", "a", "/a\0"]) {
       const expected = op === OpCode.exists && missing === "/a\0" ? ErrorCode.BADARGUMENTS : ErrorCode.NONODE;
-      assert.equal(ask(op, WatchedPathRequest, path(missing), StatResponse), expected);
+      assert.equal(send(op, WatchedPathRequest, path(missing), StatResponse), expected);
     }
-    assert.equal(ask(op, WatchedPathRequest, path("/secret", true), StatResponse), ErrorCode.NOAUTH);
-    assert.equal(ask(op, WatchedPathRequest, path("/repairing", true), StatResponse), ErrorCode.NOAUTH);
+    assert.equal(send(op, WatchedPathRequest, path("/secret", true), StatResponse), ErrorCode.NOAUTH);
+    assert.equal(send(op, WatchedPathRequest, path("/repairing", true), StatResponse), ErrorCode.NOAUTH);
     const whole = encode(WatchedPathRequest, path("/a", true));
     for (let end = 0; end < whole.length; end++) {
       assert.equal(raw(op, whole.subarray(0, end)).err, ErrorCode.MARSHALLINGERROR);
@@ -123,8 +123,8 @@ test("errors of reads: missing node, no READ, unknown ACL, unreadable request", 
 
 test("a user named in the ACL and the superuser can read", () => {
   for (const ids of [[bob], [{ scheme: "super", id: "" }]]) {
-    const { ask } = setup(ids);
-    assert.equal(text(ask(OpCode.getData, WatchedPathRequest, path("/secret"), GetDataResponse)), "s");
+    const { send } = setup(ids);
+    assert.equal(text(send(OpCode.getData, WatchedPathRequest, path("/secret"), GetDataResponse)), "s");
   }
 });
 
@@ -138,52 +138,52 @@ test("getData and exists set data watches, getChildren sets child watches, and e
     [OpCode.getChildren2, "", WatcherType.Children, ""],
   ];
   for (const [op, at, type, watched] of cases) {
-    const { raw, ask, tree } = setup();
+    const { raw, send, tree } = setup();
     raw(op, encode(WatchedPathRequest, path(at, false)));
     assert.ok(tree.watches.isEmpty);
     raw(op, encode(WatchedPathRequest, path(at, true)));
     assert.equal(tree.watches.size, 1);
     const empty: Codec<undefined> = { write: () => undefined, read: () => undefined };
-    assert.equal(ask(OpCode.checkWatches, WatcherRequest, { path: watched, type }, empty), undefined);
-    assert.equal(ask(OpCode.removeWatches, WatcherRequest, { path: watched, type }, empty), undefined);
-    assert.equal(ask(OpCode.removeWatches, WatcherRequest, { path: watched, type }, empty), ErrorCode.NOWATCHER);
-    assert.equal(ask(OpCode.checkWatches, WatcherRequest, { path: watched, type }, empty), ErrorCode.NOWATCHER);
-    assert.equal(ask(OpCode.checkWatches, WatcherRequest, { path: "/a", type: 6 }, empty), ErrorCode.MARSHALLINGERROR);
+    assert.equal(send(OpCode.checkWatches, WatcherRequest, { path: watched, type }, empty), undefined);
+    assert.equal(send(OpCode.removeWatches, WatcherRequest, { path: watched, type }, empty), undefined);
+    assert.equal(send(OpCode.removeWatches, WatcherRequest, { path: watched, type }, empty), ErrorCode.NOWATCHER);
+    assert.equal(send(OpCode.checkWatches, WatcherRequest, { path: watched, type }, empty), ErrorCode.NOWATCHER);
+    assert.equal(send(OpCode.checkWatches, WatcherRequest, { path: "/a", type: 6 }, empty), ErrorCode.MARSHALLINGERROR);
     assert.equal(raw(OpCode.removeWatches, Uint8Array.of(255, 255, 255, 255, 0, 0, 0, 1)).err, ErrorCode.NOWATCHER);
   }
 });
 
 test("getChildren and getChildren2", () => {
-  const { ask } = setup();
-  const plain = ask(OpCode.getChildren, WatchedPathRequest, path("/a"), GetChildrenResponse) as GetChildrenResponse;
+  const { send } = setup();
+  const plain = send(OpCode.getChildren, WatchedPathRequest, path("/a"), GetChildrenResponse) as GetChildrenResponse;
   assert.deepEqual(plain.children.sort(), ["x", "y"]);
-  const two = ask(OpCode.getChildren2, WatchedPathRequest, path("/a/x"), GetChildren2Response) as GetChildren2Response;
+  const two = send(OpCode.getChildren2, WatchedPathRequest, path("/a/x"), GetChildren2Response) as GetChildren2Response;
   assert.deepEqual([two.children, two.stat.czxid], [[], 5]);
 });
 
 test("getACL hides hashes from callers without ADMIN", () => {
   const asked = (ids?: Id[]) =>
-    setup(ids).ask(OpCode.getACL, PathRequest, { path: "/masked" }, GetACLResponse) as GetACLResponse;
+    setup(ids).send(OpCode.getACL, PathRequest, { path: "/masked" }, GetACLResponse) as GetACLResponse;
   assert.deepEqual(asked([bob]).acl[0]?.id, bob);
   assert.deepEqual(asked().acl[0]?.id, { scheme: "digest", id: "bob:x" });
-  const { ask } = setup();
-  const open = ask(OpCode.getACL, PathRequest, { path: "/a" }, GetACLResponse) as GetACLResponse;
+  const { send } = setup();
+  const open = send(OpCode.getACL, PathRequest, { path: "/a" }, GetACLResponse) as GetACLResponse;
   assert.deepEqual(open.acl, OPEN_ACL_UNSAFE);
-  assert.equal(ask(OpCode.getACL, PathRequest, { path: "/secret" }, GetACLResponse), ErrorCode.NOAUTH);
-  assert.equal(ask(OpCode.getACL, PathRequest, { path: "/no" }, GetACLResponse), ErrorCode.NONODE);
+  assert.equal(send(OpCode.getACL, PathRequest, { path: "/secret" }, GetACLResponse), ErrorCode.NOAUTH);
+  assert.equal(send(OpCode.getACL, PathRequest, { path: "/no" }, GetACLResponse), ErrorCode.NONODE);
 });
 
 test("getAllChildrenNumber counts descendants", () => {
-  const { ask } = setup();
+  const { send } = setup();
   const counts = { "/": 7, "": 8, "/a": 3, "/a/y": 1, "/a/x": 0 };
   for (const [at, totalNumber] of Object.entries(counts)) {
-    const answer = ask(OpCode.getAllChildrenNumber, PathRequest, { path: at }, GetAllChildrenNumberResponse);
-    assert.deepEqual(answer, { totalNumber }, at);
+    const response = send(OpCode.getAllChildrenNumber, PathRequest, { path: at }, GetAllChildrenNumberResponse);
+    assert.deepEqual(response, { totalNumber }, at);
   }
 });
 
 test("getEphemerals filters by prefix", () => {
-  const { ask } = setup();
+  const { send } = setup();
   const cases: [string, string[]][] = [
     ["", ["/e/1", "/e/2", "/f"]],
     [" / ", ["/e/1", "/e/2", "/f"]],
@@ -194,14 +194,14 @@ test("getEphemerals filters by prefix", () => {
     ["/nothing", []],
   ];
   for (const [prefixPath, ephemerals] of cases) {
-    const answer = ask(OpCode.getEphemerals, GetEphemeralsRequest, { prefixPath }, GetEphemeralsResponse);
-    assert.deepEqual(answer, { ephemerals });
+    const response = send(OpCode.getEphemerals, GetEphemeralsRequest, { prefixPath }, GetEphemeralsResponse);
+    assert.deepEqual(response, { ephemerals });
   }
 });
 
 test("multiRead returns a result per operation and sets no watch", () => {
-  const { ask, tree } = setup();
-  const answer = ask(
+  const { send, tree } = setup();
+  const response = send(
     OpCode.multiRead,
     MultiRequest,
     [
@@ -212,7 +212,7 @@ test("multiRead returns a result per operation and sets no watch", () => {
     ],
     MultiResponse,
   );
-  const [data, ...others] = answer as MultiResponseParts;
+  const [data, ...others] = response as MultiResponseParts;
   assert.equal(text(data), "hello");
   assert.deepEqual(others, [
     { type: OpCode.error, err: ErrorCode.NONODE },
@@ -220,18 +220,18 @@ test("multiRead returns a result per operation and sets no watch", () => {
     { type: OpCode.error, err: ErrorCode.NOAUTH },
   ]);
   assert.ok(tree.watches.isEmpty);
-  assert.deepEqual(ask(OpCode.multiRead, MultiRequest, [], MultiResponse), []);
+  assert.deepEqual(send(OpCode.multiRead, MultiRequest, [], MultiResponse), []);
   const mixed = [
     { type: OpCode.getData, ...path("/a") },
     { type: OpCode.delete, path: "/a", version: -1 },
   ];
-  assert.equal(ask(OpCode.multiRead, MultiRequest, mixed, MultiResponse), ErrorCode.MARSHALLINGERROR);
+  assert.equal(send(OpCode.multiRead, MultiRequest, mixed, MultiResponse), ErrorCode.MARSHALLINGERROR);
 });
 type MultiResponseParts = [unknown, ...unknown[]];
 
 test("sync echoes its path, and whoAmI lists the caller's identities", () => {
-  const { ask, raw } = setup([{ scheme: "ip", id: "::1" }, bob]);
-  assert.deepEqual(ask(OpCode.sync, PathRequest, { path: "/any where" }, SyncResponse), { path: "/any where" });
+  const { send, raw } = setup([{ scheme: "ip", id: "::1" }, bob]);
+  assert.deepEqual(send(OpCode.sync, PathRequest, { path: "/any where" }, SyncResponse), { path: "/any where" });
   const nullPath = Uint8Array.of(255, 255, 255, 255);
   assert.deepEqual(raw(OpCode.sync, nullPath), { err: ErrorCode.OK, body: nullPath });
   const { err, body } = raw(OpCode.whoAmI, new Uint8Array(0));

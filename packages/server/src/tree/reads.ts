@@ -15,7 +15,7 @@ import type { Roles } from "./auth/roles.ts";
 import { writeChildren, writeData, writeStat } from "./node-reply.ts";
 import { NONE, type NodeId, type NodeStore } from "./node-store.ts";
 import type { Watcher } from "./watch-index.ts";
-import { answerWatchRequest } from "./watch-requests.ts";
+import { executeWatchRequest } from "./watch-requests.ts";
 import type { WatchTable } from "./watch-table.ts";
 
 /** The connection that sent a request. */
@@ -69,7 +69,7 @@ export class Reads {
   }
 
   /** Executes the request in `reader` and returns an ErrorCode. An undecodable request gives MARSHALLINGERROR. */
-  answer(type: number, caller: Caller, reader: Reader, writer: Writer): number {
+  execute(type: number, caller: Caller, reader: Reader, writer: Writer): number {
     const start = writer.length;
     try {
       const err = this.#dispatch(type, caller, reader, writer);
@@ -105,7 +105,7 @@ export class Reads {
         WhoAmIResponse.write(writer, { clientInfo: this.#auth.clientInfo(caller.authInfo) });
         return ErrorCode.OK;
       default:
-        return answerWatchRequest(this.#tree, type, caller.watcher, reader, writer);
+        return executeWatchRequest(this.#tree, type, caller.watcher, reader, writer);
     }
   }
 

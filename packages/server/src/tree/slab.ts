@@ -1,5 +1,5 @@
-import { freed, invariant } from "@vivarium/core/base";
-import { SpareMemory, spareSize } from "@vivarium/core/jute";
+import { markFreed, invariant } from "@vivarium/core/base";
+import { BufferPool, pooledSize } from "@vivarium/core/jute";
 import { SlotPool } from "./slot-pool.ts";
 
 /** The size in bytes of the largest value that is stored in a shared chunk. */
@@ -20,22 +20,22 @@ const EMPTY = memoryOf(new Uint8Array(0));
 class SizeClass extends SlotPool {
   readonly slotBytes: number;
   readonly chunks: Memory[] = [];
-  readonly #spare: SpareMemory;
+  readonly #spare: BufferPool;
 
-  constructor(slotBytes: number, spare: SpareMemory) {
+  constructor(slotBytes: number, spare: BufferPool) {
     super({ slotBytes, shift: 31 - Math.clz32(CHUNK_BYTES / slotBytes), firstSlots: FIRST_SLOTS });
     this.slotBytes = slotBytes;
     this.#spare = spare;
   }
 
   protected makeChunk(number: number, slots: number): void {
-    const memory = memoryOf(this.#spare.take(this.slotBytes * slots));
+    const memory = memoryOf(this.#spare.acquire(this.slotBytes * slots));
     memory.bytes.set((this.chunks[number] ?? EMPTY).bytes);
     this.chunks[number] = memory;
   }
 
   protected dropChunk(number: number): void {
-    this.#spare.give((this.chunks[number] as Memory).bytes);
+    this.#spare.release((this.chunks[number] as Memory).bytes);
     this.chunks[number] = EMPTY;
   }
 
@@ -46,7 +46,7 @@ class SizeClass extends SlotPool {
   protected setNextFree(slot: number, next: number): void {
     const { bytes, view } = this.chunks[slot >>> this.shift] as Memory;
     const at = this.offset(slot);
-    freed(bytes, at, at + this.slotBytes);
+    markFreed(bytes, at, at + this.slotBytes);
     view.setInt32(at, next);
   }
 
@@ -71,7 +71,7 @@ export class Slab {
   memory: Memory = EMPTY;
   at = 0;
   /** Freed chunks and large values, kept for reuse. */
-  readonly #spare = new SpareMemory(SPARE_BYTES);
+  readonly #spare = new BufferPool(SPARE_BYTES);
   readonly #classes: SizeClass[] = sizeClasses(this.#spare);
   readonly #large: (Memory | undefined)[] = [];
   readonly #freeLarge: number[] = [];
@@ -80,7 +80,7 @@ export class Slab {
   /** Allocates uninitialized space for a value of this length, and returns its pointer. */
   allocate(length: number): number {
     if (length === 0) return 0;
-    if (length > MAX_SLOT_BYTES) return this.#addLarge(memoryOf(this.#spare.take(length)));
+    if (length > MAX_SLOT_BYTES) return this.#addLarge(memoryOf(this.#spare.acquire(length)));
     return (this.#classes[classIndex(length)] as SizeClass).allocate();
   }
 
@@ -88,7 +88,7 @@ export class Slab {
   fits(length: number, other: number): boolean {
     if (length === other) return true;
     if (length === 0 || other === 0) return false;
-    if (length > MAX_SLOT_BYTES) return spareSize(length) === spareSize(other);
+    if (length > MAX_SLOT_BYTES) return pooledSize(length) === pooledSize(other);
     return other <= MAX_SLOT_BYTES && classIndex(length) === classIndex(other);
   }
 
@@ -101,7 +101,7 @@ export class Slab {
       this.#large[pointer] = undefined;
       this.#freeLarge.push(pointer);
       this.#largeBytes -= bytes.length;
-      this.#spare.give(bytes);
+      this.#spare.release(bytes);
     } else {
       (this.#classes[classIndex(length)] as SizeClass).free(pointer);
     }
@@ -156,7 +156,7 @@ function classIndex(length: number): number {
   return (doubling - 5) * 8 + (((length - 1) >> (doubling - 3)) & 7);
 }
 
-function sizeClasses(spare: SpareMemory): SizeClass[] {
+function sizeClasses(spare: BufferPool): SizeClass[] {
   const classes: SizeClass[] = [];
   for (let size = 8; size <= 64; size += 8) classes.push(new SizeClass(size, spare));
   for (let base = 64; base < MAX_SLOT_BYTES; base *= 2) {

@@ -109,14 +109,14 @@ export abstract class SlotPool {
       this.#keptEmpty = chunk;
       return;
     }
-    this.#giveBack(chunk);
+    this.#releaseChunk(chunk);
     if (this.#taken > 0 || this.#keptEmpty === undefined) return;
-    this.#giveBack(this.#keptEmpty);
+    this.#releaseChunk(this.#keptEmpty);
     this.#keptEmpty = undefined;
   }
 
   /** Releases a chunk's memory, unless the chunk has not reached full size. */
-  #giveBack(chunk: Chunk): void {
+  #releaseChunk(chunk: Chunk): void {
     if (chunk.slots <= this.mask) return;
     this.dropChunk(chunk.number);
     this.#slots -= chunk.slots;

@@ -6,7 +6,7 @@ import { NONE, type NodeId, type NodeStore, ROOT } from "./node-store.ts";
 
 const PERSISTED_STAT_BYTES = 60;
 /** The maximum number of nodes skipped in one slice. */
-const MAX_LEFT_OUT = 4096;
+const MAX_SKIPPED = 4096;
 
 /** The part of the tree that a walk needs. */
 interface WalkedTree {
@@ -53,8 +53,8 @@ export class SnapshotWalk implements SnapshotSource {
     this.acls = tree.acls.entries();
     this.#lastAclId = tree.acls.lastId;
     // A tree loaded from a fuzzy snapshot may contain nodes newer than its zxid that no remaining log can recreate.
-    const { isUnsettled, awaited } = tree.digests;
-    this.#lastCzxid = isUnsettled ? Number.POSITIVE_INFINITY : Math.max(this.zxid, awaited?.zxid ?? 0);
+    const { mayBeInconsistent, awaited } = tree.digests;
+    this.#lastCzxid = mayBeInconsistent ? Number.POSITIVE_INFINITY : Math.max(this.zxid, awaited?.zxid ?? 0);
   }
 
   get sessionCount(): number {
@@ -69,14 +69,14 @@ export class SnapshotWalk implements SnapshotSource {
     const { nodes } = this.#tree;
     // The tree may have changed since the last call, and the cached ID may have been reused.
     this.#parent = NONE;
-    let leftOut = 0;
+    let skipped = 0;
     while (this.#cursor !== NONE) {
-      if (writer.length >= untilBytes || leftOut === MAX_LEFT_OUT) return true;
+      if (writer.length >= untilBytes || skipped === MAX_SKIPPED) return true;
       const id = this.#cursor;
       const aclId = this.#formerAcls.get(id) ?? nodes.aclId(id);
       if (aclId > this.#lastAclId || nodes.czxid(id) > this.#lastCzxid) {
-        leftOut++;
-        this.#cursor = nodes.nextBeside(id, ROOT);
+        skipped++;
+        this.#cursor = nodes.nextAfterSubtree(id, ROOT);
       } else {
         this.#writeNode(writer, id, aclId);
         this.#cursor = nodes.nextInSubtree(id, ROOT);
@@ -125,7 +125,7 @@ export class SnapshotWalk implements SnapshotSource {
   digest(): ZxidDigest | null {
     if (!this.#tree.digestEnabled) return null;
     // Zeros mean "no digest". Replay could never match the digest of an inconsistent state.
-    if (this.#tree.digests.isUnsettled) return { zxid: 0, treeDigest: 0n };
+    if (this.#tree.digests.mayBeInconsistent) return { zxid: 0, treeDigest: 0n };
     const { awaited } = this.#tree.digests;
     return awaited ?? { zxid: this.#tree.lastProcessedZxid, treeDigest: this.#tree.digest() };
   }
@@ -141,7 +141,7 @@ export class SnapshotWalk implements SnapshotSource {
 
   /** Called by the tree before a node without children is removed. */
   removing(id: NodeId): void {
-    if (id === this.#cursor) this.#cursor = this.#tree.nodes.nextBeside(id, ROOT);
+    if (id === this.#cursor) this.#cursor = this.#tree.nodes.nextAfterSubtree(id, ROOT);
     this.#formerAcls.delete(id);
   }
 

@@ -1,5 +1,5 @@
 import { HashMap } from "./hash-map.ts";
-import { hashOfText, mixed } from "./text-hash.ts";
+import { hashOfText, mixHash } from "./text-hash.ts";
 
 export interface Subtree<V> {
   readonly top: string;
@@ -29,7 +29,7 @@ export class SubtreeMap<V> {
   }
 
   get(top: string): V | undefined {
-    return this.#byHash.get(hashOfText(this.#seed, top))?.find((one) => one.top === top)?.value;
+    return this.#byHash.get(hashOfText(this.#seed, top))?.find((subtree) => subtree.top === top)?.value;
   }
 
   set(top: string, value: V): void {
@@ -45,7 +45,7 @@ export class SubtreeMap<V> {
   }
 
   #others(hash: number, top: string): Subtree<V>[] {
-    return this.#byHash.get(hash)?.filter((one) => one.top !== top) ?? [];
+    return this.#byHash.get(hash)?.filter((subtree) => subtree.top !== top) ?? [];
   }
 
   *[Symbol.iterator](): Iterator<Subtree<V>> {
@@ -60,10 +60,10 @@ export class SubtreeMap<V> {
     const found: Subtree<V>[] = [];
     let hash = this.#seed;
     for (let length = 1; length <= path.length; length++) {
-      hash = mixed(hash, path.charCodeAt(length - 1));
+      hash = mixHash(hash, path.charCodeAt(length - 1));
       const isTop = length === 1 || length === path.length || path.charCodeAt(length) === SLASH;
       const subtrees = isTop ? this.#byHash.get(hash) : undefined;
-      if (subtrees !== undefined) for (const one of subtrees) if (one.top.length === length) found.push(one);
+      if (subtrees !== undefined) for (const subtree of subtrees) if (subtree.top.length === length) found.push(subtree);
     }
     return found.reverse();
   }

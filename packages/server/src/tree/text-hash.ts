@@ -7,7 +7,7 @@
 export const HASHED_LENGTH = 16_383;
 
 /** Extends a hash with one character code or any other 32-bit value. */
-export function mixed(hash: number, code: number): number {
+export function mixHash(hash: number, code: number): number {
   const product = Math.imul(hash ^ code, 0x85ebca6b);
   return Math.imul(product ^ (product >>> 15), 0xc2b2ae35);
 }
@@ -18,6 +18,6 @@ export function mixed(hash: number, code: number): number {
  */
 export function hashOfText(seed: number, text: string): number {
   let hash = seed | 0;
-  for (let i = 0; i < text.length; i++) hash = mixed(hash, text.charCodeAt(i));
+  for (let i = 0; i < text.length; i++) hash = mixHash(hash, text.charCodeAt(i));
   return hash;
 }

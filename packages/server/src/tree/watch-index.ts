@@ -29,7 +29,7 @@ export type WatchMode = (typeof WatchMode)[keyof typeof WatchMode];
 const REMOVED_AT_A_TIME_BYTES = 1024 * heapOfPath(16);
 
 /** One watcher's modes, by path. */
-class Watched extends PathMap<number> {
+class WatchedPaths extends PathMap<number> {
   heapBytes = 0;
 }
 
@@ -43,7 +43,7 @@ class Watched extends PathMap<number> {
 export class WatchIndex {
   readonly #hashSeed: number;
   readonly #watchers: PathMap<Watcher | Set<Watcher>>;
-  readonly #modes = new Map<Watcher, Watched>();
+  readonly #modes = new Map<Watcher, WatchedPaths>();
   /** A second index of the recursive watches. */
   readonly #recursive: SubtreeMap<Set<Watcher>>;
   #watches = 0;
@@ -152,7 +152,7 @@ export class WatchIndex {
     const staying: Watcher[] = [];
     for (const watcher of watchers) {
       taken.push(watcher);
-      if (!this.#useUp(path, watcher)) staying.push(watcher);
+      if (!this.#consume(path, watcher)) staying.push(watcher);
     }
     if (staying.length === watchers.size) return;
     this.#watchers.delete(path);
@@ -163,7 +163,7 @@ export class WatchIndex {
    * Consumes the standard watch. Returns true if the watcher has no other mode on the path; the caller must then unlist
    * it.
    */
-  #useUp(path: string, watcher: Watcher): boolean {
+  #consume(path: string, watcher: Watcher): boolean {
     const paths = this.#pathsOf(watcher);
     const before = paths.get(path) ?? 0;
     const after = before & ~WatchMode.STANDARD;
@@ -175,20 +175,20 @@ export class WatchIndex {
     return true;
   }
 
-  #forget(paths: Watched, path: string): void {
+  #forget(paths: WatchedPaths, path: string): void {
     paths.delete(path);
     this.#watches--;
     this.#charge(paths, -heapOfPath(path.length));
   }
 
-  #charge(paths: Watched, bytes: number): void {
+  #charge(paths: WatchedPaths, bytes: number): void {
     paths.heapBytes += bytes;
     this.#heapBytes += bytes;
   }
 
   watchersOf(path: string): Iterable<Watcher> {
     const watchers = this.#watchers.get(path);
-    if (watchers === undefined) return NOBODY;
+    if (watchers === undefined) return NO_WATCHERS;
     return watchers instanceof Set ? watchers : [watchers];
   }
 
@@ -202,10 +202,10 @@ export class WatchIndex {
     for (const [watcher, paths] of this.#modes) if (paths.size > 0) yield [watcher, paths.keys()];
   }
 
-  #pathsOf(watcher: Watcher): Watched {
+  #pathsOf(watcher: Watcher): WatchedPaths {
     let paths = this.#modes.get(watcher);
     if (paths === undefined) {
-      paths = new Watched(this.#hashSeed);
+      paths = new WatchedPaths(this.#hashSeed);
       this.#modes.set(watcher, paths);
     }
     return paths;
@@ -239,4 +239,4 @@ export class WatchIndex {
   }
 }
 
-const NOBODY: readonly Watcher[] = [];
+const NO_WATCHERS: readonly Watcher[] = [];

@@ -22,7 +22,7 @@ interface WatchableTree {
 }
 
 /** Returns an ErrorCode; throws a ProtocolError for a record that cannot be read. */
-export function answerWatchRequest(
+export function executeWatchRequest(
   tree: WatchableTree,
   type: number,
   watcher: Watcher,

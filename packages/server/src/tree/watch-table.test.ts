@@ -4,37 +4,37 @@ import { AddWatchMode, EventType, WatcherType } from "@vivarium/core/protocol";
 import type { WatchEvent, Watcher } from "./watch-index.ts";
 import { WatchTable } from "./watch-table.ts";
 
-class Ear implements Watcher {
+class RecordingWatcher implements Watcher {
   readonly id: number;
-  heard: string[] = [];
+  received: string[] = [];
   constructor(id: number) {
     this.id = id;
   }
   process(event: WatchEvent): void {
     const name = Object.entries(EventType).find(([, type]) => type === event.type)?.[0];
-    this.heard.push(`${name} ${event.path}`);
+    this.received.push(`${name} ${event.path}`);
   }
   take(): string[] {
-    const heard = this.heard;
-    this.heard = [];
-    return heard;
+    const received = this.received;
+    this.received = [];
+    return received;
   }
 }
 
 function setup() {
   const table = new WatchTable();
-  const ear = new Ear(1);
+  const recorder = new RecordingWatcher(1);
   const fire = (path: string, type: EventType) => {
     table.trigger(path, type, 7, -1);
-    return ear.take();
+    return recorder.take();
   };
-  return { table, ear, fire };
+  return { table, recorder, fire };
 }
 
 test("a standard watch fires once and is removed", () => {
-  const { table, ear, fire } = setup();
-  table.addData("/a", ear);
-  table.addChild("/a", ear);
+  const { table, recorder, fire } = setup();
+  table.addData("/a", recorder);
+  table.addChild("/a", recorder);
   assert.equal(table.size, 2);
   assert.deepEqual(fire("/a", EventType.NodeDataChanged), ["NodeDataChanged /a"]);
   assert.deepEqual(fire("/a", EventType.NodeDataChanged), []);
@@ -44,19 +44,19 @@ test("a standard watch fires once and is removed", () => {
 });
 
 test("deleting a node notifies a connection once and consumes its watches in both tables", () => {
-  const { table, ear, fire } = setup();
-  table.addData("/a", ear);
-  table.addChild("/a", ear);
+  const { table, recorder, fire } = setup();
+  table.addData("/a", recorder);
+  table.addChild("/a", recorder);
   assert.deepEqual(fire("/a", EventType.NodeDeleted), ["NodeDeleted /a"]);
   assert.ok(table.isEmpty);
-  table.addChild("/a", ear);
+  table.addChild("/a", recorder);
   assert.deepEqual(fire("/a", EventType.NodeDeleted), ["NodeDeleted /a"]);
 });
 
 test("a persistent watch fires for every event on its node, but not for descendants", () => {
-  const { table, ear, fire } = setup();
-  table.addPersistent("/a", ear, AddWatchMode.PERSISTENT);
-  table.addData("/a", ear);
+  const { table, recorder, fire } = setup();
+  table.addPersistent("/a", recorder, AddWatchMode.PERSISTENT);
+  table.addData("/a", recorder);
   for (let round = 0; round < 2; round++) {
     assert.deepEqual(fire("/a", EventType.NodeCreated), ["NodeCreated /a"]);
     assert.deepEqual(fire("/a", EventType.NodeChildrenChanged), ["NodeChildrenChanged /a"]);
@@ -67,57 +67,57 @@ test("a persistent watch fires for every event on its node, but not for descenda
 });
 
 test("a recursive watch fires for all descendants, but never with NodeChildrenChanged", () => {
-  const { table, ear, fire } = setup();
-  table.addPersistent("/a", ear, AddWatchMode.PERSISTENT_RECURSIVE);
+  const { table, recorder, fire } = setup();
+  table.addPersistent("/a", recorder, AddWatchMode.PERSISTENT_RECURSIVE);
   assert.deepEqual(fire("/a", EventType.NodeDataChanged), ["NodeDataChanged /a"]);
   assert.deepEqual(fire("/a/b/c", EventType.NodeCreated), ["NodeCreated /a/b/c"]);
   assert.deepEqual(fire("/a/b/c", EventType.NodeDeleted), ["NodeDeleted /a/b/c"]);
   assert.deepEqual(fire("/a", EventType.NodeChildrenChanged), []);
   assert.deepEqual(fire("/ab", EventType.NodeCreated), []);
-  table.addData("/a/b", ear);
+  table.addData("/a/b", recorder);
   assert.deepEqual(fire("/a/b", EventType.NodeDataChanged), ["NodeDataChanged /a/b"], "once, though two watches match");
-  table.addPersistent("/", ear, AddWatchMode.PERSISTENT_RECURSIVE);
+  table.addPersistent("/", recorder, AddWatchMode.PERSISTENT_RECURSIVE);
   assert.deepEqual(fire("/z", EventType.NodeCreated), ["NodeCreated /z"]);
-  assert.ok(table.remove("/", ear, WatcherType.PersistentRecursive));
+  assert.ok(table.remove("/", recorder, WatcherType.PersistentRecursive));
   assert.deepEqual(fire("/z", EventType.NodeCreated), []);
 });
 
 test("events on the root have the path /, and a watch on the empty path never fires", () => {
-  const { table, ear, fire } = setup();
-  table.addChild("", ear);
-  table.addChild("/", ear);
+  const { table, recorder, fire } = setup();
+  table.addChild("", recorder);
+  table.addChild("/", recorder);
   assert.deepEqual(fire("", EventType.NodeChildrenChanged), ["NodeChildrenChanged /"]);
-  table.addData("/", ear);
+  table.addData("/", recorder);
   assert.deepEqual(fire("", EventType.NodeDataChanged), ["NodeDataChanged /"]);
-  assert.ok(table.has("", ear, WatcherType.Children));
+  assert.ok(table.has("", recorder, WatcherType.Children));
 });
 
 test("has and remove by type of watcher", () => {
   const types = Object.entries(WatcherType);
-  const armed: Record<string, (table: WatchTable, ear: Ear) => void> = {
-    Children: (table, ear) => table.addChild("/a", ear),
-    Data: (table, ear) => table.addData("/a", ear),
-    Persistent: (table, ear) => table.addPersistent("/a", ear, AddWatchMode.PERSISTENT),
-    PersistentRecursive: (table, ear) => table.addPersistent("/a", ear, AddWatchMode.PERSISTENT_RECURSIVE),
+  const armed: Record<string, (table: WatchTable, recorder: RecordingWatcher) => void> = {
+    Children: (table, recorder) => table.addChild("/a", recorder),
+    Data: (table, recorder) => table.addData("/a", recorder),
+    Persistent: (table, recorder) => table.addPersistent("/a", recorder, AddWatchMode.PERSISTENT),
+    PersistentRecursive: (table, recorder) => table.addPersistent("/a", recorder, AddWatchMode.PERSISTENT_RECURSIVE),
   };
   for (const [kind, arm] of Object.entries(armed)) {
     for (const [asked, type] of types) {
-      const { table, ear } = setup();
-      arm(table, ear);
+      const { table, recorder } = setup();
+      arm(table, recorder);
       const expected = asked === kind || asked === "Any";
-      assert.equal(table.has("/a", ear, type), expected, `has ${asked} when ${kind}`);
-      assert.equal(table.has("/b", ear, type), false);
-      assert.equal(table.remove("/a", new Ear(2), type), false);
-      assert.equal(table.remove("/a", ear, type), expected, `remove ${asked} when ${kind}`);
+      assert.equal(table.has("/a", recorder, type), expected, `has ${asked} when ${kind}`);
+      assert.equal(table.has("/b", recorder, type), false);
+      assert.equal(table.remove("/a", new RecordingWatcher(2), type), false);
+      assert.equal(table.remove("/a", recorder, type), expected, `remove ${asked} when ${kind}`);
       assert.equal(table.isEmpty, expected);
     }
   }
 });
 
 test("removing a watcher removes all its watches and no others", () => {
-  const { table, ear, fire } = setup();
-  const other = new Ear(2);
-  for (const watcher of [ear, other]) {
+  const { table, recorder, fire } = setup();
+  const other = new RecordingWatcher(2);
+  for (const watcher of [recorder, other]) {
     table.addData("/a", watcher);
     table.addChild(`/${watcher.id}`, watcher);
     table.addPersistent("/a", watcher, AddWatchMode.PERSISTENT_RECURSIVE);
@@ -133,19 +133,19 @@ test("removing a watcher removes all its watches and no others", () => {
     [[1, ["/a"]]],
   );
   assert.deepEqual(fire("/a/b", EventType.NodeCreated), ["NodeCreated /a/b"]);
-  table.removeWatcher(ear);
+  table.removeWatcher(recorder);
   assert.ok(table.isEmpty);
   assert.deepEqual(fire("/a/b", EventType.NodeCreated), []);
   assert.deepEqual(other.take(), []);
 });
 
 test("many watches are removed in batches, and events between batches are handled correctly", () => {
-  const { table, ear } = setup();
-  const other = new Ear(2);
+  const { table, recorder } = setup();
+  const other = new RecordingWatcher(2);
   const pathOf = (i: number) => `/n${i % 100}/${i}`;
-  for (let i = 0; i < 100_000; i++) table.addData(pathOf(i), ear);
+  for (let i = 0; i < 100_000; i++) table.addData(pathOf(i), recorder);
   table.addData(pathOf(7), other);
-  const left = table.removeWatcher(ear);
+  const left = table.removeWatcher(recorder);
   assert.ok(left);
   let steps = 0;
   for (let before = table.size; !left.next().done; before = table.size) {
@@ -160,11 +160,11 @@ test("many watches are removed in batches, and events between batches are handle
 
 test("a watcher that removes itself during an event does not affect other watchers", () => {
   const table = new WatchTable();
-  const ear = new Ear(2);
+  const recorder = new RecordingWatcher(2);
   const leaver: Watcher = { id: 1, process: () => table.removeWatcher(leaver) };
-  for (const watcher of [leaver, ear]) table.addPersistent("/a", watcher, AddWatchMode.PERSISTENT);
+  for (const watcher of [leaver, recorder]) table.addPersistent("/a", watcher, AddWatchMode.PERSISTENT);
   table.trigger("/a", EventType.NodeDataChanged, 1, -1);
-  assert.deepEqual(ear.take(), ["NodeDataChanged /a"]);
+  assert.deepEqual(recorder.take(), ["NodeDataChanged /a"]);
   assert.equal(table.data.watcherCount, 1);
 });
 

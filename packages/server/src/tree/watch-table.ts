@@ -106,18 +106,18 @@ export class WatchTable {
    */
   trigger(path: string, type: EventType, zxid: number, aclId: number): number {
     if (this.isEmpty) return 0;
-    const name = named(path);
-    const concerned = type === EventType.NodeChildrenChanged ? this.child.take(name) : this.data.take(name);
-    this.#count(type, concerned);
+    const name = clientPath(path);
+    const triggered = type === EventType.NodeChildrenChanged ? this.child.take(name) : this.data.take(name);
+    this.#count(type, triggered);
     if (type === EventType.NodeDeleted) {
       const more = this.child.take(name);
       this.#count(type, more);
-      addMissing(concerned, more);
+      addMissing(triggered, more);
     }
-    if (concerned.length === 0) return 0;
+    if (triggered.length === 0) return 0;
     const event: WatchEvent = { type, path: name, zxid, aclId };
-    for (const watcher of concerned) watcher.process(event);
-    return concerned.length;
+    for (const watcher of triggered) watcher.process(event);
+    return triggered.length;
   }
 
   #count(type: EventType, { length }: readonly Watcher[]): void {
@@ -126,15 +126,15 @@ export class WatchTable {
 }
 
 /** The tree calls the root "", and clients call it "/". A watch on "" never fires, as in Apache. */
-function named(path: string): string {
+function clientPath(path: string): string {
   return path === "" ? "/" : path;
 }
 
 /** A deletion triggers both tables, but a watcher that is in both is notified once. */
 function addMissing(watchers: Watcher[], more: readonly Watcher[]): void {
   if (more.length === 0) return;
-  const told = new Set(watchers);
-  for (const watcher of more) if (!told.has(watcher)) watchers.push(watcher);
+  const seen = new Set(watchers);
+  for (const watcher of more) if (!seen.has(watcher)) watchers.push(watcher);
 }
 
 const NONE = 0 as WatchMode;

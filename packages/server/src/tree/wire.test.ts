@@ -150,7 +150,7 @@ class Connection {
     this.arrived.push(Buffer.from(writer.written()).toString("hex"));
   }
 
-  ask(type: number, bytes: Uint8Array): void {
+  send(type: number, bytes: Uint8Array): void {
     this.request(encode(RequestHeader, { xid: 1, type }), bytes);
   }
 
@@ -166,8 +166,8 @@ class Connection {
   #answer(xid: number, type: number, reader: Reader, body: Writer): { zxid: number; err: number } {
     const { tree, reads, auth } = this.server;
     if (type === OpCode.auth) {
-      const { scheme, auth: proof } = AuthPacket.read(reader);
-      const ids = auth.authenticate(scheme, proof ?? new Uint8Array(0), { remoteAddress: "127.0.0.1" });
+      const { scheme, auth: credential } = AuthPacket.read(reader);
+      const ids = auth.authenticate(scheme, credential ?? new Uint8Array(0), { remoteAddress: "127.0.0.1" });
       this.authInfo = withIds(this.authInfo, ids ?? []);
       return { zxid: 0, err: ids === undefined ? ErrorCode.AUTHFAILED : ErrorCode.OK };
     }
@@ -177,7 +177,7 @@ class Connection {
       const result = this.server.write(this.sessionId, xid, type, this.authInfo, reader);
       err = writeResult(body, tree.nodes, type, result);
     } else if (type !== OpCode.ping) {
-      err = reads.answer(type, this, reader, body);
+      err = reads.execute(type, this, reader, body);
     }
     return { zxid: tree.lastProcessedZxid, err };
   }
@@ -223,7 +223,7 @@ test("reproduces the recorded conversation byte for byte", () => {
     }
     if (entry.direction === "event" && entry.name in others && !done.has(entry.name)) {
       done.add(entry.name);
-      for (const [type, bytes] of others[entry.name] ?? []) other.ask(type, bytes);
+      for (const [type, bytes] of others[entry.name] ?? []) other.send(type, bytes);
     }
     assert.deepEqual(comparable(entry.op, current.arrived.shift() ?? ""), comparable(entry.op, entry.hex), entry.name);
     compared++;

@@ -38,7 +38,7 @@ import { WriteLimits } from "./write-limits.ts";
 import type { WriteOp, WriteRequest } from "./write-request.ts";
 import type { WriteRules } from "./write-rules.ts";
 
-export interface WriteJudgeOptions {
+export interface WriteValidatorOptions {
   tree: DataTree;
   records: ChangeRecords;
   auth: AuthRegistry;
@@ -54,7 +54,7 @@ export interface WriteJudgeOptions {
  *
  * @see PrepRequestProcessor.pRequest2Txn
  */
-export class WriteJudge {
+export class WriteValidator {
   readonly pendingRoles = new PendingRoles();
   readonly #tree: DataTree;
   readonly #records: ChangeRecords;
@@ -62,7 +62,7 @@ export class WriteJudge {
   readonly #rules: WriteRules;
   readonly #limits: WriteLimits;
 
-  constructor(options: WriteJudgeOptions) {
+  constructor(options: WriteValidatorOptions) {
     this.#tree = options.tree;
     this.#records = options.records;
     this.#auth = options.auth;
@@ -76,7 +76,7 @@ export class WriteJudge {
   }
 
   #performOnRoles(op: WriteOp, request: WriteRequest, draft: TxnDraft): TxnBody | number {
-    const body = this.#refuseRoles(op, request) || this.#perform(op, request, draft);
+    const body = this.#checkRolesChange(op, request) || this.#perform(op, request, draft);
     if (typeof body === "number" || op.type === OpCode.check || op.type === OpCode.setACL) return body;
     this.pendingRoles.add(draft.header.zxid, "data" in body ? Roles.parse(body.data) : null);
     return body;
@@ -100,7 +100,7 @@ export class WriteJudge {
   }
 
   #create(op: WriteOp, request: WriteRequest, draft: TxnDraft): TxnBody | number {
-    const refused = this.#refuseMode(op) || this.#rules.checkSession(request, isEphemeral(op.flags));
+    const refused = this.#checkCreateMode(op) || this.#rules.checkSession(request, isEphemeral(op.flags));
     if (refused !== ErrorCode.OK) return refused;
     if (op.nullPath) return ErrorCode.MARSHALLINGERROR;
     if (!hasParent(op.path)) return ErrorCode.BADARGUMENTS;
@@ -109,7 +109,7 @@ export class WriteJudge {
     if (typeof acl === "number") return acl;
     const parent = this.#records.parentOf(op.path);
     if (parent === undefined) return ErrorCode.NONODE;
-    if (!this.may(parent, Perms.CREATE, request)) return ErrorCode.NOAUTH;
+    if (!this.hasPermission(parent, Perms.CREATE, request)) return ErrorCode.NOAUTH;
     const path = isSequential(op.flags) ? op.path + sequenceSuffix(parent.cversion) : op.path;
     if (pathProblem(path) !== undefined) return ErrorCode.BADARGUMENTS;
     const node = this.#records.absent(path, isSequential(op.flags) ? undefined : op);
@@ -131,7 +131,7 @@ export class WriteJudge {
     this.#growCVersion(parent, body.parentCVersion, header);
     this.#records.changing(node, header.zxid);
     const owner = ownerOf(op, request);
-    node.born(header.zxid, header.time, Kind[nodeKind(owner, this.#rules)], owner, acl, dataLength);
+    node.initCreated(header.zxid, header.time, Kind[nodeKind(owner, this.#rules)], owner, acl, dataLength);
     this.#takeData(body, node, draft.writer, start);
     this.#records.changed(node);
     draft.hints = hintsOf(parent, node, parent.digest);
@@ -143,7 +143,7 @@ export class WriteJudge {
    */
   #nextCVersion(parent: ChangeRecord, path: string, request: WriteRequest): number {
     const requested = requestedSequence(path);
-    if (requested > parent.cversion && this.may(parent, Perms.ADMIN, request)) return requested;
+    if (requested > parent.cversion && this.hasPermission(parent, Perms.ADMIN, request)) return requested;
     return (parent.cversion + 1) | 0;
   }
 
@@ -156,7 +156,7 @@ export class WriteJudge {
     this.#records.changed(parent);
   }
 
-  #refuseMode(op: WriteOp): number {
+  #checkCreateMode(op: WriteOp): number {
     if (!isCreateMode(op.flags)) return ErrorCode.BADARGUMENTS;
     const ttl = isTtl(op.flags);
     if (ttl && !this.#rules.extendedTypes) return ErrorCode.UNIMPLEMENTED;
@@ -171,7 +171,7 @@ export class WriteJudge {
     if (!hasParent(op.path) || isSpecialPath(op.path)) return ErrorCode.BADARGUMENTS;
     const parent = this.#records.parentOf(op.path);
     if (parent === undefined) return ErrorCode.NONODE;
-    if (!this.may(parent, Perms.DELETE, request)) return ErrorCode.NOAUTH;
+    if (!this.hasPermission(parent, Perms.DELETE, request)) return ErrorCode.NOAUTH;
     const node = this.#records.find(op.path);
     if (node === undefined) return ErrorCode.NONODE;
     if (!isExpected(node.version, op.version)) return ErrorCode.BADVERSION;
@@ -218,7 +218,7 @@ export class WriteJudge {
     if (node === undefined || op.path === "") {
       return pathProblem(op.path) === undefined ? ErrorCode.NONODE : ErrorCode.BADARGUMENTS;
     }
-    if (!this.may(node, Perms.WRITE, request)) return ErrorCode.NOAUTH;
+    if (!this.hasPermission(node, Perms.WRITE, request)) return ErrorCode.NOAUTH;
     const dataLength = op.data === null ? 0 : op.data.length;
     if (this.#limits.isOverQuota(op.path, 0, dataLength - node.dataLength)) return ErrorCode.QUOTAEXCEEDED;
     if (!isExpected(node.version, op.version)) return ErrorCode.BADVERSION;
@@ -257,7 +257,7 @@ export class WriteJudge {
     if (typeof acl === "number") return acl;
     const node = this.#records.find(op.path);
     if (node === undefined) return ErrorCode.NONODE;
-    if (!this.may(node, Perms.ADMIN, request)) return ErrorCode.NOAUTH;
+    if (!this.hasPermission(node, Perms.ADMIN, request)) return ErrorCode.NOAUTH;
     if (!isExpected(node.aversion, op.version)) return ErrorCode.BADVERSION;
     if (acl !== OPEN_ACL_UNSAFE && this.#limits.isOutOfMemory(draft.aclBytes)) return ErrorCode.QUOTAEXCEEDED;
     if (this.#limits.isOutOfHeap(op, acl)) return ErrorCode.QUOTAEXCEEDED;
@@ -286,12 +286,12 @@ export class WriteJudge {
     if (pathProblem(op.path) !== undefined) return ErrorCode.BADARGUMENTS;
     const node = this.#records.find(op.path);
     if (node === undefined) return ErrorCode.NONODE;
-    if (!this.may(node, Perms.READ, request)) return ErrorCode.NOAUTH;
+    if (!this.hasPermission(node, Perms.READ, request)) return ErrorCode.NOAUTH;
     if (!isExpected(node.version, op.version)) return ErrorCode.BADVERSION;
     return draft.write({ type: OpCode.check, path: node.path, version: (node.version + 1) | 0 });
   }
 
-  may(node: ChangeRecord, perms: number, { authInfo }: WriteRequest): boolean {
+  hasPermission(node: ChangeRecord, perms: number, { authInfo }: WriteRequest): boolean {
     const roles = this.pendingRoles.latest(this.#tree.roles);
     if (!this.#auth.checkACL(node.acl, perms, authInfo)) return false;
     return roles === null || this.#auth.checkRoles(roles, node.path, perms, authInfo);
@@ -301,7 +301,7 @@ export class WriteJudge {
    * Only the superuser may change the roles, because the parent's ACL would let other users delete them. The new
    * definition must be valid.
    */
-  #refuseRoles({ type, flags, data }: WriteOp, request: WriteRequest): number {
+  #checkRolesChange({ type, flags, data }: WriteOp, request: WriteRequest): number {
     if (type === OpCode.check) return ErrorCode.OK;
     const refused = this.#rules.checkSession(request, false);
     if (refused !== ErrorCode.OK) return refused;

@@ -143,7 +143,7 @@ function readMultiOp(type: number, reader: Reader): WriteOp {
       return op.flags === CreateMode.CONTAINER ? { ...op, type: OpCode.createContainer } : op;
     }
     case OpCode.createTTL:
-      return flavoured(readWriteOp(type, reader));
+      return withTypeFromFlags(readWriteOp(type, reader));
     case OpCode.delete:
     case OpCode.setData:
     case OpCode.check:
@@ -154,7 +154,7 @@ function readMultiOp(type: number, reader: Reader): WriteOp {
 }
 
 /** In a multi, the flags rather than the op code determine the type of a createTTL. @see Op.create */
-function flavoured(op: WriteOp): WriteOp {
+function withTypeFromFlags(op: WriteOp): WriteOp {
   if (isTtl(op.flags)) return op;
   const type = op.flags === CreateMode.CONTAINER ? OpCode.createContainer : OpCode.create;
   return { ...op, type, ttlMs: NO_TTL };

@@ -19,7 +19,7 @@ test("a refused write has a code and no body", () => {
 });
 
 function multi(bench: Workbench, ops: Fields[]): { err: number; body: Uint8Array } {
-  bench.decide(OpCode.multi, encodeRequest(OpCode.multi, { ops }));
+  bench.submit(OpCode.multi, encodeRequest(OpCode.multi, { ops }));
   const [result] = bench.apply();
   const writer = new Writer();
   assert.ok(result !== undefined);

@@ -4,7 +4,7 @@
  *
  * @see FinalRequestProcessor
  */
-import { broken } from "@vivarium/core/base";
+import { unreachable } from "@vivarium/core/base";
 import type { Writer } from "@vivarium/core/jute";
 import { ErrorCode, MultiHeader, OpCode } from "@vivarium/core/protocol";
 import { writeData, writeStat } from "./node-reply.ts";
@@ -70,7 +70,7 @@ function writePart(writer: Writer, nodes: NodeStore, part: AppliedTxn): void {
 }
 
 function writeStatOf(writer: Writer, nodes: NodeStore, { node, stat }: AppliedTxn): void {
-  if (node === NONE) broken("a reply shows a node that the transaction created or changed");
+  if (node === NONE) unreachable("a reply shows a node that the transaction created or changed");
   if (stat !== undefined) writer.raw(stat);
   else writeStat(writer, nodes, node);
 }

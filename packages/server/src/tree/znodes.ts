@@ -20,7 +20,7 @@ import { AclTable, OPEN_ACL_ID } from "./acl-table.ts";
 import { Roles, RolesError } from "./auth/roles.ts";
 import { DigestScan } from "./digest-scan.ts";
 import type { Hints } from "./hints.ts";
-import { NodeChanges, type When } from "./node-changes.ts";
+import { NodeChanges, type ChangeStamp } from "./node-changes.ts";
 import { NodeLoader } from "./node-loader.ts";
 import { type NodeOptions, NodeParts } from "./node-parts.ts";
 import { isAt } from "./node-path.ts";
@@ -119,7 +119,7 @@ export class Znodes {
     const { zxid } = header;
     const pathEnd = this.#writePath(path);
     const nameStart = this.#path.lastIndexOf(SLASH, pathEnd - 1) + 1;
-    const known = this.#known(hints);
+    const known = this.#hintedNode(hints);
     const parent = known === NONE ? nodes.find(this.#path, 0, Math.max(0, nameStart - 1)) : known;
     if (parent === NONE) return { type, err: ErrorCode.NONODE, path, node: NONE };
     const aclId = acls.acquire(body.acl);
@@ -128,7 +128,7 @@ export class Znodes {
     if (existing !== NONE) {
       // Restore creation order: the node may stand in for a later one of the same name, or replay may have moved
       // siblings after it. Skip this during a walk, which would visit the node twice.
-      if (this.walks.size === 0) this.#changes.moveBehind(existing);
+      if (this.walks.size === 0) this.#changes.moveToEnd(existing);
       this.#replaceAcl(existing, aclId, nodes.aversion(existing));
       this.#childCreated(parent, body.parentCVersion, zxid);
       return { type, err: ErrorCode.NODEEXISTS, path, node: existing };
@@ -136,7 +136,7 @@ export class Znodes {
     const prefixCrc =
       hints === undefined ? this.#parts.digests.prefixCrcOf(this.#path, pathEnd, data) : hints.prefixCrc;
     const node = this.#changes.insert(parent, this.#path, nameStart, pathEnd, data);
-    this.#changes.born(node, aclId, owner, header, prefixCrc, hints?.digest);
+    this.#changes.initStat(node, aclId, owner, header, prefixCrc, hints?.digest);
     this.#childCreated(parent, body.parentCVersion, zxid, hints?.parentDigest);
     if (owner !== 0n) this.owned.added(node);
     const result: TxnResult = { type, err: ErrorCode.OK, path, node };
@@ -151,7 +151,7 @@ export class Znodes {
   }
 
   /** Returns the node ID from the hints if it is still valid, and NONE otherwise. */
-  #known(hints: Hints | undefined): NodeId {
+  #hintedNode(hints: Hints | undefined): NodeId {
     return hints !== undefined && hints.removals === this.nodes.removals ? hints.node : NONE;
   }
 
@@ -232,10 +232,10 @@ export class Znodes {
     this.#loader = undefined;
   }
 
-  setData(body: SetDataTxn, when: When, hints?: Hints): TxnResult {
+  setData(body: SetDataTxn, when: ChangeStamp, hints?: Hints): TxnResult {
     const { nodes } = this;
     const { type, path, data, version } = body;
-    const known = this.#known(hints);
+    const known = this.#hintedNode(hints);
     const node = known === NONE ? nodes.find(this.#path, 0, this.#writePath(path)) : known;
     if (node === NONE) return { type, err: ErrorCode.NONODE, path, node };
     const before = Math.max(0, nodes.dataLength(node));
@@ -280,22 +280,22 @@ export class Znodes {
 
   /** Reserves capacity for about `nodeCount` nodes. */
   expect(nodeCount: number): void {
-    this.#parts.index.makeRoom(nodeCount);
+    this.#parts.index.reserve(nodeCount);
   }
 
   /**
    * Adds a node from a snapshot, parents first.
    * @throws ProtocolError if its parent is missing, or if its path is a duplicate (which may be detected only later)
    */
-  restore(given: SnapshotNode): void {
+  restore(snapshotNode: SnapshotNode): void {
     const { nodes, acls } = this;
-    const { aclId } = given;
+    const { aclId } = snapshotNode;
     this.#loader ??= new NodeLoader(this.#parts);
-    if (given.pathAt === given.pathEnd) {
+    if (snapshotNode.pathAt === snapshotNode.pathEnd) {
       acls.release(nodes.aclId(ROOT));
-      this.#loader.restoreRoot(given);
+      this.#loader.restoreRoot(snapshotNode);
     } else {
-      const node = this.#loader.load(given);
+      const node = this.#loader.load(snapshotNode);
       if (nodes.kind(node) !== Kind.normal) this.owned.added(node);
     }
     if (aclId !== OPEN_ACL_ID) acls.use(aclId);
@@ -306,7 +306,7 @@ export class Znodes {
    * @throws ProtocolError if a path occurs twice
    */
   finishLoading(): void {
-    this.#parts.index.insertWaiting();
+    this.#parts.index.flushDeferred();
     this.#loader = undefined;
     this.quotas.reload();
     this.#readRoles();

@@ -8,10 +8,10 @@ import { membershipOf } from "./testing/membership-of.ts";
 
 const { LOOKING, FOLLOWING, LEADING, OBSERVING } = ServerState;
 
-type Heard = readonly [from: number, state: ServerState, leader: number];
+type Received = readonly [from: number, state: ServerState, leader: number];
 
 /** The abstaining member is server 1 of three. */
-const cases: { name: string; heard: Heard[]; leader?: number }[] = [
+const cases: { name: string; heard: Received[]; leader?: number }[] = [
   {
     name: "does not support a candidate",
     heard: [

@@ -27,17 +27,17 @@ export interface Admission {
    * @returns null if the learner is admitted
    * @throws ProtocolError if the learner has connected to the wrong kind of server
    */
-  introduced(learner: LearnerLink, acceptedEpoch: number): Refusal | null;
+  onLearnerInfo(learner: LearnerLink, acceptedEpoch: number): Refusal | null;
   /**
    * Called when a voter has accepted a later epoch than this leader's.
    * @returns whether the leader can safely step down for an election that includes this voter
    */
-  makesWayFor(serverId: number): boolean;
+  shouldYieldTo(serverId: number): boolean;
   /**
    * Handles ACKEPOCH.
    * @returns the reason to disconnect the learner, or null if it is admitted
    */
-  accepted(learner: LearnerLink, history: History): string | null;
+  onAckEpoch(learner: LearnerLink, history: History): string | null;
 }
 
 /**
@@ -64,7 +64,7 @@ function laterHistoryRefusal({ extension }: LearnerLink, history: History, leade
   return conflict === null ? null : `belongs to cluster ${own.id}, in whose view the leader ${conflict}`;
 }
 
-export interface LeaderAdmissionParts {
+export interface LeaderAdmissionDependencies {
   readonly discovery: Discovery;
   readonly options: LeaderOptions;
   readonly rules: Rules;
@@ -74,13 +74,13 @@ export interface LeaderAdmissionParts {
 }
 
 export class LeaderAdmission implements Admission {
-  readonly #parts: LeaderAdmissionParts;
+  readonly #parts: LeaderAdmissionDependencies;
   /** By server ID: the later epoch that the server reported, and the first PING round sent after that. */
   readonly #ahead = new Map<number, { readonly epoch: number; readonly round: number }>();
   /** Only an established leader can detect a foreign history. */
   isEstablished = false;
 
-  constructor(parts: LeaderAdmissionParts) {
+  constructor(parts: LeaderAdmissionDependencies) {
     this.#parts = parts;
   }
 
@@ -88,7 +88,7 @@ export class LeaderAdmission implements Admission {
     return this.#parts.agreement?.clusterId ?? null;
   }
 
-  introduced(learner: LearnerLink, acceptedEpoch: number): Refusal | null {
+  onLearnerInfo(learner: LearnerLink, acceptedEpoch: number): Refusal | null {
     const { discovery, options, agreement } = this.#parts;
     const { serverId, extension } = learner;
     const history = extension?.history ?? options.historyOf?.(serverId);
@@ -100,7 +100,7 @@ export class LeaderAdmission implements Admission {
       return { reason, isFinal: false };
     }
     agreement?.offer(extension?.clusterId);
-    discovery.tell(serverId, acceptedEpoch);
+    discovery.recordAcceptedEpoch(serverId, acceptedEpoch);
     return null;
   }
 
@@ -118,7 +118,7 @@ export class LeaderAdmission implements Admission {
     const its = `epoch ${itsEpoch} and zxid 0x${zxidHex(history.lastZxid)}`;
     return {
       reason: `has data up to ${its}, which this ensemble, at epoch ${epoch} and zxid 0x${zxidHex(lastZxid)}, has never had`,
-      isFinal: itsEpoch <= epoch || this.#hasOutlived(learner.serverId, itsEpoch),
+      isFinal: itsEpoch <= epoch || this.#isStillLeaderSince(learner.serverId, itsEpoch),
     };
   }
 
@@ -126,7 +126,7 @@ export class LeaderAdmission implements Admission {
    * A server with a later epoch may be healthy, and this leader may have been deposed without knowing it. That is ruled
    * out once a quorum has answered a PING sent after the server first reported that epoch.
    */
-  #hasOutlived(serverId: number, epoch: number): boolean {
+  #isStillLeaderSince(serverId: number, epoch: number): boolean {
     const pings = this.#parts.pings();
     const seen = this.#ahead.get(serverId);
     if (seen?.epoch === epoch) return pings.isAnswered(seen.round);
@@ -135,14 +135,14 @@ export class LeaderAdmission implements Admission {
     return false;
   }
 
-  makesWayFor(serverId: number): boolean {
+  shouldYieldTo(serverId: number): boolean {
     const { discovery, options, rules } = this.#parts;
     if (!rules.foreignHistoryStaysOut) return true;
     const history = options.historyOf?.(serverId);
-    return history !== undefined && (this.isEstablished || !discovery.isLonger(history));
+    return history !== undefined && (this.isEstablished || !discovery.isMoreRecent(history));
   }
 
-  accepted(learner: LearnerLink, history: History): string | null {
+  onAckEpoch(learner: LearnerLink, history: History): string | null {
     const { discovery, rules } = this.#parts;
     const { serverId } = learner;
     const refusal = this.#refusal(learner, history);

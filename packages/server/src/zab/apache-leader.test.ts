@@ -33,13 +33,13 @@ const packetOf = (text: string): QuorumPacket =>
   QuorumPacket.read(new Reader(new Uint8Array(Buffer.from(text, "hex"))));
 
 /** The packet types that the learner originates. Others, such as REQUEST, come from its clients. */
-const ownWords: readonly number[] = [
+const learnerPacketTypes: readonly number[] = [
   QuorumPacketType.FOLLOWERINFO,
   QuorumPacketType.OBSERVERINFO,
   QuorumPacketType.ACKEPOCH,
   QuorumPacketType.ACK,
 ];
-const word = ({ type, zxid }: QuorumPacket): string => `${quorumPacketName(type)} ${zxid.toString(16)}`;
+const describePacket = ({ type, zxid }: QuorumPacket): string => `${quorumPacketName(type)} ${zxid.toString(16)}`;
 
 function learnerFor(connection: Connection): Learner {
   const own = connection.messages.filter(({ from, hex }) => from === connection.dialer && hex !== undefined);
@@ -69,7 +69,7 @@ function replay(connection: Connection): { said: string[]; served: boolean } {
     for (const output of learner.step(input, 0)) {
       switch (output.type) {
         case "send":
-          if (ownWords.includes(output.packet.type)) said.push(word(output.packet));
+          if (learnerPacketTypes.includes(output.packet.type)) said.push(describePacket(output.packet));
           break;
         case "storeAcceptedEpoch":
           step({ type: "acceptedEpochStored", epoch: output.epoch });
@@ -106,12 +106,12 @@ for (const [index, connection] of connections.entries()) {
   const recorded = connection.messages
     .filter(({ from, hex, kind }) => from === connection.dialer && hex !== undefined && kind !== "snapshot")
     .map(({ hex }) => packetOf(hex as string))
-    .filter(({ type }) => ownWords.includes(type));
+    .filter(({ type }) => learnerPacketTypes.includes(type));
   if (recorded.length < 2) continue;
   test(`connection ${index} of server ${connection.dialer}: ${connection.scene}`, () => {
     const { said, served } = replay(connection);
     assert.ok(served);
     // The capture may lack the last packets of a learner that was killed.
-    assert.deepEqual(said.slice(0, recorded.length), recorded.map(word));
+    assert.deepEqual(said.slice(0, recorded.length), recorded.map(describePacket));
   });
 }

@@ -17,7 +17,7 @@ export const COMMIT_LOG_COUNT = 500;
 export const MAX_CATCH_UP_BYTES = 64 << 20;
 
 /** The estimated memory overhead of an entry, in addition to its encoded bytes. */
-export const ENTRY_BYTES = 64;
+export const ENTRY_OVERHEAD_BYTES = 64;
 
 /**
  * Whether `zxid` directly follows `previous`: it has the next counter in the same epoch, or counter 1 in a later epoch.
@@ -98,12 +98,12 @@ export class CommittedLog {
     if (checked && !isSuccessor(zxid, this.last)) this.reset(zxid - 1);
     this.#entries.push({ zxid, entry });
     this.#last = zxid;
-    this.#bytes += entry.length + ENTRY_BYTES;
+    this.#bytes += entry.length + ENTRY_OVERHEAD_BYTES;
     while ((this.length > this.#limit || this.#bytes > this.#maxBytes) && this.#bytes > this.#keptBytes) {
       const oldest = this.#entries[this.#first] as LogEntry;
       if (oldest.zxid > this.keepAfter) break;
       this.#before = oldest.zxid;
-      this.#bytes -= oldest.entry.length + ENTRY_BYTES;
+      this.#bytes -= oldest.entry.length + ENTRY_OVERHEAD_BYTES;
       this.#first++;
     }
     if (this.#first > this.length) {

@@ -19,7 +19,7 @@ export class Discovery {
   readonly #own: History;
   readonly #membership: Membership;
   readonly #rules: Rules;
-  readonly #told: Set<number>;
+  readonly #reported: Set<number>;
   readonly #acked: Set<number>;
   #highestAccepted: number;
   #epoch: number | null = null;
@@ -29,7 +29,7 @@ export class Discovery {
     this.#own = own;
     this.#membership = membership;
     this.#rules = rules;
-    this.#told = new Set([id]);
+    this.#reported = new Set([id]);
     this.#acked = new Set([id]);
     this.#highestAccepted = own.acceptedEpoch;
   }
@@ -44,10 +44,10 @@ export class Discovery {
    * not count towards the quorum. An observer that votes in the proposed membership does count there. Otherwise a
    * reconfiguration found in the log could not be completed.
    */
-  tell(id: number, acceptedEpoch: number): void {
+  recordAcceptedEpoch(id: number, acceptedEpoch: number): void {
     if (this.#epoch !== null) return;
     if (this.#rules.epochAboveAllAccepted) this.#highestAccepted = Math.max(this.#highestAccepted, acceptedEpoch);
-    this.#told.add(id);
+    this.#reported.add(id);
     this.decide();
   }
 
@@ -56,10 +56,10 @@ export class Discovery {
    * permits it.
    */
   decide(): void {
-    if (this.#epoch !== null || !this.#isQuorum(this.#told)) return;
+    if (this.#epoch !== null || !this.#isQuorum(this.#reported)) return;
     const next = this.#highestAccepted + 1;
     const { oracle, voters } = this.#membership;
-    const isAlone = voters.every((id) => id === this.#id || !this.#told.has(id));
+    const isAlone = voters.every((id) => id === this.#id || !this.#reported.has(id));
     this.#epoch = isAlone && oracle !== null ? oracle.epochAlone(next, voters, this.#id) : next;
   }
 
@@ -68,13 +68,13 @@ export class Discovery {
    * @returns false if the learner's history is more recent than the leader's, in which case it is not counted
    */
   ack(id: number, history: History): boolean {
-    if (this.isLonger(history) && this.#rules.leaderHasLongestHistory) return false;
+    if (this.isMoreRecent(history) && this.#rules.leaderHasLongestHistory) return false;
     if (history.lastZxid !== -1) this.#acked.add(id);
     return true;
   }
 
   /** Whether this history would win an election against the leader's initial history. */
-  isLonger({ currentEpoch, lastZxid }: History): boolean {
+  isMoreRecent({ currentEpoch, lastZxid }: History): boolean {
     const own = this.#own;
     return currentEpoch > own.currentEpoch || (currentEpoch === own.currentEpoch && lastZxid > own.lastZxid);
   }

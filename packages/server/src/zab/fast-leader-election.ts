@@ -3,7 +3,7 @@ import type { ElectionInput, ElectionOptions, ElectionOutput, Vote } from "./ele
 import type { History } from "./foreign-history.ts";
 import type { ServerSet } from "./quorum-verifier.ts";
 import { allRules, type Rules } from "./rules.ts";
-import { isNewer, supports, type ToldVote, toldVote } from "./vote.ts";
+import { isNewer, supports, type ReceivedVote, receivedVote } from "./vote.ts";
 
 const FINALIZE_WAIT_MS = 200;
 const MIN_NOTIFICATION_INTERVAL_MS = 200;
@@ -54,9 +54,9 @@ export class FastLeaderElection {
   /** The vote that this server sends: its proposal during the election, and the result afterwards. */
   #vote: Vote;
   /** The votes of this round, by server ID (Apache's `recvset`). */
-  #received = new Map<number, ToldVote>();
+  #received = new Map<number, ReceivedVote>();
   /** The votes of FOLLOWING and LEADING servers, from any round (Apache's `outofelection`). */
-  #settled = new Map<number, ToldVote>();
+  #outOfElection = new Map<number, ReceivedVote>();
   /** Voters that have sent no notification yet and may still be starting. Empty after this server's first election. */
   readonly #starting: Set<number>;
   /** The history that each voter reported in its last vote for itself. */
@@ -69,7 +69,7 @@ export class FastLeaderElection {
   /** While abstaining: the leader that each voter has reported since this election began. */
   readonly #reportedLeaders = new Map<number, number>();
   /** The leader whose quorum this server will complete with its own vote, and when; see `#offerOwnVote`. */
-  #offer: { readonly vote: ToldVote; readonly atMs: number } | null = null;
+  #offer: { readonly vote: ReceivedVote; readonly atMs: number } | null = null;
   /** The last leader that this server joined through `#offer`. */
   #lastOffer: Vote | null = null;
   #intervalMs = 0;
@@ -105,7 +105,7 @@ export class FastLeaderElection {
   }
 
   /** Whether this server votes. Observers, non-members and abstaining members only listen. */
-  get #stands(): boolean {
+  get #isVoting(): boolean {
     const { id, membership } = this.#options;
     return !this.#abstains && membership.isVoter(id);
   }
@@ -119,17 +119,17 @@ export class FastLeaderElection {
         this.#look(input, nowMs);
         break;
       case "notification":
-        this.#hear(input.from, input.notification, nowMs);
+        this.#onNotification(input.from, input.notification, nowMs);
         if (input.isSuspect && this.#offer?.vote.leader === input.notification.leader) this.#offer = null;
         break;
       case "tick":
         this.#tick(nowMs);
         break;
       case "disconnected":
-        if (this.#finalAtMs !== never && !this.#mayHearBetter()) this.#conclude(this.#vote);
+        if (this.#finalAtMs !== never && !this.#mayReceiveBetterVote()) this.#conclude(this.#vote);
         break;
       case "oracle":
-        if (this.#looking && this.#stands) this.#checkQuorum(nowMs);
+        if (this.#looking && this.#isVoting) this.#checkQuorum(nowMs);
         break;
       case "appointed":
         this.#conclude({
@@ -154,13 +154,13 @@ export class FastLeaderElection {
     this.#state = ServerState.LOOKING;
     this.#looking = true;
     this.#received.clear();
-    this.#settled.clear();
+    this.#outOfElection.clear();
     this.#offer = null;
     this.#finalAtMs = never;
     this.#intervalMs = minNotificationIntervalMs ?? MIN_NOTIFICATION_INTERVAL_MS;
     this.#resendAtMs = nowMs + this.#intervalMs;
     this.#round++;
-    this.#initial = this.#stands
+    this.#initial = this.#isVoting
       ? { leader: id, zxid, electionEpoch: this.#round, peerEpoch }
       : { leader: NO_VOTE, zxid: NO_VOTE, electionEpoch: this.#round, peerEpoch: NO_VOTE };
     this.#propose(this.#initial, nowMs);
@@ -189,40 +189,40 @@ export class FastLeaderElection {
     return this.#abstains ? Math.min(maxMs, minMs * MAX_ABSTAINING_BACKOFF) : maxMs;
   }
 
-  #hear(from: number, notification: Notification, nowMs: number): void {
+  #onNotification(from: number, notification: Notification, nowMs: number): void {
     const { membership, id } = this.#options;
     if (from === id) return;
     this.#starting.delete(from);
     if (from === this.#offer?.vote.leader && notification.state !== ServerState.LEADING) this.#offer = null;
-    this.#remember(from, notification);
-    this.#learn(from, notification, nowMs);
+    this.#recordHistory(from, notification);
+    this.#updateMembership(from, notification, nowMs);
     const voter = membership.isVoter(from);
-    if (this.#abstains) return voter ? this.#hearWhileAbstaining(from, notification, nowMs) : undefined;
-    if (this.#needsAnswer(voter, notification)) this.#tell(from);
+    if (this.#abstains) return voter ? this.#onNotificationWhileAbstaining(from, notification, nowMs) : undefined;
+    if (this.#needsResponse(voter, notification)) this.#sendNotification(from);
     if (!this.#looking || !voter || !membership.electorate.includes(notification.leader)) return;
     // A server that sends a worse vote may have missed this server's vote, so its notification must not postpone the
     // resend.
     if (!this.#isNewer(this.#vote, notification)) this.#resendAtMs = nowMs + this.#intervalMs;
-    if (notification.state === ServerState.LOOKING) this.#hearLooking(from, notification, nowMs);
-    else if (notification.state !== ServerState.OBSERVING) this.#hearSettled(from, notification, nowMs);
+    if (notification.state === ServerState.LOOKING) this.#onLooking(from, notification, nowMs);
+    else if (notification.state !== ServerState.OBSERVING) this.#onFollowingOrLeading(from, notification, nowMs);
   }
 
   /**
    * Handles a notification while abstaining. The member accepts only a leader that a quorum of the other voters
    * reports. It never responds and never adopts a vote.
    */
-  #hearWhileAbstaining(from: number, notification: Notification, nowMs: number): void {
+  #onNotificationWhileAbstaining(from: number, notification: Notification, nowMs: number): void {
     const { state, leader } = notification;
     const hasLeader = state === ServerState.FOLLOWING || state === ServerState.LEADING;
     // The others may still follow this server's previous process.
     if (!hasLeader || leader === this.#options.id) {
       this.#reportedLeaders.delete(from);
       this.#received.delete(from);
-      this.#settled.delete(from);
+      this.#outOfElection.delete(from);
       return;
     }
     this.#reportedLeaders.set(from, leader);
-    if (this.#looking) this.#hearSettled(from, notification, nowMs);
+    if (this.#looking) this.#onFollowingOrLeading(from, notification, nowMs);
   }
 
   /** Whether every other voter has reported this leader to an abstaining member since its election began. */
@@ -235,15 +235,15 @@ export class FastLeaderElection {
    * Adopts a newer membership from a notification. Otherwise a server that missed a reconfiguration could wait for the
    * votes of removed servers.
    */
-  #learn(from: number, { config }: Notification, nowMs: number): void {
+  #updateMembership(from: number, { config }: Notification, nowMs: number): void {
     const { membership } = this.#options;
     if (!this.#looking || config === null || !membership.members.has(from)) return;
-    membership.heard(config);
-    if (membership.learned(config)) this.#look(this.#basis, nowMs);
+    membership.recordPeerProposal(config);
+    if (membership.adoptIfNewer(config)) this.#look(this.#basis, nowMs);
   }
 
   /** Records the sender's history. Every voter starts by voting for itself, and that vote carries its history. */
-  #remember(from: number, { state, leader, zxid, peerEpoch }: Notification): void {
+  #recordHistory(from: number, { state, leader, zxid, peerEpoch }: Notification): void {
     if (state !== ServerState.LOOKING || leader !== from) return;
     this.#histories.set(from, { currentEpoch: peerEpoch, lastZxid: zxid });
   }
@@ -261,23 +261,23 @@ export class FastLeaderElection {
    * Apache always responds to observers and lets them respond too, so two LOOKING servers exchange notifications
    * endlessly.
    */
-  #needsAnswer(voter: boolean, { state, electionEpoch, config }: Notification): boolean {
+  #needsResponse(voter: boolean, { state, electionEpoch, config }: Notification): boolean {
     if (state !== ServerState.LOOKING) return false;
-    if (!this.#stands) return !this.#looking && this.#options.membership.isLaterThan(config);
+    if (!this.#isVoting) return !this.#looking && this.#options.membership.isLaterThan(config);
     return !this.#looking || electionEpoch < this.#round || (!voter && electionEpoch === this.#round);
   }
 
-  #hearLooking(from: number, notification: Notification, nowMs: number): void {
+  #onLooking(from: number, notification: Notification, nowMs: number): void {
     if (this.#initial.zxid === -1 || notification.zxid === -1) return;
     if (notification.electionEpoch < this.#round && !this.#returnsToRoundOf(from, nowMs)) return;
     if (notification.electionEpoch !== this.#round) {
       this.#round = notification.electionEpoch;
       this.#received.clear();
-      this.#received.set(from, toldVote(notification));
+      this.#received.set(from, receivedVote(notification));
       this.#propose(this.#isNewer(notification, this.#initial) ? notification : this.#initial, nowMs);
       return;
     }
-    this.#received.set(from, toldVote(notification));
+    this.#received.set(from, receivedVote(notification));
     if (this.#isNewer(notification, this.#vote)) return this.#propose(notification, nowMs);
     if (this.#isNewer(this.#vote, notification)) this.#repeat(from);
     this.#checkQuorum(nowMs);
@@ -291,7 +291,7 @@ export class FastLeaderElection {
    * partitioned voters in different rounds would otherwise cause an exponentially growing flood of notifications.
    */
   #returnsToRoundOf(voter: number, nowMs: number): boolean {
-    if (this.#stands || nowMs < (this.#nextReturnMs.get(voter) ?? nowMs)) return false;
+    if (this.#isVoting || nowMs < (this.#nextReturnMs.get(voter) ?? nowMs)) return false;
     this.#nextReturnMs.set(voter, nowMs + (this.#options.minNotificationIntervalMs ?? MIN_NOTIFICATION_INTERVAL_MS));
     return true;
   }
@@ -301,27 +301,27 @@ export class FastLeaderElection {
    * because a server that does not count this vote would respond every time.
    */
   #repeat(to: number): void {
-    if (!this.#stands || this.#repeatedTo.has(to)) return;
+    if (!this.#isVoting || this.#repeatedTo.has(to)) return;
     this.#repeatedTo.add(to);
-    this.#tell(to);
+    this.#sendNotification(to);
   }
 
   #isNewer(vote: Omit<Vote, "electionEpoch">, current: Omit<Vote, "electionEpoch">): boolean {
     return this.#options.membership.weight(vote.leader) > 0 && isNewer(vote, current);
   }
 
-  #hearSettled(from: number, notification: Notification, nowMs: number): void {
-    const vote = toldVote(notification);
+  #onFollowingOrLeading(from: number, notification: Notification, nowMs: number): void {
+    const vote = receivedVote(notification);
     if (notification.electionEpoch === this.#round) {
       this.#received.set(from, vote);
-      if (this.#isSettled(this.#received, vote)) return this.#conclude(vote);
+      if (this.#hasEstablishedLeader(this.#received, vote)) return this.#conclude(vote);
     }
-    this.#settled.set(from, vote);
-    if (this.#isSettled(this.#settled, vote)) return this.#join(vote);
-    if (this.#wouldVoteFor(notification) && this.#isSettled(this.#settled, vote, true)) this.#offerOwnVote(vote, nowMs);
+    this.#outOfElection.set(from, vote);
+    if (this.#hasEstablishedLeader(this.#outOfElection, vote)) return this.#join(vote);
+    if (this.#wouldVoteFor(notification) && this.#hasEstablishedLeader(this.#outOfElection, vote, true)) this.#offerOwnVote(vote, nowMs);
   }
 
-  #join(vote: ToldVote): void {
+  #join(vote: ReceivedVote): void {
     this.#round = vote.electionEpoch;
     this.#conclude(vote);
   }
@@ -334,7 +334,7 @@ export class FastLeaderElection {
    * This server joins that leader unless the other voters elect one first. It tries only once, because the leader's
    * quorum port may be unreachable.
    */
-  #offerOwnVote(vote: ToldVote, nowMs: number): void {
+  #offerOwnVote(vote: ReceivedVote, nowMs: number): void {
     const last = this.#lastOffer;
     if (last?.leader === vote.leader && last.electionEpoch === vote.electionEpoch) return;
     this.#offer ??= { vote, atMs: nowMs + (this.#options.finalizeWaitMs ?? FINALIZE_WAIT_MS) };
@@ -343,7 +343,7 @@ export class FastLeaderElection {
   /** False for a leader that lacks part of this server's history, or in whose membership this server is not a voter. */
   #wouldVoteFor({ peerEpoch, zxid, config }: Notification): boolean {
     const own = this.#initial;
-    if (!this.#stands || own.zxid === -1) return false;
+    if (!this.#isVoting || own.zxid === -1) return false;
     const hasOurHistory = peerEpoch > own.peerEpoch || (peerEpoch === own.peerEpoch && zxid >= own.zxid);
     return hasOurHistory && this.#options.membership.isVoterIn(config);
   }
@@ -353,7 +353,7 @@ export class FastLeaderElection {
    * is enough to follow another server. This server may have logged a reconfiguration that was never committed, and
    * must not wait for the votes of servers that never became members.
    */
-  #isSettled(votes: ReadonlyMap<number, ToldVote>, vote: ToldVote, withOwnVote = false): boolean {
+  #hasEstablishedLeader(votes: ReadonlyMap<number, ReceivedVote>, vote: ReceivedVote, withOwnVote = false): boolean {
     const { id, membership } = this.#options;
     const others = this.#supporters(votes, vote);
     const supporters: ServerSet = (server) => others(server) || (withOwnVote && server === id && vote.leader !== id);
@@ -361,23 +361,23 @@ export class FastLeaderElection {
     return isEnough && this.#leads(votes, vote);
   }
 
-  #leads(votes: ReadonlyMap<number, ToldVote>, vote: ToldVote): boolean {
+  #leads(votes: ReadonlyMap<number, ReceivedVote>, vote: ReceivedVote): boolean {
     if (vote.leader === this.#options.id) return vote.electionEpoch === this.#round;
     return !this.#rules.leaderMustLead || votes.get(vote.leader)?.state === ServerState.LEADING;
   }
 
-  #hasQuorum(votes: ReadonlyMap<number, ToldVote>, vote: ToldVote): boolean {
+  #hasQuorum(votes: ReadonlyMap<number, ReceivedVote>, vote: ReceivedVote): boolean {
     return this.#options.membership.hasQuorum(this.#supporters(votes, vote));
   }
 
-  #supporters(votes: ReadonlyMap<number, ToldVote>, vote: ToldVote): ServerSet {
+  #supporters(votes: ReadonlyMap<number, ReceivedVote>, vote: ReceivedVote): ServerSet {
     return (id) => {
       const other = votes.get(id);
       return other !== undefined && supports(vote, other, this.#rules.settledVotesByLeaderAndEpoch);
     };
   }
 
-  #ownVote(): ToldVote {
+  #ownVote(): ReceivedVote {
     return { ...this.#vote, state: ServerState.LOOKING, version: NOTIFICATION_VERSION };
   }
 
@@ -385,7 +385,7 @@ export class FastLeaderElection {
     this.#vote = { leader, zxid, peerEpoch, electionEpoch: this.#round };
     this.#repeatedTo.clear();
     this.#finalAtMs = never;
-    if (this.#stands) this.#received.set(this.#options.id, this.#ownVote());
+    if (this.#isVoting) this.#received.set(this.#options.id, this.#ownVote());
     this.#broadcast();
     this.#checkQuorum(nowMs);
   }
@@ -394,7 +394,7 @@ export class FastLeaderElection {
   #checkQuorum(nowMs: number): void {
     if (!this.#hasQuorum(this.#received, this.#ownVote())) {
       this.#finalAtMs = never;
-    } else if (!this.#rules.finalizeWait || !this.#mayHearBetter()) {
+    } else if (!this.#rules.finalizeWait || !this.#mayReceiveBetterVote()) {
       this.#conclude(this.#vote);
     } else if (this.#finalAtMs === never) {
       this.#finalAtMs = nowMs + (this.#options.finalizeWaitMs ?? FINALIZE_WAIT_MS);
@@ -402,7 +402,7 @@ export class FastLeaderElection {
   }
 
   /** Whether a reachable or starting voter has not yet agreed with this server's vote. */
-  #mayHearBetter(): boolean {
+  #mayReceiveBetterVote(): boolean {
     const { id, membership, isReachable = () => true } = this.#options;
     const own = this.#ownVote();
     return membership.voters.some((voter) => {
@@ -423,18 +423,18 @@ export class FastLeaderElection {
     this.#resendAtMs = never;
     this.#finalAtMs = never;
     this.#received.clear();
-    this.#settled.clear();
+    this.#outOfElection.clear();
     this.#offer = null;
     this.#outputs.push({ type: "elected", state, vote: this.#vote });
   }
 
   #broadcast(): void {
-    for (const id of this.#options.membership.electorate) if (id !== this.#options.id) this.#tell(id);
+    for (const id of this.#options.membership.electorate) if (id !== this.#options.id) this.#sendNotification(id);
   }
 
-  #tell(to: number): void {
+  #sendNotification(to: number): void {
     const { leader, zxid, electionEpoch, peerEpoch } = this.#vote;
-    const config = this.#options.membership.rumouredText;
+    const config = this.#options.membership.notificationText;
     const version = NOTIFICATION_VERSION;
     const notification = { state: this.#state, leader, zxid, electionEpoch, peerEpoch, version, config };
     this.#outputs.push({ type: "notify", to, notification });

@@ -7,7 +7,7 @@ export interface History {
   readonly lastZxid: Zxid;
 }
 
-export interface LeadersHistory {
+export interface LeaderHistory {
   readonly epoch: number;
   /** The leader's currentEpoch before this term. */
   readonly epochBefore: number;
@@ -24,7 +24,7 @@ export interface LeadersHistory {
  * an epoch never follows an earlier one. A history that contradicts this has been lost by a quorum, and a server that
  * still has it would win the next election against that quorum.
  */
-export function isForeign({ currentEpoch, lastZxid }: History, leader: LeadersHistory): boolean {
+export function isForeign({ currentEpoch, lastZxid }: History, leader: LeaderHistory): boolean {
   if (currentEpoch > leader.epoch) return true;
   // Zxid (e, 0) marks the start of an epoch and is not a transaction.
   if (lastZxid <= 0 || zxidCounter(lastZxid) === 0) return false;

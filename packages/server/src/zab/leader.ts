@@ -1,4 +1,4 @@
-import { broken, invariant } from "@vivarium/core/base";
+import { unreachable, invariant } from "@vivarium/core/base";
 import { encode } from "@vivarium/core/jute";
 import {
   type ClusterId,
@@ -22,7 +22,7 @@ import type { LearnerCounts, LearnerStatus, Link } from "./link-io.ts";
 import { PendingSyncs } from "./pending-syncs.ts";
 import { Proposals } from "./proposals.ts";
 import { quorumVerifier } from "./quorum-verifier.ts";
-import type { AskedMembership } from "./reconfiguration.ts";
+import type { RequestedMembership } from "./reconfiguration.ts";
 import { allRules, type Rules } from "./rules.ts";
 import { Succession } from "./succession.ts";
 
@@ -63,7 +63,7 @@ export class Leader {
   #epoch = 0;
   #acceptedStored = false;
   #currentStored = false;
-  #makingWayFor = 0;
+  #yieldingToEpoch = 0;
   #holdsCommits = false;
   /** The zxid of the last membership change that this leader committed; -1 if there was none. */
   #lastChange: Zxid = -1;
@@ -155,7 +155,7 @@ export class Leader {
    * Whether a change to that membership can be committed now: a quorum of its voters, and the leader that it names, are
    * synced, responsive and able to acknowledge it.
    */
-  canCommit(asked: AskedMembership, nowMs: number): boolean {
+  canCommit(asked: RequestedMembership, nowMs: number): boolean {
     const { id: own, membership } = this.#options;
     const links = this.#links;
     // A follower that was just demoted may still be connected as one, but logs nothing more.
@@ -195,11 +195,11 @@ export class Leader {
     this.#nowMs = nowMs;
     this.#outputs = [];
     this.#links.begin(this.#outputs, nowMs);
-    this.#take(input);
+    this.#handle(input);
     return this.#outputs;
   }
 
-  #take(input: LeaderInput): void {
+  #handle(input: LeaderInput): void {
     const links = this.#links;
     switch (input.type) {
       case "start":
@@ -209,8 +209,8 @@ export class Leader {
       case "packet":
         links.packet(input.link, input.packet);
         if (this.isActive && !this.#mayCompleteQuorum(input.packet)) return;
-        if (links.higherEpoch > this.#makingWayFor) this.#makeWay();
-        if (this.#hasCompany) this.#goOn({ alone: false });
+        if (links.higherEpoch > this.#yieldingToEpoch) this.#yieldToHigherEpoch();
+        if (this.#hasSyncedPeer) this.#updateOracle({ alone: false });
         else this.#advance();
         return;
       case "commonPoint":
@@ -218,7 +218,7 @@ export class Leader {
       case "disconnected":
         links.disconnected(input.link);
         this.#commit();
-        return this.#hurry();
+        return this.#finishHandoverIfDone();
       case "acceptedEpochStored":
         if (input.epoch > this.#epoch) {
           return this.#stepDown(
@@ -286,10 +286,10 @@ export class Leader {
    * A voter that has accepted a later epoch cannot join during this term. The leader therefore accepts that epoch too
    * and steps down, so that the next leader chooses a higher one.
    */
-  #makeWay(): void {
+  #yieldToHigherEpoch(): void {
     const { higherEpoch } = this.#links;
-    if (higherEpoch <= this.#makingWayFor || !this.#rules.makeWayForHigherEpoch) return;
-    this.#makingWayFor = higherEpoch;
+    if (higherEpoch <= this.#yieldingToEpoch || !this.#rules.makeWayForHigherEpoch) return;
+    this.#yieldingToEpoch = higherEpoch;
     this.#outputs.push({ type: "storeAcceptedEpoch", epoch: higherEpoch });
   }
 
@@ -305,7 +305,7 @@ export class Leader {
     }
     if (this.#phase === LeaderPhase.discovery && this.#acceptedStored) {
       this.#enter(LeaderPhase.epochAcks);
-      this.#links.invite(this.#epoch);
+      this.#links.announceEpoch(this.#epoch);
     }
     if (this.#phase === LeaderPhase.epochAcks && this.#discovery.acknowledged) {
       this.#enter(LeaderPhase.newLeaderAcks);
@@ -316,20 +316,20 @@ export class Leader {
       const links = this.#links;
       links.syncAll();
       const { id: own, membership } = this.#options;
-      if (membership.hasQuorum((id) => id === own || links.isInStep(id))) this.#activate();
+      if (membership.hasQuorum((id) => id === own || links.isSynced(id))) this.#activate();
     }
   }
 
   #activate(): void {
     const { id, membership, committedLog } = this.#options;
-    const goesOn = membership.keepsLeader(id) || !membership.mayChange;
+    const staysLeader = membership.keepsLeader(id) || !membership.mayChange;
     membership.established({ epoch: this.#epoch, delivered: committedLog.last });
     this.#enter(LeaderPhase.active);
     this.#admission.isEstablished = true;
-    if (goesOn) this.#outputs.push({ type: "activate", epoch: this.#epoch });
+    if (staysLeader) this.#outputs.push({ type: "activate", epoch: this.#epoch });
     this.#links.activateAll();
     this.#confirmClusterId();
-    if (!goesOn) this.#leave();
+    if (!staysLeader) this.#leave();
   }
 
   #confirmClusterId(): void {
@@ -342,7 +342,7 @@ export class Leader {
   #propose(zxid: Zxid, entry: Uint8Array): void {
     if (this.#phase === LeaderPhase.leaving) return;
     if (this.#phase !== LeaderPhase.active || zxid !== this.nextZxid) {
-      broken(`an active leader proposes consecutive zxids: expected ${this.nextZxid}, got ${zxid}`);
+      unreachable(`an active leader proposes consecutive zxids: expected ${this.nextZxid}, got ${zxid}`);
     }
     this.#lastProposed = zxid;
     this.#proposals.push(zxid, entry);
@@ -401,14 +401,14 @@ export class Leader {
     this.#phase = LeaderPhase.leaving;
     this.#successor = successor;
     this.#phaseDeadlineMs = this.#nowMs + this.#options.tickTimeMs;
-    this.#hurry();
+    this.#finishHandoverIfDone();
   }
 
   /**
    * Ends the handover early once every follower that acknowledged the reconfiguration has disconnected. The leader does
    * not wait for the other followers, because the successor may need this server for its quorum.
    */
-  #hurry(): void {
+  #finishHandoverIfDone(): void {
     if (this.#phase !== LeaderPhase.leaving) return;
     const { followers } = this.#links.feed;
     if (followers.some(({ serverId }) => this.#proposals.ackedBy(serverId) >= this.#lastChange)) return;
@@ -444,9 +444,9 @@ export class Leader {
     if (this.#nowMs < this.#nextHalfTickMs) return;
     this.#nextHalfTickMs = this.#nowMs + this.#options.tickTimeMs / 2;
     this.#halfTicks++;
-    this.#links.closeLate();
+    this.#links.closeTimedOut();
     this.#links.ping(this.#lastProposed);
-    this.#goOn({ alone: !this.#hasCompany });
+    this.#updateOracle({ alone: !this.#hasSyncedPeer });
     if (this.isActive) this.#confirmClusterId();
     if (this.#halfTicks % 2 !== 0 || this.#phase !== LeaderPhase.active) return;
     const { id: own, membership } = this.#options;
@@ -457,16 +457,16 @@ export class Leader {
   }
 
   /** Whether the ensemble has an oracle and another voter is synced. */
-  get #hasCompany(): boolean {
+  get #hasSyncedPeer(): boolean {
     const { id, membership } = this.#options;
-    return membership.oracle !== null && membership.voters.some((one) => one !== id && this.#links.isInStep(one));
+    return membership.oracle !== null && membership.voters.some((one) => one !== id && this.#links.isSynced(one));
   }
 
   /**
    * Updates whether the leader is alone for the oracle, and advances. A lost follower may reconnect immediately, so the
    * leader counts as alone only from the next half tick.
    */
-  #goOn({ alone }: { alone: boolean }): void {
+  #updateOracle({ alone }: { alone: boolean }): void {
     const { oracle } = this.#options.membership;
     if (oracle === null) return;
     oracle.isAlone = alone;

@@ -1,4 +1,4 @@
-import { broken, Fifo, invariant } from "@vivarium/core/base";
+import { unreachable, Fifo, invariant } from "@vivarium/core/base";
 import { ProtocolError } from "@vivarium/core/jute";
 import { entryZxid, type Zxid, zxidHex } from "@vivarium/core/protocol";
 import { type CommittedLog, isSuccessor, type LogEntry } from "./committed-log.ts";
@@ -86,7 +86,7 @@ export class LearnerHistory {
     let last = -1;
     const end = which === "committed" ? this.#committed : this.#pending.length;
     for (; this.#logged < end; this.#logged++) {
-      const { zxid, entry } = this.#pending.at(this.#logged) ?? broken("every logged transaction was proposed");
+      const { zxid, entry } = this.#pending.at(this.#logged) ?? unreachable("every logged transaction was proposed");
       outputs.push({ type: "append", zxid, entry });
       last = zxid;
     }
@@ -96,7 +96,7 @@ export class LearnerHistory {
   /** Emits `commit` for each committed transaction. */
   deliver(outputs: LearnerOutput[], duringSync: boolean): void {
     for (; this.#committed > 0; this.#committed--) {
-      const { zxid, entry } = this.#pending.shift() ?? broken("every committed transaction was proposed");
+      const { zxid, entry } = this.#pending.shift() ?? unreachable("every committed transaction was proposed");
       this.#logged = Math.max(0, this.#logged - 1);
       invariant(zxid > this.#delivered, "a learner delivers transactions in zxid order");
       this.#delivered = zxid;

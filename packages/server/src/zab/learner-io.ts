@@ -35,7 +35,7 @@ export type LearnerInput =
       /** Added to FOLLOWERINFO or OBSERVERINFO. */
       readonly fields?: Omit<QuorumExtension, "capabilities">;
       /** Caps the acceptedEpoch in that packet, so that a non-voting member does not raise the leader's epoch. */
-      readonly maxToldEpoch?: number;
+      readonly maxReportedEpoch?: number;
     }
   /** Response to `verifyLeader`: this server may follow the leader. */
   | { readonly type: "leaderVerified" }

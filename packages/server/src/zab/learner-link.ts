@@ -1,4 +1,4 @@
-import type { Vigil } from "@vivarium/core/failure-detector";
+import type { LivenessMonitor } from "@vivarium/core/failure-detector";
 import { Capability, type CommonPoint, hasCapability, type QuorumExtension, type Zxid } from "@vivarium/core/protocol";
 import type { Link } from "./link-io.ts";
 
@@ -10,9 +10,9 @@ export const LinkPhase = {
    * The learner has reported its acceptedEpoch. The leader sends LEADERINFO once a quorum has done so and the new epoch
    * is stored.
    */
-  told: 1,
+  infoReceived: 1,
   /** The leader has sent LEADERINFO and waits for ACKEPOCH. */
-  invited: 2,
+  leaderInfoSent: 2,
   /** The learner has sent ACKEPOCH. Its sync starts once a quorum has done so and currentEpoch is stored. */
   accepted: 3,
   /** The leader is reading its transaction log for the sync. */
@@ -43,7 +43,7 @@ export class LearnerLink {
   hasConfirmedId = false;
   phase: LinkPhase = LinkPhase.connected;
   /** When the learner's last packet arrived. */
-  heardMs: number;
+  lastReceivedMs: number;
   /** The sync in progress, if any. */
   sync: SyncKind | null = null;
   /** The last PING round that the learner has answered, or -1 before its first response after UPTODATE. */
@@ -55,7 +55,7 @@ export class LearnerLink {
   /** The connection is closed if no packet arrives by this time. */
   deadlineMs: number;
   /** Can suspect the learner before `deadlineMs`. Set at UPTODATE if a failure detector is configured. */
-  vigil: Vigil | undefined;
+  liveness: LivenessMonitor | undefined;
   /**
    * The unacknowledged proposal that is being timed, and the newest proposal, which is timed next. See Apache's
    * SyncLimitCheck.
@@ -69,7 +69,7 @@ export class LearnerLink {
 
   constructor(link: Link, { nowMs, deadlineMs }: { nowMs: number; deadlineMs: number }) {
     this.link = link;
-    this.heardMs = nowMs;
+    this.lastReceivedMs = nowMs;
     this.deadlineMs = deadlineMs;
   }
 
@@ -79,16 +79,16 @@ export class LearnerLink {
     return isCapable && !this.follower && this.phase === LinkPhase.active;
   }
 
-  heard(nowMs: number): void {
-    this.heardMs = nowMs;
+  onPacket(nowMs: number): void {
+    this.lastReceivedMs = nowMs;
     this.#pingedMs = Number.POSITIVE_INFINITY;
-    this.vigil?.answered(nowMs);
+    this.liveness?.recordResponse(nowMs);
   }
 
   /** Records the start of a PING round. A learner answers PING only after UPTODATE. */
   pinged(nowMs: number): void {
     if (this.phase === LinkPhase.active) this.#pingedMs = Math.min(this.#pingedMs, nowMs);
-    this.vigil?.asked(nowMs);
+    this.liveness?.recordPing(nowMs);
   }
 
   /**
@@ -128,7 +128,7 @@ export class LearnerLink {
   }
 
   /** Counts a PING response. PINGs sent before UPTODATE get no response. */
-  answered(): void {
+  onPingResponse(): void {
     if (this.phase === LinkPhase.active) this.answeredRound = Math.max(this.answeredRound, this.roundBefore) + 1;
   }
 

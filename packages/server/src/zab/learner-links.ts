@@ -1,4 +1,4 @@
-import { Vigil } from "@vivarium/core/failure-detector";
+import { LivenessMonitor } from "@vivarium/core/failure-detector";
 import { encode, int, ProtocolError } from "@vivarium/core/jute";
 import {
   Capability,
@@ -60,7 +60,7 @@ export class LearnerLinks {
   readonly #byServer = new Map<number, LearnerLink>();
   #epoch = 0;
   #higherEpoch = 0;
-  #invites = false;
+  #isEpochAnnounced = false;
   /** Null until currentEpoch is durable. No learner may be synced before that. */
   #sync: LearnerSync | null = null;
   #isActive = false;
@@ -118,7 +118,7 @@ export class LearnerLinks {
   }
 
   /** Whether a server has acknowledged NEWLEADER, regardless of its current role. */
-  isInStep(serverId: number): boolean {
+  isSynced(serverId: number): boolean {
     return (this.#byServer.get(serverId)?.phase ?? -1) >= LinkPhase.synced;
   }
 
@@ -130,21 +130,21 @@ export class LearnerLinks {
   get counts(): LearnerCounts {
     const { membership } = this.#options;
     const { followers, observerCount } = this.feed;
-    const underWay = [...this.#links.values()].map(({ sync }) => sync);
+    const activeSyncs = [...this.#links.values()].map(({ sync }) => sync);
     return {
       learners: this.#links.size,
       syncedFollowers: followers.length,
       syncedNonVotingFollowers: followers.filter(({ serverId }) => !membership.isVoter(serverId)).length,
       syncedObservers: observerCount,
-      snapshotsUnderWay: underWay.filter((sync) => sync === "snap").length,
-      differencesUnderWay: underWay.filter((sync) => sync === "diff").length,
+      snapSyncsInProgress: activeSyncs.filter((sync) => sync === "snap").length,
+      diffSyncsInProgress: activeSyncs.filter((sync) => sync === "diff").length,
     };
   }
 
   /** The links of the synced observers. */
   get observers(): Link[] {
-    const inStep = [...this.#links.values()].filter(({ follower, phase }) => !follower && phase >= LinkPhase.synced);
-    return inStep.map(({ link }) => link);
+    const synced = [...this.#links.values()].filter(({ follower, phase }) => !follower && phase >= LinkPhase.synced);
+    return synced.map(({ link }) => link);
   }
 
   /** The links of the serving learners that announced this capability. */
@@ -173,12 +173,12 @@ export class LearnerLinks {
   connected(link: Link): void {
     this.#links.set(
       link,
-      new LearnerLink(link, { nowMs: this.#outbox.nowMs, deadlineMs: this.#outbox.nowMs + this.#patienceMs() }),
+      new LearnerLink(link, { nowMs: this.#outbox.nowMs, deadlineMs: this.#outbox.nowMs + this.#syncTimeoutMs() }),
     );
   }
 
   /** The timeout for a learner that is not synced yet: initLimit plus syncLimit. */
-  #patienceMs(): number {
+  #syncTimeoutMs(): number {
     const { tickTimeMs, initLimit, syncLimit } = this.#options;
     return (initLimit + syncLimit) * tickTimeMs;
   }
@@ -216,25 +216,25 @@ export class LearnerLinks {
 
   #handle(learner: LearnerLink, packet: QuorumPacket): void {
     const { tickTimeMs, syncLimit } = this.#options;
-    const inStep = learner.phase >= LinkPhase.synced;
-    learner.heard(this.#outbox.nowMs);
+    const synced = learner.phase >= LinkPhase.synced;
+    learner.onPacket(this.#outbox.nowMs);
     if (learner.deadlineMs !== never) {
-      learner.deadlineMs = this.#outbox.nowMs + (inStep ? syncLimit * tickTimeMs : this.#patienceMs());
+      learner.deadlineMs = this.#outbox.nowMs + (synced ? syncLimit * tickTimeMs : this.#syncTimeoutMs());
     }
     switch (packet.type) {
       case QuorumPacketType.FOLLOWERINFO:
       case QuorumPacketType.OBSERVERINFO:
-        if (learner.phase === LinkPhase.connected) return this.#introduce(learner, packet);
+        if (learner.phase === LinkPhase.connected) return this.#onLearnerInfo(learner, packet);
         break;
       case QuorumPacketType.ACKEPOCH:
-        if (learner.phase === LinkPhase.invited) return this.#acceptEpoch(learner, packet);
+        if (learner.phase === LinkPhase.leaderInfoSent) return this.#acceptEpoch(learner, packet);
         break;
       case QuorumPacketType.ACK:
         if (learner.phase >= LinkPhase.syncing) return this.#ack(learner, packet.zxid);
         break;
       case QuorumPacketType.PING:
-        if (!inStep) break;
-        learner.answered();
+        if (!synced) break;
+        learner.onPingResponse();
         this.#outbox.push({ type: "touch", link: learner.link, serverId: learner.serverId, data: packet.data });
         return;
       case QuorumPacketType.REQUEST:
@@ -242,32 +242,32 @@ export class LearnerLinks {
         this.#outbox.push({ type: "request", link: learner.link, serverId: learner.serverId, packet });
         return;
       case QuorumPacketType.REVALIDATE:
-        if (inStep) return this.#revalidate(learner, packet);
+        if (synced) return this.#revalidate(learner, packet);
         break;
     }
     throw new ProtocolError(`${quorumPacketName(packet.type)} is not expected now`);
   }
 
-  #introduce(learner: LearnerLink, packet: QuorumPacket): void {
+  #onLearnerInfo(learner: LearnerLink, packet: QuorumPacket): void {
     const { membership } = this.#options;
     const serverid = validateLearnerInfo(packet, this.#options);
     learner.extension = readLearnerExtension(packet.data);
     this.#replace(serverid);
     learner.serverId = serverid;
     learner.follower = packet.type === QuorumPacketType.FOLLOWERINFO;
-    learner.phase = LinkPhase.told;
+    learner.phase = LinkPhase.infoReceived;
     this.#byServer.set(serverid, learner);
     const acceptedEpoch = Math.max(0, zxidEpoch(packet.zxid));
     const admission = this.#admission;
-    const refusal = admission.introduced(learner, acceptedEpoch);
+    const refusal = admission.onLearnerInfo(learner, acceptedEpoch);
     if (refusal !== null) {
-      this.#invite(learner, refusal);
+      this.#sendLeaderInfo(learner, refusal);
       return this.#refuse(learner, `server ${serverid} ${refusal.reason}`);
     }
-    if (!this.#invites) return;
-    this.#invite(learner);
+    if (!this.#isEpochAnnounced) return;
+    this.#sendLeaderInfo(learner);
     const isShutOut = learner.follower && membership.isVoter(serverid) && acceptedEpoch > this.#epoch;
-    if (isShutOut && admission.makesWayFor(serverid)) this.#higherEpoch = acceptedEpoch;
+    if (isShutOut && admission.shouldYieldTo(serverid)) this.#higherEpoch = acceptedEpoch;
   }
 
   /** Disconnects a refused learner. Only a voter can do harm, so only a voter raises an alarm. */
@@ -284,7 +284,7 @@ export class LearnerLinks {
   #replace(serverId: number): void {
     const older = this.#byServer.get(serverId);
     if (older === undefined) return;
-    if (older.phase === LinkPhase.active && this.#outbox.nowMs - older.heardMs < this.#options.tickTimeMs) {
+    if (older.phase === LinkPhase.active && this.#outbox.nowMs - older.lastReceivedMs < this.#options.tickTimeMs) {
       throw new ProtocolError(
         `server ${serverId} is connected already: if two servers share this ID, give each a unique myid`,
       );
@@ -293,14 +293,14 @@ export class LearnerLinks {
   }
 
   /** Sends LEADERINFO to the waiting learners. Call once acceptedEpoch is durable. */
-  invite(epoch: number): void {
+  announceEpoch(epoch: number): void {
     this.#epoch = epoch;
-    this.#invites = true;
-    for (const learner of this.#links.values()) if (learner.phase === LinkPhase.told) this.#invite(learner);
+    this.#isEpochAnnounced = true;
+    for (const learner of this.#links.values()) if (learner.phase === LinkPhase.infoReceived) this.#sendLeaderInfo(learner);
   }
 
   /** Sends LEADERINFO. A refusal carries epoch 0, which both Vivarium and Apache learners reject. */
-  #invite(learner: LearnerLink, refusal?: Refusal): void {
+  #sendLeaderInfo(learner: LearnerLink, refusal?: Refusal): void {
     const epoch = refusal === undefined ? this.#epoch : 0;
     const { clusterId, isEstablished } = this.#admission;
     const fields = {
@@ -311,7 +311,7 @@ export class LearnerLinks {
       sessionSecret: refusal === undefined ? this.#options.sessionSecret : undefined,
     };
     learner.hasConfirmedId = clusterId?.isConfirmed ?? false;
-    learner.phase = LinkPhase.invited;
+    learner.phase = LinkPhase.leaderInfoSent;
     const extension = learner.extension === null ? undefined : { capabilities: OWN_CAPABILITIES, ...fields };
     const data = withExtension(encodeInt(QUORUM_PROTOCOL_VERSION), extension);
     this.send(learner.link, quorumPacket(QuorumPacketType.LEADERINFO, makeZxid(epoch, 0), data));
@@ -321,11 +321,11 @@ export class LearnerLinks {
     const history = { currentEpoch: packetData(int, packet), lastZxid: packet.zxid };
     learner.zxid = packet.zxid;
     if (this.#hasOtherOrigin(learner, packet.zxid)) learner.zxid = -1;
-    const refusal = this.#admission.accepted(learner, history);
+    const refusal = this.#admission.onAckEpoch(learner, history);
     if (refusal !== null)
       return this.#admission.isEstablished ? this.#refuse(learner, refusal) : this.#close(learner.link, refusal);
     learner.phase = LinkPhase.accepted;
-    this.#bringIntoStep(learner);
+    this.#startSync(learner);
   }
 
   /**
@@ -349,18 +349,18 @@ export class LearnerLinks {
       learners: () => this.#links.values(),
     });
     for (const learner of [...this.#links.values()]) {
-      if (learner.phase === LinkPhase.accepted) this.#bringIntoStep(learner);
+      if (learner.phase === LinkPhase.accepted) this.#startSync(learner);
     }
   }
 
-  #bringIntoStep(learner: LearnerLink): void {
+  #startSync(learner: LearnerLink): void {
     this.#closeIf(learner, this.#sync?.begin(learner));
   }
 
   logRead(link: Link, entries: readonly LogEntry[] | null): void {
     const learner = this.#links.get(link);
     if (learner?.phase !== LinkPhase.reading) return;
-    learner.deadlineMs = this.#outbox.nowMs + this.#patienceMs();
+    learner.deadlineMs = this.#outbox.nowMs + this.#syncTimeoutMs();
     this.#closeIf(learner, this.#sync?.logRead(learner, entries));
   }
 
@@ -370,7 +370,7 @@ export class LearnerLinks {
 
   snapshotSent(link: Link): void {
     const learner = this.#links.get(link);
-    if (learner !== undefined) learner.deadlineMs = this.#outbox.nowMs + this.#patienceMs();
+    if (learner !== undefined) learner.deadlineMs = this.#outbox.nowMs + this.#syncTimeoutMs();
   }
 
   #ack(learner: LearnerLink, zxid: Zxid): void {
@@ -397,7 +397,7 @@ export class LearnerLinks {
 
   #activate(learner: LearnerLink): void {
     const { tickTimeMs, syncLimit, learnerDetector } = this.#options;
-    learner.vigil = learnerDetector && new Vigil(learnerDetector, tickTimeMs / 2);
+    learner.liveness = learnerDetector && new LivenessMonitor(learnerDetector, tickTimeMs / 2);
     learner.activated(this.pings.round, this.#outbox.nowMs);
     learner.deadlineMs = this.#outbox.nowMs + syncLimit * tickTimeMs;
     this.send(learner.link, quorumPacket(QuorumPacketType.UPTODATE, -1));
@@ -412,7 +412,7 @@ export class LearnerLinks {
   /** Whether a server has stored this term's cluster ID, which it does before it acknowledges NEWLEADER. */
   hasStoredClusterId(serverId: number): boolean {
     return (
-      this.isInStep(serverId) && hasCapability(this.#byServer.get(serverId)?.extension, Capability.clusterIdentity)
+      this.isSynced(serverId) && hasCapability(this.#byServer.get(serverId)?.extension, Capability.clusterIdentity)
     );
   }
 
@@ -437,11 +437,11 @@ export class LearnerLinks {
   }
 
   /** Disconnects the learners that have timed out or have not acknowledged a proposal within syncLimit. */
-  closeLate(): void {
+  closeTimedOut(): void {
     const { tickTimeMs, syncLimit } = this.#options;
     for (const learner of [...this.#links.values()]) {
       if (this.#outbox.nowMs >= learner.deadlineMs) this.#close(learner.link, `server ${learner.serverId} is silent`);
-      else if (this.#outbox.nowMs >= (learner.vigil?.deadlineMs ?? never)) {
+      else if (this.#outbox.nowMs >= (learner.liveness?.deadlineMs ?? never)) {
         this.#close(learner.link, `server ${learner.serverId} is silent, and failureDetector.learners suspects it`);
       } else if (learner.phase >= LinkPhase.active && learner.lags(this.#outbox.nowMs, syncLimit * tickTimeMs)) {
         this.#close(learner.link, `server ${learner.serverId} did not log a proposal within ${syncLimit} ticks`);

@@ -7,7 +7,7 @@ import type { LinkOptions } from "./link-io.ts";
 import type { Outbox } from "./outbox.ts";
 import { newLeaderPacket } from "./packet-content.ts";
 import type { Rules } from "./rules.ts";
-import { planSync, planSyncFromDisk, type SyncPlan, type SyncQuestion } from "./sync-decision.ts";
+import { planSync, planSyncFromDisk, type SyncPlan, type SyncContext } from "./sync-decision.ts";
 
 const CONCURRENT_SYNCS = { snap: 10, diff: 100 };
 
@@ -47,9 +47,9 @@ export class LearnerSync {
    */
   begin(learner: LearnerLink): string | null {
     const { committedLog, syncFromDisk, outbox } = this.#options;
-    const plan = planSync(this.#question(learner));
-    if (plan.mode !== "readLog" || !(syncFromDisk ?? true)) return this.#carryOut(learner, plan);
-    const refusal = this.#enter(learner, "diff");
+    const plan = planSync(this.#contextFor(learner));
+    if (plan.mode !== "readLog" || !(syncFromDisk ?? true)) return this.#execute(learner, plan);
+    const refusal = this.#acquireSlot(learner, "diff");
     if (refusal !== null) return refusal;
     learner.phase = LinkPhase.reading;
     learner.deadlineMs = Number.POSITIVE_INFINITY;
@@ -63,10 +63,10 @@ export class LearnerSync {
    * @returns the reason to disconnect the learner, or null on success
    */
   logRead(learner: LearnerLink, entries: readonly LogEntry[] | null): string | null {
-    return this.#carryOut(learner, planSyncFromDisk(this.#question(learner), entries ?? []));
+    return this.#execute(learner, planSyncFromDisk(this.#contextFor(learner), entries ?? []));
   }
 
-  #question({ zxid }: LearnerLink): SyncQuestion {
+  #contextFor({ zxid }: LearnerLink): SyncContext {
     const { epoch, committedLog: log, rules } = this.#options;
     return { learner: zxid, epoch, log, rules };
   }
@@ -75,11 +75,11 @@ export class LearnerSync {
    * Enforces the limit on concurrent syncs. Followers count towards it, but only observers are rejected and must retry,
    * so that observers cannot starve followers.
    */
-  #enter(learner: LearnerLink, kind: SyncKind): string | null {
+  #acquireSlot(learner: LearnerLink, kind: SyncKind): string | null {
     const { learners, concurrentSyncs } = this.#options;
     const limit = (concurrentSyncs ?? CONCURRENT_SYNCS)[kind];
-    const underWay = [...learners()].filter((other) => other !== learner && other.sync === kind).length;
-    if (!learner.follower && underWay >= limit) {
+    const inProgress = [...learners()].filter((other) => other !== learner && other.sync === kind).length;
+    if (!learner.follower && inProgress >= limit) {
       const what = kind === "snap" ? "SNAP" : "DIFF";
       return `the limit of ${limit} concurrent ${what} syncs is reached: observer ${learner.serverId} must retry`;
     }
@@ -88,8 +88,8 @@ export class LearnerSync {
   }
 
   /** Sends the sync, the outstanding proposals and NEWLEADER. From here on the learner receives every transaction. */
-  #carryOut(learner: LearnerLink, plan: SyncPlan): string | null {
-    const refusal = this.#enter(learner, plan.mode === "diff" || plan.mode === "trunc" ? "diff" : "snap");
+  #execute(learner: LearnerLink, plan: SyncPlan): string | null {
+    const refusal = this.#acquireSlot(learner, plan.mode === "diff" || plan.mode === "trunc" ? "diff" : "snap");
     if (refusal !== null) return refusal;
     const { membership, rules, outbox, feed } = this.#options;
     const to = [learner.link];

@@ -1,5 +1,5 @@
-import { broken, Fifo, invariant } from "@vivarium/core/base";
-import { Vigil } from "@vivarium/core/failure-detector";
+import { unreachable, Fifo, invariant } from "@vivarium/core/base";
+import { LivenessMonitor } from "@vivarium/core/failure-detector";
 import { encode, ProtocolError, utf8Read } from "@vivarium/core/jute";
 import {
   Capability,
@@ -85,7 +85,7 @@ export class Learner {
   #acknowledges: boolean;
   readonly #unacked = new Fifo<Zxid>();
   readonly #syncs = new Fifo<number>();
-  readonly #vigil: Vigil | undefined;
+  readonly #liveness: LivenessMonitor | undefined;
   #deadlineMs = never;
   #nowMs = 0;
   #outputs: LearnerOutput[] = [];
@@ -97,7 +97,7 @@ export class Learner {
     this.#rules = options.rules ?? allRules;
     this.#acknowledges = options.role !== Role.observer;
     this.#history = new LearnerHistory(lastZxid, committedLog, this.#rules);
-    this.#vigil = options.leaderDetector && new Vigil(options.leaderDetector, options.tickTimeMs / 2);
+    this.#liveness = options.leaderDetector && new LivenessMonitor(options.leaderDetector, options.tickTimeMs / 2);
     committedLog.keepAfter = never;
   }
 
@@ -138,7 +138,7 @@ export class Learner {
     this.#nowMs = nowMs;
     this.#outputs = [];
     try {
-      this.#take(input);
+      this.#handle(input);
       while (this.#busy === null && this.#waiting.length > 0) this.#packet(this.#waiting.shift() as QuorumPacket);
     } catch (error) {
       if (!(error instanceof ProtocolError)) throw error;
@@ -147,21 +147,21 @@ export class Learner {
     return this.#outputs;
   }
 
-  #take(input: LearnerInput): void {
+  #handle(input: LearnerInput): void {
     if (input.type === this.#busy) {
       this.#busy = null;
-      this.#patience();
+      this.#resetTimeout();
     }
     switch (input.type) {
       case "start":
-        return this.#introduce(input);
+        return this.#sendLearnerInfo(input);
       case "leaderVerified":
         return this.#acceptEpoch();
       case "packet":
         this.#waiting.push(input.packet);
-        return this.#patience();
+        return this.#resetTimeout();
       case "alive":
-        return this.#patience();
+        return this.#resetTimeout();
       case "disconnected":
         return this.#stepDown("the connection to the leader ended");
       case "acceptedEpochStored":
@@ -186,7 +186,7 @@ export class Learner {
         return this.#send(QuorumPacketType.REVALIDATE, -1, encode(RevalidateRequest, input));
       case "tick":
         if (this.#nowMs < this.deadlineMs) return;
-        if (this.#deadlineMs !== this.#vigil?.deadlineMs) return this.#stepDown("the leader is silent");
+        if (this.#deadlineMs !== this.#liveness?.deadlineMs) return this.#stepDown("the leader is silent");
         return this.#stepDown("the leader is silent, and failureDetector.leader suspects it");
     }
   }
@@ -200,12 +200,12 @@ export class Learner {
   }
 
   /** Restarts the leader timeout, after data from the leader or after a period in which the learner was not reading. */
-  #patience(): void {
+  #resetTimeout(): void {
     const { tickTimeMs, initLimit, syncLimit } = this.#options;
     this.#deadlineMs = this.#nowMs + tickTimeMs * (this.#phase < LearnerPhase.synced ? initLimit : syncLimit);
-    if (this.#vigil === undefined || !this.isServing) return;
-    this.#vigil.heard(this.#nowMs);
-    this.#deadlineMs = Math.min(this.#deadlineMs, this.#vigil.deadlineMs);
+    if (this.#liveness === undefined || !this.isServing) return;
+    this.#liveness.recordActivity(this.#nowMs);
+    this.#deadlineMs = Math.min(this.#deadlineMs, this.#liveness.deadlineMs);
   }
 
   #packet(packet: QuorumPacket): void {
@@ -229,14 +229,14 @@ export class Learner {
 
   // Discovery.
 
-  #introduce({ fields, maxToldEpoch = never }: LearnerInput & { type: "start" }): void {
+  #sendLearnerInfo({ fields, maxReportedEpoch = never }: LearnerInput & { type: "start" }): void {
     const { id, role, acceptedEpoch, currentEpoch, lastZxid, configVersion } = this.#options;
     const type = role === Role.observer ? QuorumPacketType.OBSERVERINFO : QuorumPacketType.FOLLOWERINFO;
     const info = { serverid: id, protocolVersion: QUORUM_PROTOCOL_VERSION, configVersion };
-    this.#patience();
+    this.#resetTimeout();
     const extension = { capabilities: OWN_CAPABILITIES, history: { currentEpoch, lastZxid }, ...fields };
-    const toldEpoch = Math.min(acceptedEpoch, maxToldEpoch);
-    this.#send(type, makeZxid(toldEpoch, 0), withExtension(encode(LearnerInfo, info), extension));
+    const reportedEpoch = Math.min(acceptedEpoch, maxReportedEpoch);
+    this.#send(type, makeZxid(reportedEpoch, 0), withExtension(encode(LearnerInfo, info), extension));
   }
 
   #leaderInfo(packet: QuorumPacket): void {
@@ -358,7 +358,7 @@ export class Learner {
 
   #ackNewLeader(): void {
     this.#phase = LearnerPhase.synced;
-    this.#patience();
+    this.#resetTimeout();
     if (!this.#newLeaderAcked) this.#sendNewLeaderAck();
   }
 
@@ -435,7 +435,7 @@ export class Learner {
     if (!this.#acknowledges) return;
     for (let i = from; i < to; i++) {
       const output = this.#outputs[i];
-      const { zxid } = output?.type === "append" ? output : broken("LearnerHistory.append emits only append outputs");
+      const { zxid } = output?.type === "append" ? output : unreachable("LearnerHistory.append emits only append outputs");
       if (this.#rules.ackAfterFlush) this.#unacked.push(zxid);
       else this.#send(QuorumPacketType.ACK, zxid);
     }

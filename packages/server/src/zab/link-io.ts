@@ -36,8 +36,8 @@ export interface LearnerCounts {
   readonly syncedNonVotingFollowers: number;
   readonly syncedObservers: number;
   /** The number of SNAP syncs and DIFF syncs in progress. */
-  readonly snapshotsUnderWay: number;
-  readonly differencesUnderWay: number;
+  readonly snapSyncsInProgress: number;
+  readonly diffSyncsInProgress: number;
 }
 
 /** The state of one learner, for flow control. */

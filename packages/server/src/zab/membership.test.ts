@@ -16,7 +16,7 @@ function membership(version: number, ids: readonly number[]): VersionedMembershi
 }
 
 const make = (next?: VersionedMembership, mayChange = true) =>
-  new Membership({ id: 1, inForce: membership(1, [1, 2, 3]), next, mayChange });
+  new Membership({ id: 1, active: membership(1, [1, 2, 3]), next, mayChange });
 
 const decides = (membership: Membership, ...ids: number[]): boolean => membership.hasQuorum((id) => ids.includes(id));
 
@@ -38,10 +38,10 @@ test("a quorum of both the active and the proposed membership is required until 
 
 test("a joining server uses its proposed address, and reverts if the proposal is discarded", () => {
   const [joiner] = membership(0, [4]).members;
-  const four = new Membership({ id: 4, inForce: membership(1, [1, 2, 3]), joiner, mayChange: true });
+  const four = new Membership({ id: 4, active: membership(1, [1, 2, 3]), joiner, mayChange: true });
   four.propose(textOf(2, [1, 2, 4]).replace("s4:2888:3888", "s4:2999:3999"));
   assert.deepEqual(four.self.addresses, [{ host: "s4", quorumPort: 2999, electionPort: 3999 }]);
-  four.seen(textOf(1, [1, 2, 3]));
+  four.onNewLeader(textOf(1, [1, 2, 3]));
   four.established(start);
   assert.deepEqual(four.self, joiner);
 });
@@ -55,7 +55,7 @@ test("a proposed membership that the leader does not know is discarded", () => {
   both.beginTerm({ leads: false });
   both.established(start);
   assert.equal(decides(both, 1, 2), false, "an old leader does not send its membership");
-  both.seen(textOf(1, [1, 2, 3]));
+  both.onNewLeader(textOf(1, [1, 2, 3]));
   assert.equal(decides(both, 1, 2), false, "not before it is established");
   both.established(start);
   assert.deepEqual([decides(both, 1, 2), both.version], [true, 1]);
@@ -64,7 +64,7 @@ test("a proposed membership that the leader does not know is discarded", () => {
 test("the leader's last seen membership replaces a conflicting proposal", () => {
   const both = make(membership(7, [3, 4, 5]));
   both.beginTerm({ leads: false });
-  both.seen(textOf(5, [1, 6]));
+  both.onNewLeader(textOf(5, [1, 6]));
   assert.deepEqual([decides(both, 1, 2), decides(both, 1, 2, 6)], [false, true]);
 });
 
@@ -72,7 +72,7 @@ test("a reconfiguration takes effect at its commit, not when an Apache leader se
   const change = 0x100000004;
   const one = make();
   one.beginTerm({ leads: false });
-  one.seen(textOf(change, [1, 4]));
+  one.onNewLeader(textOf(change, [1, 4]));
   one.established({ epoch: 1, delivered: 0x100000003 });
   assert.deepEqual([one.version, decides(one, 1, 2), decides(one, 1, 2, 4)], [1, false, true]);
   one.propose(textOf(change, [1, 4]));
@@ -84,13 +84,13 @@ test("a reconfiguration takes effect at its commit, not when an Apache leader se
 
 test("another server's active membership is adopted if it is newer", () => {
   const one = make();
-  assert.equal(one.learned(textOf(1, [1])), false);
-  assert.equal(one.learned("server.1=invalid"), false);
-  assert.equal(one.learned("version=5"), false);
-  assert.equal(one.learned(textOf(2, [1, 4])), true);
+  assert.equal(one.adoptIfNewer(textOf(1, [1])), false);
+  assert.equal(one.adoptIfNewer("server.1=invalid"), false);
+  assert.equal(one.adoptIfNewer("version=5"), false);
+  assert.equal(one.adoptIfNewer(textOf(2, [1, 4])), true);
   assert.deepEqual([one.version, decides(one, 1, 4), decides(one, 1, 2)], [2, true, false]);
   const both = make(membership(9, [1, 5]));
-  both.learned(textOf(8, [1, 4]));
+  both.adoptIfNewer(textOf(8, [1, 4]));
   assert.deepEqual(
     [decides(both, 1, 4), decides(both, 1, 4, 5)],
     [false, true],
@@ -99,8 +99,8 @@ test("another server's active membership is adopted if it is newer", () => {
 });
 
 test("the first leader gives the membership a version", () => {
-  const inForce = { ...membership(0, [1, 2, 3]), version: 0 };
-  const one = new Membership({ id: 1, inForce, mayChange: true });
+  const active = { ...membership(0, [1, 2, 3]), version: 0 };
+  const one = new Membership({ id: 1, active, mayChange: true });
   one.beginTerm({ leads: true });
   one.beginEpoch(0x100000000);
   assert.equal(one.newLeaderText, textOf(0x100000000, [1, 2, 3]));
@@ -123,19 +123,19 @@ test("a server that changes address is contacted at both addresses, and listens 
 
 test("a removed server follows without voting", () => {
   const one = make();
-  one.learned(`${textOf(2, [2, 3]).replace("version", "server.1=s1:2888:3888:observer\nversion")}`);
+  one.adoptIfNewer(`${textOf(2, [2, 3]).replace("version", "server.1=s1:2888:3888:observer\nversion")}`);
   assert.equal(one.role, "observer");
-  one.learned(textOf(3, [2, 3]));
+  one.adoptIfNewer(textOf(3, [2, 3]));
   assert.deepEqual([one.role, one.isVoter(1), one.self.id], ["participant", false, 1]);
 });
 
 test("with reconfigEnabled=false only the configured membership is used", () => {
   const one = make(membership(2, [3, 4, 5]), false);
   one.beginTerm({ leads: false });
-  one.seen(textOf(3, [1]));
+  one.onNewLeader(textOf(3, [1]));
   one.established(start);
   one.propose(textOf(4, [1]));
   one.commit(4);
-  assert.equal(one.learned(textOf(4, [1])), false);
+  assert.equal(one.adoptIfNewer(textOf(4, [1])), false);
   assert.deepEqual([one.text, one.newLeaderText, decides(one, 1, 2)], [textOf(1, [1, 2, 3]), one.text, true]);
 });

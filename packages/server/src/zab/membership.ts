@@ -1,4 +1,4 @@
-import { broken, invariant } from "@vivarium/core/base";
+import { unreachable, invariant } from "@vivarium/core/base";
 import {
   formatMembership,
   type Member,
@@ -16,7 +16,7 @@ import { type QuorumVerifier, quorumVerifier, type ServerSet } from "./quorum-ve
 export interface MembershipOptions {
   /** This server's ID. */
   readonly id: number;
-  readonly inForce: VersionedMembership;
+  readonly active: VersionedMembership;
   /** This server's entry, if the active membership does not list it. */
   readonly joiner?: Member | undefined;
   /** The proposed membership from `zoo.cfg.dynamic.next`, if that file exists. */
@@ -54,7 +54,7 @@ export class Membership {
   readonly members = new Map<number, Member>();
   /** Called synchronously after each change. */
   onChange: () => void = () => {};
-  #inForce: VersionedMembership;
+  #active: VersionedMembership;
   #committed: QuorumVerifier;
   /** This server's entry in the last active membership that listed it, or its entry at startup. */
   #own: Member | undefined;
@@ -64,32 +64,32 @@ export class Membership {
    * A proposed membership that another member reported in a notification. It is not used for quorums, but its voters
    * can be candidates.
    */
-  #rumour: VersionedMembership | null = null;
+  #peerProposal: VersionedMembership | null = null;
   /**
    * The membership of this term's leader, from NEWLEADER. Null until then, and with old leaders that do not send it.
    */
-  #ofLeader: VersionedMembership | null = null;
+  #leaderMembership: VersionedMembership | null = null;
 
-  constructor({ id, inForce, joiner, next, mayChange, hasOracle = false }: MembershipOptions) {
+  constructor({ id, active, joiner, next, mayChange, hasOracle = false }: MembershipOptions) {
     this.id = id;
     this.mayChange = mayChange;
     this.oracle = hasOracle ? new Oracle() : null;
-    this.#inForce = inForce;
-    this.#committed = quorumVerifier(inForce);
+    this.#active = active;
+    this.#committed = quorumVerifier(active);
     this.#own = joiner;
-    this.#list();
+    this.#rebuildMembers();
     invariant(this.members.has(id), "a member is in its ensemble: the configuration was checked");
-    if (next !== undefined && mayChange && next.version > inForce.version) this.#expect(next);
+    if (next !== undefined && mayChange && next.version > active.version) this.#setProposed(next);
   }
 
   /** This server's entry, with the addresses that its peers use. */
   get self(): Member {
-    return this.members.get(this.id) ?? broken("the member map always contains this server");
+    return this.members.get(this.id) ?? unreachable("the member map always contains this server");
   }
 
   /** This server's role. A server that is not listed follows without voting. */
   get role(): Role {
-    return this.#inForce.members.find(({ id }) => id === this.id)?.role ?? Role.participant;
+    return this.#active.members.find(({ id }) => id === this.id)?.role ?? Role.participant;
   }
 
   /** The quorum verifier of the active membership. */
@@ -111,7 +111,7 @@ export class Membership {
    * The servers with which this server exchanges votes: `voters`, plus the voters of a proposal that a peer reported.
    */
   get electorate(): number[] {
-    return [...new Set([...this.voters, ...votersOf(this.#rumour)])];
+    return [...new Set([...this.voters, ...votersOf(this.#peerProposal)])];
   }
 
   isVoter(id: number): boolean {
@@ -120,7 +120,7 @@ export class Membership {
 
   /** Whether the active membership lists that server as an observer. */
   isObserver(id: number): boolean {
-    return this.#inForce.members.some((member) => member.id === id && member.role === Role.observer);
+    return this.#active.members.some((member) => member.id === id && member.role === Role.observer);
   }
 
   /** Whether the membership in another server's notification lists this server as a voter. True if it sent none. */
@@ -132,8 +132,8 @@ export class Membership {
 
   /** A server of weight 0 never leads. */
   weight(id: number): number {
-    const isRumoured = votersOf(this.#rumour).includes(id) && (this.#rumour?.weights.get(id) ?? 1) > 0;
-    return Math.max(this.#committed.weight(id), this.#proposed?.weight(id) ?? 0, isRumoured ? 1 : 0);
+    const isInPeerProposal = votersOf(this.#peerProposal).includes(id) && (this.#peerProposal?.weights.get(id) ?? 1) > 0;
+    return Math.max(this.#committed.weight(id), this.#proposed?.weight(id) ?? 0, isInPeerProposal ? 1 : 0);
   }
 
   /** Whether `set` is a quorum of the active membership and of the proposed one, if any. */
@@ -142,7 +142,7 @@ export class Membership {
   }
 
   #decides({ voters, hasQuorum }: QuorumVerifier, set: ServerSet): boolean {
-    return hasQuorum(set) || (set(this.id) && (this.oracle?.letsDecide(voters, this.id) ?? false));
+    return hasQuorum(set) || (set(this.id) && (this.oracle?.allowsSoloQuorum(voters, this.id) ?? false));
   }
 
   /**
@@ -156,8 +156,8 @@ export class Membership {
     });
   }
 
-  get inForce(): VersionedMembership {
-    return this.#inForce;
+  get active(): VersionedMembership {
+    return this.#active;
   }
 
   /**
@@ -165,25 +165,25 @@ export class Membership {
    * configuration.
    */
   get version(): Zxid {
-    return this.#inForce.version;
+    return this.#active.version;
   }
 
   /** The active membership in the format of /zookeeper/config. */
   get text(): string {
-    return formatMembership(this.#inForce);
+    return formatMembership(this.#active);
   }
 
   /**
    * The membership as sent in notifications. The proposed membership comes first, as comment lines that Apache servers
    * ignore.
    */
-  get rumouredText(): string {
+  get notificationText(): string {
     if (this.#next === null) return this.text;
-    return `${formatMembership(this.#next).replace(/^/gm, RUMOUR)}\n${this.text}`;
+    return `${formatMembership(this.#next).replace(/^/gm, PROPOSED_PREFIX)}\n${this.text}`;
   }
 
   get lastSeen(): VersionedMembership {
-    return this.#next ?? this.#inForce;
+    return this.#next ?? this.#active;
   }
 
   // Reconfiguration
@@ -191,7 +191,7 @@ export class Membership {
   /** Records a proposed reconfiguration. From now on, decisions also need a quorum of the new membership. */
   propose(text: string): void {
     const membership = this.#read(text);
-    if (membership !== null && membership.version > this.lastSeen.version) this.#expect(membership);
+    if (membership !== null && membership.version > this.lastSeen.version) this.#setProposed(membership);
   }
 
   /** Activates the proposed membership if `zxid` is its transaction. */
@@ -206,16 +206,16 @@ export class Membership {
    */
   keepsLeader(id: number): boolean {
     const next = this.lastSeen.members.find((member) => member.id === id);
-    const now = id === this.id ? this.self : this.#inForce.members.find((member) => member.id === id);
+    const now = id === this.id ? this.self : this.#active.members.find((member) => member.id === id);
     if (next === undefined || now === undefined || next.role === Role.observer) return false;
-    return quorumDoors(next) === quorumDoors(now);
+    return quorumAddressKey(next) === quorumAddressKey(now);
   }
 
   // Leader terms
 
   /** Starts a term. `leads` is true if this server is the leader. */
   beginTerm({ leads }: { leads: boolean }): void {
-    this.#ofLeader = leads ? this.lastSeen : null;
+    this.#leaderMembership = leads ? this.lastSeen : null;
   }
 
   /**
@@ -225,22 +225,22 @@ export class Membership {
    */
   beginEpoch(zxid: Zxid): void {
     if (!this.mayChange || this.lastSeen.version > 0) return;
-    this.#expect({ ...this.#inForce, version: zxid });
-    this.#ofLeader = this.lastSeen;
+    this.#setProposed({ ...this.#active, version: zxid });
+    this.#leaderMembership = this.lastSeen;
   }
 
   /** The membership that this server sends in NEWLEADER. A learner that acknowledges NEWLEADER has seen it too. */
   get newLeaderText(): string {
-    return formatMembership(this.#ofLeader ?? this.#inForce);
+    return formatMembership(this.#leaderMembership ?? this.#active);
   }
 
   /** Records the membership from the leader's NEWLEADER. It may or may not be committed. */
-  seen(text: string): void {
+  onNewLeader(text: string): void {
     const membership = this.#read(text);
-    this.#ofLeader = membership;
+    this.#leaderMembership = membership;
     // A conflicting proposal cannot have reached a quorum, or the leader would know it.
     const isNext = membership !== null && membership.version > this.version;
-    if (isNext && membership.version !== this.lastSeen.version) this.#expect(membership);
+    if (isNext && membership.version !== this.lastSeen.version) this.#setProposed(membership);
   }
 
   /**
@@ -250,7 +250,7 @@ export class Membership {
    * @param delivered the last transaction that this server knows to be committed
    */
   established({ epoch, delivered }: { epoch: number; delivered: Zxid }): void {
-    const membership = this.#ofLeader;
+    const membership = this.#leaderMembership;
     if (membership === null) return;
     const { version } = membership;
     const isOfThisEpoch = zxidEpoch(version) === epoch && zxidCounter(version) > 0;
@@ -262,13 +262,13 @@ export class Membership {
    * its reconfiguration. If a server added by it has the longest log, all voters must be able to reach and elect that
    * server.
    */
-  heard(text: string): void {
-    const lines = text.split("\n").filter((line) => line.startsWith(RUMOUR));
+  recordPeerProposal(text: string): void {
+    const lines = text.split("\n").filter((line) => line.startsWith(PROPOSED_PREFIX));
     const membership =
-      lines.length === 0 ? null : this.#read(lines.map((line) => line.slice(RUMOUR.length)).join("\n"));
-    if (membership === null || membership.version <= (this.#rumour ?? this.lastSeen).version) return;
-    this.#rumour = membership;
-    this.#list();
+      lines.length === 0 ? null : this.#read(lines.map((line) => line.slice(PROPOSED_PREFIX.length)).join("\n"));
+    if (membership === null || membership.version <= (this.#peerProposal ?? this.lastSeen).version) return;
+    this.#peerProposal = membership;
+    this.#rebuildMembers();
   }
 
   /** Whether the active membership is newer than the one in `text`. */
@@ -281,13 +281,13 @@ export class Membership {
    * Adopts another server's active membership from a notification, if it is newer.
    * @returns whether it was adopted
    */
-  learned(text: string): boolean {
+  adoptIfNewer(text: string): boolean {
     const membership = text === this.text ? null : this.#read(text);
     if (membership === null || membership.version <= this.version) return false;
     const later = this.#next !== null && this.#next.version > membership.version ? this.#next : null;
     this.#activate(membership);
     // The later proposal may also be committed, possibly with this server's ACK.
-    if (later !== null) this.#expect(later);
+    if (later !== null) this.#setProposed(later);
     return true;
   }
 
@@ -296,58 +296,58 @@ export class Membership {
     return membership === null || "problem" in membership || membership.members.length === 0 ? null : membership;
   }
 
-  #expect(membership: VersionedMembership): void {
+  #setProposed(membership: VersionedMembership): void {
     this.#next = membership;
     this.#proposed = quorumVerifier(membership);
-    this.#list();
+    this.#rebuildMembers();
     this.onChange();
   }
 
   /** Activates a committed membership and discards any proposed one. An older membership is ignored. */
   #activate(membership: VersionedMembership): void {
     if (!this.mayChange || membership.version < this.version) return;
-    const isNews = membership.version > this.version;
-    if (!isNews && this.#next === null) return;
-    if (isNews) this.#inForce = membership;
-    if (this.#ofLeader !== null) this.#ofLeader = this.#inForce;
-    this.#committed = quorumVerifier(this.#inForce);
-    this.#next = this.#proposed = this.#rumour = null;
-    this.#list();
+    const isNewer = membership.version > this.version;
+    if (!isNewer && this.#next === null) return;
+    if (isNewer) this.#active = membership;
+    if (this.#leaderMembership !== null) this.#leaderMembership = this.#active;
+    this.#committed = quorumVerifier(this.#active);
+    this.#next = this.#proposed = this.#peerProposal = null;
+    this.#rebuildMembers();
     this.onChange();
   }
 
-  #list(): void {
+  #rebuildMembers(): void {
     this.members.clear();
-    for (const member of this.#inForce.members) this.members.set(member.id, member);
+    for (const member of this.#active.members) this.members.set(member.id, member);
     this.#own = this.members.get(this.id) ?? this.#own;
     if (this.#own !== undefined && !this.members.has(this.id)) {
       // Peers know a joining server only from the proposal and may elect it, so it must use the proposed addresses.
       const { addresses } = this.#next?.members.find(({ id }) => id === this.id) ?? this.#own;
       this.members.set(this.id, { ...this.#own, addresses });
     }
-    for (const member of [...(this.#next?.members ?? []), ...(this.#rumour?.members ?? [])]) {
+    for (const member of [...(this.#next?.members ?? []), ...(this.#peerProposal?.members ?? [])]) {
       const now = this.members.get(member.id);
       if (now === undefined) this.members.set(member.id, member);
-      else if (member.id !== this.id) this.members.set(member.id, { ...now, addresses: ofBoth(now, member) });
+      else if (member.id !== this.id) this.members.set(member.id, { ...now, addresses: mergeAddresses(now, member) });
     }
   }
 }
 
-const RUMOUR = "#proposed: ";
+const PROPOSED_PREFIX = "#proposed: ";
 
 function votersOf(membership: VersionedMembership | null): number[] {
   return (membership?.members ?? []).filter(({ role }) => role === Role.participant).map(({ id }) => id);
 }
 
-const doorOf = ({ host, quorumPort, electionPort }: MemberAddress): string => `${host} ${quorumPort} ${electionPort}`;
+const addressKey = ({ host, quorumPort, electionPort }: MemberAddress): string => `${host} ${quorumPort} ${electionPort}`;
 
 /** The member may or may not have moved yet, so peers try both its current and its proposed addresses. */
-function ofBoth(now: Member, next: Member): MemberAddress[] {
-  const known = new Set(now.addresses.map(doorOf));
-  return [...now.addresses, ...next.addresses.filter((address) => !known.has(doorOf(address)))];
+function mergeAddresses(now: Member, next: Member): MemberAddress[] {
+  const known = new Set(now.addresses.map(addressKey));
+  return [...now.addresses, ...next.addresses.filter((address) => !known.has(addressKey(address)))];
 }
 
-function quorumDoors({ addresses }: Member): string {
+function quorumAddressKey({ addresses }: Member): string {
   return addresses
     .map(({ host, quorumPort }) => `${host} ${quorumPort}`)
     .sort()

@@ -40,14 +40,14 @@ function observersOnly(clusterId: () => ClusterId | null): Admission {
     get clusterId() {
       return clusterId();
     },
-    introduced(learner) {
+    onLearnerInfo(learner) {
       const { serverId, follower, extension } = learner;
       if (follower) throw new ProtocolError(`server ${serverId} is not an observer: it must connect to the leader`);
       const reason = identityRefusal(clusterId(), learner, extension?.history?.lastZxid ?? -1);
       return reason === null ? null : { reason, isFinal: true };
     },
-    makesWayFor: () => false,
-    accepted(learner, { lastZxid }) {
+    shouldYieldTo: () => false,
+    onAckEpoch(learner, { lastZxid }) {
       const reason = identityRefusal(clusterId(), learner, lastZxid);
       return reason === null ? null : `server ${learner.serverId} ${reason}`;
     },
@@ -73,14 +73,14 @@ export class ObserverMaster {
    * Deferred ACKEPOCH packets of observers that are ahead of this follower. They are processed once the follower has
    * caught up.
    */
-  #early: { readonly link: Link; readonly packet: QuorumPacket }[] = [];
+  #deferred: { readonly link: Link; readonly packet: QuorumPacket }[] = [];
   #nextHalfTickMs = Number.NEGATIVE_INFINITY;
 
   constructor(options: ObserverMasterOptions) {
     const { membership, committedLog, epoch, clusterId = () => null, rules = allRules } = options;
     this.#options = options;
     this.#links = new LearnerLinks(options, rules, new Proposals(membership), observersOnly(clusterId));
-    this.#links.invite(epoch);
+    this.#links.announceEpoch(epoch);
     this.#links.syncAll();
     this.#links.activateAll();
     committedLog.keepAfter = committedLog.last;
@@ -111,11 +111,11 @@ export class ObserverMaster {
   step(input: ObserverMasterInput, nowMs: number): LinkOutput[] {
     const outputs: LinkOutput[] = [];
     this.#links.begin(outputs, nowMs);
-    this.#take(input, nowMs);
+    this.#handle(input, nowMs);
     return outputs;
   }
 
-  #take(input: ObserverMasterInput, nowMs: number): void {
+  #handle(input: ObserverMasterInput, nowMs: number): void {
     const links = this.#links;
     switch (input.type) {
       case "connected":
@@ -152,7 +152,7 @@ export class ObserverMaster {
     if (packet.type !== QuorumPacketType.ACKEPOCH || !this.#isAhead(packet.zxid)) {
       return this.#links.packet(link, packet);
     }
-    this.#early.push({ link, packet: copyOfPacket(packet) });
+    this.#deferred.push({ link, packet: copyOfPacket(packet) });
   }
 
   /** Syncing an observer that is ahead would truncate committed transactions that this follower is about to receive. */
@@ -170,13 +170,13 @@ export class ObserverMaster {
     const { feed } = this.#links;
     if (designatedLeader === undefined) feed.commit(zxid, entry);
     else feed.commitMembership(zxid, entry, designatedLeader);
-    if (this.#early.length > 0) for (const early of this.#early.splice(0)) this.#packet(early);
+    if (this.#deferred.length > 0) for (const early of this.#deferred.splice(0)) this.#packet(early);
   }
 
   #tick(nowMs: number): void {
     if (nowMs < this.#nextHalfTickMs) return;
     this.#nextHalfTickMs = nowMs + this.#options.tickTimeMs / 2;
-    this.#links.closeLate();
+    this.#links.closeTimedOut();
     this.#links.announceClusterId();
     this.#links.ping(this.#last);
   }

@@ -9,7 +9,7 @@ test("an observer returns to a voter's earlier round once per interval, so notif
   const machine = new FastLeaderElection({ id: 4, participant: false, membership: membershipOf([1, 2, 3]) });
   machine.step({ type: "look", zxid: 5, peerEpoch: 1 }, 0);
   /** Delivers a voter's notification, and returns the rounds that the observer broadcasts in response. */
-  const hear = (from: number, electionEpoch: number, nowMs: number): number[] => {
+  const receive = (from: number, electionEpoch: number, nowMs: number): number[] => {
     const vote = { leader: from, zxid: 9, electionEpoch, peerEpoch: 1 };
     const notification = { ...vote, state: ServerState.LOOKING, version: NOTIFICATION_VERSION, config: null };
     const outputs = machine.step({ type: "notification", from, notification }, nowMs);
@@ -17,6 +17,6 @@ test("an observer returns to a voter's earlier round once per interval, so notif
       ...new Set(outputs.flatMap((output) => (output.type === "notify" ? output.notification.electionEpoch : []))),
     ];
   };
-  const announced = [hear(1, 4, 0), hear(2, 1, 1), hear(1, 4, 2), hear(2, 1, 3), hear(1, 4, 4), hear(2, 1, 201)];
+  const announced = [receive(1, 4, 0), receive(2, 1, 1), receive(1, 4, 2), receive(2, 1, 3), receive(1, 4, 4), receive(2, 1, 201)];
   assert.deepEqual(announced, [[4], [1], [4], [], [], [1]]);
 });

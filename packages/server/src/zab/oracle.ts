@@ -15,7 +15,7 @@ export class Oracle {
   isAlone = true;
 
   /** Whether server `id` is a quorum of `voters` on its own. */
-  letsDecide(voters: readonly number[], id: number): boolean {
+  allowsSoloQuorum(voters: readonly number[], id: number): boolean {
     return this.permits && this.isAlone && isPair(voters) && voters.includes(id);
   }
 

@@ -26,7 +26,7 @@ export class PendingSyncs {
   readonly #waiting = new Fifo<PendingSync>();
   readonly #pings: PingRounds;
   /** The last PING round started for a sync request. */
-  #asked = 0;
+  #requestedRound = 0;
 
   constructor(pings: PingRounds) {
     this.#pings = pings;
@@ -49,8 +49,8 @@ export class PendingSyncs {
   /** Whether the leader must start a PING round now, because a request waits for a round that has not started. */
   needsRound(): boolean {
     const { round } = this.#pings;
-    if ((this.#waiting.last()?.round ?? 0) <= round || !this.#pings.isAnswered(this.#asked)) return false;
-    this.#asked = round + 1;
+    if ((this.#waiting.last()?.round ?? 0) <= round || !this.#pings.isAnswered(this.#requestedRound)) return false;
+    this.#requestedRound = round + 1;
     return true;
   }
 }

@@ -1,6 +1,6 @@
 import { Fifo, invariant } from "@vivarium/core/base";
 import { assertEntryZxid, type Zxid } from "@vivarium/core/protocol";
-import { ENTRY_BYTES, type LogEntry } from "./committed-log.ts";
+import { ENTRY_OVERHEAD_BYTES, type LogEntry } from "./committed-log.ts";
 import type { Membership } from "./membership.ts";
 
 /**
@@ -42,7 +42,7 @@ export class Proposals {
     invariant(zxid > (this.#outstanding.last()?.zxid ?? -1), "proposals are made in the order of their zxids");
     assertEntryZxid(entry, zxid, "that is proposed");
     this.#outstanding.push({ zxid, entry });
-    this.#bytes += entry.length + ENTRY_BYTES;
+    this.#bytes += entry.length + ENTRY_OVERHEAD_BYTES;
   }
 
   /** Records that a server has durably logged all proposals up to `zxid`. */
@@ -70,7 +70,7 @@ export class Proposals {
   nextCommitted(): LogEntry | undefined {
     const first = this.#outstanding.at(0);
     if (first === undefined || !this.isAcknowledged(first.zxid)) return undefined;
-    this.#bytes -= first.entry.length + ENTRY_BYTES;
+    this.#bytes -= first.entry.length + ENTRY_OVERHEAD_BYTES;
     return this.#outstanding.shift();
   }
 

@@ -8,7 +8,7 @@ import {
   type ReconfigRequest,
   type VersionedMembership,
 } from "@vivarium/core/protocol";
-import { type AskedMembership, type ReconfigurationContext, reconfigured } from "./reconfiguration.ts";
+import { type RequestedMembership, type ReconfigurationContext, applyReconfig } from "./reconfiguration.ts";
 
 const line = (id: number, rest = ""): string => `server.${id}=s${id}:2888:3888${rest}`;
 
@@ -23,17 +23,17 @@ const grouped = membership(line(1), line(2), line(3), "group.1=1:2", "group.2=3"
 
 const given: ReconfigurationContext = {
   lastSeen: three,
-  isUnderWay: false,
+  isInProgress: false,
   zxid: 0x100000007,
   standaloneEnabled: true,
   severalAddresses: false,
-  hasQuorumInStep: () => true,
+  hasSyncedQuorum: () => true,
 };
 
 const nothing = { joiningServers: null, leavingServers: null, newMembers: null, curConfigId: -1 };
 
 function answer(request: Partial<ReconfigRequest>, context: Partial<ReconfigurationContext> = {}): string {
-  const result = reconfigured({ ...nothing, ...request }, { ...given, ...context });
+  const result = applyReconfig({ ...nothing, ...request }, { ...given, ...context });
   if (typeof result !== "number") return formatMembership(result);
   return Object.entries(ErrorCode).find(([, code]) => code === result)?.[0] ?? `${result}`;
 }
@@ -99,7 +99,7 @@ test("if a server is listed twice, its last line is used", () => {
 });
 
 test("invalid requests get Apache's error codes, in Apache's order of checks", () => {
-  const none = { hasQuorumInStep: () => false };
+  const none = { hasSyncedQuorum: () => false };
   for (const [request, context, expected] of [
     [{ curConfigId: 5 }, { isUnderWay: true }, "RECONFIGINPROGRESS"],
     [{ curConfigId: 5, newMembers: "invalid" }, {}, "BADVERSION"],
@@ -133,7 +133,7 @@ test("invalid requests get Apache's error codes, in Apache's order of checks", (
     [{ joiningServers: "leader=3", leavingServers: "1" }, { lastSeen: grouped }, "BADARGUMENTS"],
     [
       { joiningServers: "leader=3" },
-      { hasQuorumInStep: ({ leader }: AskedMembership) => leader !== 3 },
+      { hasSyncedQuorum: ({ leader }: RequestedMembership) => leader !== 3 },
       "NEWCONFIGNOQUORUM",
     ],
   ] as const) {

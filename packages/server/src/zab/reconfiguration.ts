@@ -15,7 +15,7 @@ import {
   parseServerLine,
   type ReconfigRequest,
   Role,
-  readWholeNumber,
+  parseNonNegativeInteger,
   type VersionedMembership,
   type Zxid,
 } from "@vivarium/core/protocol";
@@ -24,7 +24,7 @@ import { quorumVerifier } from "./quorum-verifier.ts";
 export interface ReconfigurationContext {
   readonly lastSeen: VersionedMembership;
   /** Whether another reconfiguration is proposed and not yet committed. */
-  readonly isUnderWay: boolean;
+  readonly isInProgress: boolean;
   /** The zxid of the reconfig transaction, which becomes the membership's version. */
   readonly zxid: Zxid;
   /** `standaloneEnabled`: if true, an ensemble must keep at least two voters. */
@@ -32,16 +32,16 @@ export interface ReconfigurationContext {
   /** `multiAddress.enabled` */
   readonly severalAddresses: boolean;
   /** Whether a quorum of this membership, and the leader that it names, are connected and synced. */
-  hasQuorumInStep(membership: AskedMembership): boolean;
+  hasSyncedQuorum(membership: RequestedMembership): boolean;
 }
 
-export interface AskedMembership extends VersionedMembership {
+export interface RequestedMembership extends VersionedMembership {
   /** The server that should lead once this membership is active, if the request named one. */
   readonly leader?: number | undefined;
 }
 
 /** Carries the error code of an invalid request. It is always caught in this file. */
-class Refusal extends Error {
+class ReconfigError extends Error {
   readonly code: number;
 
   constructor(code: number) {
@@ -50,28 +50,28 @@ class Refusal extends Error {
   }
 }
 
-const badArguments = (): Refusal => new Refusal(ErrorCode.BADARGUMENTS);
+const badArguments = (): ReconfigError => new ReconfigError(ErrorCode.BADARGUMENTS);
 /** The error for an unparsable number or a missing value. */
-const nonsense = (): Refusal => new Refusal(ErrorCode.MARSHALLINGERROR);
+const marshallingError = (): ReconfigError => new ReconfigError(ErrorCode.MARSHALLINGERROR);
 
 /** @returns the new membership, or an ErrorCode if the request is rejected */
-export function reconfigured(request: ReconfigRequest, context: ReconfigurationContext): AskedMembership | number {
-  const { lastSeen, isUnderWay, zxid, standaloneEnabled } = context;
+export function applyReconfig(request: ReconfigRequest, context: ReconfigurationContext): RequestedMembership | number {
+  const { lastSeen, isInProgress, zxid, standaloneEnabled } = context;
   const { curConfigId, newMembers } = request;
-  if (isUnderWay) return ErrorCode.RECONFIGINPROGRESS;
+  if (isInProgress) return ErrorCode.RECONFIGINPROGRESS;
   if (curConfigId !== -1 && curConfigId !== lastSeen.version) return ErrorCode.BADVERSION;
   // This happens if the data directory was emptied but the dynamic configuration files were kept. No server would
   // accept the new version as newer.
   if (zxid <= lastSeen.version) return ErrorCode.BADVERSION;
   try {
-    const asked: AskedMembership =
-      newMembers === null ? changed(request, context) : { ...whole(newMembers, context), version: zxid };
-    const { leader } = asked;
-    if (votersOf(asked).length < (standaloneEnabled ? 2 : 1)) return ErrorCode.BADARGUMENTS;
-    if (leader !== undefined && !mayLead(leader, asked)) return ErrorCode.BADARGUMENTS;
-    return context.hasQuorumInStep(asked) ? asked : ErrorCode.NEWCONFIGNOQUORUM;
+    const requested: RequestedMembership =
+      newMembers === null ? changed(request, context) : { ...parseBulk(newMembers, context), version: zxid };
+    const { leader } = requested;
+    if (votersOf(requested).length < (standaloneEnabled ? 2 : 1)) return ErrorCode.BADARGUMENTS;
+    if (leader !== undefined && !mayLead(leader, requested)) return ErrorCode.BADARGUMENTS;
+    return context.hasSyncedQuorum(requested) ? requested : ErrorCode.NEWCONFIGNOQUORUM;
   } catch (error) {
-    if (error instanceof Refusal) return error.code;
+    if (error instanceof ReconfigError) return error.code;
     throw error;
   }
 }
@@ -93,12 +93,12 @@ const listed = (text: string | null): string[] =>
 
 const HAND_OVER = /^leader\s*=\s*(\d+)$/;
 
-function changed(request: ReconfigRequest, context: ReconfigurationContext): AskedMembership {
+function changed(request: ReconfigRequest, context: ReconfigurationContext): RequestedMembership {
   const { lastSeen, zxid: version } = context;
-  const asked = listed(request.joiningServers);
-  const [leader, another] = asked.flatMap((part) => HAND_OVER.exec(part)?.[1] ?? []);
+  const requested = listed(request.joiningServers);
+  const [leader, another] = requested.flatMap((part) => HAND_OVER.exec(part)?.[1] ?? []);
   if (another !== undefined) throw badArguments();
-  const joiners = asked.filter((part) => !HAND_OVER.test(part));
+  const joiners = requested.filter((part) => !HAND_OVER.test(part));
   const leavers = listed(request.leavingServers);
   const isOnlyHandOver = leader !== undefined && joiners.length + leavers.length === 0;
   if (lastSeen.groups.size > 0 && !isOnlyHandOver) throw badArguments();
@@ -111,13 +111,13 @@ function changed(request: ReconfigRequest, context: ReconfigurationContext): Ask
     // A server can set its client port in its own zoo.cfg, but the other servers need to know it too.
     if (member.client === undefined) throw badArguments();
     members.set(member.id, member);
-    checkDoors([...members.values()]);
+    checkDuplicateAddresses([...members.values()]);
   }
   const changed = { ...lastSeen, members: [...members.values()].sort((a, b) => a.id - b.id), version };
   return leader === undefined ? changed : { ...changed, leader: idOf(leader) };
 }
 
-function whole(text: string, context: ReconfigurationContext): VersionedMembership {
+function parseBulk(text: string, context: ReconfigurationContext): VersionedMembership {
   const lines = text
     .replaceAll(",", "\n")
     .split("\n")
@@ -134,13 +134,13 @@ function whole(text: string, context: ReconfigurationContext): VersionedMembersh
   if ("problem" in membership) throw badArguments();
   checkRoles(membership, context);
   checkGroups(membership);
-  checkDoors(membership.members);
+  checkDuplicateAddresses(membership.members);
   return membership;
 }
 
 function idOf(text: string): number {
-  const id = readWholeNumber(text);
-  if (id === undefined) throw nonsense();
+  const id = parseNonNegativeInteger(text);
+  if (id === undefined) throw marshallingError();
   return id;
 }
 
@@ -149,8 +149,8 @@ const MAX_PORT = 65_535;
 function memberOf(id: number, line: string, { severalAddresses }: ReconfigurationContext): Member {
   const member = parseServerLine(id, line.trim());
   if ("problem" in member) {
-    const hasSuchPort = line.split(/[:;|]/).some((part) => (readWholeNumber(part.trim()) ?? 0) > MAX_PORT);
-    throw hasSuchPort ? nonsense() : badArguments();
+    const hasSuchPort = line.split(/[:;|]/).some((part) => (parseNonNegativeInteger(part.trim()) ?? 0) > MAX_PORT);
+    throw hasSuchPort ? marshallingError() : badArguments();
   }
   if (member.addresses.length > 1 && !severalAddresses) throw badArguments();
   if (!canBeReached(member)) throw badArguments();
@@ -177,8 +177,8 @@ function canBeReached({ addresses, client }: Member): boolean {
 function checkRoles(membership: VersionedMembership, { standaloneEnabled }: ReconfigurationContext): void {
   const voters = votersOf(membership).length;
   const observers = membership.members.length - voters;
-  if (voters === 0 && (observers > 0 || !standaloneEnabled)) throw nonsense();
-  if (voters === 1 && observers > 0 && standaloneEnabled) throw nonsense();
+  if (voters === 0 && (observers > 0 || !standaloneEnabled)) throw marshallingError();
+  if (voters === 1 && observers > 0 && standaloneEnabled) throw marshallingError();
 }
 
 /** With hierarchical quorums, every voter must be in exactly one group. */
@@ -194,18 +194,18 @@ function checkGroups(membership: VersionedMembership): void {
  * Rejects two servers with the same address. Loopback and wildcard addresses are skipped, because they can refer to
  * different machines.
  */
-function checkDoors(members: readonly Member[]): void {
+function checkDuplicateAddresses(members: readonly Member[]): void {
   const owners = new Map<string, number>();
   for (const { id, addresses, client } of members) {
-    const doors = addresses.flatMap(({ host, quorumPort, electionPort }) => [
+    const endpoints = addresses.flatMap(({ host, quorumPort, electionPort }) => [
       { host, port: quorumPort },
       { host, port: electionPort },
     ]);
-    for (const { host, port } of client === undefined ? doors : [...doors, client]) {
+    for (const { host, port } of client === undefined ? endpoints : [...endpoints, client]) {
       if (/^(localhost|127\..*|::1?|0\.0\.0\.0)$/.test(host)) continue;
-      const door = `${host} ${port}`;
-      if ((owners.get(door) ?? id) !== id) throw badArguments();
-      owners.set(door, id);
+      const endpoint = `${host} ${port}`;
+      if ((owners.get(endpoint) ?? id) !== id) throw badArguments();
+      owners.set(endpoint, id);
     }
   }
 }

@@ -26,7 +26,7 @@ export type SyncPlan =
   | { readonly mode: "readLog" };
 
 /** The state of the learner and the leader from which a sync is planned. */
-export interface SyncQuestion {
+export interface SyncContext {
   /** The learner's last logged zxid. */
   readonly learner: Zxid;
   /** The leader's epoch. */
@@ -37,7 +37,7 @@ export interface SyncQuestion {
 
 const snap: SyncPlan = { mode: "snap" };
 
-export function planSync(context: SyncQuestion): SyncPlan {
+export function planSync(context: SyncContext): SyncPlan {
   const { learner, log } = context;
   if (learner === log.last) return { mode: "diff", entries: [] };
   const floor = log.floor(learner);
@@ -48,7 +48,7 @@ export function planSync(context: SyncQuestion): SyncPlan {
  * Like `planSync`, using entries from the transaction log. They must span the gap between the learner's last zxid and
  * the committed log.
  */
-export function planSyncFromDisk(context: SyncQuestion, disk: readonly LogEntry[]): SyncPlan {
+export function planSyncFromDisk(context: SyncContext, disk: readonly LogEntry[]): SyncPlan {
   const { learner, log } = context;
   const first = disk[0];
   const last = disk.at(-1);
@@ -63,7 +63,7 @@ export function planSyncFromDisk(context: SyncQuestion, disk: readonly LogEntry[
 }
 
 /** @param floor the leader's highest zxid that is at most the learner's; `entries` follow it */
-function plan({ learner, epoch, rules }: SyncQuestion, floor: Zxid, entries: readonly LogEntry[]): SyncPlan {
+function plan({ learner, epoch, rules }: SyncContext, floor: Zxid, entries: readonly LogEntry[]): SyncPlan {
   if (floor === learner) return { mode: "diff", entries };
   // Zxid (e, 0) is not a transaction: the learner has the initial history of epoch e. A leader with later transactions
   // has that history too.

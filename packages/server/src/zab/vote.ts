@@ -3,12 +3,12 @@ import { type Notification, ServerState } from "@vivarium/core/protocol";
 import type { Vote } from "./election-io.ts";
 
 /** A vote received in a notification. */
-export interface ToldVote extends Vote {
+export interface ReceivedVote extends Vote {
   readonly state: ServerState;
   readonly version: number;
 }
 
-export function toldVote({ leader, zxid, electionEpoch, peerEpoch, state, version }: Notification): ToldVote {
+export function receivedVote({ leader, zxid, electionEpoch, peerEpoch, state, version }: Notification): ReceivedVote {
   return { leader, zxid, electionEpoch, peerEpoch, state, version };
 }
 
@@ -33,7 +33,7 @@ export function sameVote(a: Vote, b: Vote): boolean {
  * their votes are compared by leader and epoch only. If one server is too old to update the epoch, only the leader is
  * compared.
  */
-export function supports(a: ToldVote, b: ToldVote, byLeaderAndEpoch: boolean): boolean {
+export function supports(a: ReceivedVote, b: ReceivedVote, byLeaderAndEpoch: boolean): boolean {
   if (a.state === ServerState.LOOKING || b.state === ServerState.LOOKING || !byLeaderAndEpoch) return sameVote(a, b);
   if (a.version > 0 !== b.version > 0) return a.leader === b.leader;
   return a.leader === b.leader && a.peerEpoch === b.peerEpoch;

@@ -10,9 +10,9 @@ const importMs = performance.now() - beforeImport;
 
 const times: Record<string, number[]> = { start: [], "first write": [], stop: [] };
 
-async function timed<T>(what: string, act: () => Promise<T>): Promise<T> {
+async function timed<T>(what: string, action: () => Promise<T>): Promise<T> {
   const startMs = performance.now();
-  const outcome = await act();
+  const outcome = await action();
   times[what]?.push(performance.now() - startMs);
   return outcome;
 }

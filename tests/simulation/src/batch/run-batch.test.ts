@@ -5,15 +5,15 @@ import { runBatch } from "./run-batch.ts";
 import { addTally, describeTally, emptyTally, tallyOf } from "./tally.ts";
 
 test("seeds give the same results in worker processes as in this process", async () => {
-  const here = emptyTally();
+  const local = emptyTally();
   for (const [at, servers] of [1, 3, 1, 3, 1].entries())
-    addTally(here, tallyOf(await runSeed({ seed: 40 + at, servers })));
-  const there = await runBatch({ firstSeed: 40, count: 5, servers: [1, 3], workers: 2 });
+    addTally(local, tallyOf(await runSeed({ seed: 40 + at, servers })));
+  const fromWorkers = await runBatch({ firstSeed: 40, count: 5, servers: [1, 3], workers: 2 });
   assert.deepEqual(
-    { ...there, faults: Object.entries(there.faults).sort() },
-    { ...here, faults: Object.entries(here.faults).sort() },
+    { ...fromWorkers, faults: Object.entries(fromWorkers.faults).sort() },
+    { ...local, faults: Object.entries(local.faults).sort() },
   );
-  assert.match(describeTally(there, 2), /^seeds +5 in 2\.0 s, 2\.5 per second\n/);
+  assert.match(describeTally(fromWorkers, 2), /^seeds +5 in 2\.0 s, 2\.5 per second\n/);
 });
 
 test("no more seeds are started after the time limit", async () => {

@@ -2,7 +2,7 @@ import { type ChildProcess, fork } from "node:child_process";
 import { availableParallelism } from "node:os";
 import { fileURLToPath } from "node:url";
 import type { DetectorsChoice } from "../faults/detectors.ts";
-import type { MembersChoice, WorldChoice } from "../faults/swarm.ts";
+import type { MembersChoice, RunSizeChoice } from "../faults/swarm.ts";
 import { type Replay, replayCommand } from "../story.ts";
 import type { WorkloadChoice } from "../workload/workload.ts";
 import { addTally, emptyTally, type Tally } from "./tally.ts";
@@ -13,7 +13,7 @@ export interface BatchOptions {
   /** Ensemble sizes, assigned to the seeds round-robin. */
   servers: readonly number[];
   /** Default: mixed. */
-  runSize?: WorldChoice;
+  runSize?: RunSizeChoice;
   /** Default: calls. */
   workload?: WorkloadChoice;
   /** Default: mixed. */
@@ -30,13 +30,13 @@ export interface BatchOptions {
 }
 
 /** A request to a worker, which responds with a Tally. */
-export interface Portion {
+export interface Job {
   readonly seeds: readonly Replay[];
 }
 
-const PORTION_SEEDS = 4;
+const SEEDS_PER_JOB = 4;
 /** A job takes seconds. One that takes this long is in an infinite loop, which the virtual clock cannot detect. */
-const PATIENCE_MS = 5 * 60_000;
+const JOB_TIMEOUT_MS = 5 * 60_000;
 /**
  * A large young generation lets a run finish between two garbage collections, and each worker uses one core. Stack
  * traces are captured only when a failed seed is rerun.
@@ -59,28 +59,28 @@ export async function runBatch(options: BatchOptions): Promise<Tally> {
   const total = emptyTally();
   const startMs = performance.now();
   let next = 0;
-  const take = (): Portion | null => {
-    const isOver = next >= count || performance.now() - startMs > limitSeconds * 1000;
-    if (isOver || (options.stopAtFailure === true && total.failures.length > 0)) return null;
+  const take = (): Job | null => {
+    const isFinished = next >= count || performance.now() - startMs > limitSeconds * 1000;
+    if (isFinished || (options.stopAtFailure === true && total.failures.length > 0)) return null;
     const from = next;
-    next = Math.min(count, next + PORTION_SEEDS);
-    return portion(options, from, next);
+    next = Math.min(count, next + SEEDS_PER_JOB);
+    return createJob(options, from, next);
   };
   const add = (tally: Tally): void => {
     addTally(total, tally);
     options.onProgress?.(total);
   };
-  const needed = Math.max(1, Math.min(workers, Math.ceil(count / PORTION_SEEDS)));
-  await Promise.all(Array.from({ length: needed }, () => work(take, add)));
+  const needed = Math.max(1, Math.min(workers, Math.ceil(count / SEEDS_PER_JOB)));
+  await Promise.all(Array.from({ length: needed }, () => runWorker(take, add)));
   total.failures.sort((a, b) => a.seed - b.seed);
   return total;
 }
 
-function portion(
+function createJob(
   { firstSeed, servers, runSize = "mixed", workload = "calls", members = "mixed", detectors = "none" }: BatchOptions,
   from: number,
   to: number,
-): Portion {
+): Job {
   const seeds = [];
   for (let at = from; at < to; at++) {
     const seed = firstSeed + at;
@@ -90,11 +90,11 @@ function portion(
 }
 
 /** Feeds jobs to one worker until none are left, and replaces the worker if it exits. */
-async function work(take: () => Portion | null, add: (tally: Tally) => void): Promise<void> {
+async function runWorker(take: () => Job | null, add: (tally: Tally) => void): Promise<void> {
   let worker: ChildProcess | null = null;
   for (let next = take(); next !== null; next = take()) {
     worker ??= fork(fileURLToPath(new URL("./worker.js", import.meta.url)), { execArgv: WORKER_FLAGS });
-    const answer = await ask(worker, next);
+    const answer = await runJob(worker, next);
     if (answer.failures.some(({ rule }) => rule === WORKER_DIED)) worker = null;
     add(answer);
   }
@@ -103,11 +103,11 @@ async function work(take: () => Portion | null, add: (tally: Tally) => void): Pr
 
 const WORKER_DIED = "a worker exited";
 
-function ask(worker: ChildProcess, { seeds }: Portion): Promise<Tally> {
+function runJob(worker: ChildProcess, { seeds }: Job): Promise<Tally> {
   return new Promise((resolve) => {
-    const patience = setTimeout(() => worker.kill("SIGKILL"), PATIENCE_MS);
+    const timeout = setTimeout(() => worker.kill("SIGKILL"), JOB_TIMEOUT_MS);
     const died = (code: number | null, signal: string | null): void => {
-      clearTimeout(patience);
+      clearTimeout(timeout);
       const why = `its worker process exited with ${signal ?? code}`;
       const failures = seeds.map((seed) => ({
         ...seed,
@@ -118,10 +118,10 @@ function ask(worker: ChildProcess, { seeds }: Portion): Promise<Tally> {
     };
     worker.once("exit", died);
     worker.once("message", (tally) => {
-      clearTimeout(patience);
+      clearTimeout(timeout);
       worker.off("exit", died);
       resolve(tally as Tally);
     });
-    worker.send({ seeds } satisfies Portion);
+    worker.send({ seeds } satisfies Job);
   });
 }

@@ -1,5 +1,5 @@
 import type { SeedReport } from "../run-seed.ts";
-import { type Replay, replayCommand, story } from "../story.ts";
+import { type Replay, replayCommand, failureReport } from "../story.ts";
 
 export interface Failure extends Replay {
   readonly rule: string;
@@ -43,7 +43,7 @@ export function tallyOf(report: SeedReport): Tally {
   const failures =
     violation === null
       ? []
-      : [{ seed, servers, runSize, workload, members, detectors, rule: violation.rule, story: story(report) }];
+      : [{ seed, servers, runSize, workload, members, detectors, rule: violation.rule, story: failureReport(report) }];
   return {
     seeds: 1,
     sizes: { [servers]: 1 },
@@ -80,16 +80,16 @@ const HOUR_MS = 3_600_000;
 /** Formats the summary printed at the end of a batch. */
 export function describeTally(tally: Tally, seconds: number): string {
   const { seeds, sizes, observed, simulatedMs, events, operations, acknowledged, committed, faults, failures } = tally;
-  const struck = Object.entries(faults).sort(([a], [b]) => (a < b ? -1 : 1));
+  const faultCounts = Object.entries(faults).sort(([a], [b]) => (a < b ? -1 : 1));
   const count = (value: number): string => value.toLocaleString("en");
   const sized = Object.entries(sizes).map(([servers, runs]) => `${count(runs)} runs with ${servers}`);
-  const total = struck.reduce((sum, [, times]) => sum + times, 0);
+  const total = faultCounts.reduce((sum, [, times]) => sum + times, 0);
   const lines = [
     `seeds            ${count(seeds)} in ${seconds.toFixed(1)} s, ${(seeds / seconds).toFixed(1)} per second`,
     `servers          ${sized.join(", ")}; ${count(observed)} runs also had observers`,
     `simulated        ${(simulatedMs / HOUR_MS).toFixed(2)} hours, ${count(events)} events`,
     `calls            ${count(operations)}, of which ${count(acknowledged)} succeeded; ${count(committed)} transactions committed`,
-    `faults           ${count(total)}: ${struck.map(([kind, times]) => `${count(times)} ${kind}`).join(", ") || "none"}`,
+    `faults           ${count(total)}: ${faultCounts.map(([kind, times]) => `${count(times)} ${kind}`).join(", ") || "none"}`,
     `violations       ${count(failures.length)}`,
   ];
   const byRule = new Map<string, Failure[]>();

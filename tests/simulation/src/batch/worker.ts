@@ -1,13 +1,13 @@
 /** The worker process of a batch: runs the seeds of each job that it receives. */
 import process from "node:process";
 import { runSeed, type SeedOptions, type SeedReport } from "../run-seed.ts";
-import type { Portion } from "./run-batch.ts";
+import type { Job } from "./run-batch.ts";
 import { addTally, emptyTally, tallyOf } from "./tally.ts";
 
 const STACK_LINES = 8;
 
-process.on("message", (portion: Portion) => {
-  run(portion).then(
+process.on("message", (job: Job) => {
+  run(job).then(
     (tally) => process.send?.(tally),
     (error: unknown) => {
       console.error(error);
@@ -26,7 +26,7 @@ async function runOne(options: SeedOptions): Promise<SeedReport> {
   return again;
 }
 
-async function run({ seeds }: Portion) {
+async function run({ seeds }: Job) {
   const total = emptyTally();
   for (const options of seeds) addTally(total, tallyOf(await runOne(options)));
   return total;

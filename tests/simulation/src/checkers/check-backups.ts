@@ -1,8 +1,8 @@
 import { type Zxid, zxidHex } from "@vivarium/core/protocol";
-import { type Backup, BackupError, endOf, findMoment, loadBackup, type Moment } from "@vivarium/server/internal/backup";
-import type { Dice } from "../world/dice.ts";
+import { type Backup, BackupError, endOf, findRestorePoint, loadBackup, type RestorePoint } from "@vivarium/server/internal/backup";
+import type { Rng } from "../world/dice.ts";
 import { checkTree } from "./check-tree.ts";
-import type { Truth } from "./truth.ts";
+import type { CommittedHistory } from "./truth.ts";
 import { violation } from "./violation.ts";
 
 export interface BackupCheck {
@@ -12,8 +12,8 @@ export interface BackupCheck {
   readonly backups: readonly Backup[];
   /** The last transaction that a backup run has reported as saved; 0 for none. */
   readonly reported: Zxid;
-  readonly committedHistory: Truth;
-  readonly rng: Dice;
+  readonly committedHistory: CommittedHistory;
+  readonly rng: Rng;
   /** Wall time minus simulated time. Null if clocks drift or jump, so that a time identifies no transaction. */
   readonly wallOffsetMs: number | null;
 }
@@ -23,56 +23,56 @@ const RULE = "a restore gives the committed state";
 /** Checks that a restore produces exactly the committed state at the requested point, unless it fails or warns. */
 export async function checkBackups(check: BackupCheck): Promise<void> {
   const { name, backups, reported, committedHistory, rng } = check;
-  const wrong = (what: string): void => committedHistory.report(violation(RULE, `${name}: ${what}`, "backup"));
+  const fail = (what: string): void => committedHistory.report(violation(RULE, `${name}: ${what}`, "backup"));
   try {
     for (const backup of backups) await loadBackup(backup, endOf(backup.manifest));
     const latest = await restore(check, undefined);
     if (reported > 0 && (latest?.through ?? -1) < reported) {
-      wrong(`the latest restore point is not 0x${zxidHex(reported)} or later, which was reported as saved`);
+      fail(`the latest restore point is not 0x${zxidHex(reported)} or later, which was reported as saved`);
     }
     if (backups.length === 0) return;
     // One past a transaction is the next one, or, at the end of an epoch, a zxid that was never committed.
-    const { zxid } = rng.pick(committedHistory.history);
-    const endsOfEpochs = committedHistory.history.filter((txn) => committedHistory.get(txn.zxid + 1) === undefined);
-    for (const at of [zxid, rng.pick(endsOfEpochs).zxid + 1]) await checkAtZxid(check, at, wrong);
-    await checkAtTime(check, wrong);
+    const { zxid } = rng.pick(committedHistory.transactions);
+    const endsOfEpochs = committedHistory.transactions.filter((txn) => committedHistory.get(txn.zxid + 1) === undefined);
+    for (const at of [zxid, rng.pick(endsOfEpochs).zxid + 1]) await checkAtZxid(check, at, fail);
+    await checkAtTime(check, fail);
   } catch (error) {
-    wrong((error as Error).message);
+    fail((error as Error).message);
   }
 }
 
-async function checkAtZxid(check: BackupCheck, zxid: Zxid, wrong: (what: string) => void): Promise<void> {
+async function checkAtZxid(check: BackupCheck, zxid: Zxid, fail: (what: string) => void): Promise<void> {
   const found = await restore(check, { zxid });
   const asked = `--at 0x${zxidHex(zxid)}`;
-  if (found !== null && found.through !== zxid) wrong(`${asked} ends at 0x${zxidHex(found.through)}`);
+  if (found !== null && found.through !== zxid) fail(`${asked} ends at 0x${zxidHex(found.through)}`);
   if (found !== null || check.committedHistory.get(zxid) === undefined) return;
   const holder = check.backups.find(
     ({ manifest }) =>
       manifest.snapshot.wholeFrom <= zxid && zxid <= (manifest.committed ?? -1) && zxid <= endOf(manifest),
   );
-  if (holder !== undefined) wrong(`${asked} is refused, but ${holder.path} lists it in its range`);
+  if (holder !== undefined) fail(`${asked} is refused, but ${holder.path} lists it in its range`);
 }
 
 /**
  * A point-in-time restore must contain every transaction that clients could see by that time, and none created later.
  */
-async function checkAtTime(check: BackupCheck, wrong: (what: string) => void): Promise<void> {
+async function checkAtTime(check: BackupCheck, fail: (what: string) => void): Promise<void> {
   const { committedHistory, rng, wallOffsetMs } = check;
   if (wallOffsetMs === null) return;
-  const timeMs = rng.pick(committedHistory.history).time + rng.pick([0, 1, 100]);
+  const timeMs = rng.pick(committedHistory.transactions).time + rng.pick([0, 1, 100]);
   const found = await restore(check, { timeMs });
   if (found === null || found.warnings.length > 0) return;
-  const misplaced = committedHistory.history.find(({ zxid, time, atMs }) =>
+  const misplaced = committedHistory.transactions.find(({ zxid, time, atMs }) =>
     zxid <= found.through ? time > timeMs : atMs + wallOffsetMs < timeMs,
   );
   if (misplaced === undefined) return;
   const at = `--at ${timeMs} ends at 0x${zxidHex(found.through)}`;
-  wrong(`${at}, but 0x${zxidHex(misplaced.zxid)} was created at ${misplaced.time}`);
+  fail(`${at}, but 0x${zxidHex(misplaced.zxid)} was created at ${misplaced.time}`);
 }
 
 /** Restores as the command does, and compares the tree with the model. Null: the restore was refused. */
-async function restore({ name, backups, committedHistory }: BackupCheck, moment: Moment | undefined) {
-  const found = await findMoment(backups, moment).catch((error: Error) => {
+async function restore({ name, backups, committedHistory }: BackupCheck, restorePoint: RestorePoint | undefined) {
+  const found = await findRestorePoint(backups, restorePoint).catch((error: Error) => {
     if (error instanceof BackupError) return null;
     throw error;
   });
@@ -80,13 +80,13 @@ async function restore({ name, backups, committedHistory }: BackupCheck, moment:
   const { tree } = await loadBackup(found.backup, found.through);
   // A copy of a data directory may end with proposals that were never committed; the restore must then warn.
   if (found.warnings.length > 0 && !committedHistory.isCommitted(found.through)) return found;
-  const who = `${found.backup.path} at 0x${zxidHex(found.through)}`;
+  const label = `${found.backup.path} at 0x${zxidHex(found.through)}`;
   if (committedHistory.isCommitted(found.through)) {
     const isSameTransaction = (committedHistory.get(found.through)?.digest ?? tree.digest()) === tree.digest();
     // After a power failure, a standalone server gives the zxids of lost proposals to other transactions.
-    if (isSameTransaction || found.warnings.length === 0) checkTree(who, tree, committedHistory.until(found.through));
+    if (isSameTransaction || found.warnings.length === 0) checkTree(label, tree, committedHistory.until(found.through));
   } else {
-    committedHistory.report(violation(RULE, `${name}: ${who} was never committed, and there is no warning`, "backup"));
+    committedHistory.report(violation(RULE, `${name}: ${label} was never committed, and there is no warning`, "backup"));
   }
   return found;
 }

@@ -1,20 +1,20 @@
 import { ErrorCode, errorName, zxidHex } from "@vivarium/core/protocol";
-import type { SessionDouble } from "../workload/session-double.ts";
-import type { Truth } from "./truth.ts";
+import type { DuplicateSession } from "../workload/session-double.ts";
+import type { CommittedHistory } from "./truth.ts";
 import { violation } from "./violation.ts";
 
 /** Errors that any request may get when its session expires or moves. */
-const ENDS: readonly number[] = [ErrorCode.SESSIONEXPIRED, ErrorCode.SESSIONMOVED];
+const SESSION_ERRORS: readonly number[] = [ErrorCode.SESSIONEXPIRED, ErrorCode.SESSIONMOVED];
 
 /** Checks that each reply matches its request, even when two connections share a session and use the same xids. */
-export function checkDoubles(doubles: readonly SessionDouble[], committedHistory: Truth): void {
-  for (const { name, answers } of doubles) {
-    for (const { ask, reply } of answers) {
-      const made = committedHistory.get(reply.zxid)?.effects.map(({ path }) => path) ?? [];
-      const isRight = reply.err === ask.err && (ask.creates === null || made.includes(ask.creates));
-      if (isRight || ENDS.includes(reply.err)) continue;
-      const wanted = ask.creates === null ? errorName(ask.err) : `the creation of ${ask.creates}`;
-      const got = `${errorName(reply.err)} at 0x${zxidHex(reply.zxid)}, which is ${made.join(", ") || "no change"}`;
+export function checkDuplicateSessions(duplicates: readonly DuplicateSession[], committedHistory: CommittedHistory): void {
+  for (const { name, results } of duplicates) {
+    for (const { probe, reply } of results) {
+      const changedPaths = committedHistory.get(reply.zxid)?.effects.map(({ path }) => path) ?? [];
+      const isRight = reply.err === probe.err && (probe.creates === null || changedPaths.includes(probe.creates));
+      if (isRight || SESSION_ERRORS.includes(reply.err)) continue;
+      const wanted = probe.creates === null ? errorName(probe.err) : `the creation of ${probe.creates}`;
+      const got = `${errorName(reply.err)} at 0x${zxidHex(reply.zxid)}, which is ${changedPaths.join(", ") || "no change"}`;
       committedHistory.report(
         violation("a reply matches its request", `${name} got ${got}, instead of ${wanted}`, name),
       );

@@ -5,9 +5,9 @@
 import { basename } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import { readTxn, type Zxid, zxidHex } from "@vivarium/core/protocol";
-import { boundlessMemory, createLogger, SeededRandom } from "@vivarium/core/runtime";
+import { unlimitedMemory, createLogger, SeededRandom } from "@vivarium/core/runtime";
 import type { ServerConfig } from "@vivarium/server/internal/config";
-import { Database, portsOf, ServerStats } from "@vivarium/server/internal/service";
+import { Database, createEnvironment, ServerStats } from "@vivarium/server/internal/service";
 import {
   DamagedDataError,
   DataDirectories,
@@ -17,11 +17,11 @@ import {
 } from "@vivarium/server/internal/storage";
 import type { DataTree } from "@vivarium/server/internal/tree";
 import { drawDamage, isBeyondWatermark } from "../faults/damage.ts";
-import type { Dice } from "../world/dice.ts";
+import type { Rng } from "../world/dice.ts";
 import { type Files, offlineClock, offlineDisk } from "../world/offline-disk.ts";
 import { checkTree } from "./check-tree.ts";
-import { committedFrom, isSame } from "./committed.ts";
-import type { Truth } from "./truth.ts";
+import { committedFrom, isSameTxn } from "./committed.ts";
+import type { CommittedHistory } from "./truth.ts";
 import { violation } from "./violation.ts";
 
 export interface MemberFiles {
@@ -35,7 +35,7 @@ export interface MemberFiles {
 const RULE = "a member recovers from its files alone";
 
 /** Checks the files of a member that is down and has logged every committed transaction. */
-export async function checkFiles(member: MemberFiles, committedHistory: Truth): Promise<void> {
+export async function checkFiles(member: MemberFiles, committedHistory: CommittedHistory): Promise<void> {
   const { name } = member;
   try {
     checkRecovered(name, await recoverAlone(member), committedHistory);
@@ -52,7 +52,7 @@ export async function checkFiles(member: MemberFiles, committedHistory: Truth): 
  * but not before the watermark.
  * @param rng chooses the file and the damage
  */
-export async function checkDamagedFiles(member: MemberFiles, committedHistory: Truth, rng: Dice): Promise<void> {
+export async function checkDamagedFiles(member: MemberFiles, committedHistory: CommittedHistory, rng: Rng): Promise<void> {
   const damage = drawDamage(rng, member.files);
   if (damage === null || member.isDamaged) return;
   const name = `${member.name} with ${damage.what}`;
@@ -78,11 +78,11 @@ async function recoverAlone({ config, files }: MemberFiles): Promise<DataTree> {
   const errors: string[] = [];
   const database = await Database.open({
     config,
-    ports: portsOf({
+    environment: createEnvironment({
       disk: offlineDisk(files),
       clock: offlineClock,
       random: new SeededRandom(0),
-      memory: boundlessMemory,
+      memory: unlimitedMemory,
     }),
     logger: createLogger({
       now: () => 0,
@@ -101,27 +101,27 @@ async function recoverAlone({ config, files }: MemberFiles): Promise<DataTree> {
 const UNREAD_STATS = new ServerStats();
 
 /** A recovered tree must contain the entire committed history. */
-function checkRecovered(name: string, tree: DataTree, committedHistory: Truth): void {
+function checkRecovered(name: string, tree: DataTree, committedHistory: CommittedHistory): void {
   checkReaches(name, tree, committedHistory.lastZxid, committedHistory);
   checkTree(`the files of ${name}`, tree, committedHistory);
   committedHistory.compareDigest(`the files of ${name}`, committedHistory.lastZxid, tree.digest());
 }
 
-function checkReaches(name: string, { lastProcessedZxid }: DataTree, owed: Zxid, committedHistory: Truth): void {
-  if (lastProcessedZxid >= owed) return;
-  const what = `the files of ${name} end at 0x${zxidHex(lastProcessedZxid)}, but 0x${zxidHex(owed)} was committed`;
+function checkReaches(name: string, { lastProcessedZxid }: DataTree, required: Zxid, committedHistory: CommittedHistory): void {
+  if (lastProcessedZxid >= required) return;
+  const what = `the files of ${name} end at 0x${zxidHex(lastProcessedZxid)}, but 0x${zxidHex(required)} was committed`;
   committedHistory.report(violation("committed transactions survive", what, name.split(" ")[0] as string));
 }
 
 /** Recovery skips the logs before the newest snapshot, but backups, learners and a fallback to an older snapshot read them. */
-async function checkLogs({ config, files }: MemberFiles, committedHistory: Truth): Promise<void> {
+async function checkLogs({ config, files }: MemberFiles, committedHistory: CommittedHistory): Promise<void> {
   const disk = offlineDisk(files);
   for (const log of await listLogs(disk, new DataDirectories(config).logs)) {
     let expected = log.zxid;
     const end = await scanLogFile(await disk.open(log.path, "read"), (entry, zxid) => {
       const logged = committedFrom(readTxn(entry), null, 0);
       const committed = committedHistory.get(zxid) ?? logged;
-      if (zxid < expected || !isSame(logged, committed) || !isDeepStrictEqual(logged.effects, committed.effects)) {
+      if (zxid < expected || !isSameTxn(logged, committed) || !isDeepStrictEqual(logged.effects, committed.effects)) {
         throw new Error(`${basename(log.path)} has a record 0x${zxidHex(zxid)} that is not the committed transaction`);
       }
       expected = zxid + 1;

@@ -2,7 +2,7 @@ import { ErrorCode, type Stat, type Zxid, zxidHex } from "@vivarium/core/protoco
 import type { History, Operation } from "../workload/history.ts";
 import { describeOperation, isWrite, type Placement } from "./check-writes.ts";
 import type { ModelNode, State } from "./model.ts";
-import type { Truth } from "./truth.ts";
+import type { CommittedHistory } from "./truth.ts";
 import { violation } from "./violation.ts";
 
 /** For each read, the first zxid of the state that it returned. */
@@ -21,7 +21,7 @@ export interface ReadOptions {
  * Errors count as reads: NoNode means that the node was absent in some state that the session may see.
  */
 export function checkReads(
-  { history, committedHistory, placement }: { history: History; committedHistory: Truth; placement: Placement },
+  { history, committedHistory, placement }: { history: History; committedHistory: CommittedHistory; placement: Placement },
   options: ReadOptions,
 ): ReadStates {
   const states: ReadStates = new Map();
@@ -33,14 +33,14 @@ export function checkReads(
 }
 
 class SessionReader {
-  readonly #committedHistory: Truth;
+  readonly #committedHistory: CommittedHistory;
   readonly #placement: Placement;
   readonly #states: ReadStates;
   readonly #options: ReadOptions;
   /** The latest transaction that the session has seen or must have seen. */
   #seen: Zxid = 0;
 
-  constructor(committedHistory: Truth, placement: Placement, states: ReadStates, options: ReadOptions) {
+  constructor(committedHistory: CommittedHistory, placement: Placement, states: ReadStates, options: ReadOptions) {
     this.#committedHistory = committedHistory;
     this.#placement = placement;
     this.#states = states;
@@ -50,25 +50,25 @@ class SessionReader {
   check(operation: Operation): void {
     const { outcome, kind } = operation;
     if (outcome !== "ok" && outcome !== "refused") return;
-    if (this.#options.linearizable || isWrite(operation)) this.#seen = Math.max(this.#seen, operation.toldBefore);
+    if (this.#options.linearizable || isWrite(operation)) this.#seen = Math.max(this.#seen, operation.maxSeenBefore);
     if (outcome === "refused") return this.#refused(operation);
     switch (kind) {
       case "sync":
-        this.#seen = Math.max(this.#seen, operation.toldBefore);
+        this.#seen = Math.max(this.#seen, operation.maxSeenBefore);
         return;
       case "getData":
         return this.#read(
           operation,
-          (node) => node !== null && isAs(node, operation.stat) && node.data === operation.found,
+          (node) => node !== null && matchesStat(node, operation.stat) && node.data === operation.found,
         );
       case "exists": {
         const { stat } = operation;
-        return this.#read(operation, (node) => (node === null ? stat === null : isAs(node, stat)));
+        return this.#read(operation, (node) => (node === null ? stat === null : matchesStat(node, stat)));
       }
       case "getChildren":
         return this.#read(
           operation,
-          (node, from) => node !== null && isAs(node, operation.stat) && this.#hasChildren(operation, from),
+          (node, from) => node !== null && matchesStat(node, operation.stat) && this.#hasChildren(operation, from),
         );
       case "multiRead":
         return this.#readMany(operation);
@@ -89,10 +89,10 @@ class SessionReader {
       this.#seen = Math.max(this.#seen, found.from);
       return;
     }
-    const everywhere = this.#committedHistory.model
+    const matchingStates = this.#committedHistory.model
       .states(operation.path)
       .filter(({ node, from }) => matches(node, from));
-    const [first] = everywhere;
+    const [first] = matchingStates;
     const what =
       first === undefined
         ? "read a state that never existed"
@@ -123,7 +123,7 @@ class SessionReader {
       const read = reads[at] ?? null;
       const states = model.states(path);
       const index = states.findIndex(({ node }) =>
-        read === null ? node === null : node !== null && isAs(node, read.stat) && node.data === read.data,
+        read === null ? node === null : node !== null && matchesStat(node, read.stat) && node.data === read.data,
       );
       const state = states[index];
       if (state === undefined) return this.#report(operation, `read a state of ${path} that never existed`);
@@ -143,7 +143,7 @@ class SessionReader {
   #refused(operation: Operation): void {
     const { code, kind, path, version, seen } = operation;
     if (kind === "multi" || kind === "multiRead" || operation.sequential) return;
-    const refuses = refusalOf(kind, code, version);
+    const refuses = conditionForError(kind, code, version);
     if (refuses === undefined) return;
     if (this.#find(path, seen, refuses) !== undefined) return;
     const last = this.#committedHistory.model.states(path).at(-1);
@@ -163,7 +163,7 @@ class SessionReader {
 /**
  * Returns the condition that a node must meet for a call to fail with `code`, or undefined if the code implies none.
  */
-function refusalOf(kind: string, code: number, version: number): ((node: ModelNode | null) => boolean) | undefined {
+function conditionForError(kind: string, code: number, version: number): ((node: ModelNode | null) => boolean) | undefined {
   switch (code) {
     case ErrorCode.NONODE:
       return kind === "create" ? undefined : (node) => node === null;
@@ -178,7 +178,7 @@ function refusalOf(kind: string, code: number, version: number): ((node: ModelNo
   }
 }
 
-function isAs(node: ModelNode, stat: Stat | null): boolean {
+function matchesStat(node: ModelNode, stat: Stat | null): boolean {
   return (
     stat !== null &&
     node.mzxid === stat.mzxid &&

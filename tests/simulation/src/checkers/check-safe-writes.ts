@@ -1,11 +1,11 @@
 import type { History, SafeWrite } from "../workload/history.ts";
 import { SAFE } from "../workload/safe-writes.ts";
-import type { Committed, Effect } from "./committed.ts";
-import type { Truth } from "./truth.ts";
+import type { CommittedTxn, Effect } from "./committed.ts";
+import type { CommittedHistory } from "./truth.ts";
 import { violation } from "./violation.ts";
 
 /** Whether a transaction belongs to a safe write. The other checkers skip these. */
-export function isOfSafeWrites({ effects }: Committed): boolean {
+export function isSafeWriteTxn({ effects }: CommittedTxn): boolean {
   return effects.every(({ path }) => path.startsWith(`${SAFE}/`));
 }
 
@@ -13,9 +13,9 @@ export function isOfSafeWrites({ effects }: Committed): boolean {
  * Checks that each safe write is applied at most once, however often it was retried, and at the path returned to the
  * caller.
  */
-export function checkSafeWrites({ safeWrites }: History, committedHistory: Truth): void {
+export function checkSafeWrites({ safeWrites }: History, committedHistory: CommittedHistory): void {
   const done = new Map<string, Effect[]>(safeWrites.map(({ data }) => [data, []]));
-  for (const { effects } of committedHistory.history) {
+  for (const { effects } of committedHistory.transactions) {
     for (const effect of effects) if (effect.kind !== "delete") done.get(effect.data)?.push(effect);
   }
   for (const write of safeWrites) {

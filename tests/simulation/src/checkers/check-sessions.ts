@@ -2,9 +2,9 @@
  * Session invariants: an ephemeral node lives exactly as long as its session, a session does not expire while its
  * client may still rely on it, and a lock has at most one holder.
  */
-import type { Holding, SessionRecord } from "../workload/history.ts";
+import type { LockInterval, SessionRecord } from "../workload/history.ts";
 import { hex } from "./model.ts";
-import type { Truth } from "./truth.ts";
+import type { CommittedHistory } from "./truth.ts";
 import { violation } from "./violation.ts";
 
 /** The maximum difference between client and server clocks. */
@@ -13,7 +13,7 @@ const TOLERANCE_MS = 60;
 export interface ExpiryCheck {
   sessionId: bigint;
   session: SessionRecord;
-  committedHistory: Truth;
+  committedHistory: CommittedHistory;
   /**
    * How long a client may keep getting replies without the server that expires sessions knowing of it, in milliseconds.
    */
@@ -29,7 +29,7 @@ export function checkExpiry({ sessionId, session, committedHistory, leaderLagMs 
   committedHistory.report(violation("no session expires early", what, session.name, hex(sessionId)));
 }
 
-export function checkHoldings(holdings: readonly Holding[], committedHistory: Truth): void {
+export function checkLockExclusion(holdings: readonly LockInterval[], committedHistory: CommittedHistory): void {
   const sorted = holdings.filter(({ fromMs, toMs }) => fromMs < toMs).sort((a, b) => a.fromMs - b.fromMs);
   for (const [at, { toMs, session, path }] of sorted.entries()) {
     const next = sorted[at + 1];
@@ -43,7 +43,7 @@ export function checkHoldings(holdings: readonly Holding[], committedHistory: Tr
  * Checks that no session or ephemeral node remains. Call it more than the longest session timeout after all clients
  * have exited.
  */
-export function checkNothingLeft(committedHistory: Truth): void {
+export function checkNothingLeft(committedHistory: CommittedHistory): void {
   for (const session of committedHistory.model.sessions.values()) {
     const ephemerals = committedHistory.model.ephemeralsOf(session.id);
     if (session.closedAt === null) {
@@ -60,7 +60,7 @@ export function checkNothingLeft(committedHistory: Truth): void {
 export function checkNoLocalLeft(
   server: string,
   local: { readonly size: number } | null,
-  committedHistory: Truth,
+  committedHistory: CommittedHistory,
 ): void {
   if (local === null || local.size === 0) return;
   const what = `${server} keeps ${local.size} local sessions, though all clients are gone`;

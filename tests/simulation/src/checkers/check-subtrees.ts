@@ -1,7 +1,7 @@
 import { type Zxid, zxidHex } from "@vivarium/core/protocol";
 import type { SessionRecord, SubtreeWatch } from "../workload/history.ts";
-import { type Shown, shownByReturn, type WatchCheck } from "./check-watches.ts";
-import type { Truth } from "./truth.ts";
+import { type Observation, observationsOf, type WatchCheck } from "./check-watches.ts";
+import type { CommittedHistory } from "./truth.ts";
 import { violation } from "./violation.ts";
 
 const TYPES = { create: "created", setData: "dataChanged", delete: "deleted" } as const;
@@ -19,7 +19,7 @@ interface Expected {
 export function checkSubtrees(check: WatchCheck): void {
   for (const session of check.history.sessions) {
     if (session.subtreeWatches.length === 0) continue;
-    const shown = shownByReturn(session, check);
+    const shown = observationsOf(session, check);
     for (const watch of session.subtreeWatches) checkSubtree(watch, session, shown, check.committedHistory);
   }
 }
@@ -27,49 +27,49 @@ export function checkSubtrees(check: WatchCheck): void {
 function checkSubtree(
   watch: SubtreeWatch,
   session: SessionRecord,
-  shown: readonly Shown[],
-  committedHistory: Truth,
+  shown: readonly Observation[],
+  committedHistory: CommittedHistory,
 ): void {
-  const { path, events, setAt, askedAt } = watch;
-  const wrong = (what: string): void => {
-    const whole = `the watch of ${session.name} on the subtree ${path} ${what}`;
-    committedHistory.report(violation("persistent watches report every change", whole, path, session.name));
+  const { path, events, setAt, requestedAt } = watch;
+  const fail = (what: string): void => {
+    const message = `the watch of ${session.name} on the subtree ${path} ${what}`;
+    committedHistory.report(violation("persistent watches report every change", message, path, session.name));
   };
-  const expected = changesIn(path, committedHistory).filter(({ zxid }) => zxid > askedAt);
+  const expected = changesIn(path, committedHistory).filter(({ zxid }) => zxid > requestedAt);
   // The watch was registered at some point between the request and the reply. The first event shows where.
   const first = expected.findIndex(({ zxid }) => zxid > setAt);
   const latest = first === -1 ? expected.length : first;
-  const begins = events[0] === undefined ? latest : expected.findIndex((change) => isOf(change, events[0]));
-  if (begins === -1 || begins > latest) return wrong(`received ${describe(events[0])} as its first event`);
+  const begins = events[0] === undefined ? latest : expected.findIndex((change) => matchesEvent(change, events[0]));
+  if (begins === -1 || begins > latest) return fail(`received ${describe(events[0])} as its first event`);
   for (const [at, event] of events.entries()) {
     const change = expected[begins + at];
-    if (change === undefined || !isOf(change, event)) {
-      return wrong(`received ${describe(event)}, expected ${describe(change)}`);
+    if (change === undefined || !matchesEvent(change, event)) {
+      return fail(`received ${describe(event)}, expected ${describe(change)}`);
     }
   }
   const missed = missing(watch, expected.slice(begins), shown);
-  if (missed !== undefined) wrong(`did not receive ${describe(missed)} before the session read a later state`);
+  if (missed !== undefined) fail(`did not receive ${describe(missed)} before the session read a later state`);
 }
 
-function changesIn(root: string, committedHistory: Truth): Expected[] {
-  return committedHistory.history.flatMap(({ zxid, effects, closes }) => {
+function changesIn(root: string, committedHistory: CommittedHistory): Expected[] {
+  return committedHistory.transactions.flatMap(({ zxid, effects, closes }) => {
     const changes = effects.map(({ kind, path }) => ({ type: TYPES[kind] as string, path, zxid }));
     const ended = closes.map((path) => ({ type: TYPES.delete, path, zxid }));
     return [...changes, ...ended].filter(({ path }) => path === root || path.startsWith(`${root}/`));
   });
 }
 
-function isOf(change: Expected, event: SubtreeWatch["events"][number] | undefined): boolean {
+function matchesEvent(change: Expected, event: SubtreeWatch["events"][number] | undefined): boolean {
   if (event === undefined || event.type !== change.type || event.path !== change.path) return false;
   return event.zxid === null || event.zxid === change.zxid;
 }
 
 /** Returns the first change that the session could observe before it had received the watch event. */
-function missing(watch: SubtreeWatch, expected: readonly Expected[], shown: readonly Shown[]): Expected | undefined {
+function missing(watch: SubtreeWatch, expected: readonly Expected[], shown: readonly Observation[]): Expected | undefined {
   for (const { order, zxid, connection } of shown) {
     if (connection !== watch.connection || (watch.closedOrder !== 0 && order > watch.closedOrder)) continue;
-    const told = watch.events.filter((event) => event.order < order).length;
-    const next = expected[told];
+    const receivedCount = watch.events.filter((event) => event.order < order).length;
+    const next = expected[receivedCount];
     if (next !== undefined && next.zxid <= zxid && next.zxid > watch.setAt) return next;
   }
   return undefined;

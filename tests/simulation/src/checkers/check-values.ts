@@ -1,14 +1,14 @@
 import { ACCOUNTS, COUNTERS, FIRST_BALANCE, numberIn } from "../workload/actions.ts";
 import type { History, Operation } from "../workload/history.ts";
 import { describeOperation } from "./check-writes.ts";
-import type { Truth } from "./truth.ts";
+import type { CommittedHistory } from "./truth.ts";
 import { violation } from "./violation.ts";
 
 /**
  * Checks application-level invariants using only the clients' records: counters lose no increment, transfers preserve
  * the total balance, and sequence numbers are unique and increasing.
  */
-export function checkValues(history: History, committedHistory: Truth): void {
+export function checkValues(history: History, committedHistory: CommittedHistory): void {
   const acknowledged = history.operations.filter(({ outcome }) => outcome === "ok");
   checkCounters(acknowledged, committedHistory);
   checkSums(acknowledged, committedHistory);
@@ -16,7 +16,7 @@ export function checkValues(history: History, committedHistory: Truth): void {
 }
 
 /** No two increments may have set the same number. */
-function checkCounters(acknowledged: readonly Operation[], committedHistory: Truth): void {
+function checkCounters(acknowledged: readonly Operation[], committedHistory: CommittedHistory): void {
   const setters = new Map<string, Operation>();
   for (const operation of acknowledged) {
     if (operation.kind !== "setData" || !COUNTERS.includes(operation.path)) continue;
@@ -30,7 +30,7 @@ function checkCounters(acknowledged: readonly Operation[], committedHistory: Tru
   }
 }
 
-function checkSums(acknowledged: readonly Operation[], committedHistory: Truth): void {
+function checkSums(acknowledged: readonly Operation[], committedHistory: CommittedHistory): void {
   for (const operation of acknowledged) {
     const isAudit = operation.kind === "multiRead" && operation.paths.join() === ACCOUNTS.join();
     if (!isAudit || operation.reads.some((read) => read === null)) continue;
@@ -41,24 +41,24 @@ function checkSums(acknowledged: readonly Operation[], committedHistory: Truth):
   }
 }
 
-function checkSequences(acknowledged: readonly Operation[], committedHistory: Truth): void {
-  const made = acknowledged.filter((operation) => operation.sequential);
-  const makers = new Map<string, Operation>();
-  for (const operation of made) {
-    const other = makers.get(operation.createdPath);
+function checkSequences(acknowledged: readonly Operation[], committedHistory: CommittedHistory): void {
+  const creates = acknowledged.filter((operation) => operation.sequential);
+  const creators = new Map<string, Operation>();
+  for (const operation of creates) {
+    const other = creators.get(operation.createdPath);
     if (other !== undefined) {
       const what = `${operation.createdPath} was given to ${describeOperation(other)} and to ${describeOperation(operation)}`;
       committedHistory.report(violation("sequence numbers are unique", what, operation.createdPath));
     }
-    makers.set(operation.createdPath, operation);
+    creators.set(operation.createdPath, operation);
   }
-  checkRising(made, committedHistory);
+  checkIncreasing(creates, committedHistory);
 }
 
 /** A sequence number requested after another one was returned must be higher. */
-function checkRising(made: readonly Operation[], committedHistory: Truth): void {
-  const byReturn = [...made].sort((a, b) => a.order - b.order);
-  const byCall = [...made].sort((a, b) => a.index - b.index);
+function checkIncreasing(creates: readonly Operation[], committedHistory: CommittedHistory): void {
+  const byReturn = [...creates].sort((a, b) => a.order - b.order);
+  const byCall = [...creates].sort((a, b) => a.index - b.index);
   const highest = new Map<string, Operation>();
   let at = 0;
   for (const operation of byCall) {

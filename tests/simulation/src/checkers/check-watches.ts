@@ -4,12 +4,12 @@ import type { ReadStates } from "./check-reads.ts";
 import { indexAt } from "./check-reads.ts";
 import { describeOperation, type Placement } from "./check-writes.ts";
 import type { ModelNode, State } from "./model.ts";
-import type { Truth } from "./truth.ts";
+import type { CommittedHistory } from "./truth.ts";
 import { violation } from "./violation.ts";
 
 export interface WatchCheck {
   history: History;
-  committedHistory: Truth;
+  committedHistory: CommittedHistory;
   placement: Placement;
   states: ReadStates;
 }
@@ -20,7 +20,7 @@ export interface WatchCheck {
  */
 export function checkWatches(check: WatchCheck): void {
   for (const session of check.history.sessions) {
-    const shown = shownByReturn(session, check);
+    const shown = observationsOf(session, check);
     for (const operation of session.operations) {
       if (operation.watch !== null && operation.outcome === "ok") checkWatch(operation, operation.watch, shown, check);
     }
@@ -30,14 +30,14 @@ export function checkWatches(check: WatchCheck): void {
 /**
  * A zxid that a session had certainly observed when a call returned, and the position of that return in the history.
  */
-export interface Shown {
+export interface Observation {
   readonly order: number;
   readonly zxid: Zxid;
   readonly connection: number;
 }
 
-export function shownByReturn({ operations }: SessionRecord, { placement, states }: WatchCheck): Shown[] {
-  const shown: Shown[] = [];
+export function observationsOf({ operations }: SessionRecord, { placement, states }: WatchCheck): Observation[] {
+  const shown: Observation[] = [];
   for (const operation of operations) {
     if (operation.outcome !== "ok") continue;
     const zxid = states.get(operation) ?? placement.get(operation)?.zxid;
@@ -46,10 +46,10 @@ export function shownByReturn({ operations }: SessionRecord, { placement, states
   return shown.sort((a, b) => a.order - b.order);
 }
 
-function checkWatch(operation: Operation, watch: WatchRecord, shown: readonly Shown[], check: WatchCheck): void {
+function checkWatch(operation: Operation, watch: WatchRecord, shown: readonly Observation[], check: WatchCheck): void {
   const { session, path } = operation;
   const { committedHistory } = check;
-  const wrong = (what: string): void =>
+  const fail = (what: string): void =>
     committedHistory.report(
       violation(
         "watch events precede data",
@@ -61,22 +61,22 @@ function checkWatch(operation: Operation, watch: WatchRecord, shown: readonly Sh
   const change = firstChange(operation, watch, check);
   const { event } = watch;
   if (event?.type === "lost") return;
-  if (watch.extra > 0) wrong(`received ${watch.extra + 1} events`);
-  if (event !== null && change === undefined) return wrong(`received ${event.type}, but nothing changed`);
+  if (watch.extra > 0) fail(`received ${watch.extra + 1} events`);
+  if (event !== null && change === undefined) return fail(`received ${event.type}, but nothing changed`);
   if (change === undefined) return;
   // If a node was created and deleted while the session was disconnected, the server cannot detect the change.
   if (operation.stat === null && session.connections > watch.connection) return;
   const early = shown.find(({ order, zxid }) => zxid >= change.from && (event === null || order < event.order));
   if (early !== undefined) {
-    const told = event === null ? "never fired" : "fired too late";
-    return wrong(
-      `${told}: 0x${zxidHex(change.from)} changed the node, and the session had already read 0x${zxidHex(early.zxid)}`,
+    const problem = event === null ? "never fired" : "fired too late";
+    return fail(
+      `${problem}: 0x${zxidHex(change.from)} changed the node, and the session had already read 0x${zxidHex(early.zxid)}`,
     );
   }
   if (event === null || event.connection !== watch.connection || event.zxid === null) return;
-  if (event.zxid !== change.from) wrong(`received zxid 0x${zxidHex(event.zxid)}, expected 0x${zxidHex(change.from)}`);
+  if (event.zxid !== change.from) fail(`received zxid 0x${zxidHex(event.zxid)}, expected 0x${zxidHex(change.from)}`);
   const type = typeOf(watch, change);
-  if (event.type !== type) wrong(`received ${event.type}, expected ${type}`);
+  if (event.type !== type) fail(`received ${event.type}, expected ${type}`);
 }
 
 interface Change {
@@ -102,7 +102,7 @@ function changeAfter(read: number, watch: WatchRecord, states: readonly State[])
   for (let at = read + 1; at < states.length; at++) {
     const before = (states[at - 1] as State).node;
     const { from, node: after } = states[at] as State;
-    if (isSeen(watch.kind, before, after)) return { from, before, after };
+    if (triggersWatch(watch.kind, before, after)) return { from, before, after };
   }
   return undefined;
 }
@@ -127,7 +127,7 @@ function absences(operation: Operation, states: readonly State[], found: ReadSta
   return absent;
 }
 
-function isSeen(kind: WatchRecord["kind"], before: ModelNode | null, after: ModelNode | null): boolean {
+function triggersWatch(kind: WatchRecord["kind"], before: ModelNode | null, after: ModelNode | null): boolean {
   if (before === null || after === null || before.czxid !== after.czxid) return true;
   return kind === "child" ? before.pzxid !== after.pzxid : before.mzxid !== after.mzxid;
 }

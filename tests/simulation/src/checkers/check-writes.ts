@@ -1,16 +1,16 @@
 import { errorName, OpCode, type Zxid, zxidHex } from "@vivarium/core/protocol";
 import type { History, Operation } from "../workload/history.ts";
-import { DOUBLE_PREFIX } from "../workload/session-double.ts";
-import { isOfSafeWrites } from "./check-safe-writes.ts";
-import type { Committed, Effect } from "./committed.ts";
+import { DUPLICATE_PREFIX } from "../workload/session-double.ts";
+import { isSafeWriteTxn } from "./check-safe-writes.ts";
+import type { CommittedTxn, Effect } from "./committed.ts";
 import { hex } from "./model.ts";
-import type { Truth } from "./truth.ts";
+import type { CommittedHistory } from "./truth.ts";
 import { violation } from "./violation.ts";
 
 const WRITES: readonly string[] = ["create", "setData", "delete", "multi"];
 
 /** The transaction of each write that was committed. */
-export type Placement = ReadonlyMap<Operation, Committed>;
+export type Placement = ReadonlyMap<Operation, CommittedTxn>;
 
 export function isWrite({ kind }: Operation): boolean {
   return WRITES.includes(kind);
@@ -25,7 +25,7 @@ export function describeOperation({ index, session, kind, path, outcome }: Opera
  * effect, ordered between its call and its return, and in its session's request order. The history contains no rejected
  * or unsent write, and no transaction that was not requested.
  */
-export function checkWrites(history: History, committedHistory: Truth): Placement {
+export function checkWrites(history: History, committedHistory: CommittedHistory): Placement {
   const placement = place(history, committedHistory);
   for (const operation of history.operations) {
     if (!isWrite(operation)) continue;
@@ -38,10 +38,10 @@ export function checkWrites(history: History, committedHistory: Truth): Placemen
   return placement;
 }
 
-function place(history: History, committedHistory: Truth): Map<Operation, Committed> {
-  const byData = new Map<string, Committed>();
-  const deletes = new Map<string, Committed[]>();
-  for (const txn of committedHistory.history) {
+function place(history: History, committedHistory: CommittedHistory): Map<Operation, CommittedTxn> {
+  const byData = new Map<string, CommittedTxn>();
+  const deletes = new Map<string, CommittedTxn[]>();
+  for (const txn of committedHistory.transactions) {
     for (const effect of txn.effects) {
       if (effect.kind !== "delete") {
         if (effect.data !== "" && !byData.has(effect.data)) byData.set(effect.data, txn);
@@ -54,7 +54,7 @@ function place(history: History, committedHistory: Truth): Map<Operation, Commit
       deletes.set(key, list);
     }
   }
-  const placement = new Map<Operation, Committed>();
+  const placement = new Map<Operation, CommittedTxn>();
   for (const operation of history.operations) {
     const data = operation.kind === "multi" ? operation.parts.find((part) => part.data !== "")?.data : operation.data;
     const txn = data === undefined || data === "" ? undefined : byData.get(data);
@@ -68,47 +68,47 @@ function place(history: History, committedHistory: Truth): Map<Operation, Commit
  * A delete has no data that identifies it. Acknowledged deletes are matched to transactions first, then those with an
  * unknown outcome.
  */
-function placeDeletes(history: History, deletes: Map<string, Committed[]>, placement: Map<Operation, Committed>): void {
+function placeDeletes(history: History, deletes: Map<string, CommittedTxn[]>, placement: Map<Operation, CommittedTxn>): void {
   for (const outcomes of [["ok"], ["unknown", "pending"]]) {
     for (const operation of history.operations) {
       if (operation.kind !== "delete" || !outcomes.includes(operation.outcome)) continue;
       const left = deletes.get(`${hex(operation.session.id)} ${operation.path}`) ?? [];
       const at = left.findIndex(
-        ({ zxid }) => zxid > operation.toldBefore && (operation.outcome !== "ok" || zxid <= operation.seen),
+        ({ zxid }) => zxid > operation.maxSeenBefore && (operation.outcome !== "ok" || zxid <= operation.seen),
       );
       if (at === -1) continue;
-      placement.set(operation, left[at] as Committed);
+      placement.set(operation, left[at] as CommittedTxn);
       left.splice(at, 1);
     }
   }
 }
 
-function checkAcknowledged(operation: Operation, txn: Committed | undefined, committedHistory: Truth): void {
-  const { session, toldBefore, seen, path } = operation;
-  const told = (rule: string, what: string): void =>
+function checkAcknowledged(operation: Operation, txn: CommittedTxn | undefined, committedHistory: CommittedHistory): void {
+  const { session, maxSeenBefore, seen, path } = operation;
+  const fail = (rule: string, what: string): void =>
     committedHistory.report(violation(rule, `${describeOperation(operation)} ${what}`, path, session.name));
-  if (txn === undefined) return told("acknowledged writes are committed", "is not in the committed history");
+  if (txn === undefined) return fail("acknowledged writes are committed", "is not in the committed history");
   if (txn.sessionId !== session.id)
-    told("writes belong to their session", `was applied for session 0x${hex(txn.sessionId)}`);
-  if (txn.zxid <= toldBefore) {
-    told(
+    fail("writes belong to their session", `was applied for session 0x${hex(txn.sessionId)}`);
+  if (txn.zxid <= maxSeenBefore) {
+    fail(
       "writes are linearizable",
-      `is 0x${zxidHex(txn.zxid)}, but 0x${zxidHex(toldBefore)} was visible before the call`,
+      `is 0x${zxidHex(txn.zxid)}, but 0x${zxidHex(maxSeenBefore)} was visible before the call`,
     );
   }
   if (txn.zxid > seen) {
-    told("a reply carries its zxid", `is 0x${zxidHex(txn.zxid)}, but its reply carried only 0x${zxidHex(seen)}`);
+    fail("a reply carries its zxid", `is 0x${zxidHex(txn.zxid)}, but its reply carried only 0x${zxidHex(seen)}`);
   }
   const problem = effectProblem(operation, txn);
-  if (problem !== undefined) told("a write has the requested effect", `${problem}: ${effectsText(txn)}`);
+  if (problem !== undefined) fail("a write has the requested effect", `${problem}: ${effectsText(txn)}`);
 }
 
-function effectProblem(operation: Operation, { effects, zxid }: Committed): string | undefined {
+function effectProblem(operation: Operation, { effects, zxid }: CommittedTxn): string | undefined {
   const { kind, path, version, sequential, createdPath, stat, parts } = operation;
   const [effect] = effects;
   if (kind === "multi") return multiProblem(parts, effects);
   if (effects.length !== 1 || effect === undefined || effect.kind !== kind) return "had a different effect";
-  const isRight = sequential ? isNumbered(effect.path, path) : effect.path === path;
+  const isRight = sequential ? hasSequenceSuffix(effect.path, path) : effect.path === path;
   if (!isRight) return "was applied to a different path";
   if (effect.kind === "create" && effect.path !== createdPath) return `returned the path ${createdPath}`;
   if (effect.kind === "setData" && version !== -1 && effect.version !== version + 1)
@@ -117,13 +117,13 @@ function effectProblem(operation: Operation, { effects, zxid }: Committed): stri
   return undefined;
 }
 
-function effectsText({ effects }: Committed): string {
+function effectsText({ effects }: CommittedTxn): string {
   return effects.map(({ kind, path }) => `${kind} ${path}`).join(", ") || "nothing";
 }
 
 const SEQUENCE_DIGITS = 10;
 
-function isNumbered(path: string, prefix: string): boolean {
+function hasSequenceSuffix(path: string, prefix: string): boolean {
   return (
     path.startsWith(prefix) &&
     /^\d+$/.test(path.slice(prefix.length)) &&
@@ -145,7 +145,7 @@ function multiProblem(parts: Operation["parts"], effects: readonly Effect[]): st
   return undefined;
 }
 
-function checkUnacknowledged(operation: Operation, { zxid }: Committed, committedHistory: Truth): void {
+function checkUnacknowledged(operation: Operation, { zxid }: CommittedTxn, committedHistory: CommittedHistory): void {
   if (operation.outcome !== "refused" && operation.outcome !== "unsent") return;
   const why = operation.outcome === "refused" ? errorName(operation.code) : "never sent";
   const what = `${describeOperation(operation)} was ${why}, but it is committed as 0x${zxidHex(zxid)}`;
@@ -153,7 +153,7 @@ function checkUnacknowledged(operation: Operation, { zxid }: Committed, committe
 }
 
 /** Checks that a session's writes are applied in the order in which it sent them. */
-function checkOrder(operations: readonly Operation[], placement: Placement, committedHistory: Truth): void {
+function checkOrder(operations: readonly Operation[], placement: Placement, committedHistory: CommittedHistory): void {
   let last: Zxid = 0;
   for (const operation of operations) {
     const txn = placement.get(operation);
@@ -171,19 +171,19 @@ function checkOrder(operations: readonly Operation[], placement: Placement, comm
 }
 
 /** Checks that every committed change was requested by a client and applied only once. */
-function checkPhantoms(history: History, placement: Placement, committedHistory: Truth): void {
+function checkPhantoms(history: History, placement: Placement, committedHistory: CommittedHistory): void {
   const placed = new Set(placement.values());
   const ids = new Set(history.sessions.map((session) => session.id));
   if (placed.size !== placement.size) {
     committedHistory.report(violation("a write is applied once", "two calls map to the same transaction"));
   }
-  for (const txn of committedHistory.history) {
-    if (txn.type === OpCode.deleteContainer || placed.has(txn) || isOfSafeWrites(txn)) continue;
-    if (txn.effects.every(({ path }) => path.startsWith(DOUBLE_PREFIX))) continue;
-    const who = ids.has(txn.sessionId)
+  for (const txn of committedHistory.transactions) {
+    if (txn.type === OpCode.deleteContainer || placed.has(txn) || isSafeWriteTxn(txn)) continue;
+    if (txn.effects.every(({ path }) => path.startsWith(DUPLICATE_PREFIX))) continue;
+    const reason = ids.has(txn.sessionId)
       ? "but its session never requested it, or it was applied twice"
       : "but belongs to no known session";
-    const what = `0x${zxidHex(txn.zxid)} is committed, ${who}: ${effectsText(txn)}`;
+    const what = `0x${zxidHex(txn.zxid)} is committed, ${reason}: ${effectsText(txn)}`;
     committedHistory.report(violation("a write is applied once", what, hex(txn.sessionId)));
   }
 }

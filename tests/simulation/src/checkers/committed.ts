@@ -6,7 +6,7 @@ export type Effect =
   | { readonly kind: "delete"; readonly path: string };
 
 /** The parts of a committed transaction that the checkers need. */
-export interface Committed {
+export interface CommittedTxn {
   readonly zxid: Zxid;
   readonly sessionId: bigint;
   readonly cxid: number;
@@ -23,7 +23,7 @@ export interface Committed {
   readonly atMs: number;
 }
 
-export function committedFrom(txn: Txn, digest: bigint | null, atMs: number): Committed {
+export function committedFrom(txn: Txn, digest: bigint | null, atMs: number): CommittedTxn {
   const { zxid, clientId: sessionId, cxid, type, time } = txn.header;
   const { body } = txn;
   const closes = body.type === OpCode.closeSession ? body.paths2Delete : [];
@@ -56,7 +56,7 @@ export function text(data: Uint8Array | null): string {
 }
 
 /** Whether two records describe the same transaction. */
-export function isSame(a: Committed, b: Committed): boolean {
+export function isSameTxn(a: CommittedTxn, b: CommittedTxn): boolean {
   return (
     a.zxid === b.zxid && a.sessionId === b.sessionId && a.cxid === b.cxid && a.type === b.type && a.time === b.time
   );

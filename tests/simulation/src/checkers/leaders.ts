@@ -1,7 +1,7 @@
 /** Checks that each epoch has at most one established leader. */
 import { type Report, violation } from "./violation.ts";
 
-export class Leaders {
+export class LeaderChecker {
   readonly #byEpoch = new Map<number, string>();
   readonly #report: Report;
 

@@ -12,7 +12,7 @@ const RULE = "only one membership is active";
  *
  * Quorums are computed here independently of the server's code.
  */
-export class Memberships {
+export class MembershipChecker {
   readonly #report: Report;
   readonly #texts = new Map<Zxid, string>();
   #last: VersionedMembership | null = null;
@@ -22,12 +22,12 @@ export class Memberships {
   }
 
   /** Records that a server has activated this membership. */
-  inForce(server: string, text: string): void {
+  activated(server: string, text: string): void {
     const membership = parseMembership(text);
-    if ("problem" in membership) return this.#broken(server, `${server} uses an invalid membership: ${text}`);
+    if ("problem" in membership) return this.#fail(server, `${server} uses an invalid membership: ${text}`);
     const { version } = membership;
     const known = this.#texts.get(version) ?? text;
-    if (known !== text) this.#broken(server, `${server} uses ${text}, but for that version other servers use ${known}`);
+    if (known !== text) this.#fail(server, `${server} uses ${text}, but for that version other servers use ${known}`);
     this.#texts.set(version, known);
     if (version > (this.#last?.version ?? -1)) this.#last = membership;
   }
@@ -37,17 +37,17 @@ export class Memberships {
     const last = this.#last;
     if (last === null || zxid < last.version || isQuorum(last, holders)) return;
     const what = `0x${zxidHex(zxid)} is committed with servers ${holders.join()}`;
-    this.#broken(server, `${what}, which form no quorum of version ${zxidHex(last.version)}`);
+    this.#fail(server, `${what}, which form no quorum of version ${zxidHex(last.version)}`);
   }
 
   /** Checks that a server that has had time to sync uses the latest membership. */
   settled(server: string, text: string): void {
     const last = this.#texts.get(this.#last?.version ?? -1) ?? text;
     if (text !== last)
-      this.#broken(server, `at the end of the run ${server} uses ${text}, but other servers use ${last}`);
+      this.#fail(server, `at the end of the run ${server} uses ${text}, but other servers use ${last}`);
   }
 
-  #broken(server: string, what: string): void {
+  #fail(server: string, what: string): void {
     this.#report(violation(RULE, what.replaceAll("\n", " "), server));
   }
 }

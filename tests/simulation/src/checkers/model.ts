@@ -1,5 +1,5 @@
 import { OpCode, type Zxid, zxidHex } from "@vivarium/core/protocol";
-import type { Committed, Effect } from "./committed.ts";
+import type { CommittedTxn, Effect } from "./committed.ts";
 import { type Report, violation } from "./violation.ts";
 
 export interface ModelNode {
@@ -22,7 +22,7 @@ export interface State {
 interface ChildChange {
   readonly zxid: Zxid;
   readonly name: string;
-  readonly isThere: boolean;
+  readonly exists: boolean;
 }
 
 export interface ModelSession {
@@ -35,9 +35,9 @@ export interface ModelSession {
   expired: boolean;
 }
 
-const NOT_THERE: readonly State[] = [{ from: 0, node: null }];
+const NEVER_CREATED: readonly State[] = [{ from: 0, node: null }];
 /** The built-in nodes and their child counts. They are created without transactions, which affects their cversion. */
-const FIRST_NODES = { "/": 1, "/zookeeper": 2, "/zookeeper/config": 0, "/zookeeper/quota": 0 };
+const BUILT_IN_NODES = { "/": 1, "/zookeeper": 2, "/zookeeper/config": 0, "/zookeeper/quota": 0 };
 
 /**
  * The reference model of the tree. It applies committed transactions without using any server code, and keeps every
@@ -53,14 +53,14 @@ export class Model {
 
   constructor(report: Report) {
     this.#report = report;
-    for (const [path, childCount] of Object.entries(FIRST_NODES)) {
+    for (const [path, childCount] of Object.entries(BUILT_IN_NODES)) {
       this.nodes.set(path, { ...newNode({ zxid: 0, data: "", owner: 0n }), childCount, cversion: -childCount });
     }
   }
 
   /** States of a node, oldest first. */
   states(path: string): readonly State[] {
-    return this.#states.get(path) ?? NOT_THERE;
+    return this.#states.get(path) ?? NEVER_CREATED;
   }
 
   /** Names of a node's children at a zxid, sorted. */
@@ -68,7 +68,7 @@ export class Model {
     const names = new Set<string>();
     for (const change of this.#children.get(path) ?? []) {
       if (change.zxid > zxid) break;
-      if (change.isThere) names.add(change.name);
+      if (change.exists) names.add(change.name);
       else names.delete(change.name);
     }
     return [...names].sort();
@@ -78,20 +78,20 @@ export class Model {
     return [...(this.#owned.get(sessionId) ?? [])].sort();
   }
 
-  apply(txn: Committed): void {
+  apply(txn: CommittedTxn): void {
     if (txn.type === OpCode.createSession) this.#openSession(txn);
     for (const effect of txn.effects) this.#applyEffect(effect, txn);
     if (txn.type === OpCode.closeSession) this.#closeSession(txn);
   }
 
-  #openSession({ sessionId: id, zxid }: Committed): void {
+  #openSession({ sessionId: id, zxid }: CommittedTxn): void {
     if (this.sessions.has(id)) {
-      this.#wrong("session ids are unique", `session 0x${hex(id)} is opened again at 0x${zxidHex(zxid)}`, hex(id));
+      this.#fail("session ids are unique", `session 0x${hex(id)} is opened again at 0x${zxidHex(zxid)}`, hex(id));
     }
     this.sessions.set(id, { id, openedAt: zxid, closedAt: null, closedMs: 0, expired: false });
   }
 
-  #closeSession({ sessionId, zxid, closes, cxid, atMs }: Committed): void {
+  #closeSession({ sessionId, zxid, closes, cxid, atMs }: CommittedTxn): void {
     const session = this.sessions.get(sessionId);
     if (session !== undefined && session.closedAt === null) {
       session.closedAt = zxid;
@@ -101,13 +101,13 @@ export class Model {
     for (const path of this.ephemeralsOf(sessionId)) {
       if (!closes.includes(path)) {
         const what = `closeSession of 0x${hex(sessionId)} at 0x${zxidHex(zxid)} does not name its ephemeral ${path}`;
-        this.#wrong("closing a session deletes its ephemerals", what, path, hex(sessionId));
+        this.#fail("closing a session deletes its ephemerals", what, path, hex(sessionId));
       }
       this.#delete(path, zxid);
     }
   }
 
-  #applyEffect(effect: Effect, { zxid }: Committed): void {
+  #applyEffect(effect: Effect, { zxid }: CommittedTxn): void {
     if (effect.kind === "create") this.#create(effect, zxid);
     else if (effect.kind === "setData") this.#setData(effect, zxid);
     else this.#delete(effect.path, zxid);
@@ -120,14 +120,14 @@ export class Model {
     if (owner !== 0n) this.#own(owner, path, zxid);
     this.nodes.set(path, newNode({ zxid, data, owner }));
     this.#changeChild(path, zxid, true);
-    this.#note(path, zxid);
+    this.#recordState(path, zxid);
   }
 
   #own(owner: bigint, path: string, zxid: Zxid): void {
     const session = this.sessions.get(owner);
     if (session === undefined || session.closedAt !== null) {
       const what = `${path} is created at 0x${zxidHex(zxid)} by session 0x${hex(owner)}, which is not open`;
-      this.#wrong("a closed session creates nothing", what, path, hex(owner));
+      this.#fail("a closed session creates nothing", what, path, hex(owner));
     }
     const owned = this.#owned.get(owner) ?? new Set();
     owned.add(path);
@@ -141,7 +141,7 @@ export class Model {
       return this.#impossible(`setData of ${path} from version ${node.version} to ${version}`, zxid, path);
     }
     this.nodes.set(path, { ...node, data, version, mzxid: zxid });
-    this.#note(path, zxid);
+    this.#recordState(path, zxid);
   }
 
   #delete(path: string, zxid: Zxid): void {
@@ -151,32 +151,32 @@ export class Model {
     this.nodes.delete(path);
     this.#owned.get(node.owner)?.delete(path);
     this.#changeChild(path, zxid, false);
-    this.#note(path, zxid);
+    this.#recordState(path, zxid);
   }
 
-  #changeChild(path: string, zxid: Zxid, isThere: boolean): void {
+  #changeChild(path: string, zxid: Zxid, exists: boolean): void {
     const parentPath = parentOf(path);
     const parent = this.nodes.get(parentPath) as ModelNode;
-    const childCount = parent.childCount + (isThere ? 1 : -1);
+    const childCount = parent.childCount + (exists ? 1 : -1);
     this.nodes.set(parentPath, { ...parent, childCount, cversion: parent.cversion + 1, pzxid: zxid });
     const changes = this.#children.get(parentPath) ?? [];
-    changes.push({ zxid, name: path.slice(path.lastIndexOf("/") + 1), isThere });
+    changes.push({ zxid, name: path.slice(path.lastIndexOf("/") + 1), exists });
     this.#children.set(parentPath, changes);
-    this.#note(parentPath, zxid);
+    this.#recordState(parentPath, zxid);
   }
 
-  #note(path: string, from: Zxid): void {
-    const states = this.#states.get(path) ?? [...NOT_THERE];
+  #recordState(path: string, from: Zxid): void {
+    const states = this.#states.get(path) ?? [...NEVER_CREATED];
     if (states.at(-1)?.from === from) states.pop();
     states.push({ from, node: this.nodes.get(path) ?? null });
     this.#states.set(path, states);
   }
 
   #impossible(what: string, zxid: Zxid, path: string): void {
-    this.#wrong("committed transactions can be applied", `0x${zxidHex(zxid)} is a ${what}`, path);
+    this.#fail("committed transactions can be applied", `0x${zxidHex(zxid)} is a ${what}`, path);
   }
 
-  #wrong(rule: string, what: string, ...about: string[]): void {
+  #fail(rule: string, what: string, ...about: string[]): void {
     this.#report(violation(rule, what, ...about));
   }
 }

@@ -1,6 +1,6 @@
 import { digestToBigInt, type Txn, type Zxid, zxidCounter, zxidHex } from "@vivarium/core/protocol";
-import { type Committed, committedFrom } from "./committed.ts";
-import type { Truth } from "./truth.ts";
+import { type CommittedTxn, committedFrom } from "./committed.ts";
+import type { CommittedHistory } from "./truth.ts";
 import { violation } from "./violation.ts";
 
 /** The part of a server's tree that the view needs. */
@@ -11,7 +11,7 @@ export interface ObservedTree {
 
 export interface ServerViewOptions {
   name: string;
-  committedHistory: Truth;
+  committedHistory: CommittedHistory;
   nowMs: () => number;
 }
 
@@ -22,10 +22,10 @@ export interface ServerViewOptions {
  */
 export class ServerView {
   readonly #name: string;
-  readonly #committedHistory: Truth;
+  readonly #committedHistory: CommittedHistory;
   readonly #nowMs: () => number;
   #tree: ObservedTree | null = null;
-  #pending: Committed[] = [];
+  #pending: CommittedTxn[] = [];
   #position: Zxid = 0;
   #serving = false;
 
@@ -55,21 +55,21 @@ export class ServerView {
     // The tree's digest is meaningless during replay over a fuzzy snapshot, so use the digest that most transactions
     // carry.
     const committed = committedFrom(txn, txn.digest === null ? null : digestToBigInt(txn.digest), this.#nowMs());
-    this.#committedHistory.saw(committed, this.#pending.at(-1)?.zxid ?? (isNew ? null : this.#position));
+    this.#committedHistory.recordPending(committed, this.#pending.at(-1)?.zxid ?? (isNew ? null : this.#position));
     this.#pending.push(committed);
   }
 
   /**
    * Records that the server has started serving clients. It must have every committed transaction up to `knowsUpTo`.
    */
-  serves(tree: ObservedTree, { knowsUpTo }: { knowsUpTo: Zxid }): void {
+  startedServing(tree: ObservedTree, { knowsUpTo }: { knowsUpTo: Zxid }): void {
     const committedHistory = this.#committedHistory;
     const name = this.#name;
     const pending = tree === this.#tree ? this.#pending : [];
     const last = this.#lastOf(tree, pending);
-    const owed = committedHistory.last(knowsUpTo);
-    if (last < owed) {
-      const what = `${name} serves from 0x${zxidHex(last)} on, but 0x${zxidHex(owed)} was committed`;
+    const required = committedHistory.last(knowsUpTo);
+    if (last < required) {
+      const what = `${name} serves from 0x${zxidHex(last)} on, but 0x${zxidHex(required)} was committed`;
       committedHistory.report(violation("committed transactions survive", what, name));
       return;
     }
@@ -87,14 +87,14 @@ export class ServerView {
   }
 
   /** A leader's term starts at a zxid that belongs to no transaction. In that case, returns the last applied zxid. */
-  #lastOf(tree: ObservedTree, pending: readonly Committed[]): Zxid {
+  #lastOf(tree: ObservedTree, pending: readonly CommittedTxn[]): Zxid {
     const { lastProcessedZxid } = tree;
     if (zxidCounter(lastProcessedZxid) > 0) return lastProcessedZxid;
     return pending.at(-1)?.zxid ?? this.#committedHistory.lastWith(tree.digest(), lastProcessedZxid);
   }
 
   /** Replay may start at any zxid, depending on the snapshot. The transactions after the first must have no gaps. */
-  #comparePending(pending: readonly Committed[]): void {
+  #comparePending(pending: readonly CommittedTxn[]): void {
     const committedHistory = this.#committedHistory;
     let after = pending[0] === undefined ? 0 : committedHistory.before(pending[0].zxid);
     for (const txn of pending) {
@@ -104,7 +104,7 @@ export class ServerView {
   }
 
   /** Records that the server has stopped serving. Transactions that it applies from now on are pending again. */
-  pauses(): void {
+  stoppedServing(): void {
     this.#serving = false;
   }
 }

@@ -1,10 +1,10 @@
 import { OpCode, type Zxid, zxidCounter, zxidHex } from "@vivarium/core/protocol";
-import { type Committed, isSame } from "./committed.ts";
+import { type CommittedTxn, isSameTxn } from "./committed.ts";
 import { hex, Model } from "./model.ts";
 import { type Report, violation } from "./violation.ts";
 
 interface Seen {
-  readonly txn: Committed;
+  readonly txn: CommittedTxn;
   readonly after: Zxid | null;
 }
 
@@ -16,9 +16,9 @@ interface Seen {
  *
  * @see ServerView for when a server's transactions count as committed.
  */
-export class Truth {
+export class CommittedHistory {
   /** The committed transactions in zxid order. */
-  readonly history: Committed[] = [];
+  readonly transactions: CommittedTxn[] = [];
   readonly model: Model;
   readonly report: Report;
   readonly #at = new Map<Zxid, number>();
@@ -26,21 +26,21 @@ export class Truth {
    * Transactions that any server has applied, committed or not. Another server may have received them in a snapshot.
    */
   readonly #seen = new Map<Zxid, Seen>();
-  readonly #onCommitted: (txn: Committed, server: string) => void;
+  readonly #onCommitted: (txn: CommittedTxn, server: string) => void;
 
-  constructor(report: Report, onCommitted: (txn: Committed, server: string) => void = () => {}) {
+  constructor(report: Report, onCommitted: (txn: CommittedTxn, server: string) => void = () => {}) {
     this.report = report;
     this.#onCommitted = onCommitted;
     this.model = new Model(report);
   }
 
   get lastZxid(): Zxid {
-    return this.history.at(-1)?.zxid ?? 0;
+    return this.transactions.at(-1)?.zxid ?? 0;
   }
 
   /** Undefined if nothing is committed under this zxid. */
-  get(zxid: Zxid): Committed | undefined {
-    return this.history[this.#at.get(zxid) ?? -1];
+  get(zxid: Zxid): CommittedTxn | undefined {
+    return this.transactions[this.#at.get(zxid) ?? -1];
   }
 
   /** True for a committed transaction, and for the start of an epoch, which is a state but not a transaction. */
@@ -49,9 +49,9 @@ export class Truth {
   }
 
   /** A copy of the history and the model as they were at `zxid`. */
-  until(zxid: Zxid): Truth {
-    const past = new Truth(this.report);
-    for (const txn of this.history) if (txn.zxid <= zxid) past.#append("-", { ...txn });
+  until(zxid: Zxid): CommittedHistory {
+    const past = new CommittedHistory(this.report);
+    for (const txn of this.transactions) if (txn.zxid <= zxid) past.#append("-", { ...txn });
     return past;
   }
 
@@ -66,11 +66,11 @@ export class Truth {
   }: {
     base: Zxid;
     keepSessions: boolean;
-    proposed?: readonly Committed[];
-  }): Truth {
+    proposed?: readonly CommittedTxn[];
+  }): CommittedHistory {
     const next = this.until(base);
     for (const txn of proposed) next.#append("-", txn);
-    const last = next.history.at(-1);
+    const last = next.transactions.at(-1);
     if (keepSessions || last === undefined) return next;
     for (const { id, closedAt } of next.model.sessions.values()) {
       if (closedAt !== null) continue;
@@ -82,37 +82,37 @@ export class Truth {
   }
 
   /** The transaction that any server has applied under this zxid, committed or not. */
-  seen(zxid: Zxid): Committed | undefined {
+  seen(zxid: Zxid): CommittedTxn | undefined {
     return this.get(zxid) ?? this.#seen.get(zxid)?.txn;
   }
 
   /** The last committed zxid up to this one. */
   last(zxid: Zxid): Zxid {
-    const { history } = this;
-    let at = history.length;
-    while (at > 0 && (history[at - 1] as Committed).zxid > zxid) at--;
-    return history[at - 1]?.zxid ?? 0;
+    const { transactions } = this;
+    let at = transactions.length;
+    while (at > 0 && (transactions[at - 1] as CommittedTxn).zxid > zxid) at--;
+    return transactions[at - 1]?.zxid ?? 0;
   }
 
   /** The committed zxid that precedes `zxid`. If `zxid` is not committed yet, the last committed zxid. */
   before(zxid: Zxid): Zxid {
     const index = this.#at.get(zxid);
-    return index === undefined ? this.lastZxid : (this.history[index - 1]?.zxid ?? 0);
+    return index === undefined ? this.lastZxid : (this.transactions[index - 1]?.zxid ?? 0);
   }
 
   /**
    * Records that a server that is not serving yet applied `txn` after the zxid `after`, or after a snapshot if that is
    * null. The transaction may be uncommitted and lost in a power failure. A standalone server then reuses its zxid.
    */
-  saw(txn: Committed, after: Zxid | null): void {
+  recordPending(txn: CommittedTxn, after: Zxid | null): void {
     const known = this.#seen.get(txn.zxid);
-    if (known === undefined || known.after === null || !isSame(known.txn, txn))
+    if (known === undefined || known.after === null || !isSameTxn(known.txn, txn))
       this.#seen.set(txn.zxid, { txn, after });
   }
 
   /** Commits `last` and its predecessors, because a server now serves them to clients. */
   adopt(server: string, last: Zxid): void {
-    const chain: Committed[] = [];
+    const chain: CommittedTxn[] = [];
     for (let at = last; at > this.lastZxid; ) {
       const seen = this.#seen.get(at);
       if (seen === undefined) {
@@ -135,10 +135,10 @@ export class Truth {
   }
 
   /** A serving server has applied `txn` directly after the transaction `after`. */
-  applied(server: string, txn: Committed, after: Zxid): void {
+  applied(server: string, txn: CommittedTxn, after: Zxid): void {
     const known = this.get(txn.zxid);
     const expectedAfter = this.before(txn.zxid);
-    if (known !== undefined && !isSame(known, txn)) {
+    if (known !== undefined && !isSameTxn(known, txn)) {
       const what = `at 0x${zxidHex(txn.zxid)} ${server} has ${describe(txn)}, and others had ${describe(known)}`;
       this.report(violation("committed prefixes agree", what, server));
     } else if (after !== expectedAfter) {
@@ -148,9 +148,9 @@ export class Truth {
     else this.compareDigest(server, txn.zxid, txn.digest);
   }
 
-  #append(server: string, txn: Committed): void {
-    this.#at.set(txn.zxid, this.history.length);
-    this.history.push(txn);
+  #append(server: string, txn: CommittedTxn): void {
+    this.#at.set(txn.zxid, this.transactions.length);
+    this.transactions.push(txn);
     this.model.apply(txn);
     this.#onCommitted(txn, server);
   }
@@ -166,6 +166,6 @@ export class Truth {
   }
 }
 
-function describe({ sessionId, cxid, type }: Committed): string {
+function describe({ sessionId, cxid, type }: CommittedTxn): string {
   return `type ${type} of session 0x${hex(sessionId)}, cxid ${cxid}`;
 }

@@ -1,10 +1,10 @@
 import { errorMessage } from "@vivarium/core/base";
 import { makeZxid, type Txn, type Zxid } from "@vivarium/core/protocol";
-import { boundlessMemory, createLogger, type LogRecord } from "@vivarium/core/runtime";
+import { unlimitedMemory, createLogger, type LogRecord } from "@vivarium/core/runtime";
 import { parseConfig, type ServerConfig } from "@vivarium/server/internal/config";
 import {
   loadConfig,
-  loadMembership,
+  loadEnsembleModule,
   type QuorumPeer,
   type Rules,
   startServerWithRules,
@@ -13,24 +13,24 @@ import {
 import type { RunningServer } from "@vivarium/server/internal/service";
 import { StorageError, writeFileAtomically } from "@vivarium/server/internal/storage";
 import type { DataTree } from "@vivarium/server/internal/tree";
-import type { Leaders } from "../checkers/leaders.ts";
+import type { LeaderChecker } from "../checkers/leaders.ts";
 import { ServerView } from "../checkers/server-view.ts";
-import type { Truth } from "../checkers/truth.ts";
+import type { CommittedHistory } from "../checkers/truth.ts";
 import { violation } from "../checkers/violation.ts";
 import type { Process } from "../world/event-loop.ts";
 import { Machine } from "../world/machine.ts";
-import type { World } from "../world/world.ts";
+import type { Simulation } from "../world/world.ts";
 
 const FOLDER = "/data/version-2";
 const ZOO_CFG = "/conf/zoo.cfg";
 
 // Load this module up front: an import takes real time, which the virtual clock does not wait for.
-await loadMembership();
+await loadEnsembleModule();
 
 export interface ServerNodeOptions {
-  sim: World;
-  committedHistory: Truth;
-  leaders: Leaders;
+  sim: Simulation;
+  committedHistory: CommittedHistory;
+  leaders: LeaderChecker;
   id: number;
   address: string;
   clockRate: number;
@@ -41,7 +41,7 @@ export interface ServerNodeOptions {
   /** Protocol rules to switch off. */
   rules?: Partial<Rules>;
   /** True for a standalone server. */
-  isAlone: boolean;
+  isStandalone: boolean;
   /** Called when the server expires a local session. */
   onLocalExpiry?: (sessionId: bigint) => void;
   /** Called when the server activates a membership. */
@@ -71,7 +71,7 @@ export class ServerNode {
   #running: RunningServer | null = null;
   #state: "down" | "starting" | "up" = "down";
   /** True if an injected fault explains errors of the current process. */
-  #hasExcuse = false;
+  #errorsAllowed = false;
   /** True if the supervisor must not restart the server. */
   #staysDown = false;
   #serving = false;
@@ -139,12 +139,12 @@ export class ServerNode {
 
   /** As in /zookeeper/config. @throws Error while it is not up */
   get membership(): string {
-    return this.running.facts().ensemble?.membership.text ?? "";
+    return this.running.status().ensemble?.membership.text ?? "";
   }
 
   /** The highest zxid that this member has had on disk or in its tree, across restarts. */
   get reached(): Zxid {
-    if (this.#running === null || this.#options.isAlone) return this.#reached;
+    if (this.#running === null || this.#options.isStandalone) return this.#reached;
     const { storage, tree } = (this.#running as QuorumPeer).database;
     return Math.max(this.#reached, storage.lastFlushed, tree.lastProcessedZxid);
   }
@@ -153,28 +153,28 @@ export class ServerNode {
    * Allows the current process to log errors or exit because a fault was injected. It must still return correct
    * results.
    */
-  excuse(): void {
-    this.#hasExcuse = true;
+  allowErrors(): void {
+    this.#errorsAllowed = true;
   }
 
   /**
    * Makes the server throw an internal error on its `clockReads`-th clock read. The process must then exit within
    * `exitsWithinMs`: it must never stay up without taking part in the ensemble.
    */
-  plantFault(looks: number, endsWithinMs: number): void {
+  injectError(clockReads: number, exitsWithinMs: number): void {
     const { sim, committedHistory } = this.#options;
-    const life = this.machine.process;
-    this.excuse();
-    this.machine.clock.plantFault(looks, () => {
+    const serverProcess = this.machine.process;
+    this.allowErrors();
+    this.machine.clock.injectError(clockReads, () => {
       sim.trace.add(this.name, "fault", "throws an injected error");
-      const look = (): void => {
-        if (!life.alive) return;
-        if (life.frozen) return void sim.loop.after(endsWithinMs, null, look);
+      const checkExited = (): void => {
+        if (!serverProcess.alive) return;
+        if (serverProcess.frozen) return void sim.loop.after(exitsWithinMs, null, checkExited);
         committedHistory.report(
           violation("a server exits after an internal error", `${this.name} is still up`, this.name),
         );
       };
-      sim.loop.after(endsWithinMs, null, look);
+      sim.loop.after(exitsWithinMs, null, checkExited);
     });
   }
 
@@ -184,8 +184,8 @@ export class ServerNode {
   }
 
   /** Replaces the checkers for future starts. */
-  set promises(promises: Pick<ServerNodeOptions, "committedHistory" | "leaders" | "onMembership">) {
-    this.#options = { ...this.#options, ...promises };
+  set checkers(checkers: Pick<ServerNodeOptions, "committedHistory" | "leaders" | "onMembership">) {
+    this.#options = { ...this.#options, ...checkers };
   }
 
   /** An operator empties its data directory. It must be down. */
@@ -196,7 +196,7 @@ export class ServerNode {
   /** Copies the data directory. The server may be up or down. */
   async files(): Promise<DataFiles> {
     const { disk } = this.machine;
-    return this.atDisk(async () => {
+    return this.withDisk(async () => {
       const files = new Map<string, Uint8Array>();
       for (const name of await disk.readDirectory(FOLDER)) {
         const file = await disk.open(`${FOLDER}/${name}`, "read");
@@ -211,7 +211,7 @@ export class ServerNode {
   /** Replaces the contents of the data directory. The server must be down. */
   async putFiles(files: DataFiles): Promise<void> {
     const { disk } = this.machine;
-    await this.atDisk(async () => {
+    await this.withDisk(async () => {
       await disk.makeDirectory(FOLDER);
       for (const name of await disk.readDirectory(FOLDER)) await disk.unlink(`${FOLDER}/${name}`);
       for (const [name, content] of files) {
@@ -224,7 +224,7 @@ export class ServerNode {
   }
 
   /** Runs an operator's work on this machine. A disk answers only a running process, so one is started if needed. */
-  async atDisk<T>(act: () => Promise<T>): Promise<T> {
+  async withDisk<T>(act: () => Promise<T>): Promise<T> {
     if (this.machine.runs) return act();
     this.machine.boot();
     const result = await act();
@@ -235,22 +235,22 @@ export class ServerNode {
   start(): void {
     if (this.#state !== "down") return;
     const { sim, rules = {} } = this.#options;
-    const life = this.machine.boot();
+    const serverProcess = this.machine.boot();
     this.#view = this.#newView();
     this.#state = "starting";
     this.#staysDown = false;
-    this.#hasExcuse = this.machine.disk.capacityBytes !== Number.POSITIVE_INFINITY;
+    this.#errorsAllowed = this.machine.disk.capacityBytes !== Number.POSITIVE_INFINITY;
     this.starts++;
     sim.trace.add(this.name, "server", `starts (start number ${this.starts})`);
     const view = this.#view;
     const options = {
-      logger: createLogger({ now: () => this.machine.clock.wallMs(), write: (record) => this.#logged(record, life) }),
+      logger: createLogger({ now: () => this.machine.clock.wallMs(), write: (record) => this.#logged(record, serverProcess) }),
       ports: {
         clock: this.machine.clock,
         network: this.machine.network,
         disk: this.machine.disk,
-        memory: boundlessMemory,
-        random: sim.stream("programs").fork(life.name),
+        memory: unlimitedMemory,
+        random: sim.stream("programs").fork(serverProcess.name),
         onApplied: (txn: Txn, tree: DataTree) => view.applied(txn, tree),
       },
     };
@@ -259,8 +259,8 @@ export class ServerNode {
       this.#config = commitLogCount === undefined ? parsed : { ...parsed, commitLogCount };
       return startServerWithRules({ ...options, config: this.#config }, rules);
     }).then(
-      (running) => this.#started(running, life),
-      (error: unknown) => this.#notStarted(error, life),
+      (running) => this.#started(running, serverProcess),
+      (error: unknown) => this.#notStarted(error, serverProcess),
     );
   }
 
@@ -288,30 +288,30 @@ export class ServerNode {
     return (await loadConfig({ file: ZOO_CFG, disk })).config;
   }
 
-  #started(running: RunningServer, life: Process): void {
+  #started(running: RunningServer, serverProcess: Process): void {
     this.#running = running;
     this.#state = "up";
     running.stopped.then(
-      () => this.#ended("stopped", life),
-      (error: Error) => this.#ended(error.message, life),
+      () => this.#exited("stopped", serverProcess),
+      (error: Error) => this.#exited(error.message, serverProcess),
     );
     this.onUp();
   }
 
-  #notStarted(error: unknown, life: Process): void {
+  #notStarted(error: unknown, serverProcess: Process): void {
     const message = errorMessage(error);
     const isExpected = error instanceof StorageError && this.onRefusal(error);
-    if (!this.#hasExcuse && !isExpected) {
+    if (!this.#errorsAllowed && !isExpected) {
       this.#options.committedHistory.report(
         violation("a server starts from its own files", `${this.name}: ${message}`, this.name),
       );
     }
-    this.#ended(message, life);
+    this.#exited(message, serverProcess);
   }
 
   /** Handles the exit of the process. The supervisor restarts it unless it was shut down on purpose. */
-  #ended(why: string, life: Process): void {
-    if (this.machine.process !== life || !life.alive) return;
+  #exited(why: string, serverProcess: Process): void {
+    if (this.machine.process !== serverProcess || !serverProcess.alive) return;
     const { sim, restartMs } = this.#options;
     sim.trace.add(this.name, "server", `exits: ${why}`);
     this.#down();
@@ -326,33 +326,33 @@ export class ServerNode {
     this.#running = null;
   }
 
-  #logged({ level, message, fields }: LogRecord, life: Process): void {
+  #logged({ level, message, fields }: LogRecord, serverProcess: Process): void {
     const { sim, committedHistory } = this.#options;
     const text = `${level} ${message}${fieldsText(fields)}`;
     sim.trace.add(this.name, "log", text);
-    if (level === "error" && !this.#hasExcuse && !this.isDamaged) {
+    if (level === "error" && !this.#errorsAllowed && !this.isDamaged) {
       committedHistory.report(violation("a healthy server logs no error", `${this.name}: ${text}`, this.name));
     }
     if (message === "local session expired") this.#options.onLocalExpiry?.(BigInt(String(fields["session"])));
     if (message === "a new membership is active") this.#options.onMembership?.(this.membership);
-    if (message === "serving clients") sim.loop.after(0, null, () => this.#serves(fields, life));
+    if (message === "serving clients") sim.loop.after(0, null, () => this.#serves(fields, serverProcess));
     if (message === "looking for a leader again") {
       this.#serving = false;
-      this.#view.pauses();
+      this.#view.stoppedServing();
     }
   }
 
-  #serves(fields: LogRecord["fields"], life: Process): void {
+  #serves(fields: LogRecord["fields"], serverProcess: Process): void {
     // The server may have stopped serving since it logged the message.
-    if (this.machine.process !== life || !life.alive || !this.#isInService) return;
-    const { leaders, isAlone } = this.#options;
+    if (this.machine.process !== serverProcess || !serverProcess.alive || !this.#isInService) return;
+    const { leaders, isStandalone } = this.#options;
     const { role, epoch = 0 } = fields as { role?: string; epoch?: number };
     if (role === "leader") leaders.established(this.name, epoch);
     // A leader need not know of later epochs: its followers' last messages may arrive after they have left it.
-    const knowsUpTo = isAlone ? Number.POSITIVE_INFINITY : role === "leader" ? makeZxid(epoch + 1, 0) : 0;
+    const knowsUpTo = isStandalone ? Number.POSITIVE_INFINITY : role === "leader" ? makeZxid(epoch + 1, 0) : 0;
     this.#serving = true;
     this.#role = role ?? null;
-    this.#view.serves(this.running.server.tree, { knowsUpTo });
+    this.#view.startedServing(this.running.server.tree, { knowsUpTo });
   }
 
   get #isInService(): boolean {
@@ -365,7 +365,7 @@ export class ServerNode {
 
   /** Deletes old snapshots and logs, as the autopurge timer does. False: it is not a running ensemble member. */
   purge(): boolean {
-    if (!this.isUp || this.#options.isAlone) return false;
+    if (!this.isUp || this.#options.isStandalone) return false;
     const { trace } = this.#options.sim;
     const { storage } = (this.running as QuorumPeer).database;
     storage.purge().then(

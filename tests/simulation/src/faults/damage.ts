@@ -1,7 +1,7 @@
 /** Storage faults: what a disk, a file system or an operator can do to a file that was written and synced correctly. */
 import { basename, dirname } from "node:path";
 import { readWatermark, scanLogFile } from "@vivarium/server/internal/storage";
-import type { Dice } from "../world/dice.ts";
+import type { Rng } from "../world/dice.ts";
 import { type Files, offlineDisk } from "../world/offline-disk.ts";
 
 export interface FileDamage {
@@ -16,15 +16,15 @@ const SECTOR_BYTES = 512;
 /** A log record's checksum, length and end mark. */
 const RECORD_OVERHEAD_BYTES = 13;
 
-type Harm = (content: Uint8Array, offset: number, rng: Dice) => Omit<FileDamage, "path">;
+type Corruption = (content: Uint8Array, offset: number, rng: Rng) => Omit<FileDamage, "path">;
 
-const flipBit: Harm = (original, offset, rng) => {
+const flipBit: Corruption = (original, offset, rng) => {
   const bit = rng.int(8);
   const content = original.with(offset, (original[offset] as number) ^ (1 << bit));
   return { content, what: `bit ${bit} of byte ${offset} flipped in` };
 };
 
-const zeroSector: Harm = (original, within) => {
+const zeroSector: Corruption = (original, within) => {
   const offset = within - (within % SECTOR_BYTES);
   const content = original.slice().fill(0, offset, offset + SECTOR_BYTES);
   return {
@@ -33,21 +33,21 @@ const zeroSector: Harm = (original, within) => {
   };
 };
 
-const loseTail: Harm = (original, within) => {
+const loseTail: Corruption = (original, within) => {
   const offset = within - (within % SECTOR_BYTES);
   return { content: original.slice(0, offset), what: `the sectors from ${offset} on lost in` };
 };
 
-const loseFile: Harm = () => ({ content: null, what: "no" });
+const loseFile: Corruption = () => ({ content: null, what: "no" });
 
-const HARMS = [flipBit, zeroSector, loseTail, loseFile];
+const CORRUPTIONS = [flipBit, zeroSector, loseTail, loseFile];
 
 const DATA_FILE = /^\/data\/version-2\/[^/]+(?<!\.tmp)$/;
 const LOG = /\/log\.[0-9a-f]+$/;
 const SNAPSHOT = /\/snapshot\.[0-9a-f]+(\.\w+)?$/;
 
 /** Chooses one file of a data directory and a fault. Null: there is no file of the kind that was chosen. */
-export function drawDamage(rng: Dice, files: Files): FileDamage | null {
+export function drawDamage(rng: Rng, files: Files): FileDamage | null {
   const paths = [...files.keys()].filter((path) => DATA_FILE.test(path));
   const logs = logsOf(files);
   const snapshots = newestFirst(paths.filter((path) => SNAPSHOT.test(path)));
@@ -65,8 +65,8 @@ export function drawDamage(rng: Dice, files: Files): FileDamage | null {
   const path = rng.pick(candidates);
   const original = files.get(path) as Uint8Array;
   const usedBytes = usedPart(original).length;
-  const harm = usedBytes === 0 ? loseFile : rng.pick(HARMS);
-  const { what, ...damage } = harm(original, rng.int(Math.max(usedBytes, 1)), rng);
+  const corrupt = usedBytes === 0 ? loseFile : rng.pick(CORRUPTIONS);
+  const { what, ...damage } = corrupt(original, rng.int(Math.max(usedBytes, 1)), rng);
   return { ...damage, path, what: `${what} ${basename(path)}` };
 }
 

@@ -5,26 +5,26 @@ import { type ClientOptions, ZooKeeper } from "@vivarium/client";
 import { DETECTOR_KINDS } from "@vivarium/core/failure-detector";
 import { CLIENT_PORT, clientAddress } from "../ensemble/zoo-cfg.ts";
 import { runSeed } from "../run-seed.ts";
-import { Stage } from "../scenarios/stage.ts";
-import { replayCommand, story } from "../story.ts";
+import { TestCluster } from "../scenarios/stage.ts";
+import { replayCommand, failureReport } from "../story.ts";
 import { Machine } from "../world/machine.ts";
 
 /** Servers ping each other every 100 ms, and syncLimit is a second. */
-async function warmStage(setting: string): Promise<Stage> {
-  const cluster = await Stage.open({ rules: {}, config: () => ["tickTime=200", "maxSessionTimeout=12000", setting] });
+async function warmCluster(setting: string): Promise<TestCluster> {
+  const cluster = await TestCluster.open({ rules: {}, config: () => ["tickTime=200", "maxSessionTimeout=12000", setting] });
   await cluster.pass(2000);
   return cluster;
 }
 
-async function happensWithin(cluster: Stage, [fromMs, toMs]: readonly [number, number], isSo: () => boolean) {
+async function happensWithin(cluster: TestCluster, [fromMs, toMs]: readonly [number, number], condition: () => boolean) {
   const startMs = cluster.sim.loop.nowMs;
-  await cluster.until("the condition holds", isSo, toMs);
+  await cluster.until("the condition holds", condition, toMs);
   const tookMs = cluster.sim.loop.nowMs - startMs;
   assert.ok(tookMs >= fromMs, `the condition held too early, after ${tookMs} ms`);
 }
 
 /** Connects a client with a 9 s timeout to a follower, and partitions it from the follower right after a reply. */
-async function cutOffClient(cluster: Stage, options: ClientOptions = {}, pauseMs = 0) {
+async function partitionedClient(cluster: TestCluster, options: ClientOptions = {}, pauseMs = 0) {
   const [server] = cluster.three;
   const machine = new Machine(cluster.sim, { name: "c1", address: clientAddress(1), clockRate: 1 });
   machine.boot();
@@ -35,13 +35,13 @@ async function cutOffClient(cluster: Stage, options: ClientOptions = {}, pauseMs
     ...options,
   });
   const { network } = cluster.sim;
-  await cluster.answer(zk.exists("/"));
-  network.cut(machine, server.machine);
+  await cluster.waitFor(zk.exists("/"));
+  network.partition(machine, server.machine);
   await cluster.pass(pauseMs);
   network.heal(machine, server.machine);
   await cluster.pass(4000);
-  await cluster.answer(zk.exists("/"));
-  network.cut(machine, server.machine);
+  await cluster.waitFor(zk.exists("/"));
+  network.partition(machine, server.machine);
   const { id } = zk.session;
   return {
     zk,
@@ -59,45 +59,45 @@ for (const [setting, within] of [
   ["learners=phi marginMs=5000", [890, 1110]],
 ] as const) {
   test(`${setting}: silence is noticed after ${within.join(" to ")} ms`, async () => {
-    const cluster = await warmStage(`failureDetector.${setting}`);
+    const cluster = await warmCluster(`failureDetector.${setting}`);
     const [follower, , leader] = cluster.three;
-    cluster.cut(follower, leader);
+    cluster.partition(follower, leader);
     await happensWithin(
       cluster,
       within,
-      () => cluster.said(setting.startsWith("leader") ? follower : leader, "is silent") > 0,
+      () => cluster.countLogs(setting.startsWith("leader") ? follower : leader, "is silent") > 0,
     );
   });
 }
 
-for (const { marginMs, asks, within } of [
-  { marginMs: 300, asks: true, within: [300, 350] },
-  { marginMs: 300, asks: false, within: [3290, 3350] },
-  { marginMs: 60_000, asks: true, within: [5990, 6010] },
+for (const { marginMs, hasRequest, within } of [
+  { marginMs: 300, hasRequest: true, within: [300, 350] },
+  { marginMs: 300, hasRequest: false, within: [3290, 3350] },
+  { marginMs: 60_000, hasRequest: true, within: [5990, 6010] },
 ] as const) {
-  test(`a client with a margin of ${marginMs} ms that ${asks ? "has a request in flight" : "is idle"} disconnects after ${within[0]} ms`, async () => {
-    const cluster = await warmStage("");
-    const { zk } = await cutOffClient(cluster, { failureDetector: { kind: "phi", marginMs, warmUp: 1 } });
-    if (asks) zk.exists("/").catch(() => undefined);
+  test(`a client with a margin of ${marginMs} ms that ${hasRequest ? "has a request in flight" : "is idle"} disconnects after ${within[0]} ms`, async () => {
+    const cluster = await warmCluster("");
+    const { zk } = await partitionedClient(cluster, { failureDetector: { kind: "phi", marginMs, warmUp: 1 } });
+    if (hasRequest) zk.exists("/").catch(() => undefined);
     await happensWithin(cluster, within, () => zk.state === "suspended");
   });
 }
 
 test("the client's detector stays armed after the first of two pending replies arrives", async () => {
-  const cluster = await warmStage("");
-  const { zk, heal } = await cutOffClient(cluster, { failureDetector: { kind: "phi", marginMs: 300, warmUp: 1 } });
+  const cluster = await warmCluster("");
+  const { zk, heal } = await partitionedClient(cluster, { failureDetector: { kind: "phi", marginMs: 300, warmUp: 1 } });
   const [follower, , leader] = cluster.three;
   heal();
-  cluster.cut(follower, leader);
+  cluster.partition(follower, leader);
   const read = zk.exists("/");
   zk.create("/unanswered").catch(() => undefined);
-  await cluster.answer(read);
+  await cluster.waitFor(read);
   await happensWithin(cluster, [290, 350], () => zk.state === "suspended");
 });
 
 test("a suspected client loses its connection early, but keeps its session until the timeout", async () => {
-  const cluster = await warmStage("failureDetector.connections=phi marginMs=300 warmUp=1");
-  const { isClosed, isExpired } = await cutOffClient(cluster);
+  const cluster = await warmCluster("failureDetector.connections=phi marginMs=300 warmUp=1");
+  const { isClosed, isExpired } = await partitionedClient(cluster);
   const cutMs = cluster.sim.loop.nowMs;
   await happensWithin(cluster, [3290, 4500], isClosed);
   await cluster.until("the session expires", isExpired);
@@ -115,8 +115,8 @@ for (const { what, marginMs, pauseMs, within } of [
   { what: "at most maxSessionTimeout", marginMs: 60_000, pauseMs: 0, within: [12_000, 12_400] },
 ] as const) {
   test(`a silent session lasts ${what}`, async () => {
-    const cluster = await warmStage(`failureDetector.sessions=histogram marginMs=${marginMs} warmUp=1`);
-    await happensWithin(cluster, within, (await cutOffClient(cluster, {}, pauseMs)).isExpired);
+    const cluster = await warmCluster(`failureDetector.sessions=histogram marginMs=${marginMs} warmUp=1`);
+    await happensWithin(cluster, within, (await partitionedClient(cluster, {}, pauseMs)).isExpired);
   });
 }
 
@@ -128,7 +128,7 @@ test("a client rejects an invalid failure detector option", () => {
 test("randomly chosen detectors raise suspicions without violating any guarantee", async () => {
   for (let seed = 1; seed < 30; seed++) {
     const report = await runSeed({ seed, servers: 3, runSize: "short", detectors: "random" });
-    assert.equal(report.violation, null, story(report));
+    assert.equal(report.violation, null, failureReport(report));
     assert.match(replayCommand(report), /--detectors random/);
     if (report.trace.some(({ what }) => what.includes("suspects"))) return;
   }

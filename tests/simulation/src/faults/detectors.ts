@@ -1,20 +1,20 @@
 import { invariant } from "@vivarium/core/base";
-import { DETECTOR_KINDS, type DetectorChoice, parseChoice } from "@vivarium/core/failure-detector";
-import type { World } from "../world/world.ts";
+import { DETECTOR_KINDS, type DetectorChoice, parseDetectorChoice } from "@vivarium/core/failure-detector";
+import type { Simulation } from "../world/world.ts";
 import type { SwarmOptions } from "./swarm.ts";
 
 /** No detectors (the default), a random kind for each use, or the same kind everywhere. */
 export const DETECTORS = ["none", "random", ...DETECTOR_KINDS] as const;
 export type DetectorsChoice = (typeof DETECTORS)[number];
 
-const PLACES = ["leader", "learners", "connections", "sessions"];
+const USES = ["leader", "learners", "connections", "sessions"];
 /** With "random", the share of uses that get no detector. Servers with and without detectors must interoperate. */
 const WITHOUT_SHARE = 1 / 6;
 const TIMERS_MS = 10;
 
 /** Chooses failure detectors for the servers and clients of a run, with settings from aggressive to conservative. */
 export class Detectors {
-  readonly #sim: World;
+  readonly #sim: Simulation;
   readonly #choice: DetectorsChoice;
   /**
    * The longest time that a ping and a write take without faults. With smaller margins, a run might never stabilize.
@@ -22,7 +22,7 @@ export class Detectors {
   readonly #pingMs: number;
   readonly #writeMs: number;
 
-  constructor(sim: World, choice: DetectorsChoice, { latencyMs, syncMs, flushDelayMs }: SwarmOptions) {
+  constructor(sim: Simulation, choice: DetectorsChoice, { latencyMs, syncMs, flushDelayMs }: SwarmOptions) {
     this.#sim = sim;
     this.#choice = choice;
     this.#pingMs = 2 * latencyMs.toMs + TIMERS_MS;
@@ -31,7 +31,7 @@ export class Detectors {
 
   /** Lines for the zoo.cfg of one server. */
   ofServer(name: string): string[] {
-    return PLACES.flatMap((place) => {
+    return USES.flatMap((place) => {
       const text = this.#draw(`${name} for ${place}`, this.#pingMs);
       return text === undefined ? [] : [`failureDetector.${place}=${text}`];
     });
@@ -41,12 +41,12 @@ export class Detectors {
   ofClient(name: string): { failureDetector?: DetectorChoice } {
     const text = this.#draw(name, this.#writeMs);
     if (text === undefined) return {};
-    const parsed = parseChoice(text);
+    const parsed = parseDetectorChoice(text);
     invariant("value" in parsed, "the generated detector setting is valid");
     return { failureDetector: parsed.value };
   }
 
-  #draw(whose: string, healthyMs: number): string | undefined {
+  #draw(owner: string, healthyMs: number): string | undefined {
     if (this.#choice === "none") return undefined;
     const rng = this.#sim.rng("detectors");
     if (this.#choice === "random" && rng.chance(WITHOUT_SHARE)) return undefined;
@@ -57,7 +57,7 @@ export class Detectors {
       ...(kind === "phi" ? [`threshold=${rng.pick([1, 3, 8])}`] : []),
       ...(kind === "histogram" ? [`quantile=${rng.pick([0.5, 0.9, 1])}`] : []),
     ].join(" ");
-    this.#sim.trace.add("-", "seed", `detector of ${whose}: ${text}`);
+    this.#sim.trace.add("-", "seed", `detector of ${owner}: ${text}`);
     return text;
   }
 }

@@ -4,7 +4,7 @@
  */
 import { runSeed } from "../run-seed.ts";
 import type { Scenario } from "../scenarios/scenario.ts";
-import { story } from "../story.ts";
+import { failureReport } from "../story.ts";
 
 const SEEDS = 30;
 
@@ -12,15 +12,15 @@ export const scenarios: readonly Scenario[] = [
   {
     about: ["reply-of-another-request"],
     title: "duplicate connections of one session each get their own replies under faults",
-    async play() {
+    async run() {
       for (let seed = 1; seed <= SEEDS; seed++) {
-        const report = await runSeed({ seed, servers: 3, runSize: "short", certain: ["duplicateSession"] });
-        if (report.violation !== null) throw new Error(story(report));
+        const report = await runSeed({ seed, servers: 3, runSize: "short", forcedFaults: ["duplicateSession"] });
+        if (report.violation !== null) throw new Error(failureReport(report));
       }
     },
     mutants: [
       {
-        broken: "a follower matches transactions to its clients' requests by session and xid only",
+        bug: "a follower matches transactions to its clients' requests by session and xid only",
         file: "ensemble/learner-path.ts",
         from: "const cxid = this.#cxids.next();",
         to: "const cxid = write.cxid;",

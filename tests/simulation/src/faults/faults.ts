@@ -1,5 +1,5 @@
 /** Faults in the environment: machines, disks, clocks and the network. */
-export const OUTER_FAULTS = [
+export const ENVIRONMENT_FAULTS = [
   /** A server machine loses power. Unsynced data may be lost. */
   "powerFailure",
   /** The power fails at a chosen disk operation. */
@@ -31,14 +31,14 @@ export const OUTER_FAULTS = [
 ] as const;
 
 /** Faults in the programs themselves. */
-export const INNER_FAULTS = [
+export const PROGRAM_FAULTS = [
   /** A server throws an internal error. */
   "internalError",
   /** A second client uses an existing session on another server, with overlapping xids. */
   "duplicateSession",
 ] as const;
 
-export type InnerFault = (typeof INNER_FAULTS)[number];
+export type ProgramFault = (typeof PROGRAM_FAULTS)[number];
 
 /** Faults and operations that concern single files. */
 export const FILE_FAULTS = [
@@ -55,5 +55,5 @@ export const FILE_FAULTS = [
 /** Not a fault: an operator changes the membership. */
 const MEMBER_CHANGE = "memberChange";
 
-export const FAULTS = [...OUTER_FAULTS, ...INNER_FAULTS, ...FILE_FAULTS, MEMBER_CHANGE] as const;
+export const FAULTS = [...ENVIRONMENT_FAULTS, ...PROGRAM_FAULTS, ...FILE_FAULTS, MEMBER_CHANGE] as const;
 export type FaultKind = (typeof FAULTS)[number];

@@ -3,7 +3,7 @@
  * hundred transactions. With production sizes it would never reuse a pooled chunk, roll a log by size or need a SNAP sync.
  */
 import type { InternalSizes } from "@vivarium/core/base";
-import type { Dice } from "../world/dice.ts";
+import type { Rng } from "../world/dice.ts";
 
 /** Values that differ from their defaults. */
 export interface Knobs {
@@ -43,7 +43,7 @@ const COMMIT_LOG_COUNTS = [1, 2, 5, 20];
 /** The chance that each knob is changed. Some runs keep all defaults. */
 const SHARES = [0, 0.5, 0.75, 0.75];
 
-export function drawKnobs(rng: Dice): Knobs {
+export function drawKnobs(rng: Rng): Knobs {
   const share = rng.pick(SHARES);
   const draw = (table: Readonly<Record<string, readonly number[]>>): Record<string, number> =>
     Object.fromEntries(

@@ -1,21 +1,21 @@
 import type { DiskOperation } from "@vivarium/core/runtime";
 import type { ServerNode } from "../ensemble/server-node.ts";
 import type { Backups } from "../operations/backups.ts";
-import { SessionDouble } from "../workload/session-double.ts";
-import type { WorldClient } from "../workload/workload.ts";
-import type { Dice } from "../world/dice.ts";
+import { DuplicateSession } from "../workload/session-double.ts";
+import type { WorkloadClient } from "../workload/workload.ts";
+import type { Rng } from "../world/dice.ts";
 import type { Machine } from "../world/machine.ts";
-import type { World } from "../world/world.ts";
-import { FAULTS, type FaultKind, OUTER_FAULTS } from "./faults.ts";
+import type { Simulation } from "../world/world.ts";
+import { FAULTS, type FaultKind, ENVIRONMENT_FAULTS } from "./faults.ts";
 import { Operator } from "./operator.ts";
 import { StorageFaults } from "./storage-faults.ts";
 import type { SwarmOptions } from "./swarm.ts";
 
 export interface NemesisOptions {
-  sim: World;
+  sim: Simulation;
   swarm: SwarmOptions;
   servers: readonly ServerNode[];
-  clients: readonly WorldClient[];
+  clients: readonly WorkloadClient[];
   /** Null in a run without backups. */
   backups: Backups | null;
 }
@@ -23,17 +23,17 @@ export interface NemesisOptions {
 const CRASH_POINT_REACH = 60;
 /** Upper bounds for the first xid of a duplicate session, to match both new and long-running clients. */
 const XIDS = [1, 20, 400];
-const WHOLE_FILE = /snapshot\./;
+const SNAPSHOT_FILE = /snapshot\./;
 /**
  * After an internal error, a serving server exits at once. A starting server first waits for pending disk operations.
  */
-const ENDS_WITHIN_MS = 10_000;
+const EXITS_WITHIN_MS = 10_000;
 /** Bursts of writes that follow a membership change under load, about one commit apart. */
 const BURSTS = 3;
 const MEMBERSHIP_FILES = /^\/conf/;
 /** Logs, snapshots, epoch files, membership files, and everything but logs and snapshots. */
 const SLOW_FILES = [/\/log\./, /\/snapshot\./, /Epoch/, MEMBERSHIP_FILES, /^(?!.*\/(log|snapshot)\.)/];
-const OUTER: ReadonlySet<FaultKind> = new Set(OUTER_FAULTS);
+const ENVIRONMENT_KINDS: ReadonlySet<FaultKind> = new Set(ENVIRONMENT_FAULTS);
 const WRITING: readonly DiskOperation[] = ["write", "datasync", "syncDirectory", "rename", "open"];
 
 /**
@@ -41,13 +41,13 @@ const WRITING: readonly DiskOperation[] = ["write", "datasync", "syncDirectory",
  * phase ends.
  */
 export class Nemesis {
-  readonly #sim: World;
+  readonly #sim: Simulation;
   readonly #swarm: SwarmOptions;
   readonly #servers: readonly ServerNode[];
-  readonly #clients: readonly WorldClient[];
-  readonly #rng: Dice;
+  readonly #clients: readonly WorkloadClient[];
+  readonly #rng: Rng;
   /** The random stream for all faults other than environment faults. */
-  readonly #inner: Dice;
+  readonly #programRng: Rng;
   /** Functions that revert the active faults. */
   readonly #undo = new Set<() => void>();
   readonly #operator: Operator;
@@ -55,7 +55,7 @@ export class Nemesis {
   readonly #backups: Backups | null;
   #active = false;
   /** The clients that have duplicated a session. */
-  readonly doubles: SessionDouble[] = [];
+  readonly duplicates: DuplicateSession[] = [];
   readonly counts: Partial<Record<FaultKind, number>> = {};
 
   constructor({ sim, swarm, servers, clients, backups }: NemesisOptions) {
@@ -64,23 +64,23 @@ export class Nemesis {
     this.#servers = servers;
     this.#clients = clients;
     this.#rng = sim.rng("crash");
-    this.#inner = sim.rng("inner");
+    this.#programRng = sim.rng("inner");
     this.#operator = new Operator(sim, servers);
     this.#storageFaults = new StorageFaults(sim, servers, swarm.servers);
     this.#backups = backups;
   }
 
   /** Sets the network, disks and clocks to their fault-free behavior. */
-  settle(): void {
+  resetEnvironment(): void {
     const { network } = this.#sim;
     network.latency = this.#swarm.latencyMs;
     for (const { machine } of this.#servers) {
-      this.#settleDisk(machine);
-      machine.clock.mend();
+      this.#resetDisk(machine);
+      machine.clock.clearFault();
     }
   }
 
-  #settleDisk({ disk }: Machine): void {
+  #resetDisk({ disk }: Machine): void {
     const rng = this.#sim.rng("disk");
     const { fromMs, toMs } = this.#swarm.syncMs;
     disk.latencyMs = (operation) => (operation === "datasync" ? rng.ms(fromMs, toMs) : 0);
@@ -102,16 +102,16 @@ export class Nemesis {
     this.#active = false;
     for (const undo of [...this.#undo]) undo();
     this.#operator.leave();
-    this.settle();
+    this.resetEnvironment();
     for (const server of this.#servers) server.start();
     for (const client of this.#clients) if (!client.machine.runs) client.start();
   }
 
   #schedule(kind: FaultKind, meanMs: number): void {
-    const rng = OUTER.has(kind) ? this.#rng : this.#inner;
+    const rng = ENVIRONMENT_KINDS.has(kind) ? this.#rng : this.#programRng;
     this.#sim.loop.after(rng.waitMs(meanMs), null, () => {
       if (!this.#active) return;
-      if (this.#strike(kind)) this.counts[kind] = (this.counts[kind] ?? 0) + 1;
+      if (this.#inject(kind)) this.counts[kind] = (this.counts[kind] ?? 0) + 1;
       this.#schedule(kind, meanMs);
     });
   }
@@ -121,13 +121,13 @@ export class Nemesis {
   }
 
   /** Draws the duration of a temporary fault, scaled by the run's pace. */
-  #lastsMs(fromMs: number, toMs: number): number {
+  #durationMs(fromMs: number, toMs: number): number {
     const { pace } = this.#swarm;
     return this.#rng.ms(fromMs * pace, toMs * pace);
   }
 
   /** Calls `undo` after `ms`, or when the fault phase ends if that is sooner. */
-  #lasting(ms: number, undo: () => void): void {
+  #revertAfter(ms: number, undo: () => void): void {
     const once = (): void => {
       if (this.#undo.delete(once)) undo();
     };
@@ -136,7 +136,7 @@ export class Nemesis {
   }
 
   /** Injects one fault. Returns false if there was no suitable target. */
-  #strike(kind: FaultKind): boolean {
+  #inject(kind: FaultKind): boolean {
     switch (kind) {
       case "powerFailure":
         return this.#onServer((server) => this.#powerOff(server, "the power fails"));
@@ -169,18 +169,18 @@ export class Nemesis {
       case "memberChange":
         return this.#changeMembers();
       case "slowFile":
-        return this.#slowFile(this.#inner.pick(this.#servers), this.#inner.pick(SLOW_FILES));
+        return this.#slowFile(this.#programRng.pick(this.#servers), this.#programRng.pick(SLOW_FILES));
       case "purge":
-        return this.#inner.pick(this.#servers).purge();
+        return this.#programRng.pick(this.#servers).purge();
       case "damagedFile":
         void this.#damageFile();
         return false;
       case "backup":
         return this.#backups?.takeOne() === true;
       case "internalError":
-        return this.#plantFault(this.#inner.pick(this.#servers));
+        return this.#injectError(this.#programRng.pick(this.#servers));
       case "duplicateSession":
-        return this.#doubleSession(this.#inner.pick(this.#clients), this.#inner.pick(this.#servers));
+        return this.#duplicateSession(this.#programRng.pick(this.#clients), this.#programRng.pick(this.#servers));
     }
   }
 
@@ -192,7 +192,7 @@ export class Nemesis {
   }
 
   #startLater(server: ServerNode): void {
-    this.#sim.loop.after(this.#lastsMs(100, 5000), null, () => server.start());
+    this.#sim.loop.after(this.#durationMs(100, 5000), null, () => server.start());
   }
 
   #powerOff(server: ServerNode, why: string): void {
@@ -230,16 +230,16 @@ export class Nemesis {
 
   #freeze(machine: Machine): boolean {
     if (!machine.runs || machine.process.frozen) return false;
-    const ms = this.#rng.pick([this.#lastsMs(10, 300), this.#lastsMs(500, 8000)]);
+    const ms = this.#rng.pick([this.#durationMs(10, 300), this.#durationMs(500, 8000)]);
     this.#note(machine.name, `is paused for ${ms} ms`);
     machine.freeze();
-    this.#lasting(ms, () => machine.thaw());
+    this.#revertAfter(ms, () => machine.thaw());
     return true;
   }
 
   /** Slows down all syncs, or makes snapshots very slow, as with a large tree. */
   #slowDisk(server: ServerNode): void {
-    const ms = this.#lastsMs(500, 5000);
+    const ms = this.#durationMs(500, 5000);
     const worstMs = this.#rng.pick([100, 1000, 4000]) * this.#swarm.pace;
     const snapshotMs = this.#rng.chance(0.5) ? this.#rng.pick([1000, 8000]) * this.#swarm.pace : 0;
     const what = snapshotMs > 0 ? `snapshots take ${snapshotMs} ms` : `syncs take up to ${worstMs} ms`;
@@ -249,9 +249,9 @@ export class Nemesis {
     server.machine.disk.latencyMs = (operation, path) => {
       if (operation !== "datasync") return 0;
       if (snapshotMs === 0) return rng.ms(0, worstMs);
-      return WHOLE_FILE.test(path) ? snapshotMs : rng.ms(fromMs, toMs);
+      return SNAPSHOT_FILE.test(path) ? snapshotMs : rng.ms(fromMs, toMs);
     };
-    this.#lasting(ms, () => this.#settleDisk(server.machine));
+    this.#revertAfter(ms, () => this.#resetDisk(server.machine));
   }
 
   /**
@@ -259,13 +259,13 @@ export class Nemesis {
    * without it.
    */
   #changeMembers(): boolean {
-    const isUnderLoad = this.#inner.chance(0.5);
+    const isUnderLoad = this.#programRng.chance(0.5);
     this.#operator.change(() => {
       if (!this.#active || !isUnderLoad) return;
-      this.#slowFile(this.#inner.pick(this.#servers), MEMBERSHIP_FILES);
+      this.#slowFile(this.#programRng.pick(this.#servers), MEMBERSHIP_FILES);
       for (let burst = 1; burst <= BURSTS; burst++) {
         this.#sim.loop.after(burst * (this.#swarm.latencyMs.toMs + this.#swarm.syncMs.toMs), null, () => {
-          if (this.#active) this.#inner.pick(this.#clients).burst?.();
+          if (this.#active) this.#programRng.pick(this.#clients).burst?.();
         });
       }
     });
@@ -274,12 +274,12 @@ export class Nemesis {
 
   /** Updates the fault count itself, because the outcome is known only asynchronously. */
   async #damageFile(): Promise<void> {
-    const struck = await this.#storageFaults.strike();
-    if (struck === null) return;
-    const { server, isNewestLog } = struck;
+    const injected = await this.#storageFaults.inject();
+    if (injected === null) return;
+    const { server, isNewestLog } = injected;
     this.counts.damagedFile = (this.counts.damagedFile ?? 0) + 1;
     // Most damage stays unnoticed until the next start. A log that grows further could not be put back by the operator.
-    if (!server.isDown && (isNewestLog || this.#inner.chance(0.5))) this.#kill(server);
+    if (!server.isDown && (isNewestLog || this.#programRng.chance(0.5))) this.#kill(server);
   }
 
   #slowFile({ name, machine }: ServerNode, files: RegExp): boolean {
@@ -292,34 +292,34 @@ export class Nemesis {
     const stallMs = (operation: DiskOperation, path: string): number =>
       operation !== "read" && files.test(path) && rng.chance(chance) ? rng.ms(0, worstMs) : 0;
     machine.disk.stallMs = stallMs;
-    this.#lasting(ms, () => {
+    this.#revertAfter(ms, () => {
       if (machine.disk.stallMs === stallMs) machine.disk.stallMs = () => 0;
     });
     return true;
   }
 
   #failingDisk(server: ServerNode): void {
-    const ms = this.#lastsMs(1, 2000);
+    const ms = this.#durationMs(1, 2000);
     const chance = this.#rng.pick([0.02, 0.2, 1]);
     const operations = this.#rng.chance(0.5) ? WRITING : [this.#rng.pick(WRITING)];
     this.#note(server.name, `${operations.join(", ")} fail with chance ${chance}, for ${ms} ms`);
     const rng = this.#sim.rng("disk");
     server.machine.disk.fault = (operation) => {
       if (!operations.includes(operation) || !rng.chance(chance)) return null;
-      server.excuse();
+      server.allowErrors();
       return "EIO";
     };
-    this.#lasting(ms, () => this.#settleDisk(server.machine));
+    this.#revertAfter(ms, () => this.#resetDisk(server.machine));
   }
 
   #fullDisk(server: ServerNode): void {
-    const ms = this.#lastsMs(100, 5000);
+    const ms = this.#durationMs(100, 5000);
     const leftBytes = this.#rng.pick([0, 100, 5000]);
     const { disk } = server.machine;
     this.#note(server.name, `its disk has only ${leftBytes} bytes free, for ${ms} ms`);
-    server.excuse();
+    server.allowErrors();
     disk.capacityBytes = disk.usedBytes + leftBytes;
-    this.#lasting(ms, () => this.#settleDisk(server.machine));
+    this.#revertAfter(ms, () => this.#resetDisk(server.machine));
   }
 
   #machines(): Machine[] {
@@ -335,23 +335,23 @@ export class Nemesis {
 
   #oneWayPartition(): boolean {
     const [from, to] = this.#pair();
-    const ms = this.#lastsMs(50, 8000);
+    const ms = this.#durationMs(50, 8000);
     this.#note(from.name, `cannot send to ${to.name}, for ${ms} ms`);
-    this.#sim.network.cut(from, to);
-    this.#lasting(ms, () => this.#sim.network.heal(from, to));
+    this.#sim.network.partition(from, to);
+    this.#revertAfter(ms, () => this.#sim.network.heal(from, to));
     return true;
   }
 
   #isolate(machine: Machine): boolean {
-    const ms = this.#lastsMs(100, 10_000);
+    const ms = this.#durationMs(100, 10_000);
     this.#note(machine.name, `is partitioned from all other machines, for ${ms} ms`);
     const others = this.#machines().filter((other) => other !== machine);
     const { network } = this.#sim;
     for (const other of others) {
-      network.cut(machine, other);
-      network.cut(other, machine);
+      network.partition(machine, other);
+      network.partition(other, machine);
     }
-    this.#lasting(ms, () => {
+    this.#revertAfter(ms, () => {
       for (const other of others) {
         network.heal(machine, other);
         network.heal(other, machine);
@@ -368,11 +368,11 @@ export class Nemesis {
   }
 
   #slowNetwork(): boolean {
-    const ms = this.#lastsMs(500, 4000);
+    const ms = this.#durationMs(500, 4000);
     const toMs = this.#rng.pick([50, 500, 2000]) * this.#swarm.pace;
     this.#note("-", `network latency is up to ${toMs} ms, for ${ms} ms`);
     this.#sim.network.latency = { fromMs: 0, toMs };
-    this.#lasting(ms, () => {
+    this.#revertAfter(ms, () => {
       this.#sim.network.latency = this.#swarm.latencyMs;
     });
     return true;
@@ -384,11 +384,11 @@ export class Nemesis {
     server.machine.clock.jumpWall(byMs);
   }
 
-  #plantFault(server: ServerNode): boolean {
+  #injectError(server: ServerNode): boolean {
     if (server.isDown) return false;
-    const looks = 1 + this.#inner.int(this.#inner.pick([10, 100, 1000]));
-    this.#note(server.name, `will throw an injected error on clock read number ${looks}`);
-    server.plantFault(looks, ENDS_WITHIN_MS);
+    const clockReads = 1 + this.#programRng.int(this.#programRng.pick([10, 100, 1000]));
+    this.#note(server.name, `will throw an injected error on clock read number ${clockReads}`);
+    server.injectError(clockReads, EXITS_WITHIN_MS);
     return true;
   }
 
@@ -396,32 +396,32 @@ export class Nemesis {
    * Duplicates a client's session. The duplicate soon reconnects to another server while its requests are still in
    * flight, and reuses their xids.
    */
-  #doubleSession({ name, sessionId }: WorldClient, server: ServerNode): boolean {
+  #duplicateSession({ name, sessionId }: WorkloadClient, server: ServerNode): boolean {
     if (sessionId === 0n || !server.isUp) return false;
-    const firstXid = 1 + this.#inner.int(this.#inner.pick(XIDS));
-    const next = this.#inner.pick(this.#servers);
+    const firstXid = 1 + this.#programRng.int(this.#programRng.pick(XIDS));
+    const next = this.#programRng.pick(this.#servers);
     const { latencyMs, syncMs } = this.#swarm;
-    this.#speakFor({ name, sessionId, firstXid }, server);
-    this.#sim.loop.after(this.#inner.ms(0, 2 * latencyMs.toMs + syncMs.toMs), null, () => {
-      if (this.#active && next.isUp) this.#speakFor({ name, sessionId, firstXid }, next);
+    this.#connectDuplicate({ name, sessionId, firstXid }, server);
+    this.#sim.loop.after(this.#programRng.ms(0, 2 * latencyMs.toMs + syncMs.toMs), null, () => {
+      if (this.#active && next.isUp) this.#connectDuplicate({ name, sessionId, firstXid }, next);
     });
     return true;
   }
 
-  #speakFor(client: { name: string; sessionId: bigint; firstXid: number }, server: ServerNode): void {
-    const { doubles } = this;
-    const double = new SessionDouble({
+  #connectDuplicate(client: { name: string; sessionId: bigint; firstXid: number }, server: ServerNode): void {
+    const { duplicates } = this;
+    const duplicate = new DuplicateSession({
       sim: this.#sim,
-      rng: this.#inner,
-      number: doubles.length + 1,
+      rng: this.#programRng,
+      number: duplicates.length + 1,
       host: server.machine.address,
       sessionId: client.sessionId,
       timeoutMs: this.#swarm.sessionTimeoutMs,
       firstXid: client.firstXid,
     });
-    doubles.push(double);
-    this.#note(client.name, `${double.name} duplicates its session on ${server.name}`);
-    this.#lasting(this.#inner.ms(10, 2000 * this.#swarm.pace), () => double.end());
+    duplicates.push(duplicate);
+    this.#note(client.name, `${duplicate.name} duplicates its session on ${server.name}`);
+    this.#revertAfter(this.#programRng.ms(10, 2000 * this.#swarm.pace), () => duplicate.end());
   }
 
   #killClient(): boolean {
@@ -429,7 +429,7 @@ export class Nemesis {
     if (!client.machine.runs) return false;
     this.#note(client.name, "is killed");
     client.kill();
-    this.#sim.loop.after(this.#lastsMs(0, 3000), null, () => {
+    this.#sim.loop.after(this.#durationMs(0, 3000), null, () => {
       if (!client.machine.runs) client.start();
     });
     return true;

@@ -1,23 +1,23 @@
 import { type ReconfigOptions, ZooKeeper } from "@vivarium/client";
 import type { ServerNode } from "../ensemble/server-node.ts";
 import { CLIENT_PORT, OPERATOR, operatorAddress } from "../ensemble/zoo-cfg.ts";
-import type { Dice } from "../world/dice.ts";
+import type { Rng } from "../world/dice.ts";
 import { Machine } from "../world/machine.ts";
-import type { World } from "../world/world.ts";
+import type { Simulation } from "../world/world.ts";
 
 /**
  * Quorum and election ports. Only server 1 changes its ports: a server that is down while all others move could never
  * rejoin.
  */
-const DOORS = ["2888:3888", "2999:3999"];
+const PEER_PORTS = ["2888:3888", "2999:3999"];
 const SESSION_TIMEOUT_MS = 4000;
 
-type Change = (rng: Dice, servers: readonly ServerNode[]) => ReconfigOptions;
+type Change = (rng: Rng, servers: readonly ServerNode[]) => ReconfigOptions;
 
-function lineOf(rng: Dice, { id, machine }: ServerNode): string {
+function lineOf(rng: Rng, { id, machine }: ServerNode): string {
   const role = rng.chance(0.7) ? "participant" : "observer";
-  const door = id === 1 ? rng.pick(DOORS) : DOORS[0];
-  return `server.${id}=${machine.address}:${door}:${role};${machine.address}:${CLIENT_PORT}`;
+  const peerPorts = id === 1 ? rng.pick(PEER_PORTS) : PEER_PORTS[0];
+  return `server.${id}=${machine.address}:${peerPorts}:${role};${machine.address}:${CLIENT_PORT}`;
 }
 
 /** Adds servers. For an existing member, this changes its role or ports. */
@@ -55,13 +55,13 @@ const CHANGES = [join, join, leave, handOver, replaceAll, together(join, leave),
  * change, the servers must converge on one membership and lose no acknowledged write.
  */
 export class Operator {
-  readonly #sim: World;
+  readonly #sim: Simulation;
   readonly #servers: readonly ServerNode[];
-  readonly #rng: Dice;
+  readonly #rng: Rng;
   readonly #machine: Machine;
   #zk: ZooKeeper | null = null;
 
-  constructor(sim: World, servers: readonly ServerNode[]) {
+  constructor(sim: Simulation, servers: readonly ServerNode[]) {
     this.#sim = sim;
     this.#servers = servers;
     this.#rng = sim.rng("members");

@@ -3,8 +3,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ping } from "@vivarium/test-support";
 import type { ServerNode } from "../ensemble/server-node.ts";
-import type { StageOptions } from "../scenarios/cast.ts";
-import { Stage } from "../scenarios/stage.ts";
+import type { TestClusterOptions } from "../scenarios/cast.ts";
+import { TestCluster } from "../scenarios/stage.ts";
 
 const TIMEOUT_MS = 600;
 const PING_MS = TIMEOUT_MS / 3;
@@ -15,7 +15,7 @@ const LOCAL = ["localSessionsEnabled=true"];
 
 interface Case {
   readonly who: string;
-  readonly options?: Partial<StageOptions>;
+  readonly options?: Partial<TestClusterOptions>;
   readonly settings?: readonly string[];
   /** The id of the client's server. Of three voters, server 3 leads. */
   readonly home: number;
@@ -47,7 +47,7 @@ const cases: readonly Case[] = [
 ];
 
 async function open({ options, settings = [], home, stalled }: Omit<Case, "who">) {
-  const cluster = new Stage({ rules: {}, ...options, config: () => [...SETTINGS, ...settings] });
+  const cluster = new TestCluster({ rules: {}, ...options, config: () => [...SETTINGS, ...settings] });
   cluster.start(...cluster.servers);
   await cluster.until("all servers serve", () => cluster.servers.every(({ isServing }) => isServing));
   const serverOf = (id: number) => cluster.servers[id - 1] as ServerNode;
@@ -64,7 +64,7 @@ async function open({ options, settings = [], home, stalled }: Omit<Case, "who">
     await meanwhile();
     for (const id of stalled) serverOf(id).machine.thaw();
   };
-  const expired = () => cluster.servers.reduce((sum, one) => sum + cluster.said(one, "session expired"), 0);
+  const expired = () => cluster.servers.reduce((sum, one) => sum + cluster.countLogs(one, "session expired"), 0);
   await pingFor(2 * TIMEOUT_MS);
   return { cluster, server, client, pingFor, stall, expired };
 }
@@ -109,7 +109,7 @@ test("the sessions of a follower that never answers again expire after the leade
   const { cluster, server, expired } = await open({ home: 1, stalled: [] });
   server.machine.freeze();
   await cluster.until("the session expires", () => expired() === 1);
-  assert.equal(cluster.said(cluster.leader, "server 1 is silent"), 1);
+  assert.equal(cluster.countLogs(cluster.leader, "server 1 is silent"), 1);
 });
 
 for (const settings of [

@@ -13,9 +13,9 @@ import { isDeepStrictEqual } from "node:util";
 import { Damage, DamagedDataError, type StorageError, WATERMARK_FILE } from "@vivarium/server/internal/storage";
 import { text } from "../checkers/committed.ts";
 import type { ServerNode } from "../ensemble/server-node.ts";
-import type { Dice } from "../world/dice.ts";
+import type { Rng } from "../world/dice.ts";
 import type { Files } from "../world/offline-disk.ts";
-import type { World } from "../world/world.ts";
+import type { Simulation } from "../world/world.ts";
 import { drawDamage, type FileDamage, isBeyondWatermark, logsOf, usedPart } from "./damage.ts";
 
 interface Injected extends FileDamage {
@@ -27,13 +27,13 @@ function raisesEpoch({ path, content }: FileDamage, files: Files): boolean {
 }
 
 export class StorageFaults {
-  readonly #sim: World;
-  readonly #rng: Dice;
+  readonly #sim: Simulation;
+  readonly #rng: Rng;
   /** The damage done to each server that may be affected, oldest first. */
   readonly #injected = new Map<ServerNode, Injected[]>();
 
   /** @param voters how many of the servers vote; they come first */
-  constructor(sim: World, servers: readonly ServerNode[], voters: number) {
+  constructor(sim: Simulation, servers: readonly ServerNode[], voters: number) {
     this.#sim = sim;
     this.#rng = sim.rng("damage");
     const first = this.#rng.int(voters);
@@ -51,7 +51,7 @@ export class StorageFaults {
    *
    * @returns the server, or null if the chosen damage is one of the excluded cases
    */
-  async strike(): Promise<{ server: ServerNode; isNewestLog: boolean } | null> {
+  async inject(): Promise<{ server: ServerNode; isNewestLog: boolean } | null> {
     const [server, injected] = this.#rng.pick([...this.#injected]);
     const { disk } = server.machine;
     const files = disk.contents();

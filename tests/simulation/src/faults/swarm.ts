@@ -1,16 +1,16 @@
 import { ACTIONS } from "../workload/actions.ts";
-import type { Dice } from "../world/dice.ts";
-import type { World } from "../world/world.ts";
-import { type FaultKind, FILE_FAULTS, INNER_FAULTS, type InnerFault, OUTER_FAULTS } from "./faults.ts";
+import type { Rng } from "../world/dice.ts";
+import type { Simulation } from "../world/world.ts";
+import { type FaultKind, FILE_FAULTS, PROGRAM_FAULTS, type ProgramFault, ENVIRONMENT_FAULTS } from "./faults.ts";
 import { describeKnobs, drawKnobs, type Knobs, NO_KNOBS } from "./knobs.ts";
 
 /**
  * Long runs simulate about half a minute, which leaves time for slow events. Short runs simulate a few seconds with
  * short ticks and frequent faults, so many more fit in the same time. "mixed" lets the seed choose, usually short.
  */
-export type WorldSize = "long" | "short";
-export const WORLD_SIZES = ["mixed", "long", "short"] as const;
-export type WorldChoice = (typeof WORLD_SIZES)[number];
+export type RunSize = "long" | "short";
+export const RUN_SIZES = ["mixed", "long", "short"] as const;
+export type RunSizeChoice = (typeof RUN_SIZES)[number];
 
 /** Whether an operator changes the membership during the fault phase. "mixed" lets the seed choose. */
 export const MEMBERS = ["mixed", "fixed", "changing"] as const;
@@ -27,7 +27,7 @@ export type MembersChoice = (typeof MEMBERS)[number];
 export type Ending = "plain" | "oldData" | "mistake" | "restore" | "recover";
 
 export interface SwarmOptions {
-  readonly size: WorldSize;
+  readonly size: RunSize;
   /** A scale factor for the duration of temporary faults, such as network partitions and the delay before a restart. */
   readonly pace: number;
   /** The number of voters. */
@@ -75,7 +75,7 @@ const READERS_SHARE = 1 / 4;
 /** The share of long runs when the size is "mixed". */
 const LONG_SHARE = 1 / 64;
 /** The share of runs that have each program fault. */
-const INNER_SHARE = 0.25;
+const PROGRAM_FAULT_SHARE = 0.25;
 /** The share of ensemble runs with membership changes, when the seed chooses. */
 const CHANGING_SHARE = 1 / 4;
 /** The share of runs that have each file fault. */
@@ -84,11 +84,11 @@ const FILE_FAULT_SHARES = { slowFile: 1 / 2, purge: 1 / 4, damagedFile: 1 / 3, b
 /** The options drawn from the "swarm" stream. The others have separate streams. */
 type Drawn = Omit<SwarmOptions, "ending" | "localSessions" | "readers" | "knobs">;
 
-export interface WorldWish {
+export interface SwarmRequest {
   readonly servers: number;
-  readonly runSize: WorldChoice;
+  readonly runSize: RunSizeChoice;
   /** Program faults to enable regardless of the seed. */
-  readonly certain?: readonly InnerFault[];
+  readonly forcedFaults?: readonly ProgramFault[];
   readonly members?: MembersChoice;
 }
 
@@ -96,7 +96,7 @@ export interface WorldWish {
  * Draws the configuration of a run from its seed (swarm testing). Each seed omits some faults and actions, because a
  * run with all of them enabled rarely reaches the states that only a few of them produce.
  */
-export function drawSwarm(sim: World, { servers, runSize, certain = [], members = "mixed" }: WorldWish): SwarmOptions {
+export function drawSwarm(sim: Simulation, { servers, runSize, forcedFaults = [], members = "mixed" }: SwarmRequest): SwarmOptions {
   const isLong = sim.rng("size").chance(LONG_SHARE) ? runSize !== "short" : runSize === "long";
   const rng = sim.rng("swarm");
   const modes = sim.rng("modes");
@@ -105,7 +105,7 @@ export function drawSwarm(sim: World, { servers, runSize, certain = [], members 
   const swarm = isLong ? drawLong(rng, servers) : drawShort(rng, servers);
   const faults = {
     ...swarm.faults,
-    ...drawInnerFaults(sim.rng("inner"), swarm.chaosMs, certain),
+    ...drawProgramFaults(sim.rng("inner"), swarm.chaosMs, forcedFaults),
     ...drawFileFaults(sim.rng("files"), swarm.chaosMs),
   };
   const isChanging = members === "mixed" ? sim.rng("members").chance(CHANGING_SHARE) : members === "changing";
@@ -118,7 +118,7 @@ export function drawSwarm(sim: World, { servers, runSize, certain = [], members 
   return { ...swarm, faults, ending, localSessions, readers, knobs: drawKnobs(sim.rng("knobs")) };
 }
 
-function drawEnding(rng: Dice, servers: number, faults: SwarmOptions["faults"]): Ending {
+function drawEnding(rng: Rng, servers: number, faults: SwarmOptions["faults"]): Ending {
   // Unnoticed damage would change what an operator's action leads to.
   if (faults.damagedFile !== undefined) return "plain";
   // Emptying or replacing data directories would also have to handle the files of a changed membership.
@@ -136,7 +136,7 @@ export function withOnly(fault: FaultKind, swarm: SwarmOptions): SwarmOptions {
   return { ...swarm, faults, pace: 1, observers: 0, ending: "plain", knobs: NO_KNOBS };
 }
 
-function drawFileFaults(rng: Dice, chaosMs: number): SwarmOptions["faults"] {
+function drawFileFaults(rng: Rng, chaosMs: number): SwarmOptions["faults"] {
   const faults: Partial<Record<FaultKind, number>> = {};
   for (const kind of FILE_FAULTS) {
     if (rng.chance(FILE_FAULT_SHARES[kind])) faults[kind] = chaosMs / rng.between(2, 8);
@@ -145,15 +145,15 @@ function drawFileFaults(rng: Dice, chaosMs: number): SwarmOptions["faults"] {
 }
 
 /** Enables program faults in only some runs, so that the others cover behavior without them. */
-function drawInnerFaults(rng: Dice, chaosMs: number, certain: readonly InnerFault[]): SwarmOptions["faults"] {
+function drawProgramFaults(rng: Rng, chaosMs: number, forcedFaults: readonly ProgramFault[]): SwarmOptions["faults"] {
   const faults: Partial<Record<FaultKind, number>> = {};
-  for (const kind of INNER_FAULTS) {
-    if (rng.chance(INNER_SHARE) || certain.includes(kind)) faults[kind] = chaosMs / rng.between(2, 6);
+  for (const kind of PROGRAM_FAULTS) {
+    if (rng.chance(PROGRAM_FAULT_SHARE) || forcedFaults.includes(kind)) faults[kind] = chaosMs / rng.between(2, 6);
   }
   return faults;
 }
 
-function drawLong(rng: Dice, servers: number): Drawn {
+function drawLong(rng: Rng, servers: number): Drawn {
   const tickTimeMs = rng.pick([50, 200, 500, 2000]);
   const chaosMs = rng.between(5, 40) * 1000;
   const slowest = rng.pick([0.5, 2, 10, 40]);
@@ -188,7 +188,7 @@ function drawLong(rng: Dice, servers: number): Drawn {
 }
 
 /** A short run needs frequent faults, and short timeouts so that their consequences fit into the run. */
-function drawShort(rng: Dice, servers: number): Drawn {
+function drawShort(rng: Rng, servers: number): Drawn {
   const tickTimeMs = rng.pick([100, 200]);
   const chaosMs = rng.between(1000, 4000);
   const slowest = rng.pick([0.5, 2, 10, 20]);
@@ -224,7 +224,7 @@ function drawShort(rng: Dice, servers: number): Drawn {
 }
 
 /** Faults that can end a leader's term or lose a server's state. */
-const GRAVE: readonly FaultKind[] = [
+const SEVERE_FAULTS: readonly FaultKind[] = [
   "powerFailure",
   "crashPoint",
   "kill",
@@ -235,20 +235,20 @@ const GRAVE: readonly FaultKind[] = [
   "reset",
 ];
 
-function drawDenseFaults(rng: Dice): SwarmOptions["faults"] {
-  const grave = rng.pick(GRAVE);
+function drawDenseFaults(rng: Rng): SwarmOptions["faults"] {
+  const severe = rng.pick(SEVERE_FAULTS);
   const faults: Partial<Record<FaultKind, number>> = {};
-  for (const kind of OUTER_FAULTS) {
-    const wanted = rng.chance(0.4) || kind === grave;
+  for (const kind of ENVIRONMENT_FAULTS) {
+    const wanted = rng.chance(0.4) || kind === severe;
     const meanMs = rng.pick([500, 1000, 3000]);
-    if (wanted) faults[kind] = kind === grave ? Math.min(meanMs, 1000) : meanMs;
+    if (wanted) faults[kind] = kind === severe ? Math.min(meanMs, 1000) : meanMs;
   }
   return faults;
 }
 
-function drawFaults(rng: Dice, chaosMs: number): SwarmOptions["faults"] {
+function drawFaults(rng: Rng, chaosMs: number): SwarmOptions["faults"] {
   const faults: Partial<Record<FaultKind, number>> = {};
-  for (const kind of OUTER_FAULTS) {
+  for (const kind of ENVIRONMENT_FAULTS) {
     const wanted = rng.chance(0.4);
     const meanMs = rng.pick([2000, 5000, 10_000, chaosMs]);
     if (wanted) faults[kind] = meanMs;
@@ -256,7 +256,7 @@ function drawFaults(rng: Dice, chaosMs: number): SwarmOptions["faults"] {
   return faults;
 }
 
-function drawActions(rng: Dice): string[] {
+function drawActions(rng: Rng): string[] {
   const actions = Object.keys(ACTIONS).filter(() => rng.chance(0.7));
   return actions.length > 0 ? actions : ["writeKey", "readKey"];
 }

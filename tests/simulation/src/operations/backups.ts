@@ -1,4 +1,4 @@
-import { isFault } from "@vivarium/core/base";
+import { isProgrammingError } from "@vivarium/core/base";
 import { type Zxid, zxidHex } from "@vivarium/core/protocol";
 import { type Clock, createLogger, type Disk } from "@vivarium/core/runtime";
 import {
@@ -11,20 +11,20 @@ import {
   originOfServer,
   takeBackup,
 } from "@vivarium/server/internal/backup";
-import type { Truth } from "../checkers/truth.ts";
+import type { CommittedHistory } from "../checkers/truth.ts";
 import { violation } from "../checkers/violation.ts";
 import type { ServerNode } from "../ensemble/server-node.ts";
-import type { Dice } from "../world/dice.ts";
+import type { Rng } from "../world/dice.ts";
 import type { Process } from "../world/event-loop.ts";
 import { offlineDisk } from "../world/offline-disk.ts";
-import type { World } from "../world/world.ts";
+import type { Simulation } from "../world/world.ts";
 
 const ARCHIVE = "/archive";
 const BACKUPS = "/backups";
 
 export interface BackupsOptions {
-  readonly sim: World;
-  readonly committedHistory: Truth;
+  readonly sim: Simulation;
+  readonly committedHistory: CommittedHistory;
   readonly servers: readonly ServerNode[];
   readonly chaosMs: number;
 }
@@ -44,7 +44,7 @@ export interface BackupSet {
  */
 export class Backups {
   readonly #options: BackupsOptions;
-  readonly #rng: Dice;
+  readonly #rng: Rng;
   readonly #archiver: ServerNode;
   /** The disk of the operator's machine. */
   readonly #store = offlineDisk(new Map());
@@ -66,20 +66,20 @@ export class Backups {
     if (!this.#isArchiving) return;
     const { sim, chaosMs } = this.#options;
     const server = this.#archiver;
-    const { disk, clock, process: life } = server.machine;
+    const { disk, clock, process: serverProcess } = server.machine;
     const { running, config } = server;
     const archiveClock: Clock = {
       monotonicMs: () => sim.loop.nowMs,
       wallMs: () => clock.wallMs(),
       defer: (callback) => clock.defer(callback),
-      setTimer: (delayMs, callback) => sim.loop.after(delayMs, life, () => this.#isArchiving && callback()),
+      setTimer: (delayMs, callback) => sim.loop.after(delayMs, serverProcess, () => this.#isArchiving && callback()),
     };
     let safeAtStart: Zxid = -1;
     new Archive({
       openFolder: async () => folderOn(disk, ARCHIVE),
       origin: () => {
-        safeAtStart = running.facts().lastSafe;
-        return originOfServer(disk, config, () => running.facts());
+        safeAtStart = running.status().lastSafe;
+        return originOfServer(disk, config, () => running.status());
       },
       clock: archiveClock,
       logger: createLogger({ now: () => 0, write: ({ message }) => sim.trace.add(server.name, "backup", message) }),
@@ -116,7 +116,7 @@ export class Backups {
     if (!server.isUp || this.#reading?.alive === true) return false;
     const { running, config, machine } = server;
     const origin = isLive
-      ? originOfServer(machine.disk, config, () => running.facts())
+      ? originOfServer(machine.disk, config, () => running.status())
       : originOf(machine.disk, config);
     if (origin === null) return false;
     // A backup whose server died never continues. Treat it as a power failure of the operator's machine.
@@ -125,18 +125,18 @@ export class Backups {
     const { sim, committedHistory } = this.#options;
     const note = (what: string): void => sim.trace.add(server.name, "backup", what);
     note(`${isFull ? "full" : "incremental"} backup from ${isLive ? "the server" : "its data directory"}`);
-    const owed = isLive ? committedHistory.last(running.facts().lastSafe) : 0;
+    const required = isLive ? committedHistory.last(running.status().lastSafe) : 0;
     this.#run(origin, { isFull, note, nowMs: () => machine.clock.wallMs() })
       .then((end) => {
         note(`backed up to 0x${zxidHex(end)}`);
         if (isLive) this.#backedUp = end;
-        if (end >= owed) return;
-        const what = `a backup from ${server.name} ends at 0x${zxidHex(end)}, but the server had 0x${zxidHex(owed)}`;
+        if (end >= required) return;
+        const what = `a backup from ${server.name} ends at 0x${zxidHex(end)}, but the server had 0x${zxidHex(required)}`;
         committedHistory.report(violation("a successful backup is up to date", what, server.name));
       })
       .catch((error: Error) => {
         note(`failed: ${error.message}`);
-        if (isFault(error))
+        if (isProgrammingError(error))
           committedHistory.report(violation("programs do not throw", `backup: ${error.message}`, server.name));
       })
       .finally(() => {

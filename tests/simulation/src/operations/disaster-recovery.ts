@@ -6,29 +6,29 @@
 
 import { Role, type Txn, zxidEpoch, zxidHex } from "@vivarium/core/protocol";
 import { createLogger } from "@vivarium/core/runtime";
-import { endOf, findMoment, loadBackup, restoreDirectory } from "@vivarium/server/internal/backup";
+import { endOf, findRestorePoint, loadBackup, restoreDirectory } from "@vivarium/server/internal/backup";
 import { withOnlyServer } from "@vivarium/server/internal/config";
 import { recoverMember } from "@vivarium/server/internal/ensemble";
 import { checkNothingLeft } from "../checkers/check-sessions.ts";
 import { checkTree } from "../checkers/check-tree.ts";
-import { type Committed, committedFrom } from "../checkers/committed.ts";
-import { Leaders } from "../checkers/leaders.ts";
+import { type CommittedTxn, committedFrom } from "../checkers/committed.ts";
+import { LeaderChecker } from "../checkers/leaders.ts";
 import { hex } from "../checkers/model.ts";
-import type { Truth } from "../checkers/truth.ts";
+import type { CommittedHistory } from "../checkers/truth.ts";
 import { violation } from "../checkers/violation.ts";
 import type { ServerNode } from "../ensemble/server-node.ts";
 import type { Timeline } from "../world/timeline.ts";
-import type { World } from "../world/world.ts";
+import type { Simulation } from "../world/world.ts";
 import type { BackupSet } from "./backups.ts";
 import { ProbeClient } from "./probe-client.ts";
 
 export interface DisasterOptions {
-  readonly sim: World;
+  readonly sim: Simulation;
   readonly time: Timeline;
   /** All of them are serving. */
   readonly servers: readonly ServerNode[];
   /** The old history. */
-  readonly committedHistory: Truth;
+  readonly committedHistory: CommittedHistory;
   /** After this time, every session without a client has expired and every server has logged that. */
   readonly quietMs: number;
 }
@@ -36,7 +36,7 @@ export interface DisasterOptions {
 /** The servers that hold the new history. They serve, and have logged all of it. */
 export interface Survivors {
   readonly servers: readonly ServerNode[];
-  readonly committedHistory: Truth;
+  readonly committedHistory: CommittedHistory;
 }
 
 const LIMIT_MS = 180_000;
@@ -48,14 +48,14 @@ export async function restoreFromBackup(options: DisasterOptions, sets: readonly
   const { sim, time, servers, committedHistory } = options;
   const rng = sim.rng("disaster");
   const { backups } = rng.pick(sets);
-  const points = committedHistory.history.filter(({ zxid }) =>
+  const points = committedHistory.transactions.filter(({ zxid }) =>
     backups.some(
       ({ manifest }) =>
         manifest.snapshot.wholeFrom <= zxid && zxid <= Math.min(endOf(manifest), manifest.committed ?? -1),
     ),
   );
   if (points.length === 0) return options;
-  const { backup, through } = await findMoment(backups, { zxid: rng.pick(points).zxid });
+  const { backup, through } = await findRestorePoint(backups, { zxid: rng.pick(points).zxid });
   const lastEpoch = Math.max(...backups.map(({ manifest }) => zxidEpoch(endOf(manifest))));
   const keepSessions = rng.chance(KEEP_SESSIONS_SHARE);
   const forgotten = servers.length > 1 && rng.chance(0.5) ? [rng.pick(servers)] : [];
@@ -69,7 +69,7 @@ export async function restoreFromBackup(options: DisasterOptions, sets: readonly
     await time.finish(`${server.name} is emptied`, server.wipe());
     const restore = () =>
       restoreDirectory({ disk, clock, dataDir: server.config.dataDir, tree, lastEpoch, keepSessions });
-    await time.finish(`${server.name} is restored`, server.atDisk(restore));
+    await time.finish(`${server.name} is restored`, server.withDisk(restore));
     server.powerOff();
   }
   const next = committedHistory.forked({ base: through, keepSessions });
@@ -87,7 +87,7 @@ export async function recoverFromOne(options: DisasterOptions): Promise<Survivor
   probe.write(4 * WRITES);
   await time.until("a client writes", LIMIT_MS, () => probe.created.length > 0);
   await time.pass(rng.ms(0, 50));
-  const owed = committedHistory.last(survivor.running.facts().lastSafe);
+  const required = committedHistory.last(survivor.running.status().lastSafe);
   survivor.powerOff();
   await time.pass(rng.ms(0, 100));
   probe.kill();
@@ -96,13 +96,13 @@ export async function recoverFromOne(options: DisasterOptions): Promise<Survivor
 
   const keepSessions = rng.chance(KEEP_SESSIONS_SHARE);
   const { disk, clock } = survivor.machine;
-  const replayed = new Map<number, Committed>();
+  const replayed = new Map<number, CommittedTxn>();
   // Closing the old sessions reuses the last zxid, and is not part of the log.
   const onApplied = (txn: Txn): void => {
     if (!replayed.has(txn.header.zxid) && txn.header.time > 0)
       replayed.set(txn.header.zxid, committedFrom(txn, null, 0));
   };
-  const ports = { disk, clock, random: sim.stream("programs").fork("recover"), onApplied };
+  const environment = { disk, clock, random: sim.stream("programs").fork("recover"), onApplied };
   const logger = createLogger({ now: () => 0, write: ({ message }) => sim.trace.add(survivor.name, "log", message) });
   const recover = async () => {
     const config = await survivor.readConfig();
@@ -111,12 +111,12 @@ export async function recoverFromOne(options: DisasterOptions): Promise<Survivor
     if (config.file === undefined && self !== undefined) {
       survivor.configText = withOnlyServer(survivor.configText, { ...self, role: Role.participant });
     }
-    return recoverMember({ config, logger, ports, keepSessions });
+    return recoverMember({ config, logger, environment, keepSessions });
   };
-  const { baseZxid, isFuzzy } = await time.finish(`${survivor.name} is recovered`, survivor.atDisk(recover));
+  const { baseZxid, isFuzzy } = await time.finish(`${survivor.name} is recovered`, survivor.withDisk(recover));
   survivor.powerOff();
-  if (baseZxid < owed) {
-    const what = `${survivor.name} is recovered at 0x${zxidHex(baseZxid)}, but it had 0x${zxidHex(owed)}`;
+  if (baseZxid < required) {
+    const what = `${survivor.name} is recovered at 0x${zxidHex(baseZxid)}, but it had 0x${zxidHex(required)}`;
     committedHistory.report(violation("committed transactions survive", what, survivor.name));
   }
   // No snapshot leads to an exact state, and the command warns of that. There is nothing to compare the result with.
@@ -142,11 +142,11 @@ async function serveNewHistory(
   { servers, committedHistory }: Survivors,
   old: readonly ServerNode[],
 ): Promise<void> {
-  const leaders = new Leaders(committedHistory.report);
+  const leaders = new LeaderChecker(committedHistory.report);
   const areServing = (): boolean => servers.every(({ isServing }) => isServing);
   const closed = [...committedHistory.model.sessions.values()].filter(({ closedAt }) => closedAt !== null);
   for (const server of servers) {
-    server.promises = { committedHistory, leaders, onMembership: () => {} };
+    server.checkers = { committedHistory, leaders, onMembership: () => {} };
     server.start();
   }
   await time.until("the new history is served", LIMIT_MS, areServing);
@@ -159,7 +159,7 @@ async function serveNewHistory(
   }
   for (const server of old) server.start();
   // Both sides log errors about each other.
-  if (old.length > 0) for (const server of [...servers, ...old]) server.excuse();
+  if (old.length > 0) for (const server of [...servers, ...old]) server.allowErrors();
   const probe = new ProbeClient(sim, 2, servers);
   probe.write(WRITES);
   await time.until("the new history accepts writes", LIMIT_MS, () => probe.created.length === WRITES);
@@ -172,5 +172,5 @@ async function serveNewHistory(
     committedHistory.report(violation("acknowledged writes are committed", `${lost} does not exist`, lost));
   checkNothingLeft(committedHistory);
   for (const { name, running } of servers) checkTree(name, running.server.tree, committedHistory);
-  time.stopIfBroken();
+  time.throwIfViolated();
 }

@@ -2,7 +2,7 @@ import { CreateMode, ZooKeeper } from "@vivarium/client";
 import type { ServerNode } from "../ensemble/server-node.ts";
 import { CLIENT_PORT } from "../ensemble/zoo-cfg.ts";
 import { Machine } from "../world/machine.ts";
-import type { World } from "../world/world.ts";
+import type { Simulation } from "../world/world.ts";
 
 const SESSION_TIMEOUT_MS = 4000;
 
@@ -14,7 +14,7 @@ export class ProbeClient {
   readonly #zk: ZooKeeper;
 
   /** @param number distinguishes the probes of one run */
-  constructor(sim: World, number: number, servers: readonly ServerNode[]) {
+  constructor(sim: Simulation, number: number, servers: readonly ServerNode[]) {
     this.#machine = new Machine(sim, { name: `probe${number}`, address: `10.0.5.${number}`, clockRate: 1 });
     this.#machine.boot();
     this.#zk = new ZooKeeper(servers.map(({ machine }) => `${machine.address}:${CLIENT_PORT}`).join(), {

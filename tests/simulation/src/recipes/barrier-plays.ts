@@ -1,42 +1,42 @@
 /** Barrier workloads: no client passes a barrier early. */
 import { Barrier, CountdownLatch, DoubleBarrier } from "@vivarium/recipes";
-import type { Truth } from "../checkers/truth.ts";
+import type { CommittedHistory } from "../checkers/truth.ts";
 import { violation } from "../checkers/violation.ts";
-import { someTimeout } from "./holders.ts";
-import type { Play, Player } from "./play.ts";
+import { drawTimeout } from "./holders.ts";
+import type { Exercise, ExerciseContext } from "./play.ts";
 
 /** Draws a finite timeout, because the other participants may never arrive. */
-const patienceOf = ({ rng }: Player): number => rng.ms(0, rng.pick([50, 500, 3000]));
+const drawWaitMs = ({ rng }: ExerciseContext): number => rng.ms(0, rng.pick([50, 500, 3000]));
 
 const GATE = "/play/gate";
 const STAMP = "/play/gate-stamp";
 
-export const barrier: Play = {
+export const barrier: Exercise = {
   setupPaths: [STAMP],
-  play: async (context) => {
+  run: async (context) => {
     const { zk, rng, note } = context;
     const gate = new Barrier(zk, GATE);
     if (rng.chance(0.3)) return gate.set();
     if (rng.chance(0.4)) return gate.remove();
     const { mzxid } = await zk.setData(STAMP, "");
-    await gate.wait({ timeoutMs: patienceOf(context) });
+    await gate.wait({ timeoutMs: drawWaitMs(context) });
     note(`gate ${mzxid} ${zk.session.lastZxid}`);
   },
   /** The barrier node must have been absent at some point in the zxid range of each successful wait. */
   check: (committedHistory, notes) => {
-    const standing: { from: number; to: number }[] = [];
-    for (const { zxid, effects } of committedHistory.history) {
+    const closedRanges: { from: number; to: number }[] = [];
+    for (const { zxid, effects } of committedHistory.transactions) {
       for (const effect of effects) {
         if (effect.path !== GATE) continue;
-        if (effect.kind === "create") standing.push({ from: zxid, to: Number.POSITIVE_INFINITY });
-        const last = standing.at(-1);
+        if (effect.kind === "create") closedRanges.push({ from: zxid, to: Number.POSITIVE_INFINITY });
+        const last = closedRanges.at(-1);
         if (effect.kind === "delete" && last !== undefined) last.to = zxid;
       }
     }
-    for (const promise of notes) {
-      const [what, from, to] = promise.split(" ");
-      const held = standing.some((each) => each.from <= Number(from) && Number(to) < each.to);
-      if (what === "gate" && held) committedHistory.report(violation("no barrier is passed early", promise, GATE));
+    for (const entry of notes) {
+      const [what, from, to] = entry.split(" ");
+      const held = closedRanges.some((each) => each.from <= Number(from) && Number(to) < each.to);
+      if (what === "gate" && held) committedHistory.report(violation("no barrier is passed early", entry, GATE));
     }
   },
 };
@@ -44,19 +44,19 @@ export const barrier: Play = {
 const ROUNDS = "/play/rounds";
 const MEMBERS = 2;
 
-export const doubleBarrier: Play = {
-  play: async (context) => {
+export const doubleBarrier: Exercise = {
+  run: async (context) => {
     const rounds = new DoubleBarrier(context.zk, ROUNDS, { members: MEMBERS, holder: context.name });
-    const inside = await rounds.enter({ timeoutMs: patienceOf(context) });
+    const inside = await rounds.enter({ timeoutMs: drawWaitMs(context) });
     context.note(`inside ${inside.path}`);
     await context.sleep(context.rng.ms(0, 20));
-    await inside.leave({ timeoutMs: someTimeout(context) });
+    await inside.leave({ timeoutMs: drawTimeout(context) });
   },
   check: (committedHistory, notes) => {
-    const begun = beginnings(committedHistory);
-    for (const promise of notes) {
-      const [what, path = ""] = promise.split(" ");
-      if (what !== "inside" || begun.has(path)) continue;
+    const admitted = admittedMembers(committedHistory);
+    for (const entry of notes) {
+      const [what, path = ""] = entry.split(" ");
+      if (what !== "inside" || admitted.has(path)) continue;
       committedHistory.report(
         violation(
           "no barrier is passed early",
@@ -69,52 +69,52 @@ export const doubleBarrier: Play = {
 };
 
 /** Returns all members that were admitted, and checks that each admitted group was large enough. */
-function beginnings(committedHistory: Truth): Set<string> {
-  const begun = new Set<string>();
+function admittedMembers(committedHistory: CommittedHistory): Set<string> {
+  const admitted = new Set<string>();
   const waiting = new Set<string>();
-  for (const effect of committedHistory.history.flatMap(({ effects }) => effects)) {
+  for (const effect of committedHistory.transactions.flatMap(({ effects }) => effects)) {
     const { kind, path } = effect;
     if (kind === "delete") waiting.delete(path);
     else if (kind === "create" && path.startsWith(`${ROUNDS}/`)) waiting.add(path);
     else if (kind === "setData" && path === ROUNDS) {
       const all = [...waiting];
-      const begins = all.slice(0, all.indexOf(`${ROUNDS}/${effect.data}`) + 1);
-      if (begins.length < MEMBERS) {
+      const group = all.slice(0, all.indexOf(`${ROUNDS}/${effect.data}`) + 1);
+      if (group.length < MEMBERS) {
         committedHistory.report(
-          violation("no barrier is passed early", `only ${begins.length} of ${MEMBERS} members were admitted`, ROUNDS),
+          violation("no barrier is passed early", `only ${group.length} of ${MEMBERS} members were admitted`, ROUNDS),
         );
       }
-      for (const each of begins) {
-        begun.add(each);
+      for (const each of group) {
+        admitted.add(each);
         waiting.delete(each);
       }
     }
   }
-  return begun;
+  return admitted;
 }
 
 const LATCH = "/play/latch";
 const COUNT = 10;
 
-export const countdownLatch: Play = {
-  play: async (context) => {
+export const countdownLatch: Exercise = {
+  run: async (context) => {
     const latch = new CountdownLatch(context.zk, LATCH, { count: COUNT });
     if (context.rng.chance(0.3)) {
-      await latch.countDown({ timeoutMs: someTimeout(context) });
+      await latch.countDown({ timeoutMs: drawTimeout(context) });
       return;
     }
-    await latch.wait({ timeoutMs: patienceOf(context) });
+    await latch.wait({ timeoutMs: drawWaitMs(context) });
     context.note("open latch");
   },
   check: (committedHistory, notes) => {
-    const counted = committedHistory.history.flatMap(({ effects }) =>
+    const counted = committedHistory.transactions.flatMap(({ effects }) =>
       // Skip empty nodes: the recipe creates and deletes one in a single transaction to assert that the node is absent.
       effects.flatMap((effect) =>
         effect.path === LATCH && effect.kind !== "delete" && effect.data !== "" ? [Number(effect.data)] : [],
       ),
     );
-    const isInSteps = counted.every((left, at) => left === Math.max(0, (counted[at - 1] ?? COUNT) - 1));
-    if (!isInSteps) committedHistory.report(violation("no count is lost", counted.join(" "), LATCH));
+    const countsDownByOne = counted.every((left, at) => left === Math.max(0, (counted[at - 1] ?? COUNT) - 1));
+    if (!countsDownByOne) committedHistory.report(violation("no count is lost", counted.join(" "), LATCH));
     if (notes.has("open latch") && !counted.includes(0)) {
       committedHistory.report(violation("no barrier is passed early", `open after ${counted.join(" ")}`, LATCH));
     }

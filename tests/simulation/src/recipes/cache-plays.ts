@@ -2,9 +2,9 @@
 import { NodeExistsError, NoNodeError, text } from "@vivarium/client";
 import { zxidHex } from "@vivarium/core/protocol";
 import { TreeCache } from "@vivarium/recipes";
-import type { Truth } from "../checkers/truth.ts";
+import type { CommittedHistory } from "../checkers/truth.ts";
 import { violation } from "../checkers/violation.ts";
-import type { Play, Player } from "./play.ts";
+import type { Exercise, ExerciseContext } from "./play.ts";
 
 const PATH = "/play/cached";
 const NODES = ["a", "b", "c"].flatMap((name) => [`${PATH}/${name}`, `${PATH}/${name}/below`]);
@@ -12,7 +12,7 @@ const VIEW = "cached ";
 const LONGEST_MS = 3000;
 
 /** One write, or two in one transaction. */
-async function write({ zk, rng }: Player): Promise<void> {
+async function write({ zk, rng }: ExerciseContext): Promise<void> {
   const tx = zk.multi();
   for (let left = rng.between(1, 2); left > 0; left--) {
     const path = rng.pick(NODES);
@@ -29,23 +29,23 @@ async function write({ zk, rng }: Player): Promise<void> {
   }
 }
 
-async function follow({ zk, rng, sleep, note }: Player): Promise<void> {
+async function follow({ zk, rng, sleep, note }: ExerciseContext): Promise<void> {
   const cache = new TreeCache(zk, PATH, { codec: text, maxReads: rng.between(1, 3) });
-  const tell = (): void => {
+  const recordView = (): void => {
     const nodes = Array.from(cache.nodes(), ({ path, data }) => `${path}=${data}`);
     note(`${VIEW}${cache.zxid} ${nodes.sort().join(" ")}`);
   };
-  cache.onChange(tell);
+  cache.onChange(recordView);
   try {
     await cache.ready({ timeoutMs: LONGEST_MS });
-    tell();
+    recordView();
     await Promise.race([sleep(rng.ms(0, LONGEST_MS)), cache.ended]);
   } finally {
     void cache.close();
   }
 }
 
-function treeAt({ model }: Truth, zxid: number): string {
+function treeAt({ model }: CommittedHistory, zxid: number): string {
   const nodes = [PATH, ...NODES].flatMap((path) => {
     const node = model.states(path).findLast(({ from }) => from <= zxid)?.node;
     return node === null || node === undefined ? [] : [`${path}=${node.data}`];
@@ -53,16 +53,16 @@ function treeAt({ model }: Truth, zxid: number): string {
   return nodes.sort().join(" ");
 }
 
-export const treeCache: Play = {
+export const treeCache: Exercise = {
   setupPaths: [PATH],
-  play: (context) => (context.rng.chance(0.2) ? follow(context) : write(context)),
+  run: (context) => (context.rng.chance(0.2) ? follow(context) : write(context)),
   check: (committedHistory, notes) => {
-    for (const promise of notes) {
-      if (!promise.startsWith(VIEW)) continue;
-      const [zxid = "", ...nodes] = promise.slice(VIEW.length).split(" ");
-      const there = treeAt(committedHistory, Number(zxid));
-      if (there === nodes.join(" ")) continue;
-      const what = `at 0x${zxidHex(Number(zxid))} the tree has ${there}, but a cache had ${nodes.join(" ")}`;
+    for (const entry of notes) {
+      if (!entry.startsWith(VIEW)) continue;
+      const [zxid = "", ...nodes] = entry.slice(VIEW.length).split(" ");
+      const expected = treeAt(committedHistory, Number(zxid));
+      if (expected === nodes.join(" ")) continue;
+      const what = `at 0x${zxidHex(Number(zxid))} the tree has ${expected}, but a cache had ${nodes.join(" ")}`;
       committedHistory.report(violation("a cache matches the tree at its zxid", what, PATH));
     }
   },

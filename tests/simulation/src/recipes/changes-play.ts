@@ -3,13 +3,13 @@ import { NodeExistsError, NoNodeError } from "@vivarium/client";
 import { zxidHex } from "@vivarium/core/protocol";
 import { changes as changesOf } from "@vivarium/recipes";
 import { violation } from "../checkers/violation.ts";
-import type { Play, Player } from "./play.ts";
+import type { Exercise, ExerciseContext } from "./play.ts";
 
 const PATH = "/play/tree";
 const VIEW = "view ";
 const LONGEST_MS = 3000;
 
-async function writeSomething({ zk, rng }: Player): Promise<void> {
+async function writeSomething({ zk, rng }: ExerciseContext): Promise<void> {
   const path = `${PATH}/${rng.int(5)}`;
   try {
     await rng.pick([() => zk.create(path), () => zk.delete(path), () => zk.setData(path, "")])();
@@ -19,31 +19,31 @@ async function writeSomething({ zk, rng }: Player): Promise<void> {
 }
 
 /** Follows the feed for a random time, and records the resulting view whenever the feed has caught up. */
-async function follow({ zk, rng, sleep, note, broken }: Player): Promise<void> {
+async function follow({ zk, rng, sleep, note, fail }: ExerciseContext): Promise<void> {
   const controller = new AbortController();
   void sleep(rng.ms(0, LONGEST_MS)).then(() => controller.abort());
   const view = new Set<string>();
   for await (const change of changesOf(zk, PATH, { since: 0, signal: controller.signal })) {
     const name = change.path?.slice(PATH.length + 1) ?? "";
     if (change.type === "caughtUp") note(`${VIEW}${change.zxid} ${[...view].sort().join(" ")}`);
-    else if (change.type === "gap") broken("the change feed reported a gap although it started from zxid 0");
+    else if (change.type === "gap") fail("the change feed reported a gap although it started from zxid 0");
     else if (name === "") continue;
-    else if (view.has(name) === (change.type === "created")) broken(`${change.type} ${change.path} was reported twice`);
+    else if (view.has(name) === (change.type === "created")) fail(`${change.type} ${change.path} was reported twice`);
     else if (change.type === "created") view.add(name);
     else if (change.type === "deleted") view.delete(name);
   }
 }
 
-export const changes: Play = {
+export const changes: Exercise = {
   setupPaths: [PATH],
-  play: (context) => (context.rng.chance(0.2) ? follow(context) : writeSomething(context)),
+  run: (context) => (context.rng.chance(0.2) ? follow(context) : writeSomething(context)),
   check: (committedHistory, notes) => {
     for (const note of notes) {
       if (!note.startsWith(VIEW)) continue;
       const [zxid = "", ...names] = note.slice(VIEW.length).trimEnd().split(" ");
-      const there = committedHistory.model.childrenAt(PATH, Number(zxid));
-      if (there.join(" ") === names.join(" ")) continue;
-      const what = `at 0x${zxidHex(Number(zxid))} ${PATH} has ${there.join(" ")}, but the change feed implies ${names.join(" ")}`;
+      const expected = committedHistory.model.childrenAt(PATH, Number(zxid));
+      if (expected.join(" ") === names.join(" ")) continue;
+      const what = `at 0x${zxidHex(Number(zxid))} ${PATH} has ${expected.join(" ")}, but the change feed implies ${names.join(" ")}`;
       committedHistory.report(violation("changes add up to the tree", what, PATH));
     }
   },

@@ -3,26 +3,26 @@ import { text } from "@vivarium/client";
 import { zxidHex } from "@vivarium/core/protocol";
 import { AtomicValue, IdBlocks } from "@vivarium/recipes";
 import { violation } from "../checkers/violation.ts";
-import { someTimeout } from "./holders.ts";
-import type { Play } from "./play.ts";
+import { drawTimeout } from "./holders.ts";
+import type { Exercise } from "./play.ts";
 
 /** Each update appends a unique word to this node. */
 const WORDS = "/play/words";
 
-export const atomicValue: Play = {
-  play: async (context) => {
+export const atomicValue: Exercise = {
+  run: async (context) => {
     const { zk, rng, name, note } = context;
     const value = new AtomicValue(zk, WORDS, { codec: text, initial: "" });
     const add = async (): Promise<void> => {
       const word = `${name}-${rng.int(2 ** 31)}`;
-      await value.update((before) => `${before}${word} `, { timeoutMs: someTimeout(context) });
+      await value.update((before) => `${before}${word} `, { timeoutMs: drawTimeout(context) });
       note(`added ${word}`);
     };
     await Promise.all(Array.from({ length: rng.between(1, 3) }, add));
   },
   check: (committedHistory, notes) => {
     let before = "";
-    for (const { zxid, effects } of committedHistory.history) {
+    for (const { zxid, effects } of committedHistory.transactions) {
       for (const effect of effects) {
         if (effect.path !== WORDS || effect.kind === "delete") continue;
         const what = `0x${zxidHex(zxid)} writes "${effect.data}" after "${before}"`;
@@ -34,8 +34,8 @@ export const atomicValue: Play = {
       }
     }
     const words = new Set(before.split(" "));
-    for (const promise of notes) {
-      const [what, word = ""] = promise.split(" ");
+    for (const entry of notes) {
+      const [what, word = ""] = entry.split(" ");
       if (what !== "added" || words.has(word)) continue;
       committedHistory.report(
         violation("no change is lost", `adding ${word} succeeded, but the value does not contain it`, WORDS),
@@ -44,20 +44,20 @@ export const atomicValue: Play = {
   },
 };
 
-export const idBlocks: Play = {
-  play: async (context) => {
+export const idBlocks: Exercise = {
+  run: async (context) => {
     const { zk, rng, name, note } = context;
     const blocks = new IdBlocks(zk, "/play/ids", { size: rng.between(1, 4) });
-    const asked = Array.from({ length: rng.between(1, 6) }, async () => {
-      const id = await blocks.next({ timeoutMs: someTimeout(context) });
+    const requests = Array.from({ length: rng.between(1, 6) }, async () => {
+      const id = await blocks.next({ timeoutMs: drawTimeout(context) });
       note(`id ${id} for ${name}-${rng.int(2 ** 31)}`);
     });
-    await Promise.all(asked);
+    await Promise.all(requests);
   },
   check: (committedHistory, notes) => {
     const owners = new Map<string, string>();
-    for (const promise of notes) {
-      const [what, id = "", , owner = ""] = promise.split(" ");
+    for (const entry of notes) {
+      const [what, id = "", , owner = ""] = entry.split(" ");
       if (what !== "id") continue;
       const other = owners.get(id);
       const twice = `${other} and ${owner} both got ${id}`;

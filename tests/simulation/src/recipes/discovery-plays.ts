@@ -2,19 +2,19 @@
 import { json } from "@vivarium/client";
 import { zxidHex } from "@vivarium/core/protocol";
 import { Configuration, ServiceDiscovery } from "@vivarium/recipes";
-import type { Truth } from "../checkers/truth.ts";
+import type { CommittedHistory } from "../checkers/truth.ts";
 import { violation } from "../checkers/violation.ts";
-import { someTimeout } from "./holders.ts";
-import type { Play, Player } from "./play.ts";
+import { drawTimeout } from "./holders.ts";
+import type { Exercise, ExerciseContext } from "./play.ts";
 
 const SERVICES = "/play/services";
 const GONE = "gone ";
 
-export const discovery: Play = {
-  play: async (context) => {
+export const discovery: Exercise = {
+  run: async (context) => {
     const { zk, rng, name, note, sleep } = context;
     const id = `${name}-${rng.int(2 ** 31)}`;
-    const options = { timeoutMs: someTimeout(context) };
+    const options = { timeoutMs: drawTimeout(context) };
     const registration = await new ServiceDiscovery<number>(zk, SERVICES).register(
       { name: "api", id, payload: 0 },
       options,
@@ -36,7 +36,7 @@ export const discovery: Play = {
   },
   check: (committedHistory, notes) => {
     const last = new Map<string, number>();
-    for (const { zxid, effects } of committedHistory.history) {
+    for (const { zxid, effects } of committedHistory.transactions) {
       for (const effect of effects) {
         if (!effect.path.startsWith(`${SERVICES}/api/`) || effect.kind === "delete") continue;
         const { payload } = JSON.parse(effect.data) as { payload: number };
@@ -47,25 +47,25 @@ export const discovery: Play = {
         last.set(effect.path, payload);
       }
     }
-    for (const promise of notes) {
-      const path = promise.slice(GONE.length);
-      if (!promise.startsWith(GONE) || !committedHistory.model.nodes.has(path)) continue;
+    for (const entry of notes) {
+      const path = entry.slice(GONE.length);
+      if (!entry.startsWith(GONE) || !committedHistory.model.nodes.has(path)) continue;
       committedHistory.report(violation("a closed node stays deleted", `${path} exists again`, path));
     }
   },
 };
 
 const CONFIG = "/play/config";
-const TOLD = "configured ";
+const OBSERVED = "configured ";
 const MADE = "made ";
 const LONGEST_MS = 2000;
 
-async function follow({ zk, rng, sleep, note }: Player, config: Configuration<number>): Promise<void> {
-  const tell = (): void => note(`${TOLD}${config.zxid} ${config.value}`);
-  config.onChange(tell);
+async function follow({ zk, rng, sleep, note }: ExerciseContext, config: Configuration<number>): Promise<void> {
+  const recordValue = (): void => note(`${OBSERVED}${config.zxid} ${config.value}`);
+  config.onChange(recordValue);
   try {
     await config.ready({ timeoutMs: LONGEST_MS });
-    tell();
+    recordValue();
     if (zk.state === "connected") await sleep(rng.ms(0, LONGEST_MS));
   } finally {
     void config.close();
@@ -73,18 +73,18 @@ async function follow({ zk, rng, sleep, note }: Player, config: Configuration<nu
 }
 
 /** The expected value at a zxid. Rollouts are to 0% or 100% of the clients, so all clients must have the same value. */
-function configuredAt({ model }: Truth, zxid: number): number {
+function configuredAt({ model }: CommittedHistory, zxid: number): number {
   const dataOf = (path: string) => model.states(path).findLast(({ from }) => from <= zxid)?.node?.data;
   const [percent, value] = dataOf(`${CONFIG}/rollout`)?.split(" ") ?? [];
   return Number(percent === "100" ? value : (dataOf(CONFIG) ?? 0));
 }
 
-export const configuration: Play = {
-  play: async (context) => {
+export const configuration: Exercise = {
+  run: async (context) => {
     const { zk, rng, note } = context;
     const config = new Configuration<number>(zk, CONFIG, { codec: json<number>(), initial: 0, unit: "any" });
     if (rng.chance(0.4)) return follow(context, config);
-    const timeoutMs = someTimeout(context);
+    const timeoutMs = drawTimeout(context);
     // A unique value.
     const value = 1 + rng.int(2 ** 31);
     const percent = rng.pick([0, 100]);
@@ -93,16 +93,16 @@ export const configuration: Play = {
     if (isForAll || percent === 100) note(`${MADE}${value}`);
   },
   check: (committedHistory, notes) => {
-    const ever = new Set(committedHistory.history.map(({ zxid }) => configuredAt(committedHistory, zxid)));
-    for (const promise of notes) {
-      if (!promise.startsWith(MADE) || ever.has(Number(promise.slice(MADE.length)))) continue;
+    const ever = new Set(committedHistory.transactions.map(({ zxid }) => configuredAt(committedHistory, zxid)));
+    for (const entry of notes) {
+      if (!entry.startsWith(MADE) || ever.has(Number(entry.slice(MADE.length)))) continue;
       committedHistory.report(
-        violation("a value that was set takes effect", `${promise}, but that value was never in effect`, CONFIG),
+        violation("a value that was set takes effect", `${entry}, but that value was never in effect`, CONFIG),
       );
     }
-    for (const promise of notes) {
-      if (!promise.startsWith(TOLD)) continue;
-      const [zxid = 0, value = 0] = promise.slice(TOLD.length).split(" ").map(Number);
+    for (const entry of notes) {
+      if (!entry.startsWith(OBSERVED)) continue;
+      const [zxid = 0, value = 0] = entry.slice(OBSERVED.length).split(" ").map(Number);
       const expected = configuredAt(committedHistory, zxid);
       const what = `at 0x${zxidHex(zxid)} the value is ${expected}, but a client received ${value}`;
       if (value !== expected)

@@ -1,21 +1,21 @@
 /** Group membership workloads: a closed node is never recreated, and no item has two writers at once. */
 import { PersistentNode, SetPartitioner } from "@vivarium/recipes";
 import { violation } from "../checkers/violation.ts";
-import { checkHolders, someTimeout, writeAsHolder } from "./holders.ts";
-import type { Play } from "./play.ts";
+import { checkHolders, drawTimeout, writeAsHolder } from "./holders.ts";
+import type { Exercise } from "./play.ts";
 
 const MEMBERS = "/play/members";
 const CLOSED = "closed ";
 const LONGEST_MS = 2000;
 
-export const persistentNode: Play = {
-  play: async (context) => {
+export const persistentNode: Exercise = {
+  run: async (context) => {
     const { zk, rng, name, note } = context;
     const path = `${MEMBERS}/${name}-${rng.int(2 ** 31)}`;
     const node = new PersistentNode(zk, path, "1");
     try {
-      await node.ready({ timeoutMs: someTimeout(context) });
-      if (rng.chance(0.5)) await node.set("2", { timeoutMs: someTimeout(context) });
+      await node.ready({ timeoutMs: drawTimeout(context) });
+      if (rng.chance(0.5)) await node.set("2", { timeoutMs: drawTimeout(context) });
       if (rng.chance(0.3)) await zk.delete(path);
     } finally {
       await node.close();
@@ -23,9 +23,9 @@ export const persistentNode: Play = {
     }
   },
   check: (committedHistory, notes) => {
-    for (const promise of notes) {
-      if (!promise.startsWith(CLOSED)) continue;
-      const path = promise.slice(CLOSED.length);
+    for (const entry of notes) {
+      if (!entry.startsWith(CLOSED)) continue;
+      const path = entry.slice(CLOSED.length);
       if (!committedHistory.model.nodes.has(path)) continue;
       committedHistory.report(violation("a closed node stays deleted", `${path} exists again`, path));
     }
@@ -35,9 +35,9 @@ export const persistentNode: Play = {
 const ITEMS = ["a", "b", "c"];
 const written = (item: string): string => `/play/written-${item}`;
 
-export const setPartitioner: Play = {
+export const setPartitioner: Exercise = {
   setupPaths: ITEMS.map(written),
-  play: async (context) => {
+  run: async (context) => {
     const { zk, rng, sleep, name } = context;
     const partitioner = new SetPartitioner(zk, "/play/partitioned", ITEMS, { name: `${name}-${rng.int(2 ** 31)}` });
     const controller = new AbortController();

@@ -4,16 +4,16 @@
  */
 import type { ZooKeeper } from "@vivarium/client";
 import { zxidHex } from "@vivarium/core/protocol";
-import type { Contender, Handle } from "@vivarium/recipes";
-import type { Truth } from "../checkers/truth.ts";
+import type { Contender, LockHandle } from "@vivarium/recipes";
+import type { CommittedHistory } from "../checkers/truth.ts";
 import { violation } from "../checkers/violation.ts";
-import type { Player } from "./play.ts";
+import type { ExerciseContext } from "./play.ts";
 
 /** Writes several times, so that a concurrent holder's writes would interleave. */
 export async function writeAsHolder(
-  handle: Pick<Handle, "guard" | "token">,
+  handle: Pick<LockHandle, "guard" | "token">,
   paths: readonly string[],
-  { rng, sleep }: Player,
+  { rng, sleep }: ExerciseContext,
   mark = "alone",
 ): Promise<void> {
   for (let left = rng.between(1, 5); left > 0; left--) {
@@ -31,7 +31,7 @@ export async function evict(zk: ZooKeeper, [first]: readonly Contender[]): Promi
 }
 
 /** Draws a timeout: usually short enough to expire, and sometimes infinite. */
-export function someTimeout({ rng }: Player): number {
+export function drawTimeout({ rng }: ExerciseContext): number {
   return rng.chance(0.3) ? Number.POSITIVE_INFINITY : rng.ms(0, rng.pick([5, 50, 2000]));
 }
 
@@ -41,8 +41,8 @@ interface Written {
   readonly at: string;
 }
 
-function writtenTo(committedHistory: Truth, path: string): Written[] {
-  return committedHistory.history.flatMap(({ zxid, effects }) =>
+function writtenTo(committedHistory: CommittedHistory, path: string): Written[] {
+  return committedHistory.transactions.flatMap(({ zxid, effects }) =>
     effects.flatMap((effect) => {
       if (effect.kind !== "setData" || effect.path !== path || effect.data === "") return [];
       const [token = "", mark = ""] = effect.data.split(" ");
@@ -52,7 +52,7 @@ function writtenTo(committedHistory: Truth, path: string): Written[] {
 }
 
 /** Checks that no write follows one with a higher fencing token, unless both are by readers. */
-export function checkHolders(committedHistory: Truth, path: string): void {
+export function checkHolders(committedHistory: CommittedHistory, path: string): void {
   const highest = { alone: 0, reader: 0 };
   for (const { token, mark, at } of writtenTo(committedHistory, path)) {
     const limit = mark === "reader" ? highest.alone : Math.max(highest.alone, highest.reader);
@@ -66,16 +66,16 @@ export function checkHolders(committedHistory: Truth, path: string): void {
 }
 
 /** Checks that at most `limit` holders are between their first and last write at any time. */
-export function checkLimit(committedHistory: Truth, path: string, limit: number): void {
+export function checkLimit(committedHistory: CommittedHistory, path: string, limit: number): void {
   const written = writtenTo(committedHistory, path);
   const last = new Map(written.map(({ token }, at) => [token, at]));
-  const inside = new Set<number>();
+  const active = new Set<number>();
   for (const [at, { token, at: zxid }] of written.entries()) {
-    inside.add(token);
-    if (inside.size > limit) {
-      const what = `at ${zxid} there are ${inside.size} holders of ${limit} leases: ${[...inside].join(" ")}`;
+    active.add(token);
+    if (active.size > limit) {
+      const what = `at ${zxid} there are ${active.size} holders of ${limit} leases: ${[...active].join(" ")}`;
       committedHistory.report(violation("no more holders than leases", what, path));
     }
-    if (last.get(token) === at) inside.delete(token);
+    if (last.get(token) === at) active.delete(token);
   }
 }

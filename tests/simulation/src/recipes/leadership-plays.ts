@@ -1,14 +1,14 @@
 /** Leader election workloads: two leaders never write concurrently. */
 import { LeaderLatch, LeaderSelector } from "@vivarium/recipes";
-import { checkHolders, evict, someTimeout, writeAsHolder } from "./holders.ts";
-import type { Play } from "./play.ts";
+import { checkHolders, evict, drawTimeout, writeAsHolder } from "./holders.ts";
+import type { Exercise } from "./play.ts";
 
 const WRITTEN = "/play/leader-written";
 const LONGEST_MS = 2000;
 
-export const leaderSelector: Play = {
+export const leaderSelector: Exercise = {
   setupPaths: [WRITTEN],
-  play: async (context) => {
+  run: async (context) => {
     const { zk, name, rng, sleep } = context;
     const selector = new LeaderSelector(zk, "/play/leader", { holder: name });
     if (rng.chance(0.2)) return selector.requestHandOver();
@@ -23,14 +23,14 @@ export const leaderSelector: Play = {
 
 const LATCH_WRITTEN = "/play/latch-written";
 
-export const leaderLatch: Play = {
+export const leaderLatch: Exercise = {
   setupPaths: [LATCH_WRITTEN],
-  play: async (context) => {
+  run: async (context) => {
     const { zk, name, sleep, rng } = context;
     const latch = new LeaderLatch(zk, "/play/latch", { holder: name });
     if (rng.chance(0.15)) return evict(zk, await latch.election.candidates());
     try {
-      await writeAsHolder(await latch.waitForLeadership({ timeoutMs: someTimeout(context) }), [LATCH_WRITTEN], context);
+      await writeAsHolder(await latch.waitForLeadership({ timeoutMs: drawTimeout(context) }), [LATCH_WRITTEN], context);
       // Leave time for a latch that has lost leadership to rejoin the election in the background.
       if (rng.chance(0.2)) await sleep(rng.ms(0, LONGEST_MS));
     } finally {

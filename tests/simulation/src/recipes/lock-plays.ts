@@ -1,32 +1,32 @@
 /** Lock workloads: conflicting holders never write concurrently, however their sessions end. */
 import { MultiLock, Mutex, ReadWriteLock, Semaphore } from "@vivarium/recipes";
-import { checkHolders, checkLimit, evict, someTimeout, writeAsHolder } from "./holders.ts";
-import type { Play, Player } from "./play.ts";
+import { checkHolders, checkLimit, evict, drawTimeout, writeAsHolder } from "./holders.ts";
+import type { Exercise, ExerciseContext } from "./play.ts";
 
-const optionsOf = ({ name, rng }: Player) => ({ holder: name, stopAt: rng.pick(["loss", "suspicion"] as const) });
+const optionsOf = ({ name, rng }: ExerciseContext) => ({ holder: name, stopAt: rng.pick(["loss", "suspicion"] as const) });
 
 const MUTEX = "/play/mutex-written";
 
-export const mutex: Play = {
+export const mutex: Exercise = {
   setupPaths: [MUTEX],
-  play: async (context) => {
+  run: async (context) => {
     const { zk, rng } = context;
     const mutex = new Mutex(zk, "/play/mutex", optionsOf(context));
     if (rng.chance(0.15)) return evict(zk, await mutex.contenders());
     const work = (lock: Parameters<typeof writeAsHolder>[0]) => writeAsHolder(lock, [MUTEX], context);
-    return mutex.run(work, { timeoutMs: someTimeout(context) });
+    return mutex.run(work, { timeoutMs: drawTimeout(context) });
   },
   check: (committedHistory) => checkHolders(committedHistory, MUTEX),
 };
 
 const TABLE = "/play/table-written";
 
-export const readWriteLock: Play = {
+export const readWriteLock: Exercise = {
   setupPaths: [TABLE],
-  play: async (context) => {
+  run: async (context) => {
     const { zk, rng } = context;
     const lock = new ReadWriteLock(zk, "/play/table", optionsOf(context));
-    const timeoutMs = someTimeout(context);
+    const timeoutMs = drawTimeout(context);
     if (rng.chance(0.6)) return lock.read.run((held) => writeAsHolder(held, [TABLE], context, "reader"), { timeoutMs });
     return lock.write.run(
       async (writer) => {
@@ -48,9 +48,9 @@ export const readWriteLock: Play = {
 const SHELVES = ["a", "b", "c"];
 const shelf = (name: string): string => `/play/shelf-${name}-written`;
 
-export const multiLock: Play = {
+export const multiLock: Exercise = {
   setupPaths: SHELVES.map(shelf),
-  play: async (context) => {
+  run: async (context) => {
     const { zk, rng } = context;
     const left = rng.pick(SHELVES);
     const names = SHELVES.filter((name) => name !== left);
@@ -67,7 +67,7 @@ export const multiLock: Play = {
           await writeAsHolder({ token, guard: (build) => all.guard(build) }, [shelf(name)], context);
         }
       },
-      { timeoutMs: someTimeout(context) },
+      { timeoutMs: drawTimeout(context) },
     );
   },
   check: (committedHistory) => {
@@ -78,11 +78,11 @@ export const multiLock: Play = {
 const POOL = "/play/pool-written";
 const LEASES = 2;
 
-export const semaphore: Play = {
+export const semaphore: Exercise = {
   setupPaths: [POOL],
-  play: (context) => {
+  run: (context) => {
     const pool = new Semaphore(context.zk, "/play/pool", { ...optionsOf(context), limit: LEASES });
-    return pool.run((lease) => writeAsHolder(lease, [POOL], context), { timeoutMs: someTimeout(context) });
+    return pool.run((lease) => writeAsHolder(lease, [POOL], context), { timeoutMs: drawTimeout(context) });
   },
   check: (committedHistory) => checkLimit(committedHistory, POOL, LEASES),
 };

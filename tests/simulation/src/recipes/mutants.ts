@@ -4,7 +4,7 @@
  */
 import { runSeed } from "../run-seed.ts";
 import type { Scenario } from "../scenarios/scenario.ts";
-import { story } from "../story.ts";
+import { failureReport } from "../story.ts";
 import type { WorkloadChoice } from "../workload/workload.ts";
 
 /** Changes to the server alter the course of a seed, so mutants run with more seeds than the correct code. */
@@ -14,11 +14,11 @@ const SEARCH_SEEDS = 400;
  * Returns a scenario that throws at the first violation in `count` seeds or, for a mutant, at the first expected
  * violation.
  */
-function playSeeds(workload: WorkloadChoice, count: number): Scenario["play"] {
-  return async (_rules, sought) => {
-    for (let seed = 1; seed <= (sought === undefined ? count : SEARCH_SEEDS); seed++) {
+function runSeeds(workload: WorkloadChoice, count: number): Scenario["run"] {
+  return async (_rules, expected) => {
+    for (let seed = 1; seed <= (expected === undefined ? count : SEARCH_SEEDS); seed++) {
       const report = await runSeed({ seed, workload });
-      if (report.violation !== null && sought?.test(story(report)) !== false) throw new Error(story(report));
+      if (report.violation !== null && expected?.test(failureReport(report)) !== false) throw new Error(failureReport(report));
     }
   };
 }
@@ -44,24 +44,24 @@ export const scenarios: readonly Scenario[] = [
   {
     about: ["CURATOR-79", "CURATOR-206", "kazoo#760"],
     title: "locks keep their guarantees under faults",
-    play: playSeeds("recipes:mutex", 30),
+    run: runSeeds("recipes:mutex", 30),
     mutants: [
       {
-        broken: "the client does not look for its node after losing the reply to a create",
+        bug: "the client does not look for its node after losing the reply to a create",
         file: "recipes/core/line.ts",
         from: "const found = await this.#find(marker);",
         to: "const found = undefined;",
         fails: LEFT_BEHIND,
       },
       {
-        broken: "an acquire that is canceled during the create leaks its node",
+        bug: "an acquire that is canceled during the create leaks its node",
         file: "recipes/core/turn.ts",
         from: "joining.then(({ ownNode }) => queue.leave(ownNode.path))",
         to: "joining",
         fails: LEFT_BEHIND,
       },
       {
-        broken: "a lost lock does not fail the write",
+        bug: "a lost lock does not fail the write",
         ...UNGUARDED,
         fails: /no two holders write/,
       },
@@ -70,10 +70,10 @@ export const scenarios: readonly Scenario[] = [
   {
     about: ["InterProcessReadWriteLock"],
     title: "readers and writers exclude each other under faults",
-    play: playSeeds("recipes:readWriteLock", 30),
+    run: runSeeds("recipes:readWriteLock", 30),
     mutants: [
       {
-        broken: "a reader checks only its immediate predecessor",
+        bug: "a reader checks only its immediate predecessor",
         file: "recipes/core/turn.ts",
         from: "|| !blocks(member)) continue;",
         to: ") continue;",
@@ -91,17 +91,17 @@ export const scenarios: readonly Scenario[] = [
   {
     about: ["InterProcessMultiLock"],
     title: "a multi-lock acquires all locks or none under faults",
-    play: playSeeds("recipes:multiLock", 30),
+    run: runSeeds("recipes:multiLock", 30),
     mutants: [
       {
-        broken: "locks are acquired in the caller's order",
+        bug: "locks are acquired in the caller's order",
         file: "recipes/locks/multi-lock.ts",
         from: "[...new Set(paths)].sort()",
         to: "[...new Set(paths)]",
         fails: /every client gets its replies/,
       },
       {
-        broken: "a failed acquire keeps the locks that it already has",
+        bug: "a failed acquire keeps the locks that it already has",
         file: "recipes/locks/multi-lock.ts",
         from: "if (all === null) await",
         to: "if (all === undefined) await",
@@ -112,17 +112,17 @@ export const scenarios: readonly Scenario[] = [
   {
     about: ["CURATOR-315", "CURATOR-335", "CURATOR-462", "CURATOR-595"],
     title: "a semaphore neither exceeds its limit nor leaks leases under faults",
-    play: playSeeds("recipes:semaphore", 30),
+    run: runSeeds("recipes:semaphore", 30),
     mutants: [
       {
-        broken: "a waiter that gives up stays in the queue",
+        bug: "a waiter that gives up stays in the queue",
         file: "recipes/core/turn.ts",
         from: "void queue.leave(ownNode.path).catch(() => undefined);",
         to: "undefined;",
         fails: LEFT_BEHIND,
       },
       {
-        broken: "a waiter does not count its own lease",
+        bug: "a waiter does not count its own lease",
         file: "recipes/locks/semaphore.ts",
         from: ".length < this.limit",
         to: ".length <= this.limit",
@@ -142,10 +142,10 @@ export const scenarios: readonly Scenario[] = [
       "CURATOR-696",
     ],
     title: "no two leaders write under faults",
-    play: playSeeds("recipes:leaderLatch", 30),
+    run: runSeeds("recipes:leaderLatch", 30),
     mutants: [
       {
-        broken: "a former leader keeps writing",
+        bug: "a former leader keeps writing",
         ...UNGUARDED,
         also: [
           ...UNGUARDED.also,
@@ -162,10 +162,10 @@ export const scenarios: readonly Scenario[] = [
   {
     about: ["LeaderSelector"],
     title: "a stopped leader selector leaves the election under faults",
-    play: playSeeds("recipes:leaderSelector", 30),
+    run: runSeeds("recipes:leaderSelector", 30),
     mutants: [
       {
-        broken: "the candidate node remains after the leader's task ends",
+        bug: "the candidate node remains after the leader's task ends",
         file: "recipes/leadership/leader-selector.ts",
         from: "await leadership.release();",
         to: "",
@@ -176,10 +176,10 @@ export const scenarios: readonly Scenario[] = [
   {
     about: ["DistributedAtomicValue", "kazoo-counter"],
     title: "transactions are applied exactly once under faults",
-    play: playSeeds("recipes:transact", 30),
+    run: runSeeds("recipes:transact", 30),
     mutants: [
       {
-        broken: "a transaction whose reply was lost is assumed to have failed",
+        bug: "a transaction whose reply was lost is assumed to have failed",
         file: "recipes/core/journal.ts",
         from: "if (error.mayHaveHappened) return this.#determineOutcome(marker, error);",
         to: 'if (error.mayHaveHappened) return "markGone";',
@@ -190,10 +190,10 @@ export const scenarios: readonly Scenario[] = [
   {
     about: ["CURATOR-164"],
     title: "a closed persistent node stays deleted under faults",
-    play: playSeeds("recipes:persistentNode", 30),
+    run: runSeeds("recipes:persistentNode", 30),
     mutants: [
       {
-        broken: "a failed delete is not retried",
+        bug: "a failed delete is not retried",
         file: "recipes/groups/persistent-node.ts",
         from: "await this.#remove();",
         to: "await zk.delete(this.path).catch(() => undefined);",
@@ -204,17 +204,17 @@ export const scenarios: readonly Scenario[] = [
   {
     about: ["CURATOR-391", "ZOOKEEPER-4698", "CuratorCache"],
     title: "a cache matches the tree at its zxid under faults",
-    play: playSeeds("recipes:treeCache", 30),
+    run: runSeeds("recipes:treeCache", 30),
     mutants: [
       {
-        broken: "the cache does not reload after a gap",
+        bug: "the cache does not reload after a gap",
         file: "caches/mirror.ts",
         from: 'else if (event.type === "gap") this.#hasGap = true;',
         to: 'else if (event.type === "gap") return;',
         fails: /a cache matches the tree at its zxid/,
       },
       {
-        broken: "a late read is treated as the state at the time of the event",
+        bug: "a late read is treated as the state at the time of the event",
         file: "caches/timeline.ts",
         from: "const step = exact ?? (isDeletedLater ? undefined : before);",
         to: "const step = before;",
@@ -225,24 +225,24 @@ export const scenarios: readonly Scenario[] = [
   {
     about: ["DistributedQueue", "kazoo#175", "kazoo#501"],
     title: "queues neither lose nor duplicate items under faults",
-    play: playSeeds("recipes:queue", 30),
+    run: runSeeds("recipes:queue", 30),
     mutants: [
       {
-        broken: "an item is deleted before it is processed",
+        bug: "an item is deleted before it is processed",
         file: "recipes/queues/entry-store.ts",
         from: "return new QueueItem(",
-        to: "await persistIfThere(() => zk.delete(path, FOREVER)); return new QueueItem(",
+        to: "await retryIgnoringNoNode(() => zk.delete(path, FOREVER)); return new QueueItem(",
         fails: /a queue loses no item/,
       },
       {
-        broken: "a put whose reply was lost is repeated",
+        bug: "a put whose reply was lost is repeated",
         file: "recipes/core/journal.ts",
         from: "if (error.mayHaveHappened) return this.#determineOutcome(marker, error);",
         to: 'if (error.mayHaveHappened) return "markGone";',
         fails: /no item is (enqueued|processed) twice/,
       },
       {
-        broken: "a failed take keeps the item's lock",
+        bug: "a failed take keeps the item's lock",
         file: "recipes/queues/entry-store.ts",
         from: "if (item === null) await lock.release();",
         to: "",
@@ -253,17 +253,17 @@ export const scenarios: readonly Scenario[] = [
   {
     about: ["curator#1290", "CURATOR-80"],
     title: "no client passes a barrier early under faults",
-    play: playSeeds("recipes:doubleBarrier", 30),
+    run: runSeeds("recipes:doubleBarrier", 30),
     mutants: [
       {
-        broken: "a group is admitted without checking that its members still exist",
+        bug: "a group is admitted without checking that its members still exist",
         file: "recipes/barriers/double-barrier.ts",
         from: "tx.check(this.#queue.pathOf(member));",
         to: "void member;",
         fails: /no barrier is passed early/,
       },
       {
-        broken: "a waiter that gives up stays registered",
+        bug: "a waiter that gives up stays registered",
         file: "recipes/barriers/double-barrier.ts",
         from: "queue.leave(ownNode.path).catch(() => undefined); throw error;",
         to: "throw error;",
@@ -274,17 +274,17 @@ export const scenarios: readonly Scenario[] = [
   {
     about: ["ZooKeeper's recipe for two-phase commit"],
     title: "two-phase commit is atomic, and a job runs once per tick, under faults",
-    play: playSeeds("recipes:twoPhaseCommit,clusterJob", 20),
+    run: runSeeds("recipes:twoPhaseCommit,clusterJob", 20),
     mutants: [
       {
-        broken: "one vote is enough",
+        bug: "one vote is enough",
         file: "recipes/transactions/two-phase-commit.ts",
         from: "proposal.sites.every(",
         to: "proposal.sites.some(",
         fails: /all commit or none/,
       },
       {
-        broken: "a second client also runs the job",
+        bug: "a second client also runs the job",
         file: "recipes/leadership/cluster-job.ts",
         from: "isClaimed = lastClaimed < tickMs",
         to: "isClaimed = lastClaimed <= tickMs",
@@ -295,10 +295,10 @@ export const scenarios: readonly Scenario[] = [
   {
     about: ["kazoo#283", "kazoo#392"],
     title: "no item of a partitioned set has two writers under faults",
-    play: playSeeds("recipes:setPartitioner", 30),
+    run: runSeeds("recipes:setPartitioner", 30),
     mutants: [
       {
-        broken: "members use separate locks for the same item",
+        bug: "members use separate locks for the same item",
         file: "recipes/groups/set-partitioner.ts",
         from: "encodeURIComponent(item)",
         to: "encodeURIComponent(this.name + item)",
@@ -309,10 +309,10 @@ export const scenarios: readonly Scenario[] = [
   {
     about: ["CURATOR-181", "CURATOR-320"],
     title: "service registrations never revert to old data under faults",
-    play: playSeeds("recipes:discovery", 30),
+    run: runSeeds("recipes:discovery", 30),
     mutants: [
       {
-        broken: "an update is written to the node but forgotten when the session expires",
+        bug: "an update is written to the node but forgotten when the session expires",
         file: "recipes/groups/persistent-node.ts",
         from: "this.#data = data; this.#desiredRevision++;",
         to: "if (this.#token > 0) return void (await this.#zk.setData(this.path, data)); this.#desiredRevision++;",
@@ -323,10 +323,10 @@ export const scenarios: readonly Scenario[] = [
   {
     about: ["a rollout and a value for all, in two nodes"],
     title: "all clients see the same configuration value under faults",
-    play: playSeeds("recipes:configuration", 30),
+    run: runSeeds("recipes:configuration", 30),
     mutants: [
       {
-        broken: "setting a value for all clients leaves an older rollout in place",
+        bug: "setting a value for all clients leaves an older rollout in place",
         file: "recipes/configuration/configuration.ts",
         from: "tx.delete(rollout)",
         to: "void rollout",
@@ -349,10 +349,10 @@ export const scenarios: readonly Scenario[] = [
         to: "if (version !== node.version + 1 && version !== -5)",
       },
     ],
-    play: playSeeds("recipes:atomicValue", 10),
+    run: runSeeds("recipes:atomicValue", 10),
     mutants: [
       {
-        broken: "-1 is treated as an ordinary version",
+        bug: "-1 is treated as an ordinary version",
         file: "recipes/transactions/transact.ts",
         from: "?.version === -2",
         to: "?.version === -9",

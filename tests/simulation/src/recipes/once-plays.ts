@@ -1,19 +1,19 @@
 /** Workloads for decisions that are made exactly once: two-phase commit, scheduled jobs and rate limiter permits. */
 import { ClusterJob, RateLimiter, TwoPhaseCommit } from "@vivarium/recipes";
 import { violation } from "../checkers/violation.ts";
-import { someTimeout } from "./holders.ts";
-import type { Play } from "./play.ts";
+import { drawTimeout } from "./holders.ts";
+import type { Exercise } from "./play.ts";
 
 const COMMITS = "/play/commits";
 const SITES = ["a", "b"];
 /** Small, so that several clients take part in each commit. */
-const MOST_COMMITS = 6;
+const MAX_COMMITS = 6;
 
-export const twoPhaseCommit: Play = {
+export const twoPhaseCommit: Exercise = {
   setupPaths: [COMMITS],
-  play: async (context) => {
+  run: async (context) => {
     const { zk, rng, note } = context;
-    const path = `${COMMITS}/${rng.int(MOST_COMMITS)}`;
+    const path = `${COMMITS}/${rng.int(MAX_COMMITS)}`;
     const commit = new TwoPhaseCommit(zk, path);
     const timeoutMs = rng.ms(0, rng.pick([50, 2000]));
     const act = async (): Promise<string> => {
@@ -26,7 +26,7 @@ export const twoPhaseCommit: Play = {
   check: (committedHistory, notes) => {
     const votes = new Map<string, number>();
     const decisions = new Map<string, string>();
-    for (const effect of committedHistory.history.flatMap(({ effects }) => effects)) {
+    for (const effect of committedHistory.transactions.flatMap(({ effects }) => effects)) {
       const [, path = "", name = ""] = /^(\/play\/commits\/\d+)\/(.+)$/.exec(effect.path) ?? [];
       if (effect.kind !== "create" || name === "") continue;
       if (name !== "decision") votes.set(path, (votes.get(path) ?? 0) + 1);
@@ -38,11 +38,11 @@ export const twoPhaseCommit: Play = {
         );
       }
     }
-    for (const promise of notes) {
-      const [what, path = "", decision] = promise.split(" ");
+    for (const entry of notes) {
+      const [what, path = "", decision] = entry.split(" ");
       if (what !== "decided" || decisions.get(path) === decision) continue;
-      const told = `a client received ${decision}, but the decision is ${decisions.get(path)}`;
-      committedHistory.report(violation("all commit or none", told, path));
+      const message = `a client received ${decision}, but the decision is ${decisions.get(path)}`;
+      committedHistory.report(violation("all commit or none", message, path));
     }
   },
 };
@@ -50,8 +50,8 @@ export const twoPhaseCommit: Play = {
 const JOB = "/play/job";
 const EVERY_MS = 50;
 
-export const clusterJob: Play = {
-  play: async (context) => {
+export const clusterJob: Exercise = {
+  run: async (context) => {
     const { zk, rng, name, note, sleep } = context;
     const controller = new AbortController();
     const job = (tick: Date): void => note(`ran ${tick.getTime()} by ${name}-${rng.int(2 ** 31)}`);
@@ -61,7 +61,7 @@ export const clusterJob: Play = {
     return running;
   },
   check: (committedHistory, notes) => {
-    const ran = [...notes].flatMap((promise) => /^ran (\d+) /.exec(promise)?.[1] ?? []);
+    const ran = [...notes].flatMap((entry) => /^ran (\d+) /.exec(entry)?.[1] ?? []);
     const twice = ran.filter((tick, at) => ran.indexOf(tick) !== at);
     if (twice.length > 0)
       committedHistory.report(violation("a job runs once per tick", `it ran again at ${twice.join(" ")}`, JOB));
@@ -70,19 +70,19 @@ export const clusterJob: Play = {
 
 const RATE = "/play/rate";
 
-export const rateLimiter: Play = {
-  play: async (context) => {
+export const rateLimiter: Exercise = {
+  run: async (context) => {
     const limiter = new RateLimiter(context.zk, RATE, { limit: 10, perMs: 100, burst: 1 });
-    await limiter.acquire(1, { timeoutMs: Math.min(someTimeout(context), 2000) });
+    await limiter.acquire(1, { timeoutMs: Math.min(drawTimeout(context), 2000) });
     context.note(`permit ${context.name}-${context.rng.int(2 ** 31)}`);
   },
   /** Every permit advances the shared clock by at least one step of 10 ms (10,000 µs). */
   check: (committedHistory, notes) => {
-    const steps = committedHistory.history.flatMap(({ effects }) =>
+    const steps = committedHistory.transactions.flatMap(({ effects }) =>
       effects.flatMap((effect) => (effect.path === RATE && effect.kind !== "delete" ? [Number(effect.data)] : [])),
     );
     const first = steps.find((step) => step > 0) ?? 0;
-    const permits = [...notes].filter((promise) => promise.startsWith("permit ")).length;
+    const permits = [...notes].filter((entry) => entry.startsWith("permit ")).length;
     const passed = ((steps.at(-1) ?? 0) - first) / 10_000 + 1;
     if (permits > passed + 0.5)
       committedHistory.report(violation("no more permits than the rate", `${permits} of ${passed}`, RATE));

@@ -1,35 +1,35 @@
 import type { ZooKeeper } from "@vivarium/client";
-import type { Truth } from "../checkers/truth.ts";
-import type { Dice } from "../world/dice.ts";
+import type { CommittedHistory } from "../checkers/truth.ts";
+import type { Rng } from "../world/dice.ts";
 
 /** The client that runs an exercise, with its current session. */
-export interface Player {
+export interface ExerciseContext {
   readonly zk: ZooKeeper;
   /**
    * For example "c2". Use it as the holder name in nodes, because the host name and process id are not deterministic.
    */
   readonly name: string;
-  readonly rng: Dice;
+  readonly rng: Rng;
   /** Sleeps on the client's clock. */
   readonly sleep: (ms: number) => Promise<void>;
   /** Records a result that a recipe returned, such as "put 17", for `check` to verify. */
-  readonly note: (promise: string) => void;
+  readonly note: (entry: string) => void;
   /** Reports a violation, which ends the run. */
-  readonly broken: (what: string) => void;
+  readonly fail: (what: string) => void;
 }
 
 /**
  * Tests one recipe under faults: an operation that clients repeat, and a check of the committed history afterwards. To
  * add a recipe, add an entry to `EXERCISES` in `exercises.ts`.
  */
-export interface Play {
+export interface Exercise {
   /** Nodes that are created before the exercise starts and are never deleted. */
   readonly setupPaths?: readonly string[];
   /**
    * Uses the recipe once, for at most a few seconds. Request and recipe errors need not be caught. The function must
    * release everything that it acquired, even when it fails.
    */
-  readonly play: (context: Player) => Promise<unknown>;
+  readonly run: (context: ExerciseContext) => Promise<unknown>;
   /** Checks the committed history against the recorded results. */
-  readonly check: (committedHistory: Truth, notes: ReadonlySet<string>) => void;
+  readonly check: (committedHistory: CommittedHistory, notes: ReadonlySet<string>) => void;
 }

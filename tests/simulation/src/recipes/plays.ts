@@ -8,11 +8,11 @@ import { persistentNode, setPartitioner } from "./group-plays.ts";
 import { leaderLatch, leaderSelector } from "./leadership-plays.ts";
 import { multiLock, mutex, readWriteLock, semaphore } from "./lock-plays.ts";
 import { clusterJob, rateLimiter, twoPhaseCommit } from "./once-plays.ts";
-import type { Play } from "./play.ts";
+import type { Exercise } from "./play.ts";
 import { queue, shardedQueue } from "./queue-plays.ts";
 import { transact } from "./transact-play.ts";
 
-export const PLAYS: Readonly<Record<string, Play>> = {
+export const EXERCISES: Readonly<Record<string, Exercise>> = {
   mutex,
   readWriteLock,
   multiLock,

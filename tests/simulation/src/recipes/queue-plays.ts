@@ -3,19 +3,19 @@ import { text } from "@vivarium/client";
 import { zxidHex } from "@vivarium/core/protocol";
 import { Queue, ShardedQueue } from "@vivarium/recipes";
 import { violation } from "../checkers/violation.ts";
-import type { Play, Player } from "./play.ts";
+import type { Exercise, ExerciseContext } from "./play.ts";
 
-interface Played {
+interface QueueSpec {
   readonly path: string;
-  readonly make: (context: Player) => Pick<Queue<string>, "put" | "take">;
+  readonly make: (context: ExerciseContext) => Pick<Queue<string>, "put" | "take">;
 }
 
 /** A consumer writes each value to another node, in the same transaction that removes it from the queue. */
-function playOf({ path, make }: Played): Play {
+function queueExercise({ path, make }: QueueSpec): Exercise {
   const done = `${path}-done`;
   return {
     setupPaths: [done],
-    play: async (context) => {
+    run: async (context) => {
       const { rng, name, note, sleep } = context;
       const queue = make(context);
       if (rng.chance(0.5)) {
@@ -38,15 +38,15 @@ function playOf({ path, make }: Played): Play {
       }
     },
     check: (committedHistory, notes) => {
-      const there = new Map<string, string>();
+      const queued = new Map<string, string>();
       const finished = new Set<string>();
-      for (const { zxid, effects } of committedHistory.history) {
+      for (const { zxid, effects } of committedHistory.transactions) {
         for (const effect of effects) {
           const isEntry = effect.path.startsWith(`${path}/`) && /-\d{10}$/.test(effect.path);
           // Skip lock nodes, which are named like their entries and contain the holder's name.
           if (effect.kind === "create" && isEntry && effect.owner === 0n && effect.data !== "") {
-            there.set(effect.path, /c\d+-\d+/.exec(effect.data)?.[0] ?? effect.data);
-          } else if (effect.kind === "delete") there.delete(effect.path);
+            queued.set(effect.path, /c\d+-\d+/.exec(effect.data)?.[0] ?? effect.data);
+          } else if (effect.kind === "delete") queued.delete(effect.path);
           else if (effect.kind === "setData" && effect.path === done && effect.data !== "") {
             const what = `0x${zxidHex(zxid)} processes ${effect.data} again`;
             if (finished.has(effect.data)) committedHistory.report(violation("no item is processed twice", what, path));
@@ -54,11 +54,11 @@ function playOf({ path, make }: Played): Play {
           }
         }
       }
-      const left = new Set(there.values());
-      if (left.size < there.size)
-        committedHistory.report(violation("no item is enqueued twice", [...there.values()].join(" "), path));
-      for (const promise of notes) {
-        const [where, value = ""] = promise.split(" ");
+      const left = new Set(queued.values());
+      if (left.size < queued.size)
+        committedHistory.report(violation("no item is enqueued twice", [...queued.values()].join(" "), path));
+      for (const entry of notes) {
+        const [where, value = ""] = entry.split(" ");
         if (where !== path || left.has(value) || finished.has(value)) continue;
         committedHistory.report(
           violation("a queue loses no item", `${value} was neither processed nor left in the queue`, path),
@@ -75,13 +75,13 @@ function playOf({ path, make }: Played): Play {
 }
 
 const QUEUE = "/play/queue";
-export const queue = playOf({
+export const queue = queueExercise({
   path: QUEUE,
   make: ({ zk, name }) => new Queue(zk, QUEUE, { codec: text, holder: name, maxItems: 20 }),
 });
 
 const SHARDS = "/play/shards";
-export const shardedQueue = playOf({
+export const shardedQueue = queueExercise({
   path: SHARDS,
   make: ({ zk, name }) => new ShardedQueue(zk, SHARDS, { codec: text, holder: name, shardItems: 3 }),
 });

@@ -1,15 +1,15 @@
 import { RequestError, ZooKeeper } from "@vivarium/client";
 import { RecipeError } from "@vivarium/recipes";
-import type { ClientPlace, WorkloadOptions, WorldClient } from "../workload/workload.ts";
+import type { ClientIdentity, WorkloadOptions, WorkloadClient } from "../workload/workload.ts";
 import { Machine } from "../world/machine.ts";
-import type { Play, Player } from "./play.ts";
+import type { Exercise, ExerciseContext } from "./play.ts";
 
-export interface RecipeClientOptions extends ClientPlace, WorkloadOptions {
-  readonly plays: readonly Play[];
+export interface RecipeClientOptions extends ClientIdentity, WorkloadOptions {
+  readonly exercises: readonly Exercise[];
   /** Called when an exercise ends. */
-  readonly played: (wentWell: boolean) => void;
-  readonly note: Player["note"];
-  readonly broken: Player["broken"];
+  readonly onExerciseEnd: (succeeded: boolean) => void;
+  readonly note: ExerciseContext["note"];
+  readonly fail: ExerciseContext["fail"];
 }
 
 const OPEN_AGAIN_MS = 200;
@@ -19,7 +19,7 @@ const SYNC_AGAIN_MS = 100;
  * A client machine that runs recipe exercises, up to three at a time. It opens a new session when the current one
  * expires. After `finish`, it completes the running exercises and stops.
  */
-export class RecipeClient implements WorldClient {
+export class RecipeClient implements WorkloadClient {
   readonly machine: Machine;
   readonly #options: RecipeClientOptions;
   #zk: ZooKeeper | null = null;
@@ -74,8 +74,8 @@ export class RecipeClient implements WorldClient {
         if (this.#isPreparing) await this.#prepare(zk);
         const { thinkMs } = this.#options.swarm;
         const atOnce = this.#options.sim.rng("workload").between(1, 3);
-        await Promise.all(Array.from({ length: atOnce }, () => this.#playOn(zk, thinkMs)));
-        if (this.#isFinishing) this.finished = await this.#lookAround(zk);
+        await Promise.all(Array.from({ length: atOnce }, () => this.#runExercises(zk, thinkMs)));
+        if (this.#isFinishing) this.finished = await this.#finalSync(zk);
       } catch (error) {
         if (!isExpected(error)) throw error;
         // Close the session before opening another, or its nodes would stay in the wait queues with no client to delete
@@ -108,33 +108,33 @@ export class RecipeClient implements WorldClient {
   }
 
   async #prepare(zk: ZooKeeper): Promise<void> {
-    for (const { setupPaths = [] } of this.#options.plays) {
+    for (const { setupPaths = [] } of this.#options.exercises) {
       for (const path of setupPaths) await zk.ensurePath(path);
     }
     this.prepared = true;
     this.#isPreparing = false;
   }
 
-  async #playOn(zk: ZooKeeper, thinkMs: number): Promise<void> {
-    const { sim, plays, played, note, broken } = this.#options;
+  async #runExercises(zk: ZooKeeper, thinkMs: number): Promise<void> {
+    const { sim, exercises, onExerciseEnd, note, fail } = this.#options;
     const rng = sim.rng("workload");
-    const context: Player = { zk, name: this.name, rng, sleep: (ms) => this.#sleep(ms), note, broken };
-    while (!this.#isFinishing && !isOver(zk)) {
+    const context: ExerciseContext = { zk, name: this.name, rng, sleep: (ms) => this.#sleep(ms), note, fail };
+    while (!this.#isFinishing && !isSessionEnded(zk)) {
       try {
-        await rng.pick(plays).play(context);
-        played(true);
+        await rng.pick(exercises).run(context);
+        onExerciseEnd(true);
       } catch (error) {
         if (!isExpected(error)) throw error;
         sim.trace.add(this.name, "reply", `${(error as Error).message}`);
-        played(false);
+        onExerciseEnd(false);
       }
       await this.#sleep(rng.waitMs(thinkMs));
     }
   }
 
   /** Waits until the servers have replied to all earlier requests. Returns false if the session ends first. */
-  async #lookAround(zk: ZooKeeper): Promise<boolean> {
-    while (!isOver(zk)) {
+  async #finalSync(zk: ZooKeeper): Promise<boolean> {
+    while (!isSessionEnded(zk)) {
       try {
         await zk.sync();
         return true;
@@ -151,7 +151,7 @@ export class RecipeClient implements WorldClient {
   }
 }
 
-function isOver({ state }: ZooKeeper): boolean {
+function isSessionEnded({ state }: ZooKeeper): boolean {
   return state === "expired" || state === "closed" || state === "authFailed";
 }
 

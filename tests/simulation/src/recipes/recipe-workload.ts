@@ -1,11 +1,11 @@
 import { violation } from "../checkers/violation.ts";
-import type { ClientPlace, Workload, WorkloadChoice, WorkloadOptions, WorldClient } from "../workload/workload.ts";
-import type { Dice } from "../world/dice.ts";
-import type { Play } from "./play.ts";
-import { PLAYS } from "./plays.ts";
+import type { ClientIdentity, Workload, WorkloadChoice, WorkloadOptions, WorkloadClient } from "../workload/workload.ts";
+import type { Rng } from "../world/dice.ts";
+import type { Exercise } from "./play.ts";
+import { EXERCISES } from "./plays.ts";
 import { RecipeClient } from "./recipe-client.ts";
 
-const MOST_PLAYS = 3;
+const MAX_EXERCISES = 3;
 /** Transaction markers in the journal remain until their session ends. */
 const JOURNAL = "/vivarium/journal/";
 
@@ -14,43 +14,43 @@ function namesIn(choice: WorkloadChoice): string[] | undefined {
   return choice.split(":")[1]?.split(",");
 }
 
-function drawNames(rng: Dice): string[] {
-  return Array.from({ length: rng.between(1, MOST_PLAYS) }, () => rng.pick(Object.keys(PLAYS)));
+function drawNames(rng: Rng): string[] {
+  return Array.from({ length: rng.between(1, MAX_EXERCISES) }, () => rng.pick(Object.keys(EXERCISES)));
 }
 
 export function isWorkload(text: string): text is WorkloadChoice {
   if (text === "calls" || text === "recipes") return true;
-  return text.startsWith("recipes:") && namesIn(text as WorkloadChoice)?.every((name) => name in PLAYS) === true;
+  return text.startsWith("recipes:") && namesIn(text as WorkloadChoice)?.every((name) => name in EXERCISES) === true;
 }
 
 /** A workload of clients that use recipes. It checks each recipe's guarantees, and that no recipe leaks nodes. */
 export class RecipeWorkload implements Workload {
   readonly #options: WorkloadOptions;
   /** Only a few per run, so that clients contend with each other. */
-  readonly #plays: readonly Play[];
+  readonly #exercises: readonly Exercise[];
   readonly #clients: RecipeClient[] = [];
   readonly #notes = new Set<string>();
-  #played = 0;
-  #wentWell = 0;
+  #attempted = 0;
+  #succeeded = 0;
 
   constructor(options: WorkloadOptions, choice: WorkloadChoice) {
     this.#options = options;
     const chosen = new Set(namesIn(choice) ?? drawNames(options.sim.rng("workload")));
     options.sim.trace.add("-", "seed", `recipes: ${[...chosen].join(" ")}`);
-    this.#plays = [...chosen].map((name) => PLAYS[name] as Play);
+    this.#exercises = [...chosen].map((name) => EXERCISES[name] as Exercise);
   }
 
-  makeClient(place: ClientPlace): WorldClient {
+  makeClient(place: ClientIdentity): WorkloadClient {
     const client = new RecipeClient({
       ...this.#options,
       ...place,
-      plays: this.#plays,
-      played: (wentWell) => {
-        this.#played++;
-        if (wentWell) this.#wentWell++;
+      exercises: this.#exercises,
+      onExerciseEnd: (succeeded) => {
+        this.#attempted++;
+        if (succeeded) this.#succeeded++;
       },
-      note: (promise) => this.#notes.add(promise),
-      broken: (what) =>
+      note: (entry) => this.#notes.add(entry),
+      fail: (what) =>
         this.#options.committedHistory.report(violation("recipes keep their guarantees", what, place.name)),
     });
     this.#clients.push(client);
@@ -68,11 +68,11 @@ export class RecipeWorkload implements Workload {
     return left.length === 0 ? null : left.join(" ");
   }
 
-  judge(): void {
-    for (const { check } of this.#plays) check(this.#options.committedHistory, this.#notes);
+  check(): void {
+    for (const { check } of this.#exercises) check(this.#options.committedHistory, this.#notes);
   }
 
   counts(): { operations: number; acknowledged: number } {
-    return { operations: this.#played, acknowledged: this.#wentWell };
+    return { operations: this.#attempted, acknowledged: this.#succeeded };
   }
 }

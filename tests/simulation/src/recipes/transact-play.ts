@@ -2,14 +2,14 @@
 import { zxidHex } from "@vivarium/core/protocol";
 import { transact as transactOn } from "@vivarium/recipes";
 import { violation } from "../checkers/violation.ts";
-import { someTimeout } from "./holders.ts";
-import type { Play } from "./play.ts";
+import { drawTimeout } from "./holders.ts";
+import type { Exercise } from "./play.ts";
 
 const PATH = "/play/count";
 
-export const transact: Play = {
+export const transact: Exercise = {
   setupPaths: [PATH],
-  play: async (context) => {
+  run: async (context) => {
     const { zk, rng, note } = context;
     const id = `${context.name}-${rng.int(2 ** 31)}`;
     await transactOn(
@@ -18,27 +18,27 @@ export const transact: Play = {
         const found = await tx.get(PATH);
         tx.set(PATH, `${(Number.parseInt(String(found?.data ?? "0"), 10) || 0) + 1} ${id}`);
       },
-      { timeoutMs: someTimeout(context) },
+      { timeoutMs: drawTimeout(context) },
     );
     note(id);
   },
   check: (committedHistory, notes) => {
-    const made = new Set<string>();
+    const applied = new Set<string>();
     let last = 0;
-    for (const { zxid, effects } of committedHistory.history) {
+    for (const { zxid, effects } of committedHistory.transactions) {
       for (const effect of effects) {
         if (effect.kind !== "setData" || effect.path !== PATH) continue;
         const [count = "", id = ""] = effect.data.split(" ");
         const what = `0x${zxidHex(zxid)} counts ${count} for ${id}, after ${last}`;
         if (Number(count) !== last + 1) committedHistory.report(violation("no count is lost", what, PATH));
-        if (made.has(id)) committedHistory.report(violation("nothing is counted twice", what, PATH));
-        made.add(id);
+        if (applied.has(id)) committedHistory.report(violation("nothing is counted twice", what, PATH));
+        applied.add(id);
         last = Number(count);
       }
     }
     for (const id of notes) {
       // Skip the notes of other exercises, which do not start with a client name.
-      if (!/^c\d/.test(id) || made.has(id)) continue;
+      if (!/^c\d/.test(id) || applied.has(id)) continue;
       committedHistory.report(
         violation("no count is lost", `increment ${id} succeeded, but is not in the history`, PATH),
       );

@@ -1,3 +1,3 @@
-import { tryScenarios } from "../testing/try-scenarios.ts";
+import { testScenarios } from "../testing/try-scenarios.ts";
 
-await tryScenarios(import.meta.url);
+await testScenarios(import.meta.url);

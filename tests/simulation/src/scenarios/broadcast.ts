@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { OpCode, zxidCounter } from "@vivarium/core/protocol";
 import { check, create, exists, raw, setData, sync } from "@vivarium/test-support";
 import type { Edit, Scenario } from "./scenario.ts";
-import { Stage } from "./stage.ts";
+import { TestCluster } from "./stage.ts";
 
 const LAST_COUNTER = 40;
 
@@ -33,28 +33,28 @@ export const scenarios: readonly Scenario[] = [
     about: ["ZOOKEEPER-1277", "ZOOKEEPER-4883", "ZOOKEEPER-2789"],
     title: "the zxids of an epoch are used up under pipelined writes",
     given: [shortEpochs],
-    async play(rules) {
-      const cluster = await Stage.open({ rules });
+    async run(rules) {
+      const cluster = await TestCluster.open({ rules });
       const [s1, s2, s3] = cluster.three;
       for (const server of [s1, s2, s3]) await cluster.write(server, `/first-of-${server.name}`);
-      for (const server of [s1, s2, s3]) await cluster.writeUnheard(server, ...names(`/${server.name}-`, 20));
+      for (const server of [s1, s2, s3]) await cluster.writeWithoutWaiting(server, ...names(`/${server.name}-`, 20));
       await cluster.until(
         "a new epoch",
-        () => cluster.servers.some((server) => cluster.said(server, "epoch=2") > 0),
+        () => cluster.servers.some((server) => cluster.countLogs(server, "epoch=2") > 0),
         5000,
       );
       await cluster.serving();
       await cluster.write(s1, "/after");
-      const counters = cluster.committedHistory.history.map(({ zxid }) => zxidCounter(zxid));
+      const counters = cluster.committedHistory.transactions.map(({ zxid }) => zxidCounter(zxid));
       assert.ok(
         counters.every((counter) => counter > 0 && counter <= LAST_COUNTER),
         "every zxid counter is within its epoch's range",
       );
-      await cluster.agree();
+      await cluster.assertConverges();
     },
     mutants: [
       {
-        broken: "the leader lets the zxid counter overflow",
+        bug: "the leader lets the zxid counter overflow",
         file: "zab/leader.ts",
         from: "if (zxidCounter(zxid) === MAX_COUNTER)",
         to: "if (false)",
@@ -65,23 +65,23 @@ export const scenarios: readonly Scenario[] = [
   {
     about: ["ZOOKEEPER-1863", "ZOOKEEPER-2684", "ZOOKEEPER-4537"],
     title: "one session pipelines reads and writes while others write",
-    async play(rules) {
-      const cluster = await Stage.open({ rules });
+    async run(rules) {
+      const cluster = await TestCluster.open({ rules });
       const [s1, , s3] = cluster.three;
       await pipeline(cluster, s1);
       await pipeline(cluster, s3);
-      await cluster.agree();
+      await cluster.assertConverges();
     },
     mutants: [
       {
-        broken: "reads do not wait for their session's own writes",
+        bug: "reads do not wait for their session's own writes",
         file: "requests/request-dispatcher.ts",
         from: 'const isImmediate = route === "read" && type !== OpCode.sync && connection.intake.pending.length === 0;',
         to: 'const isImmediate = route === "read" && type !== OpCode.sync;',
         fails: /replies arrive in request order/,
       },
       {
-        broken: "writes do not wait for a sync before them",
+        bug: "writes do not wait for a sync before them",
         file: "requests/request-dispatcher.ts",
         from: "if (connection.intake.syncs > 0)",
         to: "if (false)",
@@ -92,18 +92,18 @@ export const scenarios: readonly Scenario[] = [
   {
     about: ["ZOOKEEPER-3472"],
     title: "a check request arrives outside a multi",
-    async play(rules) {
-      const cluster = await Stage.open({ rules });
+    async run(rules) {
+      const cluster = await TestCluster.open({ rules });
       const [s1] = cluster.three;
       const client = await cluster.rawSession(s1);
       const xid = client.send(check("/"));
       await cluster.until("a reply", () => client.replyTo(xid) !== undefined || client.isClosed);
       assert.notEqual(client.replyTo(xid)?.err, 0, "a check does not succeed without a quorum");
-      await cluster.agree();
+      await cluster.assertConverges();
     },
     mutants: [
       {
-        broken: "it is answered as a read",
+        bug: "it is answered as a read",
         file: "requests/routes.ts",
         from: "for (const type of [ OpCode.exists,",
         to: "for (const type of [ OpCode.check, OpCode.exists,",
@@ -122,25 +122,25 @@ export const scenarios: readonly Scenario[] = [
     about: ["ZOOKEEPER-3598"],
     title: "a leader steps down with many transactions still to apply",
     given: slowToApply,
-    async play(rules) {
-      const cluster = await Stage.open({ rules });
+    async run(rules) {
+      const cluster = await TestCluster.open({ rules });
       const [s1, s2, s3] = cluster.three;
       await cluster.write(s3, "/before");
-      await cluster.writeUnheard(s3, ...names("/n", 60));
+      await cluster.writeWithoutWaiting(s3, ...names("/n", 60));
       const before = cluster.committedHistory.lastZxid;
       await cluster.until("the leader starts applying", () => cluster.committedHistory.lastZxid > before);
       cluster.reset(s1, s3);
       cluster.reset(s2, s3);
       cluster.isolate(s3);
-      await cluster.givesUp(s3);
+      await cluster.stopsServing(s3);
       cluster.heal();
       await cluster.serving(s1, s2, s3);
       await cluster.pass(500);
-      await cluster.agree();
+      await cluster.assertConverges();
     },
     mutants: [
       {
-        broken: "it keeps applying transactions in its next role",
+        bug: "it keeps applying transactions in its next role",
         file: "requests/leader-path.ts",
         from: "this.#isStopped = true;",
         to: "",
@@ -151,8 +151,8 @@ export const scenarios: readonly Scenario[] = [
   {
     about: ["duplicate-zxid-on-malformed-write"],
     title: "malformed creates are interleaved with valid ones",
-    async play(rules) {
-      const cluster = await Stage.open({ rules });
+    async run(rules) {
+      const cluster = await TestCluster.open({ rules });
       const [s1] = cluster.three;
       const good = await cluster.rawSession(s1);
       const bad = await cluster.rawSession(s1);
@@ -164,11 +164,11 @@ export const scenarios: readonly Scenario[] = [
       await cluster.until("all are answered", () => good.replies.length + bad.replies.length === 20);
       assert.ok(xids.every((xid) => good.replyTo(xid)?.err === 0));
       assert.ok(bad.replies.every(({ err }) => err === MARSHALLINGERROR));
-      await cluster.agree();
+      await cluster.assertConverges();
     },
     mutants: [
       {
-        broken: "the error reuses the zxid of the last transaction",
+        bug: "the error reuses the zxid of the last transaction",
         file: "tree/prepare.ts",
         from: "const header = { clientId, cxid, zxid: this.#nextZxid(), time: timeMs, type }; this.#records.refresh(); this.#draft.begin(header, 0);",
         to: "const header = { clientId, cxid, zxid: this.#tree.lastProcessedZxid, time: timeMs, type }; this.#records.refresh(); this.#draft.begin(header, 0);",
@@ -179,8 +179,8 @@ export const scenarios: readonly Scenario[] = [
   {
     about: ["leader-sync-is-a-local-read"],
     title: "a paused leader receives a sync and a read before it learns of its successor",
-    async play(rules) {
-      const cluster = await Stage.open({ rules });
+    async run(rules) {
+      const cluster = await TestCluster.open({ rules });
       const [s1, s2, s3] = cluster.three;
       await cluster.write(s3, "/n", "old");
       const { zk } = await cluster.connect(s3);
@@ -190,27 +190,27 @@ export const scenarios: readonly Scenario[] = [
       await cluster.serving(s1, s2);
       await cluster.write(s2, "/n", "new");
       s3.machine.thaw();
-      const data = await cluster.answer(
+      const data = await cluster.waitFor(
         synced.then(
           ({ data }) => Buffer.from(data ?? []).toString(),
           () => "no answer",
         ),
       );
       assert.notEqual(data, "old", "a read after sync is up to date");
-      await cluster.agree();
+      await cluster.assertConverges();
     },
     mutants: [{ without: "syncAsksQuorum", fails: /a read after sync is up to date/ }],
   },
   {
     about: ["ZOOKEEPER-710"],
     title: "a session moves while a write on its old connection is in flight",
-    async play(rules) {
-      const cluster = await Stage.open({ rules });
+    async run(rules) {
+      const cluster = await TestCluster.open({ rules });
       const [s1, s2, s3] = cluster.three;
       const { zk } = await cluster.connect(s2);
-      await cluster.answer(zk.create("/n", "0"));
+      await cluster.waitFor(zk.create("/n", "0"));
       const old = await cluster.rawSession(s1);
-      cluster.cutOneWay(s1, s3);
+      cluster.partitionOneWay(s1, s3);
       old.send(setData("/n", "old"));
       await cluster.pass(20);
       const moved = await cluster.rawSession(s2, old.session);
@@ -221,11 +221,11 @@ export const scenarios: readonly Scenario[] = [
       assert.equal(old.replies.length, 0, "the old write gets no reply");
       assert.equal(await cluster.read(s2, "/n"), "new");
       assert.ok(!moved.isClosed, "the session stays connected");
-      await cluster.agree();
+      await cluster.assertConverges();
     },
     mutants: [
       {
-        broken: "any server may submit requests for the session",
+        bug: "any server may submit requests for the session",
         file: "sessions/session-tracker.ts",
         from: "return session.owner === owner ? ErrorCode.OK : ErrorCode.SESSIONMOVED;",
         to: "return ErrorCode.OK;",
@@ -236,19 +236,19 @@ export const scenarios: readonly Scenario[] = [
   {
     about: ["ZOOKEEPER-3240"],
     title: "a follower leaves its leader",
-    async play(rules) {
+    async run(rules) {
       // S1 times out before its leader does.
-      const cluster = await Stage.open({ rules, config: (id) => [`syncLimit=${id === 1 ? 2 : 10}`] });
+      const cluster = await TestCluster.open({ rules, config: (id) => [`syncLimit=${id === 1 ? 2 : 10}`] });
       const [s1, s2, s3] = cluster.three;
       cluster.kill(s2);
-      cluster.cutOneWay(s3, s1);
-      await cluster.givesUp(s1);
+      cluster.partitionOneWay(s3, s1);
+      await cluster.stopsServing(s1);
       await cluster.until("the leader detects the loss of its quorum", () => !s3.isServing, 450);
-      await cluster.agree();
+      await cluster.assertConverges();
     },
     mutants: [
       {
-        broken: "its connection stays open",
+        bug: "its connection stays open",
         file: "ensemble/learner-term.ts",
         from: 'this.#stream?.close("this server is starting a new election");',
         to: "",
@@ -259,12 +259,12 @@ export const scenarios: readonly Scenario[] = [
 ];
 
 /** Pipelines ten rounds of requests on one session while another client writes, and checks the order of the replies. */
-async function pipeline(cluster: Stage, server: Stage["leader"]): Promise<void> {
+async function pipeline(cluster: TestCluster, server: TestCluster["leader"]): Promise<void> {
   const client = await cluster.rawSession(server);
   const xids: number[] = [];
   for (let round = 0; round < 10; round++) {
     const path = `/${server.name}-${round}`;
-    await cluster.writeUnheard(cluster.three[1], `${path}-other`);
+    await cluster.writeWithoutWaiting(cluster.three[1], `${path}-other`);
     xids.push(client.send(create(path)));
     xids.push(client.send(exists(path)));
     xids.push(client.send(sync("/")));

@@ -1,12 +1,12 @@
 /** The servers of a scenario and their configuration. */
-import { Leaders } from "../checkers/leaders.ts";
-import type { Truth } from "../checkers/truth.ts";
+import { LeaderChecker } from "../checkers/leaders.ts";
+import type { CommittedHistory } from "../checkers/truth.ts";
 import { ServerNode } from "../ensemble/server-node.ts";
 import { CLIENT_PORT, serverAddress } from "../ensemble/zoo-cfg.ts";
-import type { World } from "../world/world.ts";
+import type { Simulation } from "../world/world.ts";
 import type { Rules } from "./scenario.ts";
 
-export interface StageOptions {
+export interface TestClusterOptions {
   readonly rules: Rules;
   /** The number of voters. Default 3. */
   readonly servers?: number;
@@ -22,9 +22,9 @@ export interface StageOptions {
 const RESTART_MS = 1000;
 
 /** Creates the servers without starting them. */
-export function castServers(sim: World, committedHistory: Truth, options: StageOptions): ServerNode[] {
+export function createServers(sim: Simulation, committedHistory: CommittedHistory, options: TestClusterOptions): ServerNode[] {
   const { rules, servers = 3, observers = 0, config = () => [], hostOf = serverAddress } = options;
-  const leaders = new Leaders(committedHistory.report);
+  const leaders = new LeaderChecker(committedHistory.report);
   const ids = Array.from({ length: servers + observers }, (_, index) => index + 1);
   const isObserver = (id: number): boolean => id > servers;
   return ids.map(
@@ -42,7 +42,7 @@ export function castServers(sim: World, committedHistory: Truth, options: StageO
           ...config(id),
         ].join("\n"),
         rules,
-        isAlone: servers === 1,
+        isStandalone: servers === 1,
         restartMs: () => RESTART_MS,
       }),
   );

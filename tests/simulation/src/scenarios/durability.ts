@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { QuorumPacketType, zxidCounter } from "@vivarium/core/protocol";
 import type { Scenario } from "./scenario.ts";
-import { Stage } from "./stage.ts";
+import { TestCluster } from "./stage.ts";
 
 const LOG = /log\./;
 
@@ -10,14 +10,14 @@ export const scenarios: readonly Scenario[] = [
   {
     about: ["ZOOKEEPER-4643", "ZOOKEEPER-4785"],
     title: "a follower loses power between storing the epoch and the transactions of its sync",
-    async play(rules) {
-      const cluster = await Stage.open({ rules });
+    async run(rules) {
+      const cluster = await TestCluster.open({ rules });
       const [s1, s2, s3] = cluster.three;
       await cluster.write(s3, "/before");
       cluster.kill(s1);
       await cluster.write(s3, "/committed");
       cluster.kill(s2);
-      await cluster.givesUp(s3);
+      await cluster.stopsServing(s3);
       cluster.disks.crashWhenStored(s1, /currentEpoch/);
       cluster.disks.slow(s1, 300, LOG);
       cluster.start(s1);
@@ -27,19 +27,19 @@ export const scenarios: readonly Scenario[] = [
       cluster.start(s1, s2);
       await cluster.serving(s1, s2);
       await cluster.write(s2, "/after");
-      await cluster.agree();
+      await cluster.assertConverges();
     },
     mutants: [{ without: "epochAfterData", fails: /committed transactions survive/ }],
   },
   {
     about: ["ZOOKEEPER-3911", "ZOOKEEPER-2678", "ZOOKEEPER-3023", "ZOOKEEPER-4646"],
     title: "a follower loses power after its leader starts serving a transaction that only the leader had logged",
-    async play(rules) {
-      const cluster = await Stage.open({ rules });
+    async run(rules) {
+      const cluster = await TestCluster.open({ rules });
       const [s1, s2, s3] = cluster.three;
       await cluster.write(s3, "/before");
-      await cluster.logAlone(s3, "/logged-alone");
-      await cluster.givesUp(s3);
+      await cluster.logUncommitted(s3, "/logged-alone");
+      await cluster.stopsServing(s3);
       cluster.kill(s1, s2);
       cluster.heal();
       cluster.disks.slow(s1, 500, LOG);
@@ -50,15 +50,15 @@ export const scenarios: readonly Scenario[] = [
       cluster.start(s1, s2);
       await cluster.serving(s1, s2);
       assert.equal(await cluster.read(s2, "/logged-alone"), "", "what a client has read survives");
-      await cluster.agree();
+      await cluster.assertConverges();
     },
     mutants: [{ without: "newLeaderAckAfterFlush", fails: /committed transactions survive/ }],
   },
   {
     about: ["ZOOKEEPER-4646"],
     title: "a follower loses power before a proposal is on its disk",
-    async play(rules) {
-      const cluster = await Stage.open({ rules });
+    async run(rules) {
+      const cluster = await TestCluster.open({ rules });
       const [s1, s2, s3] = cluster.three;
       cluster.kill(s2);
       cluster.disks.slow(s1, 300, LOG);
@@ -66,39 +66,39 @@ export const scenarios: readonly Scenario[] = [
       cluster.powerOff(s1, s3);
       cluster.start(s1, s2);
       await cluster.serving(s1, s2);
-      await cluster.agree();
+      await cluster.assertConverges();
     },
     mutants: [{ without: "ackAfterFlush", fails: /committed transactions survive/ }],
   },
   {
     about: ["ZOOKEEPER-4685"],
     title: "a proposal in flight needs the acknowledgement of a follower that is joining",
-    async play(rules) {
-      const cluster = await Stage.open({ rules });
+    async run(rules) {
+      const cluster = await TestCluster.open({ rules });
       const [s1, s2, s3] = cluster.three;
       cluster.kill(s1);
       await cluster.write(s3, "/before");
-      cluster.cutOneWay(s2, s3);
+      cluster.partitionOneWay(s2, s3);
       const before = cluster.committedHistory.lastZxid;
-      await cluster.writeUnheard(s3, "/under-way");
+      await cluster.writeWithoutWaiting(s3, "/under-way");
       cluster.start(s1);
       await cluster.until("the proposal is committed", () => cluster.committedHistory.lastZxid > before, 600);
-      await cluster.agree();
+      await cluster.assertConverges();
     },
     mutants: [{ without: "noAckBeforeNewLeader", fails: /the proposal is committed: not within/ }],
   },
   {
     about: ["ZOOKEEPER-4394"],
     title: "a proposal sent before NEWLEADER is committed between NEWLEADER and UPTODATE",
-    async play(rules) {
-      const cluster = await Stage.open({ rules });
+    async run(rules) {
+      const cluster = await TestCluster.open({ rules });
       const [s1, s2, s3] = cluster.three;
       cluster.kill(s1);
       await cluster.write(s3, "/before");
       const isAckOfProposal = ({ type, zxid }: { type: number; zxid: number }): boolean =>
         type === QuorumPacketType.ACK && zxidCounter(zxid) > 0;
       const proposal = cluster.holdingBefore(s2, s3, isAckOfProposal);
-      await cluster.writeUnheard(s3, "/under-way");
+      await cluster.writeWithoutWaiting(s3, "/under-way");
       await cluster.until("only the leader has acknowledged the proposal", () => proposal() !== null);
       cluster.start(s1);
       await cluster.holdBefore(s1, s3, ({ type }) => type === QuorumPacketType.ACK);
@@ -106,16 +106,16 @@ export const scenarios: readonly Scenario[] = [
       await cluster.pass(20);
       cluster.heal();
       await cluster.serving(s1);
-      assert.equal(cluster.said(s1, "looking for a leader again"), 0, "the sync succeeds at the first try");
-      await cluster.agree();
+      assert.equal(cluster.countLogs(s1, "looking for a leader again"), 0, "the sync succeeds at the first try");
+      await cluster.assertConverges();
     },
     mutants: [{ without: "keepUncommittedAtNewLeader", fails: /the sync succeeds at the first try/ }],
   },
   {
     about: ["ZOOKEEPER-4925"],
     title: "a server that received transactions in a sync later sends them to another server",
-    async play(rules) {
-      const cluster = await Stage.open({ rules, servers: 5 });
+    async run(rules) {
+      const cluster = await TestCluster.open({ rules, servers: 5 });
       const [s1, s2, s3, s4, s5] = cluster.servers as [Server, Server, Server, Server, Server];
       await cluster.write(s5, "/before");
       cluster.kill(s1);
@@ -132,15 +132,15 @@ export const scenarios: readonly Scenario[] = [
       assert.equal(cluster.leader, s4);
       cluster.start(s1);
       await cluster.serving(s1);
-      await cluster.agree();
+      await cluster.assertConverges();
     },
     mutants: [{ without: "syncJoinsCommittedLog", fails: /committed prefixes agree|serve: not within/ }],
   },
   {
     about: ["ZOOKEEPER-1653", "ZOOKEEPER-2354", "ZOOKEEPER-4269"],
     title: "a follower loses power between storing a new epoch's transactions and the epoch itself",
-    async play(rules) {
-      const cluster = await Stage.open({ rules });
+    async run(rules) {
+      const cluster = await TestCluster.open({ rules });
       const [s1, , s3] = cluster.three;
       cluster.kill(s1);
       cluster.kill(s3);
@@ -151,11 +151,11 @@ export const scenarios: readonly Scenario[] = [
       cluster.start(s1);
       await cluster.until("the server crashes", () => s1.isDown);
       cluster.start(s1);
-      await cluster.agree();
+      await cluster.assertConverges();
     },
     mutants: [
       {
-        broken: "a log of a later epoch than currentEpoch is refused",
+        bug: "a log of a later epoch than currentEpoch is refused",
         file: "storage/epoch-files.ts",
         from: "if (lastEpoch <= this.#acceptedEpoch) return;",
         to: "",
@@ -166,28 +166,28 @@ export const scenarios: readonly Scenario[] = [
   {
     about: ["ZOOKEEPER-1282", "ZOOKEEPER-1291"],
     title: "a follower loses power before the epoch that it acknowledges is on its disk",
-    async play(rules) {
-      const cluster = await Stage.open({ rules });
+    async run(rules) {
+      const cluster = await TestCluster.open({ rules });
       const [s1, s2, s3] = cluster.three;
       await cluster.write(s3, "/before");
       cluster.kill(s1, s2, s3);
       cluster.start(s2, s3);
       await cluster.serving(s2, s3);
       await cluster.write(s3, "/of-both");
-      cluster.cutOneWay(s3, s2);
+      cluster.partitionOneWay(s3, s2);
       cluster.disks.slow(s1, 500, /currentEpoch/);
       cluster.start(s1);
       await cluster.write(s3, "/of-epoch-2");
       cluster.powerOff(s1, s3);
-      await cluster.givesUp(s2);
+      await cluster.stopsServing(s2);
       cluster.heal();
       cluster.start(s1);
       await cluster.serving(s1, s2);
-      await cluster.agree();
+      await cluster.assertConverges();
     },
     mutants: [
       {
-        broken: "NEWLEADER is acknowledged while the epoch is being written",
+        bug: "NEWLEADER is acknowledged while the epoch is being written",
         file: "zab/learner.ts",
         from: 'this.#busy = "currentEpochStored"; this.#outputs.push({ type: "storeCurrentEpoch", epoch: this.#epoch });',
         to: 'this.#outputs.push({ type: "storeCurrentEpoch", epoch: this.#epoch }); this.#ackNewLeader();',
@@ -199,13 +199,13 @@ export const scenarios: readonly Scenario[] = [
   {
     about: ["ZOOKEEPER-2845"],
     title: "a former leader with an uncommitted transaction rejoins without restarting",
-    async play(rules) {
-      const cluster = await Stage.open({ rules });
+    async run(rules) {
+      const cluster = await TestCluster.open({ rules });
       const [, , s3] = cluster.three;
       await cluster.write(s3, "/before");
-      await cluster.logAlone(s3, "/alone");
-      await cluster.givesUp(s3);
-      await cluster.goOnWithout(s3);
+      await cluster.logUncommitted(s3, "/alone");
+      await cluster.stopsServing(s3);
+      await cluster.advanceEpochWithout(s3);
       await cluster.serving(s3);
       assert.equal(await cluster.read(s3, "/alone"), null);
       assert.deepEqual(await cluster.disks.filesWith(s3, "/alone"), []);
@@ -213,11 +213,11 @@ export const scenarios: readonly Scenario[] = [
       cluster.start(s3);
       await cluster.serving(s3);
       assert.equal(await cluster.read(s3, "/alone"), null);
-      await cluster.agree();
+      await cluster.assertConverges();
     },
     mutants: [
       {
-        broken: "the log's tail is not replayed before the next vote",
+        bug: "the log's tail is not replayed before the next vote",
         file: "ensemble/quorum-peer.ts",
         from: "else await this.#tail.applyTo(database.tree, this.#committedLog, this.#options.ports.clock);",
         to: "",
@@ -228,8 +228,8 @@ export const scenarios: readonly Scenario[] = [
   {
     about: ["ZOOKEEPER-4882", "ZOOKEEPER-4712", "ZOOKEEPER-4541"],
     title: "a sync of a follower's log hangs and then fails, once",
-    async play(rules) {
-      const cluster = await Stage.open({ rules });
+    async run(rules) {
+      const cluster = await TestCluster.open({ rules });
       const [s1, , s3] = cluster.three;
       await cluster.write(s3, "/before");
       cluster.disks.slow(s1, 300, LOG);
@@ -245,11 +245,11 @@ export const scenarios: readonly Scenario[] = [
       await cluster.writeMany(s3, "/after", 10);
       cluster.kill(s1);
       cluster.start(s1);
-      await cluster.agree();
+      await cluster.assertConverges();
     },
     mutants: [
       {
-        broken: "a batch that could not be written is ignored",
+        bug: "a batch that could not be written is ignored",
         file: "storage/txn-log-writer.ts",
         from: "if (this.#failed) return; this.#failed = true; this.#waiting.length = 0;",
         to: "return;",
@@ -260,20 +260,20 @@ export const scenarios: readonly Scenario[] = [
   {
     about: ["ZOOKEEPER-2247"],
     title: "another server takes over when the leader cannot write its log",
-    async play(rules) {
-      const cluster = await Stage.open({ rules });
+    async run(rules) {
+      const cluster = await TestCluster.open({ rules });
       const [s1, s2, s3] = cluster.three;
       await cluster.write(s2, "/before");
       await cluster.write(s3, "/before-too");
       cluster.disks.fail(s3, (operation, path) => (operation === "write" && LOG.test(path) ? "ENOSPC" : null));
-      await cluster.writeUnheard(s3, "/refused");
+      await cluster.writeWithoutWaiting(s3, "/refused");
       await cluster.until("another server leads", () => [s1, s2].some(({ role }) => role === "leader"), 10_000);
       await cluster.write(s2, "/after");
-      await cluster.agree();
+      await cluster.assertConverges();
     },
     mutants: [
       {
-        broken: "the server keeps running without its log",
+        bug: "the server keeps running without its log",
         file: "service/database.ts",
         from: 'onFatal: (error) => options.onFatal("the transaction log cannot be written", error)',
         to: "onFatal: () => {}",
@@ -284,24 +284,24 @@ export const scenarios: readonly Scenario[] = [
   {
     about: ["ZOOKEEPER-3701"],
     title: "a log cannot be truncated",
-    async play(rules) {
-      const cluster = await Stage.open({ rules });
+    async run(rules) {
+      const cluster = await TestCluster.open({ rules });
       const [s1, s2, s3] = cluster.three;
       await cluster.write(s3, "/before");
-      await cluster.logAlone(s3, "/alone");
-      await cluster.givesUp(s3);
+      await cluster.logUncommitted(s3, "/alone");
+      await cluster.stopsServing(s3);
       await cluster.serving(s1, s2);
       await cluster.write(s2, "/of-epoch-2");
       cluster.disks.fail(s3, (operation) => (operation === "truncate" ? "ENOSPC" : null));
       cluster.heal();
       await cluster.pass(5000);
       assert.ok(!s3.isServing, "a server that could not truncate its log does not serve");
-      await cluster.agree();
+      await cluster.assertConverges();
       assert.equal(await cluster.read(s3, "/alone"), null);
     },
     mutants: [
       {
-        broken: "the failure is ignored",
+        bug: "the failure is ignored",
         file: "storage/truncation.ts",
         from: 'throw storageErrorFrom(error, directories.logs, "truncating the log");',
         to: "",
@@ -312,4 +312,4 @@ export const scenarios: readonly Scenario[] = [
   },
 ];
 
-type Server = Stage["leader"];
+type Server = TestCluster["leader"];

@@ -2,7 +2,7 @@
 import { encodeElectionGreeting } from "@vivarium/core/protocol";
 import { serverAddress } from "../ensemble/zoo-cfg.ts";
 import type { Scenario } from "./scenario.ts";
-import { Stage } from "./stage.ts";
+import { TestCluster } from "./stage.ts";
 
 const ELECTION = "zab/fast-leader-election.ts";
 const ELECTION_PORT = 3888;
@@ -11,8 +11,8 @@ export const scenarios: readonly Scenario[] = [
   {
     about: ["FLELostMessage"],
     title: "votes are lost repeatedly during an election",
-    async play(rules) {
-      const cluster = new Stage({ rules });
+    async run(rules) {
+      const cluster = new TestCluster({ rules });
       cluster.start(...cluster.servers);
       for (let ms = 0; ms < 40; ms++) {
         await cluster.pass(0.5);
@@ -20,11 +20,11 @@ export const scenarios: readonly Scenario[] = [
       }
       await cluster.until("a leader is elected", () => cluster.servers.some(({ role }) => role === "leader"), 5000);
       await cluster.serving();
-      await cluster.agree();
+      await cluster.assertConverges();
     },
     mutants: [
       {
-        broken: "votes are never resent",
+        bug: "votes are never resent",
         file: ELECTION,
         from: 'this.#outputs.push({ type: "reconnect" }); this.#broadcast();',
         to: "",
@@ -35,22 +35,22 @@ export const scenarios: readonly Scenario[] = [
   {
     about: ["ZOOKEEPER-3769", "ZOOKEEPER-4787"],
     title: "a peer sends malformed election notifications",
-    async play(rules) {
-      const cluster = await Stage.open({ rules });
+    async run(rules) {
+      const cluster = await TestCluster.open({ rules });
       const [s1, s2, s3] = cluster.three;
       for (const length of [0, 1, 28, 40, 44, 500]) {
-        const stranger = cluster.rawClient(s1, ELECTION_PORT);
-        stranger.sendBytes(encodeElectionGreeting({ serverId: 9, addresses: [{ host: "10.0.1.1", port: 1 }] }));
-        stranger.sendFrame(new Uint8Array(length).fill(0x7f));
+        const attacker = cluster.rawClient(s1, ELECTION_PORT);
+        attacker.sendBytes(encodeElectionGreeting({ serverId: 9, addresses: [{ host: "10.0.1.1", port: 1 }] }));
+        attacker.sendFrame(new Uint8Array(length).fill(0x7f));
       }
       await cluster.pass(50);
       cluster.kill(s3);
       await cluster.serving(s1, s2);
-      await cluster.agree();
+      await cluster.assertConverges();
     },
     mutants: [
       {
-        broken: "a malformed notification stops the election driver",
+        bug: "a malformed notification stops the election driver",
         file: "ensemble/election-driver.ts",
         from: 'log.warn("dropped a malformed election notification"',
         to: 'this.#driver.stop(); log.warn("dropped a malformed election notification"',
@@ -61,27 +61,27 @@ export const scenarios: readonly Scenario[] = [
   {
     about: ["ZOOKEEPER-2164"],
     title: "the server with the smallest id has 0.0.0.0 as its own address, and restarts",
-    async play(rules) {
+    async run(rules) {
       const hostOf = (id: number, inConfigOf: number): string => (id === inConfigOf ? "0.0.0.0" : serverAddress(id));
-      const cluster = await Stage.open({ rules, hostOf });
+      const cluster = await TestCluster.open({ rules, hostOf });
       const [s1, , s3] = cluster.three;
       await cluster.write(s3, "/before");
       cluster.kill(s1);
       await cluster.write(s3, "/meanwhile");
       cluster.start(s1);
       await cluster.until("the server rejoins", () => s1.isServing, 10_000);
-      await cluster.agree();
+      await cluster.assertConverges();
     },
     mutants: [
       {
-        broken: "peers connect back to the wildcard address that it advertises",
+        bug: "peers connect back to the wildcard address that it advertises",
         file: "quorum-transport/election-transport.ts",
-        from: "const addresses = greeting.addresses.filter(({ host }) => !isEveryAddress(host));",
+        from: "const addresses = greeting.addresses.filter(({ host }) => !isWildcardAddress(host));",
         to: "const { addresses } = greeting;",
         also: [
           {
             file: "quorum-transport/election-transport.ts",
-            from: "const usable = addresses.filter(({ host }) => !isEveryAddress(host));",
+            from: "const usable = addresses.filter(({ host }) => !isWildcardAddress(host));",
             to: "const usable = addresses;",
           },
         ],
@@ -92,19 +92,19 @@ export const scenarios: readonly Scenario[] = [
   {
     about: ["ZOOKEEPER-3756", "ZOOKEEPER-3720", "ZOOKEEPER-4220"],
     title: "a server restarts while another one drops all packets",
-    async play(rules) {
-      const cluster = await Stage.open({ rules, servers: 5 });
+    async run(rules) {
+      const cluster = await TestCluster.open({ rules, servers: 5 });
       const [s1, s2, s3] = cluster.three;
       await cluster.write(s3, "/before");
       cluster.powerOff(s2);
       cluster.kill(s1);
       cluster.start(s1);
       await cluster.until("the server rejoins", () => s1.isServing, 3000);
-      await cluster.agree();
+      await cluster.assertConverges();
     },
     mutants: [
       {
-        broken: "connection attempts run one at a time",
+        bug: "connection attempts run one at a time",
         file: "quorum-transport/election-transport.ts",
         from: "if (peer.dial !== null ||",
         to: "if ([...this.#peers.values()].some(({ dial }) => dial !== null) ||",
@@ -115,21 +115,21 @@ export const scenarios: readonly Scenario[] = [
   {
     about: ["testElectionFraud", "testLeaderElectionWithDisloyalVoter"],
     title: "an elected leader gets no followers",
-    async play(rules) {
-      const cluster = new Stage({ rules });
+    async run(rules) {
+      const cluster = new TestCluster({ rules });
       const [s1, s2, s3] = cluster.three;
       cluster.start(s1, s2, s3);
-      await cluster.until("it is elected", () => cluster.said(s3, "elected server=3 leader=3") > 0);
+      await cluster.until("it is elected", () => cluster.countLogs(s3, "elected server=3 leader=3") > 0);
       cluster.isolate(s3);
       await cluster.serving(s1, s2);
       await cluster.write(s2, "/of-others");
       cluster.heal();
       await cluster.until("it follows the others", () => s3.role === "follower", 10_000);
-      await cluster.agree();
+      await cluster.assertConverges();
     },
     mutants: [
       {
-        broken: "it waits for followers forever",
+        bug: "it waits for followers forever",
         file: "zab/leader.ts",
         from: "this.#phaseDeadlineMs = waits ? this.#nowMs + initLimit * tickTimeMs : Number.POSITIVE_INFINITY;",
         to: "this.#phaseDeadlineMs = Number.POSITIVE_INFINITY;",

@@ -5,36 +5,36 @@
 import type { DiskOperation } from "@vivarium/core/runtime";
 import type { ServerNode } from "../ensemble/server-node.ts";
 import type { Edit, Scenario } from "./scenario.ts";
-import { NOT_FROM_DISK, shortMemory } from "./short-memory.ts";
-import { Stage } from "./stage.ts";
+import { NO_SYNC_FROM_DISK, shortCommittedLog } from "./short-memory.ts";
+import { TestCluster } from "./stage.ts";
 
-interface Point {
+interface FailurePoint {
   readonly operation: DiskOperation;
   readonly file: RegExp;
   /** Makes the server attempt the write. */
-  readonly provoke: (cluster: Stage, victim: ServerNode) => Promise<void>;
+  readonly provoke: (cluster: TestCluster, victim: ServerNode) => Promise<void>;
   /** A mutation that ignores the failure, and the error that it must cause. */
-  readonly deaf: Edit & { readonly fails: RegExp };
+  readonly ignoreFailure: Edit & { readonly fails: RegExp };
 }
 
-const LOG_GOES_ON = {
+const IGNORE_LOG_FAILURE = {
   file: "storage/txn-log-writer.ts",
   from: "if (this.#failed) return; this.#failed = true; this.#waiting.length = 0;",
   to: "return;",
 };
 
-const restart = async (cluster: Stage, victim: ServerNode): Promise<void> => {
+const restart = async (cluster: TestCluster, victim: ServerNode): Promise<void> => {
   cluster.kill(victim);
   await cluster.write(cluster.leader, "/while-it-was-away");
   cluster.start(victim);
 };
 
-const POINTS: Readonly<Record<string, Point>> = {
+const POINTS: Readonly<Record<string, FailurePoint>> = {
   "at an append to the log": {
     operation: "write",
     file: /log\./,
     provoke: (cluster) => cluster.writeMany(cluster.leader, "/append", 5),
-    deaf: { ...LOG_GOES_ON, fails: /transactions 0x[0-9a-f]+ to 0x[0-9a-f]+ are missing/ },
+    ignoreFailure: { ...IGNORE_LOG_FAILURE, fails: /transactions 0x[0-9a-f]+ to 0x[0-9a-f]+ are missing/ },
   },
   "when space is reserved for the log": {
     operation: "truncate",
@@ -43,7 +43,7 @@ const POINTS: Readonly<Record<string, Point>> = {
       await cluster.write(cluster.leader, "/large", "x".repeat(10_000));
       await cluster.write(cluster.leader, "/next");
     },
-    deaf: { ...LOG_GOES_ON, fails: /transactions 0x[0-9a-f]+ to 0x[0-9a-f]+ are missing/ },
+    ignoreFailure: { ...IGNORE_LOG_FAILURE, fails: /transactions 0x[0-9a-f]+ to 0x[0-9a-f]+ are missing/ },
   },
   "at the leader's snapshot": {
     operation: "write",
@@ -53,7 +53,7 @@ const POINTS: Readonly<Record<string, Point>> = {
       await cluster.disks.wipe(victim);
       cluster.start(victim);
     },
-    deaf: {
+    ignoreFailure: {
       file: "storage/snapshot-writer.ts",
       from: 'throw storageErrorFrom(error, path, "writing a snapshot");',
       to: "return { path, zxid: source.zxid, compression };",
@@ -70,7 +70,7 @@ const POINTS: Readonly<Record<string, Point>> = {
       cluster.start(leader);
       await restart(cluster, victim);
     },
-    deaf: {
+    ignoreFailure: {
       file: "storage/atomic-file.ts",
       from: 'throw storageErrorFrom(error, path, "writing");',
       to: "",
@@ -80,12 +80,12 @@ const POINTS: Readonly<Record<string, Point>> = {
 };
 
 export const scenarios: readonly Scenario[] = Object.entries(POINTS).map(
-  ([where, { operation, file, provoke, deaf }]): Scenario => ({
+  ([where, { operation, file, provoke, ignoreFailure }]): Scenario => ({
     about: ["full-disk"],
     title: `the disk of a follower is full ${where}`,
-    given: [shortMemory],
-    async play(rules) {
-      const cluster = await Stage.open({ rules, servers: 5, config: () => ["preAllocSize=4", NOT_FROM_DISK] });
+    given: [shortCommittedLog],
+    async run(rules) {
+      const cluster = await TestCluster.open({ rules, servers: 5, config: () => ["preAllocSize=4", NO_SYNC_FROM_DISK] });
       const [victim] = cluster.three;
       await cluster.writeMany(cluster.leader, "/before", 5);
       let failures = 0;
@@ -98,8 +98,8 @@ export const scenarios: readonly Scenario[] = Object.entries(POINTS).map(
       cluster.disks.fail(victim, null);
       await cluster.serving(...cluster.servers);
       await cluster.writeMany(cluster.leader, "/after", 3);
-      await cluster.agree();
+      await cluster.assertConverges();
     },
-    mutants: [{ broken: "the failure is ignored", ...deaf }],
+    mutants: [{ bug: "the failure is ignored", ...ignoreFailure }],
   }),
 );

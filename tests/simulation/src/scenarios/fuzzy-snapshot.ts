@@ -98,7 +98,7 @@ export class FuzzySnapshot {
   }
 
   /** Asserts that the reloaded tree equals the live tree, including every Stat, ACL and session. */
-  mustReload(): DataTree {
+  assertReloads(): DataTree {
     const reloaded = this.reload();
     assert.deepEqual(contentOf(reloaded), contentOf(this.tree), "the same tree after a restart");
     assert.equal(reloaded.digest(), this.tree.digest(), "the same digest after a restart");

@@ -3,8 +3,8 @@ import assert from "node:assert/strict";
 import { CreateMode } from "@vivarium/client";
 import { QuorumPacketType } from "@vivarium/core/protocol";
 import type { Scenario } from "./scenario.ts";
-import { shortMemory } from "./short-memory.ts";
-import { Stage } from "./stage.ts";
+import { shortCommittedLog } from "./short-memory.ts";
+import { TestCluster } from "./stage.ts";
 
 const LOG = /log\./;
 const SYNC_DECISION = "zab/sync-decision.ts";
@@ -13,31 +13,31 @@ export const scenarios: readonly Scenario[] = [
   {
     about: ["ZOOKEEPER-1154", "ZOOKEEPER-1156", "testEarlyLeaderAbandonment"],
     title: "a former leader with uncommitted transactions joins late, with the highest zxid of its epoch",
-    async play(rules) {
-      const cluster = await Stage.open({ rules });
+    async run(rules) {
+      const cluster = await TestCluster.open({ rules });
       const [, , s3] = cluster.three;
       await cluster.writeMany(s3, "/before", 3);
-      await cluster.logAlone(s3, "/alone1", "/alone2", "/alone3");
+      await cluster.logUncommitted(s3, "/alone1", "/alone2", "/alone3");
       await cluster.pass(50);
       cluster.kill(s3);
-      await cluster.goOnWithout(s3);
+      await cluster.advanceEpochWithout(s3);
       cluster.start(s3);
       await cluster.serving(s3);
-      assert.equal(cluster.said(s3, "this server's log then ends at"), 0, "the truncation is exact");
+      assert.equal(cluster.countLogs(s3, "this server's log then ends at"), 0, "the truncation is exact");
       assert.equal(await cluster.read(s3, "/alone1"), null);
       assert.deepEqual(await cluster.disks.filesWith(s3, "/alone"), []);
-      await cluster.agree();
+      await cluster.assertConverges();
     },
     mutants: [
       {
-        broken: "DIFF is sent instead of TRUNC",
+        bug: "DIFF is sent instead of TRUNC",
         file: SYNC_DECISION,
         from: '? { mode: "trunc", zxid: floor, entries }',
         to: '? { mode: "diff", entries }',
         fails: /committed prefixes agree|the tree differs/,
       },
       {
-        broken: "one transaction too many is truncated",
+        bug: "one transaction too many is truncated",
         file: "storage/truncation.ts",
         from: "const isKept = found <= zxid;",
         to: "const isKept = found < zxid;",
@@ -48,12 +48,12 @@ export const scenarios: readonly Scenario[] = [
   {
     about: ["ZOOKEEPER-1489"],
     title: "a process keeps appending to its log after a truncation",
-    async play(rules) {
-      const cluster = await Stage.open({ rules });
+    async run(rules) {
+      const cluster = await TestCluster.open({ rules });
       const [s1, s2, s3] = cluster.three;
       await cluster.write(s3, "/before");
-      await cluster.logAlone(s3, "/alone1", "/alone2", "/alone3");
-      await cluster.givesUp(s3);
+      await cluster.logUncommitted(s3, "/alone1", "/alone2", "/alone3");
+      await cluster.stopsServing(s3);
       await cluster.serving(s1, s2);
       cluster.heal();
       await cluster.serving(s3);
@@ -62,11 +62,11 @@ export const scenarios: readonly Scenario[] = [
       cluster.powerOff(s2, s3);
       cluster.start(s1, s3);
       await cluster.serving(s1, s3);
-      await cluster.agree();
+      await cluster.assertConverges();
     },
     mutants: [
       {
-        broken: "the writer's position stays where it was",
+        bug: "the writer's position stays where it was",
         file: "storage/storage.ts",
         from: "await this.#log.close(); await this.#truncateFiles({ zxid, mayEmpty: false })",
         to: "await this.#log.drained(); await this.#truncateFiles({ zxid, mayEmpty: false })",
@@ -78,8 +78,8 @@ export const scenarios: readonly Scenario[] = [
   {
     about: ["ZOOKEEPER-962", "ZOOKEEPER-882", "ZOOKEEPER-1319", "zab-paper-1", "zab-paper-2"],
     title: "a write is proposed and committed while a follower is between its sync and its acknowledgement",
-    async play(rules) {
-      const cluster = await Stage.open({ rules });
+    async run(rules) {
+      const cluster = await TestCluster.open({ rules });
       const [s1, s2, s3] = cluster.three;
       cluster.kill(s1);
       await cluster.writeMany(s3, "/before", 3);
@@ -90,16 +90,16 @@ export const scenarios: readonly Scenario[] = [
       await cluster.serving(s1);
       await cluster.write(s2, "/after");
       assert.equal(await cluster.read(s1, "/between"), "");
-      assert.equal(cluster.said(s1, "looking for a leader again"), 0, "the sync succeeds at the first try");
-      await cluster.agree();
+      assert.equal(cluster.countLogs(s1, "looking for a leader again"), 0, "the sync succeeds at the first try");
+      await cluster.assertConverges();
     },
     mutants: [{ without: "forwardFromDecision", fails: /the sync succeeds at the first try/ }],
   },
   {
     about: ["ZOOKEEPER-2033", "ZOOKEEPER-4903", "zab-paper-3"],
     title: "a follower that lags joins a leader whose epoch has no transactions yet",
-    async play(rules) {
-      const cluster = await Stage.open({ rules });
+    async run(rules) {
+      const cluster = await TestCluster.open({ rules });
       const [s1, s2, s3] = cluster.three;
       await cluster.write(s3, "/before");
       cluster.kill(s1);
@@ -110,11 +110,11 @@ export const scenarios: readonly Scenario[] = [
       cluster.start(s1);
       await cluster.serving(s1);
       assert.equal(await cluster.read(s1, "/missed2"), "");
-      await cluster.agree();
+      await cluster.assertConverges();
     },
     mutants: [
       {
-        broken: "a lagging learner is treated as up to date",
+        bug: "a lagging learner is treated as up to date",
         file: SYNC_DECISION,
         from: "if (learner === log.last)",
         to: "if (learner <= log.last)",
@@ -125,9 +125,9 @@ export const scenarios: readonly Scenario[] = [
   {
     about: ["ZOOKEEPER-2418"],
     title: "a leader whose disk is behind its memory syncs a follower from both",
-    given: [shortMemory],
-    async play(rules) {
-      const cluster = await Stage.open({ rules, servers: 5 });
+    given: [shortCommittedLog],
+    async run(rules) {
+      const cluster = await TestCluster.open({ rules, servers: 5 });
       const [s1, s2, , , s5] = cluster.servers as [Server, Server, Server, Server, Server];
       await cluster.writeMany(s2, "/before", 3);
       cluster.kill(s1);
@@ -136,12 +136,12 @@ export const scenarios: readonly Scenario[] = [
       await cluster.writeMany(s2, "/in-memory", 20);
       cluster.start(s1);
       await cluster.serving(s1);
-      assert.equal(cluster.said(s1, "looking for a leader again"), 0, "the sync succeeds at the first try");
-      await cluster.agree();
+      assert.equal(cluster.countLogs(s1, "looking for a leader again"), 0, "the sync succeeds at the first try");
+      await cluster.assertConverges();
     },
     mutants: [
       {
-        broken: "the leader does not check for a gap between its log and its memory",
+        bug: "the leader does not check for a gap between its log and its memory",
         file: SYNC_DECISION,
         from: "last.zxid < log.before",
         to: "false",
@@ -153,9 +153,9 @@ export const scenarios: readonly Scenario[] = [
   {
     about: ["getProposalsFromTxnLog"],
     title: "a leader whose log starts after a follower's last zxid sends a snapshot",
-    given: [shortMemory],
-    async play(rules) {
-      const cluster = await Stage.open({ rules });
+    given: [shortCommittedLog],
+    async run(rules) {
+      const cluster = await TestCluster.open({ rules });
       const [s1, s2, s3] = cluster.three;
       await cluster.write(s2, "/before");
       cluster.kill(s1);
@@ -170,11 +170,11 @@ export const scenarios: readonly Scenario[] = [
       await cluster.serving(s1, s3);
       assert.equal(cluster.leader, s3);
       assert.equal(await cluster.read(s1, "/in-the-snapshot0"), "");
-      await cluster.agree();
+      await cluster.assertConverges();
     },
     mutants: [
       {
-        broken: "the log is sent from where it begins",
+        bug: "the log is sent from where it begins",
         file: "storage/storage.ts",
         from: "continuity: await LogContinuity.read(disk, this.directories),",
         to: "",
@@ -193,15 +193,15 @@ export const scenarios: readonly Scenario[] = [
   {
     about: ["ZOOKEEPER-2355"],
     title: "the connection breaks between DIFF and the closeSession that follows it",
-    async play(rules) {
-      const cluster = await Stage.open({ rules });
+    async run(rules) {
+      const cluster = await TestCluster.open({ rules });
       const [s1, s2, s3] = cluster.three;
       const owner = await cluster.connect(s2);
-      await cluster.answer(owner.zk.create("/ephemeral", "", { mode: CreateMode.EPHEMERAL }));
+      await cluster.waitFor(owner.zk.create("/ephemeral", "", { mode: CreateMode.EPHEMERAL }));
       await cluster.pass(20);
       cluster.isolate(s1);
-      await cluster.givesUp(s1);
-      await cluster.answer(owner.zk.close());
+      await cluster.stopsServing(s1);
+      await cluster.waitFor(owner.zk.close());
       cluster.heal();
       await cluster.holdBefore(s3, s1, ({ type }) => type === QuorumPacketType.PROPOSAL);
       await cluster.pass(5);
@@ -210,19 +210,19 @@ export const scenarios: readonly Scenario[] = [
       cluster.heal();
       await cluster.serving(s1);
       assert.equal(await cluster.read(s1, "/ephemeral"), null);
-      await cluster.agree();
+      await cluster.assertConverges();
     },
     mutants: [
       {
-        broken: "the learner adopts DIFF's zxid before it receives the transactions",
+        bug: "the learner adopts DIFF's zxid before it receives the transactions",
         file: "zab/learner.ts",
         from: "if (type === QuorumPacketType.DIFF) return;",
         to: "if (type === QuorumPacketType.DIFF) return this.#history.reset(zxid);",
         also: [
           {
             file: "ensemble/quorum-peer.ts",
-            from: "if (this.#isBlank || this.#committedLog.last !== database.tree.lastProcessedZxid) await this.#recall();",
-            to: "if (this.#isBlank) await this.#recall();",
+            from: "if (this.#hasNoTrustedData || this.#committedLog.last !== database.tree.lastProcessedZxid) await this.#loadCommittedLog();",
+            to: "if (this.#hasNoTrustedData) await this.#loadCommittedLog();",
           },
         ],
         fails: /a transaction follows the one before it/,
@@ -232,9 +232,9 @@ export const scenarios: readonly Scenario[] = [
   {
     about: ["ZOOKEEPER-4352"],
     title: "an empty server joins a leader that no longer has the first transactions in memory",
-    given: [shortMemory],
-    async play(rules) {
-      const cluster = await Stage.open({ rules });
+    given: [shortCommittedLog],
+    async run(rules) {
+      const cluster = await TestCluster.open({ rules });
       const [s1, s2, s3] = cluster.three;
       await cluster.writeMany(s2, "/before", 3);
       cluster.kill(s1, s2, s3);
@@ -245,11 +245,11 @@ export const scenarios: readonly Scenario[] = [
       cluster.start(s1);
       await cluster.serving(s1);
       assert.equal(await cluster.read(s1, "/before0"), "");
-      await cluster.agree();
+      await cluster.assertConverges();
     },
     mutants: [
       {
-        broken: "a lagging learner always gets a DIFF from memory",
+        bug: "a lagging learner always gets a DIFF from memory",
         file: SYNC_DECISION,
         from: 'return learner > 0 && entries.length > 0 ? { mode: "diff", entries } : snap;',
         to: 'return { mode: "diff", entries };',
@@ -267,25 +267,25 @@ export const scenarios: readonly Scenario[] = [
   {
     about: ["ack-minus-one"],
     title: "a learner that has already accepted the epoch still has its uncommitted transactions truncated",
-    async play(rules) {
-      const cluster = await Stage.open({ rules });
+    async run(rules) {
+      const cluster = await TestCluster.open({ rules });
       const [, , s3] = cluster.three;
       await cluster.write(s3, "/before");
-      await cluster.logAlone(s3, "/alone");
+      await cluster.logUncommitted(s3, "/alone");
       await cluster.pass(50);
       cluster.kill(s3);
-      await cluster.goOnWithout(s3);
+      await cluster.advanceEpochWithout(s3);
       cluster.disks.crashWhenStored(s3, /acceptedEpoch/);
       cluster.start(s3);
       await cluster.until("it has accepted the epoch", () => s3.isDown);
       cluster.start(s3);
       await cluster.serving(s3);
       assert.equal(await cluster.read(s3, "/alone"), null);
-      await cluster.agree();
+      await cluster.assertConverges();
     },
     mutants: [
       {
-        broken: "a learner that has already accepted the epoch is assumed to be synced",
+        bug: "a learner that has already accepted the epoch is assumed to be synced",
         file: "zab/learner-links.ts",
         from: "learner.zxid = packet.zxid;",
         to: "learner.zxid = packetData(int, packet) === -1 ? this.#options.committedLog.last : packet.zxid;",
@@ -295,4 +295,4 @@ export const scenarios: readonly Scenario[] = [
   },
 ];
 
-type Server = Stage["leader"];
+type Server = TestCluster["leader"];

@@ -41,12 +41,12 @@ for (const { bugs, shownBy, line } of rows) {
         assert.equal(rule, name, path);
       } else if (path.endsWith(".test.ts")) {
         assert.ok(readFileSync(new URL(path, docs), "utf8").includes(`"${name}"`), path);
-      } else await assertIsPlay(path, name, bugs);
+      } else await assertIsScenario(path, name, bugs);
     }
   });
 }
 
-async function assertIsPlay(path: string, title: string, bugs: readonly string[]): Promise<void> {
+async function assertIsScenario(path: string, title: string, bugs: readonly string[]): Promise<void> {
   const file = path.replace(/^.*\/simulation\/src\//, "").replace(/\.ts$/, "");
   const { scenarios } = (await import(new URL(`../${file}.js`, import.meta.url).href)) as {
     scenarios: readonly Scenario[];

@@ -8,7 +8,7 @@ const TREE = { extendedTypes: true, emulate353Ttl: false, digest: true };
 const FOLDER = "/data/version-2";
 
 /** Storage and a tree on an in-memory disk, for file scenarios that need no ensemble. */
-export class LoneStorage {
+export class StorageFixture {
   readonly clock = new VirtualClock();
   readonly disk = new MemoryDisk({ clock: this.clock, random: new SeededRandom(1) });
   /** The number of digests that differed from those in the log or a snapshot. */
@@ -84,12 +84,12 @@ export class LoneStorage {
   }
 
   /** Rewrites the contents of a file. */
-  async spoil(name: string, spoilt: (bytes: Uint8Array) => Uint8Array): Promise<void> {
+  async corrupt(name: string, transform: (bytes: Uint8Array) => Uint8Array): Promise<void> {
     const path = `${FOLDER}/${name}`;
     const before = await this.wait(this.disk.open(path, "read"));
     const bytes = new Uint8Array(await this.wait(before.size()));
     await this.wait(before.read(bytes, 0));
-    await this.put(name, spoilt(bytes));
+    await this.put(name, transform(bytes));
   }
 
   async put(name: string, bytes: Uint8Array): Promise<void> {

@@ -5,14 +5,14 @@ import { readSmallFile } from "@vivarium/server/internal/storage";
 import { CLIENT_PORT, OPERATOR } from "../ensemble/zoo-cfg.ts";
 import { membership, settingsOf } from "./cast.ts";
 import type { Scenario } from "./scenario.ts";
-import { Stage } from "./stage.ts";
+import { TestCluster } from "./stage.ts";
 
 export const scenarios: readonly Scenario[] = [
   {
     about: ["observer-promoted-to-participant"],
     title: "an observer loses power right after storing the epoch of its sync",
-    async play(rules) {
-      const cluster = await Stage.open({ rules, observers: 1 });
+    async run(rules) {
+      const cluster = await TestCluster.open({ rules, observers: 1 });
       const [s1, s2, s3] = cluster.three;
       const observer = cluster.servers[3] as typeof s1;
       await cluster.write(s3, "/before");
@@ -31,15 +31,15 @@ export const scenarios: readonly Scenario[] = [
         [],
         "its files contain the initial history of its epoch",
       );
-      await cluster.agree();
+      await cluster.assertConverges();
     },
     mutants: [{ without: "epochAfterData", fails: /its files contain the initial history of its epoch/ }],
   },
   {
     about: ["ZOOKEEPER-3829", "ZOOKEEPER-3830", "ZOOKEEPER-3814", "ZOOKEEPER-3842", "ZOOKEEPER-2819"],
     title: "a fourth server is added by a rolling restart",
-    async play(rules) {
-      const cluster = new Stage({ rules, servers: 4 });
+    async run(rules) {
+      const cluster = new TestCluster({ rules, servers: 4 });
       const [s1, s2, s3, s4] = cluster.servers as [Server, Server, Server, Server];
       for (const server of [s1, s2, s3]) server.configText = zooCfg(server, [1, 2, 3]);
       cluster.start(s1, s2, s3);
@@ -58,11 +58,11 @@ export const scenarios: readonly Scenario[] = [
       cluster.kill(s3, s4);
       await cluster.pass(3000);
       assert.ok(!s1.isServing && !s2.isServing, "two of four are no quorum");
-      await cluster.agree();
+      await cluster.assertConverges();
     },
     mutants: [
       {
-        broken: "a server keeps using the membership of its first start",
+        bug: "a server keeps using the membership of its first start",
         file: "ensemble/configured-membership.ts",
         from: "const { id, joiner, membership: inForce } = config;",
         to: `const { id, joiner, membership } = config;
@@ -76,8 +76,8 @@ export const scenarios: readonly Scenario[] = [
   {
     about: ["ZOOKEEPER-2172"],
     title: "the membership changes while a follower is syncing",
-    async play(rules) {
-      const cluster = await Stage.open({ rules, config: changing });
+    async run(rules) {
+      const cluster = await TestCluster.open({ rules, config: changing });
       const [s1, s2, s3] = cluster.three;
       cluster.kill(s1);
       await cluster.write(s3, "/missed");
@@ -89,16 +89,16 @@ export const scenarios: readonly Scenario[] = [
       assert.ok(!s1.isServing);
       await cluster.serving();
       await cluster.pass(100);
-      assert.deepEqual(await namedFile(cluster, s1), await namedFile(cluster, s3), "it uses the new membership");
-      await cluster.agree();
+      assert.deepEqual(await dynamicConfigOf(cluster, s1), await dynamicConfigOf(cluster, s3), "it uses the new membership");
+      await cluster.assertConverges();
     },
     mutants: [{ without: "changeDuringSync", fails: /it uses the new membership/ }],
   },
   {
     about: ["ZOOKEEPER-1324"],
     title: "a leader dies when a reconfiguration is in all logs, but only the leader knows that it is committed",
-    async play(rules) {
-      const cluster = await Stage.open({ rules, config: changing });
+    async run(rules) {
+      const cluster = await TestCluster.open({ rules, config: changing });
       const [s1, s2, s3] = cluster.three;
       const held = [s1, s2].map((to) =>
         cluster.holdingBefore(s3, to, ({ type }) => type === QuorumPacketType.COMMITANDACTIVATE),
@@ -111,11 +111,11 @@ export const scenarios: readonly Scenario[] = [
       await cluster.serving(s1, s2);
       await cluster.pass(100);
       assert.match(
-        (await namedFile(cluster, s1))[1] ?? "",
+        (await dynamicConfigOf(cluster, s1))[1] ?? "",
         /^server\.3=.*:observer/m,
         "the next leader completes the change",
       );
-      await cluster.agree();
+      await cluster.assertConverges();
       assert.equal(s3.role, "observer");
     },
     mutants: [{ without: "newLeaderCompletesChange", fails: /the next leader completes the change/ }],
@@ -124,24 +124,24 @@ export const scenarios: readonly Scenario[] = [
     about: ["discovery-quorums-ignore-pending-config"],
     title:
       "three of five servers are partitioned while two of them become observers, and only one of the three has the proposal",
-    async play(rules) {
-      const cluster = await Stage.open({ rules, servers: 5, config: changing });
+    async run(rules) {
+      const cluster = await TestCluster.open({ rules, servers: 5, config: changing });
       const [s1, s2, s3, s4, s5] = cluster.servers as [Server, Server, Server, Server, Server];
       const { PROPOSAL, COMMITANDACTIVATE } = QuorumPacketType;
       for (const other of [s2, s3]) cluster.holdingBefore(s5, other, ({ type }) => type === PROPOSAL);
       cluster.holdingBefore(s5, s1, ({ type }) => type === COMMITANDACTIVATE);
       await change(cluster, s5, `${lineOf(s1, "observer")},${lineOf(s2, "observer")}`);
-      for (const old of [s1, s2, s3]) for (const other of [s4, s5]) cluster.cut(old, other);
+      for (const old of [s1, s2, s3]) for (const other of [s4, s5]) cluster.partition(old, other);
       await cluster.write(s4, "/of-two-of-three");
       // The three were a quorum of the old membership. If they started an epoch, it would override the other side's
       // writes.
       await cluster.pass(20_000);
       cluster.kill(s4, s5);
-      await cluster.agree();
+      await cluster.assertConverges();
     },
     mutants: [
       {
-        broken: "the next membership counts neither in elections nor in discovery",
+        bug: "the next membership counts neither in elections nor in discovery",
         file: "zab/discovery.ts",
         from: "return this.#rules.discoverByBothMemberships ? membership.hasQuorum(isIn) : membership.committed.hasQuorum(isIn);",
         to: "return membership.committed.hasQuorum(isIn);",
@@ -159,19 +159,19 @@ export const scenarios: readonly Scenario[] = [
   {
     about: ["ZOOKEEPER-2778", "ZOOKEEPER-2080"],
     title: "a follower's new election port is in use, and the membership changes again",
-    async play(rules) {
-      const cluster = await Stage.open({ rules, config: changing });
+    async run(rules) {
+      const cluster = await TestCluster.open({ rules, config: changing });
       const [s1, s2, s3] = cluster.three;
-      const other = await cluster.answer(s1.machine.network.listen({ port: 3999 }, () => {}));
+      const other = await cluster.waitFor(s1.machine.network.listen({ port: 3999 }, () => {}));
       await change(cluster, s3, lineOf(s1, "participant").replace("3888", "3999"));
       await change(cluster, s3, lineOf(s2, "observer"));
       await cluster.write(s3, "/with-it");
-      await cluster.answer(other.close());
-      await cluster.agree();
+      await cluster.waitFor(other.close());
+      await cluster.assertConverges();
     },
     mutants: [
       {
-        broken: "a reconfiguration waits until the election port is free",
+        bug: "a reconfiguration waits until the election port is free",
         file: "ensemble/membership-keeper.ts",
         from: "this.#movePorts();",
         to: "this.#write(() => this.#options.moveElectionPort());",
@@ -182,23 +182,23 @@ export const scenarios: readonly Scenario[] = [
   {
     about: ["ZOOKEEPER-2865"],
     title: "members become observers and voters again, and all servers keep the same files",
-    async play(rules) {
-      const cluster = await Stage.open({ rules, config: changing });
+    async run(rules) {
+      const cluster = await TestCluster.open({ rules, config: changing });
       const { servers } = cluster;
       for (const server of servers) {
         for (const role of ["observer", "participant"]) {
           await change(cluster, cluster.leader, lineOf(server, role));
           await cluster.serving();
           await cluster.pass(100);
-          const [first, ...others] = await Promise.all(servers.map((each) => namedFile(cluster, each)));
+          const [first, ...others] = await Promise.all(servers.map((each) => dynamicConfigOf(cluster, each)));
           for (const other of others) assert.deepEqual(other, first, "the same file on all servers");
         }
       }
-      await cluster.agree();
+      await cluster.assertConverges();
     },
     mutants: [
       {
-        broken: "a server's own line is missing in its file",
+        bug: "a server's own line is missing in its file",
         file: "ensemble/membership-files.ts",
         from: "bytesOf(dynamicFileText(membership))",
         to: "bytesOf(dynamicFileText({ ...membership, members: membership.members.filter(({ id }) => id !== self.id) }))",
@@ -209,8 +209,8 @@ export const scenarios: readonly Scenario[] = [
   {
     about: ["reconfiguration-on-full-disks"],
     title: "the disks of two servers are full while the third becomes an observer, and they restart",
-    async play(rules) {
-      const cluster = await Stage.open({ rules, config: changing });
+    async run(rules) {
+      const cluster = await TestCluster.open({ rules, config: changing });
       const [s1, s2, s3] = cluster.three;
       let failures = 0;
       const isFull = (operation: string, path: string) => operation === "write" && path.startsWith("/conf/");
@@ -220,17 +220,17 @@ export const scenarios: readonly Scenario[] = [
       change(cluster, s1, lineOf(s1, "observer")).catch(() => {});
       await cluster.until("both servers try to write the membership", () => failures > 1);
       await cluster.pass(100);
-      cluster.disks.mend();
+      cluster.disks.clearFaults();
       cluster.isolate(s1);
-      await cluster.givesUp(s1);
+      await cluster.stopsServing(s1);
       cluster.kill(s2, s3);
       cluster.start(s2, s3);
       await cluster.serving(s2, s3);
-      await cluster.agree();
+      await cluster.assertConverges();
     },
     mutants: [
       {
-        broken: "they continue without the membership on disk",
+        bug: "they continue without the membership on disk",
         file: "ensemble/membership-keeper.ts",
         from: "if (!FORBIDDEN.includes(code)) throw error;",
         to: "if (!FORBIDDEN.includes(code)) return;",
@@ -241,20 +241,20 @@ export const scenarios: readonly Scenario[] = [
   {
     about: ["removed-server-is-the-only-witness"],
     title: "all servers lose power when only the removed server knows that its removal is committed",
-    async play(rules) {
-      const cluster = await Stage.open({ rules, servers: 2, config: () => [...changing(), "standaloneEnabled=false"] });
+    async run(rules) {
+      const cluster = await TestCluster.open({ rules, servers: 2, config: () => [...changing(), "standaloneEnabled=false"] });
       const [s1, s2] = cluster.servers as [Server, Server];
       cluster.holdingBefore(s2, s1, ({ type }) => type === QuorumPacketType.COMMITANDACTIVATE);
       await change(cluster, s2, "", "2");
       await cluster.pass(100);
-      assert.doesNotMatch((await namedFile(cluster, s2))[1] ?? "", /server\.2/);
+      assert.doesNotMatch((await dynamicConfigOf(cluster, s2))[1] ?? "", /server\.2/);
       cluster.kill(s1, s2);
       // Server 1 still uses the old membership, so it needs the vote of server 2.
-      await cluster.agree();
+      await cluster.assertConverges();
     },
     mutants: [
       {
-        broken: "a server that is not a member cannot start",
+        bug: "a server that is not a member cannot start",
         file: "ensemble/membership-files.ts",
         from: "if (listed === undefined) {",
         to: "if (false) {",
@@ -272,24 +272,24 @@ const changing = (): string[] => [
 const lineOf = ({ id, machine: { address } }: Server, role: string): string =>
   `server.${id}=${address}:2888:3888:${role};${address}:${CLIENT_PORT}`;
 
-async function change(cluster: Stage, by: Server, joining: string, leaving = ""): Promise<void> {
+async function change(cluster: TestCluster, by: Server, joining: string, leaving = ""): Promise<void> {
   const { zk } = await cluster.connect(by);
-  await cluster.answer(zk.addAuth("digest", OPERATOR.password));
+  await cluster.waitFor(zk.addAuth("digest", OPERATOR.password));
   // The reply may be lost if the change replaces the leader.
-  await cluster.answer(
+  await cluster.waitFor(
     zk.reconfig({ joining, leaving }).catch((error) => assert.match(String(error), /CONNECTIONLOSS/)),
   );
 }
 
 /** Returns the name and contents of the dynamic configuration file that a server's zoo.cfg refers to. */
-async function namedFile(cluster: Stage, server: Server): Promise<[name: string | undefined, text: string | null]> {
+async function dynamicConfigOf(cluster: TestCluster, server: Server): Promise<[name: string | undefined, text: string | null]> {
   const { disk } = server.machine;
-  const config = await cluster.answer(readSmallFile(disk, "/conf/zoo.cfg"));
+  const config = await cluster.waitFor(readSmallFile(disk, "/conf/zoo.cfg"));
   const name = /^dynamicConfigFile=(.*)$/m.exec(config ?? "")?.[1];
-  return [name, name === undefined ? null : await cluster.answer(readSmallFile(disk, name))];
+  return [name, name === undefined ? null : await cluster.waitFor(readSmallFile(disk, name))];
 }
 
-type Server = Stage["leader"];
+type Server = TestCluster["leader"];
 
 const zooCfg = ({ id }: Server, ids: readonly number[]): string =>
   [...settingsOf(id), ...membership(ids, () => false)].join("\n");

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import type { ServerNode } from "../ensemble/server-node.ts";
 import type { Rules, Scenario } from "./scenario.ts";
-import { Stage } from "./stage.ts";
+import { TestCluster } from "./stage.ts";
 
 const REFUSED = "this server's history differs from the ensemble's";
 
@@ -10,27 +10,27 @@ export const scenarios: readonly Scenario[] = [
   {
     about: ["late-member-with-old-data"],
     title: "two of three servers lose their data directories and keep serving, and the third returns with the old data",
-    async play(rules) {
+    async run(rules) {
       const before = await ensembleOfLaterEpoch(rules);
-      const cluster = new Stage({ rules });
+      const cluster = new TestCluster({ rules });
       const [s1, s2, s3] = cluster.three;
       await cluster.disks.putFiles(s3, await before.disks.filesOf(before.three[2]));
       cluster.start(s1, s2);
       await cluster.serving(s1, s2);
       await cluster.write(s2, "/since");
       const { leader } = cluster;
-      comes(cluster, s3);
-      await cluster.until("the server is rejected", () => cluster.said(s3, REFUSED) > 0, 10_000);
+      startWithForeignData(cluster, s3);
+      await cluster.until("the server is rejected", () => cluster.countLogs(s3, REFUSED) > 0, 10_000);
       await cluster.write(s1, "/meanwhile");
       await cluster.pass(10_000);
       assert.equal(cluster.leader, leader, "the others keep their leader");
-      assert.ok(cluster.said(s3, "looking for a leader again") > 5, "it keeps retrying");
+      assert.ok(cluster.countLogs(s3, "looking for a leader again") > 5, "it keeps retrying");
       assert.equal(await cluster.read(s1, "/since"), "");
       // The operator follows the advice.
       cluster.kill(s3);
       await cluster.disks.wipe(s3);
       cluster.start(s3);
-      await cluster.agree();
+      await cluster.assertConverges();
     },
     mutants: [
       {
@@ -42,8 +42,8 @@ export const scenarios: readonly Scenario[] = [
 ];
 
 /** Returns a stopped ensemble that has gone through several epochs. */
-async function ensembleOfLaterEpoch(rules: Rules): Promise<Stage> {
-  const cluster = await Stage.open({ rules });
+async function ensembleOfLaterEpoch(rules: Rules): Promise<TestCluster> {
+  const cluster = await TestCluster.open({ rules });
   for (let epoch = 1; epoch <= 3; epoch++) {
     await cluster.write(cluster.leader, `/of-epoch-${epoch}`);
     const { leader } = cluster;
@@ -58,7 +58,7 @@ async function ensembleOfLaterEpoch(rules: Rules): Promise<Stage> {
 }
 
 /** Starts a server with data from another history, and allows the errors that this causes. */
-function comes(cluster: Stage, server: ServerNode): void {
+function startWithForeignData(cluster: TestCluster, server: ServerNode): void {
   cluster.start(server);
-  for (const one of cluster.servers) one.excuse();
+  for (const one of cluster.servers) one.allowErrors();
 }

@@ -23,8 +23,8 @@ export class PacketGate {
   }
 
   /** Holds the next matching packet. `onHeld` must partition the network in that direction. */
-  closeBefore(way: { from: Machine; to: Machine }, isWanted: Gate["isWanted"], onHeld: Gate["onHeld"]): void {
-    this.#gates = [...this.#gates, { from: way.from.address, to: way.to.address, isWanted, onHeld }];
+  closeBefore(direction: { from: Machine; to: Machine }, isWanted: Gate["isWanted"], onHeld: Gate["onHeld"]): void {
+    this.#gates = [...this.#gates, { from: direction.from.address, to: direction.to.address, isWanted, onHeld }];
     this.#network.passes = (to, bytes) => this.#passes(to, bytes);
   }
 

@@ -20,30 +20,30 @@ export const scenarios: readonly Scenario[] = [
   {
     about: ["ZOOKEEPER-1046", "create2-container-ttl-fix-up"],
     title: "the snapshot has children whose creation is not reflected in their parent",
-    play() {
+    run() {
       for (const type of KINDS) {
-        const it = new FuzzySnapshot();
-        it.create("/p");
-        it.begin();
-        it.take("/p");
-        it.create("/p/n1", { type });
-        it.create("/p/n2", { type });
-        it.take("/p/n2");
-        it.delete("/p/n1");
-        const tree = it.mustReload();
+        const fixture = new FuzzySnapshot();
+        fixture.create("/p");
+        fixture.begin();
+        fixture.take("/p");
+        fixture.create("/p/n1", { type });
+        fixture.create("/p/n2", { type });
+        fixture.take("/p/n2");
+        fixture.delete("/p/n1");
+        const tree = fixture.assertReloads();
         assert.equal(tree.nodes.cversion(tree.nodes.findPath("/p")), 2, "the next sequential number is fresh");
       }
     },
     mutants: [
       {
-        broken: "replaying the create of an existing node does not update its parent",
+        bug: "replaying the create of an existing node does not update its parent",
         file: ZNODES,
         from: "this.#childCreated(parent, body.parentCVersion, zxid); return { type, err: ErrorCode.NODEEXISTS, path, node: existing };",
         to: "return { type, err: ErrorCode.NODEEXISTS, path, node: existing };",
         fails: SAME_TREE,
       },
       {
-        broken: "only plain creates update the parent",
+        bug: "only plain creates update the parent",
         file: ZNODES,
         from: "this.#childCreated(parent, body.parentCVersion, zxid); return { type, err: ErrorCode.NODEEXISTS, path, node: existing };",
         to: `if (type === 1) this.#childCreated(parent, body.parentCVersion, zxid);
@@ -55,18 +55,18 @@ export const scenarios: readonly Scenario[] = [
   {
     about: ["ZOOKEEPER-1573"],
     title: "a create is replayed whose parent was deleted later",
-    play() {
-      const it = new FuzzySnapshot();
-      it.create("/p");
-      it.begin();
-      it.create("/p/n");
-      it.delete("/p/n");
-      it.delete("/p");
-      it.mustReload();
+    run() {
+      const fixture = new FuzzySnapshot();
+      fixture.create("/p");
+      fixture.begin();
+      fixture.create("/p/n");
+      fixture.delete("/p/n");
+      fixture.delete("/p");
+      fixture.assertReloads();
     },
     mutants: [
       {
-        broken: "a missing parent aborts the replay",
+        bug: "a missing parent aborts the replay",
         file: ZNODES,
         from: "if (parent === NONE) return { type, err: ErrorCode.NONODE, path, node: NONE };",
         to: 'if (parent === NONE) throw new Error("no parent");',
@@ -77,18 +77,18 @@ export const scenarios: readonly Scenario[] = [
   {
     about: ["ZOOKEEPER-3125"],
     title: "a parent in the snapshot reflects later creates than the one being replayed",
-    play() {
-      const it = new FuzzySnapshot();
-      it.create("/p");
-      it.create("/p/n1");
-      it.begin();
-      it.create("/p/n2");
-      it.delete("/p/n1");
-      it.mustReload();
+    run() {
+      const fixture = new FuzzySnapshot();
+      fixture.create("/p");
+      fixture.create("/p/n1");
+      fixture.begin();
+      fixture.create("/p/n2");
+      fixture.delete("/p/n1");
+      fixture.assertReloads();
     },
     mutants: [
       {
-        broken: "its pzxid decreases, and deleting a missing child does not advance it",
+        bug: "its pzxid decreases, and deleting a missing child does not advance it",
         file: ZNODES,
         from: "if (cversion > before) this.#changes.setChildrenChanged(parent, cversion, zxid, digest);",
         to: "this.#changes.setChildrenChanged(parent, cversion, zxid, digest);",
@@ -106,18 +106,18 @@ export const scenarios: readonly Scenario[] = [
   {
     about: ["ZOOKEEPER-3249"],
     title: "a delete is replayed when the snapshot lacks the child but has the parent's earlier state",
-    play() {
-      const it = new FuzzySnapshot();
-      it.create("/p");
-      it.create("/p/n");
-      it.begin();
-      it.take("/p");
-      it.delete("/p/n");
-      it.mustReload();
+    run() {
+      const fixture = new FuzzySnapshot();
+      fixture.create("/p");
+      fixture.create("/p/n");
+      fixture.begin();
+      fixture.take("/p");
+      fixture.delete("/p/n");
+      fixture.assertReloads();
     },
     mutants: [
       {
-        broken: "the parent's pzxid stays as it is",
+        bug: "the parent's pzxid stays as it is",
         file: ZNODES,
         from: "if (zxid > nodes.pzxid(parent))",
         to: "if (node !== NONE && zxid > nodes.pzxid(parent))",
@@ -128,18 +128,18 @@ export const scenarios: readonly Scenario[] = [
   {
     about: ["ZOOKEEPER-3145"],
     title: "a closeSession is replayed whose ephemerals are not in the snapshot",
-    play() {
-      const it = new FuzzySnapshot();
-      it.create("/p");
-      it.create("/p/ephemeral", { owner: 7n });
-      it.begin();
-      it.take("/p");
-      it.write({ type: OpCode.closeSession, paths2Delete: ["/p/ephemeral"] }, 7n);
-      it.mustReload();
+    run() {
+      const fixture = new FuzzySnapshot();
+      fixture.create("/p");
+      fixture.create("/p/ephemeral", { owner: 7n });
+      fixture.begin();
+      fixture.take("/p");
+      fixture.write({ type: OpCode.closeSession, paths2Delete: ["/p/ephemeral"] }, 7n);
+      fixture.assertReloads();
     },
     mutants: [
       {
-        broken: "only the ephemerals found in the tree are deleted",
+        bug: "only the ephemerals found in the tree are deleted",
         file: "tree/data-tree.ts",
         from: "this.#znodes.delete(path, zxid, owned.first);",
         to: "",
@@ -150,19 +150,19 @@ export const scenarios: readonly Scenario[] = [
   {
     about: ["ZOOKEEPER-3127", "ZOOKEEPER-3144"],
     title: "a watcher starts a snapshot after the first part of a multi",
-    play() {
-      const it = new FuzzySnapshot();
+    run() {
+      const fixture = new FuzzySnapshot();
       const begin = (): void => {
-        it.begin();
-        it.finish();
+        fixture.begin();
+        fixture.finish();
       };
-      it.tree.watches.addData("/a", { id: 1, process: begin });
-      it.write({ type: OpCode.multi, txns: [it.creation("/a"), it.creation("/b")] });
-      it.mustReload();
+      fixture.tree.watches.addData("/a", { id: 1, process: begin });
+      fixture.write({ type: OpCode.multi, txns: [fixture.creation("/a"), fixture.creation("/b")] });
+      fixture.assertReloads();
     },
     mutants: [
       {
-        broken: "the tree's zxid advances before the transaction is fully applied",
+        bug: "the tree's zxid advances before the transaction is fully applied",
         file: "tree/data-tree.ts",
         from: "const result = this.#applyBody(txn.body, header, hints);",
         to: `if (header.zxid > this.lastProcessedZxid) this.lastProcessedZxid = header.zxid;
@@ -174,20 +174,20 @@ export const scenarios: readonly Scenario[] = [
   {
     about: ["ZOOKEEPER-3306", "ZOOKEEPER-4846", "ZOOKEEPER-4689"],
     title: "nodes with new ACLs are created and deleted while a snapshot is written",
-    play() {
-      const it = new FuzzySnapshot();
-      it.create("/old", { acl: PRIVATE });
-      it.begin();
-      it.create("/old/new", { acl: OTHER });
-      it.write({ type: OpCode.setACL, path: "/old", acl: OTHER, version: 1 });
-      it.create("/short-lived", { acl: [...PRIVATE, ...OTHER] });
-      it.delete("/short-lived");
-      const tree = it.mustReload();
-      assert.equal(tree.acls.size, it.tree.acls.size, "as many ACLs as before");
+    run() {
+      const fixture = new FuzzySnapshot();
+      fixture.create("/old", { acl: PRIVATE });
+      fixture.begin();
+      fixture.create("/old/new", { acl: OTHER });
+      fixture.write({ type: OpCode.setACL, path: "/old", acl: OTHER, version: 1 });
+      fixture.create("/short-lived", { acl: [...PRIVATE, ...OTHER] });
+      fixture.delete("/short-lived");
+      const tree = fixture.assertReloads();
+      assert.equal(tree.acls.size, fixture.tree.acls.size, "as many ACLs as before");
     },
     mutants: [
       {
-        broken: "an ACL id that nodes in the snapshot use is assigned to another ACL",
+        bug: "an ACL id that nodes in the snapshot use is assigned to another ACL",
         file: "tree/acl-table.ts",
         from: "use(id) { if (id > this.#lastId) this.#lastId = id;",
         to: "use(id) {",
@@ -202,12 +202,12 @@ export const scenarios: readonly Scenario[] = [
   {
     about: ["ZOOKEEPER-2808"],
     title: "one of two nodes that share an ACL is deleted after a restart",
-    play() {
-      const it = new FuzzySnapshot();
-      it.create("/a", { acl: PRIVATE });
-      it.create("/b", { acl: PRIVATE });
-      it.begin();
-      const tree = it.mustReload();
+    run() {
+      const fixture = new FuzzySnapshot();
+      fixture.create("/a", { acl: PRIVATE });
+      fixture.create("/b", { acl: PRIVATE });
+      fixture.begin();
+      const tree = fixture.assertReloads();
       const header = { clientId: 1n, cxid: 1, zxid: 9, time: 9, type: OpCode.delete };
       tree.apply({ header, body: { type: OpCode.delete, path: "/a" }, digest: null });
       const node = tree.nodes.findPath("/b");
@@ -216,7 +216,7 @@ export const scenarios: readonly Scenario[] = [
     },
     mutants: [
       {
-        broken: "an ACL counts as used once, however many nodes share it",
+        bug: "an ACL counts as used once, however many nodes share it",
         file: "tree/acl-table.ts",
         from: "if (entry !== undefined) entry.uses++;",
         to: "if (entry !== undefined) entry.uses = 1;",

@@ -6,20 +6,20 @@ export type Rules = Partial<AllRules>;
 /** A variant of the server with one deliberate bug. */
 export type Mutant = SwitchedOff | Rewritten;
 
-interface Broken {
+interface MutantBase {
   /** The expected error. A mutant that fails for another reason proves nothing. */
   readonly fails: RegExp;
 }
 
 /** A mutant with one ZAB rule switched off. */
-interface SwitchedOff extends Broken {
+interface SwitchedOff extends MutantBase {
   readonly without: keyof Rules;
 }
 
 /** A mutant with edited source code. */
-interface Rewritten extends Broken, Edit {
+interface Rewritten extends MutantBase, Edit {
   /** A description of the bug. */
-  readonly broken: string;
+  readonly bug: string;
   /** Further edits, to disable safeguards that would mask the bug. */
   readonly also?: readonly Edit[];
 }
@@ -46,6 +46,6 @@ export interface Scenario {
    * @param expected for a mutant, the expected failure; a scenario that runs random seeds searches for it
    * @throws Error if a guarantee is violated
    */
-  readonly play: (rules: Rules, sought?: RegExp) => void | Promise<void>;
+  readonly run: (rules: Rules, expected?: RegExp) => void | Promise<void>;
   readonly mutants: readonly [Mutant, ...Mutant[]];
 }

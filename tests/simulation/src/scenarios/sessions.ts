@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { CREATOR_ALL_ACL, CreateMode } from "@vivarium/client";
 import { closeSession, create, ping, type RawClient } from "@vivarium/test-support";
 import type { Scenario } from "./scenario.ts";
-import { Stage } from "./stage.ts";
+import { TestCluster } from "./stage.ts";
 
 const NONE = -1;
 
@@ -11,8 +11,8 @@ export const scenarios: readonly Scenario[] = [
   {
     about: ["ZOOKEEPER-1367"],
     title: "a new leader learned of a session in a sync, and its client never reconnects",
-    async play(rules) {
-      const cluster = await Stage.open({ rules });
+    async run(rules) {
+      const cluster = await TestCluster.open({ rules });
       const [s1, s2, s3] = cluster.three;
       await cluster.write(s3, "/before");
       cluster.kill(s2);
@@ -26,11 +26,11 @@ export const scenarios: readonly Scenario[] = [
       assert.equal(cluster.leader, s2);
       const isGone = (): boolean => s2.running.server.tree.nodes.findPath("/ephemeral") === NONE;
       await cluster.until("the session has expired", isGone, 5000);
-      await cluster.agree();
+      await cluster.assertConverges();
     },
     mutants: [
       {
-        broken: "a leader tracks only the sessions created in its term",
+        bug: "a leader tracks only the sessions created in its term",
         file: "ensemble/leader-term.ts",
         from: "sessions.adopt(server.tree.sessions, this.#nowMs);",
         to: "",
@@ -41,20 +41,20 @@ export const scenarios: readonly Scenario[] = [
   {
     about: ["ZOOKEEPER-1496"],
     title: "a session creates an ephemeral while its expiry is being committed",
-    async play(rules) {
-      const cluster = await Stage.open({ rules });
+    async run(rules) {
+      const cluster = await TestCluster.open({ rules });
       const [s1, , s3] = cluster.three;
       const client = await cluster.rawSession(s1, null, 800);
       for (const server of cluster.servers) cluster.disks.slow(server, 100, /log\./);
-      await cluster.until("it expires", () => cluster.said(s3, "session expired") > 0, 5000);
+      await cluster.until("it expires", () => cluster.countLogs(s3, "session expired") > 0, 5000);
       createEphemeral(client, "/ephemeral");
       await cluster.pass(500);
-      await cluster.agree();
+      await cluster.assertConverges();
       assert.equal(await cluster.read(s1, "/ephemeral"), null);
     },
     mutants: [
       {
-        broken: "the session stays valid until its closeSession is applied",
+        bug: "the session stays valid until its closeSession is applied",
         file: "sessions/session-tracker.ts",
         from: "for (const session of due) session.closing = true;",
         to: "",
@@ -72,9 +72,9 @@ export const scenarios: readonly Scenario[] = [
   {
     about: ["ZOOKEEPER-2926", "ZOOKEEPER-3471"],
     title: "a client with a local session creates an ephemeral, moves to another server, and stops pinging",
-    async play(rules) {
+    async run(rules) {
       const config = (): string[] => ["localSessionsEnabled=true", "localSessionsUpgradingEnabled=true"];
-      const cluster = await Stage.open({ rules, config });
+      const cluster = await TestCluster.open({ rules, config });
       const [s1, s2] = cluster.three;
       const client = await cluster.rawSession(s1, null, 800);
       createEphemeral(client, "/ephemeral");
@@ -86,11 +86,11 @@ export const scenarios: readonly Scenario[] = [
       assert.equal(await cluster.read(s1, "/ephemeral"), "");
       const isGone = (): boolean => s1.running.server.tree.nodes.findPath("/ephemeral") === NONE;
       await cluster.until("the session has expired", isGone, 5000);
-      await cluster.agree();
+      await cluster.assertConverges();
     },
     mutants: [
       {
-        broken: "its first server keeps tracking it as a local session",
+        bug: "its first server keeps tracking it as a local session",
         file: "sessions/sessions.ts",
         from: "this.#locals.remove(session.id);",
         to: "",
@@ -101,26 +101,26 @@ export const scenarios: readonly Scenario[] = [
   {
     about: ["ZOOKEEPER-558"],
     title: "a client closes its session and waits",
-    async play(rules) {
-      const cluster = await Stage.open({ rules });
+    async run(rules) {
+      const cluster = await TestCluster.open({ rules });
       for (const server of cluster.servers) {
         const client = await cluster.rawSession(server);
         const xid = client.send(closeSession);
         await cluster.until("the connection is closed", () => client.isClosed, 1000);
         assert.equal(client.replyTo(xid)?.err, 0, "the reply precedes the close");
       }
-      await cluster.agree();
+      await cluster.assertConverges();
     },
     mutants: [
       {
-        broken: "the connection stays open",
+        bug: "the connection stays open",
         file: "requests/reply-to-write.ts",
         from: 'if (request.type === OpCode.closeSession) connection.close("closed by its client");',
         to: "",
         fails: /the connection is closed: not within/,
       },
       {
-        broken: "the connection is closed without a reply",
+        bug: "the connection is closed without a reply",
         file: "requests/reply-to-write.ts",
         from: "connection.outlet.finishReply(at, request.xid, zxid, err);",
         to: `if (request.type === OpCode.closeSession) connection.outlet.out.truncate(at);
@@ -132,27 +132,27 @@ export const scenarios: readonly Scenario[] = [
   {
     about: ["ZOOKEEPER-1412"],
     title: "a client sets a watch, loses its connection, and misses the next change",
-    async play(rules) {
-      const cluster = await Stage.open({ rules });
+    async run(rules) {
+      const cluster = await TestCluster.open({ rules });
       const [s1, s2] = cluster.three;
       const writer = await cluster.connect(s2);
-      await cluster.answer(writer.zk.create("/n", "old"));
+      await cluster.waitFor(writer.zk.create("/n", "old"));
       const { zk, machine } = await cluster.connect(s1);
       await cluster.pass(20);
       let events = 0;
-      await cluster.answer(zk.getData("/n", { watch: () => events++ }));
+      await cluster.waitFor(zk.getData("/n", { watch: () => events++ }));
       const { network } = cluster.sim;
-      network.cut(machine, s1.machine);
+      network.partition(machine, s1.machine);
       network.reset(machine, s1.machine);
-      await cluster.answer(writer.zk.setData("/n", "new"));
+      await cluster.waitFor(writer.zk.setData("/n", "new"));
       await cluster.pass(20);
       network.heal(machine, s1.machine);
       await cluster.until("the watch fires", () => events > 0, 5000);
-      await cluster.agree();
+      await cluster.assertConverges();
     },
     mutants: [
       {
-        broken: "replies carry a zxid that is not applied yet",
+        bug: "replies carry a zxid that is not applied yet",
         file: "service/zookeeper-server.ts",
         from: "lastProcessedZxid: () => tree.lastProcessedZxid,",
         to: "lastProcessedZxid: () => tree.lastProcessedZxid + 1,",
@@ -163,22 +163,22 @@ export const scenarios: readonly Scenario[] = [
   {
     about: ["ZOOKEEPER-4799"],
     title: "a watch waits for a node that its client may not read",
-    async play(rules) {
-      const cluster = await Stage.open({ rules });
+    async run(rules) {
+      const cluster = await TestCluster.open({ rules });
       const [s1, s2] = cluster.three;
-      const stranger = await cluster.connect(s1);
+      const unauthorized = await cluster.connect(s1);
       let events = 0;
-      await cluster.answer(stranger.zk.exists("/secret", { watch: () => events++ }));
+      await cluster.waitFor(unauthorized.zk.exists("/secret", { watch: () => events++ }));
       const owner = await cluster.connect(s2);
-      await cluster.answer(owner.zk.addAuth("digest", "me:secret"));
-      await cluster.answer(owner.zk.create("/secret", "", { acl: CREATOR_ALL_ACL }));
+      await cluster.waitFor(owner.zk.addAuth("digest", "me:secret"));
+      await cluster.waitFor(owner.zk.create("/secret", "", { acl: CREATOR_ALL_ACL }));
       await cluster.pass(100);
       assert.equal(events, 0, "no event is sent for an unreadable node");
-      await cluster.agree();
+      await cluster.assertConverges();
     },
     mutants: [
       {
-        broken: "watch events skip the ACL check",
+        bug: "watch events skip the ACL check",
         file: "service/zookeeper-server.ts",
         from: "return acl !== undefined && this.auth.checkACL(acl, Perms.READ, authInfo);",
         to: "return true;",
@@ -189,17 +189,17 @@ export const scenarios: readonly Scenario[] = [
   {
     about: ["ttl-nodes-with-extended-types-disabled"],
     title: "a leader without TTL support mistakes a TTL node for an orphaned ephemeral",
-    async play(rules) {
-      const cluster = new Stage({ rules, config: (id) => (id === 3 ? [] : ["extendedTypesEnabled=true"]) });
+    async run(rules) {
+      const cluster = new TestCluster({ rules, config: (id) => (id === 3 ? [] : ["extendedTypesEnabled=true"]) });
       const [s1, s2, s3] = cluster.three;
       cluster.start(s1, s2);
       await cluster.serving(s1, s2);
       const { zk } = await cluster.connect(s2);
-      await cluster.answer(zk.create("/ttl", "", { mode: CreateMode.PERSISTENT_WITH_TTL, ttlMs: 1_000_000 }));
+      await cluster.waitFor(zk.create("/ttl", "", { mode: CreateMode.PERSISTENT_WITH_TTL, ttlMs: 1_000_000 }));
       cluster.start(s3);
       await cluster.serving(s3);
       cluster.kill(s1, s2);
-      await cluster.givesUp(s3);
+      await cluster.stopsServing(s3);
       cluster.start(s1);
       await cluster.serving(s1, s3);
       assert.equal(cluster.leader, s3);
@@ -209,9 +209,9 @@ export const scenarios: readonly Scenario[] = [
     },
     mutants: [
       {
-        broken: "it deletes the node in its own tree",
+        bug: "it deletes the node in its own tree",
         file: "ensemble/leader-term.ts",
-        from: "server.sessionEnds.closeOrphaned();",
+        from: "server.sessionCloser.closeOrphaned();",
         to: "server.tree.removeOrphanedEphemerals();",
         fails: /all servers have the same digest|the tree differs|equal digest/,
       },
@@ -219,7 +219,7 @@ export const scenarios: readonly Scenario[] = [
   },
 ];
 
-async function stayAlive(cluster: Stage, client: RawClient, ms: number): Promise<void> {
+async function stayAlive(cluster: TestCluster, client: RawClient, ms: number): Promise<void> {
   for (let passed = 0; passed < ms; passed += 200) {
     client.send(ping);
     await cluster.pass(200);

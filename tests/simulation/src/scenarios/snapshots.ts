@@ -5,8 +5,8 @@ import { Storage } from "@vivarium/server/internal/storage";
 import { DataTree, SnapshotLoader } from "@vivarium/server/internal/tree";
 import type { ServerNode } from "../ensemble/server-node.ts";
 import type { Edit, Scenario } from "./scenario.ts";
-import { NOT_FROM_DISK, shortMemory } from "./short-memory.ts";
-import { Stage } from "./stage.ts";
+import { NO_SYNC_FROM_DISK, shortCommittedLog } from "./short-memory.ts";
+import { TestCluster } from "./stage.ts";
 
 const APPLY_MS = 20;
 
@@ -21,10 +21,10 @@ export const scenarios: readonly Scenario[] = [
   {
     about: ["election-waits-for-a-snapshot"],
     title: "a leader dies while the others write snapshots to slow disks",
-    async play(rules) {
-      const cluster = await Stage.open({ rules, config: () => ["snapCount=10"] });
+    async run(rules) {
+      const cluster = await TestCluster.open({ rules, config: () => ["snapCount=10"] });
       const [s1, s2, s3] = cluster.three;
-      const written = () => cluster.said(s1, "snapshot written") + cluster.said(s2, "snapshot written");
+      const written = () => cluster.countLogs(s1, "snapshot written") + cluster.countLogs(s2, "snapshot written");
       for (const server of cluster.three) cluster.disks.slow(server, 60_000, /snapshot/);
       const before = written();
       await cluster.writeMany(s3, "/n", 12);
@@ -32,11 +32,11 @@ export const scenarios: readonly Scenario[] = [
       await cluster.until("the others serve", () => s1.isServing && s2.role === "leader", 3000);
       assert.equal(written(), before, "the snapshots were still being written");
       await cluster.write(s1, "/next");
-      await cluster.agree();
+      await cluster.assertConverges();
     },
     mutants: [
       {
-        broken: "the election waits for the running snapshot",
+        bug: "the election waits for the running snapshot",
         file: "service/database.ts",
         from: "this.storage.abandonSnapshot(); await this.storage.drained();",
         to: "while (this.storage.snapshotRunning) await new Promise((resolve) => this.#options.ports.clock.setTimer(10, () => resolve(null)));",
@@ -47,24 +47,24 @@ export const scenarios: readonly Scenario[] = [
   {
     about: ["ZOOKEEPER-1549", "ZOOKEEPER-4837"],
     title: "a server has a snapshot of an uncommitted transaction",
-    async play(rules) {
-      const cluster = await Stage.open({ rules });
+    async run(rules) {
+      const cluster = await TestCluster.open({ rules });
       const [, , s3] = cluster.three;
       await cluster.write(s3, "/before");
-      await cluster.logAlone(s3, "/alone");
+      await cluster.logUncommitted(s3, "/alone");
       await cluster.pass(50);
       cluster.kill(s3);
-      await cluster.disks.at(s3, () => snapshotOfAll(cluster, s3));
+      await cluster.disks.withDisk(s3, () => snapshotOfAll(cluster, s3));
       assert.equal((await cluster.disks.filesWith(s3, "/alone")).length, 2);
-      await cluster.goOnWithout(s3);
+      await cluster.advanceEpochWithout(s3);
       cluster.start(s3);
       await cluster.serving(s3);
       assert.deepEqual(await cluster.disks.filesWith(s3, "/alone"), []);
-      await cluster.agree();
+      await cluster.assertConverges();
     },
     mutants: [
       {
-        broken: "TRUNC leaves snapshots alone",
+        bug: "TRUNC leaves snapshots alone",
         file: "storage/truncation.ts",
         from: "snapshots.filter((snapshot) => snapshot.zxid > zxid)",
         to: "[]",
@@ -75,25 +75,25 @@ export const scenarios: readonly Scenario[] = [
   {
     about: ["ZOOKEEPER-3104", "ZOOKEEPER-3589"],
     title: "a write is committed but not yet applied when a snapshot for a follower starts",
-    given: [shortMemory, slowToApply],
-    async play(rules) {
-      const cluster = await Stage.open({ rules, config: () => [NOT_FROM_DISK] });
+    given: [shortCommittedLog, slowToApply],
+    async run(rules) {
+      const cluster = await TestCluster.open({ rules, config: () => [NO_SYNC_FROM_DISK] });
       const [s1, , s3] = cluster.three;
       cluster.kill(s1);
       await cluster.disks.wipe(s1);
       await cluster.writeMany(s3, "/before", 3);
       cluster.start(s1);
       await cluster.holdBefore(s1, s3, ({ type }) => type === QuorumPacketType.ACKEPOCH);
-      await cluster.writeUnheard(s3, "/committed");
+      await cluster.writeWithoutWaiting(s3, "/committed");
       await cluster.pass(APPLY_MS / 2);
       cluster.heal();
       await cluster.serving(s1);
       assert.equal(await cluster.read(s1, "/committed"), "");
-      await cluster.agree();
+      await cluster.assertConverges();
     },
     mutants: [
       {
-        broken: "the snapshot is labeled with the last committed zxid",
+        bug: "the snapshot is labeled with the last committed zxid",
         file: "zab/learner-sync.ts",
         from: "const zxid = committedLog.keepAfter;",
         to: "const zxid = committedLog.last;",
@@ -104,9 +104,9 @@ export const scenarios: readonly Scenario[] = [
   {
     about: ["ZOOKEEPER-3642"],
     title: "the connection breaks between a snapshot and NEWLEADER",
-    given: [shortMemory],
-    async play(rules) {
-      const cluster = await Stage.open({ rules, config: () => [NOT_FROM_DISK] });
+    given: [shortCommittedLog],
+    async run(rules) {
+      const cluster = await TestCluster.open({ rules, config: () => [NO_SYNC_FROM_DISK] });
       const [s1, s2, s3] = cluster.three;
       cluster.kill(s1);
       await cluster.disks.wipe(s1);
@@ -123,16 +123,16 @@ export const scenarios: readonly Scenario[] = [
       cluster.powerOff(s1, s3);
       cluster.start(s1, s2);
       await cluster.serving(s1, s2);
-      await cluster.agree();
+      await cluster.assertConverges();
     },
     mutants: [{ without: "discardUnstoredSnapshot", fails: /a transaction follows the one before it/ }],
   },
   {
     about: ["ZOOKEEPER-2872"],
     title: "the power fails after transactions that follow a leader's snapshot",
-    given: [shortMemory],
-    async play(rules) {
-      const cluster = await Stage.open({ rules, config: () => [NOT_FROM_DISK] });
+    given: [shortCommittedLog],
+    async run(rules) {
+      const cluster = await TestCluster.open({ rules, config: () => [NO_SYNC_FROM_DISK] });
       const [s1, s2, s3] = cluster.three;
       cluster.kill(s1);
       await cluster.writeMany(s3, "/in-the-snapshot", 5);
@@ -143,11 +143,11 @@ export const scenarios: readonly Scenario[] = [
       cluster.powerOff(s1, s3);
       cluster.start(s1, s2);
       await cluster.serving(s1, s2);
-      await cluster.agree();
+      await cluster.assertConverges();
     },
     mutants: [
       {
-        broken: "the snapshot is not synced",
+        bug: "the snapshot is not synced",
         file: "storage/snapshot-writer.ts",
         from: "await file.write(gathered.written(), position); await file.datasync();",
         to: "await file.write(gathered.written(), position);",
@@ -158,18 +158,18 @@ export const scenarios: readonly Scenario[] = [
   {
     about: ["ZOOKEEPER-3781"],
     title: "a new ensemble restarts before its first periodic snapshot",
-    async play(rules) {
-      const cluster = await Stage.open({ rules });
+    async run(rules) {
+      const cluster = await TestCluster.open({ rules });
       const [s1, s2, s3] = cluster.three;
       await cluster.write(s3, "/n");
       cluster.kill(s1, s2, s3);
-      await cluster.agree();
+      await cluster.assertConverges();
     },
     mutants: [
       {
-        broken: "the initial empty snapshot is not written",
+        bug: "the initial empty snapshot is not written",
         file: "ensemble/quorum-peer.ts",
-        from: "if (needsSnapshot && !this.#isBlank) await database.takeSnapshot();",
+        from: "if (needsSnapshot && !this.#hasNoTrustedData) await database.takeSnapshot();",
         to: "",
         fails: /there is a log, but no snapshot to begin from/,
       },
@@ -178,8 +178,8 @@ export const scenarios: readonly Scenario[] = [
 ];
 
 /** Snapshots everything in the log, committed or not, as Apache's server used to do when it became leader. */
-async function snapshotOfAll(cluster: Stage, { machine }: ServerNode): Promise<void> {
-  const storage = await cluster.answer(
+async function snapshotOfAll(cluster: TestCluster, { machine }: ServerNode): Promise<void> {
+  const storage = await cluster.waitFor(
     Storage.open({
       disk: machine.disk,
       clock: machine.clock,
@@ -193,13 +193,13 @@ async function snapshotOfAll(cluster: Stage, { machine }: ServerNode): Promise<v
     }),
   );
   const options = { extendedTypes: false, emulate353Ttl: false, digest: true };
-  const { state } = await cluster.answer(
+  const { state } = await cluster.waitFor(
     storage.recover({
       createEmpty: () => new DataTree(options),
       createSink: (zxid: Zxid) => new SnapshotLoader(options, zxid),
       apply: (tree: DataTree, txn: Txn) => void tree.apply(txn),
     }),
   );
-  await cluster.answer(storage.takeSnapshot(state.snapshotSource()));
-  await cluster.answer(storage.close());
+  await cluster.waitFor(storage.takeSnapshot(state.snapshotSource()));
+  await cluster.waitFor(storage.close());
 }

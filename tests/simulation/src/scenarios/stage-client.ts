@@ -1,8 +1,8 @@
 import { ZooKeeper } from "@vivarium/client";
 import { Machine } from "../world/machine.ts";
-import type { World } from "../world/world.ts";
+import type { Simulation } from "../world/world.ts";
 
-export interface StageClientOptions {
+export interface ClusterClientOptions {
   readonly name: string;
   readonly address: string;
   readonly connectString: string;
@@ -14,11 +14,11 @@ export interface StageClientOptions {
 const SESSION_TIMEOUT_MS = 600_000;
 
 /** A client machine with one session, controlled by a scenario. */
-export class StageClient {
+export class ClusterClient {
   readonly machine: Machine;
   readonly zk: ZooKeeper;
 
-  constructor(sim: World, { name, address, connectString, session }: StageClientOptions) {
+  constructor(sim: Simulation, { name, address, connectString, session }: ClusterClientOptions) {
     this.machine = new Machine(sim, { name, address, clockRate: 1 });
     this.machine.boot();
     this.zk = new ZooKeeper(connectString, {

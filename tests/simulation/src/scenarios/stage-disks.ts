@@ -2,17 +2,17 @@ import type { DiskOperation } from "@vivarium/core/runtime";
 import type { DataFiles, ServerNode } from "../ensemble/server-node.ts";
 
 /** The part of the test cluster that the disk helpers need. */
-interface Stagehand {
+interface DiskOwner {
   readonly servers: readonly ServerNode[];
-  answer<T>(promise: Promise<T>): Promise<T>;
+  waitFor<T>(promise: Promise<T>): Promise<T>;
   powerOff(server: ServerNode): void;
 }
 
 /** Injects disk faults into a test cluster and inspects its files. */
-export class StageDisks {
-  readonly #cluster: Stagehand;
+export class ClusterDisks {
+  readonly #cluster: DiskOwner;
 
-  constructor(cluster: Stagehand) {
+  constructor(cluster: DiskOwner) {
     this.#cluster = cluster;
   }
 
@@ -20,11 +20,11 @@ export class StageDisks {
   crashAt(
     server: ServerNode,
     when: "before" | "after",
-    isIt: (operation: DiskOperation, path: string) => boolean,
+    matches: (operation: DiskOperation, path: string) => boolean,
   ): void {
     const { disk } = server.machine;
     const crash = (): void => this.#cluster.powerOff(server);
-    disk.crashPoint = { operationsLeft: 0, after: when === "after", crash, counts: isIt };
+    disk.crashPoint = { operationsLeft: 0, after: when === "after", crash, counts: matches };
   }
 
   /** Cuts the power right after the rename of this file has become durable. */
@@ -41,7 +41,7 @@ export class StageDisks {
     const { disk } = server.machine;
     disk.fault = (operation, path) => {
       const code = fails?.(operation, path) ?? null;
-      if (code !== null) server.excuse();
+      if (code !== null) server.allowErrors();
       return code;
     };
   }
@@ -58,7 +58,7 @@ export class StageDisks {
   }
 
   /** Runs `act` on the machine. A disk responds only to a running process, so one is started if needed. */
-  async at<T>({ machine }: ServerNode, act: () => Promise<T>): Promise<T> {
+  async withDisk<T>({ machine }: ServerNode, act: () => Promise<T>): Promise<T> {
     if (machine.runs) return act();
     machine.boot();
     const result = await act();
@@ -68,21 +68,21 @@ export class StageDisks {
 
   /** A copy of a server's data directory. */
   filesOf(server: ServerNode): Promise<DataFiles> {
-    return this.#cluster.answer(server.files());
+    return this.#cluster.waitFor(server.files());
   }
 
   /** Replaces the data directory of a server that is down. */
   putFiles(server: ServerNode, files: DataFiles): Promise<void> {
-    return this.#cluster.answer(server.putFiles(files));
+    return this.#cluster.waitFor(server.putFiles(files));
   }
 
   /** Empties the data directory. */
   wipe(server: ServerNode): Promise<void> {
-    return this.#cluster.answer(server.wipe());
+    return this.#cluster.waitFor(server.wipe());
   }
 
   /** Removes all disk faults. */
-  mend(): void {
+  clearFaults(): void {
     for (const { machine } of this.#cluster.servers) {
       machine.disk.fault = () => null;
       machine.disk.latencyMs = () => 0;

@@ -5,22 +5,22 @@ import { type QuorumPacket, zxidHex } from "@vivarium/core/protocol";
 import { SeededRandom } from "@vivarium/core/runtime";
 import { RawClient } from "@vivarium/test-support";
 import { checkTree } from "../checkers/check-tree.ts";
-import { Truth } from "../checkers/truth.ts";
+import { CommittedHistory } from "../checkers/truth.ts";
 import { violation } from "../checkers/violation.ts";
 import type { ServerNode } from "../ensemble/server-node.ts";
 import { CLIENT_PORT, clientAddress } from "../ensemble/zoo-cfg.ts";
 import { Machine } from "../world/machine.ts";
 import { Timeline } from "../world/timeline.ts";
-import { type StreamName, World } from "../world/world.ts";
-import { castServers, type StageOptions } from "./cast.ts";
+import { type StreamName, Simulation } from "../world/world.ts";
+import { createServers, type TestClusterOptions } from "./cast.ts";
 import { PacketGate } from "./packet-gate.ts";
-import { StageClient } from "./stage-client.ts";
-import { StageDisks } from "./stage-disks.ts";
+import { ClusterClient } from "./stage-client.ts";
+import { ClusterDisks } from "./stage-disks.ts";
 
 /** The time for an acknowledged write to reach all servers. */
-const SPREADING_MS = 5;
+const PROPAGATION_MS = 5;
 /** Longer than the maximum interval between election notifications. */
-const PATIENCE_MS = 130_000;
+const DEFAULT_TIMEOUT_MS = 130_000;
 
 /**
  * A cluster that scenarios control step by step: real servers and clients on simulated machines, with the simulator's
@@ -29,29 +29,29 @@ const PATIENCE_MS = 130_000;
  * A scenario calls `open`, then steps such as `kill`, `write` and `partition`, and ends with `assertConverges`. After a
  * violation, every method that waits throws it.
  */
-export class Stage {
-  readonly sim = new ForgetfulWorld(1, debugPrint);
+export class TestCluster {
+  readonly sim = new LossySimulation(1, debugPrint);
   readonly #time = new Timeline(this.sim);
-  readonly committedHistory = new Truth((found) => this.#time.report(found));
+  readonly committedHistory = new CommittedHistory((found) => this.#time.report(found));
   readonly servers: readonly ServerNode[];
-  readonly disks = new StageDisks(this);
+  readonly disks = new ClusterDisks(this);
   readonly #gate = new PacketGate(this.sim.network);
-  readonly #cuts: [Machine, Machine][] = [];
+  readonly #partitions: [Machine, Machine][] = [];
   /** The client for each server, valid until that server restarts. */
-  readonly #clients = new Map<ServerNode, { client: StageClient; life: number }>();
+  readonly #clients = new Map<ServerNode, { client: ClusterClient; startCount: number }>();
   /** The acknowledged writes: data by path. */
   readonly #acknowledged = new Map<string, string>();
   #clientCount = 0;
 
   /** Creates the cluster with all servers down. */
-  constructor(options: StageOptions) {
+  constructor(options: TestClusterOptions) {
     this.sim.loop.onError = (error) => this.#time.report(violation("programs do not throw", textOf(error)));
-    this.servers = castServers(this.sim, this.committedHistory, options);
+    this.servers = createServers(this.sim, this.committedHistory, options);
   }
 
   /** Creates a cluster and waits until all servers are serving. */
-  static async open(options: StageOptions): Promise<Stage> {
-    const cluster = new Stage(options);
+  static async open(options: TestClusterOptions): Promise<TestCluster> {
+    const cluster = new TestCluster(options);
     cluster.start(...cluster.servers);
     await cluster.serving();
     return cluster;
@@ -81,19 +81,19 @@ export class Stage {
     return this.#time.pass(ms);
   }
 
-  async until(what: string, isSo: () => boolean, patienceMs = PATIENCE_MS): Promise<void> {
-    await this.#time.pass(patienceMs, isSo);
-    assert.ok(isSo(), `${what}: not within ${patienceMs} ms`);
+  async until(what: string, condition: () => boolean, timeoutMs = DEFAULT_TIMEOUT_MS): Promise<void> {
+    await this.#time.pass(timeoutMs, condition);
+    assert.ok(condition(), `${what}: not within ${timeoutMs} ms`);
   }
 
   /** Advances time until the promise settles, and returns its result. */
-  async answer<T>(promise: Promise<T>): Promise<T> {
-    let isThere = false;
-    const there = (): void => {
-      isThere = true;
+  async waitFor<T>(promise: Promise<T>): Promise<T> {
+    let isSettled = false;
+    const onSettled = (): void => {
+      isSettled = true;
     };
-    promise.then(there, there);
-    await this.until("a reply", () => isThere);
+    promise.then(onSettled, onSettled);
+    await this.until("a reply", () => isSettled);
     return promise;
   }
 
@@ -113,56 +113,56 @@ export class Stage {
 
   /** Kills the processes. Their machines keep running. */
   kill(...servers: readonly ServerNode[]): void {
-    for (const server of servers) this.#lose(server, () => server.kill());
+    for (const server of servers) this.#takeDown(server, () => server.kill());
   }
 
   /** Cuts the power. All unsynced data is lost. */
   powerOff(...servers: readonly ServerNode[]): void {
-    for (const server of servers) this.#lose(server, () => server.powerOff());
+    for (const server of servers) this.#takeDown(server, () => server.powerOff());
   }
 
-  #lose(server: ServerNode, how: () => void): void {
+  #takeDown(server: ServerNode, how: () => void): void {
     this.sim.trace.add(server.name, "fault", "goes down");
     server.machine.disk.crashPoint = null;
     how();
   }
 
   /** Counts the server's trace lines that contain `text`. */
-  said(server: ServerNode, text: string): number {
+  countLogs(server: ServerNode, text: string): number {
     return this.sim.trace.lines.filter(({ who, what }) => who === server.name && what.includes(text)).length;
   }
 
   // --- Network
 
   /** Creates a two-way network partition between two servers. */
-  cut(a: ServerNode, b: ServerNode): void {
-    this.cutOneWay(a, b);
-    this.cutOneWay(b, a);
+  partition(a: ServerNode, b: ServerNode): void {
+    this.partitionOneWay(a, b);
+    this.partitionOneWay(b, a);
   }
 
-  cutOneWay(from: ServerNode, to: ServerNode): void {
-    this.sim.network.cut(from.machine, to.machine);
-    this.#cuts.push([from.machine, to.machine]);
+  partitionOneWay(from: ServerNode, to: ServerNode): void {
+    this.sim.network.partition(from.machine, to.machine);
+    this.#partitions.push([from.machine, to.machine]);
   }
 
   /** Partitions a server from all other servers. Its clients can still reach it. */
   isolate(server: ServerNode): void {
-    for (const other of this.servers) if (other !== server) this.cut(server, other);
+    for (const other of this.servers) if (other !== server) this.partition(server, other);
   }
 
   /** Waits until a partitioned server stops serving. */
-  givesUp(server: ServerNode): Promise<void> {
+  stopsServing(server: ServerNode): Promise<void> {
     return this.until(`${server.name} stops serving`, () => !server.isServing);
   }
 
   /** Isolates a server and sends it writes, which it logs but cannot commit. */
-  async logAlone(server: ServerNode, ...paths: string[]): Promise<void> {
+  async logUncommitted(server: ServerNode, ...paths: string[]): Promise<void> {
     this.isolate(server);
-    await this.writeUnheard(server, ...paths);
+    await this.writeWithoutWaiting(server, ...paths);
   }
 
   /** Waits until the other servers commit a write in a later epoch, then heals the network. */
-  async goOnWithout(server: ServerNode): Promise<void> {
+  async advanceEpochWithout(server: ServerNode): Promise<void> {
     const others = this.servers.filter((other) => other !== server);
     await this.serving(...others);
     await this.write(others.at(-1) as ServerNode, "/of-epoch-2");
@@ -171,7 +171,7 @@ export class Stage {
 
   heal(): void {
     this.#gate.open();
-    for (const [from, to] of this.#cuts.splice(0)) this.sim.network.heal(from, to);
+    for (const [from, to] of this.#partitions.splice(0)) this.sim.network.heal(from, to);
   }
 
   /** Resets the connections between two servers. Data in flight is lost. */
@@ -203,7 +203,7 @@ export class Stage {
     let held: QuorumPacket | null = null;
     this.#gate.closeBefore({ from: from.machine, to: to.machine }, isWanted, (packet) => {
       held = packet;
-      this.cutOneWay(from, to);
+      this.partitionOneWay(from, to);
     });
     return () => held;
   }
@@ -211,15 +211,15 @@ export class Stage {
   // --- Clients
 
   /** Connects a client that knows only this server. */
-  async connect(server: ServerNode, session?: ZooKeeper["session"]): Promise<StageClient> {
+  async connect(server: ServerNode, session?: ZooKeeper["session"]): Promise<ClusterClient> {
     const number = ++this.#clientCount;
-    const client = new StageClient(this.sim, {
+    const client = new ClusterClient(this.sim, {
       name: `c${number}`,
       address: clientAddress(number),
       connectString: `${server.machine.address}:${CLIENT_PORT}`,
       ...(session === undefined ? {} : { session }),
     });
-    await this.answer(client.zk.connected());
+    await this.waitFor(client.zk.connected());
     return client;
   }
 
@@ -229,7 +229,7 @@ export class Stage {
     const machine = new Machine(this.sim, { name: `c${number}`, address: clientAddress(number), clockRate: 1 });
     machine.boot();
     const connection = machine.network.connect({ host: server.machine.address, port });
-    return new RawClient(connection, () => this.pass(SPREADING_MS));
+    return new RawClient(connection, () => this.pass(PROPAGATION_MS));
   }
 
   /** Opens a raw connection and establishes or resumes a session. */
@@ -245,10 +245,10 @@ export class Stage {
   }
 
   /** Returns the server's client, creating a new one after each restart of the server. */
-  async #clientOf(server: ServerNode): Promise<StageClient> {
+  async #clientOf(server: ServerNode): Promise<ClusterClient> {
     const known = this.#clients.get(server);
-    const client = known?.life === server.starts ? known.client : await this.connect(server);
-    this.#clients.set(server, { client, life: server.starts });
+    const client = known?.startCount === server.starts ? known.client : await this.connect(server);
+    this.#clients.set(server, { client, startCount: server.starts });
     await this.until(`${server.name} has its client`, () => client.zk.state === "connected");
     return client;
   }
@@ -256,8 +256,8 @@ export class Stage {
   /** Creates or updates a node through a server, and waits for the acknowledgement. */
   async write(server: ServerNode, path: string, data = ""): Promise<void> {
     const { zk } = await this.#clientOf(server);
-    await this.answer(this.#written(zk, path, data));
-    await this.pass(SPREADING_MS);
+    await this.waitFor(this.#written(zk, path, data));
+    await this.pass(PROPAGATION_MS);
   }
 
   async #written(zk: ZooKeeper, path: string, data: string): Promise<void> {
@@ -273,7 +273,7 @@ export class Stage {
   }
 
   /** Sends writes without waiting. Any that are acknowledged later must survive. */
-  async writeUnheard(server: ServerNode, ...paths: string[]): Promise<void> {
+  async writeWithoutWaiting(server: ServerNode, ...paths: string[]): Promise<void> {
     const { zk } = await this.#clientOf(server);
     for (const path of paths) this.#written(zk, path, "").catch(() => {});
   }
@@ -281,8 +281,8 @@ export class Stage {
   /** Reads a node through a server. Returns null if the node does not exist. */
   async read(server: ServerNode, path: string): Promise<string | null> {
     const { zk } = await this.#clientOf(server);
-    if ((await this.answer(zk.exists(path))) === null) return null;
-    return Buffer.from((await this.answer(zk.getData(path))).data ?? []).toString();
+    if ((await this.waitFor(zk.exists(path))) === null) return null;
+    return Buffer.from((await this.waitFor(zk.getData(path))).data ?? []).toString();
   }
 
   // --- Final checks
@@ -291,17 +291,17 @@ export class Stage {
    * Removes all faults and starts all servers. They must converge on one history that contains every acknowledged
    * write, and still have it after a power failure of all servers.
    */
-  async agree(): Promise<void> {
+  async assertConverges(): Promise<void> {
     this.heal();
-    this.disks.mend();
+    this.disks.clearFaults();
     this.start(...this.servers);
-    await this.#serveTheSame();
+    await this.#assertSameState();
     this.powerOff(...this.servers);
     this.start(...this.servers);
-    await this.#serveTheSame();
+    await this.#assertSameState();
   }
 
-  async #serveTheSame(): Promise<void> {
+  async #assertSameState(): Promise<void> {
     await this.serving(...this.servers);
     const positions = (): Set<number> =>
       new Set(this.servers.map((server) => positionOf(server, this.committedHistory)));
@@ -311,12 +311,12 @@ export class Stage {
     );
     for (const { name, running } of this.servers) {
       checkTree(name, running.server.tree, this.committedHistory);
-      for (const [path, data] of this.#acknowledged) this.#mustHave(name, running.server.tree, path, data);
+      for (const [path, data] of this.#acknowledged) this.#assertHasNode(name, running.server.tree, path, data);
     }
-    this.#time.stopIfBroken();
+    this.#time.throwIfViolated();
   }
 
-  #mustHave(name: string, tree: ServerNode["running"]["server"]["tree"], path: string, data: string): void {
+  #assertHasNode(name: string, tree: ServerNode["running"]["server"]["tree"], path: string, data: string): void {
     const node = tree.nodes.findPath(path);
     if (node !== NONE && Buffer.from(tree.nodes.data(node) ?? []).toString() === data) return;
     this.#time.report(
@@ -328,7 +328,7 @@ export class Stage {
 const NONE = -1;
 
 /** The server's last transaction. A new leader's zxid is the start of its epoch, which is not a transaction. */
-function positionOf({ running }: ServerNode, committedHistory: Truth): number {
+function positionOf({ running }: ServerNode, committedHistory: CommittedHistory): number {
   return committedHistory.last(running.server.tree.lastProcessedZxid);
 }
 
@@ -340,9 +340,9 @@ function textOf(error: unknown): string {
 const debugPrint = process.env["SCENARIO_TRACE"] === "1" ? (line: string): void => console.log(line) : undefined;
 
 /** A simulation whose disks lose all unsynced data in a power failure. */
-class ForgetfulWorld extends World {
+class LossySimulation extends Simulation {
   override stream(name: StreamName): SeededRandom {
-    return name === "disk" ? new Forgetful(0) : super.stream(name);
+    return name === "disk" ? new AlwaysLoseRandom(0) : super.stream(name);
   }
 }
 
@@ -350,7 +350,7 @@ class ForgetfulWorld extends World {
  * Always picks the outcome that loses data. MemoryFile and MemoryDirectory draw from two outcomes (kept or lost) or
  * from three (all, some or nothing).
  */
-class Forgetful extends SeededRandom {
+class AlwaysLoseRandom extends SeededRandom {
   override int(below: number): number {
     return below === 2 ? 1 : 0;
   }

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import type { TestContext } from "node:test";
 import { drawSwarm, type SwarmOptions } from "../faults/swarm.ts";
 import type { SeedOptions, SeedReport } from "../run-seed.ts";
-import { World } from "../world/world.ts";
+import { Simulation } from "../world/world.ts";
 
 export interface Search {
   /** The seed that found the bug when the test was last updated. */
@@ -25,7 +25,7 @@ export async function findSeed(t: TestContext, search: Search): Promise<SeedOpti
   const { from, limit, optionsOf, suits = () => true, run, fails = /./ } = search;
   for (let seed = from, tried = 0; tried < limit; seed++) {
     const options = optionsOf(seed);
-    if (!suits(drawSwarm(new World(seed), { servers: 1, runSize: "mixed", ...options }))) continue;
+    if (!suits(drawSwarm(new Simulation(seed), { servers: 1, runSize: "mixed", ...options }))) continue;
     tried++;
     const { violation } = await run(options);
     if (violation === null || !fails.test(`${violation.rule}: ${violation.what}`)) continue;

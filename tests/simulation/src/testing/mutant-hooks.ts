@@ -12,7 +12,7 @@ const SERVICE_AND_ABOVE = [...SERVICE, "ensemble", "simulation"];
 const RECIPES = ["recipes", "simulation"];
 
 /** For each module that a mutant may edit: the modules to load again, which are itself and those that import it. */
-const FELT_IN: Readonly<Record<string, readonly string[]>> = {
+const AFFECTED_MODULES: Readonly<Record<string, readonly string[]>> = {
   protocol: [
     "protocol",
     "client",
@@ -42,17 +42,17 @@ type Next<Result> = (at: string, context: Context) => Promise<Result>;
 
 interface Mutant {
   readonly edits: readonly Edit[];
-  readonly rooms: ReadonlySet<string | undefined>;
+  readonly modules: ReadonlySet<string | undefined>;
 }
 
 let mutants: readonly Mutant[] = [];
 const sources = new Map<string, Promise<string>>();
 
 export function initialize(given: readonly (readonly Edit[])[]): void {
-  mutants = given.map((edits) => ({ edits, rooms: new Set(edits.flatMap(({ file }) => FELT_IN[roomOf(file)] ?? [])) }));
+  mutants = given.map((edits) => ({ edits, modules: new Set(edits.flatMap(({ file }) => AFFECTED_MODULES[moduleOf(file)] ?? [])) }));
 }
 
-const roomOf = (file: string): string => file.slice(0, file.indexOf("/"));
+const moduleOf = (file: string): string => file.slice(0, file.indexOf("/"));
 /** Turns the URL of a built file into the form that edits use, such as `zab/leader.ts` or `recipes/core/line.ts`. */
 const sourceName = (url: string): string =>
   url
@@ -64,7 +64,7 @@ const numberOf = (url: string | undefined): string | undefined => /\?mutant=(\d+
 export async function resolve(specifier: string, context: Context, next: Next<{ url: string }>) {
   const resolved = await next(specifier, context);
   const number = numberOf(context.parentURL);
-  if (number === undefined || !mutants[Number(number)]?.rooms.has(roomOf(sourceName(resolved.url)))) return resolved;
+  if (number === undefined || !mutants[Number(number)]?.modules.has(moduleOf(sourceName(resolved.url)))) return resolved;
   return { ...resolved, url: `${resolved.url}?mutant=${number}` };
 }
 

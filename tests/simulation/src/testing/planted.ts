@@ -1,20 +1,20 @@
 import { OpCode, type Stat, type Zxid } from "@vivarium/core/protocol";
 import { checkReads } from "../checkers/check-reads.ts";
 import { checkSafeWrites } from "../checkers/check-safe-writes.ts";
-import { checkHoldings, checkNothingLeft } from "../checkers/check-sessions.ts";
+import { checkLockExclusion, checkNothingLeft } from "../checkers/check-sessions.ts";
 import { checkSubtrees } from "../checkers/check-subtrees.ts";
 import { checkValues } from "../checkers/check-values.ts";
 import { checkWatches } from "../checkers/check-watches.ts";
 import { checkWrites } from "../checkers/check-writes.ts";
-import type { Committed, Effect } from "../checkers/committed.ts";
-import { Truth } from "../checkers/truth.ts";
+import type { CommittedTxn, Effect } from "../checkers/committed.ts";
+import { CommittedHistory } from "../checkers/truth.ts";
 import type { Violation } from "../checkers/violation.ts";
 import { History, type Operation, type SessionRecord } from "../workload/history.ts";
 
 /** Builds small histories by hand, valid or invalid, to test the checkers. */
-export class Planted {
+export class HistoryBuilder {
   readonly found: Violation[] = [];
-  readonly committedHistory = new Truth((found) => this.found.push(found));
+  readonly committedHistory = new CommittedHistory((found) => this.found.push(found));
   readonly history = new History();
   #nowMs = 0;
   #index = 0;
@@ -38,8 +38,8 @@ export class Planted {
     return session;
   }
 
-  commit(zxid: Zxid, given: Partial<Committed> = {}): void {
-    const txn: Committed = {
+  commit(zxid: Zxid, given: Partial<CommittedTxn> = {}): void {
+    const txn: CommittedTxn = {
       zxid,
       sessionId: 1n,
       cxid: 1,
@@ -69,7 +69,7 @@ export class Planted {
       index: this.#index++,
       session,
       invokedMs: ++this.#nowMs,
-      toldBefore: this.history.told,
+      maxSeenBefore: this.history.maxSeen,
       outcome: "ok",
       code: 0,
       returnedMs: ++this.#nowMs,
@@ -85,7 +85,7 @@ export class Planted {
     };
     session.operations.push(operation);
     this.history.operations.push(operation);
-    this.history.told = Math.max(this.history.told, operation.seen);
+    this.history.maxSeen = Math.max(this.history.maxSeen, operation.seen);
     return operation;
   }
 
@@ -93,14 +93,14 @@ export class Planted {
   write(session: SessionRecord, effect: Effect, given: Partial<Operation> = {}): Operation {
     const zxid = this.committedHistory.lastZxid + 1;
     const type = { create: OpCode.create2, setData: OpCode.setData, delete: OpCode.delete }[effect.kind];
-    const toldBefore = this.history.told;
+    const maxSeenBefore = this.history.maxSeen;
     this.commit(zxid, { sessionId: session.id, type, effects: [effect] });
     return this.call(session, {
       kind: effect.kind,
       path: effect.path,
       data: effect.kind === "delete" ? "" : effect.data,
       createdPath: effect.kind === "create" ? effect.path : "",
-      toldBefore,
+      maxSeenBefore,
       ...given,
     });
   }
@@ -140,7 +140,7 @@ export class Planted {
   }
 
   /** Runs the checkers and returns the distinct rules that were violated. */
-  judge({ linearizable = false }: { linearizable?: boolean } = {}): string[] {
+  check({ linearizable = false }: { linearizable?: boolean } = {}): string[] {
     const { history, committedHistory } = this;
     const placement = checkWrites(history, committedHistory);
     const states = checkReads({ history, committedHistory, placement }, { linearizable });
@@ -148,11 +148,11 @@ export class Planted {
     checkSubtrees({ history, committedHistory, placement, states });
     checkValues(history, committedHistory);
     checkSafeWrites(history, committedHistory);
-    checkHoldings(history.holdings, committedHistory);
+    checkLockExclusion(history.lockIntervals, committedHistory);
     return this.rules();
   }
 
-  judgeLeftovers(): string[] {
+  checkLeftovers(): string[] {
     checkNothingLeft(this.committedHistory);
     return this.rules();
   }

@@ -3,7 +3,7 @@ import { register } from "node:module";
 import { test } from "node:test";
 import type { Edit, Mutant, Scenario } from "../scenarios/scenario.ts";
 
-interface Plays {
+interface ScenarioModule {
   readonly scenarios: readonly Scenario[];
 }
 
@@ -12,19 +12,19 @@ interface Plays {
  *
  * @param testUrl the URL of "x.test.js"; the scenarios are imported from "x.js"
  */
-export async function tryScenarios(testUrl: string): Promise<void> {
+export async function testScenarios(testUrl: string): Promise<void> {
   const url = testUrl.replace(/\.test\.js$/, ".js");
-  const { scenarios } = (await import(url)) as Plays;
-  const casts: Edit[][] = [];
+  const { scenarios } = (await import(url)) as ScenarioModule;
+  const editSets: Edit[][] = [];
   for (const scenario of scenarios) {
-    add(scenario, scenario.title, null, ({ play }) => play({}));
+    add(scenario, scenario.title, null, ({ run }) => run({}));
     for (const mutant of scenario.mutants) {
       const rules = "without" in mutant ? { [mutant.without]: false } : {};
-      const title = `${scenario.title}: fails when ${sinOf(mutant)}`;
-      add(scenario, title, mutant, ({ play }) => assert.rejects(async () => play(rules, mutant.fails), mutant.fails));
+      const title = `${scenario.title}: fails when ${describeMutant(mutant)}`;
+      add(scenario, title, mutant, ({ run }) => assert.rejects(async () => run(rules, mutant.fails), mutant.fails));
     }
   }
-  register("./mutant-hooks.js", import.meta.url, { data: casts });
+  register("./mutant-hooks.js", import.meta.url, { data: editSets });
 
   function add(scenario: Scenario, title: string, mutant: Mutant | null, act: (it: Scenario) => unknown): void {
     const edits = editsOf(scenario, mutant);
@@ -32,9 +32,9 @@ export async function tryScenarios(testUrl: string): Promise<void> {
       test(title, async () => void (await act(scenario)));
       return;
     }
-    const number = casts.push(edits) - 1;
+    const number = editSets.push(edits) - 1;
     test(title, async () => {
-      const { scenarios } = (await import(`${url}?mutant=${number}`)) as Plays;
+      const { scenarios } = (await import(`${url}?mutant=${number}`)) as ScenarioModule;
       await act(scenarios.find(({ title }) => title === scenario.title) as Scenario);
     });
   }
@@ -46,6 +46,6 @@ function editsOf({ given = [] }: Scenario, mutant: Mutant | null): Edit[] {
   return edits.map(({ file, from, to }) => ({ file, from, to }));
 }
 
-function sinOf(mutant: Mutant): string {
-  return "without" in mutant ? `${mutant.without} is off` : mutant.broken;
+function describeMutant(mutant: Mutant): string {
+  return "without" in mutant ? `${mutant.without} is off` : mutant.bug;
 }

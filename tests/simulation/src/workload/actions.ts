@@ -5,7 +5,7 @@
 import { CreateMode } from "@vivarium/client";
 import type { Action, Actor } from "./actor.ts";
 import type { Operation } from "./history.ts";
-import { guaranteedAreGone, SAFE, safeWrite } from "./safe-writes.ts";
+import { guaranteedDeletesDone, SAFE, safeWrite } from "./safe-writes.ts";
 
 const REGISTERS = "/reg";
 export const KEYS = ["/reg/k0", "/reg/k1", "/reg/k2", "/reg/k3"];
@@ -140,24 +140,24 @@ const CLOCK_TOLERANCE = 0.01;
  */
 const lock: Action = async (actor) => {
   const { caller, rng } = actor;
-  const made = await caller.create(`${LOCKS}/l-`, { mode: CreateMode.EPHEMERAL_SEQUENTIAL });
+  const created = await caller.create(`${LOCKS}/l-`, { mode: CreateMode.EPHEMERAL_SEQUENTIAL });
   // The node may have been created, and would never be released.
-  if (made.outcome === "unknown") return actor.abandonSession();
-  if (made.outcome !== "ok") return;
-  const own = made.createdPath.slice(LOCKS.length + 1);
+  if (created.outcome === "unknown") return actor.abandonSession();
+  if (created.outcome !== "ok") return;
+  const own = created.createdPath.slice(LOCKS.length + 1);
   for (let round = 0; round < LOCK_ROUNDS; round++) {
     const remainingMs = caller.session.remainingMs();
     const list = await caller.getChildren(LOCKS);
     if (list.outcome !== "ok" || !list.children.includes(own)) break;
     const before = list.children[list.children.indexOf(own) - 1];
     if (before === undefined) {
-      await hold(actor, made.createdPath, remainingMs);
+      await hold(actor, created.createdPath, remainingMs);
       break;
     }
     const watched = await caller.exists(`${LOCKS}/${before}`, { watch: true });
     if (watched.stat !== null) await actor.watchOrSleep(rng.ms(LOCK_WAIT_MS / 2, LOCK_WAIT_MS));
   }
-  const released = await caller.delete(made.createdPath);
+  const released = await caller.delete(created.createdPath);
   if (released.outcome === "unknown" || released.outcome === "unsent") await actor.abandonSession();
 };
 
@@ -204,12 +204,12 @@ export const ACTIONS: Readonly<Record<string, { readonly action: Action; readonl
 };
 
 /** Syncs and reads every node once more. This must succeed after the faults have ended. */
-export async function lookAround(actor: Actor): Promise<boolean> {
+export async function finalRead(actor: Actor): Promise<boolean> {
   const { caller } = actor;
   const calls = [caller.sync()];
   for (const path of [...KEYS, ...COUNTERS, ...ACCOUNTS]) calls.push(caller.getData(path));
   for (const path of DIRECTORIES) calls.push(caller.getChildren(path));
   const results = await Promise.all(calls);
   const isAnswered = results.every(({ outcome }) => outcome === "ok" || outcome === "refused");
-  return isAnswered && (await guaranteedAreGone(actor));
+  return isAnswered && (await guaranteedDeletesDone(actor));
 }

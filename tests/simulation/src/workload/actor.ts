@@ -1,19 +1,19 @@
 /** The context in which an action runs. */
-import type { Dice } from "../world/dice.ts";
+import type { Rng } from "../world/dice.ts";
 import type { Caller } from "./caller.ts";
-import type { History, Holding } from "./history.ts";
+import type { History, LockInterval } from "./history.ts";
 
 export interface Actor {
   readonly caller: Caller;
   readonly history: History;
-  readonly rng: Dice;
+  readonly rng: Rng;
   readonly nowMs: () => number;
   readonly sleep: (ms: number) => Promise<void>;
   /** Resolves at the next watch event, or after `ms`. */
   readonly watchOrSleep: (ms: number) => Promise<void>;
   /** Closes the session, so that the client opens a new one. */
   readonly abandonSession: () => Promise<void>;
-  readonly held: (holding: Holding) => void;
+  readonly held: (holding: LockInterval) => void;
   /**
    * How long a follower that has lost its leader keeps replying to clients whose sessions may expire, in milliseconds.
    */

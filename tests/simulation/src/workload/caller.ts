@@ -14,7 +14,7 @@ import {
   type ZooKeeper,
 } from "@vivarium/client";
 import { errorName, zxidHex } from "@vivarium/core/protocol";
-import type { World } from "../world/world.ts";
+import type { Simulation } from "../world/world.ts";
 import type { History, Operation, Part, Request, SessionRecord, SubtreeWatch, WatchRecord } from "./history.ts";
 
 const PLAIN: Request = {
@@ -30,7 +30,7 @@ const PLAIN: Request = {
 };
 
 export interface CallerOptions {
-  sim: World;
+  sim: Simulation;
   history: History;
   session: SessionRecord;
   zk: ZooKeeper;
@@ -43,7 +43,7 @@ export interface CallerOptions {
 export class Caller {
   readonly zk: ZooKeeper;
   readonly session: SessionRecord;
-  readonly #sim: World;
+  readonly #sim: Simulation;
   readonly #history: History;
   /** Called at each watch event. */
   onWatch: () => void = () => {};
@@ -174,7 +174,7 @@ export class Caller {
     const history = this.#history;
     const record: SubtreeWatch = {
       path,
-      askedAt: zk.session.lastZxid ?? 0,
+      requestedAt: zk.session.lastZxid ?? 0,
       setAt: 0,
       connection: session.connections,
       closedOrder: 0,
@@ -256,7 +256,7 @@ export class Caller {
       index: history.operations.length,
       session,
       invokedMs: this.#sim.loop.nowMs,
-      toldBefore: history.told,
+      maxSeenBefore: history.maxSeen,
       outcome: "pending",
       code: 0,
       returnedMs: 0,
@@ -283,7 +283,7 @@ export class Caller {
     operation.connection = this.session.connections;
     operation.seen = this.zk.session.lastZxid ?? 0;
     if (operation.outcome !== "unknown" && operation.outcome !== "unsent") {
-      this.#history.told = Math.max(this.#history.told, operation.seen);
+      this.#history.maxSeen = Math.max(this.#history.maxSeen, operation.seen);
     }
     trace.add(this.session.name, "reply", `#${operation.index} ${outcomeText(operation)}`);
   }

@@ -1,13 +1,13 @@
 import { checkReads } from "../checkers/check-reads.ts";
 import { checkSafeWrites } from "../checkers/check-safe-writes.ts";
-import { checkExpiry, checkHoldings } from "../checkers/check-sessions.ts";
+import { checkExpiry, checkLockExclusion } from "../checkers/check-sessions.ts";
 import { checkSubtrees } from "../checkers/check-subtrees.ts";
 import { checkValues } from "../checkers/check-values.ts";
 import { checkWatches } from "../checkers/check-watches.ts";
 import { checkWrites } from "../checkers/check-writes.ts";
 import { History } from "./history.ts";
 import { SimClient } from "./sim-client.ts";
-import type { ClientPlace, Workload, WorkloadOptions, WorldClient } from "./workload.ts";
+import type { ClientIdentity, Workload, WorkloadOptions, WorkloadClient } from "./workload.ts";
 
 /** A workload of clients that make plain API calls. Every call is recorded for the checkers. */
 export class CallsWorkload implements Workload {
@@ -18,7 +18,7 @@ export class CallsWorkload implements Workload {
     this.#options = options;
   }
 
-  makeClient(place: ClientPlace): WorldClient {
+  makeClient(place: ClientIdentity): WorkloadClient {
     const { sim, swarm, connectString, detectors, leaderLagMs, threw } = this.#options;
     const { sessionTimeoutMs, thinkMs, preparedAtOnce, actions } = swarm;
     return new SimClient({
@@ -48,7 +48,7 @@ export class CallsWorkload implements Workload {
     return null;
   }
 
-  judge(): void {
+  check(): void {
     const { committedHistory, swarm } = this.#options;
     const history = this.#history;
     const placement = checkWrites(history, committedHistory);
@@ -57,7 +57,7 @@ export class CallsWorkload implements Workload {
     checkSubtrees({ history, committedHistory, placement, states });
     checkValues(history, committedHistory);
     checkSafeWrites(history, committedHistory);
-    checkHoldings(history.holdings, committedHistory);
+    checkLockExclusion(history.lockIntervals, committedHistory);
   }
 
   counts(): { operations: number; acknowledged: number } {

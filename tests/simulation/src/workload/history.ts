@@ -51,7 +51,7 @@ export interface Operation extends Request {
   readonly session: SessionRecord;
   readonly invokedMs: number;
   /** The highest zxid that any client had seen when the call started. */
-  readonly toldBefore: Zxid;
+  readonly maxSeenBefore: Zxid;
   outcome: Outcome;
   /** The protocol error code, if the call failed. */
   code: number;
@@ -93,7 +93,7 @@ export interface WatchEventRecord {
 export interface SubtreeWatch {
   readonly path: string;
   /** The session's last zxid when it requested the watch. `setAt` is its last zxid when it got the reply. */
-  readonly askedAt: Zxid;
+  readonly requestedAt: Zxid;
   setAt: Zxid;
   readonly connection: number;
   /** The position among all returns and events at which the watch ended. 0 while it is active. */
@@ -138,7 +138,7 @@ export interface SessionRecord {
 }
 
 /** An interval of simulated time in which a client believed that it held a lock. */
-export interface Holding {
+export interface LockInterval {
   readonly session: string;
   readonly path: string;
   readonly fromMs: number;
@@ -150,9 +150,9 @@ export class History {
   readonly operations: Operation[] = [];
   readonly safeWrites: SafeWrite[] = [];
   readonly sessions: SessionRecord[] = [];
-  readonly holdings: Holding[] = [];
+  readonly lockIntervals: LockInterval[] = [];
   /** The highest zxid that any client has seen. */
-  told: Zxid = 0;
+  maxSeen: Zxid = 0;
   #order = 0;
 
   nextOrder(): number {

@@ -1,33 +1,33 @@
 import { NoNodeError, NotReadOnlyError, type Stat, ZooKeeper } from "@vivarium/client";
 import { text } from "../checkers/committed.ts";
 import { violation } from "../checkers/violation.ts";
-import type { Dice } from "../world/dice.ts";
+import type { Rng } from "../world/dice.ts";
 import { Machine } from "../world/machine.ts";
-import type { ClientPlace, WorkloadOptions, WorldClient } from "./workload.ts";
+import type { ClientIdentity, WorkloadOptions, WorkloadClient } from "./workload.ts";
 
 /** A node that is never created. */
-const NOBODY = "/absent";
+const MISSING_PATH = "/absent";
 
 /**
  * A read-only client, which also accepts a server without a quorum. Such a server may return stale or uncommitted data,
  * so the other checkers do not apply. This client checks that the data was written at some point and that writes are
  * rejected. After the faults end, it must return to a server with a quorum automatically.
  */
-export class ReaderClient implements WorldClient {
+export class ReaderClient implements WorkloadClient {
   readonly machine: Machine;
   readonly prepared = false;
   /** Always 0, so that its sessions are never duplicated. */
   readonly sessionId = 0n;
   finished = false;
-  readonly #options: ClientPlace & WorkloadOptions;
-  readonly #rng: Dice;
+  readonly #options: ClientIdentity & WorkloadOptions;
+  readonly #rng: Rng;
   #zk: ZooKeeper | null = null;
   #isFinishing = false;
-  #lives = 0;
+  #starts = 0;
   /** The number of session events so far. */
   #events = 0;
 
-  constructor(options: ClientPlace & WorkloadOptions) {
+  constructor(options: ClientIdentity & WorkloadOptions) {
     const { sim, name, address, clockRate } = options;
     this.#options = options;
     this.#rng = sim.rng("modes");
@@ -51,7 +51,7 @@ export class ReaderClient implements WorldClient {
       backoff: { maxMs: 2000 },
       clock: this.machine.clock,
       network: this.machine.network,
-      random: sim.stream("programs").fork(`${this.name}.${++this.#lives}`),
+      random: sim.stream("programs").fork(`${this.name}.${++this.#starts}`),
       onSessionEvent: ({ type }) => {
         this.#events++;
         sim.trace.add(this.name, "session", type);
@@ -79,9 +79,9 @@ export class ReaderClient implements WorldClient {
   async #read(zk: ZooKeeper): Promise<void> {
     while (!this.finished) {
       await this.#readOne(zk);
-      await this.#writeNothing(zk);
+      await this.#probeWrite(zk);
       if (this.#isFinishing && zk.state === "connected")
-        this.finished = (await answerOf(zk.sync("/").then(() => true))) ?? false;
+        this.finished = (await resultOf(zk.sync("/").then(() => true))) ?? false;
       await this.#sleep(this.#rng.waitMs(this.#options.swarm.thinkMs));
     }
   }
@@ -91,14 +91,14 @@ export class ReaderClient implements WorldClient {
   }
 
   async #readOne(zk: ZooKeeper): Promise<void> {
-    const names = (await answerOf(zk.getChildren("/")))?.children ?? [];
+    const names = (await resultOf(zk.getChildren("/")))?.children ?? [];
     if (names.length === 0) return;
     const path = `/${this.#rng.pick(names)}`;
-    const found = await answerOf(zk.getData(path));
-    if (found !== undefined) this.#judge(path, found);
+    const found = await resultOf(zk.getData(path));
+    if (found !== undefined) this.#checkRead(path, found);
   }
 
-  #judge(path: string, { data, stat }: { data: Uint8Array | null; stat: Stat }): void {
+  #checkRead(path: string, { data, stat }: { data: Uint8Array | null; stat: Stat }): void {
     const { committedHistory } = this.#options;
     if (stat.mzxid === 0) return;
     const value = text(data);
@@ -109,22 +109,22 @@ export class ReaderClient implements WorldClient {
   }
 
   /** Writes to a missing node. A server with a quorum must return NoNode, and one without must return NotReadOnly. */
-  async #writeNothing(zk: ZooKeeper): Promise<void> {
+  async #probeWrite(zk: ZooKeeper): Promise<void> {
     const { state } = zk;
     const events = this.#events;
-    const error = await zk.setData(NOBODY, "").then(
+    const error = await zk.setData(MISSING_PATH, "").then(
       () => null,
       (reason: unknown) => reason,
     );
     if (this.#events !== events) return;
     const isWrong = state === "readOnly" ? error instanceof NoNodeError : error instanceof NotReadOnlyError;
     if (error !== null && !isWrong) return;
-    const what = `${this.name} is ${state}, and a write of ${NOBODY} is answered with ${error ?? "success"}`;
+    const what = `${this.name} is ${state}, and a write of ${MISSING_PATH} is answered with ${error ?? "success"}`;
     this.#options.committedHistory.report(violation("a server accepts writes only with a quorum", what, this.name));
   }
 }
 
 /** Returns undefined if the call fails. */
-function answerOf<T>(answer: Promise<T>): Promise<T | undefined> {
-  return answer.catch(() => undefined);
+function resultOf<T>(call: Promise<T>): Promise<T | undefined> {
+  return call.catch(() => undefined);
 }

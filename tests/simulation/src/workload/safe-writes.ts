@@ -61,7 +61,7 @@ const remove: Action = async ({ caller, rng }) => {
 export const safeWrite: Action = (actor) => (actor.rng.chance(0.7) ? write(actor) : remove(actor));
 
 /** Whether all guaranteed deletes of this session have completed. */
-export async function guaranteedAreGone({ caller }: Actor): Promise<boolean> {
+export async function guaranteedDeletesDone({ caller }: Actor): Promise<boolean> {
   const found = await Promise.all(caller.session.guaranteedDeletes.map((path) => caller.exists(path)));
   return found.every(({ outcome, stat }) => outcome === "ok" && stat === null);
 }

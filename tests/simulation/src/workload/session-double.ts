@@ -2,14 +2,14 @@ import { encode } from "@vivarium/core/jute";
 import { CreateRequest, ErrorCode, OPEN_ACL_UNSAFE, OpCode, sessionPassword } from "@vivarium/core/protocol";
 import { RawClient, type Reply, type Request, raw, remove, setData } from "@vivarium/test-support";
 import { CLIENT_PORT } from "../ensemble/zoo-cfg.ts";
-import type { Dice } from "../world/dice.ts";
+import type { Rng } from "../world/dice.ts";
 import { Machine } from "../world/machine.ts";
-import type { World } from "../world/world.ts";
+import type { Simulation } from "../world/world.ts";
 
 /** The prefix of the nodes that only duplicate sessions create. */
-export const DOUBLE_PREFIX = "/double-";
+export const DUPLICATE_PREFIX = "/double-";
 
-interface Ask {
+interface Probe {
   readonly request: Request;
   /** The path of the node that the request creates. Null if the request must fail. */
   readonly creates: string | null;
@@ -25,15 +25,15 @@ const BURST = 12;
  *
  * @see checkDuplicateSessions
  */
-export class SessionDouble {
+export class DuplicateSession {
   readonly name: string;
   readonly #machine: Machine;
   readonly #client: RawClient;
-  readonly #asked = new Map<number, Ask>();
+  readonly #sent = new Map<number, Probe>();
 
   constructor(options: {
-    sim: World;
-    rng: Dice;
+    sim: Simulation;
+    rng: Rng;
     number: number;
     host: string;
     sessionId: bigint;
@@ -49,16 +49,16 @@ export class SessionDouble {
     this.#client = new RawClient(this.#machine.network.connect({ host, port: CLIENT_PORT }));
     this.#client.sendHello({ sessionId, passwd: sessionPassword(sessionId), timeOut: timeoutMs });
     for (let xid = firstXid; xid < firstXid + BURST; xid++) {
-      const ask = drawAsk(rng, `${DOUBLE_PREFIX}${number}-${xid}`);
-      this.#asked.set(xid, ask);
-      this.#client.send(ask.request, xid);
+      const probe = drawProbe(rng, `${DUPLICATE_PREFIX}${number}-${xid}`);
+      this.#sent.set(xid, probe);
+      this.#client.send(probe.request, xid);
     }
   }
 
-  get answers(): readonly { readonly ask: Ask; readonly reply: Reply }[] {
+  get results(): readonly { readonly probe: Probe; readonly reply: Reply }[] {
     return this.#client.replies.flatMap((reply) => {
-      const ask = this.#asked.get(reply.xid);
-      return ask === undefined ? [] : [{ ask, reply }];
+      const probe = this.#sent.get(reply.xid);
+      return probe === undefined ? [] : [{ probe, reply }];
     });
   }
 
@@ -68,8 +68,8 @@ export class SessionDouble {
   }
 }
 
-function drawAsk(rng: Dice, path: string): Ask {
-  const choices: readonly Ask[] = [
+function drawProbe(rng: Rng, path: string): Probe {
+  const choices: readonly Probe[] = [
     {
       request: raw(OpCode.create2, encode(CreateRequest, { path, data: null, acl: OPEN_ACL_UNSAFE, flags: 0 })),
       creates: path,

@@ -1,16 +1,16 @@
 import { type SessionEvent, ZooKeeper } from "@vivarium/client";
 import type { Detectors } from "../faults/detectors.ts";
-import type { Dice } from "../world/dice.ts";
+import type { Rng } from "../world/dice.ts";
 import { Machine } from "../world/machine.ts";
-import type { World } from "../world/world.ts";
-import { ACTIONS, burst, lookAround, prepare } from "./actions.ts";
+import type { Simulation } from "../world/world.ts";
+import { ACTIONS, burst, finalRead, prepare } from "./actions.ts";
 import type { Action, Actor } from "./actor.ts";
 import { Caller } from "./caller.ts";
 import type { History, SessionRecord } from "./history.ts";
-import type { WorldClient } from "./workload.ts";
+import type { WorkloadClient } from "./workload.ts";
 
 export interface SimClientOptions {
-  sim: World;
+  sim: Simulation;
   history: History;
   name: string;
   address: string;
@@ -37,10 +37,10 @@ const OPEN_AGAIN_MS = 200;
  * A client machine that runs random actions one after another. It opens a new session when the current one is abandoned
  * or expires. After `finish`, it reads all nodes once more and stops.
  */
-export class SimClient implements WorldClient {
+export class SimClient implements WorkloadClient {
   readonly machine: Machine;
   readonly #options: SimClientOptions;
-  readonly #rng: Dice;
+  readonly #rng: Rng;
   /** Each action appears as many times as its weight. */
   readonly #actions: readonly Action[];
   #caller: Caller | null = null;
@@ -110,12 +110,12 @@ export class SimClient implements WorldClient {
 
   async #drive(): Promise<void> {
     while (!this.finished) {
-      await this.#liveOneSession();
+      await this.#runSession();
       await this.#sleep(OPEN_AGAIN_MS);
     }
   }
 
-  async #liveOneSession(): Promise<void> {
+  async #runSession(): Promise<void> {
     const caller = this.#open();
     try {
       await caller.zk.connected();
@@ -126,7 +126,7 @@ export class SimClient implements WorldClient {
     }
     const actor = this.#actorOf(caller);
     while (this.#isOpen(caller) && !this.finished) {
-      if (this.#phase === "finish") this.finished = await lookAround(actor);
+      if (this.#phase === "finish") this.finished = await finalRead(actor);
       else if (this.#phase === "prepare") await this.#prepare(actor);
       else await this.#rng.pick(this.#actions)(actor);
       await this.#sleep(this.#rng.waitMs(this.#options.thinkMs));
@@ -155,7 +155,7 @@ export class SimClient implements WorldClient {
       clock: this.machine.clock,
       network: this.machine.network,
       random: sim.stream("programs").fork(name),
-      onSessionEvent: (event) => this.#heard(session, zk, event),
+      onSessionEvent: (event) => this.#onSessionEvent(session, zk, event),
     });
     const session: SessionRecord = {
       name,
@@ -174,7 +174,7 @@ export class SimClient implements WorldClient {
     return this.#caller;
   }
 
-  #heard(session: SessionRecord, zk: ZooKeeper, event: SessionEvent): void {
+  #onSessionEvent(session: SessionRecord, zk: ZooKeeper, event: SessionEvent): void {
     if (event.type === "connected") {
       session.id = event.sessionId;
       session.connections++;
@@ -203,7 +203,7 @@ export class SimClient implements WorldClient {
         caller.session.closing = true;
         await caller.zk.close();
       },
-      held: (holding) => history.holdings.push(holding),
+      held: (holding) => history.lockIntervals.push(holding),
       leaderLagMs: this.#options.leaderLagMs,
     };
   }

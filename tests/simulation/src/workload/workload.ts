@@ -1,14 +1,14 @@
-import type { Truth } from "../checkers/truth.ts";
+import type { CommittedHistory } from "../checkers/truth.ts";
 import type { Detectors } from "../faults/detectors.ts";
 import type { SwarmOptions } from "../faults/swarm.ts";
 import type { Machine } from "../world/machine.ts";
-import type { World } from "../world/world.ts";
+import type { Simulation } from "../world/world.ts";
 
 /** Plain calls, recipes chosen by the seed, or named recipes such as "recipes:mutex,semaphore". */
 export type WorkloadChoice = "calls" | "recipes" | `recipes:${string}`;
 
 /** A client machine and its program. */
-export interface WorldClient {
+export interface WorkloadClient {
   readonly name: string;
   readonly machine: Machine;
   /** 0 for none. */
@@ -29,15 +29,15 @@ export interface WorldClient {
 }
 
 /** The properties that distinguish one client from another. */
-export interface ClientPlace {
+export interface ClientIdentity {
   readonly name: string;
   readonly address: string;
   readonly clockRate: number;
 }
 
 export interface WorkloadOptions {
-  readonly sim: World;
-  readonly committedHistory: Truth;
+  readonly sim: Simulation;
+  readonly committedHistory: CommittedHistory;
   readonly swarm: SwarmOptions;
   readonly detectors: Detectors;
   /** "10.0.0.1:2181,…" */
@@ -52,13 +52,13 @@ export interface WorkloadOptions {
 
 /** The interface between a run and its clients, which use either plain calls (`calls.ts`) or recipes (`../recipes`). */
 export interface Workload {
-  makeClient(place: ClientPlace): WorldClient;
+  makeClient(place: ClientIdentity): WorkloadClient;
   /** Called when a server expires a session. `isLocal` is true for a local session. */
   expired(sessionId: bigint, how: { readonly isLocal: boolean }): void;
   /** The paths that finished but still connected clients should have deleted, or null if there are none. */
   leftovers(): string | null;
   /** Checks the history at the end of the run. */
-  judge(): void;
+  check(): void;
   /** The number of operations attempted, and how many succeeded. */
   counts(): { readonly operations: number; readonly acknowledged: number };
 }

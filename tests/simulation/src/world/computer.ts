@@ -2,7 +2,7 @@
 import type { Clock } from "@vivarium/core/runtime";
 import type { Process } from "./event-loop.ts";
 
-export interface Computer {
+export interface MachineHandle {
   readonly name: string;
   readonly address: string;
   readonly clock: Clock;

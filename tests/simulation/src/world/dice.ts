@@ -5,7 +5,7 @@ const QUANTUM_MS = 1 / 16;
 const STEPS = 2 ** 30;
 
 /** Random choices and durations for faults and workloads, drawn from one stream of the seed. */
-export class Dice {
+export class Rng {
   readonly random: Random;
 
   constructor(random: SeededRandom) {
@@ -36,8 +36,8 @@ export class Dice {
 
   /** An exponentially distributed duration with the mean `meanMs`. */
   waitMs(meanMs: number): number {
-    const even = (this.random.int(STEPS) + 1) / STEPS;
-    return quantize(-meanMs * Math.log(even));
+    const uniform = (this.random.int(STEPS) + 1) / STEPS;
+    return quantize(-meanMs * Math.log(uniform));
   }
 }
 

@@ -1,6 +1,6 @@
-import { broken } from "@vivarium/core/base";
+import { unreachable } from "@vivarium/core/base";
 import type { Clock, Timer } from "@vivarium/core/runtime";
-import type { Computer } from "./computer.ts";
+import type { MachineHandle } from "./computer.ts";
 import type { EventLoop, Process } from "./event-loop.ts";
 
 /** A time in 2024, so that traces and Stats show realistic timestamps. */
@@ -8,37 +8,37 @@ export const WALL_START_MS = 1_720_000_000_000;
 
 /** The clock of one machine. It may drift, and its wall time may jump. */
 export class MachineClock implements Clock {
-  readonly #machine: Computer;
+  readonly #machine: MachineHandle;
   readonly #loop: EventLoop;
   readonly rate: number;
   #wallOffsetMs = WALL_START_MS;
-  #fault: { looks: number; readonly thrown: () => void; readonly process: Process } | null = null;
+  #fault: { clockReads: number; readonly onThrow: () => void; readonly process: Process } | null = null;
   /** A lower bound for the clock, so that rounding never makes a timer appear to fire early. */
   #shownMs = 0;
 
-  constructor(machine: Computer, loop: EventLoop, rate: number) {
+  constructor(machine: MachineHandle, loop: EventLoop, rate: number) {
     this.#machine = machine;
     this.#loop = loop;
     this.rate = rate;
   }
 
   /** Makes the `clockReads`-th read of the monotonic clock throw, once. `onThrow` is called just before. */
-  plantFault(looks: number, thrown: () => void): void {
-    this.#fault = { looks, thrown, process: this.#machine.process };
+  injectError(clockReads: number, onThrow: () => void): void {
+    this.#fault = { clockReads, onThrow, process: this.#machine.process };
   }
 
   /** Cancels an injected error that has not been thrown yet. */
-  mend(): void {
+  clearFault(): void {
     this.#fault = null;
   }
 
   #mayThrow(): void {
     const fault = this.#fault;
-    if (fault === null || --fault.looks > 0) return;
+    if (fault === null || --fault.clockReads > 0) return;
     this.#fault = null;
     if (fault.process !== this.#machine.process) return;
-    fault.thrown();
-    broken("an injected error");
+    fault.onThrow();
+    unreachable("an injected error");
   }
 
   monotonicMs(): number {

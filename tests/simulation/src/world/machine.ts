@@ -3,7 +3,7 @@ import { type EventLoop, Process } from "./event-loop.ts";
 import { MachineClock } from "./machine-clock.ts";
 import { SimDisk } from "./sim-disk.ts";
 import type { SimNetwork } from "./sim-network.ts";
-import type { World } from "./world.ts";
+import type { Simulation } from "./world.ts";
 
 export interface MachineOptions {
   /** As traces show it: "s1", "c2". */
@@ -32,9 +32,9 @@ export class Machine {
   process = new Process("nothing");
   /** A machine without power does not respond at all, not even to refuse a connection. */
   hasPower = false;
-  #lives = 0;
+  #boots = 0;
 
-  constructor(sim: World, { name, address, clockRate }: MachineOptions) {
+  constructor(sim: Simulation, { name, address, clockRate }: MachineOptions) {
     this.name = name;
     this.address = address;
     this.process.alive = false;
@@ -52,9 +52,9 @@ export class Machine {
   /** Starts a process, which owns all I/O on this machine from now on. */
   boot(): Process {
     if (this.runs) throw new Error(`${this.name} is already running`);
-    this.#lives++;
+    this.#boots++;
     this.hasPower = true;
-    this.process = new Process(`${this.name}#${this.#lives}`);
+    this.process = new Process(`${this.name}#${this.#boots}`);
     return this.process;
   }
 

@@ -1,19 +1,19 @@
 /** A simulated machine's clock, network and disk satisfy the same contracts as the Node.js implementations. */
 import { clockContract, diskContract, networkContract } from "@vivarium/test-support";
 import { Machine } from "./machine.ts";
-import { World } from "./world.ts";
+import { Simulation } from "./world.ts";
 
 function start() {
-  const sim = new World(1);
+  const sim = new Simulation(1);
   const machine = new Machine(sim, { name: "m", address: "10.0.0.1", clockRate: 1 });
   machine.boot();
   /** Runs the simulation until the promise settles. */
   const settle = async <T>(promise: Promise<T>): Promise<T> => {
     let isSettled = false;
-    const tell = (): void => {
+    const onSettled = (): void => {
       isSettled = true;
     };
-    promise.then(tell, tell);
+    promise.then(onSettled, onSettled);
     await sim.loop.run(() => isSettled);
     return promise;
   };
@@ -30,10 +30,10 @@ clockContract("a machine's clock", () => {
   return { clock: machine.clock, pass };
 });
 
-for (const lendsInput of [false, true]) {
-  networkContract(`a machine's network${lendsInput ? " with zero-copy input" : ""}`, () => {
+for (const zeroCopyReads of [false, true]) {
+  networkContract(`a machine's network${zeroCopyReads ? " with zero-copy input" : ""}`, () => {
     const { machine, settle } = start();
-    return { network: machine.network, host: machine.address, lendsInput, settle };
+    return { network: machine.network, host: machine.address, zeroCopyReads, settle };
   });
 }
 

@@ -1,4 +1,4 @@
-import { type Connection, takeBack } from "@vivarium/core/runtime";
+import { type Connection, poisonBorrowedChunk } from "@vivarium/core/runtime";
 import type { EventLoop, Process } from "./event-loop.ts";
 import type { Trace } from "./trace.ts";
 
@@ -10,12 +10,12 @@ export interface Link {
   delivered: number;
   readonly passes: ((to: SimConnection, bytes: Uint8Array) => number) | null;
   latencyMs(): number;
-  isCut(from: string, to: string): boolean;
+  isPartitioned(from: string, to: string): boolean;
   hasPower(address: string): boolean;
   forget(connection: SimConnection): void;
 }
 
-type Parcel =
+type Segment =
   | { readonly kind: "data"; readonly bytes: Uint8Array }
   /** The sender has closed its side (FIN). */
   | { readonly kind: "end" }
@@ -46,29 +46,29 @@ export class SimConnection implements Connection {
   isConnected = false;
   readonly #link: Link;
   readonly #process: Process;
-  readonly #lendsInput: boolean;
+  readonly #zeroCopyReads: boolean;
   #peer: SimConnection | null = null;
   /** True once the process is gone. Incoming data is answered with a reset if the machine has power. */
   #orphaned = false;
   #lastArrivalMs = 0;
   /** Written before the connection was established. */
-  readonly #early: Parcel[] = [];
+  readonly #early: Segment[] = [];
   /** Segments that have arrived but have not been passed to the process. */
-  readonly #inbox: Parcel[] = [];
+  readonly #inbox: Segment[] = [];
   /** Segments held back by a network partition. */
-  readonly #cutOff: Parcel[] = [];
+  readonly #heldBack: Segment[] = [];
   /** Bytes written here that the remote process has not received yet. */
   #unread = 0;
   #wantsDrain = false;
   #paused = false;
   #isAccepted = true;
-  #takes = false;
+  #isReadScheduled = false;
   #ended = false;
   #peerEnded = false;
 
-  constructor(link: Link, process: Process, local: { address: string; port: number }, lendsInput = false) {
+  constructor(link: Link, process: Process, local: { address: string; port: number }, zeroCopyReads = false) {
     this.#link = link;
-    this.#lendsInput = lendsInput;
+    this.#zeroCopyReads = zeroCopyReads;
     this.#process = process;
     this.localAddress = local.address;
     this.localPort = local.port;
@@ -90,7 +90,7 @@ export class SimConnection implements Connection {
 
   accepted(): void {
     this.#isAccepted = true;
-    this.#takeSoon();
+    this.#scheduleRead();
   }
 
   /** Notifies the connecting end that the connection is established. */
@@ -120,7 +120,7 @@ export class SimConnection implements Connection {
   resume(): void {
     if (!this.#paused) return;
     this.#paused = false;
-    this.#takeSoon();
+    this.#scheduleRead();
   }
 
   end(): void {
@@ -137,18 +137,18 @@ export class SimConnection implements Connection {
 
   // --- Transmission
 
-  #send(parcel: Parcel): void {
-    if (this.isConnected) this.#transmit(parcel);
-    else this.#early.push(parcel);
+  #send(segment: Segment): void {
+    if (this.isConnected) this.#transmit(segment);
+    else this.#early.push(segment);
   }
 
-  #transmit(parcel: Parcel): void {
+  #transmit(segment: Segment): void {
     const peer = this.#peer;
     if (peer === null) return;
     const { loop } = this.#link;
     const arrivesMs = Math.max(loop.nowMs + this.#link.latencyMs(), this.#lastArrivalMs);
     this.#lastArrivalMs = arrivesMs;
-    loop.schedule(arrivesMs, null, () => peer.#arrive(parcel));
+    loop.schedule(arrivesMs, null, () => peer.#arrive(segment));
   }
 
   /** A reset may overtake what was sent before it. */
@@ -157,40 +157,40 @@ export class SimConnection implements Connection {
     this.#transmit({ kind: "reset", error: failure("ECONNRESET", message) });
   }
 
-  #arrive(parcel: Parcel): void {
+  #arrive(segment: Segment): void {
     if (this.isClosed && !this.#orphaned) return;
-    if (this.#cutOff.length > 0 || this.#link.isCut(this.remoteAddress, this.localAddress)) {
-      this.#cutOff.push(parcel);
+    if (this.#heldBack.length > 0 || this.#link.isPartitioned(this.remoteAddress, this.localAddress)) {
+      this.#heldBack.push(segment);
       return;
     }
-    if (this.#link.passes !== null && parcel.kind === "data")
-      return this.#arriveInPart(parcel.bytes, this.#link.passes);
-    this.#deliver(parcel);
+    if (this.#link.passes !== null && segment.kind === "data")
+      return this.#arriveInPart(segment.bytes, this.#link.passes);
+    this.#deliver(segment);
   }
 
   #arriveInPart(bytes: Uint8Array, passes: NonNullable<Link["passes"]>): void {
     const count = passes(this, bytes);
-    if (count < bytes.length) this.#cutOff.push({ kind: "data", bytes: bytes.subarray(count) });
+    if (count < bytes.length) this.#heldBack.push({ kind: "data", bytes: bytes.subarray(count) });
     if (count > 0) this.#deliver({ kind: "data", bytes: bytes.subarray(0, count) });
   }
 
-  #deliver(parcel: Parcel): void {
-    if (this.#orphaned) return this.#answerForTheDead(parcel);
+  #deliver(segment: Segment): void {
+    if (this.#orphaned) return this.#resetFromOrphan(segment);
     // A reset discards unread data.
-    if (parcel.kind === "reset") this.#inbox.length = 0;
-    this.#inbox.push(parcel);
-    this.#takeSoon();
+    if (segment.kind === "reset") this.#inbox.length = 0;
+    this.#inbox.push(segment);
+    this.#scheduleRead();
   }
 
   /** Delivers the segments held back by a partition that has healed. */
   release(from: string, to: string): void {
     if (this.remoteAddress !== from || this.localAddress !== to) return;
-    for (const parcel of this.#cutOff.splice(0)) this.#arrive(parcel);
+    for (const segment of this.#heldBack.splice(0)) this.#arrive(segment);
   }
 
-  #answerForTheDead(parcel: Parcel): void {
+  #resetFromOrphan(segment: Segment): void {
     const peer = this.#peer;
-    if (peer === null || parcel.kind === "reset" || !this.#link.hasPower(this.localAddress)) return;
+    if (peer === null || segment.kind === "reset" || !this.#link.hasPower(this.localAddress)) return;
     this.#link.forget(this);
     const { loop } = this.#link;
     const error = failure("ECONNRESET", "the other end does not know this connection");
@@ -198,29 +198,29 @@ export class SimConnection implements Connection {
   }
 
   /** Passes received segments to the process, one event per segment. */
-  #takeSoon(): void {
-    if (this.#takes || this.#inbox.length === 0 || this.#paused || !this.#isAccepted) return;
-    this.#takes = true;
-    this.#link.loop.after(0, this.#process, this.#take);
+  #scheduleRead(): void {
+    if (this.#isReadScheduled || this.#inbox.length === 0 || this.#paused || !this.#isAccepted) return;
+    this.#isReadScheduled = true;
+    this.#link.loop.after(0, this.#process, this.#readNext);
   }
 
-  readonly #take = (): void => {
-    this.#takes = false;
+  readonly #readNext = (): void => {
+    this.#isReadScheduled = false;
     if (this.isClosed || this.#paused || !this.#isAccepted) return;
-    const parcel = this.#inbox.shift();
-    if (parcel === undefined) return;
+    const segment = this.#inbox.shift();
+    if (segment === undefined) return;
     this.#link.delivered++;
-    this.#receive(parcel);
-    this.#takeSoon();
+    this.#receive(segment);
+    this.#scheduleRead();
   };
 
-  #receive(parcel: Parcel): void {
-    switch (parcel.kind) {
+  #receive(segment: Segment): void {
+    switch (segment.kind) {
       case "data":
-        this.#link.trace.mix(parcel.bytes.length);
-        if (this.#peer !== null) this.#peer.#read(parcel.bytes.length);
-        this.onData(parcel.bytes);
-        if (this.#lendsInput) takeBack(parcel.bytes);
+        this.#link.trace.mix(segment.bytes.length);
+        if (this.#peer !== null) this.#peer.#read(segment.bytes.length);
+        this.onData(segment.bytes);
+        if (this.#zeroCopyReads) poisonBorrowedChunk(segment.bytes);
         break;
       case "established":
         this.isConnected = true;
@@ -233,7 +233,7 @@ export class SimConnection implements Connection {
         this.#closeIfBothEnded();
         break;
       case "reset":
-        this.#close(parcel.error);
+        this.#close(segment.error);
     }
   }
 
@@ -264,21 +264,21 @@ export class SimConnection implements Connection {
     const { loop } = this.#link;
     for (const end of [this, peer]) {
       if (end === null || end.isClosed || end.#orphaned) continue;
-      end.#dropUnderway();
+      end.#dropInFlight();
       loop.after(this.#link.latencyMs(), null, () => end.#close(failure("ECONNRESET", "the connection was reset")));
     }
   }
 
-  #dropUnderway(): void {
+  #dropInFlight(): void {
     this.#isAccepted = false;
     this.#inbox.length = 0;
-    this.#cutOff.length = 0;
+    this.#heldBack.length = 0;
   }
 
   /** Called when the process is gone. If `notifyPeer` is true, the machine is still running and sends a reset. */
-  orphan(told: boolean): void {
+  orphan(notifyPeer: boolean): void {
     if (this.isClosed) return;
-    if (told) {
+    if (notifyPeer) {
       this.#sendReset("the other end's program ended");
       this.#link.forget(this);
     }
@@ -291,7 +291,7 @@ export class SimConnection implements Connection {
     if (this.isClosed) return;
     this.isClosed = true;
     this.#inbox.length = 0;
-    this.#cutOff.length = 0;
+    this.#heldBack.length = 0;
     this.#link.forget(this);
     this.#link.loop.after(0, this.#process, () => this.onClose(error));
   }

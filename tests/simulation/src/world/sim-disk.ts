@@ -1,7 +1,7 @@
 import { type DiskOperation, MemoryDisk } from "@vivarium/core/runtime";
-import type { Computer } from "./computer.ts";
+import type { MachineHandle } from "./computer.ts";
 import type { Process } from "./event-loop.ts";
-import type { World } from "./world.ts";
+import type { Simulation } from "./world.ts";
 
 /** A power failure just before or after the disk operation that follows `operationsLeft` others. */
 export interface CrashPoint {
@@ -17,8 +17,8 @@ export interface CrashPoint {
  * failure. The code in faults/ decides which faults occur.
  */
 export class SimDisk extends MemoryDisk {
-  readonly #machine: Computer;
-  readonly #sim: World;
+  readonly #machine: MachineHandle;
+  readonly #sim: Simulation;
   /** How long an operation takes, in milliseconds. */
   latencyMs: (operation: DiskOperation, path: string) => number = () => 0;
   /** Extra latency for individual operations that stall while the rest of the disk works. */
@@ -28,7 +28,7 @@ export class SimDisk extends MemoryDisk {
   operations = 0;
   syncs = 0;
 
-  constructor(machine: Computer, sim: World) {
+  constructor(machine: MachineHandle, sim: Simulation) {
     super({ clock: machine.clock, random: sim.stream("disk") });
     this.#machine = machine;
     this.#sim = sim;

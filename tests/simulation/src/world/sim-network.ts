@@ -1,13 +1,13 @@
 import type { Connection, ConnectOptions, Listener, ListenOptions, Network } from "@vivarium/core/runtime";
-import type { Computer } from "./computer.ts";
-import type { Dice } from "./dice.ts";
+import type { MachineHandle } from "./computer.ts";
+import type { Rng } from "./dice.ts";
 import type { EventLoop, Process } from "./event-loop.ts";
 import { failure, type Link, SimConnection } from "./sim-connection.ts";
 import type { Trace } from "./trace.ts";
 
 interface Endpoint {
   readonly process: Process;
-  readonly lendsInput: boolean;
+  readonly zeroCopyReads: boolean;
   readonly onConnection: (connection: Connection) => void;
 }
 
@@ -28,11 +28,11 @@ const LAST_PORT = 65535;
 export class SimNetwork implements Link {
   readonly loop: EventLoop;
   readonly trace: Trace;
-  readonly rng: Dice;
-  readonly #machines = new Map<string, Computer>();
+  readonly rng: Rng;
+  readonly #machines = new Map<string, MachineHandle>();
   readonly #endpoints = new Map<string, Endpoint>();
   readonly #connections = new Set<SimConnection>();
-  readonly #cuts = new Set<string>();
+  readonly #partitions = new Set<string>();
   #nextPort = FIRST_EPHEMERAL_PORT;
   /** Shortest and longest time for bytes from one machine to another, in milliseconds. */
   latency = { fromMs: 0.25, toMs: 1 };
@@ -43,14 +43,14 @@ export class SimNetwork implements Link {
    */
   passes: ((to: SimConnection, bytes: Uint8Array) => number) | null = null;
 
-  constructor(loop: EventLoop, rng: Dice, trace: Trace) {
+  constructor(loop: EventLoop, rng: Rng, trace: Trace) {
     this.loop = loop;
     this.rng = rng;
     this.trace = trace;
   }
 
   /** The network as the programs of a machine see it. */
-  attach(machine: Computer): Network {
+  attach(machine: MachineHandle): Network {
     this.#machines.set(machine.address, machine);
     return {
       listen: (options, onConnection) => this.#listen(machine, options, onConnection),
@@ -65,21 +65,21 @@ export class SimNetwork implements Link {
   // --- Faults
 
   /** Creates a one-way network partition. */
-  cut(from: Computer, to: Computer): void {
-    this.#cuts.add(`${from.address} ${to.address}`);
+  partition(from: MachineHandle, to: MachineHandle): void {
+    this.#partitions.add(`${from.address} ${to.address}`);
   }
 
-  heal(from: Computer, to: Computer): void {
-    this.#cuts.delete(`${from.address} ${to.address}`);
+  heal(from: MachineHandle, to: MachineHandle): void {
+    this.#partitions.delete(`${from.address} ${to.address}`);
     for (const connection of [...this.#connections]) connection.release(from.address, to.address);
   }
 
-  isCut(from: string, to: string): boolean {
-    return this.#cuts.size > 0 && this.#cuts.has(`${from} ${to}`);
+  isPartitioned(from: string, to: string): boolean {
+    return this.#partitions.size > 0 && this.#partitions.has(`${from} ${to}`);
   }
 
   /** Resets the connections between two machines. Data in flight is lost. */
-  reset(a: Computer, b: Computer): number {
+  reset(a: MachineHandle, b: MachineHandle): number {
     let count = 0;
     for (const connection of [...this.#connections]) {
       const { localAddress: local, remoteAddress: remote } = connection;
@@ -91,7 +91,7 @@ export class SimNetwork implements Link {
   }
 
   /** Closes the listeners and connections of a process that has exited. */
-  closeAll(machine: Computer): void {
+  closeAll(machine: MachineHandle): void {
     this.#forgetListeners(machine);
     for (const connection of [...this.#connections]) {
       if (connection.localAddress === machine.address) connection.orphan(true);
@@ -99,14 +99,14 @@ export class SimNetwork implements Link {
   }
 
   /** Drops the listeners and connections of a machine that has lost power, without notifying the peers. */
-  silence(machine: Computer): void {
+  silence(machine: MachineHandle): void {
     this.#forgetListeners(machine);
     for (const connection of [...this.#connections]) {
       if (connection.localAddress === machine.address) connection.orphan(false);
     }
   }
 
-  #forgetListeners(machine: Computer): void {
+  #forgetListeners(machine: MachineHandle): void {
     for (const key of [...this.#endpoints.keys()]) {
       if (key.startsWith(`${machine.address} `)) this.#endpoints.delete(key);
     }
@@ -125,14 +125,14 @@ export class SimNetwork implements Link {
   // --- The Network interface
 
   async #listen(
-    machine: Computer,
+    machine: MachineHandle,
     options: ListenOptions,
     onConnection: (connection: Connection) => void,
   ): Promise<Listener> {
     const port = options.port === 0 ? this.#port() : options.port;
     const key = `${machine.address} ${port}`;
     if (this.#endpoints.has(key)) throw failure("EADDRINUSE", `${machine.address}:${port} is in use`);
-    const endpoint = { process: machine.process, lendsInput: options.lendsInput ?? false, onConnection };
+    const endpoint = { process: machine.process, zeroCopyReads: options.zeroCopyReads ?? false, onConnection };
     this.#endpoints.set(key, endpoint);
     const close = async (): Promise<void> => {
       if (this.#endpoints.get(key) === endpoint) this.#endpoints.delete(key);
@@ -146,12 +146,12 @@ export class SimNetwork implements Link {
     return port;
   }
 
-  #connect(machine: Computer, options: ConnectOptions): Connection {
+  #connect(machine: MachineHandle, options: ConnectOptions): Connection {
     const { host, port, timeoutMs } = options;
     const local = { address: machine.address, port: this.#port() };
-    const near = new SimConnection(this, machine.process, local, options.lendsInput);
+    const near = new SimConnection(this, machine.process, local, options.zeroCopyReads);
     this.#connections.add(near);
-    this.loop.after(this.latencyMs(), null, () => this.#knock(near, host, port));
+    this.loop.after(this.latencyMs(), null, () => this.#attemptConnect(near, host, port));
     if (timeoutMs !== undefined) {
       machine.clock.setTimer(timeoutMs, () => {
         if (!near.isConnected) near.fail("ETIMEDOUT", `not connected after ${timeoutMs} ms`);
@@ -161,10 +161,10 @@ export class SimNetwork implements Link {
   }
 
   /** Handles a connection attempt, and retries it while the host is unreachable. */
-  #knock(near: SimConnection, host: string, port: number): void {
+  #attemptConnect(near: SimConnection, host: string, port: number): void {
     if (near.isClosed) return;
-    if (this.isCut(near.localAddress, host) || this.isCut(host, near.localAddress) || !this.hasPower(host)) {
-      this.loop.after(CONNECT_AGAIN_MS, null, () => this.#knock(near, host, port));
+    if (this.isPartitioned(near.localAddress, host) || this.isPartitioned(host, near.localAddress) || !this.hasPower(host)) {
+      this.loop.after(CONNECT_AGAIN_MS, null, () => this.#attemptConnect(near, host, port));
       return;
     }
     const endpoint = this.#endpoints.get(`${host} ${port}`);
@@ -172,7 +172,7 @@ export class SimNetwork implements Link {
       this.loop.after(this.latencyMs(), null, () => near.fail("ECONNREFUSED", `connect ECONNREFUSED ${host}:${port}`));
       return;
     }
-    const far = new SimConnection(this, endpoint.process, { address: host, port }, endpoint.lendsInput);
+    const far = new SimConnection(this, endpoint.process, { address: host, port }, endpoint.zeroCopyReads);
     this.#connections.add(far);
     far.join(near);
     near.join(far);

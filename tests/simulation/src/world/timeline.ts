@@ -1,20 +1,20 @@
 import { type Violation, violation } from "../checkers/violation.ts";
-import type { World } from "./world.ts";
+import type { Simulation } from "./world.ts";
 
 /** Thrown by every waiting method once there is a violation. */
-export class Broken extends Error {}
+export class ViolationError extends Error {}
 
 /** No operation on a disk without faults takes this long. */
 const WORK_LIMIT_MS = 60_000;
 
 /** Advances simulated time for a seed or scenario, until a condition holds or the first violation is reported. */
 export class Timeline {
-  readonly #sim: World;
+  readonly #sim: Simulation;
   readonly #maxEvents: number;
   #violation: Violation | null = null;
 
   /** @param maxEvents more events than this in the whole run are a violation: the programs are in a loop */
-  constructor(sim: World, maxEvents = Number.POSITIVE_INFINITY) {
+  constructor(sim: Simulation, maxEvents = Number.POSITIVE_INFINITY) {
     this.#sim = sim;
     this.#maxEvents = maxEvents;
   }
@@ -29,8 +29,8 @@ export class Timeline {
     this.#sim.trace.add("-", "check", `${found.rule}: ${found.what}`);
   }
 
-  stopIfBroken(): void {
-    if (this.#violation !== null) throw new Broken(`${this.#violation.rule}: ${this.#violation.what}`);
+  throwIfViolated(): void {
+    if (this.#violation !== null) throw new ViolationError(`${this.#violation.rule}: ${this.#violation.what}`);
   }
 
   /** Advances time by `ms`, or until `done` returns true. */
@@ -41,14 +41,14 @@ export class Timeline {
     const isLooping = (): boolean => loop.count > this.#maxEvents;
     await loop.run(() => this.#violation !== null || done() || loop.nowMs >= endMs || isLooping());
     if (isLooping()) this.report(violation("messages do not multiply", `more than ${this.#maxEvents} events`));
-    this.stopIfBroken();
+    this.throwIfViolated();
   }
 
   /** Lets time pass until `done`. Reports a violation if that takes longer than `limitMs`. */
   async until(what: string, limitMs: number, done: () => boolean): Promise<void> {
     await this.pass(limitMs, done);
     if (!done()) this.report(violation("the system makes progress", `${what}: not within ${limitMs} ms`));
-    this.stopIfBroken();
+    this.throwIfViolated();
   }
 
   /** Lets time pass until an operator's work on a simulated machine is done. Reports a violation if it fails. */

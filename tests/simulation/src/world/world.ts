@@ -1,6 +1,6 @@
 import { poisonFreedMemory } from "@vivarium/core/base";
 import { SeededRandom } from "@vivarium/core/runtime";
-import { Dice } from "./dice.ts";
+import { Rng } from "./dice.ts";
 import { EventLoop } from "./event-loop.ts";
 import { SimNetwork } from "./sim-network.ts";
 import { Trace } from "./trace.ts";
@@ -32,7 +32,7 @@ export type StreamName =
   | "shutdown";
 
 /** The environment of a simulation: time, network, randomness and the trace. */
-export class World {
+export class Simulation {
   readonly loop = new EventLoop();
   readonly trace: Trace;
   readonly network: SimNetwork;
@@ -44,7 +44,7 @@ export class World {
     poisonFreedMemory(true);
     this.#seed = new SeededRandom(seed);
     this.trace = new Trace(this.loop, print);
-    this.network = new SimNetwork(this.loop, new Dice(this.stream("network")), this.trace);
+    this.network = new SimNetwork(this.loop, new Rng(this.stream("network")), this.trace);
   }
 
   stream(name: StreamName): SeededRandom {
@@ -56,7 +56,7 @@ export class World {
     return stream;
   }
 
-  rng(name: StreamName): Dice {
-    return new Dice(this.stream(name));
+  rng(name: StreamName): Rng {
+    return new Rng(this.stream(name));
   }
 }

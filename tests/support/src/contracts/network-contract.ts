@@ -6,7 +6,7 @@ import type { Connection, Network } from "@vivarium/core/runtime";
 export interface NetworkUnderTest {
   network: Network;
   host: string;
-  lendsInput?: boolean;
+  zeroCopyReads?: boolean;
   settle<T>(promise: Promise<T>): Promise<T>;
 }
 
@@ -31,13 +31,13 @@ function observe(connection: Connection) {
   return { connection, received, closed, receive };
 }
 
-async function pair({ network, host, lendsInput = false, settle }: NetworkUnderTest) {
+async function pair({ network, host, zeroCopyReads = false, settle }: NetworkUnderTest) {
   let accepted: (connection: Connection) => void = () => {};
   const far = new Promise<ReturnType<typeof observe>>((resolve) => {
     accepted = (connection) => resolve(observe(connection));
   });
-  const listener = await settle(network.listen({ host, port: 0, lendsInput }, (connection) => accepted(connection)));
-  const near = observe(network.connect({ host, port: listener.port, lendsInput }));
+  const listener = await settle(network.listen({ host, port: 0, zeroCopyReads: zeroCopyReads }, (connection) => accepted(connection)));
+  const near = observe(network.connect({ host, port: listener.port, zeroCopyReads: zeroCopyReads }));
   const connected = new Promise<void>((resolve) => {
     near.connection.onConnect = resolve;
   });

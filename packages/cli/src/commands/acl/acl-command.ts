@@ -40,7 +40,7 @@ export async function aclCommand({ line, terminal }: Invocation): Promise<ExitCo
     return ExitCode.ok;
   } catch (error) {
     if (!(error instanceof RequestError || error instanceof RolesError)) throw error;
-    terminal.complain(`vivarium acl: ${error.message}\n`);
+    terminal.printError(`vivarium acl: ${error.message}\n`);
     return ExitCode.unexpected;
   } finally {
     await zk.close();
@@ -70,7 +70,7 @@ async function check(
   if (path === ROLES_PATH)
     decisions = decisions.map((one) => (one.operation === "read" ? one : { ...one, isAllowed: false }));
   if (asJson) return terminal.print(`${JSON.stringify(decisions, null, 2)}\n`);
-  if (acl === undefined) terminal.complain(`${path} does not exist.\n`);
+  if (acl === undefined) terminal.printError(`${path} does not exist.\n`);
   const rows = decisions.map(({ operation, isAllowed, acl, role }) => [
     operation,
     isAllowed ? "yes" : "no",

@@ -34,10 +34,10 @@ export function decide(operation: string, perm: number, { path, acl, roles, ids 
   const registry = registryFor([
     ...ids,
     ...acl.map(({ id }) => id),
-    ...(roles?.about(path) ?? []).flatMap(({ members }) => members),
+    ...(roles?.rulesFor(path) ?? []).flatMap(({ members }) => members),
   ]);
   const entry = acl.find((one) => registry.checkACL([one], perm, ids));
-  const rule = roles?.about(path).find((one) => {
+  const rule = roles?.rulesFor(path).find((one) => {
     const asAcl = one.members.map((id) => ({ perms: one.perms, id }));
     return asAcl.length > 0 && registry.checkACL(asAcl, perm, ids);
   });

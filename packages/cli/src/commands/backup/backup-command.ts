@@ -13,7 +13,7 @@ import {
   rangeOf,
   takeBackup,
 } from "@vivarium/server/internal/backup";
-import { kept } from "@vivarium/server/internal/config";
+import { retention } from "@vivarium/server/internal/config";
 import { type CommandLine, type Invocation, UsageError } from "../../command-line.ts";
 import { ExitCode } from "../../exit-code.ts";
 import { ProgressLine } from "../../progress-line.ts";
@@ -92,7 +92,7 @@ function readPlan(line: CommandLine): Plan {
 
 function readRetention(text: string | undefined): Retention | undefined {
   if (text === undefined) return undefined;
-  const read = kept.parse(text);
+  const read = retention.parse(text);
   if ("problem" in read) throw new UsageError(`--keep ${text}: expected ${read.problem}.`);
   return read.value;
 }

@@ -1,13 +1,13 @@
 import { basename } from "node:path";
 import { CONFIG_PATH, type Member, parseMembership, zxidEpoch, zxidHex } from "@vivarium/core/protocol";
-import { isEveryAddress, NodeClock, NodeDisk } from "@vivarium/core/runtime";
+import { isWildcardAddress, NodeClock, NodeDisk } from "@vivarium/core/runtime";
 import {
   BackupError,
   BackupFolder,
   endOf,
-  findMoment,
+  findRestorePoint,
   loadBackup,
-  type Moment,
+  type RestorePoint,
   restoreDirectory,
 } from "@vivarium/server/internal/backup";
 import type { NewHistorySettings } from "@vivarium/server/internal/storage";
@@ -35,7 +35,7 @@ interface Plan {
   readonly folder: string;
   readonly to: string | SubtreeTarget;
   readonly allowsOtherEnsemble: boolean;
-  readonly restorePoint: Moment | undefined;
+  readonly restorePoint: RestorePoint | undefined;
   readonly backupName: string | undefined;
   readonly keyFile: string | undefined;
   readonly history: NewHistorySettings;
@@ -83,7 +83,7 @@ function requireSameEnsemble({ nodes }: DataTree, members: readonly Member[]): v
 const addressesOf = (members: readonly Member[]) =>
   members
     .flatMap(({ addresses }) => addresses)
-    .filter(({ host }) => !isEveryAddress(host))
+    .filter(({ host }) => !isWildcardAddress(host))
     .map(({ host, quorumPort }) => `${host}:${quorumPort}`);
 
 async function load({ folder: path, restorePoint, backupName, keyFile }: Plan, progress: ProgressLine) {
@@ -101,7 +101,7 @@ async function load({ folder: path, restorePoint, backupName, keyFile }: Plan, p
   if (chosen.length === 0 && backupName !== undefined) {
     throw new BackupError(`${path} has no backup ${backupName}`, "`vivarium backup list` shows the names.");
   }
-  const { backup, through, warnings } = await findMoment(chosen, restorePoint);
+  const { backup, through, warnings } = await findRestorePoint(chosen, restorePoint);
   for (const warning of warnings) progress.note(`Warning: ${warning}`);
   const { tree } = await loadBackup(backup, through, (file) => progress.bar(`reading ${file}`, 0));
   progress.clear();
@@ -144,7 +144,7 @@ function readTarget(line: CommandLine): string | SubtreeTarget {
   };
 }
 
-function readRestorePoint(text: string | undefined): Moment | undefined {
+function readRestorePoint(text: string | undefined): RestorePoint | undefined {
   if (text === undefined) return undefined;
   if (/^0x[0-9a-fA-F]+$/.test(text) && Number.isSafeInteger(Number(text))) return { zxid: Number(text) };
   const timeMs = /^\d{4}-\d\d-\d\d/.test(text) ? Date.parse(text) : Number.NaN;

@@ -58,7 +58,7 @@ export async function restoreSubtree(options: RestoreSubtreeOptions): Promise<Ex
     ]);
     const readable = (text: string) => text.replaceAll(file, "the backup");
     terminal.print(readable(outcome.printed));
-    if (outcome.errorText !== "") terminal.complain(readable(outcome.errorText));
+    if (outcome.errorText !== "") terminal.printError(readable(outcome.errorText));
     if (outcome.exitCode !== 0) return ExitCode.unexpected;
     if (!isConfirmed) terminal.print(`Nothing was changed. To apply these changes to ${hosts}, add --yes.\n`);
     return ExitCode.ok;
@@ -73,7 +73,7 @@ async function writeSubtree(snapshot: string, subtree: string, file: string): Pr
   const errors = new Collector();
   const below = subtree === "/" ? [] : ["-p", subtree];
   const exitCode = await runShell({
-    words: ["snapshot", snapshot, ...below],
+    args: ["snapshot", snapshot, ...below],
     input: Readable.from([]),
     output,
     errors,
@@ -119,7 +119,7 @@ async function inShell({ hosts, auth, identity }: RestoreSubtreeOptions, lines: 
   const isData = lines[0]?.startsWith("stat ") === true;
   const login = auth === undefined ? [] : [`addauth digest ${quoted(auth)}`];
   const exitCode = await runShell({
-    words: [hosts, "--yes", ...(isData ? ["--json"] : []), ...identity],
+    args: [hosts, "--yes", ...(isData ? ["--json"] : []), ...identity],
     input: Readable.from([...login, ...lines].map((line) => `${line}\n`)),
     output,
     errors,

@@ -85,7 +85,7 @@ test("a backup of a log with a zeroed sector fails, with or without a watermark"
 
 test("the age of the archive is known before its first run, and after the metrics are reset", async (t) => {
   const { config, server, folder } = await start(t);
-  const { stats } = server.facts();
+  const { stats } = server.status();
   const archive = openArchive(server, config, silentLogger, folder);
   stats.reset();
   assert.equal(typeof stats.archiveAgeMs?.(), "number");
@@ -107,7 +107,7 @@ test("the last backup with znodes is kept after clients have deleted them all", 
   const backUp = async () => (await run(backupCommand, dataDir, "--to", folder, "--full", "--keep", "1")).err;
   await backUp();
   for (const path of [...entries, "/log", "/other"]) await zk.delete(path);
-  await server.facts().takeSnapshot();
+  await server.status().takeSnapshot();
   assert.doesNotMatch(await backUp(), /Deleted/);
   assert.equal((await backUp()).match(/Deleted/g)?.length, 1, "only the other empty backup");
 });

@@ -8,8 +8,8 @@ import { readKey } from "./places.ts";
 export function openArchive(server: RunningServer, config: ServerConfig, logger: Logger, path: string): Archive {
   const disk = new NodeDisk();
   const clock = new NodeClock();
-  const origin = () => originOfServer(disk, config, () => server.facts());
-  const { stats } = server.facts();
+  const origin = () => originOfServer(disk, config, () => server.status());
+  const { stats } = server.status();
   const startedMs = clock.wallMs();
   stats.archiveAgeMs = () => Math.max(0, clock.wallMs() - (stats.archivedMs ?? startedMs));
   const { archiveIntervalMs, archiveRenewalMs, archiveKept, archiveKeyFile } = config;

@@ -3,7 +3,7 @@ import { stat } from "node:fs/promises";
 import { join } from "node:path";
 import { fourLetterWord } from "@vivarium/client";
 import { formatHostAndPort, type Member, type Zxid, zxidCounter } from "@vivarium/core/protocol";
-import { isEveryAddress } from "@vivarium/core/runtime";
+import { isWildcardAddress } from "@vivarium/core/runtime";
 import type { Origin, OriginStatus } from "@vivarium/server/internal/backup";
 import type { ServerConfig } from "@vivarium/server/internal/config";
 import { reachableAt } from "../reachable-at.ts";
@@ -67,7 +67,7 @@ export function statusFrom(own: SrvrResponse | null, others: readonly (SrvrRespo
 
 /** A member whose server line has no client port is assumed to use the same port as this one. */
 function clientAddressOf({ addresses, client }: Member, ownPort: number): string {
-  const isSpecific = client !== undefined && client.host !== "" && !isEveryAddress(client.host);
+  const isSpecific = client !== undefined && client.host !== "" && !isWildcardAddress(client.host);
   return formatHostAndPort({
     host: isSpecific ? client.host : (addresses[0]?.host ?? ""),
     port: client?.port ?? ownPort,

@@ -1,4 +1,4 @@
-import { fourLetterWord, type ServerView, type ViewOptions } from "@vivarium/client";
+import { fourLetterWord, type ServerView, type EnsembleViewOptions } from "@vivarium/client";
 
 /**
  * The information that a Vivarium or Apache ZooKeeper server reports through four-letter words. A field is empty if the
@@ -30,7 +30,7 @@ export interface ServerInfo {
 const WORDS = ["mntr", "conf", "hash", "envi", "dump", "cons"] as const;
 type Word = (typeof WORDS)[number];
 
-export async function queryServer(view: ServerView, options: Omit<ViewOptions, "hosts">): Promise<ServerInfo> {
+export async function queryServer(view: ServerView, options: Omit<EnsembleViewOptions, "hosts">): Promise<ServerInfo> {
   const answers = {} as Record<Word, string>;
   const refused: string[] = [];
   const restricted: string[] = [];
@@ -66,5 +66,5 @@ const pairs = (text: string, pattern: RegExp): [string, string][] =>
   [...text.matchAll(pattern)].map(([, name = "", value = ""]) => [name, value]);
 
 /** Returns "" on failure. The server's `view` already shows that it is unreachable. */
-const responseOf = (client: string, word: Word, options: Omit<ViewOptions, "hosts">): Promise<string> =>
+const responseOf = (client: string, word: Word, options: Omit<EnsembleViewOptions, "hosts">): Promise<string> =>
   fourLetterWord(client, word, options).catch(() => "");

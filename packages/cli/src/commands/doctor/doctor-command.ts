@@ -1,7 +1,7 @@
 import { readdir, stat } from "node:fs/promises";
 import { type ClientOptions, fourLetterWord, parseConnectString } from "@vivarium/client";
 import { formatHostAndPort } from "@vivarium/core/protocol";
-import { isEveryAddress, NodeDisk } from "@vivarium/core/runtime";
+import { isWildcardAddress, NodeDisk } from "@vivarium/core/runtime";
 import { versionDirectory } from "@vivarium/server/internal/data-files";
 import { DataDirectories } from "@vivarium/server/internal/storage";
 import { type CommandLine, type Invocation, UsageError } from "../../command-line.ts";
@@ -45,7 +45,7 @@ function printDiagnosis(diagnosis: Diagnosis, plan: Plan, terminal: Terminal): E
     if (unchecked.length > 0) {
       terminal.print(`Some checks could not run:\n${unchecked.map((line) => `  ${line}\n`).join("")}`);
     }
-    for (const note of notes) terminal.complain(`${note}\n`);
+    for (const note of notes) terminal.printError(`${note}\n`);
   }
   if (findings.length > 0) return ExitCode.unexpected;
   return unchecked.length > 0 ? ExitCode.couldNotCheck : ExitCode.ok;
@@ -124,7 +124,7 @@ async function examineServerOf({ file, config }: NamedConfig, plan: Plan): Promi
   const port = own?.port ?? clientPort;
   if (port === undefined) return files;
   const host = own?.host ?? address;
-  const hosts = formatHostAndPort({ host: host === undefined || isEveryAddress(host) ? "127.0.0.1" : host, port });
+  const hosts = formatHostAndPort({ host: host === undefined || isWildcardAddress(host) ? "127.0.0.1" : host, port });
   const isRunning = await fourLetterWord(hosts, "srvr", plan).then(
     () => true,
     () => false,

@@ -53,14 +53,14 @@ async function starter(t: TestContext) {
   return async (
     id: number,
     more = "syncLimit=10\nforceSync=no\n",
-    ports: Parameters<typeof startServer>[0]["ports"] = {},
+    environment: Parameters<typeof startServer>[0]["environment"] = {},
   ) => {
     const home = join(folder, String(id));
     await mkdir(home, { recursive: true });
     await writeFile(join(home, "myid"), String(id));
     const file = join(home, "zoo.cfg");
     await writeFile(file, [`dataDir=${home}`, SETTINGS + more, ...serverLines].join("\n"));
-    const server = await startServer({ config: (await loadConfig({ file })).config, logger: silentLogger, ports });
+    const server = await startServer({ config: (await loadConfig({ file })).config, logger: silentLogger, environment });
     t.after(() => server.stop());
     return server;
   };
@@ -142,7 +142,7 @@ test("a healthy ensemble has no findings, and each injected problem is found", o
       digest: null,
     });
     // Only every 128th transaction's digest is kept, and the slow-fsync check needs at least 20 samples.
-    const { fsync } = faulty.facts().stats;
+    const { fsync } = faulty.status().stats;
     for (let count = 0; count < 130 || fsync.count < 20; count++) await zk.setData("/large", "small");
     await direct.sync("/");
     const found = await examine(hosts.join());
@@ -199,7 +199,7 @@ test(
       body: { type: OpCode.setData, path: "/app", data: Buffer.from("ill"), version: 9 },
       digest: null,
     });
-    while (diverged.facts().digestAlarm !== "quarantined") await zk.setData("/", "next");
+    while (diverged.status().digestAlarm !== "quarantined") await zk.setData("/", "next");
     assert.deepEqual(kindsOf(await examine(hosts.join())), ["quarantined"]);
   },
 );

@@ -1,7 +1,7 @@
 /** Checks configuration files individually, and compares those of the members of an ensemble. */
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { isEveryAddress } from "@vivarium/core/runtime";
+import { isWildcardAddress } from "@vivarium/core/runtime";
 import { ConfigError, type ConfigProblem, formatProblem, type ServerConfig } from "@vivarium/server/internal/config";
 import { loadConfig } from "@vivarium/server/internal/ensemble";
 import { environmentFilesBeside } from "../environment/environment-files.ts";
@@ -88,9 +88,9 @@ function memberText(
   all: readonly NamedConfig[],
 ): string {
   const lines = all.flatMap(({ config }) => config.membership.members.filter((member) => member.id === id));
-  const called = lines.flatMap((line) => line.addresses).find(({ host }) => !isEveryAddress(host))?.host ?? "0.0.0.0";
+  const called = lines.flatMap((line) => line.addresses).find(({ host }) => !isWildcardAddress(host))?.host ?? "0.0.0.0";
   const texts = addresses.map(
-    ({ host, quorumPort, electionPort }) => `${isEveryAddress(host) ? called : host}:${quorumPort}:${electionPort}`,
+    ({ host, quorumPort, electionPort }) => `${isWildcardAddress(host) ? called : host}:${quorumPort}:${electionPort}`,
   );
   return `${id}=${texts.join("|")}:${role}`;
 }

@@ -1,6 +1,6 @@
 /** Collects digests and node counts from live members with four-letter words. */
 import { setTimeout as delay } from "node:timers/promises";
-import { fourLetterWord, type ViewOptions } from "@vivarium/client";
+import { fourLetterWord, type EnsembleViewOptions } from "@vivarium/client";
 import type { ServerInfo } from "./ask-servers.ts";
 
 /** The state of one member's tree, as reported by that member. The maps are keyed by zxid. */
@@ -13,7 +13,7 @@ export interface MemberState {
   readonly nodeCounts: ReadonlyMap<number, number>;
 }
 
-type QueryOptions = Omit<ViewOptions, "hosts">;
+type QueryOptions = Omit<EnsembleViewOptions, "hosts">;
 
 /** The maximum number of attempts to sample all members at the same zxid. */
 const MAX_SAMPLES = 6;

@@ -21,7 +21,7 @@ import { type CommandLine, type Invocation, UsageError } from "../../command-lin
 import { ExitCode } from "../../exit-code.ts";
 import type { Terminal } from "../../terminal.ts";
 import { readSelection } from "./points.ts";
-import { jsonLine, pour } from "./tool.ts";
+import { jsonLine, streamOutput } from "./tool.ts";
 
 /** `vivarium log dump` */
 export async function dumpLog({ line, terminal }: Invocation): Promise<ExitCode> {
@@ -48,7 +48,7 @@ export async function tailLog({ line, terminal }: Invocation): Promise<ExitCode>
   const unsubscribe = terminal.onStopSignal(() => stop.abort());
   const keep = createFormatter(readSelection(line), line.has("json"));
   try {
-    await pour(
+    await streamOutput(
       followLog({ disk, clock: new NodeClock(), directory, signal: stop.signal, keep }),
       terminal,
       (text) => text,
@@ -78,12 +78,12 @@ async function list(
         return text === undefined ? undefined : lines.add(text);
       },
     });
-    const end = await pour(reading, terminal, (bytes) => bytes);
-    if (end === undefined || !(await terminal.pour(lines.take() ?? ""))) return ExitCode.ok;
-    if (end.kind !== "complete") terminal.complain(`${path}: ${endText(end)}.\n`);
+    const end = await streamOutput(reading, terminal, (bytes) => bytes);
+    if (end === undefined || !(await terminal.writeBulk(lines.take() ?? ""))) return ExitCode.ok;
+    if (end.kind !== "complete") terminal.printError(`${path}: ${endText(end)}.\n`);
     const tail = await tailOf(disk, path, end);
-    if (tail?.intact) terminal.complain(`${path}: ${intactText(tail.intact)}. They are not listed.\n`);
-    if (isDamaged(end)) terminal.complain(`Run vivarium log verify ${path} for details.\n`);
+    if (tail?.intact) terminal.printError(`${path}: ${intactText(tail.intact)}. They are not listed.\n`);
+    if (isDamaged(end)) terminal.printError(`Run vivarium log verify ${path} for details.\n`);
     isGood &&= !isDamaged(end) && !tail?.intact;
     // Yield to the event loop between files, so that Ctrl-C is handled.
     await setImmediate();

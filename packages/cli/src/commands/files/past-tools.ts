@@ -19,19 +19,19 @@ import type { Terminal } from "../../terminal.ts";
 import { sequenceArguments } from "../client-options.ts";
 import { differenceFields, differencesBetween, differenceText } from "./differences.ts";
 import { readPath, readPoint } from "./points.ts";
-import { jsonLine, pour } from "./tool.ts";
+import { jsonLine, streamOutput } from "./tool.ts";
 
 export async function showHistory({ line, terminal }: Invocation): Promise<ExitCode> {
   const { path, files } = await readPathAndFiles(line);
   const asJson = line.has("json");
   let count = 0;
-  const problems = await pour(historyOf(files, path), terminal, (change) => {
+  const problems = await streamOutput(historyOf(files, path), terminal, (change) => {
     count++;
     return asJson ? jsonLine(changeFields(change)) : `${changeText(change)}\n`;
   });
   if (problems === undefined) return ExitCode.ok;
-  for (const damage of problems) terminal.complain(`${damage}.\n`);
-  if (count === 0) terminal.complain(`No transaction in ${files.logs} has changed ${path}.\n`);
+  for (const damage of problems) terminal.printError(`${damage}.\n`);
+  if (count === 0) terminal.printError(`No transaction in ${files.logs} has changed ${path}.\n`);
   return problems.length === 0 ? ExitCode.ok : ExitCode.unexpected;
 }
 
@@ -42,12 +42,12 @@ export async function diffHistory({ line, terminal }: Invocation): Promise<ExitC
   if (to < from) throw new UsageError(`--from ${zxidText(from)} is after the end point ${zxidText(to)}.`);
   const tree = await PastTree.load(files, from);
   const before = tree.subtree(path);
-  await tree.goOn(to);
+  await tree.advanceTo(to);
   const differences = differencesBetween(before, tree.subtree(path));
   for (const each of differences) {
     terminal.print(line.has("json") ? jsonLine(differenceFields(each)) : differenceText(each));
   }
-  if (differences.length === 0) terminal.complain(`${path} is unchanged.\n`);
+  if (differences.length === 0) terminal.printError(`${path} is unchanged.\n`);
   return ExitCode.ok;
 }
 
@@ -57,7 +57,7 @@ export async function undoChanges({ line, terminal }: Invocation): Promise<ExitC
   const zxid = await pointOf(files, line, "to");
   const nodes = (await PastTree.load(files, zxid)).subtree(path);
   if (nodes.size === 0) {
-    terminal.complain(`vivarium log undo: ${path} did not exist at ${zxidText(zxid)}. Nothing was changed.\n`);
+    terminal.printError(`vivarium log undo: ${path} did not exist at ${zxidText(zxid)}. Nothing was changed.\n`);
     return ExitCode.unexpected;
   }
   let text = "";
@@ -85,7 +85,7 @@ async function applyToEnsemble(
     const args = ["--server", server, ...(line.has("yes") ? ["--yes"] : []), ...apply];
     const { stdin, stdout, stderr } = process;
     const onStopSignal = terminal.onStopSignal.bind(terminal);
-    return (await runShell({ words: args, input: stdin, output: stdout, errors: stderr, onStopSignal })) as ExitCode;
+    return (await runShell({ args: args, input: stdin, output: stdout, errors: stderr, onStopSignal })) as ExitCode;
   } finally {
     await rm(folder, { recursive: true });
   }

@@ -27,7 +27,7 @@ async function startWithSnapshots(t: TestContext) {
   const zk = await connect(`127.0.0.1:${server.address.port}`);
   for (let i = 0; i < 5; i++) {
     await zk.create(`/n${i}`);
-    await server.facts().takeSnapshot();
+    await server.status().takeSnapshot();
   }
   await zk.close();
   const path = (name: string) => join(dataDir, "version-2", name);

@@ -2,7 +2,7 @@
 import { chmod, chown, constants, copyFile, stat } from "node:fs/promises";
 import { basename, dirname, join, resolve } from "node:path";
 import { type DiskLock, NodeDisk } from "@vivarium/core/runtime";
-import { endText, logFilesAt, type Rewritten, rewriteLog, zxidText } from "@vivarium/server/internal/data-files";
+import { endText, logFilesAt, type RewriteResult, rewriteLog, zxidText } from "@vivarium/server/internal/data-files";
 import {
   intactText,
   LogContinuity,
@@ -25,7 +25,7 @@ export async function chopLog({ line, terminal }: Invocation): Promise<ExitCode>
   const disk = new NodeDisk();
   const { hasThrough, records } = await rewriteLog({ disk, from, to: undefined, through: point.zxid });
   if (!hasThrough) {
-    terminal.complain(`vivarium log chop: ${from} has no transaction ${zxidText(point.zxid)}. Nothing was written.\n`);
+    terminal.printError(`vivarium log chop: ${from} has no transaction ${zxidText(point.zxid)}. Nothing was written.\n`);
     return ExitCode.unexpected;
   }
   await rewriteLog({ disk, from, to, through: point.zxid });
@@ -39,17 +39,17 @@ export async function repairLog({ line, terminal }: Invocation): Promise<ExitCod
   const [file] = await logFilesAt(disk, [from]);
   if (file !== from)
     throw new UsageError(`${from} is a directory. Run vivarium log verify ${from} to find the damaged file.`);
-  const believesContent = line.has("fix-checksums");
-  const planned = await rewriteLog({ disk, from, to: undefined, believesContent });
+  const ignoreChecksums = line.has("fix-checksums");
+  const planned = await rewriteLog({ disk, from, to: undefined, ignoreChecksums });
   const loss = await durableLoss(disk, from, planned);
-  if (planned.end.kind === "complete" && planned.believed.length === 0 && loss === null) {
+  if (planned.end.kind === "complete" && planned.corrected.length === 0 && loss === null) {
     terminal.print(`${from} is intact: there is nothing to repair.\n`);
     return ExitCode.ok;
   }
   terminal.print(describeOutcome(from, planned, await tailOf(disk, from, planned.end), loss));
   const to = line.value("out");
   if (to !== undefined) {
-    await rewriteLog({ disk, from, to, believesContent });
+    await rewriteLog({ disk, from, to, ignoreChecksums });
     terminal.print(`\nWrote the repaired log to ${to}. ${from} is unchanged.\n`);
     return ExitCode.ok;
   }
@@ -61,7 +61,7 @@ export async function repairLog({ line, terminal }: Invocation): Promise<ExitCod
   }
   const lock = await lockOf(disk, from);
   try {
-    const kept = await replace(disk, from, believesContent);
+    const kept = await replace(disk, from, ignoreChecksums);
     if (loss !== null) await acceptLoss(disk, dirname(from), loss);
     terminal.print(`\nDone. The original file was saved as ${kept}.\n`);
     return ExitCode.ok;
@@ -77,7 +77,7 @@ interface Loss {
   readonly durable: number;
 }
 
-async function durableLoss(disk: NodeDisk, file: string, { last }: Rewritten): Promise<Loss | null> {
+async function durableLoss(disk: NodeDisk, file: string, { last }: RewriteResult): Promise<Loss | null> {
   const directory = dirname(resolve(file));
   if ((await listLogs(disk, directory)).at(-1)?.path !== resolve(file)) return null;
   const continuity = await LogContinuity.read(disk, { logs: directory, snapshots: directory });
@@ -99,13 +99,13 @@ async function acceptLoss(disk: NodeDisk, directory: string, { kept }: Loss): Pr
 
 function describeOutcome(
   file: string,
-  { records, last, believed, end }: Rewritten,
+  { records, last, corrected, end }: RewriteResult,
   tail: TornTail | null,
   loss: Loss | null,
 ): string {
   const upTo = last === null ? "" : `, up to ${zxidText(last)}`;
   const keptText =
-    believed.length === 0 ? "" : `- Kept despite a wrong checksum: ${believed.map(zxidText).join(", ")}.\n`;
+    corrected.length === 0 ? "" : `- Kept despite a wrong checksum: ${corrected.map(zxidText).join(", ")}.\n`;
   const discardedText = end.kind === "complete" ? "" : `- Everything after that is discarded: ${endText(end)}.\n`;
   const intact = tail?.intact ? `- Also discarded: ${intactText(tail.intact)}.\n` : "";
   const lost =
@@ -125,14 +125,14 @@ async function lockOf(disk: NodeDisk, file: string): Promise<DiskLock | undefine
 }
 
 /** Atomically replaces the file with its repaired version. Returns the path of the backup copy. */
-async function replace(disk: NodeDisk, file: string, believesContent: boolean): Promise<string> {
+async function replace(disk: NodeDisk, file: string, ignoreChecksums: boolean): Promise<string> {
   let kept = `${file}.before-repair`;
   for (let number = 2; (await disk.stat(kept)) !== null; number++) kept = `${file}.before-repair.${number}`;
   await copyFile(file, kept, constants.COPYFILE_EXCL | constants.COPYFILE_FICLONE);
   const repaired = `${file}.repaired.tmp`;
   // Remove the temporary file of an interrupted repair.
   if ((await disk.stat(repaired)) !== null) await disk.unlink(repaired);
-  await rewriteLog({ disk, from: file, to: repaired, believesContent });
+  await rewriteLog({ disk, from: file, to: repaired, ignoreChecksums });
   // Preserve the mode and owner, so that the server's user can still use the file after a repair by root.
   const { uid, gid, mode } = await stat(file);
   await chmod(repaired, mode);

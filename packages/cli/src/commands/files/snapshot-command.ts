@@ -9,7 +9,7 @@ import {
   type NodeEntry,
   pathText,
   readEntries,
-  type SnapshotFacts,
+  type SnapshotInfo,
   sessionText,
   snapshotFileAt,
   summarize,
@@ -22,14 +22,14 @@ import { ExitCode } from "../../exit-code.ts";
 import { formatTable, tableText } from "../../table.ts";
 import { differenceFields, differenceText, nodeFields } from "./differences.ts";
 import { readPath } from "./points.ts";
-import { jsonLine, pour } from "./tool.ts";
+import { jsonLine, streamOutput } from "./tool.ts";
 
 const disk = new NodeDisk();
 
 export async function showSnapshotInfo({ line, terminal }: Invocation): Promise<ExitCode> {
   const file = await fileOf(line);
-  const { facts, subtrees } = await summarize({ disk, path: file, depth: 0 });
-  const fields = infoFields(facts, {
+  const { info, subtrees } = await summarize({ disk, path: file, depth: 0 });
+  const fields = infoFields(info, {
     file,
     sizeBytes: (await disk.stat(file))?.sizeBytes ?? 0,
     compression: compressionOf(file) || "none",
@@ -47,7 +47,7 @@ export async function listSnapshot({ line, terminal }: Invocation): Promise<Exit
     : line.has("long")
       ? longText
       : ({ path, data }: NodeEntry) => `${pathText(path)} ${dataText(data)}\n`;
-  await pour(entriesBelow(file, topOf(line)), terminal, textOf);
+  await streamOutput(entriesBelow(file, topOf(line)), terminal, textOf);
   return ExitCode.ok;
 }
 
@@ -57,7 +57,7 @@ export async function diffSnapshots({ line, terminal }: Invocation): Promise<Exi
   const withStat = line.has("stat");
   let count = 0;
   const top = topOf(line);
-  await pour(compareSnapshots({ disk, left, right, top, withStat }), terminal, (each) => {
+  await streamOutput(compareSnapshots({ disk, left, right, top, withStat }), terminal, (each) => {
     count++;
     return line.has("json") ? jsonLine(differenceFields(each)) : differenceText(each, withStat);
   });
@@ -72,7 +72,7 @@ export async function exportSnapshot({ line, terminal }: Invocation): Promise<Ex
     const nodes = () => entriesBelow(file, top);
     for await (const text of storedTreeText(nodes, { top, yaml: line.has("yaml") })) yield [text];
   }
-  await pour(texts(), terminal, (text) => text);
+  await streamOutput(texts(), terminal, (text) => text);
   return ExitCode.ok;
 }
 
@@ -116,7 +116,7 @@ async function fileOf(line: CommandLine): Promise<string> {
   return snapshotFileAt(disk, place);
 }
 
-function infoFields(facts: SnapshotFacts, more: object): Readonly<Record<string, unknown>> {
+function infoFields(facts: SnapshotInfo, more: object): Readonly<Record<string, unknown>> {
   const { nodeCount, sessions, aclCount, digest, lastZxid } = facts;
   return {
     ...more,

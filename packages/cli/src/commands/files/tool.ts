@@ -5,7 +5,7 @@ import type { Terminal } from "../../terminal.ts";
  * Streams batches to standard output with backpressure. Returns the generator's result, or undefined if the reader
  * closed the pipe.
  */
-export async function pour<Item, Result, Text extends string | Uint8Array>(
+export async function streamOutput<Item, Result, Text extends string | Uint8Array>(
   items: AsyncGenerator<readonly Item[], Result, undefined>,
   terminal: Terminal,
   textOf: (item: Item) => Text,
@@ -15,7 +15,7 @@ export async function pour<Item, Result, Text extends string | Uint8Array>(
     if (next.done === true) return next.value;
     const texts = next.value.map(textOf);
     const isText = typeof texts[0] === "string";
-    if (await terminal.pour(isText ? texts.join("") : Buffer.concat(texts as Uint8Array[]))) continue;
+    if (await terminal.writeBulk(isText ? texts.join("") : Buffer.concat(texts as Uint8Array[]))) continue;
     await items.return(undefined as Result);
     return undefined;
   }

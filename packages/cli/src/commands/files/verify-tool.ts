@@ -1,4 +1,4 @@
-import { isFault } from "@vivarium/core/base";
+import { isProgrammingError } from "@vivarium/core/base";
 import { NodeDisk } from "@vivarium/core/runtime";
 import {
   type DataFiles,
@@ -30,8 +30,8 @@ export async function verifyLogCommand({ line, terminal }: Invocation): Promise<
     }
   } catch (error) {
     const isUnreadable = error instanceof StorageError || (error instanceof Error && "syscall" in error);
-    if (!isUnreadable || isFault(error)) throw error;
-    terminal.complain(`vivarium log verify: could not check: ${error.message}\n`);
+    if (!isUnreadable || isProgrammingError(error)) throw error;
+    terminal.printError(`vivarium log verify: could not check: ${error.message}\n`);
     isChecked = false;
   }
   if (isDamaged) return ExitCode.unexpected;

@@ -4,7 +4,7 @@
 import { resolve } from "node:path";
 import { setTimeout as wait } from "node:timers/promises";
 import { type EnsembleMember, fourLetterWord } from "@vivarium/client";
-import { formatHostAndPort, formatServerLine, Role, readWholeNumber } from "@vivarium/core/protocol";
+import { formatHostAndPort, formatServerLine, Role, parseNonNegativeInteger } from "@vivarium/core/protocol";
 import { type CommandLine, type Invocation, UsageError } from "../../command-line.ts";
 import { ExitCode } from "../../exit-code.ts";
 import type { Terminal } from "../../terminal.ts";
@@ -32,7 +32,7 @@ export async function ensembleCommand(invocation: Invocation): Promise<number> {
   if (action.name === "remove") return remove({ ...plan, id: action.id }, invocation);
   const members = await membersToRun(directory, line);
   if (typeof members === "string") {
-    terminal.complain(`vivarium ensemble: ${members}\n`);
+    terminal.printError(`vivarium ensemble: ${members}\n`);
     return ExitCode.invalidInvocation;
   }
   const files = await directory.files();
@@ -43,7 +43,7 @@ export async function ensembleCommand(invocation: Invocation): Promise<number> {
 
 function readPlan(line: CommandLine): Plan {
   const [, name] = line.command;
-  const id = readWholeNumber(line.operands[0]);
+  const id = parseNonNegativeInteger(line.operands[0]);
   if (name === "remove" && id === undefined)
     throw new UsageError(`expected a numeric server ID, but got "${line.operands[0]}".`);
   readSettings(line.values("set"));
@@ -118,7 +118,7 @@ async function areRunning(members: readonly EnsembleMember[]): Promise<boolean> 
 }
 
 function reportNotRunning({ path }: EnsembleDirectory, terminal: Terminal): ExitCode {
-  terminal.complain(
+  terminal.printError(
     `vivarium ensemble: no ensemble is running with the data in ${path}. Start it first: vivarium ensemble --data-dir ${path}\n`,
   );
   return ExitCode.unexpected;

@@ -76,7 +76,7 @@ export class EnsembleProcesses {
     const before = this.#files;
     this.#files = now;
     for (const id of now.keys()) {
-      if (!before.has(id)) this.#options.terminal.complain(`${id}  added, pid ${this.#start(id).pid}\n`);
+      if (!before.has(id)) this.#options.terminal.printError(`${id}  added, pid ${this.#start(id).pid}\n`);
     }
     for (const id of before.keys()) if (!now.has(id)) this.#running.get(id)?.kill("SIGTERM");
   }
@@ -97,7 +97,7 @@ export class EnsembleProcesses {
     const text = `${id}  ${line}\n`;
     // During shutdown, servers warn about losing each other. Hide those warnings.
     if (this.#isStopping && !line.includes(" ERROR ")) return;
-    if (this.#bufferedLines === null) this.#options.terminal.complain(text);
+    if (this.#bufferedLines === null) this.#options.terminal.printError(text);
     else this.#bufferedLines.push(text);
     const role = / serving clients {2}role=(\w+)/.exec(line)?.[1];
     if (role === undefined) return;
@@ -118,7 +118,7 @@ export class EnsembleProcesses {
   }
 
   #flushBuffer(): void {
-    for (const text of this.#bufferedLines ?? []) this.#options.terminal.complain(text);
+    for (const text of this.#bufferedLines ?? []) this.#options.terminal.printError(text);
     this.#bufferedLines = null;
   }
 
@@ -130,18 +130,18 @@ export class EnsembleProcesses {
       return;
     }
     const couldServe = this.#roles.delete(id);
-    if (!this.#files.has(id)) return terminal.complain(`${id}  removed\n`);
+    if (!this.#files.has(id)) return terminal.printError(`${id}  removed\n`);
     this.#flushBuffer();
     if (!this.#haveServed && !couldServe && code !== null && code !== 0) {
-      terminal.complain(`${id}  failed to start; stopping all servers\n`);
+      terminal.printError(`${id}  failed to start; stopping all servers\n`);
       this.#exitCode = code as ExitCode;
       return this.#stop();
     }
-    terminal.complain(`${id}  exited; restarting in ${RESTART_MS / 1000} s\n`);
+    terminal.printError(`${id}  exited; restarting in ${RESTART_MS / 1000} s\n`);
     const restart = setTimeout(() => {
       this.#restarts.delete(restart);
       if (!this.#files.has(id)) return;
-      terminal.complain(`${id}  restarted, pid ${this.#start(id).pid}\n`);
+      terminal.printError(`${id}  restarted, pid ${this.#start(id).pid}\n`);
     }, RESTART_MS);
     this.#restarts.add(restart);
   }

@@ -9,7 +9,7 @@ import {
   type EnsembleView,
   RequestError,
   type ServerView,
-  type ViewOptions,
+  type EnsembleViewOptions,
   viewMembers,
   type ZooKeeper,
 } from "@vivarium/client";
@@ -26,7 +26,7 @@ export interface Change {
 
 /** A view of an ensemble, with the options that were used to query its servers. */
 export interface QueriedEnsemble extends EnsembleView {
-  readonly queryOptions: ViewOptions & { readonly timeoutMs: number };
+  readonly queryOptions: EnsembleViewOptions & { readonly timeoutMs: number };
 }
 
 /** The change is not possible in the ensemble's current state. The message gives advice. */

@@ -10,7 +10,7 @@ import {
   viewMembers,
   ZooKeeper,
 } from "@vivarium/client";
-import { parseServerLine, Role, readWholeNumber, zxidHex } from "@vivarium/core/protocol";
+import { parseServerLine, Role, parseNonNegativeInteger, zxidHex } from "@vivarium/core/protocol";
 import { type CommandLine, type Invocation, UsageError } from "../../command-line.ts";
 import { ExitCode } from "../../exit-code.ts";
 import { tableText } from "../../table.ts";
@@ -60,7 +60,7 @@ export async function memberCommand({ line, terminal }: Invocation): Promise<Exi
   } catch (error) {
     const reason = explainChangeFailure(error);
     if (reason === undefined) throw error;
-    terminal.complain(`vivarium member: ${reason}\n`);
+    terminal.printError(`vivarium member: ${reason}\n`);
     return ExitCode.unexpected;
   } finally {
     await zk.close();
@@ -69,7 +69,7 @@ export async function memberCommand({ line, terminal }: Invocation): Promise<Exi
 
 function list(view: EnsembleView, { asJson }: Plan, terminal: Terminal): ExitCode {
   terminal.print(asJson ? `${JSON.stringify(toJson(view), null, 2)}\n` : tableOf(view));
-  if (!asJson) for (const problem of view.problems) terminal.complain(`${problem}\n`);
+  if (!asJson) for (const problem of view.problems) terminal.printError(`${problem}\n`);
   return view.problems.length === 0 ? ExitCode.ok : ExitCode.unexpected;
 }
 
@@ -81,7 +81,7 @@ async function change(
 ): Promise<ExitCode> {
   const { request, auth, readyWithinMs, asJson } = plan;
   if (view.config === undefined) {
-    for (const problem of view.problems) terminal.complain(`${problem}\n`);
+    for (const problem of view.problems) terminal.printError(`${problem}\n`);
     return ExitCode.unexpected;
   }
   if (auth !== undefined) await zk.addAuth("digest", auth);
@@ -96,14 +96,14 @@ async function change(
   if (request.action === "add") {
     const [joining] = await viewMembers([request.member], view.queryOptions);
     if (joining?.isServing !== true || joining.state === "standalone")
-      terminal.complain(joinInstructions(request.member, view.config));
+      terminal.printError(joinInstructions(request.member, view.config));
   }
   if (request.action === "add" && readyWithinMs !== undefined) {
     await untilReady(request.member, view, readyWithinMs, terminal);
   }
   const risk = plan.isForced ? undefined : await riskOf(planned, view);
   if (risk !== undefined) {
-    terminal.complain(`vivarium member: ${risk} Nothing was changed; add --yes to proceed anyway.\n`);
+    terminal.printError(`vivarium member: ${risk} Nothing was changed; add --yes to proceed anyway.\n`);
     return ExitCode.unexpected;
   }
   const after = await makeChange(zk, planned, view.config);
@@ -130,7 +130,7 @@ async function untilReady(
       `Server ${id} is running on its own (${state}) instead of following the leader. Its zoo.cfg must list the members, list itself as an observer, and set joinExistingCluster=true.`,
     );
   };
-  const onProgress = (progress: string) => terminal.complain(`${progress}\n`);
+  const onProgress = (progress: string) => terminal.printError(`${progress}\n`);
   if (await hasCaughtUp({ id, poll, withinMs, onProgress })) return;
   throw new ChangeRefusedError(
     `Server ${id} has not caught up within ${withinMs / 1000} s. Nothing was changed; check its log.`,
@@ -177,7 +177,7 @@ function readRequest(line: CommandLine): Plan["request"] {
 }
 
 function idOf(operand: string | undefined): number {
-  const id = readWholeNumber(operand);
+  const id = parseNonNegativeInteger(operand);
   if (id === undefined) throw new UsageError(`expected a numeric server ID, but got "${operand}".`);
   return id;
 }

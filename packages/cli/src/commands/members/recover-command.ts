@@ -39,7 +39,7 @@ export async function recoverCommand({ line, terminal }: Invocation): Promise<Ex
   } catch (error) {
     const { exitCode, lines, expected } = describeFailure(error);
     if (!expected) throw error;
-    for (const line of lines) terminal.complain(`vivarium recover: ${line}\n`);
+    for (const line of lines) terminal.printError(`vivarium recover: ${line}\n`);
     return exitCode;
   }
 }
@@ -68,7 +68,7 @@ async function recover({ file, isConfirmed, history }: Plan, terminal: Terminal)
     ).filter(({ responseTimeMs }) => responseTimeMs !== null);
     if (running.length > 0) {
       const names = running.map(({ id, client, state }) => `server ${id} at ${client} (${state})`).join(", ");
-      terminal.complain(
+      terminal.printError(
         `vivarium recover: other members are still running: ${names}. If you can start a majority, do that instead, and no data is lost. Otherwise stop these members first, because they belong to the old ensemble. Nothing was changed.\n`,
       );
       return ExitCode.unexpected;
@@ -90,7 +90,7 @@ async function recover({ file, isConfirmed, history }: Plan, terminal: Terminal)
   const logs = collectLogs();
   const recovered = await recoverMember({ config, logger: logs.logger, ...history });
   for (const { level, message } of logs.records) {
-    if (level === "warn" || level === "error") terminal.complain(`vivarium recover: ${message}\n`);
+    if (level === "warn" || level === "error") terminal.printError(`vivarium recover: ${message}\n`);
   }
   terminal.print(`\n${describeNewHistory(recovered)}\n`);
   terminal.print(

@@ -56,7 +56,7 @@ test("the commands of docs/repair.md start a repair and undo it", async (t) => {
   const standalone = { ...config, isDistributed: false };
   await assert.rejects(startServer({ config: standalone, logger: silentLogger }), /the data is incomplete/);
   const server = await startServer({ config, logger: silentLogger });
-  const { outOfService } = server.facts();
+  const { outOfService } = server.status();
   await server.stop();
   assert.match(outOfService ?? "", /under repair.*waiting for a leader/);
   assert.deepEqual([...(await files()).keys()], ["repair"]);

@@ -1,7 +1,7 @@
 import { join } from "node:path";
 import { type Disk, NodeDisk } from "@vivarium/core/runtime";
 import type { ServerConfig } from "@vivarium/server/internal/config";
-import { loadMembership } from "@vivarium/server/internal/ensemble";
+import { loadEnsembleModule } from "@vivarium/server/internal/ensemble";
 import {
   areEpochsLost,
   DataDirectories,
@@ -50,7 +50,7 @@ export async function repairCommand({ line, terminal }: Invocation): Promise<Exi
   } catch (error) {
     const { exitCode, lines, expected } = describeFailure(error);
     if (!expected) throw error;
-    for (const line of lines) terminal.complain(`vivarium repair: ${line}\n`);
+    for (const line of lines) terminal.printError(`vivarium repair: ${line}\n`);
     return exitCode;
   }
 }
@@ -62,7 +62,7 @@ function readPlan(line: CommandLine): Plan {
 
 async function request(work: RepairContext): Promise<ExitCode> {
   const { config, disk, directories, file, terminal } = work;
-  if (!config.isDistributed || !(await loadMembership()).hasPeersToRepairFrom(config)) {
+  if (!config.isDistributed || !(await loadEnsembleModule()).hasPeersToRepairFrom(config)) {
     return refuse(
       work,
       "this server cannot be repaired from peers, because no quorum exists without it. Run `vivarium recover` on a member with intact files if there is one, or restore a backup into a new directory.",
@@ -113,6 +113,6 @@ function askForConfirmation({ file, isUndo, terminal }: RepairContext): ExitCode
 }
 
 function refuse({ terminal }: RepairContext, reason: string): ExitCode {
-  terminal.complain(`vivarium repair: ${reason} Nothing was changed.\n`);
+  terminal.printError(`vivarium repair: ${reason} Nothing was changed.\n`);
   return ExitCode.unexpected;
 }

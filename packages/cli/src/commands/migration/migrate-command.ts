@@ -37,23 +37,23 @@ interface Plan {
 /** `vivarium migrate`: switches one member from Apache ZooKeeper to Vivarium, or back, on the same data directory. */
 export async function migrateCommand({ line, terminal, program }: Invocation): Promise<ExitCode> {
   const plan = await readPlan(line);
-  const complain = (line: string) => terminal.complain(`vivarium migrate: ${line}\n`);
+  const printError = (line: string) => terminal.printError(`vivarium migrate: ${line}\n`);
   try {
-    return await migrate(plan, program, terminal, complain);
+    return await migrate(plan, program, terminal, printError);
   } catch (error) {
     if (error instanceof RolledBackError) {
-      complain(`${error.message}. The old server is running.`);
+      printError(`${error.message}. The old server is running.`);
       return ExitCode.unexpected;
     }
     if (error instanceof ServiceError) {
-      complain(
+      printError(
         `${error.message.replace(/\.$/, "")}. Check whether a server is running on this machine, and start one manually if not.`,
       );
       return ExitCode.unexpected;
     }
     const { exitCode, lines, expected } = describeFailure(error);
     if (!expected) throw error;
-    for (const line of lines) complain(line);
+    for (const line of lines) printError(line);
     return exitCode;
   }
 }
@@ -85,7 +85,7 @@ async function migrate(
   plan: Plan,
   program: string,
   terminal: Terminal,
-  complain: (line: string) => void,
+  printError: (line: string) => void,
 ): Promise<ExitCode> {
   const { file, isBack, settings } = plan;
   const overrides = readSettings(settings);
@@ -95,15 +95,15 @@ async function migrate(
   const running = isBack ? [] : await propertiesOfRunningServer(file);
   const lost = await lostProperties(running ?? [], { file, overrides, systemProperties: loaded.systemProperties });
   if (lost.some(({ isAboutSecurity }) => isAboutSecurity)) {
-    for (const { message } of lost) complain(message);
-    complain("A security setting would be lost, which --yes does not allow. Nothing was changed.");
+    for (const { message } of lost) printError(message);
+    printError("A security setting would be lost, which --yes does not allow. Nothing was changed.");
     return ExitCode.unexpected;
   }
   const before = await survey({ config, warnings, ...plan });
   const { data } = before.files;
   if (data === null) {
-    for (const blocker of before.blockers) complain(blocker);
-    complain("The data cannot be loaded. Nothing was changed.");
+    for (const blocker of before.blockers) printError(blocker);
+    printError("The data cannot be loaded. Nothing was changed.");
     return ExitCode.unexpected;
   }
   terminal.print(`${describe(before, data)}\n`);
@@ -112,7 +112,7 @@ async function migrate(
     : (["Apache ZooKeeper", "Vivarium"] as const);
   const { self } = before;
   if (self.version !== null && kindOf(self) === next) {
-    complain(
+    printError(
       `Server ${self.id} already runs ${next}.${isBack ? "" : " Use --back to migrate it to Apache ZooKeeper."}`,
     );
     return ExitCode.unexpected;
@@ -132,8 +132,8 @@ async function migrate(
   ];
   if (isBack) blockers.push(...(await blockersFromSessions(config)));
   else blockers.push(...(await blockersFromCertificates(config, plan.timeoutMs)));
-  for (const blocker of blockers) complain(blocker);
-  if (blockers.length > 0 && !plan.isForced) complain("Nothing was changed; add --yes to proceed anyway.");
+  for (const blocker of blockers) printError(blocker);
+  if (blockers.length > 0 && !plan.isForced) printError("Nothing was changed; add --yes to proceed anyway.");
   if (blockers.length > 0 && !plan.isForced) return ExitCode.unexpected;
   if (plan.apache === undefined || plan.isCheck) {
     terminal.print(`The server can be migrated to ${next}. Nothing was changed.\n`);
@@ -142,19 +142,19 @@ async function migrate(
 
   const { dataDir } = config;
   const byCommand = (template: string, pidFile: string) =>
-    commandService({ template, pidFile, owner, show: (output) => terminal.complain(output) });
+    commandService({ template, pidFile, owner, show: (output) => terminal.printError(output) });
   const apache = byCommand(plan.apache, `${dataDir}/zookeeper_server.pid`);
   const own = { program, configFile: file, settings, dataDir, owner };
   const vivarium = plan.vivarium === undefined ? spawnedService(own) : byCommand(plan.vivarium, "");
   const services = isBack ? { from: vivarium, to: apache } : { from: apache, to: vivarium };
   const rootOwnedBefore = owner === undefined ? [] : await rootOwnedFiles(config);
   try {
-    const onProgress = (progress: string) => terminal.complain(`${progress}\n`);
+    const onProgress = (progress: string) => terminal.printError(`${progress}\n`);
     await survivingSignals(terminal, (isInterrupted) =>
       switchServer({ config, survey: before, ...services, withinMs: plan.withinMs, onProgress, isInterrupted }),
     );
   } finally {
-    if (owner !== undefined) await warnOfRootOwnedFiles({ config, owner, known: rootOwnedBefore }, complain);
+    if (owner !== undefined) await warnOfRootOwnedFiles({ config, owner, known: rootOwnedBefore }, printError);
   }
   const variables = new Set(
     systemPropertiesIn(process.env).flatMap(({ name, source }) => (isServerProperty(name) ? [source] : [])),
@@ -211,12 +211,12 @@ async function blockersFromOwner(program: string, owner: Owner | undefined): Pro
 /** The operator's start command may run the server as root, which can only be detected afterwards. */
 async function warnOfRootOwnedFiles(
   { config, owner, known }: { config: ServerConfig; owner: Owner; known: readonly string[] },
-  complain: (line: string) => void,
+  printError: (line: string) => void,
 ): Promise<void> {
   const created = (await rootOwnedFiles(config)).filter((path) => !known.includes(path));
   if (created.length === 0) return;
   const directories = [...new Set([config.dataDir, config.dataLogDir])].join(" ");
-  complain(
+  printError(
     `The data belongs to user ${owner.uid}, but the start command has created files as root: ${created.join(", ")}. If the server runs as root, stop it, run "chown -R ${owner.uid}:${owner.gid} ${directories}", and start it as that user.`,
   );
 }

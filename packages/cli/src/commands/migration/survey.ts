@@ -1,14 +1,14 @@
 import {
   type ClientOptions,
   type EnsembleMember,
-  memberHost,
+  memberClientAddress,
   type ServerView,
-  type ViewOptions,
+  type EnsembleViewOptions,
   viewMembers,
   ZooKeeper,
 } from "@vivarium/client";
 import { formatHostAndPort, Role } from "@vivarium/core/protocol";
-import { isEveryAddress } from "@vivarium/core/runtime";
+import { isWildcardAddress } from "@vivarium/core/runtime";
 import { formatProblem, type ParsedConfig, type ServerConfig } from "@vivarium/server/internal/config";
 import { type CheckedData, checkData } from "./check-data.ts";
 
@@ -16,7 +16,7 @@ import { type CheckedData, checkData } from "./check-data.ts";
 export interface Survey {
   readonly members: readonly EnsembleMember[];
   /** The options for querying the members. */
-  readonly queryOptions: ViewOptions;
+  readonly queryOptions: EnsembleViewOptions;
   readonly self: ServerView;
   /** All members but this one. */
   readonly others: readonly ServerView[];
@@ -37,7 +37,7 @@ export async function survey({ config, warnings, identity, timeoutMs }: SurveyOp
   const own = ownMember(config);
   const hosts = [own, ...config.membership.members.filter(({ id }) => id !== own.id)].map((member) => {
     const guess = { host: member.addresses[0]?.host ?? "localhost", port: config.clientPort ?? CLIENT_PORT };
-    return formatHostAndPort(memberHost(member) ?? guess);
+    return formatHostAndPort(memberClientAddress(member) ?? guess);
   });
   const queryOptions = { hosts: hosts.join(), tls: identity.tls, timeoutMs };
   const blockers = warnings.map(formatProblem);
@@ -59,7 +59,7 @@ export async function survey({ config, warnings, identity, timeoutMs }: SurveyOp
     if (!isMetBy(config))
       blockers.push(`The data needs ${text} Add the setting to ${config.file}, or give it with --set.`);
   }
-  return { members, queryOptions: { ...queryOptions, before: views }, self, others, files, blockers };
+  return { members, queryOptions: { ...queryOptions, previous: views }, self, others, files, blockers };
 }
 
 /**
@@ -67,7 +67,7 @@ export async function survey({ config, warnings, identity, timeoutMs }: SurveyOp
  */
 function ownMember({ id = 0, membership, clientPort, clientPortAddress }: ServerConfig): EnsembleMember {
   const listed = membership.members.find((member) => member.id === id);
-  const host = clientPortAddress === undefined || isEveryAddress(clientPortAddress) ? "127.0.0.1" : clientPortAddress;
+  const host = clientPortAddress === undefined || isWildcardAddress(clientPortAddress) ? "127.0.0.1" : clientPortAddress;
   const client = listed?.client ?? { host, port: clientPort ?? CLIENT_PORT };
   return { id, role: Role.participant, addresses: [], ...listed, client };
 }

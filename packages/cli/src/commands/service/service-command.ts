@@ -42,7 +42,7 @@ export function refuse(verb: string, error: unknown, terminal: Terminal): ExitCo
     error instanceof Error && "syscall" in error
       ? { exitCode: ExitCode.unexpected, lines: [`${error.message}. Run this command as the server's user.`] }
       : describeFailure(error);
-  for (const line of failure.lines) terminal.complain(`vivarium ${verb}: ${line}\n`);
+  for (const line of failure.lines) terminal.printError(`vivarium ${verb}: ${line}\n`);
   return failure.exitCode;
 }
 
@@ -62,7 +62,7 @@ async function start(dataDir: string, { args, terminal, program }: Invocation): 
   const outcome = await startInBackground([program, "server", ...logFile, ...args], logDir);
   if ("exitCode" in outcome) {
     terminal.print("Starting zookeeper ... FAILED TO START\n");
-    terminal.complain(outcome.output);
+    terminal.printError(outcome.output);
     return outcome.exitCode;
   }
   await writeFile(pidFileOf(dataDir), String(outcome.pid), { mode: FileMode.publicFile });
@@ -78,7 +78,7 @@ async function stop(dataDir: string, terminal: Terminal): Promise<ExitCode> {
   }
   process.kill(pid, "SIGTERM");
   if (!(await hasEndedWithin(pid, STOP_WITHIN_MS))) {
-    terminal.complain(
+    terminal.printError(
       `vivarium stop: process ${pid} did not exit within ${STOP_WITHIN_MS} ms. You can use kill -9, which loses no acknowledged writes.\n`,
     );
     return ExitCode.unexpected;

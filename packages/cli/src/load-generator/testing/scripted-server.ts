@@ -6,25 +6,25 @@ const PORT = 2181;
 /**
  * Starts a fake server on an in-memory network. It completes the handshake, then calls `onRequest` for each request.
  */
-export async function startScripted(timeOut: number, answer: (xid: number, connection: Connection) => void) {
+export async function startScriptedServer(timeOut: number, onRequest: (xid: number, connection: Connection) => void) {
   const network = new MemoryNetwork({ clock: new NodeClock() });
   await network.host("server").listen({ host: "server", port: PORT }, (connection) => {
     const frames = new FrameBuffer(1 << 20);
-    let isGreeted = false;
+    let isConnected = false;
     connection.onData = (chunk) => {
       frames.append(chunk);
       while (frames.next()) {
-        if (isGreeted)
-          answer(new DataView(frames.bytes.buffer, frames.bytes.byteOffset).getInt32(frames.start), connection);
-        else connection.write(greeting(timeOut));
-        isGreeted = true;
+        if (isConnected)
+          onRequest(new DataView(frames.bytes.buffer, frames.bytes.byteOffset).getInt32(frames.start), connection);
+        else connection.write(connectResponse(timeOut));
+        isConnected = true;
       }
     };
   });
   return { network: network.host("client"), address: { host: "server", port: PORT } };
 }
 
-function greeting(timeOut: number): Uint8Array {
+function connectResponse(timeOut: number): Uint8Array {
   const writer = new Writer();
   writer.int(37);
   writer.int(0);

@@ -1,14 +1,14 @@
 import { AddWatchMode, AddWatchRequest, CreateMode, EventType, OpCode, WatcherEvent } from "@vivarium/core/protocol";
-import { bodies, dataOf } from "../bodies.ts";
-import { makeNode, withSessions } from "../bulk.ts";
-import { within } from "../elapse.ts";
+import { bodies, fillerData } from "../bodies.ts";
+import { createEmptyNode, withSessions } from "../bulk.ts";
+import { withTimeout } from "../elapse.ts";
 import type { LoadSession } from "../session.ts";
-import { type Arena, type Figure, microseconds, milliseconds, type Workload } from "../workload.ts";
+import { type WorkloadContext, type BenchmarkResult, microseconds, milliseconds, type Workload } from "../workload.ts";
 
 /** The requested session timeout. A server with a higher minSessionTimeout (by default 2 × tickTime) raises it. */
 const TIMEOUT_MS = 6000;
 const DEADLINE_MS = 120_000;
-const STEP = 8;
+const SCALE_FACTOR = 8;
 
 /**
  * Measures mass session expiry. Sessions that each own an ephemeral node disconnect at the same time. The workload
@@ -17,55 +17,55 @@ const STEP = 8;
  */
 export const expiry: Workload = {
   name: "expiry",
-  about: "simultaneous expiry of many sessions, each with an ephemeral node",
-  async run(arena) {
-    const most = arena.settings.sessions;
-    const figures: Figure[] = [];
-    for (const count of [Math.max(1, Math.floor(most / STEP)), most]) figures.push(...(await expire(arena, count)));
-    return figures;
+  description: "simultaneous expiry of many sessions, each with an ephemeral node",
+  async run(context) {
+    const maxSessions = context.settings.sessions;
+    const results: BenchmarkResult[] = [];
+    for (const count of [Math.max(1, Math.floor(maxSessions / SCALE_FACTOR)), maxSessions]) results.push(...(await expire(context, count)));
+    return results;
   },
 };
 
-async function expire(arena: Arena, count: number): Promise<Figure[]> {
-  const { network, hosts, root, control, signal, process, onProgress } = arena;
+async function expire(context: WorkloadContext, count: number): Promise<BenchmarkResult[]> {
+  const { network, hosts, root, control, signal, process, onProgress } = context;
   const name = `${count.toLocaleString("en-US")} sessions expire`;
-  const parent = await makeNode(control, `${root}/of-${count}`);
+  const parent = await createEmptyNode(control, `${root}/of-${count}`);
   onProgress(`opening ${count} sessions`, 0);
   const cpuUs = () => (process?.cpuSeconds() ?? 0) * 1e6;
   const { tookMs, usedUs } = await withSessions(network, hosts, { count, timeoutMs: TIMEOUT_MS }, async (sessions) => {
-    await Promise.all(sessions.map((session, index) => ownNode(session, `${parent}/e${index}`)));
+    await Promise.all(sessions.map((session, index) => createEphemeral(session, `${parent}/e${index}`)));
     await control.call(OpCode.addWatch, (writer) =>
       AddWatchRequest.write(writer, { path: parent, mode: AddWatchMode.PERSISTENT_RECURSIVE }),
     );
-    const gone = deletions(arena, count);
+    const allDeleted = timeDeletions(context, count);
     const beforeUs = cpuUs();
     onProgress(name, 0.5);
     for (const session of sessions) session.drop();
-    const tookMs = await within(DEADLINE_MS, name, signal, gone);
+    const tookMs = await withTimeout(DEADLINE_MS, name, signal, allDeleted);
     return { tookMs, usedUs: cpuUs() - beforeUs };
   });
-  const figures = [milliseconds(`expiry.${count}`, `${name}: first to last expiry`, tookMs)];
+  const results = [milliseconds(`expiry.${count}`, `${name}: first to last expiry`, tookMs)];
   if (process !== undefined) {
-    figures.push(microseconds(`expiry.${count}.cpu`, `${name}: CPU time per session`, usedUs / count));
+    results.push(microseconds(`expiry.${count}.cpu`, `${name}: CPU time per session`, usedUs / count));
   }
-  return figures;
+  return results;
 }
 
-function ownNode(session: LoadSession, path: string): Promise<unknown> {
-  const body = bodies.create(path, dataOf(0), CreateMode.EPHEMERAL);
+function createEphemeral(session: LoadSession, path: string): Promise<unknown> {
+  const body = bodies.create(path, fillerData(0), CreateMode.EPHEMERAL);
   return session.call(OpCode.create, (writer) => writer.raw(body));
 }
 
 /** Resolves with the milliseconds between the first and the last of `count` NodeDeleted events. */
-function deletions({ control }: Arena, count: number): Promise<number> {
-  let left = count;
+function timeDeletions({ control }: WorkloadContext, count: number): Promise<number> {
+  let remaining = count;
   let firstMs = 0;
   return new Promise((resolve, reject) => {
     control.onLost = reject;
     control.onEvent = (reader) => {
       if (WatcherEvent.read(reader).type !== EventType.NodeDeleted) return;
-      if (left === count) firstMs = performance.now();
-      if (--left === 0) resolve(performance.now() - firstMs);
+      if (remaining === count) firstMs = performance.now();
+      if (--remaining === 0) resolve(performance.now() - firstMs);
     };
   });
 }

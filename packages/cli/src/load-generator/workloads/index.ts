@@ -5,12 +5,12 @@ import { expiry } from "./expiry.ts";
 import { sessions } from "./sessions.ts";
 import { sizes } from "./sizes.ts";
 import { storm } from "./storm.ts";
-import { crowdWorkloads, sequential } from "./traffic.ts";
+import { throughputWorkloads, sequential } from "./traffic.ts";
 import { watches } from "./watches.ts";
 import { ephemeral, multi, replicas } from "./writes.ts";
 
 export const workloads: readonly Workload[] = [
-  ...crowdWorkloads,
+  ...throughputWorkloads,
   sequential,
   sizes,
   children,

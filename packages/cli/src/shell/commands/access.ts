@@ -3,20 +3,20 @@
 import { aclEntry } from "../results/json.ts";
 import { value } from "../results/result.ts";
 import { type Command, command } from "./command.ts";
-import { accessList, integer, on, one, optional, path, taking, text } from "./parameters.ts";
-import { inOrder, walk } from "./walk.ts";
+import { accessList, integer, booleanFlag, required, optional, path, valueFlag, text } from "./parameters.ts";
+import { mapPipelined, walk } from "./walk.ts";
 
 const getAcl = command({
   name: "getAcl",
   topic: "access",
-  does: "Shows the ACL of a node.",
-  args: { path: one(path) },
-  flags: { stat: on("s", "Also show the node's Stat"), recursive: on("R", "Include all descendants") },
+  description: "Shows the ACL of a node.",
+  args: { path: required(path) },
+  flags: { stat: booleanFlag("s", "Also show the node's Stat"), recursive: booleanFlag("R", "Include all descendants") },
   example: "getAcl /app",
   async *run({ path, stat: withStat, recursive }, { zk, signal, progress }) {
     const read = async (path: string) => ({ path, ...(await zk.getACL(path, { signal })) });
     if (recursive) {
-      for await (const { path: each, acl } of inOrder(walk(zk, path, { signal, progress }), (node) =>
+      for await (const { path: each, acl } of mapPipelined(walk(zk, path, { signal, progress }), (node) =>
         read(node.path),
       )) {
         yield { kind: "path", path: each };
@@ -32,14 +32,14 @@ const getAcl = command({
 const getAcls = command({
   name: "get_acls",
   topic: "access",
-  does: "Shows ACLs, one node per line. A depth includes that many levels of descendants; 0 includes all levels.",
-  args: { path: one(path), depth: optional(integer("levels")) },
-  flags: { ephemerals: on("e", "Include ephemeral descendants") },
+  description: "Shows ACLs, one node per line. A depth includes that many levels of descendants; 0 includes all levels.",
+  args: { path: required(path), depth: optional(integer("levels")) },
+  flags: { ephemerals: booleanFlag("e", "Include ephemeral descendants") },
   switches: ["ephemerals"],
   example: "get_acls /app 0",
   async *run({ path, depth = -1, ephemerals }, { zk, signal, progress }) {
     const read = async (node: { path: string }) => ({ each: node.path, ...(await zk.getACL(node.path, { signal })) });
-    for await (const { each, acl, stat } of inOrder(
+    for await (const { each, acl, stat } of mapPipelined(
       walk(zk, path, { signal, progress, depth: depth || undefined }),
       read,
     )) {
@@ -47,24 +47,24 @@ const getAcls = command({
       const entries = acl.map(aclEntry);
       yield value(
         { path: each, acl: entries },
-        `${each}: [${entries.map((entry) => `'${NAMED[entry] ?? entry}'`).join(", ")}]`,
+        `${each}: [${entries.map((entry) => `'${ACL_NAMES[entry] ?? entry}'`).join(", ")}]`,
       );
     }
   },
 });
 
-const NAMED: Readonly<Record<string, string>> = { "world:anyone:cdrwa": "WORLD_ALL", "world:anyone:r": "WORLD_READ" };
+const ACL_NAMES: Readonly<Record<string, string>> = { "world:anyone:cdrwa": "WORLD_ALL", "world:anyone:r": "WORLD_READ" };
 
 const setAcl = command({
   name: "setAcl",
   aliases: ["set_acls"],
   topic: "access",
-  does: "Sets the ACL of a node.",
-  args: { path: one(path), acl: one(accessList) },
+  description: "Sets the ACL of a node.",
+  args: { path: required(path), acl: required(accessList) },
   flags: {
-    stat: on("s", "Show the new Stat"),
-    version: taking("v", integer("version"), "Fail unless the ACL has this version"),
-    recursive: on("R", "Also set it on all descendants"),
+    stat: booleanFlag("s", "Show the new Stat"),
+    version: valueFlag("v", integer("version"), "Fail unless the ACL has this version"),
+    recursive: booleanFlag("R", "Also set it on all descendants"),
   },
   switches: ["recursive"],
   example: "setAcl -R /app world:anyone:r,auth::cdrwa",
@@ -72,7 +72,7 @@ const setAcl = command({
   async *run({ path, acl, stat: withStat, version = -1, recursive }, { zk, signal, progress }) {
     if (recursive) {
       const set = (node: { path: string }) => zk.setACL(node.path, acl, { version, signal });
-      for await (const _ of inOrder(walk(zk, path, { signal, progress }), set));
+      for await (const _ of mapPipelined(walk(zk, path, { signal, progress }), set));
       return;
     }
     const stat = await zk.setACL(path, acl, { version, signal });
@@ -84,8 +84,8 @@ const addauth = command({
   name: "addauth",
   aliases: ["add_auth"],
   topic: "access",
-  does: "Authenticates this session with a credential.",
-  args: { scheme: one(text), credential: optional(text) },
+  description: "Authenticates this session with a credential.",
+  args: { scheme: required(text), credential: optional(text) },
   flags: {},
   example: "addauth digest user:password",
   secret: true,
@@ -97,7 +97,7 @@ const addauth = command({
 const whoami = command({
   name: "whoami",
   topic: "access",
-  does: "Lists the authenticated identities of this session.",
+  description: "Lists the authenticated identities of this session.",
   args: {},
   flags: {},
   example: "whoami",

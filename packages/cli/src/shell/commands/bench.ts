@@ -1,26 +1,26 @@
 import { CreateMode, childPath } from "@vivarium/client";
 import { command } from "./command.ts";
-import { integer, optional, path, seconds, taking } from "./parameters.ts";
-import type { Work } from "./walk.ts";
+import { integer, optional, path, seconds, valueFlag } from "./parameters.ts";
+import type { TaskContext } from "./walk.ts";
 
 /** The client's limit for requests in flight. Further requests would only queue in the client. */
-const MOST_IN_FLIGHT = 1000;
-const MOST_BYTES = 1_000_000;
+const MAX_IN_FLIGHT = 1000;
+const MAX_DATA_BYTES = 1_000_000;
 
 /** A quick benchmark that uses the shell's session, including its TLS settings and credentials. */
 export const bench = command({
   name: "bench",
   topic: "ensemble",
-  does: "Measures read and write performance on a temporary ephemeral node under the path. For a full benchmark, use vivarium bench.",
+  description: "Measures read and write performance on a temporary ephemeral node under the path. For a full benchmark, use vivarium bench.",
   args: { path: optional(path) },
   flags: {
-    seconds: taking("s", seconds, "Duration of each measurement (default 1)"),
-    window: taking(
+    seconds: valueFlag("s", seconds, "Duration of each measurement (default 1)"),
+    window: valueFlag(
       "w",
-      integer("requests", 1, MOST_IN_FLIGHT),
+      integer("requests", 1, MAX_IN_FLIGHT),
       "Requests in flight; a window of 1 is always measured first (default 100)",
     ),
-    size: taking("", integer("bytes", 0, MOST_BYTES), "Data size (default 100)"),
+    size: valueFlag("", integer("bytes", 0, MAX_DATA_BYTES), "Data size (default 100)"),
   },
   example: "bench /app -s 0.1",
   writes: true,
@@ -36,8 +36,8 @@ export const bench = command({
     const rows = [];
     try {
       for (const inFlight of new Set([1, window])) {
-        for (const [what, call] of Object.entries(calls)) {
-          rows.push([what, inFlight, ...(await measure({ what, call, inFlight, seconds }, shell))]);
+        for (const [operation, call] of Object.entries(calls)) {
+          rows.push([operation, inFlight, ...(await measure({ operation, call, inFlight, seconds }, shell))]);
         }
       }
     } finally {
@@ -49,26 +49,26 @@ export const bench = command({
 });
 
 interface Load {
-  readonly what: string;
+  readonly operation: string;
   readonly call: () => Promise<unknown>;
   readonly inFlight: number;
   readonly seconds: number;
 }
 
-async function measure({ what, call, inFlight, seconds }: Load, { progress }: Work): Promise<number[]> {
+async function measure({ operation, call, inFlight, seconds }: Load, { progress }: TaskContext): Promise<number[]> {
   const startMs = performance.now();
-  let [count, sumMs, longestMs] = [0, 0, 0];
-  const again = async (): Promise<void> => {
+  let [count, sumMs, maxMs] = [0, 0, 0];
+  const runLoop = async (): Promise<void> => {
     do {
-      const askedMs = performance.now();
+      const sentMs = performance.now();
       await call();
-      const tookMs = performance.now() - askedMs;
+      const tookMs = performance.now() - sentMs;
       sumMs += tookMs;
-      longestMs = Math.max(longestMs, tookMs);
-      progress.count(++count, what);
+      maxMs = Math.max(maxMs, tookMs);
+      progress.count(++count, operation);
     } while (performance.now() - startMs < seconds * 1000);
   };
-  await Promise.all(Array.from({ length: inFlight }, again));
+  await Promise.all(Array.from({ length: inFlight }, runLoop));
   const perSecond = Math.round((count * 1000) / (performance.now() - startMs));
-  return [perSecond, ...[sumMs / count, longestMs].map((ms) => Number(ms.toFixed(2)))];
+  return [perSecond, ...[sumMs / count, maxMs].map((ms) => Number(ms.toFixed(2)))];
 }

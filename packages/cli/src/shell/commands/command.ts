@@ -3,10 +3,10 @@ import type { ProgressLine } from "../../progress-line.ts";
 import type { Connection } from "../connection.ts";
 import type { Result } from "../results/result.ts";
 import type { Watches } from "../watches.ts";
-import type { Argument, Flag, Place } from "./parameters.ts";
+import type { Argument, Flag, PathResolver } from "./parameters.ts";
 
 /** The shell state and services that a command can use. */
-export interface Shell extends Place {
+export interface Shell extends PathResolver {
   /** All commands, by name and by alias. */
   readonly commands: ReadonlyMap<string, Command>;
   readonly connection: Connection;
@@ -26,15 +26,15 @@ export interface Shell extends Place {
   /** Whether the shell can prompt the user. */
   readonly isInteractive: boolean;
   /** Set by `quit` to make the shell exit. */
-  isOver: boolean;
+  shouldExit: boolean;
   /** The exit code of the running command if it does not throw. For example, `diff --exit-code` sets it to 1. */
   exitCode: number;
   /** While a child process runs, forwards the signals that this process receives to the child. */
-  program: ((signal: NodeJS.Signals) => void) | undefined;
+  forwardSignal: ((signal: NodeJS.Signals) => void) | undefined;
   /** Changes the current node, against which relative paths are resolved. */
-  goTo(path: string): void;
+  setCwd(path: string): void;
   /** Releases the terminal for a child process. Call the returned function to reclaim it. */
-  lendTerminal(): () => void;
+  releaseTerminal(): () => void;
   /** Prints a result immediately, separately from the results that the running command yields. */
   show(result: Result): void;
   /**
@@ -54,7 +54,7 @@ export interface Shell extends Place {
    *
    * @throws UsageError, RequestError, or any other error of the command
    */
-  perform(words: readonly string[]): AsyncGenerator<Result, void, undefined>;
+  execute(args: readonly string[]): AsyncGenerator<Result, void, undefined>;
 }
 
 /** The section headings of the help. */
@@ -84,12 +84,12 @@ export type Input<A extends Arguments, F extends Flags> = { readonly [Name in ke
  * Defines a shell command. The argument parser, the help and Tab completion are all driven by this definition. `run`
  * yields results instead of printing them; the shell handles output and confirmation prompts.
  */
-export interface Definition<A extends Arguments, F extends Flags> {
+export interface CommandDefinition<A extends Arguments, F extends Flags> {
   readonly name: string;
   readonly aliases?: readonly string[];
   readonly topic: keyof typeof topics;
   /** A short description for the help. */
-  readonly does: string;
+  readonly description: string;
   readonly args: A;
   readonly flags: F;
   /**
@@ -103,21 +103,21 @@ export interface Definition<A extends Arguments, F extends Flags> {
   /** Whether the arguments contain a secret. Such lines are not saved in the history. */
   readonly secret?: boolean;
   /** Returns the confirmation prompt for a destructive operation, or undefined if no confirmation is needed. */
-  question?(input: Input<A, F>, shell: Shell): Promise<string | undefined>;
+  confirmationPrompt?(input: Input<A, F>, shell: Shell): Promise<string | undefined>;
   /**
    * Set to "proceed" to skip the confirmation in scripts. zkCli's commands need this, because existing scripts do not
    * pass --yes.
    */
-  readonly unasked?: "proceed";
+  readonly whenNonInteractive?: "proceed";
   /** Adds the command's operation to a transaction. Only commands that define this can be used in `txn`. */
-  join?(input: Input<A, F>, together: Transaction): void;
+  addToTransaction?(input: Input<A, F>, transaction: Transaction): void;
   /** Runs the command. It yields results, or returns a promise if it has no output. */
   run(input: Input<A, F>, shell: Shell): AsyncIterable<Result> | Promise<void>;
 }
 
-export type Command = Definition<Arguments, Flags>;
+export type Command = CommandDefinition<Arguments, Flags>;
 
 /** Defines a command, and infers the type of its input from its arguments and flags. */
-export function command<const A extends Arguments, const F extends Flags>(definition: Definition<A, F>): Command {
+export function command<const A extends Arguments, const F extends Flags>(definition: CommandDefinition<A, F>): Command {
   return definition as unknown as Command;
 }

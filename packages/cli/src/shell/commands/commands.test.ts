@@ -2,14 +2,14 @@ import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { TestServer } from "@vivarium/testkit";
 import { readInput } from "../language/read-input.ts";
-import { wordsOf } from "../language/words.ts";
-import { typed } from "../testing/typed.ts";
+import { tokenize } from "../language/words.ts";
+import { runShellScript } from "../testing/typed.ts";
 import { commands } from "./index.ts";
 
 let server: TestServer;
 before(async () => {
   server = await TestServer.start();
-  await typed(server, [
+  await runShellScript(server, [
     "create /z top",
     `create /z/a '{"n":{"k":"v1"},"l":[1,2]}'`,
     `create /z/b '{"n":{"k":"v1"}}'`,
@@ -26,9 +26,9 @@ test("command names are unique, and every example parses", () => {
     [],
   );
   for (const command of commands) {
-    const [name, ...words] = wordsOf(command.example).map(({ text }) => text);
+    const [name, ...args] = tokenize(command.example).map(({ text }) => text);
     assert.ok(name === command.name || command.aliases?.includes(name ?? ""), command.name);
-    assert.deepEqual(readInput(command, words, { resolve: (word) => word }).unused, [], command.example);
+    assert.deepEqual(readInput(command, args, { resolve: (word) => word }).unused, [], command.example);
   }
 });
 
@@ -47,11 +47,11 @@ test("subtree commands print the same output as zk-shell", async () => {
     ["child_matches /z member_", "/z/b/Deep\n"],
     ["big /z 1 -b 20", "/z/a\t26\t0\n"],
   ];
-  for (const [line, out] of lines) assert.deepEqual(await typed(server, [line]), { code: 0, out, err: "" }, line);
+  for (const [line, out] of lines) assert.deepEqual(await runShellScript(server, [line]), { code: 0, out, err: "" }, line);
 });
 
 test("JSON commands read and change values by key, and leave other values unchanged", async () => {
-  const { out, err } = await typed(server, [
+  const { out, err } = await runShellScript(server, [
     "json_get /z/a n.k",
     "json_get /z/a l.1",
     "json_valid /z/b/Deep",
@@ -78,7 +78,7 @@ test("JSON commands read and change values by key, and leave other values unchan
 });
 
 test("txn is atomic", async () => {
-  const { out, err } = await typed(server, [
+  const { out, err } = await runShellScript(server, [
     `txn 'create /t "x"' 'set /t "y z"' 'check /t 1'`,
     "get /t",
     "txn 'set /t changed' 'check /t 7'",
@@ -93,7 +93,7 @@ test("txn is atomic", async () => {
 });
 
 test("loop, echo and time run other commands; fill and zero set data", async () => {
-  const { out } = await typed(server, [
+  const { out } = await runShellScript(server, [
     "loop 2 0 get /z",
     "loop 2 0 'get /z' 'du /z/b/Deep'",
     "echo 'it is %s, %s' 'get /z' 'du /z/b/Deep'",
@@ -104,6 +104,6 @@ test("loop, echo and time run other commands; fill and zero set data", async () 
     "get /f",
     "time get /z",
   ]);
-  assert.match((await typed(server, ["fill /f ab 9999999999"])).err, /too large for a node/);
+  assert.match((await runShellScript(server, ["fill /f ab 9999999999"])).err, /too large for a node/);
   assert.match(out, /^top\ntop\ntop\n11\ntop\n11\nit is top, 11\nababab\nnull\ntop\nTook 0\.\d+ seconds\n$/);
 });

@@ -1,26 +1,26 @@
 import { readInput } from "../language/read-input.ts";
 import { UsageError } from "../language/usage-error.ts";
-import { wordsOf } from "../language/words.ts";
+import { tokenize } from "../language/words.ts";
 import { plain } from "../results/plain.ts";
 import { out, print } from "../results/printer.ts";
 import { type Result, value } from "../results/result.ts";
 import { type Command, command, type Shell } from "./command.ts";
-import { any, integer, one, optional, path, seconds, some, text, verbatim } from "./parameters.ts";
+import { zeroOrMore, integer, required, optional, path, seconds, oneOrMore, text, verbatim } from "./parameters.ts";
 
-const textsOf = (line: string): string[] => wordsOf(line).map(({ text }) => text);
+const splitArgs = (line: string): string[] => tokenize(line).map(({ text }) => text);
 
 /** Accepts either one unquoted command (`time get /a`) or several quoted commands (`time 'get /a' 'get /b'`). */
-function commandsOf(shell: Shell, words: readonly string[]): string[][] {
-  const [first = ""] = words;
-  const isOne =
+function splitCommands(shell: Shell, args: readonly string[]): string[][] {
+  const [first = ""] = args;
+  const isSingleCommand =
     shell.commands.has(first) &&
-    words.length > 1 &&
-    !words.slice(1).every((word) => shell.commands.has(wordsOf(word)[0]?.text ?? ""));
-  return isOne ? [[...words]] : words.map(textsOf);
+    args.length > 1 &&
+    !args.slice(1).every((arg) => shell.commands.has(tokenize(arg)[0]?.text ?? ""));
+  return isSingleCommand ? [[...args]] : args.map(splitArgs);
 }
 
-async function* performAll(shell: Shell, words: readonly string[]): AsyncGenerator<Result> {
-  for (const each of commandsOf(shell, words)) yield* shell.perform(each);
+async function* executeAll(shell: Shell, args: readonly string[]): AsyncGenerator<Result> {
+  for (const each of splitCommands(shell, args)) yield* shell.execute(each);
 }
 
 /** Waits for `ms`. Rejects if the command is interrupted. */
@@ -32,11 +32,11 @@ async function pause(ms: number, { signal }: Shell): Promise<void> {
 const check = command({
   name: "check",
   topic: "nodes",
-  does: "Fails unless a node has the given version.",
-  args: { path: one(path), version: one(integer("version")) },
+  description: "Fails unless a node has the given version.",
+  args: { path: required(path), version: required(integer("version")) },
   flags: {},
   example: "check /app/config 3",
-  join: ({ path, version }, together) => together.check(path, { version }),
+  addToTransaction: ({ path, version }, transaction) => transaction.check(path, { version }),
   async run({ path, version }, { zk, signal }) {
     await zk.multi().check(path, { version }).commit({ signal });
   },
@@ -45,24 +45,24 @@ const check = command({
 const txn = command({
   name: "txn",
   topic: "nodes",
-  does: "Runs create, set, delete and check commands as one atomic transaction. Put each command in quotes.",
-  args: { commands: some(text) },
+  description: "Runs create, set, delete and check commands as one atomic transaction. Put each command in quotes.",
+  args: { commands: oneOrMore(text) },
   flags: {},
   example: `txn 'check /app 3' 'set /app "new"' 'create /app/done'`,
   writes: true,
   async run({ commands }, shell) {
     const transaction = shell.zk.multi();
     for (const line of commands) {
-      const [name = "", ...words] = textsOf(line);
+      const [name = "", ...args] = splitArgs(line);
       const part = shell.commands.get(name);
-      if (part?.join === undefined)
+      if (part?.addToTransaction === undefined)
         throw new UsageError(`txn: ${name} is not allowed in a transaction; use create, set, delete or check.`);
-      const { values, unused } = readInput(part, words, shell);
+      const { values, unused } = readInput(part, args, shell);
       if (unused.length > 0)
         throw new UsageError(
           `txn: unexpected arguments for ${name}: ${unused.join(" ")}. Put data that contains spaces in quotes.`,
         );
-      part.join(values, transaction);
+      part.addToTransaction(values, transaction);
     }
     await transaction.commit({ signal: shell.signal });
   },
@@ -71,14 +71,14 @@ const txn = command({
 const loop = command({
   name: "loop",
   topic: "shell",
-  does: "Repeats commands, with a pause in seconds between runs. A repeat count of 0 runs until Ctrl-C.",
-  args: { repeat: one(integer("times", 0)), pause: one(seconds), command: verbatim("command") },
+  description: "Repeats commands, with a pause in seconds between runs. A repeat count of 0 runs until Ctrl-C.",
+  args: { repeat: required(integer("times", 0)), pause: required(seconds), command: verbatim("command") },
   flags: {},
   example: "loop 3 0.1 get /app",
-  async *run({ repeat, pause: between, command }, shell) {
+  async *run({ repeat, pause: pauseSeconds, command }, shell) {
     for (let times = 0; repeat === 0 || times < repeat; times++) {
-      if (times > 0) await pause(between * 1000, shell);
-      yield* performAll(shell, command);
+      if (times > 0) await pause(pauseSeconds * 1000, shell);
+      yield* executeAll(shell, command);
     }
   },
 });
@@ -86,13 +86,13 @@ const loop = command({
 const time = command({
   name: "time",
   topic: "shell",
-  does: "Runs commands and shows the elapsed time.",
+  description: "Runs commands and shows the elapsed time.",
   args: { command: verbatim("command") },
   flags: {},
   example: "time get /app",
   async *run({ command }, shell) {
     const startedMs = performance.now();
-    yield* performAll(shell, command);
+    yield* executeAll(shell, command);
     const took = (performance.now() - startedMs) / 1000;
     yield value({ seconds: took }, `Took ${took.toFixed(5)} seconds`);
   },
@@ -101,8 +101,8 @@ const time = command({
 const sleep = command({
   name: "sleep",
   topic: "shell",
-  does: "Waits.",
-  args: { seconds: one(seconds) },
+  description: "Waits.",
+  args: { seconds: required(seconds) },
   flags: {},
   example: "sleep 0.1",
   run: ({ seconds }, shell) => pause(seconds * 1000, shell),
@@ -111,22 +111,22 @@ const sleep = command({
 const echo = command({
   name: "echo",
   topic: "shell",
-  does: "Prints text, replacing each %s with the output of the corresponding command.",
-  args: { text: one(text), commands: any(text) },
+  description: "Prints text, replacing each %s with the output of the corresponding command.",
+  args: { text: required(text), commands: zeroOrMore(text) },
   flags: {},
   example: "echo 'the port is %s' 'json_get /app/config server.port'",
   async *run({ text, commands }, shell) {
     const parts: string[] = [];
-    for (const line of commands) parts.push(await printed(shell, textsOf(line)));
+    for (const line of commands) parts.push(await captureOutput(shell, splitArgs(line)));
     yield value(text.replace(/%s/g, () => parts.shift() ?? ""));
   },
 });
 
 /** Runs a command and returns its plain-text output. `formatChildren` formats lists of children. */
-async function printed(shell: Shell, words: readonly string[], listed = plain.children): Promise<string> {
-  const printer = { ...plain, children: listed };
+async function captureOutput(shell: Shell, args: readonly string[], formatChildren = plain.children): Promise<string> {
+  const printer = { ...plain, children: formatChildren };
   let all = "";
-  for await (const result of shell.perform(words)) {
+  for await (const result of shell.execute(args)) {
     const { content, to } = print(printer, result);
     if (to === "out") all += content.toString();
     else shell.show(result);
@@ -137,27 +137,27 @@ async function printed(shell: Shell, words: readonly string[], listed = plain.ch
 const pipe = command({
   name: "pipe",
   topic: "shell",
-  does: "Runs the first command, then runs the next command once per output line, with that line as its last argument.",
-  args: { first: one(text), next: some(text) },
+  description: "Runs the first command, then runs the next command once per output line, with that line as its last argument.",
+  args: { first: required(text), next: oneOrMore(text) },
   flags: {},
   example: "pipe 'find /app config' get",
   async *run({ first, next }, shell) {
-    let runs = [textsOf(first)];
+    let runs = [splitArgs(first)];
     for (const command of next) {
       const texts: string[] = [];
-      for (const words of runs) texts.push(await printed(shell, words, ({ names }) => out(names.join("\n"))));
+      for (const args of runs) texts.push(await captureOutput(shell, args, ({ names }) => out(names.join("\n"))));
       const lines = texts.flatMap((text) => text.split("\n")).filter((line) => line !== "");
-      runs = lines.map((line) => [...textsOf(command), "--", line]);
+      runs = lines.map((line) => [...splitArgs(command), "--", line]);
     }
-    for (const words of runs) yield* shell.perform(words);
+    for (const args of runs) yield* shell.execute(args);
   },
 });
 
 const zero = command({
   name: "zero",
   topic: "nodes",
-  does: "Sets a node's data to null.",
-  args: { path: one(path), version: optional(integer("version")) },
+  description: "Sets a node's data to null.",
+  args: { path: required(path), version: optional(integer("version")) },
   flags: {},
   example: "zero /app/config",
   writes: true,
@@ -167,21 +167,21 @@ const zero = command({
 });
 
 /** Far above any practical node size, but below the maximum length of a JavaScript string. */
-const MOST_LETTERS = 2 ** 28;
+const MAX_FILL_LENGTH = 2 ** 28;
 
 const fill = command({
   name: "fill",
   topic: "nodes",
-  does: "Sets a node's data to a string repeated the given number of times.",
-  args: { path: one(path), text: one(text), repeat: one(integer("times", 0)) },
+  description: "Sets a node's data to a string repeated the given number of times.",
+  args: { path: required(path), text: required(text), repeat: required(integer("times", 0)) },
   flags: {},
   example: "fill /app/test x 1000",
   writes: true,
   async run({ path, text, repeat }, { zk, signal }) {
-    if (text.length * repeat > MOST_LETTERS)
+    if (text.length * repeat > MAX_FILL_LENGTH)
       throw new UsageError("The data would be too large for a node. Use a smaller repeat count.");
     await zk.setData(path, text.repeat(repeat), { signal });
   },
 });
 
-export const composing: readonly Command[] = [check, txn, zero, fill, loop, time, sleep, echo, pipe];
+export const compositeCommands: readonly Command[] = [check, txn, zero, fill, loop, time, sleep, echo, pipe];

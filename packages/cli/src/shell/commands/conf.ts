@@ -1,26 +1,26 @@
 import { UsageError } from "../language/usage-error.ts";
 import { value } from "../results/result.ts";
 import { command } from "./command.ts";
-import { integer, one, oneOf, optional } from "./parameters.ts";
+import { integer, required, oneOf, optional } from "./parameters.ts";
 
 /**
  * zk-shell's variables for the differences between servers that `chkzk` tolerates. `metric` is the name in the output
  * of `srvr` or `mntr`.
  */
 export const TOLERANCES = [
-  { name: "chkzk_znode_delta", line: "Node count", what: "node counts", usual: 0 },
-  { name: "chkzk_ephemeral_delta", line: "zk_ephemerals_count", what: "ephemeral node counts", usual: 50 },
-  { name: "chkzk_datasize_delta", line: "zk_approximate_data_size", what: "data sizes", usual: 1000 },
-  { name: "chkzk_session_delta", line: "zk_global_sessions", what: "session counts", usual: 150 },
-  { name: "chkzk_zxid_delta", line: "Zxid", what: "zxids", usual: 200 },
+  { name: "chkzk_znode_delta", metric: "Node count", label: "node counts", defaultValue: 0 },
+  { name: "chkzk_ephemeral_delta", metric: "zk_ephemerals_count", label: "ephemeral node counts", defaultValue: 50 },
+  { name: "chkzk_datasize_delta", metric: "zk_approximate_data_size", label: "data sizes", defaultValue: 1000 },
+  { name: "chkzk_session_delta", metric: "zk_global_sessions", label: "session counts", defaultValue: 150 },
+  { name: "chkzk_zxid_delta", metric: "Zxid", label: "zxids", defaultValue: 200 },
 ] as const;
 
 export const conf = command({
   name: "conf",
   topic: "shell",
-  does: "Shows or sets the differences between servers that chkzk tolerates. Values last until the shell exits.",
+  description: "Shows or sets the differences between servers that chkzk tolerates. Values last until the shell exits.",
   args: {
-    action: one(oneOf(["get", "set", "describe"])),
+    action: required(oneOf(["get", "set", "describe"])),
     variable: optional(oneOf(TOLERANCES.map(({ name }) => name))),
     number: optional(integer("number", 0)),
   },
@@ -34,10 +34,10 @@ export const conf = command({
       variables.set(variable, number);
       return;
     }
-    for (const { name, what, usual } of TOLERANCES.filter(({ name }) => name === (variable ?? name))) {
-      const said =
-        action === "get" ? (variables.get(name) ?? usual) : `Maximum difference between the servers' ${what}`;
-      yield value({ name, value: said }, variable === undefined ? `${name}: ${said}` : `${said}`);
+    for (const { name, label, defaultValue } of TOLERANCES.filter(({ name }) => name === (variable ?? name))) {
+      const result =
+        action === "get" ? (variables.get(name) ?? defaultValue) : `Maximum difference between the servers' ${label}`;
+      yield value({ name, value: result }, variable === undefined ? `${name}: ${result}` : `${result}`);
     }
   },
 });

@@ -3,14 +3,14 @@ import { NodeDisk } from "@vivarium/core/runtime";
 import { UsageError } from "../language/usage-error.ts";
 import { notice, value } from "../results/result.ts";
 import { type Command, command } from "./command.ts";
-import { file, on, one, taking, text } from "./parameters.ts";
+import { file, booleanFlag, required, valueFlag, text } from "./parameters.ts";
 
 const txnlog = command({
   name: "txnlog",
   topic: "files",
-  does: "Lists the transactions in a log file and checks its integrity. Exits with code 1 if the file is corrupt.",
-  args: { file: one(file) },
-  flags: { path: taking("p", { ...text, label: "path" }, "Show only transactions for this subtree") },
+  description: "Lists the transactions in a log file and checks its integrity. Exits with code 1 if the file is corrupt.",
+  args: { file: required(file) },
+  flags: { path: valueFlag("p", { ...text, label: "path" }, "Show only transactions for this subtree") },
   example: "txnlog data/version-2/log.100000001 -p /app",
   async *run({ file, path }, shell) {
     const { endText, isDamaged, isSelected, readLogFile, recordOf, txnFields, txnText } = await import(
@@ -26,7 +26,7 @@ const txnlog = command({
         return isSelected(txn, { path }) ? value(txnFields(txn), txnText(txn)) : undefined;
       },
     });
-    let next = await reading.next().catch(refuse);
+    let next = await reading.next().catch(rethrowAsUsageError);
     for (; next.done !== true; next = await reading.next()) yield* next.value;
     yield notice(`${file}: ${endText(next.value)}`);
     if (isDamaged(next.value)) shell.exitCode = 1;
@@ -36,26 +36,26 @@ const txnlog = command({
 const snapshot = command({
   name: "snapshot",
   topic: "files",
-  does: "Prints the tree in a snapshot file, in the format that import and plan read.",
-  args: { file: one(file) },
+  description: "Prints the tree in a snapshot file, in the format that import and plan read.",
+  args: { file: required(file) },
   flags: {
-    yaml: on("y", "YAML"),
-    path: taking("p", { ...text, label: "path" }, "Print only this subtree, with paths relative to it"),
+    yaml: booleanFlag("y", "YAML"),
+    path: valueFlag("p", { ...text, label: "path" }, "Print only this subtree, with paths relative to it"),
   },
   example: "snapshot data/version-2/snapshot.100000001 -p /app",
-  async *run({ file, yaml, path: top = "/" }) {
+  async *run({ file, yaml, path: root = "/" }) {
     const { readEntries } = await import("@vivarium/server/internal/data-files");
     const { storedTreeText } = await import("../declared/stored-tree.ts");
     try {
-      const nodes = () => readEntries(new NodeDisk(), file, top);
-      for await (const text of storedTreeText(nodes, { top, yaml })) yield { kind: "piece", text };
+      const nodes = () => readEntries(new NodeDisk(), file, root);
+      for await (const text of storedTreeText(nodes, { root, yaml })) yield { kind: "piece", text };
     } catch (error) {
-      refuse(error as Error);
+      rethrowAsUsageError(error as Error);
     }
   },
 });
 
-function refuse(error: Error): never {
+function rethrowAsUsageError(error: Error): never {
   throw error.name === "StorageError" || "code" in error ? new UsageError(error.message) : error;
 }
 

@@ -3,20 +3,20 @@
 import { access } from "./access.ts";
 import { bench } from "./bench.ts";
 import type { Command } from "./command.ts";
-import { composing } from "./composing.ts";
+import { compositeCommands } from "./composing.ts";
 import { conf } from "./conf.ts";
 import { copying } from "./copying.ts";
-import { declaring } from "./declaring.ts";
+import { importExport } from "./declaring.ts";
 import { ensemble } from "./ensemble.ts";
 import { files } from "./files.ts";
 import { jsonNodes } from "./json-nodes.ts";
-import { jsonSurveys } from "./json-surveys.ts";
+import { jsonReports } from "./json-surveys.ts";
 import { programs } from "./programs.ts";
 import { quotas } from "./quotas.ts";
 import { reading } from "./reading.ts";
 import { servers } from "./servers.ts";
 import { sessions } from "./sessions.ts";
-import { shellItself } from "./shell-itself.ts";
+import { builtins } from "./shell-itself.ts";
 import { trees } from "./trees.ts";
 import { watching } from "./watching.ts";
 import { writing } from "./writing.ts";
@@ -24,12 +24,12 @@ import { writing } from "./writing.ts";
 export const commands: readonly Command[] = [
   ...reading,
   ...writing,
-  ...composing,
+  ...compositeCommands,
   ...trees,
   ...copying,
-  ...declaring,
+  ...importExport,
   ...jsonNodes,
-  ...jsonSurveys,
+  ...jsonReports,
   ...watching,
   ...access,
   ...quotas,
@@ -39,6 +39,6 @@ export const commands: readonly Command[] = [
   bench,
   ...programs,
   ...files,
-  ...shellItself,
+  ...builtins,
   conf,
 ];

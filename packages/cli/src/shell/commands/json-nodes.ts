@@ -6,7 +6,7 @@ import type { ZooKeeper } from "@vivarium/client";
 import { UsageError } from "../language/usage-error.ts";
 import { notice, value } from "../results/result.ts";
 import { type Command, command, type Shell } from "./command.ts";
-import { on, one, oneOf, optional, path, some, text } from "./parameters.ts";
+import { booleanFlag, required, oneOf, optional, path, oneOrMore, text } from "./parameters.ts";
 import { readNodes } from "./walk.ts";
 
 type Json = null | boolean | number | string | Json[] | { [key: string]: Json };
@@ -20,7 +20,7 @@ const types = ["str", "int", "float", "bool", "json"] as const;
  */
 function typedValue(text: string, type: string): Json {
   if (type === "str") return text;
-  refuseLongNumbers(text);
+  rejectUnsafeIntegers(text);
   if (type === "bool") return /^(true|yes|1)$/i.test(text);
   const number =
     type === "int" ? /^-?\d+$/.test(text) : type === "float" && text.trim() !== "" && !Number.isNaN(Number(text));
@@ -36,7 +36,7 @@ function typedValue(text: string, type: string): Json {
  *
  * @throws UsageError
  */
-function refuseLongNumbers(json: string): void {
+function rejectUnsafeIntegers(json: string): void {
   for (const [token] of json.matchAll(/"[^"\\]*(?:\\.[^"\\]*)*"|[\d.eE]+/g)) {
     if (!/^\d{16,}$/.test(token) || String(Number(token)) === token) continue;
     throw new UsageError(
@@ -54,51 +54,51 @@ function parse(text: string): Json | undefined {
   }
 }
 
-const own = (json: Json | undefined, key: string): Json | undefined =>
+const ownProperty = (json: Json | undefined, key: string): Json | undefined =>
   typeof json === "object" && json !== null && Object.hasOwn(json, key)
     ? (json as { [key: string]: Json })[key]
     : undefined;
 
 const at = (json: Json, keys: string): Json | undefined =>
-  keys === "" ? json : keys.split(".").reduce<Json | undefined>((inside, key) => own(inside, key), json);
+  keys === "" ? json : keys.split(".").reduce<Json | undefined>((container, key) => ownProperty(container, key), json);
 
 /** Replaces the value at the key path `keys`, and creates missing intermediate objects. */
-function change(json: Json, keys: string, make: (before: Json | undefined) => Json | undefined): void {
+function change(json: Json, keys: string, update: (before: Json | undefined) => Json | undefined): void {
   const names = keys.split(".");
   const last = names.pop() ?? "";
-  let inside = json as { [key: string]: Json };
+  let container = json as { [key: string]: Json };
   for (const name of names) {
-    const next = own(inside, name) ?? {};
+    const next = ownProperty(container, name) ?? {};
     if (typeof next !== "object" || next === null)
       throw new UsageError(`Cannot set ${keys}: ${name} is not an object or array.`);
     // defineProperty prevents prototype pollution through keys such as "__proto__".
-    if (own(inside, name) === undefined)
-      Object.defineProperty(inside, name, { value: next, enumerable: true, writable: true, configurable: true });
-    inside = next as { [key: string]: Json };
+    if (ownProperty(container, name) === undefined)
+      Object.defineProperty(container, name, { value: next, enumerable: true, writable: true, configurable: true });
+    container = next as { [key: string]: Json };
   }
-  const after = make(own(inside, last));
-  if (after === undefined) delete inside[last];
-  else Object.defineProperty(inside, last, { value: after, enumerable: true, writable: true, configurable: true });
+  const after = update(ownProperty(container, last));
+  if (after === undefined) delete container[last];
+  else Object.defineProperty(container, last, { value: after, enumerable: true, writable: true, configurable: true });
 }
 
 async function readJson(zk: ZooKeeper, path: string, signal: AbortSignal): Promise<{ json: Json; version: number }> {
   const { data, stat } = await zk.getData(path, { signal });
   const json = parse(data?.toString() ?? "");
   if (json === undefined) throw new UsageError(`Path ${path} has bad JSON.`);
-  refuseLongNumbers(String(data));
+  rejectUnsafeIntegers(String(data));
   return { json, version: stat.version };
 }
 
 async function edit(
   shell: Shell,
   { path, confirm }: { path: string; confirm?: boolean },
-  act: (json: Json) => void,
+  mutate: (json: Json) => void,
 ): Promise<void> {
   const { zk, signal } = shell;
   const { json, version } = await readJson(zk, path, signal);
   if (typeof json !== "object" || json === null) throw new UsageError(`The JSON in ${path} is not an object or array.`);
   const before = JSON.stringify(json);
-  act(json);
+  mutate(json);
   if (confirm === true) {
     shell.show(notice(`- ${before}\n+ ${JSON.stringify(json)}`));
     await shell.confirm("Apply update?");
@@ -106,34 +106,34 @@ async function edit(
   await zk.setData(path, JSON.stringify(json), { version, signal });
 }
 
-interface Found {
+interface JsonNode {
   readonly path: string;
   /** Undefined if the node's data is not valid JSON. */
   readonly json: Json | undefined;
 }
 
-export async function* nodesOf(
+export async function* readJsonNodes(
   { zk, signal, progress }: Shell,
   path: string,
   recursive: boolean,
-): AsyncGenerator<Found> {
+): AsyncGenerator<JsonNode> {
   for await (const node of readNodes(zk, path, { signal, progress, depth: recursive ? undefined : 0 })) {
     if (!recursive || node.depth > 0) yield { path: node.path, json: parse(Buffer.from(node.data ?? "").toString()) };
   }
 }
 
-const recursiveFlag = { recursive: on("R", "Process all descendants and show their paths") };
+const recursiveFlag = { recursive: booleanFlag("R", "Process all descendants and show their paths") };
 
 const valid = command({
   name: "json_valid",
   topic: "json",
-  does: "Checks whether a node contains valid JSON.",
-  args: { path: one(path) },
+  description: "Checks whether a node contains valid JSON.",
+  args: { path: required(path) },
   flags: recursiveFlag,
   switches: ["recursive"],
   example: "json_valid /app -R",
   async *run({ path, recursive }, shell) {
-    for await (const { path: each, json } of nodesOf(shell, path, recursive)) {
+    for await (const { path: each, json } of readJsonNodes(shell, path, recursive)) {
       const answer = json === undefined ? "no." : "yes.";
       yield value({ path: each, valid: json !== undefined }, recursive ? `${each}: ${answer}` : answer);
     }
@@ -143,20 +143,20 @@ const valid = command({
 const cat = command({
   name: "json_cat",
   topic: "json",
-  does: "Pretty-prints a node's JSON.",
-  args: { path: one(path) },
+  description: "Pretty-prints a node's JSON.",
+  args: { path: required(path) },
   flags: recursiveFlag,
   switches: ["recursive"],
   example: "json_cat /app/config",
   async *run({ path, recursive }, shell) {
-    for await (const { path: each, json } of nodesOf(shell, path, recursive)) {
+    for await (const { path: each, json } of readJsonNodes(shell, path, recursive)) {
       if (json === undefined) yield notice(`Path ${each} has bad JSON.`);
       else yield value(json, `${recursive ? `${each}:\n` : ""}${JSON.stringify(json, null, 4)}`);
     }
   },
 });
 
-export const shown = (json: Json): string => (typeof json === "string" ? json : JSON.stringify(json));
+export const formatJsonValue = (json: Json): string => (typeof json === "string" ? json : JSON.stringify(json));
 
 /**
  * Returns the value at a key path, or expands a template such as "#{host}:#{port}". Returns undefined if a key is
@@ -166,37 +166,37 @@ export function valueAt(json: Json, keys: string): Json | undefined {
   const parts = keys.split(/#\{\s*(.*?)\s*\}/);
   if (parts.length === 1) return at(json, keys);
   const values = parts.map((part, index) => (index % 2 === 0 ? part : at(json, part)));
-  return values.every((each) => each !== undefined) ? values.map(shown).join("") : undefined;
+  return values.every((each) => each !== undefined) ? values.map(formatJsonValue).join("") : undefined;
 }
 
 const get = command({
   name: "json_get",
   topic: "json",
-  does: "Shows one value of a node's JSON.",
-  args: { path: one(path), keys: one(text) },
+  description: "Shows one value of a node's JSON.",
+  args: { path: required(path), keys: required(text) },
   flags: recursiveFlag,
   switches: ["recursive"],
   example: "json_get /app/config server.port",
   async *run({ path, keys, recursive }, shell) {
-    for await (const { path: each, json } of nodesOf(shell, path, recursive)) {
+    for await (const { path: each, json } of readJsonNodes(shell, path, recursive)) {
       const found = json === undefined ? undefined : valueAt(json, keys);
       const problem = json === undefined ? `Path ${each} has bad JSON.` : `Path ${each} has no key ${keys}.`;
       if (found === undefined && !recursive) throw new UsageError(problem);
       if (found === undefined) yield notice(problem);
       else
-        yield value(recursive ? { path: each, value: found } : found, `${recursive ? `${each}: ` : ""}${shown(found)}`);
+        yield value(recursive ? { path: each, value: found } : found, `${recursive ? `${each}: ` : ""}${formatJsonValue(found)}`);
     }
   },
 });
 
-const confirm = on("", "Show the change and ask for confirmation");
-const changing = { path: one(path), keys: one(text), value: one(text), type: optional(oneOf(types)) };
+const confirm = booleanFlag("", "Show the change and ask for confirmation");
+const updateArgs = { path: required(path), keys: required(text), value: required(text), type: optional(oneOf(types)) };
 
 const set = command({
   name: "json_set",
   topic: "json",
-  does: "Sets one value in a node's JSON.",
-  args: changing,
+  description: "Sets one value in a node's JSON.",
+  args: updateArgs,
   flags: { confirm },
   switches: ["confirm"],
   example: "json_set /app/config server.port 8080 int",
@@ -208,8 +208,8 @@ const set = command({
 const setMany = command({
   name: "json_set_many",
   topic: "json",
-  does: "Sets several values in a node's JSON atomically. Give a key, a value and a type for each.",
-  args: { path: one(path), changes: some(text) },
+  description: "Sets several values in a node's JSON atomically. Give a key, a value and a type for each.",
+  args: { path: required(path), changes: oneOrMore(text) },
   flags: {},
   example: "json_set_many /app/config server.port 8080 int server.host web str",
   writes: true,
@@ -233,8 +233,8 @@ function listOf(json: Json | undefined, keys: string): Json[] {
 const append = command({
   name: "json_append",
   topic: "json",
-  does: "Appends a value to an array in a node's JSON.",
-  args: changing,
+  description: "Appends a value to an array in a node's JSON.",
+  args: updateArgs,
   flags: { confirm },
   switches: ["confirm"],
   example: "json_append /app/config hosts web-3",
@@ -248,9 +248,9 @@ const append = command({
 const remove = command({
   name: "json_remove",
   topic: "json",
-  does: "Removes a value from an array in a node's JSON.",
-  args: changing,
-  flags: { removeAll: on("a", "Remove all occurrences instead of only the first"), confirm },
+  description: "Removes a value from an array in a node's JSON.",
+  args: updateArgs,
+  flags: { removeAll: booleanFlag("a", "Remove all occurrences instead of only the first"), confirm },
   switches: ["removeAll", "confirm"],
   example: "json_remove /app/config hosts web-3",
   writes: true,

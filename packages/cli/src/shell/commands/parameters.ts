@@ -2,33 +2,33 @@ import { type ACL, acl, digestAcl } from "@vivarium/client";
 import { UsageError } from "../language/usage-error.ts";
 
 /** Resolves relative node paths while arguments are parsed. */
-export interface Place {
+export interface PathResolver {
   /** Returns the absolute path for an argument. */
-  resolve(word: string): string;
+  resolve(token: string): string;
 }
 
 /** Parses one argument into a value of type `T`. */
-export interface Kind<T> {
+export interface ArgumentType<T> {
   /** The placeholder shown in the help. */
   readonly label: string;
   /** The source of Tab completions: nodes, commands, files, or a fixed list. */
   readonly completes?: "node" | "command" | "file" | readonly string[];
   /** Whether an optional argument of this type should consume the token. If not, the next argument receives it. */
-  readonly fits?: (word: string) => boolean;
+  readonly accepts?: (token: string) => boolean;
   /**
    * Parses the token.
    *
    * @throws UsageError if it is invalid
    */
-  readonly read: (word: string, place: Place) => T;
+  readonly read: (token: string, resolver: PathResolver) => T;
 }
 
-export type Count = "one" | "optional" | "any" | "some" | "verbatim";
+export type Arity = "one" | "optional" | "any" | "some" | "verbatim";
 
 /** A positional argument, which may consume several tokens. */
 export interface Argument<Value = unknown> {
-  readonly kind: Kind<unknown>;
-  readonly count: Count;
+  readonly kind: ArgumentType<unknown>;
+  readonly count: Arity;
   /** Carries the value type for type inference. Never set at run time. */
   readonly value?: Value;
 }
@@ -38,17 +38,17 @@ export interface Flag<Value = unknown> {
   readonly short: string;
   readonly doc: string;
   /** The type of the flag's value, or undefined for a boolean flag. */
-  readonly kind?: Kind<unknown>;
+  readonly kind?: ArgumentType<unknown>;
   /** Carries the value type for type inference. Never set at run time. */
   readonly value?: Value;
 }
 
-export const one = <T>(kind: Kind<T>): Argument<T> => ({ kind, count: "one" });
-export const optional = <T>(kind: Kind<T>): Argument<T | undefined> => ({ kind, count: "optional" });
+export const required = <T>(kind: ArgumentType<T>): Argument<T> => ({ kind, count: "one" });
+export const optional = <T>(kind: ArgumentType<T>): Argument<T | undefined> => ({ kind, count: "optional" });
 /** Zero or more values. */
-export const any = <T>(kind: Kind<T>): Argument<T[]> => ({ kind, count: "any" });
+export const zeroOrMore = <T>(kind: ArgumentType<T>): Argument<T[]> => ({ kind, count: "any" });
 /** One or more values. */
-export const some = <T>(kind: Kind<T>): Argument<T[]> => ({ kind, count: "some" });
+export const oneOrMore = <T>(kind: ArgumentType<T>): Argument<T[]> => ({ kind, count: "some" });
 /** All remaining tokens, including flags. Used for a nested command. */
 export const verbatim = (completes: "command" | "file"): Argument<string[]> => ({
   kind: { ...text, label: "command", completes },
@@ -56,19 +56,19 @@ export const verbatim = (completes: "command" | "file"): Argument<string[]> => (
 });
 
 /** A boolean flag. `short` is its letter, or "" if it has only a long name. */
-export const on = (short: string, doc: string): Flag<boolean> => ({ short, doc });
-export const taking = <T>(short: string, kind: Kind<T>, doc: string): Flag<T | undefined> => ({ short, kind, doc });
+export const booleanFlag = (short: string, doc: string): Flag<boolean> => ({ short, doc });
+export const valueFlag = <T>(short: string, kind: ArgumentType<T>, doc: string): Flag<T | undefined> => ({ short, kind, doc });
 
-export const path: Kind<string> = { label: "path", completes: "node", read: (word, place) => place.resolve(word) };
-export const text: Kind<string> = { label: "text", read: (word) => word };
-export const file: Kind<string> = { label: "file", completes: "file", read: (word) => word };
+export const path: ArgumentType<string> = { label: "path", completes: "node", read: (token, resolver) => resolver.resolve(token) };
+export const text: ArgumentType<string> = { label: "text", read: (token) => token };
+export const file: ArgumentType<string> = { label: "file", completes: "file", read: (token) => token };
 
-export const oneOf = <T extends string>(words: readonly T[]): Kind<T> => ({
-  label: words.join("|"),
-  completes: words,
-  read: (word) => {
-    const found = words.find((each) => each.toLowerCase() === word.toLowerCase());
-    if (found === undefined) throw new UsageError(`Invalid value "${word}": expected one of ${words.join(", ")}.`);
+export const oneOf = <T extends string>(choices: readonly T[]): ArgumentType<T> => ({
+  label: choices.join("|"),
+  completes: choices,
+  read: (token) => {
+    const found = choices.find((each) => each.toLowerCase() === token.toLowerCase());
+    if (found === undefined) throw new UsageError(`Invalid value "${token}": expected one of ${choices.join(", ")}.`);
     return found;
   },
 });
@@ -77,54 +77,54 @@ export const integer = (
   label: string,
   from = Number.MIN_SAFE_INTEGER,
   to = Number.POSITIVE_INFINITY,
-): Kind<number> => ({
+): ArgumentType<number> => ({
   label,
-  fits: (word) => /^-?\d+$/.test(word),
-  read: (word) => {
-    const value = /^[-+]?\d+$/.test(word) ? Number(word) : Number.NaN;
-    if (value > to) throw new UsageError(`${label}: ${word} exceeds the maximum of ${to}.`);
+  accepts: (token) => /^-?\d+$/.test(token),
+  read: (token) => {
+    const value = /^[-+]?\d+$/.test(token) ? Number(token) : Number.NaN;
+    if (value > to) throw new UsageError(`${label}: ${token} exceeds the maximum of ${to}.`);
     if (Number.isSafeInteger(value) && value >= from) return value;
     throw new UsageError(
-      `${label}: "${word}" is not an integer${from === Number.MIN_SAFE_INTEGER ? "" : ` of at least ${from}`}.`,
+      `${label}: "${token}" is not an integer${from === Number.MIN_SAFE_INTEGER ? "" : ` of at least ${from}`}.`,
     );
   },
 });
 
-export const seconds: Kind<number> = {
+export const seconds: ArgumentType<number> = {
   label: "seconds",
-  read: (word) => {
-    const value = Number(word);
-    if (word.trim() !== "" && value >= 0 && value <= 2_000_000) return value;
-    throw new UsageError(`Invalid duration "${word}": expected a number of seconds from 0 to 2000000.`);
+  read: (token) => {
+    const value = Number(token);
+    if (token.trim() !== "" && value >= 0 && value <= 2_000_000) return value;
+    throw new UsageError(`Invalid duration "${token}": expected a number of seconds from 0 to 2000000.`);
   },
 };
 
 /** A positional boolean in zk-shell's syntax, such as "true" or "ephemeral=false". */
 const SWITCH = /^(?:\w+=)?(?:(true|yes|y|on|1|watch)|false|no|n|off|0)$/i;
 
-export const truth: Kind<boolean> = {
+export const booleanValue: ArgumentType<boolean> = {
   label: "true|false",
-  fits: (word) => SWITCH.test(word),
-  read: (word) => {
-    const match = SWITCH.exec(word);
-    if (match === null) throw new UsageError(`Invalid value "${word}": expected true or false.`);
+  accepts: (token) => SWITCH.test(token),
+  read: (token) => {
+    const match = SWITCH.exec(token);
+    if (match === null) throw new UsageError(`Invalid value "${token}": expected true or false.`);
     return match[1] !== undefined;
   },
 };
 
 /** Optional text that does not consume a named switch such as "first=true". */
-export const unlabelled: Kind<string> = { ...text, fits: (word) => !(word.includes("=") && SWITCH.test(word)) };
+export const textUnlessSwitch: ArgumentType<string> = { ...text, accepts: (token) => !(token.includes("=") && SWITCH.test(token)) };
 
 /** A zk-shell switch that is accepted but has no effect. */
-export const idle: Flag<boolean> = on("", "Ignored; accepted for compatibility with zk-shell");
+export const ignoredFlag: Flag<boolean> = booleanFlag("", "Ignored; accepted for compatibility with zk-shell");
 
 /**
  * An ACL in the form "scheme:id:perms,…". As in zk-shell, spaces can also separate entries. An id may contain colons.
  */
-export const accessList: Kind<ACL[]> = {
+export const accessList: ArgumentType<ACL[]> = {
   label: "acl",
-  fits: (word) => !SWITCH.test(word),
-  read: (word) => word.split(/(?<=:[cdrwa]*)(?:,|\s+(?=\w+:))|,(?=\w+:)/).map(readEntry),
+  accepts: (token) => !SWITCH.test(token),
+  read: (token) => token.split(/(?<=:[cdrwa]*)(?:,|\s+(?=\w+:))|,(?=\w+:)/).map(readEntry),
 };
 
 function readEntry(entry: string): ACL {

@@ -1,33 +1,33 @@
-import type { Handle } from "@vivarium/recipes";
+import type { LockHandle } from "@vivarium/recipes";
 import { UsageError } from "../language/usage-error.ts";
 import { runProgram } from "../programs/run-program.ts";
 import { notice, type Result, value } from "../results/result.ts";
 import { type Command, command, type Shell } from "./command.ts";
-import { on, one, path, seconds, taking, text, verbatim } from "./parameters.ts";
+import { booleanFlag, required, path, seconds, valueFlag, text, verbatim } from "./parameters.ts";
 
 /** Holds a lock or leadership until the program exits, or until Ctrl-C if no program is given. Always releases it. */
 async function* whileHeld(
-  handle: Handle,
+  handle: LockHandle,
   shell: Shell,
-  words: readonly string[],
-  what: string,
+  args: readonly string[],
+  resource: string,
 ): AsyncGenerator<Result> {
   try {
-    if (words.length === 0) {
+    if (args.length === 0) {
       yield value({ path: handle.path, token: handle.token }, handle.path);
-      await aborted([shell.signal, handle.signal]);
+      await waitForAbort([shell.signal, handle.signal]);
     } else {
       const environment = { VIVARIUM_PATH: handle.path, VIVARIUM_TOKEN: String(handle.token) };
-      shell.exitCode = await runProgram(shell, words, { environment, stop: handle.signal });
+      shell.exitCode = await runProgram(shell, args, { environment, stop: handle.signal });
     }
     if (handle.signal.aborted)
-      throw new UsageError(`The ${what} was lost, so the program was terminated. Another client may now hold it.`);
+      throw new UsageError(`The ${resource} was lost, so the program was terminated. Another client may now hold it.`);
   } finally {
     await handle.release();
   }
 }
 
-function aborted(signals: readonly AbortSignal[]): Promise<void> {
+function waitForAbort(signals: readonly AbortSignal[]): Promise<void> {
   return new Promise((resolve) => {
     for (const signal of signals) {
       if (signal.aborted) resolve();
@@ -39,9 +39,9 @@ function aborted(signals: readonly AbortSignal[]): Promise<void> {
 const lock = command({
   name: "lock",
   topic: "programs",
-  does: "Runs a program while holding a lock, or holds the lock until Ctrl-C. The program gets a fencing token in VIVARIUM_TOKEN.",
-  args: { path: one(path), command: verbatim("file") },
-  flags: { timeout: taking("t", seconds, "Fail if the lock is not acquired within this time") },
+  description: "Runs a program while holding a lock, or holds the lock until Ctrl-C. The program gets a fencing token in VIVARIUM_TOKEN.",
+  args: { path: required(path), command: verbatim("file") },
+  flags: { timeout: valueFlag("t", seconds, "Fail if the lock is not acquired within this time") },
   example: "lock /locks/backup -- ./backup.sh --all",
   writes: true,
   async *run({ path, command, timeout }, shell) {
@@ -55,9 +55,9 @@ const lock = command({
 const elect = command({
   name: "elect",
   topic: "programs",
-  does: "Joins a leader election and runs a program while this shell is the leader.",
-  args: { path: one(path), command: verbatim("file") },
-  flags: { listen: on("l", "Do not join; print the current leader and each change of leader") },
+  description: "Joins a leader election and runs a program while this shell is the leader.",
+  args: { path: required(path), command: verbatim("file") },
+  flags: { listen: booleanFlag("l", "Do not join; print the current leader and each change of leader") },
   example: "elect /leader/report -- ./report.sh",
   async *run({ path, command, listen }, shell) {
     const { LeaderSelector } = await import("@vivarium/recipes");
@@ -79,9 +79,9 @@ const elect = command({
 const watch = command({
   name: "watch",
   topic: "programs",
-  does: "Runs a program on each change in a subtree. Without a program, prints the events until Ctrl-C.",
-  args: { path: one(text), command: verbatim("file") },
-  flags: { node: on("n", "Watch only the node and its list of children") },
+  description: "Runs a program on each change in a subtree. Without a program, prints the events until Ctrl-C.",
+  args: { path: required(text), command: verbatim("file") },
+  flags: { node: booleanFlag("n", "Watch only the node and its list of children") },
   example: "watch /app/config -- systemctl reload web",
   async *run({ path, command, node }, shell) {
     const { zk, signal, watches } = shell;
@@ -110,8 +110,8 @@ const watch = command({
 const edit = command({
   name: "edit",
   topic: "programs",
-  does: "Opens a node's data in $EDITOR and saves the result, unless the node was modified in the meantime.",
-  args: { path: one(path) },
+  description: "Opens a node's data in $EDITOR and saves the result, unless the node was modified in the meantime.",
+  args: { path: required(path) },
   flags: {},
   example: "edit /app/config",
   writes: true,
@@ -129,18 +129,18 @@ const edit = command({
       yield notice(`Your edits are saved in ${edited.file}`);
       throw error;
     }
-    await edited.forget();
+    await edited.cleanUp();
   },
 });
 
 const template = command({
   name: "template",
   topic: "programs",
-  does: "Renders a template with node data, such as <%= await get('/app/port') %>. Also provides json(path), children(path) and exists(path).",
-  args: { file: one({ ...text, completes: "file" }), command: verbatim("file") },
+  description: "Renders a template with node data, such as <%= await get('/app/port') %>. Also provides json(path), children(path) and exists(path).",
+  args: { file: required({ ...text, completes: "file" }), command: verbatim("file") },
   flags: {
-    out: taking("o", { ...text, label: "file", completes: "file" }, "Write to this file, replacing it atomically"),
-    watch: on("w", "Render again whenever a node that the template reads changes"),
+    out: valueFlag("o", { ...text, label: "file", completes: "file" }, "Write to this file, replacing it atomically"),
+    watch: booleanFlag("w", "Render again whenever a node that the template reads changes"),
   },
   example: "template nginx.conf.eta -o nginx.conf -w -- nginx -s reload",
   async *run({ file, command, out, watch }, shell) {
@@ -155,7 +155,7 @@ const template = command({
         else await template.write(out, text);
         if (command.length > 0) shell.exitCode = await runProgram(shell, command, { stop: shell.signal });
       }
-      if (watch) await Promise.race([changed, aborted([shell.signal])]);
+      if (watch) await Promise.race([changed, waitForAbort([shell.signal])]);
     } while (watch && !shell.signal.aborted);
   },
 });

@@ -7,8 +7,8 @@ import { QUOTA_PATH, quotaLimitsPath, quotaStatsPath, StatsTrack, UNLIMITED } fr
 import { UsageError } from "../language/usage-error.ts";
 import { notice, value } from "../results/result.ts";
 import { type Command, command } from "./command.ts";
-import { integer, on, one, path, taking } from "./parameters.ts";
-import { type Work, walk } from "./walk.ts";
+import { integer, booleanFlag, required, path, valueFlag } from "./parameters.ts";
+import { type TaskContext, walk } from "./walk.ts";
 
 /** The flag names match the field names in the limits node. */
 const LIMITS = ["count", "bytes", "countHardLimit", "byteHardLimit"] as const;
@@ -16,13 +16,13 @@ const LIMITS = ["count", "bytes", "countHardLimit", "byteHardLimit"] as const;
 const setquota = command({
   name: "setquota",
   topic: "quotas",
-  does: "Limits the number of nodes or bytes in a subtree. Exceeding a soft limit only logs a warning on the servers.",
-  args: { path: one(path) },
+  description: "Limits the number of nodes or bytes in a subtree. Exceeding a soft limit only logs a warning on the servers.",
+  args: { path: required(path) },
   flags: {
-    count: taking("n", integer("nodes", 1), "Soft limit on the number of nodes"),
-    bytes: taking("b", integer("bytes", 0), "Soft limit on the data size"),
-    countHardLimit: taking("N", integer("nodes", 1), "Hard limit on the number of nodes"),
-    byteHardLimit: taking("B", integer("bytes", 0), "Hard limit on the data size"),
+    count: valueFlag("n", integer("nodes", 1), "Soft limit on the number of nodes"),
+    bytes: valueFlag("b", integer("bytes", 0), "Soft limit on the data size"),
+    countHardLimit: valueFlag("N", integer("nodes", 1), "Hard limit on the number of nodes"),
+    byteHardLimit: valueFlag("B", integer("bytes", 0), "Hard limit on the data size"),
   },
   example: "setquota -N 1000 /app",
   writes: true,
@@ -32,7 +32,7 @@ const setquota = command({
       throw new UsageError("setquota: specify at least one of -n, -b, -N and -B.");
     if (path === "/" || path.startsWith(QUOTA_PATH)) throw new UsageError(`${path} cannot have a quota.`);
     if ((await zk.exists(path, { signal })) === null) throw new UsageError(`${path} does not exist.`);
-    await refuseSecond(zk, path, { signal, progress });
+    await rejectNestedQuota(zk, path, { signal, progress });
     const limits = (await read(zk, quotaLimitsPath(path), signal)) ?? noLimits();
     for (const name of LIMITS) limits[name] = input[name] ?? limits[name];
     await zk.create(quotaLimitsPath(path), limits.encode(), { makeParents: true, orSet: true, signal });
@@ -71,10 +71,10 @@ function warnings(limits: StatsTrack, stats: StatsTrack): string[] {
  *
  * @throws UsageError if an ancestor or descendant has a quota
  */
-async function refuseSecond(zk: ZooKeeper, path: string, { signal, progress }: Work): Promise<void> {
+async function rejectNestedQuota(zk: ZooKeeper, path: string, { signal, progress }: TaskContext): Promise<void> {
   const names = path.split("/").slice(1, -1);
-  const above = names.map((_, at) => `/${names.slice(0, at + 1).join("/")}`);
-  for (const each of above) {
+  const ancestors = names.map((_, at) => `/${names.slice(0, at + 1).join("/")}`);
+  for (const each of ancestors) {
     if ((await zk.exists(quotaLimitsPath(each), { signal })) === null) continue;
     throw new UsageError(`${path} has a parent ${each} which has a quota`);
   }
@@ -101,8 +101,8 @@ async function read(zk: ZooKeeper, path: string, signal: AbortSignal): Promise<S
 const listquota = command({
   name: "listquota",
   topic: "quotas",
-  does: "Shows a subtree's quota and current usage.",
-  args: { path: one(path) },
+  description: "Shows a subtree's quota and current usage.",
+  args: { path: required(path) },
   flags: {},
   example: "listquota /app",
   async *run({ path }, { zk, signal }) {
@@ -122,13 +122,13 @@ const listquota = command({
 const delquota = command({
   name: "delquota",
   topic: "quotas",
-  does: "Removes a subtree's quota, or only the selected limits.",
-  args: { path: one(path) },
+  description: "Removes a subtree's quota, or only the selected limits.",
+  args: { path: required(path) },
   flags: {
-    count: on("n", "Remove the soft node limit"),
-    bytes: on("b", "Remove the soft byte limit"),
-    countHardLimit: on("N", "Remove the hard node limit"),
-    byteHardLimit: on("B", "Remove the hard byte limit"),
+    count: booleanFlag("n", "Remove the soft node limit"),
+    bytes: booleanFlag("b", "Remove the soft byte limit"),
+    countHardLimit: booleanFlag("N", "Remove the hard node limit"),
+    byteHardLimit: booleanFlag("B", "Remove the hard byte limit"),
   },
   example: "delquota /app",
   writes: true,

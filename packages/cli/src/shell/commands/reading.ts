@@ -2,20 +2,20 @@ import { ErrorCode, NoNodeError } from "@vivarium/client";
 import { value } from "../results/result.ts";
 import { childrenTable } from "./children-table.ts";
 import { type Command, command } from "./command.ts";
-import { idle, on, one, optional, path, taking, text } from "./parameters.ts";
+import { ignoredFlag, booleanFlag, required, optional, path, valueFlag, text } from "./parameters.ts";
 import { walk } from "./walk.ts";
 
 const get = command({
   name: "get",
   topic: "nodes",
-  does: "Shows a node's data.",
-  args: { path: one(path) },
+  description: "Shows a node's data.",
+  args: { path: required(path) },
   flags: {
-    stat: on("s", "Also show the node's Stat"),
-    watch: on("w", "Set a watch for the next change"),
-    base64: on("b", "Show the data in base64"),
-    hex: on("x", "Show the data as a hex dump"),
-    raw: on("", "Write the exact bytes, without a trailing newline"),
+    stat: booleanFlag("s", "Also show the node's Stat"),
+    watch: booleanFlag("w", "Set a watch for the next change"),
+    base64: booleanFlag("b", "Show the data in base64"),
+    hex: booleanFlag("x", "Show the data as a hex dump"),
+    raw: booleanFlag("", "Write the exact bytes, without a trailing newline"),
   },
   switches: ["watch"],
   example: "get -s /app/config",
@@ -29,35 +29,35 @@ const get = command({
 const ls = command({
   name: "ls",
   topic: "nodes",
-  does: "Lists the children of a node.",
+  description: "Lists the children of a node.",
   args: { path: optional(path) },
   flags: {
-    stat: on("s", "Also show the node's Stat"),
-    watch: on("w", "Set a watch for the next change to the list of children"),
-    recursive: on("R", "List all descendants with their full paths"),
-    long: on("l", "Show a table with sizes, versions and modification times"),
-    sep: taking("", text, "Print only the names, joined by this separator"),
+    stat: booleanFlag("s", "Also show the node's Stat"),
+    watch: booleanFlag("w", "Set a watch for the next change to the list of children"),
+    recursive: booleanFlag("R", "List all descendants with their full paths"),
+    long: booleanFlag("l", "Show a table with sizes, versions and modification times"),
+    sep: valueFlag("", text, "Print only the names, joined by this separator"),
   },
   switches: ["watch", "sep"],
   example: "ls -R /app",
   async *run({ path = ".", stat: withStat, watch, recursive, long, sep }, shell) {
     const { zk, watches, signal, progress } = shell;
-    const top = shell.resolve(path);
+    const root = shell.resolve(path);
     if (recursive) {
-      if (watch) await zk.getData(top, { signal, ...watches.forData(top, true) });
+      if (watch) await zk.getData(root, { signal, ...watches.forData(root, true) });
       const options = (each: string) => watches.forChildren(each, watch);
-      for await (const { path } of walk(zk, top, { signal, progress, options })) yield { kind: "path", path };
+      for await (const { path } of walk(zk, root, { signal, progress, options })) yield { kind: "path", path };
       return;
     }
-    const { children, stat } = await zk.getChildren(top, { signal, ...watches.forChildren(top, watch) });
+    const { children, stat } = await zk.getChildren(root, { signal, ...watches.forChildren(root, watch) });
     const names = children.sort();
     if (!long) {
       if (sep !== undefined) yield value(names, names.join(sep));
-      else yield { kind: "children", path: top, names, stat: withStat ? stat : undefined };
+      else yield { kind: "children", path: root, names, stat: withStat ? stat : undefined };
       return;
     }
     yield* childrenTable(shell, {
-      parent: top,
+      parent: root,
       names,
       columns: ["name", "children", "bytes", "version", "changed", "kind"],
       row: (name, { numChildren, dataLength, version, mtime, ephemeralOwner }) => [
@@ -76,9 +76,9 @@ const stat = command({
   name: "stat",
   aliases: ["exists"],
   topic: "nodes",
-  does: "Shows a node's Stat: versions, times, sizes, owner.",
-  args: { path: one(path) },
-  flags: { watch: on("w", "Set a watch for the node's next change or creation"), prettyDate: idle },
+  description: "Shows a node's Stat: versions, times, sizes, owner.",
+  args: { path: required(path) },
+  flags: { watch: booleanFlag("w", "Set a watch for the node's next change or creation"), prettyDate: ignoredFlag },
   switches: ["watch", "prettyDate"],
   example: "stat /app",
   async *run({ path, watch }, { zk, watches, signal }) {
@@ -91,8 +91,8 @@ const stat = command({
 const getAllChildrenNumber = command({
   name: "getAllChildrenNumber",
   topic: "trees",
-  does: "Counts all descendants of a node.",
-  args: { path: one(path) },
+  description: "Counts all descendants of a node.",
+  args: { path: required(path) },
   flags: {},
   example: "getAllChildrenNumber /app",
   async *run({ path }, { zk, signal }) {
@@ -103,7 +103,7 @@ const getAllChildrenNumber = command({
 const getEphemerals = command({
   name: "getEphemerals",
   topic: "nodes",
-  does: "Lists this session's ephemeral nodes.",
+  description: "Lists this session's ephemeral nodes.",
   args: { path: optional(path) },
   flags: {},
   example: "getEphemerals /app",
@@ -115,7 +115,7 @@ const getEphemerals = command({
 const sync = command({
   name: "sync",
   topic: "nodes",
-  does: "Waits until the connected server has caught up with the leader, so that later reads see all earlier writes.",
+  description: "Waits until the connected server has caught up with the leader, so that later reads see all earlier writes.",
   args: { path: optional(path) },
   flags: {},
   example: "sync /",

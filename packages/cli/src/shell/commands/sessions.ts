@@ -2,14 +2,14 @@ import { UsageError } from "../language/usage-error.ts";
 import { value } from "../results/result.ts";
 import { hex, sessionText } from "../results/stat-text.ts";
 import { type Command, command, type Shell } from "./command.ts";
-import { on, one, optional, path, text, unlabelled } from "./parameters.ts";
-import { askWord, serversOf } from "./servers.ts";
+import { booleanFlag, required, optional, path, text, textUnlessSwitch } from "./parameters.ts";
+import { sendFourLetterWord, serversOf } from "./servers.ts";
 import { readNodes } from "./walk.ts";
 
 const sessionInfo = command({
   name: "session_info",
   topic: "ensemble",
-  does: "Shows the state, ID and timeout of this session.",
+  description: "Shows the state, ID and timeout of this session.",
   args: { match: optional(text) },
   flags: {},
   example: "session_info",
@@ -32,17 +32,17 @@ const sessionInfo = command({
 async function endpoints(shell: Shell, hosts: string | undefined): Promise<Map<string, string>> {
   const found = new Map<string, string>();
   for (const server of serversOf(shell, hosts)) {
-    const answer = await askWord(shell, server, "cons");
-    if (/whitelist/.test(answer))
+    const response = await sendFourLetterWord(shell, server, "cons");
+    if (/whitelist/.test(response))
       throw new UsageError(`${server} does not allow cons. Add it to 4lw.commands.whitelist.`);
-    if (answer.startsWith("cons is not executed")) throw new UsageError(`${server}: ${answer.trim()}`);
-    for (const [, address = "", id = ""] of answer.matchAll(/^\s*\/(.+?)\[.*\bsid=(\w+)/gm)) found.set(id, address);
+    if (response.startsWith("cons is not executed")) throw new UsageError(`${server}: ${response.trim()}`);
+    for (const [, address = "", id = ""] of response.matchAll(/^\s*\/(.+?)\[.*\bsid=(\w+)/gm)) found.set(id, address);
   }
   return found;
 }
 
 /** Replaces the IP address in "10.0.0.1:4711" with its host name, if a reverse DNS lookup finds one. */
-async function named(address: string): Promise<string> {
+async function withHostName(address: string): Promise<string> {
   const { lookupService } = await import("node:dns/promises");
   const [, host = "", port] = /^\[?(.*?)\]?:(\d+)$/.exec(address) ?? [];
   try {
@@ -52,13 +52,13 @@ async function named(address: string): Promise<string> {
   }
 }
 
-const reverse = on("", "Resolve the address to a host name");
+const reverse = booleanFlag("", "Resolve the address to a host name");
 
 const sessionEndpoint = command({
   name: "session_endpoint",
   topic: "ensemble",
-  does: "Shows the client address of a session.",
-  args: { session: one(text), hosts: optional(unlabelled) },
+  description: "Shows the client address of a session.",
+  args: { session: required(text), hosts: optional(textUnlessSwitch) },
   flags: { reverse },
   switches: ["reverse"],
   example: "session_endpoint 0x1000a3c5f2b0000",
@@ -67,28 +67,28 @@ const sessionEndpoint = command({
       throw new UsageError(`Invalid session ID "${session}": expected a hexadecimal number.`);
     const address = (await endpoints(shell, hosts)).get(sessionText(BigInt(`0x${session.replace(/^0x/i, "")}`)));
     if (address === undefined) throw new UsageError(`No session info for ${session}.`);
-    yield value(reverse ? await named(address) : address);
+    yield value(reverse ? await withHostName(address) : address);
   },
 });
 
 const ephemeralEndpoint = command({
   name: "ephemeral_endpoint",
   topic: "ensemble",
-  does: "Shows the session that owns an ephemeral node, and its client address.",
-  args: { path: one(path), hosts: optional(unlabelled) },
-  flags: { recursive: on("R", "Include all ephemeral descendants"), reverse },
+  description: "Shows the session that owns an ephemeral node, and its client address.",
+  args: { path: required(path), hosts: optional(textUnlessSwitch) },
+  flags: { recursive: booleanFlag("R", "Include all ephemeral descendants"), reverse },
   switches: ["recursive", "reverse"],
   example: "ephemeral_endpoint /services/web/web-1",
-  async *run({ path: top, hosts, recursive, reverse }, shell) {
+  async *run({ path: root, hosts, recursive, reverse }, shell) {
     const { zk, signal, progress } = shell;
     let known: Map<string, string> | undefined;
-    for await (const { path, stat } of readNodes(zk, top, { signal, progress, depth: recursive ? undefined : 0 })) {
+    for await (const { path, stat } of readNodes(zk, root, { signal, progress, depth: recursive ? undefined : 0 })) {
       if (stat.ephemeralOwner === 0n && recursive) continue;
       if (stat.ephemeralOwner === 0n) throw new UsageError(`${path} is not ephemeral.`);
       known ??= await endpoints(shell, hosts);
       const session = sessionText(stat.ephemeralOwner);
-      const numbers = known.get(session) ?? "";
-      const address = reverse ? await named(numbers) : numbers;
+      const ipAddress = known.get(session) ?? "";
+      const address = reverse ? await withHostName(ipAddress) : ipAddress;
       yield value({ path, session, address }, `${recursive ? `${path}: ` : ""}${session} ${address}`.trimEnd());
     }
   },

@@ -3,16 +3,16 @@
 import { ErrorCode, NoNodeError } from "@vivarium/client";
 import { helpOf, usageOf } from "../language/usage.ts";
 import { UsageError } from "../language/usage-error.ts";
-import { wordsOf } from "../language/words.ts";
+import { tokenize } from "../language/words.ts";
 import { value } from "../results/result.ts";
 import { type Command, command, topics } from "./command.ts";
-import { integer, one, optional, path, text } from "./parameters.ts";
+import { integer, required, optional, path, text } from "./parameters.ts";
 
 const help = command({
   name: "help",
   aliases: ["man", "?"],
   topic: "shell",
-  does: "Lists all commands, or shows the help for one command.",
+  description: "Lists all commands, or shows the help for one command.",
   args: { command: optional({ ...text, completes: "command" }) },
   flags: {},
   example: "help create",
@@ -23,7 +23,7 @@ const help = command({
     }
     const all = [...new Set(shell.commands.values())];
     for (const [topic, title] of Object.entries(topics)) {
-      const rows = all.filter((each) => each.topic === topic).map((each) => [usageOf(each), each.does] as const);
+      const rows = all.filter((each) => each.topic === topic).map((each) => [usageOf(each), each.description] as const);
       if (rows.length === 0) continue;
       yield value(title, `\n${title}`);
       for (const [usage, description] of rows) yield value({ usage, description }, `  ${usage}\n      ${description}`);
@@ -34,7 +34,7 @@ const help = command({
 const cd = command({
   name: "cd",
   topic: "shell",
-  does: "Changes the current node, against which relative paths are resolved.",
+  description: "Changes the current node, against which relative paths are resolved.",
   args: { path: optional(path) },
   flags: {},
   example: "cd /app",
@@ -42,14 +42,14 @@ const cd = command({
     if ((await shell.zk.exists(path, { signal: shell.signal })) === null) {
       throw new NoNodeError(ErrorCode.NONODE, { op: "exists", path });
     }
-    shell.goTo(path);
+    shell.setCwd(path);
   },
 });
 
 const pwd = command({
   name: "pwd",
   topic: "shell",
-  does: "Prints the path of the current node.",
+  description: "Prints the path of the current node.",
   args: {},
   flags: {},
   example: "pwd",
@@ -61,7 +61,7 @@ const pwd = command({
 const connect = command({
   name: "connect",
   topic: "shell",
-  does: "Closes the session and opens a new one with the given servers.",
+  description: "Closes the session and opens a new one with the given servers.",
   args: { hosts: optional(text) },
   flags: {},
   example: "connect host-1:2181,host-2:2181/app",
@@ -73,7 +73,7 @@ const connect = command({
 const reconnect = command({
   name: "reconnect",
   topic: "shell",
-  does: "Closes the session and opens a new one with the same servers.",
+  description: "Closes the session and opens a new one with the same servers.",
   args: {},
   flags: {},
   example: "reconnect",
@@ -86,7 +86,7 @@ const close = command({
   name: "close",
   aliases: ["disconnect"],
   topic: "shell",
-  does: "Closes the session without exiting the shell.",
+  description: "Closes the session without exiting the shell.",
   args: {},
   flags: {},
   example: "close",
@@ -99,19 +99,19 @@ const quit = command({
   name: "quit",
   aliases: ["exit"],
   topic: "shell",
-  does: "Closes the session and exits the shell.",
+  description: "Closes the session and exits the shell.",
   args: {},
   flags: {},
   example: "quit",
   async run(_, shell) {
-    shell.isOver = true;
+    shell.shouldExit = true;
   },
 });
 
 const version = command({
   name: "version",
   topic: "shell",
-  does: "Shows the zkCli version that this shell is compatible with. Use srvr for the server version.",
+  description: "Shows the zkCli version that this shell is compatible with. Use srvr for the server version.",
   args: {},
   flags: {},
   example: "version",
@@ -126,7 +126,7 @@ const SHOWN_LINES = 10;
 const history = command({
   name: "history",
   topic: "shell",
-  does: "Shows recent commands, or all commands that contain the given text. Pass a line's number to redo to run it again.",
+  description: "Shows recent commands, or all commands that contain the given text. Pass a line's number to redo to run it again.",
   args: { match: optional(text) },
   flags: {},
   example: "history",
@@ -141,18 +141,18 @@ const history = command({
 const redo = command({
   name: "redo",
   topic: "shell",
-  does: "Runs a command from the history again.",
-  args: { number: one(integer("number", 0)) },
+  description: "Runs a command from the history again.",
+  args: { number: required(integer("number", 0)) },
   flags: {},
   example: "redo 3",
   async *run({ number }, shell) {
     const line = shell.history[number];
     if (line === undefined || number >= shell.history.length - 1) throw new UsageError("Command index out of range");
-    const words = wordsOf(line).map(({ text }) => text);
-    if (words[0] === "redo") throw new UsageError("No redoing redos");
+    const args = tokenize(line).map(({ text }) => text);
+    if (args[0] === "redo") throw new UsageError("No redoing redos");
     shell.history[shell.history.length - 1] = line;
-    yield* shell.perform(words);
+    yield* shell.execute(args);
   },
 });
 
-export const shellItself: readonly Command[] = [help, cd, pwd, connect, reconnect, close, history, redo, version, quit];
+export const builtins: readonly Command[] = [help, cd, pwd, connect, reconnect, close, history, redo, version, quit];

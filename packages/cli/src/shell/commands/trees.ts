@@ -6,13 +6,13 @@ import { value } from "../results/result.ts";
 import { sessionText } from "../results/stat-text.ts";
 import { childrenTable } from "./children-table.ts";
 import { type Command, command, type Shell } from "./command.ts";
-import { integer, on, one, optional, path, taking, text } from "./parameters.ts";
-import { inOrder, readNodes, walk } from "./walk.ts";
+import { integer, booleanFlag, required, optional, path, valueFlag, text } from "./parameters.ts";
+import { mapPipelined, readNodes, walk } from "./walk.ts";
 
 const tree = command({
   name: "tree",
   topic: "trees",
-  does: "Prints a subtree as a diagram. A depth of 0 means no limit.",
+  description: "Prints a subtree as a diagram. A depth of 0 means no limit.",
   args: { path: optional(path), depth: optional(integer("levels", 0)) },
   flags: {},
   example: "tree /app 2",
@@ -21,7 +21,7 @@ const tree = command({
     const { children } = await shell.zk.getChildren(top, { signal: shell.signal });
     yield value(".");
     let count = 0;
-    for await (const { path, name, level } of branches(shell, { parent: top, children, level: 1, depth })) {
+    for await (const { path, name, level } of walkDepthFirst(shell, { parent: top, children, level: 1, depth })) {
       shell.progress.count(++count, "nodes read");
       yield value(path, `${"│   ".repeat(level - 1)}├── ${name}`);
     }
@@ -29,20 +29,20 @@ const tree = command({
 });
 
 /** Yields nodes in depth-first pre-order. Nodes that are deleted during the traversal are skipped. */
-async function* branches(
+async function* walkDepthFirst(
   shell: Shell,
   { parent, children, level, depth }: { parent: string; children: string[]; level: number; depth: number },
 ): AsyncGenerator<{ path: string; name: string; level: number }> {
   const { zk, signal } = shell;
   const read = async (name: string) => ({ name, stat: await zk.exists(childPath(parent, name), { signal }) });
-  for await (const { name, stat } of inOrder(children.sort(), read)) {
+  for await (const { name, stat } of mapPipelined(children.sort(), read)) {
     if (stat === null) continue;
     const path = childPath(parent, name);
     yield { path, name, level };
     if (stat.numChildren === 0 || level === depth) continue;
     try {
       const { children } = await zk.getChildren(path, { signal });
-      yield* branches(shell, { parent: path, children, level: level + 1, depth });
+      yield* walkDepthFirst(shell, { parent: path, children, level: level + 1, depth });
     } catch (error) {
       if (!(error instanceof NoNodeError)) throw error;
     }
@@ -52,7 +52,7 @@ async function* branches(
 const childCount = command({
   name: "child_count",
   topic: "trees",
-  does: "Counts the descendants of each child of a node.",
+  description: "Counts the descendants of each child of a node.",
   args: { path: optional(path), depth: optional(integer("levels", 0)) },
   flags: {},
   example: "child_count /app",
@@ -64,15 +64,15 @@ const childCount = command({
       path,
       count: await zk.getAllChildrenNumber(path, { signal }),
     });
-    const nodes = branches(shell, { parent, children, level: 1, depth });
-    for await (const found of inOrder(nodes, count)) yield value(found, `${found.path}: ${found.count}`);
+    const nodes = walkDepthFirst(shell, { parent, children, level: 1, depth });
+    for await (const found of mapPipelined(nodes, count)) yield value(found, `${found.path}: ${found.count}`);
   },
 });
 
 const du = command({
   name: "du",
   topic: "trees",
-  does: "Shows the total data size of a subtree in bytes.",
+  description: "Shows the total data size of a subtree in bytes.",
   args: { path: optional(path) },
   flags: {},
   example: "du /app",
@@ -80,21 +80,21 @@ const du = command({
     const { zk, signal } = shell;
     let bytes = 0;
     const read = async (node: { path: string }) => (await zk.exists(node.path, { signal }))?.dataLength ?? 0;
-    for await (const length of inOrder(walk(zk, shell.resolve(path), shell), read)) bytes += length;
+    for await (const length of mapPipelined(walk(zk, shell.resolve(path), shell), read)) bytes += length;
     yield value(bytes);
   },
 });
 
-const finder = (name: string, isLoose: boolean): Command =>
+const findCommand = (name: string, ignoreCase: boolean): Command =>
   command({
     name,
     topic: "trees",
-    does: `Lists the descendants whose paths match a regular expression${isLoose ? ", ignoring case" : ""}.`,
-    args: { path: optional(path), match: one(text) },
+    description: `Lists the descendants whose paths match a regular expression${ignoreCase ? ", ignoring case" : ""}.`,
+    args: { path: optional(path), match: required(text) },
     flags: {},
     example: `${name} /app config`,
     async *run({ path = ".", match }, shell) {
-      const pattern = patternOf(match, isLoose ? "i" : "");
+      const pattern = patternOf(match, ignoreCase ? "i" : "");
       const top = shell.resolve(path);
       for await (const { path } of walk(shell.zk, top, shell)) {
         if (path !== top && pattern.test(path.slice(top.length))) yield { kind: "path", path };
@@ -102,17 +102,17 @@ const finder = (name: string, isLoose: boolean): Command =>
     },
   });
 
-const searcher = (name: string, isLoose: boolean): Command =>
+const grepCommand = (name: string, ignoreCase: boolean): Command =>
   command({
     name,
     topic: "trees",
-    does: `Lists the nodes whose data matches a regular expression${isLoose ? ", ignoring case" : ""}.`,
-    args: { path: optional(path), content: one(text) },
-    flags: { showMatches: on("m", "Also show the matching lines") },
+    description: `Lists the nodes whose data matches a regular expression${ignoreCase ? ", ignoring case" : ""}.`,
+    args: { path: optional(path), content: required(text) },
+    flags: { showMatches: booleanFlag("m", "Also show the matching lines") },
     switches: ["showMatches"],
     example: `${name} /app 'port: \\d+' -m`,
     async *run({ path = ".", content, showMatches }, shell) {
-      const pattern = patternOf(content, isLoose ? "i" : "");
+      const pattern = patternOf(content, ignoreCase ? "i" : "");
       for await (const { path: each, data } of readNodes(shell.zk, shell.resolve(path), shell)) {
         const lines = (data === null ? "" : Buffer.from(data).toString())
           .split("\n")
@@ -140,9 +140,9 @@ export function patternOf(text: string, flags = ""): RegExp {
 const childMatches = command({
   name: "child_matches",
   topic: "trees",
-  does: "Lists the nodes that have a child whose name starts with the given prefix.",
-  args: { path: one(path), pattern: one(text) },
-  flags: { inverse: on("v", "List the nodes that have no such child instead") },
+  description: "Lists the nodes that have a child whose name starts with the given prefix.",
+  args: { path: required(path), pattern: required(text) },
+  flags: { inverse: booleanFlag("v", "List the nodes that have no such child instead") },
   switches: ["inverse"],
   example: "child_matches /services member_",
   async *run({ path, pattern, inverse }, { zk, signal, progress }) {
@@ -150,7 +150,7 @@ const childMatches = command({
       const { children } = await zk.getChildren(node.path, { signal });
       return { path: node.path, has: children.some((name) => name.startsWith(pattern)) };
     };
-    for await (const { path: each, has } of inOrder(walk(zk, path, { signal, progress }), read)) {
+    for await (const { path: each, has } of mapPipelined(walk(zk, path, { signal, progress }), read)) {
       if (has !== inverse && each !== path) yield { kind: "path", path: each };
     }
   },
@@ -159,7 +159,7 @@ const childMatches = command({
 const summary = command({
   name: "summary",
   topic: "trees",
-  does: "Lists a node's children with their creation time, modification time and owner.",
+  description: "Lists a node's children with their creation time, modification time and owner.",
   args: { path: optional(path), top: optional(integer("number")) },
   flags: {},
   example: "summary /app",
@@ -181,30 +181,30 @@ export const topOf = <T>(all: readonly T[], top: number): T[] => (top > 0 ? all.
 
 /** Default thresholds of `big`. A node's data, and its list of children, must each fit in jute.maxbuffer bytes. */
 const BIG_BYTES = 100_000;
-const BIG_FAMILY = 10_000;
+const BIG_CHILD_COUNT = 10_000;
 
 const big = command({
   name: "big",
   aliases: ["find_big_family", "find_super_nodes"],
   topic: "trees",
-  does: "Finds nodes with large data or many children, largest first.",
+  description: "Finds nodes with large data or many children, largest first.",
   args: { path: optional(path), number: optional(integer("number", 1)) },
   flags: {
-    bytes: taking("b", integer("bytes", 0), `Report nodes with at least this much data (default ${BIG_BYTES})`),
-    children: taking(
+    bytes: valueFlag("b", integer("bytes", 0), `Report nodes with at least this much data (default ${BIG_BYTES})`),
+    children: valueFlag(
       "c",
       integer("children", 0),
-      `Report nodes with at least this many children (default ${BIG_FAMILY})`,
+      `Report nodes with at least this many children (default ${BIG_CHILD_COUNT})`,
     ),
   },
   example: "big / 10 -b 1000 -c 100",
-  async *run({ path = ".", number = 20, bytes = BIG_BYTES, children = BIG_FAMILY }, shell) {
+  async *run({ path = ".", number = 20, bytes = BIG_BYTES, children = BIG_CHILD_COUNT }, shell) {
     const { zk, signal } = shell;
     let rows: (readonly [string, number, number])[] = [];
-    const weight = ([, data, family]: readonly [string, number, number]): number =>
-      Math.max(data / Math.max(1, bytes), family / Math.max(1, children));
+    const weight = ([, data, numChildren]: readonly [string, number, number]): number =>
+      Math.max(data / Math.max(1, bytes), numChildren / Math.max(1, children));
     const read = async (node: { path: string }) => ({ path: node.path, stat: await zk.exists(node.path, { signal }) });
-    for await (const { path: each, stat } of inOrder(walk(zk, shell.resolve(path), shell), read)) {
+    for await (const { path: each, stat } of mapPipelined(walk(zk, shell.resolve(path), shell), read)) {
       if (stat === null || (stat.dataLength < bytes && stat.numChildren < children)) continue;
       rows.push([each, stat.dataLength, stat.numChildren]);
       // Periodically discard all but the largest rows, to bound memory use.
@@ -217,10 +217,10 @@ const big = command({
 
 export const trees: readonly Command[] = [
   tree,
-  finder("find", false),
-  finder("ifind", true),
-  searcher("grep", false),
-  searcher("igrep", true),
+  findCommand("find", false),
+  findCommand("ifind", true),
+  grepCommand("grep", false),
+  grepCommand("igrep", true),
   childCount,
   childMatches,
   du,

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { inOrder, isInside } from "./walk.ts";
+import { mapPipelined, isInside } from "./walk.ts";
 
 test("pipelined reads yield results in input order, even if they complete in reverse", async () => {
   const resolvers: (() => void)[] = [];
@@ -10,18 +10,18 @@ test("pipelined reads yield results in input order, even if they complete in rev
       if (resolvers.length === 3) for (const complete of resolvers) complete();
     });
   const results: number[] = [];
-  for await (const result of inOrder([1, 2, 3], read)) results.push(result);
+  for await (const result of mapPipelined([1, 2, 3], read)) results.push(result);
   assert.deepEqual(results, [1, 2, 3]);
 });
 
 test("pipelined reads stop at 256 until the consumer takes a result", async () => {
   let started = 0;
-  await inOrder(Array.from({ length: 1000 }), async () => started++).next();
+  await mapPipelined(Array.from({ length: 1000 }), async () => started++).next();
   assert.equal(started, 256);
 });
 
 test("a failed read is thrown after the results that precede it", async () => {
-  const results = inOrder([1, 2, 3], (item) => (item === 2 ? Promise.reject(new Error("two")) : Promise.resolve(item)));
+  const results = mapPipelined([1, 2, 3], (item) => (item === 2 ? Promise.reject(new Error("two")) : Promise.resolve(item)));
   assert.equal((await results.next()).value, 1);
   await assert.rejects(results.next(), /two/);
 });

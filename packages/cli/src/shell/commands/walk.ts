@@ -2,34 +2,34 @@ import { childPath, type Data, NoNodeError, type ReadOptions, type Stat, type Zo
 import type { ProgressLine } from "../../progress-line.ts";
 
 /** Cancellation and progress reporting for a long-running operation. */
-export interface Work {
+export interface TaskContext {
   readonly signal: AbortSignal;
   readonly progress: ProgressLine;
 }
 
-export interface WalkOptions extends Work {
+export interface WalkOptions extends TaskContext {
   /** The maximum number of levels below the root. The default is unlimited. */
   readonly depth?: number | undefined;
   /** Returns extra options for the getChildren call of each node. */
   readonly options?: (path: string) => ReadOptions;
 }
 
-export interface Visited {
+export interface VisitedNode {
   readonly path: string;
   /** 0 for the root. */
   readonly depth: number;
 }
 
 /** Maximum number of reads in flight. */
-const AHEAD = 256;
+const MAX_READS_IN_FLIGHT = 256;
 
 /**
  * Iterating over fetched names does no I/O. Yield to the event loop after this many, so that Ctrl-C and session pings
  * are handled.
  */
-const NAMES_AT_ONCE = 5000;
+const NAMES_PER_TURN = 5000;
 
-interface Family extends Visited {
+interface ChildList extends VisitedNode {
   readonly names: readonly string[];
 }
 
@@ -42,22 +42,22 @@ interface Family extends Visited {
  */
 export async function* walk(
   zk: ZooKeeper,
-  top: string,
+  root: string,
   options: WalkOptions,
-): AsyncGenerator<Visited, void, undefined> {
-  const { signal, progress, depth: deepest = Number.POSITIVE_INFINITY, options: more } = options;
-  const open = async (path: string, depth: number): Promise<Family> => {
+): AsyncGenerator<VisitedNode, void, undefined> {
+  const { signal, progress, depth: maxDepth = Number.POSITIVE_INFINITY, options: extraOptions } = options;
+  const listChildren = async (path: string, depth: number): Promise<ChildList> => {
     try {
-      return { path, depth, names: (await zk.getChildren(path, { signal, ...more?.(path) })).children.sort() };
+      return { path, depth, names: (await zk.getChildren(path, { signal, ...extraOptions?.(path) })).children.sort() };
     } catch (error) {
       if (error instanceof NoNodeError && depth > 0) return { path, depth, names: [] };
       throw error;
     }
   };
-  const first = await open(top, 0);
-  yield { path: top, depth: 0 };
+  const first = await listChildren(root, 0);
+  yield { path: root, depth: 0 };
   /** A stack with one iterator per level, over the child lists that are not visited yet. */
-  const levels: (Iterator<Family, unknown> | AsyncIterator<Family, unknown>)[] = deepest > 0 ? [[first].values()] : [];
+  const levels: (Iterator<ChildList, unknown> | AsyncIterator<ChildList, unknown>)[] = maxDepth > 0 ? [[first].values()] : [];
   let [opened, listed] = [0, 0];
   for (let level = levels.at(-1); level !== undefined; level = levels.at(-1)) {
     const next = await level.next();
@@ -69,21 +69,21 @@ export async function* walk(
     const { path, depth, names } = next.value;
     for (const name of names) {
       yield { path: childPath(path, name), depth: depth + 1 };
-      if (++listed % NAMES_AT_ONCE !== 0) continue;
-      if (names.length > NAMES_AT_ONCE) progress.count(listed, "nodes found");
+      if (++listed % NAMES_PER_TURN !== 0) continue;
+      if (names.length > NAMES_PER_TURN) progress.count(listed, "nodes found");
       await new Promise(setImmediate);
       signal.throwIfAborted();
     }
-    if (names.length > 0 && depth + 1 < deepest)
-      levels.push(inOrder(names, (name) => open(childPath(path, name), depth + 1)));
+    if (names.length > 0 && depth + 1 < maxDepth)
+      levels.push(mapPipelined(names, (name) => listChildren(childPath(path, name), depth + 1)));
   }
 }
 
 /** Whether `path` is `root` or one of its descendants. */
-export const isInside = (path: string, top: string): boolean =>
-  path === top || path.startsWith(top === "/" ? "/" : `${top}/`);
+export const isInside = (path: string, root: string): boolean =>
+  path === root || path.startsWith(root === "/" ? "/" : `${root}/`);
 
-export interface ReadNode extends Visited {
+export interface ReadNode extends VisitedNode {
   readonly data: Exclude<Data, string>;
   readonly stat: Stat;
 }
@@ -91,11 +91,11 @@ export interface ReadNode extends Visited {
 /** Like `walk`, but also reads each node's data. Nodes that were deleted in the meantime are skipped. */
 export async function* readNodes(
   zk: ZooKeeper,
-  top: string,
+  root: string,
   options: WalkOptions,
 ): AsyncGenerator<ReadNode, void, undefined> {
   const { signal } = options;
-  const read = async ({ path, depth }: Visited): Promise<ReadNode | undefined> => {
+  const read = async ({ path, depth }: VisitedNode): Promise<ReadNode | undefined> => {
     try {
       return { path, depth, ...(await zk.getData(path, { signal })) };
     } catch (error) {
@@ -103,28 +103,28 @@ export async function* readNodes(
       throw error;
     }
   };
-  for await (const node of inOrder(walk(zk, top, options), read)) if (node !== undefined) yield node;
+  for await (const node of mapPipelined(walk(zk, root, options), read)) if (node !== undefined) yield node;
 }
 
 /** Maps items through `read` with many calls in flight, and yields the results in input order. */
-export async function* inOrder<T, R>(
+export async function* mapPipelined<T, R>(
   items: AsyncIterable<T> | Iterable<T>,
   read: (item: T) => Promise<R>,
 ): AsyncGenerator<R, void, undefined> {
-  const underWay: Promise<{ answer: R } | { error: unknown }>[] = [];
+  const inFlight: Promise<{ result: R } | { error: unknown }>[] = [];
   const next = async (): Promise<R> => {
-    const outcome = (await underWay.shift()) as { answer: R } | { error: unknown };
+    const outcome = (await inFlight.shift()) as { result: R } | { error: unknown };
     if ("error" in outcome) throw outcome.error;
-    return outcome.answer;
+    return outcome.result;
   };
   for await (const item of items) {
-    underWay.push(
+    inFlight.push(
       read(item).then(
-        (answer) => ({ answer }),
+        (result) => ({ result }),
         (error: unknown) => ({ error }),
       ),
     );
-    if (underWay.length >= AHEAD) yield await next();
+    if (inFlight.length >= MAX_READS_IN_FLIGHT) yield await next();
   }
-  while (underWay.length > 0) yield await next();
+  while (inFlight.length > 0) yield await next();
 }

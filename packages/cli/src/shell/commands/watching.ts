@@ -3,15 +3,15 @@ import { ClosedError } from "@vivarium/client";
 import { failureText } from "../results/failure-text.ts";
 import { notice, type Result, value } from "../results/result.ts";
 import { type Command, command } from "./command.ts";
-import { on, one, oneOf, optional, path, taking } from "./parameters.ts";
+import { booleanFlag, required, oneOf, optional, path, valueFlag } from "./parameters.ts";
 
 const addWatch = command({
   name: "addWatch",
   topic: "watches",
-  does: "Sets a persistent watch on a node and, by default, on all its descendants.",
-  args: { path: one(path) },
+  description: "Sets a persistent watch on a node and, by default, on all its descendants.",
+  args: { path: required(path) },
   flags: {
-    mode: taking(
+    mode: valueFlag(
       "m",
       oneOf(["PERSISTENT", "PERSISTENT_RECURSIVE"]),
       "PERSISTENT watches only the node and its list of children",
@@ -26,15 +26,15 @@ const addWatch = command({
 const removewatches = command({
   name: "removewatches",
   topic: "watches",
-  does: "Removes the watches of a node.",
-  args: { path: one(path) },
+  description: "Removes the watches of a node.",
+  args: { path: required(path) },
   flags: {
-    children: on("c", "Remove only child watches"),
-    data: on("d", "Remove only data watches"),
-    persistent: on("p", "Accepted for compatibility with zkCli; same as -a"),
-    recursive: on("r", "Accepted for compatibility with zkCli; same as -a"),
-    any: on("a", "Remove all watches (default)"),
-    local: on("l", "Ignored; accepted for compatibility with zkCli"),
+    children: booleanFlag("c", "Remove only child watches"),
+    data: booleanFlag("d", "Remove only data watches"),
+    persistent: booleanFlag("p", "Accepted for compatibility with zkCli; same as -a"),
+    recursive: booleanFlag("r", "Accepted for compatibility with zkCli; same as -a"),
+    any: booleanFlag("a", "Remove all watches (default)"),
+    local: booleanFlag("l", "Ignored; accepted for compatibility with zkCli"),
   },
   example: "removewatches /app",
   async run({ path, children, data }, { zk, watches }) {
@@ -45,7 +45,7 @@ const removewatches = command({
 const printwatches = command({
   name: "printwatches",
   topic: "watches",
-  does: "Turns the printing of watch events on or off, or shows the current setting.",
+  description: "Turns the printing of watch events on or off, or shows the current setting.",
   args: { mode: optional(oneOf(["on", "off"])) },
   flags: {},
   example: "printwatches off",
@@ -58,40 +58,40 @@ const printwatches = command({
 const childWatch = command({
   name: "child_watch",
   topic: "watches",
-  does: "Prints a node's number of children now and after each change. Run the command again to stop.",
-  args: { path: one(path) },
-  flags: { verbose: on("v", "Print the names instead: + added, - removed") },
+  description: "Prints a node's number of children now and after each change. Run the command again to stop.",
+  args: { path: required(path) },
+  flags: { verbose: booleanFlag("v", "Print the names instead: + added, - removed") },
   switches: ["verbose"],
   example: "child_watch /services -v",
   async run({ path, verbose }, shell) {
     const { zk, watches } = shell;
-    const known = watches.families.get(path);
-    if (known !== undefined) return known.abort();
+    const existing = watches.childWatches.get(path);
+    if (existing !== undefined) return existing.abort();
     const stop = new AbortController();
-    stop.signal.onabort = () => watches.families.delete(path);
+    stop.signal.onabort = () => watches.childWatches.delete(path);
     let before: string[] = [];
-    const look = async (signal: AbortSignal): Promise<void> => {
+    const refresh = async (signal: AbortSignal): Promise<void> => {
       const { children } = await zk.getChildren(path, { signal, watch });
-      shell.show(family(path, children, verbose ? before : undefined));
+      shell.show(childrenReport(path, children, verbose ? before : undefined));
       before = children;
     };
     const watch = (): void => {
-      look(stop.signal).catch((error: Error) => {
+      refresh(stop.signal).catch((error: Error) => {
         if (!stop.signal.aborted && !(error instanceof ClosedError))
           shell.show(notice(`child_watch stopped: ${failureText(error)}`));
         stop.abort();
       });
     };
-    await look(shell.signal);
-    watches.families.set(path, stop);
+    await refresh(shell.signal);
+    watches.childWatches.set(path, stop);
   },
 });
 
-function family(path: string, children: string[], before: string[] | undefined): Result {
+function childrenReport(path: string, children: string[], before: string[] | undefined): Result {
   if (before === undefined) return value({ path, count: children.length }, `\n${path}:${children.length}\n`);
-  const [was, is] = [new Set(before), new Set(children)];
-  const mark = (name: string): string => (was.has(name) === is.has(name) ? " " : is.has(name) ? "+" : "-");
-  const lines = [...new Set([...was, ...is])].sort().map((name) => `${mark(name)} ${name}`);
+  const [previous, current] = [new Set(before), new Set(children)];
+  const mark = (name: string): string => (previous.has(name) === current.has(name) ? " " : current.has(name) ? "+" : "-");
+  const lines = [...new Set([...previous, ...current])].sort().map((name) => `${mark(name)} ${name}`);
   return value({ path, children }, `\n${path}:\n${lines.join("\n")}`);
 }
 

@@ -1,33 +1,33 @@
 import { type ACL, CreateMode, ErrorCode, NoNodeError } from "@vivarium/client";
 import { UsageError } from "../language/usage-error.ts";
 import { type Command, command, type Shell } from "./command.ts";
-import { accessList, idle, integer, on, one, optional, path, some, taking, text } from "./parameters.ts";
+import { accessList, ignoredFlag, integer, booleanFlag, required, optional, path, oneOrMore, valueFlag, text } from "./parameters.ts";
 
 const create = command({
   name: "create",
   topic: "nodes",
-  does: "Creates a node.",
-  args: { path: one(path), data: optional(text), acl: optional(accessList) },
+  description: "Creates a node.",
+  args: { path: required(path), data: optional(text), acl: optional(accessList) },
   flags: {
-    ephemeral: on("e", "Ephemeral: deleted when this session ends"),
-    sequence: on("s", "Sequential: append an increasing number to the name"),
-    container: on("c", "Container: deleted after its last child is deleted"),
-    ttl: taking("t", integer("ms", 1), "TTL: deleted if it has no children and is not modified for this long"),
-    recursive: on("p", "Create missing parent nodes"),
-    base64: on("b", "The data is base64-encoded"),
-    async: idle,
+    ephemeral: booleanFlag("e", "Ephemeral: deleted when this session ends"),
+    sequence: booleanFlag("s", "Sequential: append an increasing number to the name"),
+    container: booleanFlag("c", "Container: deleted after its last child is deleted"),
+    ttl: valueFlag("t", integer("ms", 1), "TTL: deleted if it has no children and is not modified for this long"),
+    recursive: booleanFlag("p", "Create missing parent nodes"),
+    base64: booleanFlag("b", "The data is base64-encoded"),
+    async: ignoredFlag,
   },
   switches: ["ephemeral", "sequence", "recursive", "async"],
   example: "create /app/config 'port: 80'",
   writes: true,
-  join(input, together) {
+  addToTransaction(input, transaction) {
     if (input.recursive)
       throw new UsageError("txn: create -p is not supported in a transaction. Add a create command for each parent.");
-    together.create(input.path, dataOf(input), creationOf(input));
+    transaction.create(input.path, dataOf(input), createOptionsOf(input));
   },
   async *run(input, { zk, signal }) {
     const created = await zk.create(input.path, dataOf(input), {
-      ...creationOf(input),
+      ...createOptionsOf(input),
       signal,
       makeParents: input.recursive,
     });
@@ -35,7 +35,7 @@ const create = command({
   },
 });
 
-interface Kinds {
+interface CreateFlags {
   readonly ephemeral: boolean;
   readonly sequence: boolean;
   readonly container: boolean;
@@ -46,12 +46,12 @@ function dataOf({ data, base64 }: { data: string | undefined; base64: boolean })
   return data === undefined ? null : Buffer.from(data, base64 ? "base64" : "utf8");
 }
 
-function creationOf(input: Kinds & { readonly acl: ACL[] | undefined }) {
+function createOptionsOf(input: CreateFlags & { readonly acl: ACL[] | undefined }) {
   const { acl, ttl } = input;
   return { mode: modeOf(input), ...(acl === undefined ? {} : { acl }), ...(ttl === undefined ? {} : { ttlMs: ttl }) };
 }
 
-function modeOf({ ephemeral, sequence, container, ttl }: Kinds): CreateMode {
+function modeOf({ ephemeral, sequence, container, ttl }: CreateFlags): CreateMode {
   if (container && (ephemeral || sequence)) {
     throw new UsageError("-c cannot be combined with -s or -e: a container is neither sequential nor ephemeral.");
   }
@@ -67,17 +67,17 @@ function modeOf({ ephemeral, sequence, container, ttl }: Kinds): CreateMode {
 const set = command({
   name: "set",
   topic: "nodes",
-  does: "Replaces a node's data.",
-  args: { path: one(path), data: one(text), expected: optional(integer("version")) },
+  description: "Replaces a node's data.",
+  args: { path: required(path), data: required(text), expected: optional(integer("version")) },
   flags: {
-    stat: on("s", "Show the new Stat"),
-    version: taking("v", integer("version"), "Fail unless the node has this version"),
-    base64: on("b", "The data is base64-encoded"),
+    stat: booleanFlag("s", "Show the new Stat"),
+    version: valueFlag("v", integer("version"), "Fail unless the node has this version"),
+    base64: booleanFlag("b", "The data is base64-encoded"),
   },
   example: "set -v 3 /app/config 'port: 81'",
   writes: true,
-  join: ({ path, expected, version = expected ?? -1, ...input }, together) =>
-    together.setData(path, dataOf(input), { version }),
+  addToTransaction: ({ path, expected, version = expected ?? -1, ...input }, transaction) =>
+    transaction.setData(path, dataOf(input), { version }),
   async *run({ path, data, expected, stat: withStat, version = expected ?? -1, base64 }, { zk, signal }) {
     const stat = await zk.setData(path, dataOf({ data, base64 }), { version, signal });
     if (withStat) yield { kind: "stat", path, stat };
@@ -87,12 +87,12 @@ const set = command({
 const remove = command({
   name: "delete",
   topic: "nodes",
-  does: "Deletes a node that has no children.",
-  args: { path: one(path), expected: optional(integer("version")) },
-  flags: { version: taking("v", integer("version"), "Fail unless the node has this version") },
+  description: "Deletes a node that has no children.",
+  args: { path: required(path), expected: optional(integer("version")) },
+  flags: { version: valueFlag("v", integer("version"), "Fail unless the node has this version") },
   example: "delete /app/old",
   writes: true,
-  join: ({ path, expected, version = expected ?? -1 }, together) => together.delete(path, { version }),
+  addToTransaction: ({ path, expected, version = expected ?? -1 }, transaction) => transaction.delete(path, { version }),
   async run({ path, expected, version = expected ?? -1 }, { zk, signal }) {
     await zk.delete(path, { version, signal });
   },
@@ -101,13 +101,13 @@ const remove = command({
 const rm = command({
   name: "rm",
   topic: "nodes",
-  does: "Deletes nodes that have no children.",
-  args: { paths: some(path) },
+  description: "Deletes nodes that have no children.",
+  args: { paths: oneOrMore(path) },
   flags: {},
   example: "rm /app/old /app/older",
   writes: true,
-  join({ paths }, together) {
-    for (const path of paths) together.delete(path);
+  addToTransaction({ paths }, transaction) {
+    for (const path of paths) transaction.delete(path);
   },
   async run({ paths }, { zk, signal }) {
     for (const path of paths) await zk.delete(path, { signal });
@@ -118,18 +118,18 @@ const deleteall = command({
   name: "deleteall",
   aliases: ["rmr"],
   topic: "trees",
-  does: "Deletes nodes and all their descendants.",
-  args: { paths: some(path) },
-  flags: { batch: taking("b", integer("size", 1), "Ignored; accepted for compatibility with zkCli") },
+  description: "Deletes nodes and all their descendants.",
+  args: { paths: oneOrMore(path) },
+  flags: { batch: valueFlag("b", integer("size", 1), "Ignored; accepted for compatibility with zkCli") },
   example: "deleteall /app/old",
   writes: true,
-  unasked: "proceed",
-  async question({ paths }, { zk, signal }) {
+  whenNonInteractive: "proceed",
+  async confirmationPrompt({ paths }, { zk, signal }) {
     const counts = await Promise.all(paths.map((path) => zk.getAllChildrenNumber(path, { signal })));
-    const below = counts.reduce((sum, count) => sum + count, 0);
-    return below === 0
+    const descendants = counts.reduce((sum, count) => sum + count, 0);
+    return descendants === 0
       ? undefined
-      : `Delete ${paths.join(" ")} and ${below.toLocaleString("en")} ${below === 1 ? "descendant" : "descendants"}?`;
+      : `Delete ${paths.join(" ")} and ${descendants.toLocaleString("en")} ${descendants === 1 ? "descendant" : "descendants"}?`;
   },
   async run({ paths }, shell) {
     const { zk, signal } = shell;
@@ -137,8 +137,8 @@ const deleteall = command({
       if ((await zk.exists(path, { signal })) === null) throw new NoNodeError(ErrorCode.NONODE, { op: "delete", path });
       // The root and the reserved /zookeeper subtree are never deleted.
       const { children } = path === "/" ? await zk.getChildren(path, { signal }) : { children: [] };
-      const tops = path === "/" ? children.filter((name) => name !== "zookeeper").map((name) => `/${name}`) : [path];
-      for (const top of tops) await deleteWithProgress(shell, top);
+      const roots = path === "/" ? children.filter((name) => name !== "zookeeper").map((name) => `/${name}`) : [path];
+      for (const root of roots) await deleteWithProgress(shell, root);
     }
   },
 });
@@ -146,20 +146,20 @@ const deleteall = command({
 /** Poll rarely, because Apache ZooKeeper scans all its nodes to count the descendants of one. */
 const COUNT_EVERY_MS = 1000;
 
-async function deleteWithProgress({ zk, signal, progress }: Shell, top: string): Promise<void> {
-  const over = new AbortController();
+async function deleteWithProgress({ zk, signal, progress }: Shell, root: string): Promise<void> {
+  const finished = new AbortController();
   // Ignore errors here. The delete fails for the same reason and reports it.
   const count = () =>
-    zk.getAllChildrenNumber(top, { signal: over.signal }).then(
+    zk.getAllChildrenNumber(root, { signal: finished.signal }).then(
       (left) => progress.count(left, "nodes left"),
       () => {},
     );
   const timer = progress.isVisible ? setInterval(count, COUNT_EVERY_MS) : undefined;
   try {
-    await zk.deleteSubtree(top, { signal });
+    await zk.deleteSubtree(root, { signal });
   } finally {
     clearInterval(timer);
-    over.abort();
+    finished.abort();
   }
 }
 

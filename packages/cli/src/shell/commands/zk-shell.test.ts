@@ -2,13 +2,13 @@
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { TestServer } from "@vivarium/testkit";
-import { runWith, typed } from "../testing/typed.ts";
+import { runShellWith, runShellScript } from "../testing/typed.ts";
 
 let server: TestServer;
 before(async () => {
   server = await TestServer.start();
   const nodes = { "a/x": 1, "a/y": 1, "b/x": 1, "b/y": 2 };
-  await typed(
+  await runShellScript(
     server,
     Object.entries(nodes).map(([path, n]) => `create -p /z/${path} '{"n":${n},"h":"web"}'`),
   );
@@ -47,7 +47,7 @@ const rows: [lines: string[], out: string | RegExp, err?: RegExp][] = [
 ];
 for (const [lines, out, err = /^(Created .*\n)*$/] of rows) {
   test(lines.join("; "), async () => {
-    const outcome = await typed(server, lines);
+    const outcome = await runShellScript(server, lines);
     assert.match(outcome.err, err);
     if (typeof out === "string") assert.equal(outcome.out, out);
     else assert.match(outcome.out, out);
@@ -56,14 +56,14 @@ for (const [lines, out, err = /^(Created .*\n)*$/] of rows) {
 
 test("zk-shell's command-line options are accepted", async () => {
   const options = [server.connectString, "--readonly", "--sync-connect", "--connect-timeout", "20", "--run-once"];
-  assert.equal((await runWith([...options, "ls '/z'"])).out, "[a, b]\n");
-  assert.match((await runWith([...options, "rmr /z"])).err, /--read-only/);
+  assert.equal((await runShellWith([...options, "ls '/z'"])).out, "[a, b]\n");
+  assert.match((await runShellWith([...options, "rmr /z"])).err, /--read-only/);
 });
 
 test("conf sets the differences that chkzk tolerates", async () => {
   const other = await TestServer.start();
   const check = `chkzk ${server.connectString},${other.connectString}`;
-  const { out } = await typed(server, [check, "conf set chkzk_znode_delta 100", check]);
+  const { out } = await runShellScript(server, [check, "conf set chkzk_znode_delta 100", check]);
   await other.stop();
   assert.equal(out, "failed\npassed\n");
 });

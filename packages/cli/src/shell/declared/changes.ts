@@ -14,14 +14,14 @@ import {
 } from "@vivarium/client";
 import { type BatchLimits, batches } from "@vivarium/core/base";
 import { Perms } from "@vivarium/core/protocol";
-import { inOrder } from "../commands/walk.ts";
+import { mapPipelined } from "../commands/walk.ts";
 import { UsageError } from "../language/usage-error.ts";
-import { quoted, visible } from "../language/words.ts";
+import { quoted, escapeForTerminal } from "../language/words.ts";
 import { failureText } from "../results/failure-text.ts";
 import { aclEntry, dataFields } from "../results/json.ts";
 import { type Result, value } from "../results/result.ts";
 import type { Entry, LiveEntry } from "./live-tree.ts";
-import { impliedSequence, raiseSequence, type SequenceWork } from "./sequences.ts";
+import { impliedSequence, raiseSequence, type SequenceContext } from "./sequences.ts";
 
 export type Change = NodeChange | SequenceChange;
 
@@ -44,8 +44,8 @@ export interface CompareOptions {
 }
 
 const sameData = (a: Uint8Array | null, b: Uint8Array | null): boolean =>
-  Buffer.compare(a ?? NOTHING, b ?? NOTHING) === 0;
-const NOTHING = new Uint8Array();
+  Buffer.compare(a ?? EMPTY_DATA, b ?? EMPTY_DATA) === 0;
+const EMPTY_DATA = new Uint8Array();
 const aclText = (acl: readonly ACL[] | undefined): string =>
   acl === undefined ? "" : acl.map(aclEntry).sort().join(",");
 
@@ -54,12 +54,12 @@ const aclText = (acl: readonly ACL[] | undefined): string =>
  * them.
  */
 export function changesBetween(
-  wanted: ReadonlyMap<string, Entry>,
+  desired: ReadonlyMap<string, Entry>,
   live: ReadonlyMap<string, LiveEntry>,
   { prune }: CompareOptions,
 ): Change[] {
   const changes: Change[] = [];
-  const all = withParents(wanted, live);
+  const all = withParents(desired, live);
   for (const [path, after] of [...all].sort(byPath)) {
     const before = live.get(path);
     if (before === undefined) changes.push({ what: "create", path, after });
@@ -70,8 +70,8 @@ export function changesBetween(
   }
   for (const change of sequenceChanges(all, live)) changes.push(change);
   if (prune) {
-    const gone = [...live].filter(([path]) => path !== "" && !all.has(path)).sort(byPath);
-    for (const [path, before] of gone.reverse()) changes.push({ what: "delete", path, before });
+    const extraneous = [...live].filter(([path]) => path !== "" && !all.has(path)).sort(byPath);
+    for (const [path, before] of extraneous.reverse()) changes.push({ what: "delete", path, before });
   }
   return changes;
 }
@@ -82,16 +82,16 @@ const parentOf = (path: string): string => path.slice(0, path.lastIndexOf("/"));
  * Yields a change for each counter that is still too low after the missing children are created. If an entry has no
  * counter, it is inferred from the names of the children.
  */
-function* sequenceChanges(wanted: ReadonlyMap<string, Entry>, live: ReadonlyMap<string, LiveEntry>): Iterable<Change> {
+function* sequenceChanges(desired: ReadonlyMap<string, Entry>, live: ReadonlyMap<string, LiveEntry>): Iterable<Change> {
   const created = new Map<string, number>();
   const implied = new Map<string, number>();
-  for (const path of wanted.keys()) {
+  for (const path of desired.keys()) {
     if (path === "") continue;
     const parent = parentOf(path);
     if (!live.has(path)) created.set(parent, (created.get(parent) ?? 0) + 1);
     implied.set(parent, Math.max(implied.get(parent) ?? 0, impliedSequence(path)));
   }
-  for (const [path, { sequence = implied.get(path) ?? 0 }] of wanted) {
+  for (const [path, { sequence = implied.get(path) ?? 0 }] of desired) {
     const before = live.get(path);
     const reached = (before?.liveSequence ?? before?.sequence ?? 0) + (created.get(path) ?? 0);
     if (sequence > reached) yield { what: "sequence", path, sequence };
@@ -102,9 +102,9 @@ function* sequenceChanges(wanted: ReadonlyMap<string, Entry>, live: ReadonlyMap<
  * Adds an entry for each ancestor that `desired` only implies, so that every node is created by exactly one change.
  * Creating ancestors implicitly could leave a node empty until its data is written. Existing ancestors stay unchanged.
  */
-function withParents(wanted: ReadonlyMap<string, Entry>, live: ReadonlyMap<string, Entry>): Map<string, Entry> {
-  const all = new Map(wanted);
-  for (const path of wanted.keys()) {
+function withParents(desired: ReadonlyMap<string, Entry>, live: ReadonlyMap<string, Entry>): Map<string, Entry> {
+  const all = new Map(desired);
+  for (const path of desired.keys()) {
     for (let at = path.lastIndexOf("/"); at !== -1; at = path.lastIndexOf("/", at - 1)) {
       const parent = path.slice(0, at);
       if (all.has(parent)) break;
@@ -118,13 +118,13 @@ function withParents(wanted: ReadonlyMap<string, Entry>, live: ReadonlyMap<strin
 const byPath = ([a]: readonly [string, unknown], [b]: readonly [string, unknown]): number => (a < b ? -1 : 1);
 
 /** Converts an entry's path, which is relative to `root`, to an absolute path. */
-export const below = (top: string, path: string): string => (top === "/" ? path || "/" : `${top}${path}`);
+export const absolutePath = (root: string, path: string): string => (root === "/" ? path || "/" : `${root}${path}`);
 
-const SHOWN_LETTERS = 60;
+const MAX_PREVIEW_LENGTH = 60;
 
 /** Formats a change for display, such as "+ /app/port  8080". */
-export function showChange(top: string, change: Change): Result {
-  const path = below(top, change.path);
+export function showChange(root: string, change: Change): Result {
+  const path = absolutePath(root, change.path);
   return value({ change: change.what, path }, changeText(change, quoted(path)));
 }
 
@@ -146,8 +146,8 @@ function changeText(change: Change, path: string): string {
 function dataText(entry: Entry): string {
   const { data, encoding } = dataFields(entry.data);
   const all = data ?? "null";
-  const shown = all.length > SHOWN_LETTERS ? `${all.slice(0, SHOWN_LETTERS)}…` : all;
-  return `${encoding === undefined ? "" : "base64 "}${visible(shown).replaceAll("\n", "\\n")}`;
+  const shown = all.length > MAX_PREVIEW_LENGTH ? `${all.slice(0, MAX_PREVIEW_LENGTH)}…` : all;
+  return `${encoding === undefined ? "" : "base64 "}${escapeForTerminal(shown).replaceAll("\n", "\\n")}`;
 }
 
 function lifetimeText({ lifetime }: Entry): string {
@@ -161,42 +161,42 @@ function lifetimeText({ lifetime }: Entry): string {
  *
  * @throws UsageError with the number of applied changes and how to continue
  */
-export async function carryOut(
+export async function applyChanges(
   zk: ZooKeeper,
-  top: string,
+  root: string,
   planned: readonly Change[],
-  work: SequenceWork,
+  context: SequenceContext,
 ): Promise<void> {
-  const { signal, progress } = work;
-  const { opening, closing } = closingLast(planned);
+  const { signal, progress } = context;
+  const { initial, finalAcls } = deferRestrictiveAcls(planned);
   const sequences = planned.filter((change) => change.what === "sequence");
-  const total = opening.length + sequences.length + closing.length;
+  const total = initial.length + sequences.length + finalAcls.length;
   let done = 0;
-  const makeAll = async (changes: readonly NodeChange[]) => {
-    for (const batch of batches(changes, TOGETHER)) {
-      if (await changeTogether(zk, top, batch, signal)) done += batch.length;
-      else for await (const _ of inOrder(batch, (change) => changeOne(zk, top, change, signal))) done++;
+  const applyAll = async (changes: readonly NodeChange[]) => {
+    for (const batch of batches(changes, MULTI_LIMITS)) {
+      if (await tryApplyBatch(zk, root, batch, signal)) done += batch.length;
+      else for await (const _ of mapPipelined(batch, (change) => applyChange(zk, root, change, signal))) done++;
       progress.count(done, "changes made", total);
     }
   };
   const problems: string[] = [];
   const raise = (path: string, sequence: number) =>
-    raiseSequence(zk, path, sequence, work).catch((error: Error) => {
-      const isRefusal = error instanceof UsageError || (error instanceof RequestError && !error.mayHaveHappened);
-      if (signal.aborted || !isRefusal) throw error;
+    raiseSequence(zk, path, sequence, context).catch((error: Error) => {
+      const isRejected = error instanceof UsageError || (error instanceof RequestError && !error.mayHaveHappened);
+      if (signal.aborted || !isRejected) throw error;
       problems.push(`The sequence counter of ${path} was not raised to ${sequence}: ${failureText(error)}`);
     });
-  if (parentOf(top) !== "" && total > 0) await zk.ensurePath(parentOf(top), { signal });
+  if (parentOf(root) !== "" && total > 0) await zk.ensurePath(parentOf(root), { signal });
   try {
-    await makeAll(opening);
+    await applyAll(initial);
     // After the creates: a container with a raised counter and no children may be deleted at any time.
-    for await (const _ of inOrder(sequences, ({ path, sequence }) => raise(below(top, path), sequence))) done++;
+    for await (const _ of mapPipelined(sequences, ({ path, sequence }) => raise(absolutePath(root, path), sequence))) done++;
     // The root of the subtree, and the parents created for it, may have sequence numbers themselves.
     const isNew = planned.some(({ what, path }) => what === "create" && path === "");
-    for (let path = top; isNew && path !== ""; path = parentOf(path)) {
+    for (let path = root; isNew && path !== ""; path = parentOf(path)) {
       if (impliedSequence(path) > 0) await raise(parentOf(path) || "/", impliedSequence(path));
     }
-    await makeAll(closing);
+    await applyAll(finalAcls);
   } catch (error) {
     if (total === 1 || !(error instanceof Error)) throw error;
     const hint = "Run the same command again to apply the remaining changes.";
@@ -215,11 +215,11 @@ export async function carryOut(
  * also needs DELETE. If a node's ACL grants these to no identity, the `initial` changes grant them temporarily to the
  * identities in that ACL, and the `finalAcls` changes set the real ACL.
  */
-function closingLast(changes: readonly Change[]): { opening: NodeChange[]; closing: NodeChange[] } {
+function deferRestrictiveAcls(changes: readonly Change[]): { initial: NodeChange[]; finalAcls: NodeChange[] } {
   const needs = new Map(changes.flatMap(({ path }) => (path === "" ? [] : [[parentOf(path), Perms.CREATE as number]])));
   for (const { what, path } of changes) if (what === "sequence") needs.set(path, Perms.CREATE | Perms.DELETE);
-  const closing: NodeChange[] = [];
-  const opening = changes
+  const finalAcls: NodeChange[] = [];
+  const initial = changes
     .filter((change) => change.what !== "sequence")
     .map((change): NodeChange => {
       const needed = needs.get(change.path);
@@ -227,14 +227,14 @@ function closingLast(changes: readonly Change[]): { opening: NodeChange[]; closi
       const { path, after } = change;
       if (after.acl === undefined || after.acl.some(({ perms }) => (perms & needed) === needed)) return change;
       const open = { ...after, acl: after.acl.map(({ id, perms }) => ({ id, perms: perms | needed | Perms.ADMIN })) };
-      closing.push({ what: "acl", path, before: { ...open, version: 0 }, after });
+      finalAcls.push({ what: "acl", path, before: { ...open, version: 0 }, after });
       return { ...change, after: open };
     });
-  return { opening, closing };
+  return { initial, finalAcls };
 }
 
 /** Size limits for one multi, which blocks the server while it is applied. */
-const TOGETHER: BatchLimits<NodeChange> = {
+const MULTI_LIMITS: BatchLimits<NodeChange> = {
   maxItems: 500,
   maxBytes: 256 * 1024,
   bytesOf: (change) => Buffer.byteLength(change.path) + ("after" in change ? (change.after.data?.length ?? 0) : 0),
@@ -244,23 +244,23 @@ const TOGETHER: BatchLimits<NodeChange> = {
  * Applies the changes in one multi. Returns false if none was applied. The caller then applies them individually, which
  * identifies the change that fails.
  */
-async function changeTogether(
+async function tryApplyBatch(
   zk: ZooKeeper,
-  top: string,
+  root: string,
   changes: readonly NodeChange[],
   signal: AbortSignal,
 ): Promise<boolean> {
   // A multi cannot contain setACL.
   if (changes.length === 1 || changes.some(({ what }) => what === "acl")) return false;
   try {
-    const together = zk.multi();
+    const multi = zk.multi();
     for (const change of changes) {
-      const path = below(top, change.path);
-      if (change.what === "delete") together.delete(path, { version: change.before.version });
-      else if (change.what === "set") together.setData(path, change.after.data, { version: change.before.version });
-      else together.create(path, change.after.data, createOptions(change.after));
+      const path = absolutePath(root, change.path);
+      if (change.what === "delete") multi.delete(path, { version: change.before.version });
+      else if (change.what === "set") multi.setData(path, change.after.data, { version: change.before.version });
+      else multi.create(path, change.after.data, createOptions(change.after));
     }
-    await together.commit({ signal });
+    await multi.commit({ signal });
     return true;
   } catch (error) {
     if (error instanceof RequestError && !error.mayHaveHappened) return false;
@@ -268,8 +268,8 @@ async function changeTogether(
   }
 }
 
-function changeOne(zk: ZooKeeper, top: string, change: NodeChange, signal: AbortSignal): Promise<unknown> {
-  const path = below(top, change.path);
+function applyChange(zk: ZooKeeper, root: string, change: NodeChange, signal: AbortSignal): Promise<unknown> {
+  const path = absolutePath(root, change.path);
   if (change.what === "delete") return zk.delete(path, { version: change.before.version, signal });
   if (change.what === "set") return zk.setData(path, change.after.data, { version: change.before.version, signal });
   if (change.what === "acl") return zk.setACL(path, [...(change.after.acl ?? OPEN_ACL_UNSAFE)], { signal });

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { TestServer } from "@vivarium/testkit";
 import fc from "fast-check";
-import { typed } from "../testing/typed.ts";
+import { runShellScript } from "../testing/typed.ts";
 import { readEntries, writeEntries } from "./tree-file.ts";
 
 let server: TestServer;
@@ -13,7 +13,7 @@ let folder: string;
 before(async () => {
   server = await TestServer.start();
   folder = await mkdtemp(join(tmpdir(), "vivarium-declared-"));
-  await typed(server, [
+  await runShellScript(server, [
     "create /app top",
     "create /app/a hello",
     `create /app/a/b '{"port":1}'`,
@@ -28,14 +28,14 @@ after(async () => {
   await rm(folder, { recursive: true });
 });
 
-const dump = async (path: string): Promise<string> => (await typed(server, [`export ${path}`])).out;
+const dump = async (path: string): Promise<string> => (await runShellScript(server, [`export ${path}`])).out;
 
 test("export and import round-trip as JSON and YAML, and import creates missing parents", async () => {
-  for (const ending of ["json", "yaml"]) {
-    const file = join(folder, `app.${ending}`);
-    const { err } = await typed(server, [`export /app -f ${file}`, `import ${file} --under /deep/${ending}/copy`]);
+  for (const extension of ["json", "yaml"]) {
+    const file = join(folder, `app.${extension}`);
+    const { err } = await runShellScript(server, [`export /app -f ${file}`, `import ${file} --under /deep/${extension}/copy`]);
     assert.equal(err, `Exported /app to ${file}\n`);
-    assert.equal(await dump(`/deep/${ending}/copy`), await dump("/app"));
+    assert.equal(await dump(`/deep/${extension}/copy`), await dump("/app"));
   }
 });
 
@@ -62,38 +62,38 @@ test("a parent listed after its children is created with its data", async () => 
   const file = join(folder, "many.json");
   const entries = Array.from({ length: 500 }, (_, at) => `/${at % 10}${at < 10 ? "" : `/${at}`}`);
   await writeFile(file, JSON.stringify(Object.fromEntries(entries.reverse().map((path) => [path, `data of ${path}`]))));
-  const { out } = await typed(server, [`import ${file} --under /many`, `plan ${file} --under /many --prune`]);
+  const { out } = await runShellScript(server, [`import ${file} --under /many`, `plan ${file} --under /many --prune`]);
   assert.equal(out, "501 imported\n");
 });
 
 test("plan shows drift, apply removes it, and only --prune deletes nodes", async () => {
   const file = join(folder, "plan.yaml");
   await writeFile(file, "/kept: same\n/changed: new\n/made/below: 80\n");
-  await typed(server, ["create /plan", "create /plan/kept same", "create /plan/changed old", "create /plan/extra x"]);
-  const plan = await typed(server, [`plan ${file} --under /plan --prune --exit-code`]);
+  await runShellScript(server, ["create /plan", "create /plan/kept same", "create /plan/changed old", "create /plan/extra x"]);
+  const plan = await runShellScript(server, [`plan ${file} --under /plan --prune --exit-code`]);
   const lines = ["~ /plan/changed  old → new", "+ /plan/made  null", "+ /plan/made/below  80", "- /plan/extra", ""];
   assert.deepEqual([plan.code, plan.out], [1, lines.join("\n")]);
-  const unasked = await typed(server, [`apply ${file} --under /plan`]);
-  assert.match(unasked.err, /Make 3 changes\? Cannot ask for confirmation in non-interactive mode; use --yes/);
-  await typed(server, [`apply ${file} --under /plan --yes`]);
+  const unconfirmed = await runShellScript(server, [`apply ${file} --under /plan`]);
+  assert.match(unconfirmed.err, /Make 3 changes\? Cannot ask for confirmation in non-interactive mode; use --yes/);
+  await runShellScript(server, [`apply ${file} --under /plan --yes`]);
   assert.equal(
-    (await typed(server, ["ls /plan", `plan ${file} --under /plan --exit-code`])).out,
+    (await runShellScript(server, ["ls /plan", `plan ${file} --under /plan --exit-code`])).out,
     "[changed, extra, kept, made]\n",
   );
-  await typed(server, [`apply ${file} --under /plan --prune --yes`]);
-  assert.equal((await typed(server, ["ls /plan"])).out, "[changed, kept, made]\n");
+  await runShellScript(server, [`apply ${file} --under /plan --prune --yes`]);
+  assert.equal((await runShellScript(server, ["ls /plan"])).out, "[changed, kept, made]\n");
 });
 
 test("import overwrites nodes only with --conflict overwrite", async () => {
   const file = join(folder, "conflict.json");
   await writeFile(file, '{"/x":"theirs","/y":"new"}');
-  await typed(server, ["create /conflict", "create /conflict/x ours"]);
-  const state = async (): Promise<string> => (await typed(server, ["get /conflict/x", "ls /conflict"])).out;
-  assert.equal((await typed(server, [`import ${file} --under /conflict`])).code, 1);
+  await runShellScript(server, ["create /conflict", "create /conflict/x ours"]);
+  const state = async (): Promise<string> => (await runShellScript(server, ["get /conflict/x", "ls /conflict"])).out;
+  assert.equal((await runShellScript(server, [`import ${file} --under /conflict`])).code, 1);
   assert.equal(await state(), "ours\n[x]\n");
-  await typed(server, [`import ${file} --under /conflict --conflict skip`]);
+  await runShellScript(server, [`import ${file} --under /conflict --conflict skip`]);
   assert.equal(await state(), "ours\n[x, y]\n");
-  await typed(server, [`import ${file} --under /conflict --conflict overwrite`]);
+  await runShellScript(server, [`import ${file} --under /conflict --conflict overwrite`]);
   assert.equal(await state(), "theirs\n[x, y]\n");
 });
 
@@ -110,7 +110,7 @@ test("an invalid file is rejected with the location of the error", async () => {
   ];
   for (const [text, message] of bad) {
     await writeFile(file, text);
-    const { code, err } = await typed(server, [`apply ${file} --under /bad --yes`, "stat /bad"]);
+    const { code, err } = await runShellScript(server, [`apply ${file} --under /bad --yes`, "stat /bad"]);
     assert.equal(code, 1);
     assert.match(err, message);
   }
@@ -119,10 +119,10 @@ test("an invalid file is rejected with the location of the error", async () => {
 test("cp, mirror and mv copy complete subtrees, also to files and other ensembles", async () => {
   const other = await TestServer.start();
   const file = join(folder, "copy.yaml");
-  const far = `zk://${other.connectString}/far/app`;
-  const { out, err } = await typed(server, [
-    `cp -R /app ${far}`,
-    `diff /app ${far}`,
+  const remote = `zk://${other.connectString}/far/app`;
+  const { out, err } = await runShellScript(server, [
+    `cp -R /app ${remote}`,
+    `diff /app ${remote}`,
     "create /twin",
     "create /twin/extra",
     "mirror /app /twin --yes",
@@ -143,7 +143,7 @@ test("mirroring into part of a tree file leaves the rest of the file unchanged",
   const file = join(folder, "parts.json");
   await writeFile(file, '{"/web":"kept","/app":"old","/app/gone":"old"}');
   const place = `json://${file.replaceAll("/", "!")}/app`;
-  await typed(server, ["create /part new", "create /part/a 1", `mirror /part ${place} --yes`]);
+  await runShellScript(server, ["create /part new", "create /part/a 1", `mirror /part ${place} --yes`]);
   assert.deepEqual(JSON.parse(await readFile(file, "utf8")), { "/web": "kept", "/app": "new", "/app/a": "1" });
 });
 
@@ -152,11 +152,11 @@ test("a failed import names the rejected node, and a second run completes it", a
   const nodes = Object.fromEntries(Array.from({ length: 1200 }, (_, at) => [`/n${1000 + at}`, "x"]));
   // The session is not authenticated, so the server rejects an ACL with the auth scheme.
   await writeFile(file, JSON.stringify({ ...nodes, "/n1700": { data: "x", acl: ["auth::cdrwa"] } }));
-  const { code, err } = await typed(server, [`import ${file} --under /refused`]);
+  const { code, err } = await runShellScript(server, [`import ${file} --under /refused`]);
   assert.equal(code, 1);
   assert.match(err, /\/refused\/n1700[\s\S]*\nAt least 701 of 1201 changes were applied/);
   await writeFile(file, JSON.stringify(nodes));
-  const again = await typed(server, [`import ${file} --under /refused`, "getAllChildrenNumber /refused"]);
+  const again = await runShellScript(server, [`import ${file} --under /refused`, "getAllChildrenNumber /refused"]);
   assert.match(again.out, /^\d+ imported\n1200\n$/);
 });
 
@@ -164,7 +164,7 @@ test("implied parents are not pruned, and YAML numbers keep their exact text", a
   const file = join(folder, "implied.yaml");
   await writeFile(file, "/a/version: 1.10\n/a/id: { data: 9007199254740993 }\n");
   const lines = [`import ${file} -u /implied`, `plan ${file} -u /implied --prune`, "cd /implied/a", "pipe ls get"];
-  assert.equal((await typed(server, lines)).out, "4 imported\n9007199254740993\n1.10\n");
+  assert.equal((await runShellScript(server, lines)).out, "4 imported\n9007199254740993\n1.10\n");
   await assert.rejects(readEntries("/a: 1\n/a: 2\n", file), /duplicate key \/a/);
 });
 
@@ -175,7 +175,7 @@ test("with --data-dir, containers and TTL nodes keep their types when copied", a
   const copies = ["cp -R /a /b", "mv /b /c", "mirror /c /d --yes", "export /d"].map(
     (line) => `${line} --data-dir ${dataDir}`,
   );
-  const { out } = await typed(live, [
+  const { out } = await runShellScript(live, [
     "create /r",
     `connect ${live.connectString}/r`,
     "create -c /a",
@@ -186,20 +186,20 @@ test("with --data-dir, containers and TTL nodes keep their types when copied", a
     "/": { data: null, container: true },
     "/t": { data: "x", ttl: 600_000 },
   });
-  assert.match((await typed(server, [`export /app --data-dir ${dataDir}`])).err, /do not contain \/app/);
-  assert.match((await typed(server, [`export /app --data-dir ${folder}`])).err, /there is no transaction/);
+  assert.match((await runShellScript(server, [`export /app --data-dir ${dataDir}`])).err, /do not contain \/app/);
+  assert.match((await runShellScript(server, [`export /app --data-dir ${folder}`])).err, /there is no transaction/);
 });
 
 test("credentials in a zk:// URL authenticate with the other ensemble", async () => {
-  await typed(server, ["create /mine secret username_password:me:pw:cdrwa"]);
-  const copy = (who: string) => `cp zk://${who}${server.connectString}/mine file://${join(folder, "mine")}`;
-  assert.match((await typed(server, [copy("")])).err, /Insufficient permission/);
-  await typed(server, [copy("digest:me:pw@")]);
+  await runShellScript(server, ["create /mine secret username_password:me:pw:cdrwa"]);
+  const copy = (credentials: string) => `cp zk://${credentials}${server.connectString}/mine file://${join(folder, "mine")}`;
+  assert.match((await runShellScript(server, [copy("")])).err, /Insufficient permission/);
+  await runShellScript(server, [copy("digest:me:pw@")]);
   assert.equal(await readFile(join(folder, "mine"), "utf8"), "secret");
 });
 
 test("a subtree with a read-only ACL is copied completely", async () => {
-  await typed(server, ["create -p /sealed/a/b x", "setAcl -R /sealed world:anyone:r", "cp -R /sealed /sealed-too"]);
+  await runShellScript(server, ["create -p /sealed/a/b x", "setAcl -R /sealed world:anyone:r", "cp -R /sealed /sealed-too"]);
   assert.match(await dump("/sealed"), /world:anyone:r/);
   assert.equal(await dump("/sealed-too"), await dump("/sealed"));
 });

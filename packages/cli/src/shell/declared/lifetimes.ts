@@ -1,6 +1,6 @@
 import { parseConnectString } from "@vivarium/client";
 import { NodeDisk } from "@vivarium/core/runtime";
-import { file, taking } from "../commands/parameters.ts";
+import { file, valueFlag } from "../commands/parameters.ts";
 import { UsageError } from "../language/usage-error.ts";
 import type { Lifetime } from "./live-tree.ts";
 import { lifetimeOf } from "./stored-tree.ts";
@@ -8,8 +8,8 @@ import { lifetimeOf } from "./stored-tree.ts";
 const directory = { ...file, label: "dir" };
 
 export const serverFileFlags = {
-  dataDir: taking("", directory, "The dataDir of a source server; needed to preserve container and TTL nodes"),
-  logDir: taking("", directory, "The dataLogDir of that server, if it has one"),
+  dataDir: valueFlag("", directory, "The dataDir of a source server; needed to preserve container and TTL nodes"),
+  logDir: valueFlag("", directory, "The dataLogDir of that server, if it has one"),
 };
 
 export interface ServerFiles {
@@ -26,7 +26,7 @@ export interface ServerFiles {
  */
 export async function readLifetimes(
   { dataDir, logDir }: ServerFiles,
-  { hosts, top }: { hosts: string; top: string },
+  { hosts, root }: { hosts: string; root: string },
 ): Promise<Map<string, Lifetime>> {
   const lifetimes = new Map<string, Lifetime>();
   if (dataDir === undefined) return lifetimes;
@@ -35,7 +35,7 @@ export async function readLifetimes(
   const [snapshots, logs] = await Promise.all([dataDir, logDir ?? dataDir].map((each) => versionDirectory(disk, each)));
   if (snapshots === undefined || logs === undefined) throw new UsageError("Expected a data directory, but got a file.");
   const files = { disk, snapshots, logs };
-  const prefix = `${parseConnectString(hosts).chroot}${top}`.replace(/\/$/, "");
+  const prefix = `${parseConnectString(hosts).chroot}${root}`.replace(/\/$/, "");
   const nodes = (await PastTree.load(files, await zxidAt(files, Number.POSITIVE_INFINITY))).subtree(prefix || "/");
   if (nodes.size === 0)
     throw new UsageError(

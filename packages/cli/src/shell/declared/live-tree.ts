@@ -4,7 +4,7 @@
  */
 import { type ACL, NoNodeError, type Stat, type ZooKeeper } from "@vivarium/client";
 import { PROC_PATH } from "@vivarium/core/protocol";
-import { inOrder, isInside, readNodes, type Work } from "../commands/walk.ts";
+import { mapPipelined, isInside, readNodes, type TaskContext } from "../commands/walk.ts";
 import { aclEntry } from "../results/json.ts";
 import { mayBeSequential, nextSequenceOf } from "./sequences.ts";
 
@@ -28,7 +28,7 @@ export interface LiveEntry extends Entry {
   readonly liveSequence?: number;
 }
 
-export interface TreeOptions extends Work {
+export interface TreeOptions extends TaskContext {
   /** Lifetimes from the server's data files, by entry path. */
   readonly lifetimes?: ReadonlyMap<string, Lifetime>;
   /** Whether to include the descendants of the root. The default is true. */
@@ -42,47 +42,47 @@ export interface TreeOptions extends Work {
  */
 export async function* readTree(
   zk: ZooKeeper,
-  top: string,
+  root: string,
   { signal, progress, lifetimes, recursive = true }: TreeOptions,
 ): AsyncGenerator<[path: string, entry: LiveEntry], void, undefined> {
-  const nodes = readNodes(zk, top, { signal, progress, depth: recursive ? undefined : 0 });
+  const nodes = readNodes(zk, root, { signal, progress, depth: recursive ? undefined : 0 });
   const hasSequentialChild = async (path: string, { numChildren }: Stat) =>
     numChildren > 0 && (await zk.getChildren(path, { signal })).children.some(mayBeSequential);
   const read = async ({ path, data, stat }: Awaited<ReturnType<typeof nodes.next>>["value"] & object) => {
     if (stat.ephemeralOwner !== 0n || isInside(path, PROC_PATH)) return undefined;
     try {
       const { acl } = await zk.getACL(path, { signal });
-      const below = path.slice(top === "/" ? 0 : top.length);
+      const relativePath = path.slice(root === "/" ? 0 : root.length);
       const liveSequence = nextSequenceOf(stat);
       const hasSequence = recursive && (liveSequence > stat.numChildren || (await hasSequentialChild(path, stat)));
       const entry: LiveEntry = {
         data,
-        acl: isOpen(acl) ? undefined : acl,
-        lifetime: lifetimes?.get(below),
+        acl: isOpenAcl(acl) ? undefined : acl,
+        lifetime: lifetimes?.get(relativePath),
         sequence: hasSequence ? liveSequence : undefined,
         version: stat.version,
         liveSequence,
       };
-      return [below, entry] as const;
+      return [relativePath, entry] as const;
     } catch (error) {
       if (error instanceof NoNodeError) return undefined;
       throw error;
     }
   };
-  for await (const entry of inOrder(nodes, read)) {
+  for await (const entry of mapPipelined(nodes, read)) {
     if (entry !== undefined) yield [entry[0] === "/" ? "" : entry[0], entry[1]];
   }
 }
 
 /** Whether the ACL is the open ACL, world:anyone:cdrwa. */
-export const isOpen = (acl: readonly ACL[]): boolean =>
+export const isOpenAcl = (acl: readonly ACL[]): boolean =>
   acl.length === 1 && acl.every((each) => aclEntry(each) === "world:anyone:cdrwa");
 
 /** Reads a subtree into a map. The map is empty if the root does not exist. */
-export async function collectTree(zk: ZooKeeper, top: string, options: TreeOptions): Promise<Map<string, LiveEntry>> {
+export async function collectTree(zk: ZooKeeper, root: string, options: TreeOptions): Promise<Map<string, LiveEntry>> {
   const found = new Map<string, LiveEntry>();
   try {
-    for await (const [path, entry] of readTree(zk, top, options)) found.set(path, entry);
+    for await (const [path, entry] of readTree(zk, root, options)) found.set(path, entry);
   } catch (error) {
     if (!(error instanceof NoNodeError)) throw error;
   }

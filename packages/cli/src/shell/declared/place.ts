@@ -8,47 +8,47 @@ import { readFile, writeFile } from "node:fs/promises";
 import { type ClientOptions, connect, type ZooKeeper } from "@vivarium/client";
 import { FileMode } from "@vivarium/core/runtime";
 import type { Shell } from "../commands/command.ts";
-import { isInside, type Work } from "../commands/walk.ts";
+import { isInside, type TaskContext } from "../commands/walk.ts";
 import { UsageError } from "../language/usage-error.ts";
-import { type Change, carryOut, changesBetween } from "./changes.ts";
+import { type Change, applyChanges, changesBetween } from "./changes.ts";
 import { readLifetimes, type ServerFiles } from "./lifetimes.ts";
 import { collectTree, type Entry, type LiveEntry } from "./live-tree.ts";
 import { isYaml, readEntries, writeEntries } from "./tree-file.ts";
 
-export interface Place {
+export interface Location {
   /** The name to show in messages. */
   readonly name: string;
   /** Reads the entries. The map is empty if the location does not exist. */
   read(recursive: boolean, files?: ServerFiles): Promise<Map<string, LiveEntry>>;
   /** Updates the location to match `desired`, and returns the changes that were made. */
   write(
-    wanted: ReadonlyMap<string, Entry>,
+    desired: ReadonlyMap<string, Entry>,
     options: { prune: boolean; maxSequenceSteps?: number | undefined },
   ): Promise<Change[]>;
   close(): Promise<void>;
 }
 
-export async function openPlace(word: string, shell: Shell): Promise<Place> {
-  const [, scheme, rest = ""] = /^(\w+):\/\/(.*)$/s.exec(word) ?? [];
+export async function openLocation(arg: string, shell: Shell): Promise<Location> {
+  const [, scheme, rest = ""] = /^(\w+):\/\/(.*)$/s.exec(arg) ?? [];
   if (scheme === undefined) {
-    return /\.(json|ya?ml)$/.test(word) && !word.startsWith("/")
-      ? treeFile(word, "")
-      : nodePlace({ zk: shell.zk, hosts: shell.connection.hosts, top: shell.resolve(word) }, shell);
+    return /\.(json|ya?ml)$/.test(arg) && !arg.startsWith("/")
+      ? treeFile(arg, "")
+      : nodeLocation({ zk: shell.zk, hosts: shell.connection.hosts, root: shell.resolve(arg) }, shell);
   }
   const slash = rest.indexOf("/") === -1 ? rest.length : rest.indexOf("/");
   if (scheme === "file") return dataFile(rest);
   if (scheme === "json")
     return treeFile(rest.slice(0, slash).replaceAll("!", "/"), rest.slice(slash).replace(/\/$/, ""));
   if (scheme !== "zk" && scheme !== "zks")
-    throw new UsageError(`Unsupported scheme in ${word}: expected zk://, zks:// (TLS), json:// or file://.`);
+    throw new UsageError(`Unsupported scheme in ${arg}: expected zk://, zks:// (TLS), json:// or file://.`);
   const [, authScheme, auth = "", hosts = ""] = /^(?:(\w+):(.*)@)?(.*)$/s.exec(rest.slice(0, slash)) ?? [];
   // Never send the shell's passwords or tokens to another ensemble. Presenting the client certificate reveals no
   // secret.
-  const { auth: _, sasl: __, tls = {}, ...open } = shell.connection.client;
+  const { auth: _, sasl: __, tls = {}, ...publicOptions } = shell.connection.client;
   const identity = authScheme === undefined ? {} : identityOf(authScheme, auth);
-  const zk = await connect(hosts, { ...open, ...(scheme === "zks" ? { tls } : {}), ...identity, signal: shell.signal });
-  const top = rest.slice(slash).replace(/(?<=.)\/$/, "") || "/";
-  return { ...nodePlace({ zk, hosts, top }, shell), name: `${scheme}://${hosts}${top}`, close: () => zk.close() };
+  const zk = await connect(hosts, { ...publicOptions, ...(scheme === "zks" ? { tls } : {}), ...identity, signal: shell.signal });
+  const root = rest.slice(slash).replace(/(?<=.)\/$/, "") || "/";
+  return { ...nodeLocation({ zk, hosts, root }, shell), name: `${scheme}://${hosts}${root}`, close: () => zk.close() };
 }
 
 /** Parses the credentials of zk://digest:user:password@host (as in zk-shell) or zk://sasl:user:password@host. */
@@ -57,18 +57,18 @@ function identityOf(scheme: string, auth: string): ClientOptions {
   return scheme === "sasl" ? { sasl: { user, password: password.join(":") } } : { auth: [{ scheme, auth }] };
 }
 
-function nodePlace(
-  { zk, hosts, top }: { zk: ZooKeeper; hosts: string; top: string },
-  { signal, progress }: Work,
-): Place {
-  const work = { signal, progress };
+function nodeLocation(
+  { zk, hosts, root }: { zk: ZooKeeper; hosts: string; root: string },
+  { signal, progress }: TaskContext,
+): Location {
+  const context = { signal, progress };
   return {
-    name: top,
+    name: root,
     read: async (recursive, files = {}) =>
-      collectTree(zk, top, { ...work, recursive, lifetimes: await readLifetimes(files, { hosts, top }) }),
-    async write(wanted, options) {
-      const changes = changesBetween(wanted, await collectTree(zk, top, work), options);
-      await carryOut(zk, top, changes, { ...work, maxSequenceSteps: options.maxSequenceSteps });
+      collectTree(zk, root, { ...context, recursive, lifetimes: await readLifetimes(files, { hosts, root }) }),
+    async write(desired, options) {
+      const changes = changesBetween(desired, await collectTree(zk, root, context), options);
+      await applyChanges(zk, root, changes, { ...context, maxSequenceSteps: options.maxSequenceSteps });
       return changes;
     },
     close: async () => {},
@@ -76,17 +76,17 @@ function nodePlace(
 }
 
 /** A file that contains the data of one node. */
-function dataFile(file: string): Place {
+function dataFile(file: string): Location {
   const read = async (): Promise<Map<string, LiveEntry>> => {
-    const data = await bytesOf(file);
+    const data = await readFileIfExists(file);
     return new Map(data === undefined ? [] : [["", { data, version: -1 }]]);
   };
   return {
     name: file,
     read,
-    async write(wanted, options) {
-      const changes = changesBetween(wanted, await read(), options);
-      await writeFile(file, wanted.get("")?.data ?? "", { mode: FileMode.file });
+    async write(desired, options) {
+      const changes = changesBetween(desired, await read(), options);
+      await writeFile(file, desired.get("")?.data ?? "", { mode: FileMode.file });
       return changes;
     },
     close: async () => {},
@@ -94,26 +94,26 @@ function dataFile(file: string): Place {
 }
 
 /** The subtree at `root` in a JSON or YAML tree file; "" selects the entire file. Writes preserve the other entries. */
-function treeFile(file: string, top: string): Place {
+function treeFile(file: string, root: string): Location {
   const readAll = async (): Promise<Map<string, Entry>> => {
-    const bytes = await bytesOf(file);
+    const bytes = await readFileIfExists(file);
     return bytes === undefined ? new Map() : readEntries(bytes.toString(), file);
   };
-  const belowTop = (all: ReadonlyMap<string, Entry>): Map<string, LiveEntry> => {
-    const found = [...all].filter(([path]) => isInside(path, top));
-    return new Map(found.map(([path, entry]) => [path.slice(top.length), { ...entry, version: -1 }]));
+  const selectSubtree = (all: ReadonlyMap<string, Entry>): Map<string, LiveEntry> => {
+    const found = [...all].filter(([path]) => isInside(path, root));
+    return new Map(found.map(([path, entry]) => [path.slice(root.length), { ...entry, version: -1 }]));
   };
   return {
     name: file,
     async read(recursive) {
-      const found = belowTop(await readAll());
+      const found = selectSubtree(await readAll());
       return recursive ? found : new Map([...found].filter(([path]) => path === ""));
     },
-    async write(wanted, options) {
+    async write(desired, options) {
       const all = await readAll();
-      const changes = changesBetween(wanted, belowTop(all), options);
-      const kept = [...all].filter(([path]) => !options.prune || !isInside(path, top));
-      const after = new Map([...kept, ...[...wanted].map(([path, entry]) => [`${top}${path}`, entry] as const)]);
+      const changes = changesBetween(desired, selectSubtree(all), options);
+      const kept = [...all].filter(([path]) => !options.prune || !isInside(path, root));
+      const after = new Map([...kept, ...[...desired].map(([path, entry]) => [`${root}${path}`, entry] as const)]);
       const pieces: string[] = [];
       for await (const piece of writeEntries(after, isYaml(file))) pieces.push(piece);
       await writeFile(file, pieces.join(""), { mode: FileMode.file });
@@ -128,7 +128,7 @@ function treeFile(file: string, top: string): Place {
  *
  * @throws UsageError if it cannot be read
  */
-function bytesOf(file: string): Promise<Buffer | undefined> {
+function readFileIfExists(file: string): Promise<Buffer | undefined> {
   return readFile(file).catch((error: NodeJS.ErrnoException) => {
     if (error.code === "ENOENT") return undefined;
     throw new UsageError(error.message);

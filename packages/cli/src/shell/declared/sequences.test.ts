@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { CreateMode, connect, type ZooKeeper } from "@vivarium/client";
 import { TestServer } from "@vivarium/testkit";
-import { typed } from "../testing/typed.ts";
+import { runShellScript } from "../testing/typed.ts";
 
 let server: TestServer;
 let zk: ZooKeeper;
@@ -41,7 +41,7 @@ for (const [name, lines] of Object.entries({
     }
     await zk.delete(`/${name}/log/e-0000000000`);
     for (let i = 0; i < 3; i++) await zk.delete(`/${name}/queue/e-000000000${i}`);
-    const { code, err } = await typed(server, lines(`/${name}`, `/${name}-copy`));
+    const { code, err } = await runShellScript(server, lines(`/${name}`, `/${name}-copy`));
     assert.equal(code, 0, err);
     assert.deepEqual(await Promise.all(parents.map((parent) => next(`/${name}-copy/${parent}`))), [3, 3, 3]);
   });
@@ -62,9 +62,9 @@ for (const [at, [title, entries, expected]] of (
 ).entries()) {
   test(`the next sequence number after an import: ${title}`, async () => {
     await writeFile(file, JSON.stringify(entries));
-    const { code, err } = await typed(server, [`import ${file} -u /file${at}`]);
+    const { code, err } = await runShellScript(server, [`import ${file} -u /file${at}`]);
     assert.equal(code, 0, err);
-    assert.equal((await typed(server, [`plan ${file} -u /file${at} --prune --exit-code`])).code, 0);
+    assert.equal((await runShellScript(server, [`plan ${file} -u /file${at} --prune --exit-code`])).code, 0);
     assert.equal(await next(`/file${at}`), expected);
   });
 }
@@ -72,25 +72,25 @@ for (const [at, [title, entries, expected]] of (
 test("the counter of an existing node is raised without a conflict, and never lowered", async () => {
   await zk.create("/existing");
   await writeFile(file, '{"/":{"sequence":5}}');
-  const { out } = await typed(server, [`plan ${file} -u /existing`, `import ${file} -u /existing`]);
+  const { out } = await runShellScript(server, [`plan ${file} -u /existing`, `import ${file} -u /existing`]);
   assert.equal(out, "~ /existing  next sequence number: 5\n1 imported\n");
   assert.equal(await next("/existing"), 5);
-  await typed(server, [`apply ${file} -u /existing --yes`]);
+  await runShellScript(server, [`apply ${file} -u /existing --yes`]);
   assert.equal(await next("/existing"), 6);
 });
 
 test("importing a sequential node raises the counter of its parent", async () => {
   await writeFile(file, '{"/":"x"}');
-  await typed(server, [`import ${file} -u /above/e-0000000004`]);
+  await runShellScript(server, [`import ${file} -u /above/e-0000000004`]);
   assert.equal(await next("/above"), 5);
 });
 
 test("a counter that needs too many steps fails the command after the nodes are written", async () => {
   await writeFile(file, JSON.stringify({ "/": { sequence: 100, acl: stepwise }, "/a": "x" }));
-  const refused = await typed(server, [`import ${file} -u /slow --max-sequence-steps 10`]);
+  const refused = await runShellScript(server, [`import ${file} -u /slow --max-sequence-steps 10`]);
   assert.equal(refused.code, 1);
   assert.match(refused.err, /counter of \/slow was not raised to 100: it is 2.*--max-sequence-steps 98/);
   assert.deepEqual((await zk.getChildren("/slow")).children, ["a"]);
-  assert.equal((await typed(server, [`import ${file} -u /slow --max-sequence-steps 98`])).code, 0);
+  assert.equal((await runShellScript(server, [`import ${file} -u /slow --max-sequence-steps 98`])).code, 0);
   assert.equal(await next("/slow"), 100);
 });

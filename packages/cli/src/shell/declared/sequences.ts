@@ -7,8 +7,8 @@
  */
 import { childPath, type Stat, type ZooKeeper } from "@vivarium/client";
 import { raiseSequenceName } from "@vivarium/core/protocol";
-import { integer, taking } from "../commands/parameters.ts";
-import type { Work } from "../commands/walk.ts";
+import { integer, valueFlag } from "../commands/parameters.ts";
+import type { TaskContext } from "../commands/walk.ts";
 import { UsageError } from "../language/usage-error.ts";
 
 const DEFAULT_MAX_STEPS = 1_000_000;
@@ -16,13 +16,13 @@ const DEFAULT_MAX_STEPS = 1_000_000;
 const MAX_STEPS_PER_MULTI = 500;
 const MAX_PATH_BYTES_PER_MULTI = 256 * 1024;
 
-export const maxSequenceSteps = taking(
+export const maxSequenceSteps = valueFlag(
   "",
   integer("steps", 0),
   `On Apache ZooKeeper, the maximum number of temporary nodes to create to advance one sequence counter (default ${DEFAULT_MAX_STEPS})`,
 );
 
-export interface SequenceWork extends Work {
+export interface SequenceContext extends TaskContext {
   /** The value of `--max-sequence-steps`. */
   readonly maxSequenceSteps?: number | undefined;
 }
@@ -50,8 +50,8 @@ export function impliedSequence(path: string): number {
  *
  * @throws UsageError if that takes more than `maxSequenceSteps`; RequestError if the server refuses
  */
-export async function raiseSequence(zk: ZooKeeper, path: string, sequence: number, work: SequenceWork): Promise<void> {
-  const { signal, progress, maxSequenceSteps = DEFAULT_MAX_STEPS } = work;
+export async function raiseSequence(zk: ZooKeeper, path: string, sequence: number, context: SequenceContext): Promise<void> {
+  const { signal, progress, maxSequenceSteps = DEFAULT_MAX_STEPS } = context;
   const child = childPath(path, raiseSequenceName(sequence));
   const read = async () => nextSequenceOf((await zk.getACL(path, { signal })).stat);
   const step = (count: number) => {

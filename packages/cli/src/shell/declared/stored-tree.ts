@@ -2,7 +2,7 @@ import { PROC_PATH } from "@vivarium/core/protocol";
 import type { NodeEntry } from "@vivarium/server/internal/data-files";
 import { isInside } from "../commands/walk.ts";
 import { UsageError } from "../language/usage-error.ts";
-import { type Entry, isOpen, type Lifetime } from "./live-tree.ts";
+import { type Entry, isOpenAcl, type Lifetime } from "./live-tree.ts";
 import { impliedSequence, mayBeSequential } from "./sequences.ts";
 import { writeEntries } from "./tree-file.ts";
 
@@ -27,16 +27,16 @@ export async function* storedTreeText(
 ): AsyncGenerator<string, void, undefined> {
   const prefix = top === "/" ? "" : top;
   const sequences = await sequencesOf(readNodes());
-  let isThere = false;
+  let hasNodes = false;
   async function* entries(): AsyncGenerator<readonly [string, Entry], void, undefined> {
     for await (const batch of readNodes()) {
       for (const node of batch) {
         if (isInside(node.path, PROC_PATH) || !isInside(node.path, top) || node.kind === "ephemeral") continue;
-        isThere = true;
+        hasNodes = true;
         yield [node.path === "/" ? "" : node.path.slice(prefix.length), entryOf(node, sequences.get(node.path))];
       }
     }
-    if (!isThere) throw new UsageError(`There is no node ${top}.`);
+    if (!hasNodes) throw new UsageError(`There is no node ${top}.`);
   }
   yield* writeEntries(entries(), yaml);
 }
@@ -64,7 +64,7 @@ async function sequencesOf(nodes: NodeBatches): Promise<Map<string, number>> {
 }
 
 function entryOf(node: NodeEntry, sequence: number | undefined): Entry {
-  return { data: node.data, acl: isOpen(node.acl) ? undefined : node.acl, lifetime: lifetimeOf(node), sequence };
+  return { data: node.data, acl: isOpenAcl(node.acl) ? undefined : node.acl, lifetime: lifetimeOf(node), sequence };
 }
 
 export function lifetimeOf({ kind, ttlMs }: NodeEntry): Lifetime | undefined {

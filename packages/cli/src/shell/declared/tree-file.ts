@@ -16,9 +16,9 @@ import { MAX_SEQUENCE, MAX_TTL_MS } from "@vivarium/core/protocol";
 import { accessList } from "../commands/parameters.ts";
 import { UsageError } from "../language/usage-error.ts";
 import { aclEntry, dataFields } from "../results/json.ts";
-import { type Entry, isOpen, type Lifetime } from "./live-tree.ts";
+import { type Entry, isOpenAcl, type Lifetime } from "./live-tree.ts";
 
-type Written = string | number | boolean | null | { readonly [field: string]: unknown };
+type SerializedEntry = string | number | boolean | null | { readonly [field: string]: unknown };
 
 /** Whether the file is YAML, by its name. */
 export const isYaml = (file: string): boolean => /\.ya?ml$/.test(file);
@@ -31,11 +31,11 @@ export async function* writeEntries(
   const yaml = asYaml ? (await import("yaml")).default : undefined;
   let isFirst = true;
   for await (const [path, entry] of entries) {
-    const written = plainest(entry);
+    const serialized = serializeEntry(entry);
     // The yaml package drops trailing spaces in block scalars, so whitespace-only data is quoted instead.
     const blockQuote = /\S/.test(entry.data?.toString() ?? "");
-    if (yaml !== undefined) yield yamlText(yaml, { [path || "/"]: written }, blockQuote);
-    else yield `${isFirst ? "{" : ","}\n  ${JSON.stringify(path || "/")}: ${JSON.stringify(written)}`;
+    if (yaml !== undefined) yield yamlText(yaml, { [path || "/"]: serialized }, blockQuote);
+    else yield `${isFirst ? "{" : ","}\n  ${JSON.stringify(path || "/")}: ${JSON.stringify(serialized)}`;
     isFirst = false;
   }
   if (isFirst) yield "{}\n";
@@ -60,7 +60,7 @@ function yamlText(yaml: Pick<typeof import("yaml"), "stringify">, value: object,
 }
 
 /** Returns the shortest form of an entry. Text data with default settings is written as a plain string. */
-function plainest({ data, acl, lifetime, sequence }: Entry): Written {
+function serializeEntry({ data, acl, lifetime, sequence }: Entry): SerializedEntry {
   const fields = dataFields(data);
   if ([acl, lifetime, sequence, fields.encoding].every((field) => field === undefined)) return fields.data;
   return {
@@ -109,33 +109,33 @@ export async function readEntries(text: string, file: string): Promise<Map<strin
   if (typeof all !== "object" || all === null || Array.isArray(all))
     throw new UsageError(`${file} must contain a map from paths to data.`);
   const entries = new Map<string, Entry>();
-  for (const [path, written] of Object.entries(all)) {
+  for (const [path, serialized] of Object.entries(all)) {
     if (!path.startsWith("/")) throw new UsageError(`${file}: "${path}" is not a path; paths must start with /.`);
-    entries.set(path === "/" ? "" : path, entryOf(written as Written, `${file}: ${path}`));
+    entries.set(path === "/" ? "" : path, entryOf(serialized as SerializedEntry, `${file}: ${path}`));
   }
   return entries;
 }
 
 const FIELDS = new Set(["data", "encoding", "acl", "container", "ttl", "sequence", "content", "acls"]);
 
-function entryOf(written: Written, where: string): Entry {
-  if (written === null) return { data: null };
-  if (typeof written !== "object") return { data: Buffer.from(String(written)) };
-  const unknown = Object.keys(written).find((field) => !FIELDS.has(field));
-  if (unknown !== undefined || Array.isArray(written)) {
+function entryOf(serialized: SerializedEntry, where: string): Entry {
+  if (serialized === null) return { data: null };
+  if (typeof serialized !== "object") return { data: Buffer.from(String(serialized)) };
+  const unknown = Object.keys(serialized).find((field) => !FIELDS.has(field));
+  if (unknown !== undefined || Array.isArray(serialized)) {
     throw new UsageError(
       `${where}: unknown field ${unknown}; expected data, encoding, acl, container, ttl or sequence. To store JSON in a node, write it as a string.`,
     );
   }
-  const { data, encoding, acl, content, acls } = written;
+  const { data, encoding, acl, content, acls } = serialized;
   const text = data ?? content ?? null;
   const isBase64 = encoding === "base64" || content !== undefined;
   const list = acls === undefined ? readAcl(acl, where) : (acls as ACL[]);
   return {
     data: text === null ? null : Buffer.from(String(text), isBase64 ? "base64" : "utf8"),
-    acl: list === undefined || isOpen(list) ? undefined : list,
-    lifetime: readLifetime(written, where),
-    sequence: readSequence(written["sequence"], where),
+    acl: list === undefined || isOpenAcl(list) ? undefined : list,
+    lifetime: readLifetime(serialized, where),
+    sequence: readSequence(serialized["sequence"], where),
   };
 }
 

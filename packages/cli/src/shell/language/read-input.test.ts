@@ -1,26 +1,26 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { command } from "../commands/command.ts";
-import { accessList, integer, on, one, optional, path, taking, text, verbatim } from "../commands/parameters.ts";
+import { accessList, integer, booleanFlag, required, optional, path, valueFlag, text, verbatim } from "../commands/parameters.ts";
 import { readInput } from "./read-input.ts";
 
 const make = command({
   name: "make",
   topic: "nodes",
-  does: "Makes.",
-  args: { path: one(path), data: optional(text), acl: optional(accessList) },
+  description: "Makes.",
+  args: { path: required(path), data: optional(text), acl: optional(accessList) },
   flags: {
-    ephemeral: on("e", "Goes."),
-    sequence: on("s", "Counts."),
-    ttl: taking("t", integer("ms"), "Time."),
-    add: taking("", text, "More."),
+    ephemeral: booleanFlag("e", "Goes."),
+    sequence: booleanFlag("s", "Counts."),
+    ttl: valueFlag("t", integer("ms"), "Time."),
+    add: valueFlag("", text, "More."),
   },
   switches: ["ephemeral", "sequence"],
   example: "make /a",
   async run() {},
 });
-const place = { resolve: (word: string) => word };
-const plain = {
+const resolver = { resolve: (word: string) => word };
+const defaults = {
   path: "/a",
   data: undefined,
   acl: undefined,
@@ -48,8 +48,8 @@ test("flags are accepted in zkCli, zk-shell and GNU style", () => {
     ["/a b sequence=true", { data: "b", sequence: true }],
     ["/a true", { data: "true" }],
   ];
-  for (const [words, values] of lines) {
-    assert.deepEqual(readInput(make, words.split(" "), place), { values: { ...plain, ...values }, unused: [] }, words);
+  for (const [args, values] of lines) {
+    assert.deepEqual(readInput(make, args.split(" "), resolver), { values: { ...defaults, ...values }, unused: [] }, args);
   }
 });
 
@@ -63,30 +63,30 @@ test("invalid arguments are reported with the usage and an example", () => {
     ["/a --ephemeral=yes", /--ephemeral takes no value/],
     ["/a b invalid", /"invalid" is not an ACL entry.*world:anyone:r/],
   ];
-  for (const [words, message] of lines) {
+  for (const [args, message] of lines) {
     assert.throws(
-      () => readInput(make, words.split(" ").filter(Boolean), place),
+      () => readInput(make, args.split(" ").filter(Boolean), resolver),
       { name: "UsageError", message },
-      words,
+      args,
     );
   }
 });
 
 test("extra arguments are returned to the caller", () => {
-  assert.deepEqual(readInput(make, ["/a", "b", "world:anyone:r", "more", "words"], place).unused, ["more", "words"]);
+  assert.deepEqual(readInput(make, ["/a", "b", "world:anyone:r", "more", "words"], resolver).unused, ["more", "words"]);
 });
 
 test("flags after the start of a nested command belong to that command", () => {
   const time = command({
     name: "time",
     topic: "shell",
-    does: "Times.",
+    description: "Times.",
     example: "time ls",
-    flags: { quiet: on("q", "Print less output") },
+    flags: { quiet: booleanFlag("q", "Print less output") },
     args: { command: verbatim("command") },
     async run() {},
   });
-  assert.deepEqual(readInput(time, ["-q", "get", "-s", "--", "-x"], place).values, {
+  assert.deepEqual(readInput(time, ["-q", "get", "-s", "--", "-x"], resolver).values, {
     quiet: true,
     command: ["get", "-s", "--", "-x"],
   });
@@ -96,12 +96,12 @@ test("a required argument takes precedence over an earlier optional one", () => 
   const find = command({
     name: "find",
     topic: "trees",
-    does: "Finds.",
+    description: "Finds.",
     example: "find a",
     flags: {},
-    args: { path: optional(path), match: one(text) },
+    args: { path: optional(path), match: required(text) },
     async run() {},
   });
-  assert.deepEqual(readInput(find, ["x"], place).values, { path: undefined, match: "x" });
-  assert.deepEqual(readInput(find, ["/a", "x"], place).values, { path: "/a", match: "x" });
+  assert.deepEqual(readInput(find, ["x"], resolver).values, { path: undefined, match: "x" });
+  assert.deepEqual(readInput(find, ["/a", "x"], resolver).values, { path: "/a", match: "x" });
 });

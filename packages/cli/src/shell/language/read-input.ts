@@ -1,10 +1,10 @@
 import { nearestName } from "@vivarium/core/base";
 import type { Command } from "../commands/command.ts";
-import { type Argument, type Flag, type Place, truth } from "../commands/parameters.ts";
+import { type Argument, type Flag, type PathResolver, booleanValue } from "../commands/parameters.ts";
 import { flagName, usageOf } from "./usage.ts";
 import { UsageError } from "./usage-error.ts";
 
-export interface ReadInput {
+export interface ParsedInput {
   readonly values: Readonly<Record<string, unknown>>;
   /** Extra arguments that the command does not accept. */
   readonly unused: readonly string[];
@@ -16,117 +16,117 @@ export interface ReadInput {
  *
  * @throws UsageError if the arguments are invalid
  */
-export function readInput(command: Command, words: readonly string[], place: Place): ReadInput {
-  const { values, rest } = readFlags(command, words, place);
-  return { values, unused: readArguments(command, { values, rest, place }) };
+export function readInput(command: Command, tokens: readonly string[], resolver: PathResolver): ParsedInput {
+  const { values, rest } = readFlags(command, tokens, resolver);
+  return { values, unused: readArguments(command, { values, rest, resolver }) };
 }
 
-function readFlags(command: Command, words: readonly string[], place: Place) {
+function readFlags(command: Command, tokens: readonly string[], resolver: PathResolver) {
   const values: Record<string, unknown> = {};
   for (const [name, { kind }] of Object.entries(command.flags)) values[name] = kind === undefined ? false : undefined;
   const rest: string[] = [];
   // Flags after the start of a nested command belong to that command.
-  const ownWords = Object.values(command.args).findIndex(({ count }) => count === "verbatim");
-  const left = [...words];
-  for (let word = left.shift(); word !== undefined; word = left.shift()) {
-    if (word === "--") {
-      rest.push(...left);
+  const nestedCommandIndex = Object.values(command.args).findIndex(({ count }) => count === "verbatim");
+  const remaining = [...tokens];
+  for (let token = remaining.shift(); token !== undefined; token = remaining.shift()) {
+    if (token === "--") {
+      rest.push(...remaining);
       break;
     }
-    if (!/^-[^\d]/.test(word)) {
-      rest.push(word);
-      if (rest.length <= ownWords || ownWords === -1) continue;
-      rest.push(...left);
+    if (!/^-[^\d]/.test(token)) {
+      rest.push(token);
+      if (rest.length <= nestedCommandIndex || nestedCommandIndex === -1) continue;
+      rest.push(...remaining);
       break;
     }
-    for (const { name, flag, inline } of flagsOf(command, word)) {
+    for (const { name, flag, inline } of flagsOf(command, token)) {
       if (flag.kind === undefined) {
         values[name] = true;
         continue;
       }
-      const text = inline ?? left.shift();
-      if (text === undefined) throw wrong(command, `${word} needs a value`);
-      values[name] = flag.kind.read(text, place);
+      const text = inline ?? remaining.shift();
+      if (text === undefined) throw usageError(command, `${token} needs a value`);
+      values[name] = flag.kind.read(text, resolver);
     }
   }
   return { values, rest };
 }
 
-interface Found {
+interface FlagMatch {
   readonly name: string;
   readonly flag: Flag;
   /** A value attached to the flag, as in `-t300` or `--ttl=300`. */
   readonly inline?: string | undefined;
 }
 
-function flagsOf(command: Command, word: string): Found[] {
+function flagsOf(command: Command, token: string): FlagMatch[] {
   const flags = Object.entries(command.flags);
-  const [written = "", ...values] = word.replace(/^--?/, "").split("=");
+  const [written = "", ...values] = token.replace(/^--?/, "").split("=");
   const inline = values.length === 0 ? undefined : values.join("=");
-  const whole = flags.find(([name, { short }]) => written === flagName(name) || written === short);
-  if (whole !== undefined) {
-    if (whole[1].kind === undefined && inline !== undefined)
-      throw wrong(command, `${word.split("=")[0]} takes no value`);
-    return [{ name: whole[0], flag: whole[1], inline }];
+  const exactMatch = flags.find(([name, { short }]) => written === flagName(name) || written === short);
+  if (exactMatch !== undefined) {
+    if (exactMatch[1].kind === undefined && inline !== undefined)
+      throw usageError(command, `${token.split("=")[0]} takes no value`);
+    return [{ name: exactMatch[0], flag: exactMatch[1], inline }];
   }
-  const found: Found[] = [];
-  if (!word.startsWith("--")) {
-    for (let at = 1; at < word.length; at++) {
-      const flag = flags.find(([, { short }]) => short === word[at]);
+  const found: FlagMatch[] = [];
+  if (!token.startsWith("--")) {
+    for (let at = 1; at < token.length; at++) {
+      const flag = flags.find(([, { short }]) => short === token[at]);
       if (flag === undefined) break;
-      const takesRest = flag[1].kind !== undefined && at + 1 < word.length;
-      found.push({ name: flag[0], flag: flag[1], inline: takesRest ? word.slice(at + 1) : undefined });
-      if (takesRest || at + 1 === word.length) return found;
+      const takesRest = flag[1].kind !== undefined && at + 1 < token.length;
+      found.push({ name: flag[0], flag: flag[1], inline: takesRest ? token.slice(at + 1) : undefined });
+      if (takesRest || at + 1 === token.length) return found;
     }
   }
   const nearest = nearestName(
     written,
     flags.map(([name]) => flagName(name)),
   );
-  throw wrong(command, `unknown option ${word}${nearest === undefined ? "" : `, did you mean --${nearest}?`}`);
+  throw usageError(command, `unknown option ${token}${nearest === undefined ? "" : `, did you mean --${nearest}?`}`);
 }
 
-interface Reading {
+interface ParseState {
   readonly values: Record<string, unknown>;
   readonly rest: readonly string[];
-  readonly place: Place;
+  readonly resolver: PathResolver;
 }
 
 /** Assigns tokens to the positional arguments and then to the switches. Returns the remaining tokens. */
-function readArguments(command: Command, { values, rest, place }: Reading): string[] {
-  const left = [...rest];
+function readArguments(command: Command, { values, rest, resolver }: ParseState): string[] {
+  const remaining = [...rest];
   const args = Object.entries(command.args);
   for (const [at, [name, argument]] of args.entries()) {
-    const owed = args.slice(at + 1).filter(([, { count }]) => count === "one" || count === "some").length;
-    const taken = left.splice(0, left.length > owed || argument.count === "one" ? wordsFor(argument, left) : 0);
-    const read = taken.map((word) => (argument.count === "verbatim" ? word : argument.kind.read(word, place)));
+    const requiredAfter = args.slice(at + 1).filter(([, { count }]) => count === "one" || count === "some").length;
+    const taken = remaining.splice(0, remaining.length > requiredAfter || argument.count === "one" ? tokenCountFor(argument, remaining) : 0);
+    const read = taken.map((token) => (argument.count === "verbatim" ? token : argument.kind.read(token, resolver)));
     const isMissing = read.length === 0 && (argument.count === "one" || argument.count === "some");
-    if (isMissing) throw wrong(command, `missing argument: ${name}`);
+    if (isMissing) throw usageError(command, `missing argument: ${name}`);
     values[name] = argument.count === "one" || argument.count === "optional" ? read[0] : read;
   }
   const switches = [...(command.switches ?? [])];
-  for (let word = left[0]; word !== undefined; word = left[0]) {
+  for (let token = remaining[0]; token !== undefined; token = remaining[0]) {
     const next = switches.shift();
     // zk-shell names switches in snake case: show_matches=true.
-    const [, label, text = word] = /^(\w+)=(.*)$/s.exec(word) ?? [];
+    const [, label, text = token] = /^(\w+)=(.*)$/s.exec(token) ?? [];
     const name = label?.replace(/_(\w)/g, (_, letter: string) => letter.toUpperCase()) ?? next;
     if (name === undefined || !Object.hasOwn(command.flags, name)) break;
-    const kind = command.flags[name]?.kind ?? truth;
-    if (kind.fits?.(text) === false) break;
-    values[name] = kind.read(text, place);
-    left.shift();
+    const kind = command.flags[name]?.kind ?? booleanValue;
+    if (kind.accepts?.(text) === false) break;
+    values[name] = kind.read(text, resolver);
+    remaining.shift();
   }
-  return left;
+  return remaining;
 }
 
-function wordsFor({ count, kind }: Argument, left: readonly string[]): number {
+function tokenCountFor({ count, kind }: Argument, remaining: readonly string[]): number {
   if (count === "one") return 1;
-  if (count !== "optional") return left.length;
-  const [word] = left;
-  return word === undefined || kind.fits?.(word) === false ? 0 : 1;
+  if (count !== "optional") return remaining.length;
+  const [token] = remaining;
+  return token === undefined || kind.accepts?.(token) === false ? 0 : 1;
 }
 
-function wrong(command: Command, problem: string): UsageError {
+function usageError(command: Command, problem: string): UsageError {
   return new UsageError(
     `${command.name}: ${problem}${problem.endsWith("?") ? "" : "."}\nusage: ${usageOf(command)}\nexample: ${command.example}`,
   );

@@ -28,14 +28,14 @@ function argumentText([name, { count }]: [string, Argument]): string {
 
 /** Returns the full help for one command. */
 export function helpOf(command: Command): string {
-  const { does, flags, example, aliases = [] } = command;
+  const { description, flags, example, aliases = [] } = command;
   const rows = Object.entries(flags).map(([long, flag]) => {
     const { short, kind, doc } = flag;
     const dashes = [...(short === "" ? [] : [`-${short}`]), `--${flagName(long)}`].join(", ");
     return [`${dashes}${kind === undefined ? "" : ` ${kind.label}`}`, doc];
   });
   const width = Math.max(0, ...rows.map(([left = ""]) => left.length));
-  const lines = [usageOf(command), "", does];
+  const lines = [usageOf(command), "", description];
   if (rows.length > 0) lines.push("", ...rows.map(([left = "", doc]) => `  ${left.padEnd(width)}  ${doc}`));
   lines.push("", `example: ${example}`);
   if (aliases.length > 0) lines.push(`aliases: ${aliases.join(", ")}`);

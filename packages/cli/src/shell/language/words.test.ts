@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { quoted, visible, wordsOf } from "./words.ts";
+import { quoted, escapeForTerminal, tokenize } from "./words.ts";
 
-const textsOf = (line: string): string[] => wordsOf(line).map(({ text }) => text);
+const textsOf = (line: string): string[] => tokenize(line).map(({ text }) => text);
 
 test("a line is split into the same tokens as in zkCli", () => {
   const lines: [line: string, words: string[]][] = [
@@ -16,7 +16,7 @@ test("a line is split into the same tokens as in zkCli", () => {
     ["set /a it's", ["set", "/a", "it's"]],
     ["", []],
   ];
-  for (const [line, words] of lines) assert.deepEqual(textsOf(line), words, line);
+  for (const [line, tokens] of lines) assert.deepEqual(textsOf(line), tokens, line);
 });
 
 test("escape sequences are interpreted only in $'…' tokens", () => {
@@ -24,7 +24,7 @@ test("escape sequences are interpreted only in $'…' tokens", () => {
 });
 
 test("an unterminated quote is flagged", () => {
-  assert.deepEqual(wordsOf("set /a 'one two"), [
+  assert.deepEqual(tokenize("set /a 'one two"), [
     { text: "set", start: 0, isOpen: false },
     { text: "/a", start: 4, isOpen: false },
     { text: "one two", start: 7, isOpen: true },
@@ -40,5 +40,5 @@ test("any string round-trips through quoting and tokenizing", () => {
 });
 
 test("terminal control characters are escaped", () => {
-  assert.equal(visible("\x1b[2J\x07ok\u202e\n"), `${String.raw`\x1b[2J\x07ok\u202e`}\n`);
+  assert.equal(escapeForTerminal("\x1b[2J\x07ok\u202e\n"), `${String.raw`\x1b[2J\x07ok\u202e`}\n`);
 });

@@ -1,12 +1,12 @@
-export interface Word {
+export interface Token {
   readonly text: string;
   /** The token's offset in the line. */
   readonly start: number;
   /** Whether the token starts with a quote that is not closed. */
-  readonly isOpen: boolean;
+  readonly isUnterminated: boolean;
 }
 
-const WORD = /\$'((?:[^'\\]|\\[\s\S])*)'(?=\s|$)|"([^"]*)"|'([^']*)'|([^\s"']\S*)|(["'][\s\S]*)/g;
+const TOKEN = /\$'((?:[^'\\]|\\[\s\S])*)'(?=\s|$)|"([^"]*)"|'([^']*)'|([^\s"']\S*)|(["'][\s\S]*)/g;
 
 const ESCAPE = /\\(x[0-9a-fA-F]{1,2}|u[0-9a-fA-F]{1,4}|[\s\S])/g;
 const ESCAPED: Readonly<Record<string, string>> = { n: "\n", t: "\t", r: "\r", e: "\x1b", a: "\x07", b: "\b", 0: "\0" };
@@ -18,48 +18,48 @@ const ESCAPED: Readonly<Record<string, string>> = { n: "\n", t: "\t", r: "\r", e
  * As an extension, `$'…'` supports bash-style escapes. This lets the user type any character, and lets the shell print
  * any name in a form that can be typed back in.
  */
-export function wordsOf(line: string): Word[] {
-  return [...line.matchAll(WORD)].map(({ 1: escaped, 2: double, 3: single, 4: plain, 5: open, index }) => ({
+export function tokenize(line: string): Token[] {
+  return [...line.matchAll(TOKEN)].map(({ 1: escaped, 2: double, 3: single, 4: plain, 5: open, index }) => ({
     text: escaped === undefined ? (double ?? single ?? plain ?? open?.slice(1) ?? "") : unescaped(escaped),
     start: index,
-    isOpen: open !== undefined,
+    isUnterminated: open !== undefined,
   }));
 }
 
 function unescaped(text: string): string {
-  return text.replace(ESCAPE, (_, what: string) => {
-    const isCode = /^[xu]./.test(what);
-    return isCode ? String.fromCharCode(Number.parseInt(what.slice(1), 16)) : (ESCAPED[what] ?? what);
+  return text.replace(ESCAPE, (_, sequence: string) => {
+    const isCode = /^[xu]./.test(sequence);
+    return isCode ? String.fromCharCode(Number.parseInt(sequence.slice(1), 16)) : (ESCAPED[sequence] ?? sequence);
   });
 }
 
 // biome-ignore lint/suspicious/noControlCharactersInRegex: these are what must not reach a terminal
-const UNSEEN = /[\x00-\x1f\x7f-\x9f\u2028\u2029\u202a-\u202e\u2066-\u2069\ufeff]/;
+const UNPRINTABLE = /[\x00-\x1f\x7f-\x9f\u2028\u2029\u202a-\u202e\u2066-\u2069\ufeff]/;
 
 /** Quotes and escapes `text` if necessary, so that it parses as one token. */
 export function quoted(text: string): string {
-  if (/^[^\s"'$-]\S*$/.test(text) && !UNSEEN.test(text)) return text;
-  if (UNSEEN.test(text) || text.includes("'")) {
-    const inside = text.replace(/['\\]/g, "\\$&").replace(new RegExp(UNSEEN, "g"), escaped);
+  if (/^[^\s"'$-]\S*$/.test(text) && !UNPRINTABLE.test(text)) return text;
+  if (UNPRINTABLE.test(text) || text.includes("'")) {
+    const inside = text.replace(/['\\]/g, "\\$&").replace(new RegExp(UNPRINTABLE, "g"), escaped);
     return `$'${inside}'`;
   }
   return `'${text}'`;
 }
 
 /** Escapes control and invisible characters to prevent terminal escape injection. Keeps newlines and tabs. */
-export function visible(text: string): string {
-  return UNSEEN.test(text)
-    ? text.replace(new RegExp(UNSEEN, "g"), (unit) => (/[\n\t]/.test(unit) ? unit : escaped(unit)))
+export function escapeForTerminal(text: string): string {
+  return UNPRINTABLE.test(text)
+    ? text.replace(new RegExp(UNPRINTABLE, "g"), (char) => (/[\n\t]/.test(char) ? char : escaped(char)))
     : text;
 }
 
 /** Like `escapeForTerminal`, but uses JSON escapes, so that valid JSON stays valid. */
-export const visibleJson = (text: string): string =>
-  text.replace(new RegExp(UNSEEN, "g"), (unit) => visible(unit).replace("\\x", "\\u00"));
+export const escapeJsonForTerminal = (text: string): string =>
+  text.replace(new RegExp(UNPRINTABLE, "g"), (char) => escapeForTerminal(char).replace("\\x", "\\u00"));
 
-function escaped(unit: string): string {
-  const code = unit.charCodeAt(0);
-  if (unit === "\n") return "\\n";
-  if (unit === "\t") return "\\t";
+function escaped(char: string): string {
+  const code = char.charCodeAt(0);
+  if (char === "\n") return "\\n";
+  if (char === "\t") return "\\t";
   return code < 0x100 ? `\\x${code.toString(16).padStart(2, "0")}` : `\\u${code.toString(16).padStart(4, "0")}`;
 }

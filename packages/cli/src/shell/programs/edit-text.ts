@@ -10,7 +10,7 @@ export interface Edited {
   readonly data: Uint8Array;
   readonly file: string;
   /** Deletes the temporary file. Call it after the data has been saved. */
-  forget(): Promise<void>;
+  cleanUp(): Promise<void>;
 }
 
 /**
@@ -22,7 +22,7 @@ export interface Edited {
 export async function editText(shell: Shell, path: string, data: Uint8Array): Promise<Edited | undefined> {
   const editor = process.env["VISUAL"] ?? process.env["EDITOR"] ?? "vi";
   const folder = await mkdtemp(join(tmpdir(), "vivarium-edit-"));
-  const forget = (): Promise<void> => rm(folder, { recursive: true });
+  const cleanUp = (): Promise<void> => rm(folder, { recursive: true });
   const name = path.slice(path.lastIndexOf("/") + 1).replace(/[^\w.-]/g, "_") || "root";
   const file = join(folder, name);
   await writeFile(file, data, { mode: FileMode.secretFile });
@@ -30,12 +30,12 @@ export async function editText(shell: Shell, path: string, data: Uint8Array): Pr
   const code = await runProgram(shell, [...editor.split(/\s+/), file]);
   const written = await readFile(file);
   // Remove the trailing newline that many editors add.
-  const hadBreak = data.at(-1) === BREAK;
-  const edited = !hadBreak && written.at(-1) === BREAK ? written.subarray(0, -1) : written;
-  if (code === 0 && Buffer.compare(edited, data) !== 0) return { data: edited, file, forget };
-  await forget();
+  const hadNewline = data.at(-1) === NEWLINE;
+  const edited = !hadNewline && written.at(-1) === NEWLINE ? written.subarray(0, -1) : written;
+  if (code === 0 && Buffer.compare(edited, data) !== 0) return { data: edited, file, cleanUp };
+  await cleanUp();
   if (code !== 0) throw new UsageError(`${editor} exited with code ${code}, so nothing was changed.`);
   return undefined;
 }
 
-const BREAK = 0x0a;
+const NEWLINE = 0x0a;

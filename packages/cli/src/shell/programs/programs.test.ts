@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { TestServer } from "@vivarium/testkit";
-import { runWith, typed } from "../testing/typed.ts";
+import { runShellWith, runShellScript } from "../testing/typed.ts";
 
 let server: TestServer;
 let folder: string;
@@ -17,7 +17,7 @@ after(async () => {
   await rm(folder, { recursive: true });
 });
 
-const run = (...words: string[]) => runWith([server.connectString, ...words]);
+const run = (...args: string[]) => runShellWith([server.connectString, ...args]);
 const nodeProgram = (code: string): string[] => [process.execPath, "-e", code];
 
 test("lock passes the fencing token to the program, returns its exit code and releases the lock", async () => {
@@ -52,9 +52,9 @@ test("losing the lock terminates the program and reports an error", async () => 
       ({ children }) => children,
       () => [],
     );
-    const [place] = children;
-    if (place !== undefined) {
-      await zk.delete(`/locks/c/${place}`);
+    const [lockNode] = children;
+    if (lockNode !== undefined) {
+      await zk.delete(`/locks/c/${lockNode}`);
       break;
     }
   }
@@ -75,7 +75,7 @@ test("edit saves the data without the editor's trailing newline", async () => {
   await writeFile(editor, `const fs = require("fs"); fs.appendFileSync(process.argv[2], " and more\\n");`);
   const before = process.env["VISUAL"];
   process.env["VISUAL"] = `${process.execPath} ${editor}`;
-  const { out } = await typed(server, [
+  const { out } = await runShellScript(server, [
     "create /text old",
     "edit /text",
     "get /text",
@@ -95,7 +95,7 @@ test("template renders node data and reports template errors", async () => {
     "<% for (const name of await children('/t')) { %><%= name %>=<%= await get('/t/' + name) %>;<% } %>",
   );
   await writeFile(bad, "<%= missing %>");
-  await typed(server, ["create /t", "create /t/a '<1>'", "create /t/b 2"]);
+  await runShellScript(server, ["create /t", "create /t/a '<1>'", "create /t/b 2"]);
   assert.equal((await run("template", good)).out, "a=<1>;b=2;");
   await writeFile(out, "old", { mode: 0o600 });
   const { mode } = await stat(out);

@@ -26,17 +26,17 @@ export async function runProgram(
 ): Promise<number> {
   const { environment, stop } = options;
   const { spawn } = await import("node:child_process");
-  const takeBack = shell.lendTerminal();
+  const reclaimTerminal = shell.releaseTerminal();
   const child = spawn(file, args, { stdio: "inherit", env: { ...process.env, ...environment } });
   let kill: NodeJS.Timeout | undefined;
-  const end = (): void => {
+  const terminate = (): void => {
     child.kill("SIGTERM");
     kill = setTimeout(() => child.kill("SIGKILL"), GRACE_MS);
   };
-  if (stop?.aborted === true) end();
-  stop?.addEventListener("abort", end, { once: true });
+  if (stop?.aborted === true) terminate();
+  stop?.addEventListener("abort", terminate, { once: true });
   // Do not forward SIGINT from a terminal, which already sends it to both processes.
-  shell.program = (signal) => void (signal === "SIGINT" && process.stdin.isTTY ? false : child.kill(signal));
+  shell.forwardSignal = (signal) => void (signal === "SIGINT" && process.stdin.isTTY ? false : child.kill(signal));
   try {
     return await new Promise<number>((resolve, reject) => {
       child.on("error", (error) => reject(new UsageError(`Cannot run ${file}: ${error.message}`, 127)));
@@ -44,8 +44,8 @@ export async function runProgram(
     });
   } finally {
     clearTimeout(kill);
-    stop?.removeEventListener("abort", end);
-    shell.program = undefined;
-    takeBack();
+    stop?.removeEventListener("abort", terminate);
+    shell.forwardSignal = undefined;
+    reclaimTerminal();
   }
 }

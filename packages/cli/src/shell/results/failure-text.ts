@@ -1,7 +1,7 @@
 /** zkCli's error messages. They are reproduced exactly, because scripts match on them. */
 import { ErrorCode, RequestError } from "@vivarium/client";
 
-const said = new Map<number, string>([
+const ZKCLI_PREFIXES = new Map<number, string>([
   [ErrorCode.NONODE, "Node does not exist: "],
   [ErrorCode.NOCHILDRENFOREPHEMERALS, "Ephemerals cannot have children: "],
   [ErrorCode.NODEEXISTS, "Node already exists: "],
@@ -19,7 +19,7 @@ export function failureText(error: Error): string {
   if (error.code === ErrorCode.RECONFIGDISABLED) {
     return "KeeperErrorCode = Reconfig is disabled: set reconfigEnabled=true on the servers";
   }
-  const start = said.get(error.code);
-  if (start === undefined || error.path === undefined) return error.message;
-  return `${start}${error.path}`;
+  const prefix = ZKCLI_PREFIXES.get(error.code);
+  if (prefix === undefined || error.path === undefined) return error.message;
+  return `${prefix}${error.path}`;
 }

@@ -39,12 +39,12 @@ export function dataFields(data: Uint8Array | null): { data: string | null; enco
 /** Creates a lossless UTF-8 decoder: it keeps a byte order mark and throws on invalid bytes. */
 export const textDecoder = () => new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
-const whole = textDecoder();
+const sharedDecoder = textDecoder();
 
 /** Decodes UTF-8. Returns undefined if the bytes are invalid. */
 export function utf8Text(data: Uint8Array): string | undefined {
   try {
-    return whole.decode(data);
+    return sharedDecoder.decode(data);
   } catch {
     return undefined;
   }

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { personPrinter } from "./person.ts";
+import { ttyPrinter } from "./person.ts";
 
 test("long text is truncated at a character boundary, and the number of omitted bytes is shown", () => {
-  const { node } = personPrinter({ hasColours: false, width: () => 80 });
+  const { node } = ttyPrinter({ useColor: false, width: () => 80 });
   const data = Buffer.from(`a${"é".repeat(40_000)}`);
   const shown = String(node({ kind: "node", path: "/a", data, form: "text" }).content);
   assert.match(shown, /^aé+\n… 14,465 more bytes;/);

@@ -1,13 +1,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { json } from "./json.ts";
-import { personPrinter } from "./person.ts";
+import { ttyPrinter } from "./person.ts";
 import { plain } from "./plain.ts";
 import { type Printer, print } from "./printer.ts";
 import { notice, type Result, value } from "./result.ts";
 import { sessionText } from "./stat-text.ts";
 
-const tty = personPrinter({ hasColours: false, width: () => 12 });
+const tty = ttyPrinter({ useColor: false, width: () => 12 });
 const render = (printer: Printer, result: Result): string => print(printer, result).content.toString();
 
 test("a hex dump has zkCli's layout, with a padded last row", () => {

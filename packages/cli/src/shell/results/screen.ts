@@ -1,6 +1,6 @@
 import type { Writable } from "node:stream";
 import { ProgressLine } from "../../progress-line.ts";
-import { visible, visibleJson } from "../language/words.ts";
+import { escapeForTerminal, escapeJsonForTerminal } from "../language/words.ts";
 import { json } from "./json.ts";
 import { type Printer, print } from "./printer.ts";
 import type { Result } from "./result.ts";
@@ -23,7 +23,7 @@ export class Screen {
   constructor(options: ScreenOptions) {
     this.#options = options;
     this.progress = new ProgressLine({
-      complain: (text) => void options.errors.write(text),
+      printError: (text) => void options.errors.write(text),
       isInteractive: (options.errors as { isTTY?: boolean }).isTTY === true,
       nowMs: () => performance.now(),
     });
@@ -34,12 +34,12 @@ export class Screen {
     const { printer, output, errors } = this.#options;
     const { content, to } = print(this.asJson ? json : printer, result);
     const stream = to === "out" ? output : errors;
-    const isSeen = stream.isTTY === true;
-    if (isSeen) this.progress.clear({ isLineOpen: result.kind === "piece" });
+    const isTerminal = stream.isTTY === true;
+    if (isTerminal) this.progress.clear({ isLineOpen: result.kind === "piece" });
     // The plain and JSON printers do not escape control characters. Their output can still reach a terminal, for
     // example a notice on standard error while standard output is piped, so escape it here.
-    const isRaw = isSeen && (this.asJson || output.isTTY !== true);
-    if (!stream.writable || stream.write(isRaw ? visibleJson(content.toString()) : content)) return;
+    const needsEscaping = isTerminal && (this.asJson || output.isTTY !== true);
+    if (!stream.writable || stream.write(needsEscaping ? escapeJsonForTerminal(content.toString()) : content)) return;
     await new Promise<void>((resolve) => {
       const events = ["drain", "close", "error"];
       const settle = (): void => {
@@ -51,12 +51,12 @@ export class Screen {
   }
 
   /** False once standard output is closed, as in `ls -R / | head`. */
-  get isRead(): boolean {
+  get isOutputOpen(): boolean {
     return this.#options.output.writable;
   }
 
-  complain(text: string): void {
+  printError(text: string): void {
     this.progress.clear();
-    this.#options.errors.write(`${visible(text)}\n`);
+    this.#options.errors.write(`${escapeForTerminal(text)}\n`);
   }
 }

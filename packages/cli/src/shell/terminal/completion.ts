@@ -1,40 +1,40 @@
 import { readdir } from "node:fs/promises";
 import type { Command } from "../commands/command.ts";
-import type { Argument, Kind } from "../commands/parameters.ts";
+import type { Argument, ArgumentType } from "../commands/parameters.ts";
 import { flagName } from "../language/usage.ts";
-import { quoted, visible, type Word, wordsOf } from "../language/words.ts";
+import { quoted, escapeForTerminal, type Token, tokenize } from "../language/words.ts";
 import type { CommandShell } from "../shell.ts";
 
 /** Maximum number of completions to show. Longer lists are slow to draw and hard to use. */
-const MOST = 200;
+const MAX_COMPLETIONS = 200;
 /** Timeout for the requests that fetch node names. */
-const PATIENCE_MS = 2000;
+const LOOKUP_TIMEOUT_MS = 2000;
 
 /**
  * Completes the last token of a line with commands, flags, nodes, files or fixed values. Returns the candidates and the
  * token as it was typed.
  */
 export async function complete(shell: CommandShell, line: string): Promise<[candidates: string[], word: string]> {
-  const words = wordsOf(line);
-  const last = words.at(-1);
-  const isNew = last === undefined || (/\s$/.test(line) && !last.isOpen);
-  const word: Word = isNew ? { text: "", start: line.length, isOpen: false } : last;
-  const typed = line.slice(word.start);
-  const before = (isNew ? words : words.slice(0, -1)).map(({ text }) => text);
-  const found = await candidates(shell, before, typed, word);
-  const fitting = found.filter((each) => each.startsWith(typed));
-  const shown = fitting.length > 0 ? fitting : found;
-  if (shown.length <= MOST) return [shown, typed];
-  const common = commonStart(shown);
+  const tokens = tokenize(line);
+  const last = tokens.at(-1);
+  const isNew = last === undefined || (/\s$/.test(line) && !last.isUnterminated);
+  const token: Token = isNew ? { text: "", start: line.length, isUnterminated: false } : last;
+  const typed = line.slice(token.start);
+  const before = (isNew ? tokens : tokens.slice(0, -1)).map(({ text }) => text);
+  const found = await candidates(shell, before, typed, token);
+  const matching = found.filter((each) => each.startsWith(typed));
+  const shown = matching.length > 0 ? matching : found;
+  if (shown.length <= MAX_COMPLETIONS) return [shown, typed];
+  const common = commonPrefix(shown);
   if (common.length > typed.length) return [[common], typed];
-  return [[...shown.slice(0, MOST), `… ${(shown.length - MOST).toLocaleString("en")} more`], typed];
+  return [[...shown.slice(0, MAX_COMPLETIONS), `… ${(shown.length - MAX_COMPLETIONS).toLocaleString("en")} more`], typed];
 }
 
 async function candidates(
   shell: CommandShell,
   before: readonly string[],
   typed: string,
-  word: Word,
+  token: Token,
 ): Promise<string[]> {
   const [name, ...rest] = before;
   if (name === undefined) return namesOf(shell, typed);
@@ -43,10 +43,10 @@ async function candidates(
   if (typed.startsWith("-")) return flagsOf(command);
   const argument = argumentAt(command, rest);
   if (argument?.count === "verbatim" && argument.kind.completes === "command") {
-    const own = rest.filter((each) => !each.startsWith("-")).slice(Object.keys(command.args).length - 1);
-    return candidates(shell, own, typed, word);
+    const nestedArgs = rest.filter((each) => !each.startsWith("-")).slice(Object.keys(command.args).length - 1);
+    return candidates(shell, nestedArgs, typed, token);
   }
-  return argument === undefined ? [] : valuesOf(shell, argument.kind, typed, word);
+  return argument === undefined ? [] : valuesOf(shell, argument.kind, typed, token);
 }
 
 const namesOf = (shell: CommandShell, typed: string): string[] =>
@@ -56,13 +56,13 @@ const flagsOf = ({ flags }: Command): string[] =>
   Object.entries(flags).flatMap(([name, { short }]) => [...(short === "" ? [] : [`-${short}`]), `--${flagName(name)}`]);
 
 /** Determines what the next token is: the value of a flag, or a positional argument. */
-function argumentAt({ args, flags }: Command, words: readonly string[]): Argument | undefined {
-  const flagOf = (word: string | undefined) =>
-    Object.entries(flags).find(([name, { short }]) => word === `--${flagName(name)}` || word === `-${short}`)?.[1];
-  const value = flagOf(words.at(-1))?.kind;
+function argumentAt({ args, flags }: Command, tokens: readonly string[]): Argument | undefined {
+  const flagOf = (token: string | undefined) =>
+    Object.entries(flags).find(([name, { short }]) => token === `--${flagName(name)}` || token === `-${short}`)?.[1];
+  const value = flagOf(tokens.at(-1))?.kind;
   if (value !== undefined) return { kind: value, count: "one" };
-  const isValue = (at: number): boolean => flagOf(words[at - 1])?.kind !== undefined;
-  const position = words.filter((word, at) => !word.startsWith("-") && !isValue(at)).length;
+  const isValue = (at: number): boolean => flagOf(tokens[at - 1])?.kind !== undefined;
+  const position = tokens.filter((token, at) => !token.startsWith("-") && !isValue(at)).length;
   const all = Object.values(args);
   const last = all.at(-1);
   return all[position] ?? (last?.count === "one" || last?.count === "optional" ? undefined : last);
@@ -70,22 +70,22 @@ function argumentAt({ args, flags }: Command, words: readonly string[]): Argumen
 
 async function valuesOf(
   shell: CommandShell,
-  { completes }: Kind<unknown>,
+  { completes }: ArgumentType<unknown>,
   typed: string,
-  word: Word,
+  token: Token,
 ): Promise<string[]> {
   if (completes === undefined) return [];
   if (completes === "command") return namesOf(shell, typed);
-  if (completes === "node") return nodesFrom(shell, typed, word);
-  if (completes === "file") return filesFrom(word.text);
+  if (completes === "node") return nodesFrom(shell, typed, token);
+  if (completes === "file") return filesFrom(token.text);
   return completes.filter((each) => each.startsWith(typed));
 }
 
-async function nodesFrom(shell: CommandShell, typed: string, { text }: Word): Promise<string[]> {
+async function nodesFrom(shell: CommandShell, typed: string, { text }: Token): Promise<string[]> {
   const folder = text.slice(0, text.lastIndexOf("/") + 1);
   const start = text.slice(folder.length);
   const parent = shell.resolve(folder);
-  const options = { timeoutMs: PATIENCE_MS };
+  const options = { timeoutMs: LOOKUP_TIMEOUT_MS };
   // Offer nothing if the client is disconnected or the parent does not exist.
   const names = await shell.zk.getChildren(parent, options).then(
     ({ children }) => children.filter((name) => name.startsWith(start)).sort(),
@@ -94,18 +94,18 @@ async function nodesFrom(shell: CommandShell, typed: string, { text }: Word): Pr
   const [only] = names;
   if (names.length === 1 && only !== undefined) {
     const stat = await shell.zk.exists(shell.resolve(`${folder}${only}`), options).catch(() => null);
-    return [written(`${folder}${only}`, typed, stat !== null && stat.numChildren > 0 ? "/" : " ")];
+    return [quoteCompletion(`${folder}${only}`, typed, stat !== null && stat.numChildren > 0 ? "/" : " ")];
   }
-  return names.map((name) => written(`${folder}${name}`, typed, ""));
+  return names.map((name) => quoteCompletion(`${folder}${name}`, typed, ""));
 }
 
 /** Quotes a path with the quote character that the user typed, or as needed if the user typed none. */
-function written(path: string, typed: string, end: "/" | " " | ""): string {
+function quoteCompletion(path: string, typed: string, end: "/" | " " | ""): string {
   const quote = /^["']/.exec(typed)?.[0];
-  if (quote !== undefined && visible(path) === path)
+  if (quote !== undefined && escapeForTerminal(path) === path)
     return end === " " ? `${quote}${path}${quote} ` : `${quote}${path}${end}`;
-  const word = quoted(path);
-  return word === path ? `${path}${end}` : word;
+  const token = quoted(path);
+  return token === path ? `${path}${end}` : token;
 }
 
 async function filesFrom(text: string): Promise<string[]> {
@@ -116,8 +116,8 @@ async function filesFrom(text: string): Promise<string[]> {
     .map((entry) => `${folder}${entry.name}${entry.isDirectory() ? "/" : " "}`);
 }
 
-function commonStart(words: readonly string[]): string {
-  const [first = "", ...others] = words;
+function commonPrefix(tokens: readonly string[]): string {
+  const [first = "", ...others] = tokens;
   let length = first.length;
   for (const other of others) while (!other.startsWith(first.slice(0, length))) length--;
   return first.slice(0, length);

@@ -3,11 +3,11 @@ import type { SessionEvent } from "@vivarium/client";
 import { commands } from "../commands/index.ts";
 import { Connection } from "../connection.ts";
 import type { Invocation } from "../invocation.ts";
-import { visible, wordsOf } from "../language/words.ts";
-import { personPrinter } from "../results/person.ts";
+import { escapeForTerminal, tokenize } from "../language/words.ts";
+import { ttyPrinter } from "../results/person.ts";
 import { notice } from "../results/result.ts";
 import { Screen } from "../results/screen.ts";
-import { runWords } from "../run-line.ts";
+import { runCommand } from "../run-line.ts";
 import type { RunShellOptions } from "../run-shell-options.ts";
 import { CommandShell } from "../shell.ts";
 import { complete } from "./completion.ts";
@@ -35,19 +35,19 @@ class TerminalSession {
   readonly #editor: LineEditor;
   readonly #connection: Connection;
   readonly #history: HistoryFile;
-  readonly #hasColours: boolean;
+  readonly #useColor: boolean;
   readonly #onStopSignal: RunShellOptions["onStopSignal"];
   #isRunning = false;
   /** The last connection error that was shown, to avoid repeating it. */
-  #saidFailure = "";
+  #lastConnectError = "";
 
   constructor(options: InteractiveOptions, history: HistoryFile, lines: readonly string[]) {
     const { invocation, input, output, errors, environment = process.env } = options;
     this.#history = history;
     this.#onStopSignal = options.onStopSignal;
-    this.#hasColours = environment["NO_COLOR"] === undefined;
+    this.#useColor = environment["NO_COLOR"] === undefined;
     const width = (): number => output.columns ?? 80;
-    this.#screen = new Screen({ printer: personPrinter({ hasColours: this.#hasColours, width }), output, errors });
+    this.#screen = new Screen({ printer: ttyPrinter({ useColor: this.#useColor, width }), output, errors });
     this.#screen.asJson = invocation.json;
     this.#connection = new Connection({
       hosts: invocation.hosts,
@@ -58,15 +58,15 @@ class TerminalSession {
       connection: this.#connection,
       commands,
       readOnly: invocation.readOnly,
-      show: (result) => this.#editor.interject(() => void this.#screen.show(result)),
+      show: (result) => this.#editor.printAbove(() => void this.#screen.show(result)),
       progress: this.#screen.progress,
       ask: (question) => this.#ask(question),
-      lendTerminal: () => {
+      releaseTerminal: () => {
         this.#editor.release();
         return () => this.#editor.resume();
       },
     });
-    this.#shell.saysYes = invocation.yes;
+    this.#shell.assumeYes = invocation.yes;
     this.#editor = new LineEditor({
       input,
       output,
@@ -81,23 +81,23 @@ class TerminalSession {
 
   async run(): Promise<number> {
     let exitCode = 0;
-    const forget = this.#onStopSignal?.((signal) => {
-      const isForProgram = this.#shell.program !== undefined;
+    const removeSignalHandler = this.#onStopSignal?.((signal) => {
+      const isForProgram = this.#shell.forwardSignal !== undefined;
       this.#shell.interrupt(signal);
       if (signal === "SIGINT" || isForProgram) return;
-      this.#shell.isOver = true;
+      this.#shell.shouldExit = true;
       this.#editor.close();
     });
     try {
       // This does not wait for the session, so the prompt appears immediately. Commands wait instead.
       await this.#connection.open();
-      while (!this.#shell.isOver) {
+      while (!this.#shell.shouldExit) {
         const line = await this.#readCommand();
         if (line === undefined) break;
         if (!/^\s*(#|$)/.test(line)) exitCode = await this.#runLine(line);
       }
     } finally {
-      forget?.();
+      removeSignalHandler?.();
       this.#editor.close();
       await this.#connection.close();
       await this.#history.written;
@@ -113,47 +113,47 @@ class TerminalSession {
       if (read === "ended") return undefined;
       if (read === "interrupted") return "";
       text += text === "" ? read.line : `\n${read.line}`;
-      if (/^\s*#/.test(text) || wordsOf(text).at(-1)?.isOpen !== true) return text;
+      if (/^\s*#/.test(text) || tokenize(text).at(-1)?.isUnterminated !== true) return text;
     }
   }
 
   async #runLine(line: string): Promise<number> {
-    const words = wordsOf(line).map(({ text }) => text);
+    const args = tokenize(line).map(({ text }) => text);
     // Check every token, to catch nested commands such as `time addauth …`.
     const isSecret =
       PASSWORD.test(line) || line.split(/[\s"']+/).some((word) => this.#shell.commands.get(word)?.secret);
-    if (isSecret) this.#editor.forget(line);
+    if (isSecret) this.#editor.removeFromHistory(line);
     else this.#history.add(line);
-    this.#shell.history.push(isSecret ? (words[0] ?? "") : line);
+    this.#shell.history.push(isSecret ? (args[0] ?? "") : line);
     this.#isRunning = true;
     this.#shell.begin();
     try {
-      return await runWords(this.#shell, words, this.#screen);
+      return await runCommand(this.#shell, args, this.#screen);
     } finally {
       this.#isRunning = false;
     }
   }
 
   async #ask(question: string): Promise<boolean> {
-    const read = await this.#editor.read(`${visible(question)} [y/N] `, { keep: false });
+    const read = await this.#editor.read(`${escapeForTerminal(question)} [y/N] `, { keep: false });
     return typeof read === "object" && /^y(es)?$/i.test(read.line.trim());
   }
 
   #prompt(): string {
     const { hosts, state } = this.#connection;
     const [first = "", ...others] = hosts.replace(/\/.*/, "").split(",");
-    const place = `${first}${others.length === 0 ? "" : `+${others.length}`}`;
-    const trouble = state === "connected" ? "" : ` ${this.#styled("red", `(${state ?? "closed"})`)}`;
-    return `${this.#styled("dim", place)}${trouble} ${this.#styled("bold", visible(this.#shell.cwd))}> `;
+    const servers = `${first}${others.length === 0 ? "" : `+${others.length}`}`;
+    const stateLabel = state === "connected" ? "" : ` ${this.#styled("red", `(${state ?? "closed"})`)}`;
+    return `${this.#styled("dim", servers)}${stateLabel} ${this.#styled("bold", escapeForTerminal(this.#shell.cwd))}> `;
   }
 
   #styled(style: Parameters<typeof styleText>[0], text: string): string {
-    return this.#hasColours ? styleText(style, text) : text;
+    return this.#useColor ? styleText(style, text) : text;
   }
 
   #sessionChanged(event: SessionEvent): void {
-    const said = this.#sentence(event);
-    if (said !== undefined) this.#shell.show(notice(said));
+    const message = this.#messageFor(event);
+    if (message !== undefined) this.#shell.show(notice(message));
     // The event is emitted before the client's state changes, so defer the prompt update.
     queueMicrotask(() => {
       if (!this.#isRunning) this.#editor.setPrompt(this.#prompt());
@@ -161,8 +161,8 @@ class TerminalSession {
   }
 
   /** Returns the message for a session event. A connection error is reported once, not on every retry. */
-  #sentence(event: SessionEvent): string | undefined {
-    if (event.type === "connected" || event.type === "readOnly") this.#saidFailure = "";
+  #messageFor(event: SessionEvent): string | undefined {
+    if (event.type === "connected" || event.type === "readOnly") this.#lastConnectError = "";
     if (event.type === "expired")
       return "The session expired and its ephemeral nodes were deleted. Opening a new session.";
     if (event.type === "authFailed")
@@ -170,8 +170,8 @@ class TerminalSession {
     if (event.type !== "connectFailed") return undefined;
     // Remove the duration, which differs between attempts.
     const reason = event.error.message.replace(/ within [\d.]+ ms.*/, " in time");
-    if (reason === this.#saidFailure) return undefined;
-    this.#saidFailure = reason;
+    if (reason === this.#lastConnectError) return undefined;
+    this.#lastConnectError = reason;
     return `Cannot reach ${event.server} (${reason}). Commands will wait until a server is available.`;
   }
 }

@@ -15,7 +15,7 @@ export interface LineEditorOptions {
 }
 
 /** A line, or the reason why none was read: Ctrl-C or the end of input. */
-export type Read = { readonly line: string } | "interrupted" | "ended";
+export type ReadResult = { readonly line: string } | "interrupted" | "ended";
 
 const CTRL_C = "\x03";
 const CTRL_G = "\x07";
@@ -36,14 +36,14 @@ export class LineEditor {
   /** The input that is passed on to readline. */
   readonly #keys = new PassThrough();
   /** A long paste can be split in the middle of a multi-byte character. */
-  readonly #letters = new StringDecoder();
+  readonly #decoder = new StringDecoder();
   readonly #readline: Interface;
   /** Newest first. */
   readonly #history: string[];
   /** Buffered input that has not been processed yet. */
   #pending = "";
   #prompt = "";
-  #settle: ((read: Read) => void) | undefined;
+  #settle: ((read: ReadResult) => void) | undefined;
   #keepsLine = true;
   #search: { readonly history: HistorySearch; readonly before: string } | undefined;
   #hasEnded = false;
@@ -79,19 +79,19 @@ export class LineEditor {
   }
 
   /** Reads one line. Calls must not overlap. `keep` controls whether the line is added to the history. */
-  read(prompt: string, { keep = true }: { keep?: boolean } = {}): Promise<Read> {
+  read(prompt: string, { keep = true }: { keep?: boolean } = {}): Promise<ReadResult> {
     if (this.#hasEnded) return Promise.resolve("ended");
     this.#keepsLine = keep;
     return new Promise((resolve) => {
       this.#settle = resolve;
       this.setPrompt(prompt);
       this.#readline.prompt();
-      this.#handOut();
+      this.#dispatchInput();
     });
   }
 
   /** Removes a line from the history. */
-  forget(line: string): void {
+  removeFromHistory(line: string): void {
     const at = this.#history.indexOf(line);
     if (at !== -1) this.#history.splice(at, 1);
     const { history } = this.#readline as unknown as { history: string[] };
@@ -107,7 +107,7 @@ export class LineEditor {
   }
 
   /** Calls `write` to print complete lines above the line that is being edited. */
-  interject(write: () => void): void {
+  printAbove(write: () => void): void {
     if (this.#settle === undefined) {
       write();
       return;
@@ -143,31 +143,31 @@ export class LineEditor {
     this.#readline.close();
   }
 
-  readonly #onData = (chunk: Buffer | string): void => this.#received(this.#letters.write(chunk));
+  readonly #onData = (chunk: Buffer | string): void => this.#handleInput(this.#decoder.write(chunk));
   readonly #onEnd = (): void => this.#readline.close();
 
-  #received(text: string): void {
+  #handleInput(text: string): void {
     this.#pending += text;
     if (this.#settle === undefined && text.includes(CTRL_C)) {
       // Ctrl-C discards the input before it. Input after it belongs to the next line.
       this.#pending = text.slice(text.lastIndexOf(CTRL_C) + 1);
       this.#options.onInterrupt();
     }
-    this.#handOut();
+    this.#dispatchInput();
   }
 
   /** Dispatches buffered input in pieces, because a key such as Enter or Ctrl-R changes where the next piece goes. */
-  #handOut(): void {
+  #dispatchInput(): void {
     while (this.#settle !== undefined && this.#pending !== "") {
       const piece = PIECE.exec(this.#pending)?.[0] ?? this.#pending;
       this.#pending = this.#pending.slice(piece.length);
-      if (this.#search !== undefined) this.#searched(piece);
+      if (this.#search !== undefined) this.#handleSearchKey(piece);
       else if (piece === CTRL_R) this.#beginSearch();
       else this.#keys.write(piece);
     }
   }
 
-  #finish(read: Read): void {
+  #finish(read: ReadResult): void {
     const settle = this.#settle;
     this.#settle = undefined;
     if (typeof read === "object" && this.#keepsLine && read.line.trim() !== "") this.#history.unshift(read.line);
@@ -192,7 +192,7 @@ export class LineEditor {
     this.#readline.prompt(true);
   }
 
-  #searched(text: string): void {
+  #handleSearchKey(text: string): void {
     const search = this.#search?.history;
     if (search === undefined) return;
     if (text === CTRL_R) search.older();

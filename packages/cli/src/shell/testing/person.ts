@@ -8,7 +8,7 @@ import { runShell } from "../run-shell.ts";
 import { Sink } from "./typed.ts";
 
 /** How long to wait for expected output. */
-const PATIENCE_MS = 10_000;
+const OUTPUT_TIMEOUT_MS = 10_000;
 
 class Screen extends Sink {
   readonly isTTY = true;
@@ -22,7 +22,7 @@ class Screen extends Sink {
   }
 
   /** Waits until `text` appears, and returns all output since the previous call. */
-  async shows(text: string | RegExp): Promise<string> {
+  async waitFor(text: string | RegExp): Promise<string> {
     for (;;) {
       const seen = stripVTControlCharacters(this.text);
       const at = typeof text === "string" ? seen.indexOf(text) : seen.search(text);
@@ -33,7 +33,7 @@ class Screen extends Sink {
       await new Promise<void>((resolve, reject) => {
         const timer = setTimeout(
           () => reject(new Error(`timed out waiting for ${text}; output so far: ${JSON.stringify(seen)}`)),
-          PATIENCE_MS,
+          OUTPUT_TIMEOUT_MS,
         );
         this.#changed = () => {
           clearTimeout(timer);
@@ -45,36 +45,36 @@ class Screen extends Sink {
 }
 
 /** Runs the interactive shell on a fake terminal. Tests type keys and wait for the expected output. */
-export class Person {
+export class TestTerminal {
   readonly #keys = Object.assign(new PassThrough(), { isTTY: true, isRaw: false });
   readonly #screen = new Screen();
   readonly #home: string;
-  readonly ended: Promise<number>;
+  readonly exitCode: Promise<number>;
 
-  private constructor(home: string, words: readonly string[]) {
+  private constructor(home: string, args: readonly string[]) {
     this.#home = home;
     const environment = { XDG_STATE_HOME: home, NO_COLOR: "1" };
-    this.ended = runShell({ words, input: this.#keys, output: this.#screen, errors: this.#screen, environment });
+    this.exitCode = runShell({ args, input: this.#keys, output: this.#screen, errors: this.#screen, environment });
   }
 
-  static async sitsDown(words: readonly string[]): Promise<Person> {
-    return new Person(await mkdtemp(join(tmpdir(), "vivarium-shell-")), words);
+  static async start(args: readonly string[]): Promise<TestTerminal> {
+    return new TestTerminal(await mkdtemp(join(tmpdir(), "vivarium-shell-")), args);
   }
 
   /** Types `keys` and waits for the expected output. */
-  async types(keys: string, expected: string | RegExp): Promise<string> {
+  async type(keys: string, expected: string | RegExp): Promise<string> {
     this.#keys.write(keys);
-    return this.#screen.shows(expected);
+    return this.#screen.waitFor(expected);
   }
 
-  sees(expected: string | RegExp): Promise<string> {
-    return this.#screen.shows(expected);
+  waitFor(expected: string | RegExp): Promise<string> {
+    return this.#screen.waitFor(expected);
   }
 
   /** Exits the shell, even if a command or a line is unfinished. */
-  async leaves(): Promise<void> {
+  async close(): Promise<void> {
     this.#keys.write("\x03quit\r");
-    assert.equal(typeof (await this.ended), "number");
+    assert.equal(typeof (await this.exitCode), "number");
     await rm(this.#home, { recursive: true });
   }
 }

@@ -18,14 +18,14 @@ export class Sink extends Writable {
 }
 
 /** Runs the shell in this process with the given arguments and standard input. */
-export async function runWith(words: readonly string[], input = ""): Promise<Outcome> {
+export async function runShellWith(args: readonly string[], input = ""): Promise<Outcome> {
   const output = new Sink();
   const errors = new Sink();
-  const code = await runShell({ words, input: Readable.from([input]), output, errors });
+  const code = await runShell({ args, input: Readable.from([input]), output, errors });
   return { code, out: output.text, err: errors.text };
 }
 
 /** Runs lines as a script against a test server. */
-export function typed(server: TestServer, lines: readonly string[], options: readonly string[] = []): Promise<Outcome> {
-  return runWith([...options, server.connectString], `${lines.join("\n")}\n`);
+export function runShellScript(server: TestServer, lines: readonly string[], options: readonly string[] = []): Promise<Outcome> {
+  return runShellWith([...options, server.connectString], `${lines.join("\n")}\n`);
 }

@@ -4,7 +4,7 @@ import { type Diagnostic, linter, lintGutter } from "@codemirror/lint";
 const MAX_MARKS = 20;
 
 /** A linter for any language: it marks the error nodes of the syntax tree. */
-export const unexpected = [
+export const syntaxErrorLinter = [
   lintGutter(),
   linter((view) => {
     const found: Diagnostic[] = [];

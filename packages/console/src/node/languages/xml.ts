@@ -1,4 +1,4 @@
 import { xml } from "@codemirror/lang-xml";
-import { unexpected } from "./unexpected.ts";
+import { syntaxErrorLinter } from "./unexpected.ts";
 
-export const language = [xml(), unexpected];
+export const language = [xml(), syntaxErrorLinter];

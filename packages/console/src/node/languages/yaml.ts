@@ -1,4 +1,4 @@
 import { yaml } from "@codemirror/lang-yaml";
-import { unexpected } from "./unexpected.ts";
+import { syntaxErrorLinter } from "./unexpected.ts";
 
-export const language = [yaml(), unexpected];
+export const language = [yaml(), syntaxErrorLinter];

@@ -14,7 +14,7 @@ export interface Quality {
 
 export const HOUR_MS = 3_600_000;
 /** The number of initial heartbeats that only fill the windows and are not measured. */
-const UNJUDGED = 1000;
+const WARM_UP_HEARTBEATS = 1000;
 
 export function qualityOf(detector: Omit<FailureDetector, "suspicion">, heartbeats: readonly Heartbeat[]): Quality {
   let detectionsMs = 0;
@@ -26,19 +26,19 @@ export function qualityOf(detector: Omit<FailureDetector, "suspicion">, heartbea
   for (const [at, { sequence, sentMs, arrivedMs }] of heartbeats.entries()) {
     detector.heartbeat(arrivedMs, sequence);
     const nextMs = heartbeats[at + 1]?.arrivedMs;
-    if (at < UNJUDGED || nextMs === undefined) continue;
+    if (at < WARM_UP_HEARTBEATS || nextMs === undefined) continue;
     const deadlineMs = detector.deadline();
     detectionsMs += deadlineMs - sentMs;
     longestDetectionMs = Math.max(longestDetectionMs, deadlineMs - sentMs);
     // A heartbeat that is already stale on arrival does not end the current mistake, so no new mistake begins.
-    const goesOn = isSuspected && deadlineMs <= arrivedMs;
+    const isSameMistake = isSuspected && deadlineMs <= arrivedMs;
     isSuspected = nextMs > deadlineMs;
-    if (isSuspected && !goesOn) mistakes++;
+    if (isSuspected && !isSameMistake) mistakes++;
     if (isSuspected) suspectedMs += nextMs - Math.max(deadlineMs, arrivedMs);
     allMs += nextMs - arrivedMs;
   }
   return {
-    detectionMs: detectionsMs / (heartbeats.length - UNJUDGED - 1),
+    detectionMs: detectionsMs / (heartbeats.length - WARM_UP_HEARTBEATS - 1),
     longestDetectionMs,
     mistakesPerHour: (mistakes * HOUR_MS) / allMs,
     availability: 1 - suspectedMs / allMs,

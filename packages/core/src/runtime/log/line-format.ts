@@ -28,8 +28,8 @@ const levelColours = { error: "red", warn: "yellow", info: "green", debug: "gray
 export function textFormat(options: TextFormatOptions = {}): LineFormat {
   const { colour = false, stacks = false } = options;
   return ({ timeMs, level, message, fields }) => {
-    const word = level.toUpperCase().padEnd(5);
-    const shown = colour ? styleText(levelColours[level], word, { validateStream: false }) : word;
+    const label = level.toUpperCase().padEnd(5);
+    const shown = colour ? styleText(levelColours[level], label, { validateStream: false }) : label;
     let line = `${new Date(timeMs).toISOString()} ${shown} ${printable(redactUrlsIn(message))}`;
     let gap = "  ";
     for (const [name, value] of Object.entries(fields)) {

@@ -7,17 +7,17 @@ import { openLogFile } from "./log-file.ts";
 
 test("a full log file is rotated, the oldest is deleted, and lines go to the fallback if the disk fails", () => {
   const folder = mkdtempSync(join(tmpdir(), "vivarium-log-"));
-  const elsewhere: string[] = [];
+  const fallbackLines: string[] = [];
   const write = openLogFile({
     path: join(folder, "log"),
     maxBytes: 4,
     maxFiles: 2,
-    otherwise: (line) => elsewhere.push(line),
+    fallback: (line) => fallbackLines.push(line),
   });
   for (const letter of "abcdefg") write(`${letter}\n`);
   const files = readdirSync(folder).map((name) => [name, readFileSync(join(folder, name), "utf8")]);
   rmSync(folder, { recursive: true });
   assert.deepEqual(Object.fromEntries(files), { log: "g\n", "log.1": "e\nf\n", "log.2": "c\nd\n" });
   write("h\n");
-  assert.deepEqual(elsewhere, ["h\n"]);
+  assert.deepEqual(fallbackLines, ["h\n"]);
 });

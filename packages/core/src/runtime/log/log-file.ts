@@ -5,7 +5,7 @@ import { type LogRotation, needsRotation, rotationRenames } from "./log-rotation
 
 export interface LogFileOptions extends LogRotation {
   /** Receives the lines that cannot be written to the file. */
-  otherwise(line: string): void;
+  fallback(line: string): void;
 }
 
 /**
@@ -29,7 +29,7 @@ export function openLogFile(options: LogFileOptions): (line: string) => void {
       }
       appendFileSync(path, line, { mode: FileMode.file });
     } catch {
-      options.otherwise(line);
+      options.fallback(line);
     }
   };
 }

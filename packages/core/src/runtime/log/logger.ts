@@ -49,13 +49,13 @@ export interface LoggerOptions {
 
 export function createLogger(options: LoggerOptions): Logger {
   const { level: threshold = "info", now, write } = options;
-  const most = LogLevel[threshold];
-  const enabled = (level: LogLevel): boolean => LogLevel[level] <= most;
+  const maxLevel = LogLevel[threshold];
+  const enabled = (level: LogLevel): boolean => LogLevel[level] <= maxLevel;
 
-  const withFields = (own: LogFields): Logger => {
+  const withFields = (baseFields: LogFields): Logger => {
     const log = (level: LogLevel, message: string, fields: LogFields | undefined): void => {
       if (!enabled(level)) return;
-      write({ timeMs: now(), level, message, fields: fields === undefined ? own : { ...own, ...fields } });
+      write({ timeMs: now(), level, message, fields: fields === undefined ? baseFields : { ...baseFields, ...fields } });
     };
     return {
       error: (message, fields) => log("error", message, fields),
@@ -63,7 +63,7 @@ export function createLogger(options: LoggerOptions): Logger {
       info: (message, fields) => log("info", message, fields),
       debug: (message, fields) => log("debug", message, fields),
       enabled,
-      child: (fields) => withFields({ ...own, ...fields }),
+      child: (fields) => withFields({ ...baseFields, ...fields }),
     };
   };
   return withFields({});

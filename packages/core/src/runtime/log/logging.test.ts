@@ -69,13 +69,13 @@ test("the stacks option adds an error's stack on the same line", () => {
 });
 
 test("no value can break a line or reach the terminal as a control sequence", () => {
-  const nasty = "a\nb\u001b[31m\u0085\u2028\u202e";
+  const hostile = "a\nb\u001b[31m\u0085\u2028\u202e";
   for (const format of [textFormat(), jsonFormat]) {
-    const line = format(record({ path: nasty, error: new Error(nasty), list: [nasty] }, nasty));
+    const line = format(record({ path: hostile, error: new Error(hostile), list: [hostile] }, hostile));
     assert.equal(line.split("\n").length, 2, line);
     assert.ok(!line.includes("\u001b"), line);
   }
-  assert.doesNotMatch(textFormat()(record({ path: nasty }, nasty)).trimEnd(), /[\p{Cc}\p{Cf}\u2028]/u);
+  assert.doesNotMatch(textFormat()(record({ path: hostile }, hostile)).trimEnd(), /[\p{Cc}\p{Cf}\u2028]/u);
 });
 
 test("JSON lines preserve values and tolerate circular ones", () => {

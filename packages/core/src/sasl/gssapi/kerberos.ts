@@ -23,7 +23,7 @@ const SERVICE_AT_HOST = bytesOf([0x2a, 0x86, 0x48, 0x86, 0xf7, 0x12, 1, 2, 1, 4]
 
 const INITIATE = 1;
 const ACCEPT = 2;
-const FOR_EVER = 0xffffffff;
+const INDEFINITE = 0xffffffff;
 const CONTINUE_NEEDED = 1;
 /** Requests mutual authentication, replay detection, sequence checking and integrity. */
 const FLAGS = 2 | 4 | 8 | 32;
@@ -107,20 +107,20 @@ const input = (bytes: Uint8Array) => ({ length: bytes.length, value: bytes });
  */
 function check(library: Library, call: (minor: [number]) => number): number {
   const minor: [number] = [0];
-  return judge(library, call(minor), minor[0]);
+  return checkStatus(library, call(minor), minor[0]);
 }
 
 /** Like {@link check}, but on a worker thread, for calls that may block. */
-async function checkLater(library: Library, call: Library["initiate"], values: readonly unknown[]): Promise<number> {
+async function checkAsync(library: Library, call: Library["initiate"], values: readonly unknown[]): Promise<number> {
   const minor: [number] = [0];
   const major = await new Promise<number>((resolve, reject) => {
     const done = (error: Error | null, status: number) => (error === null ? resolve(status) : reject(error));
     call.async(minor, ...values, done);
   });
-  return judge(library, major, minor[0]);
+  return checkStatus(library, major, minor[0]);
 }
 
-function judge(library: Library, major: number, minor: number): number {
+function checkStatus(library: Library, major: number, minor: number): number {
   if ((major & ERRORS) === 0) return major;
   const general = describe(library, major, BY_GSS);
   const exact = minor === 0 ? "" : describe(library, minor, BY_KERBEROS);
@@ -130,11 +130,11 @@ function judge(library: Library, major: number, minor: number): number {
 function describe(library: Library, status: number, by: number | undefined): string {
   const text = [{}];
   if (library.displayStatus([0], status, by, null, [0], text) !== 0) return "";
-  return Buffer.from(take(library, text)).toString("utf8");
+  return Buffer.from(copyAndRelease(library, text)).toString("utf8");
 }
 
 /** Copies a buffer that the library allocated, and releases it. */
-function take(library: Library, given: unknown[]): Uint8Array {
+function copyAndRelease(library: Library, given: unknown[]): Uint8Array {
   const { length, value } = given[0] as { length: number | bigint; value: unknown };
   const size = Number(length);
   const bytes = size === 0 ? new Uint8Array(0) : Uint8Array.from(library.ffi.decode(value, "uint8_t", size));
@@ -155,14 +155,14 @@ class Context {
     const { library } = this;
     const wrapped = [{}];
     check(library, (minor) => library.wrap(minor, this.handle[0], 0, 0, input(bytes), null, wrapped));
-    return take(library, wrapped);
+    return copyAndRelease(library, wrapped);
   }
 
   unwrap(bytes: Uint8Array): Uint8Array {
     const { library } = this;
     const plain = [{}];
     check(library, (minor) => library.unwrap(minor, this.handle[0], input(bytes), plain, null, null));
-    return take(library, plain);
+    return copyAndRelease(library, plain);
   }
 
   protected releaseContext(): void {
@@ -179,8 +179,8 @@ class Acceptor extends Context implements GssContext<GssStep> {
     const name = principal === undefined ? null : nameOf(library, principal, PRINCIPAL);
     const credential = [null];
     try {
-      const [store, mine] = [storeOf(settings), credential];
-      check(library, (minor) => library.acquire(minor, name, FOR_EVER, null, ACCEPT, store, mine, null, null));
+      const [store, acquired] = [storeOf(settings), credential];
+      check(library, (minor) => library.acquire(minor, name, INDEFINITE, null, ACCEPT, store, acquired, null, null));
     } finally {
       if (name !== null) library.releaseName([0], [name]);
     }
@@ -189,17 +189,17 @@ class Acceptor extends Context implements GssContext<GssStep> {
 
   step(token: Uint8Array): GssStep {
     const { library, handle } = this;
-    const answer = [{}];
+    const outputToken = [{}];
     const status = check(library, (minor) =>
-      library.accept(minor, handle, this.#credential, input(token), null, this.#client, null, answer, null, null, null),
+      library.accept(minor, handle, this.#credential, input(token), null, this.#client, null, outputToken, null, null, null),
     );
-    return { token: take(library, answer), isEstablished: status !== CONTINUE_NEEDED };
+    return { token: copyAndRelease(library, outputToken), isEstablished: status !== CONTINUE_NEEDED };
   }
 
   initiator(): string {
     const text = [{}];
     check(this.library, (minor) => this.library.displayName(minor, this.#client[0], text, [null]));
-    return Buffer.from(take(this.library, text)).toString("utf8");
+    return Buffer.from(copyAndRelease(this.library, text)).toString("utf8");
   }
 
   release(): void {
@@ -229,8 +229,8 @@ class Initiator extends Context implements GssContext<Promise<GssStep>> {
   async step(token: Uint8Array): Promise<GssStep> {
     const { library, handle } = this;
     if (this.#credential[0] === null) await this.#acquire();
-    const [credential, target, heard, answer] = [this.#credential[0], this.#names[0], input(token), [{}]];
-    const major = await checkLater(library, library.initiate, [
+    const [credential, target, inputToken, outputToken] = [this.#credential[0], this.#names[0], input(token), [{}]];
+    const major = await checkAsync(library, library.initiate, [
       credential,
       handle,
       target,
@@ -238,13 +238,13 @@ class Initiator extends Context implements GssContext<Promise<GssStep>> {
       FLAGS,
       0,
       null,
-      heard,
+      inputToken,
       null,
-      answer,
+      outputToken,
       null,
       null,
     ]);
-    return { token: take(library, answer), isEstablished: major !== CONTINUE_NEEDED };
+    return { token: copyAndRelease(library, outputToken), isEstablished: major !== CONTINUE_NEEDED };
   }
 
   async #acquire(): Promise<void> {
@@ -252,8 +252,8 @@ class Initiator extends Context implements GssContext<Promise<GssStep>> {
     const { principal, settings, target } = this.#options;
     this.#names.push(nameOf(library, target.name, target.type));
     if (principal !== undefined) this.#names.push(nameOf(library, principal, PRINCIPAL));
-    const [own = null, store] = [this.#names[1], storeOf(settings)];
-    await checkLater(library, library.acquire, [own, FOR_EVER, null, INITIATE, store, this.#credential, null, null]);
+    const [clientName = null, store] = [this.#names[1], storeOf(settings)];
+    await checkAsync(library, library.acquire, [clientName, INDEFINITE, null, INITIATE, store, this.#credential, null, null]);
   }
 
   initiator(): string {

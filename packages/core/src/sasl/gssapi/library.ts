@@ -51,7 +51,7 @@ export async function loadLibrary() {
   const Settings = struct({ count: "uint32_t", elements: pointer(Setting) });
   const [bytes, oid, handle] = [pointer(Bytes), pointer(Oid), "void *"];
   const [number, newHandle, newBytes] = [out(pointer("uint32_t")), out(pointer("void *")), out(pointer(Bytes))];
-  const theirHandle = inout(pointer("void *"));
+  const inOutHandle = inout(pointer("void *"));
   /** Each function returns the major status and writes the minor status to its first argument. */
   const call = (name: string, ...types: koffi.TypeObject[] | unknown[]) =>
     library.func(name, "uint32_t", [number, ...types] as koffi.TypeObject[]);
@@ -74,7 +74,7 @@ export async function loadLibrary() {
     initiate: call(
       "gss_init_sec_context",
       handle,
-      theirHandle,
+      inOutHandle,
       handle,
       oid,
       "uint32_t",
@@ -88,7 +88,7 @@ export async function loadLibrary() {
     ),
     accept: call(
       "gss_accept_sec_context",
-      theirHandle,
+      inOutHandle,
       handle,
       bytes,
       handle,
@@ -102,9 +102,9 @@ export async function loadLibrary() {
     wrap: call("gss_wrap", handle, "int", "uint32_t", bytes, handle, newBytes),
     unwrap: call("gss_unwrap", handle, bytes, newBytes, handle, handle),
     releaseBytes: call("gss_release_buffer", inout(pointer(Bytes))),
-    releaseName: call("gss_release_name", theirHandle),
-    releaseCredential: call("gss_release_cred", theirHandle),
-    releaseContext: call("gss_delete_sec_context", theirHandle, handle),
+    releaseName: call("gss_release_name", inOutHandle),
+    releaseCredential: call("gss_release_cred", inOutHandle),
+    releaseContext: call("gss_delete_sec_context", inOutHandle, handle),
     defaultRealm: () => readDefaultRealm(ffi),
   };
 }
@@ -136,7 +136,7 @@ function readDefaultRealm(ffi: Koffi): string {
   const read = library.func("krb5_get_default_realm", "int", ["void *", ffi.out(ffi.pointer("char *"))]);
   const end = library.func("krb5_free_context", "void", ["void *"]);
   if (begin(context) !== 0) return "";
-  const isThere = read(context[0], realm) === 0;
+  const hasRealm = read(context[0], realm) === 0;
   end(context[0]);
-  return isThere ? (realm[0] ?? "") : "";
+  return hasRealm ? (realm[0] ?? "") : "";
 }

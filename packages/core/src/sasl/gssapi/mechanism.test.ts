@@ -10,7 +10,7 @@ const SEAL = 0x5e;
 const text = (token: Uint8Array | null) => Buffer.from(token ?? []).toString();
 
 /** A context that returns these tokens in order. The last one establishes the context. */
-class Pretended implements GssContext<GssStep> {
+class FakeContext implements GssContext<GssStep> {
   readonly #tokens: string[];
   released = 0;
 
@@ -20,9 +20,9 @@ class Pretended implements GssContext<GssStep> {
 
   step(token: Uint8Array): GssStep {
     if (text(token) === "wrong") throw new SaslError("Kerberos: Clock skew too great");
-    const said = this.#tokens.shift();
-    assert.ok(said !== undefined, "an established context takes no tokens");
-    return { token: Buffer.from(said), isEstablished: this.#tokens.length === 0 };
+    const nextToken = this.#tokens.shift();
+    assert.ok(nextToken !== undefined, "an established context takes no tokens");
+    return { token: Buffer.from(nextToken), isEstablished: this.#tokens.length === 0 };
   }
 
   wrap(bytes: Uint8Array): Uint8Array {
@@ -43,7 +43,7 @@ class Pretended implements GssContext<GssStep> {
   }
 }
 
-const later = (context: Pretended): GssContext<Promise<GssStep>> => ({
+const asAsync = (context: FakeContext): GssContext<Promise<GssStep>> => ({
   step: async (token) => context.step(token),
   wrap: (bytes) => context.wrap(bytes),
   unwrap: (bytes) => context.unwrap(bytes),
@@ -57,9 +57,9 @@ test("both sides authenticate, negotiate no security layer, and release their co
     [["ticket", ""], ["more", "proof"], 4],
     [["ticket"], [""], 2],
   ] as const) {
-    const own = new Pretended(...(tokens === 4 ? ["ticket", "again", ""] : ofClient));
-    const theirs = new Pretended(...ofServer);
-    const [client, server] = [new GssapiClient(later(own)), new GssapiServer(theirs)];
+    const clientContext = new FakeContext(...(tokens === 4 ? ["ticket", "again", ""] : ofClient));
+    const serverContext = new FakeContext(...ofServer);
+    const [client, server] = [new GssapiClient(asAsync(clientContext)), new GssapiServer(serverContext)];
     let token: Uint8Array | null = new Uint8Array(0);
     let count = 0;
     while (!client.isComplete) {
@@ -70,7 +70,7 @@ test("both sides authenticate, negotiate no security layer, and release their co
     assert.deepEqual([server.user, token, count], ["bob@REALM", null, tokens]);
     client.dispose();
     server.dispose();
-    assert.deepEqual([own.released, theirs.released], [1, 1]);
+    assert.deepEqual([clientContext.released, serverContext.released], [1, 1]);
   }
 });
 
@@ -83,19 +83,19 @@ test("every failure throws and releases the context", () => {
     [["ticket", "^\x01\0\0\0", ""], /after the exchange completed/],
   ];
   for (const [tokens, wanted] of cases) {
-    const context = new Pretended("");
+    const context = new FakeContext("");
     const server = new GssapiServer(context);
-    const say = () => {
+    const sendTokens = () => {
       for (const token of tokens) server.respond(Buffer.from(token));
     };
-    assert.throws(say, wanted);
+    assert.throws(sendTokens, wanted);
     assert.equal(context.released, 1, tokens.join());
   }
 });
 
 test("a client that is disposed during a step releases its context when the step finishes", async () => {
-  const context = new Pretended("ticket", "");
-  const client = new GssapiClient(later(context));
+  const context = new FakeContext("ticket", "");
+  const client = new GssapiClient(asAsync(context));
   const answer = client.respond(new Uint8Array(0));
   client.dispose();
   assert.equal(context.released, 0);
@@ -104,21 +104,21 @@ test("a client that is disposed during a step releases its context when the step
 });
 
 test("the server refuses a truncated choice of security layer", () => {
-  const server = new GssapiServer(new Pretended(""));
+  const server = new GssapiServer(new FakeContext(""));
   server.respond(Buffer.from("ticket"));
   assert.throws(() => server.respond(Uint8Array.of(SEAL, 1)), /security layer/);
   assert.equal(server.user, undefined);
 });
 
 test("the client refuses a server that insists on a security layer", async () => {
-  const client = new GssapiClient(later(new Pretended("ticket")));
+  const client = new GssapiClient(asAsync(new FakeContext("ticket")));
   await client.respond(new Uint8Array(0));
   await assert.rejects(client.respond(Uint8Array.of(SEAL, 4, 0, 0, 0)), /security layer/);
   assert.equal(client.isComplete, false);
 });
 
 test("the server ignores the authorization ID that a client asks for (CVE-2026-100252)", () => {
-  const server = new GssapiServer(new Pretended(""));
+  const server = new GssapiServer(new FakeContext(""));
   server.respond(Buffer.from("ticket"));
   server.respond(Uint8Array.of(SEAL, 1, 0, 0, 0, ...Buffer.from("super")));
   assert.equal(server.user, "bob@REALM");

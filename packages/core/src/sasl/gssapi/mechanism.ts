@@ -101,7 +101,7 @@ export class GssapiClient implements SaslClient {
   #isComplete = false;
   /** True while a step runs on another thread. The context must not be released until it finishes. */
   #isBusy = false;
-  #isOver = false;
+  #isFinished = false;
   #isReleased = false;
 
   constructor(context: GssContext<Promise<GssStep>>) {
@@ -116,14 +116,14 @@ export class GssapiClient implements SaslClient {
     this.#isBusy = true;
     try {
       const answer = this.#isEstablished ? this.#choose(token) : await this.#establish(token);
-      this.#isOver ||= this.#isComplete;
+      this.#isFinished ||= this.#isComplete;
       return answer;
     } catch (error) {
-      this.#isOver = true;
+      this.#isFinished = true;
       throw error;
     } finally {
       this.#isBusy = false;
-      if (this.#isOver) this.dispose();
+      if (this.#isFinished) this.dispose();
     }
   }
 
@@ -142,7 +142,7 @@ export class GssapiClient implements SaslClient {
   }
 
   dispose(): void {
-    this.#isOver = true;
+    this.#isFinished = true;
     if (this.#isBusy || this.#isReleased) return;
     this.#isReleased = true;
     this.#context.release();

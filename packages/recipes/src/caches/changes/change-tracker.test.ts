@@ -5,11 +5,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { NodeEvent } from "@vivarium/client";
-import { ChangeTracker, type Standing } from "./change-tracker.ts";
+import { ChangeTracker, type NodeZxids } from "./change-tracker.ts";
 import type { NodeChange } from "./differences.ts";
 
 /** A small seeded random number generator, so that failures are reproducible. */
-function dice(seed: number): (below: number) => number {
+function createRng(seed: number): (below: number) => number {
   let state = seed;
   return (below) => {
     state = (Math.imul(state, 1103515245) + 12345) >>> 0;
@@ -18,7 +18,7 @@ function dice(seed: number): (below: number) => number {
 }
 
 class Tree {
-  readonly nodes = new Map<string, Standing>();
+  readonly nodes = new Map<string, NodeZxids>();
   zxid = 100;
 
   step(int: (below: number) => number): NodeEvent & { zxid: number } {
@@ -50,7 +50,7 @@ function apply(view: Set<string>, changes: readonly NodeChange[], seed: number):
 
 test("overlapping events and reads reproduce the tree without duplicate changes", () => {
   for (let seed = 1; seed <= 2000; seed++) {
-    const int = dice(seed);
+    const int = createRng(seed);
     const tree = new Tree();
     const tracker = new ChangeTracker();
     const view = new Set<string>();
@@ -59,7 +59,7 @@ test("overlapping events and reads reproduce the tree without duplicate changes"
       for (let left = int(6); left > 0; left--) tree.step(int);
       // Each node is read at a different time, while events arrive.
       const events: (NodeEvent & { zxid: number })[] = [];
-      const found = new Map<string, Standing>();
+      const found = new Map<string, NodeZxids>();
       for (let at = 0; at < 4; at++) {
         for (let left = int(3); left > 0; left--) events.push(tree.step(int));
         const node = tree.nodes.get(`/${at}`);
@@ -78,7 +78,7 @@ test("overlapping events and reads reproduce the tree without duplicate changes"
 });
 
 test("resuming from a zxid reports the later changes and the possible gaps", () => {
-  const found = new Map<string, Standing>([
+  const found = new Map<string, NodeZxids>([
     ["/a", { czxid: 1, mzxid: 1, pzxid: 9 }],
     ["/a/old", { czxid: 3, mzxid: 3, pzxid: 3 }],
     ["/a/new", { czxid: 8, mzxid: 9, pzxid: 8 }],

@@ -1,8 +1,8 @@
 import type { NodeEvent, Stat } from "@vivarium/client";
-import { byZxid, differences, foundOut, type NodeChange, type Reading } from "./differences.ts";
+import { byZxid, differences, inferredChange, type NodeChange, type ZxidIndex } from "./differences.ts";
 
 /** Reports that children of `path` may have been deleted after `zxid`, and that their names cannot be determined. */
-export interface Gap {
+export interface ChangeGap {
   /** Identifies the event as a gap. */
   readonly type: "gap";
   /** The parent whose children may have been deleted. */
@@ -11,13 +11,13 @@ export interface Gap {
   readonly zxid: number;
 }
 
-interface Known {
+interface ReportedZxids {
   czxid: number;
   mzxid: number;
 }
 
 /** The zxids that a scan records for a node. */
-export type Standing = Pick<Stat, "czxid" | "mzxid" | "pzxid">;
+export type NodeZxids = Pick<Stat, "czxid" | "mzxid" | "pzxid">;
 
 /**
  * Derives the changes below a path from two overlapping sources: ordered watch events, and full scans of the subtree
@@ -27,25 +27,25 @@ export type Standing = Pick<Stat, "czxid" | "mzxid" | "pzxid">;
  * deleted and re-created. It performs no I/O.
  */
 export class ChangeTracker {
-  readonly #nodes = new Map<string, Known>();
+  readonly #nodes = new Map<string, ReportedZxids>();
 
   /** Records the initial scan without reporting changes. */
-  begin(found: ReadonlyMap<string, Standing>): void {
+  begin(found: ReadonlyMap<string, NodeZxids>): void {
     for (const [path, { czxid, mzxid }] of found) this.#nodes.set(path, { czxid, mzxid });
   }
 
   /**
    * Records the initial scan and reports the changes after `since`. With `since` 0, every node is reported as created.
    */
-  beginSince(root: string, found: ReadonlyMap<string, Standing>, since: number): (NodeChange | Gap)[] {
+  beginSince(root: string, found: ReadonlyMap<string, NodeZxids>, since: number): (NodeChange | ChangeGap)[] {
     this.begin(found);
     const changes: NodeChange[] = [];
-    const gaps: Gap[] = [];
+    const gaps: ChangeGap[] = [];
     if (since > 0 && found.size === 0) gaps.push({ type: "gap", path: root, zxid: since });
     for (const [path, { czxid, mzxid, pzxid }] of found) {
-      if (since === 0 || czxid > since) changes.push(foundOut("created", path, czxid));
+      if (since === 0 || czxid > since) changes.push(inferredChange("created", path, czxid));
       else {
-        if (mzxid > since) changes.push(foundOut("dataChanged", path, mzxid));
+        if (mzxid > since) changes.push(inferredChange("dataChanged", path, mzxid));
         if (pzxid > since) gaps.push({ type: "gap", path, zxid: since });
       }
     }
@@ -61,7 +61,7 @@ export class ChangeTracker {
         if (known !== undefined && known.czxid >= zxid) return [];
         this.#nodes.set(path, { czxid: zxid, mzxid: zxid });
         const created = { ...change, type } as const;
-        return known === undefined ? [created] : [foundOut("deleted", path, null), created];
+        return known === undefined ? [created] : [inferredChange("deleted", path, null), created];
       }
       case "dataChanged":
         if (known === undefined || known.mzxid >= zxid) return [];
@@ -77,15 +77,15 @@ export class ChangeTracker {
   }
 
   /** Compares a new full scan with the known state. The result is ordered as by `differences`. */
-  compare(found: ReadonlyMap<string, Standing>): NodeChange[] {
-    const changes = differences(readingOf(this.#nodes), readingOf(found));
+  compare(found: ReadonlyMap<string, NodeZxids>): NodeChange[] {
+    const changes = differences(indexOf(this.#nodes), indexOf(found));
     this.#nodes.clear();
     this.begin(found);
     return changes;
   }
 }
 
-const readingOf = (nodes: ReadonlyMap<string, Known>): Reading => ({
+const indexOf = (nodes: ReadonlyMap<string, ReportedZxids>): ZxidIndex => ({
   paths: () => nodes.keys(),
   czxid: (path) => nodes.get(path)?.czxid ?? 0,
   mzxid: (path) => nodes.get(path)?.mzxid ?? 0,

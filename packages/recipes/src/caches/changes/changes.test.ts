@@ -1,21 +1,21 @@
 import assert from "node:assert/strict";
 import { SessionExpiredError } from "@vivarium/client";
-import { type Change, changes } from "../index.ts";
+import { type ChangeEvent, changes } from "../index.ts";
 import { cacheTest } from "../testing/cache-test.ts";
 
-const text = (change: Change): string =>
+const text = (change: ChangeEvent): string =>
   change.type === "caughtUp"
     ? "caughtUp"
     : `${change.type} ${change.path}${"observed" in change && !change.observed ? " ?" : ""}`;
 
 /** Collects until the iteration ends. */
-function collect(source: AsyncIterable<Change>): { heard: Change[]; ended: Promise<void> } {
-  const heard: Change[] = [];
+function collect(source: AsyncIterable<ChangeEvent>): { received: ChangeEvent[]; ended: Promise<void> } {
+  const received: ChangeEvent[] = [];
   const ended = (async () => {
-    for await (const change of source) heard.push(change);
+    for await (const change of source) received.push(change);
   })();
   ended.catch(() => undefined);
-  return { heard, ended };
+  return { received, ended };
 }
 
 cacheTest(
@@ -25,12 +25,12 @@ cacheTest(
     for (const name of ["kept", "set", "gone", "again"]) await zk.create(`/c/${name}`);
     const listener = await connect();
     const controller = new AbortController();
-    const { heard, ended } = collect(changes(listener, "/c", { signal: controller.signal }));
+    const { received, ended } = collect(changes(listener, "/c", { signal: controller.signal }));
     await advance();
     await zk.setData("/c/kept", "1");
     await zk.create("/c/live");
     await advance();
-    assert.deepEqual(heard.splice(0).map(text), ["caughtUp", "dataChanged /c/kept", "created /c/live"]);
+    assert.deepEqual(received.splice(0).map(text), ["caughtUp", "dataChanged /c/kept", "created /c/live"]);
     server.disconnect(listener);
     await zk.setData("/c/set", "1");
     await zk.delete("/c/gone");
@@ -38,8 +38,8 @@ cacheTest(
     await zk.create("/c/again");
     await zk.create("/c/new");
     await advance(2000);
-    assert.deepEqual(heard.map(text).slice(0, 2).sort(), ["deleted /c/again ?", "deleted /c/gone ?"]);
-    assert.deepEqual(heard.splice(0).map(text).slice(2), [
+    assert.deepEqual(received.map(text).slice(0, 2).sort(), ["deleted /c/again ?", "deleted /c/gone ?"]);
+    assert.deepEqual(received.splice(0).map(text).slice(2), [
       "dataChanged /c/set ?",
       "created /c/again ?",
       "created /c/new ?",
@@ -47,7 +47,7 @@ cacheTest(
     ]);
     await zk.delete("/c/new");
     await advance();
-    assert.deepEqual(heard.map(text), ["deleted /c/new"]);
+    assert.deepEqual(received.map(text), ["deleted /c/new"]);
     controller.abort();
     await ended;
     await advance();
@@ -57,23 +57,23 @@ cacheTest(
 
 cacheTest("iteration resumes after session renewal and from a saved zxid", async ({ server, zk, connect, advance }) => {
   const first = await connect({ renewSession: true });
-  const { heard, ended } = collect(changes(first, "/c", { since: 0 }));
+  const { received, ended } = collect(changes(first, "/c", { since: 0 }));
   await advance();
   await zk.create("/c");
   await zk.create("/c/a");
   await advance();
-  assert.deepEqual(heard.splice(0).map(text), ["caughtUp", "created /c", "created /c/a"]);
+  assert.deepEqual(received.splice(0).map(text), ["caughtUp", "created /c", "created /c/a"]);
   await server.expireSession(first);
   await zk.delete("/c/a");
   await advance(5000);
-  assert.deepEqual(heard.map(text), ["deleted /c/a ?", "caughtUp"]);
-  const since = heard.at(-1)?.zxid ?? 0;
+  assert.deepEqual(received.map(text), ["deleted /c/a ?", "caughtUp"]);
+  const since = received.at(-1)?.zxid ?? 0;
   await first.close();
   await ended;
   await zk.create("/c/b");
   const second = collect(changes(zk, "/c", { since }));
   await advance();
-  assert.deepEqual(second.heard.map(text), ["gap /c", "created /c/b ?", "caughtUp"]);
+  assert.deepEqual(second.received.map(text), ["gap /c", "created /c/b ?", "caughtUp"]);
   await server.expireSession(zk);
   await assert.rejects(server.advanceUntil(second.ended), SessionExpiredError);
 });

@@ -1,6 +1,6 @@
 import { AbortError, childPath, type Stat, type WatchEvent, type ZooKeeper } from "@vivarium/client";
-import { FOREVER, persistIfThere } from "@vivarium/client/internal";
-import { ChangeTracker, type Gap } from "./change-tracker.ts";
+import { NO_TIMEOUT, retryIgnoringNoNode } from "@vivarium/client/internal";
+import { ChangeTracker, type ChangeGap } from "./change-tracker.ts";
 import type { NodeChange } from "./differences.ts";
 
 /** Reports that all changes up to `zxid` have been delivered. */
@@ -14,7 +14,7 @@ export interface CaughtUp {
 }
 
 /** An event yielded by {@link changes}. */
-export type Change = NodeChange | Gap | CaughtUp;
+export type ChangeEvent = NodeChange | ChangeGap | CaughtUp;
 
 /** Options for {@link changes}. */
 export interface ChangesOptions {
@@ -49,7 +49,7 @@ export async function* changes(
   zk: ZooKeeper,
   path: string,
   { since, signal }: ChangesOptions = {},
-): AsyncGenerator<Change, void, undefined> {
+): AsyncGenerator<ChangeEvent, void, undefined> {
   const watch = await zk
     .addWatch(path, { recursive: true, ...(signal === undefined ? {} : { signal }) })
     .catch((error) => {
@@ -78,7 +78,7 @@ export async function* changes(
         }
         if (event.done === true) return;
         next = watch.next();
-        if (!isExact(event.value)) break;
+        if (!hasZxid(event.value)) break;
         zxid = Math.max(zxid, event.value.zxid);
         yield* tracker.observe(event.value);
       }
@@ -89,7 +89,7 @@ export async function* changes(
 }
 
 /** Whether the event has a zxid. Servers before 3.9 send none, which requires a rescan, as a gap does. */
-function isExact(event: WatchEvent): event is Exclude<WatchEvent, { type: "gap" }> & { zxid: number } {
+function hasZxid(event: WatchEvent): event is Exclude<WatchEvent, { type: "gap" }> & { zxid: number } {
   return event.type !== "gap" && event.zxid !== null;
 }
 
@@ -107,7 +107,7 @@ async function readSubtree(zk: ZooKeeper, path: string): Promise<Map<string, Sta
     const below: string[] = [];
     for (let at = 0; at < level.length; at += MAX_IN_FLIGHT) {
       const some = level.slice(at, at + MAX_IN_FLIGHT);
-      const nodes = await Promise.all(some.map((each) => persistIfThere(() => zk.getChildren(each, FOREVER))));
+      const nodes = await Promise.all(some.map((each) => retryIgnoringNoNode(() => zk.getChildren(each, NO_TIMEOUT))));
       for (const [index, node] of nodes.entries()) {
         if (node === null) continue;
         const each = some[index] as string;

@@ -14,7 +14,7 @@ export interface NodeChange {
 }
 
 /** The czxid and mzxid of each node in a scan. */
-export interface Reading {
+export interface ZxidIndex {
   paths(): Iterable<string>;
   /** 0 when there is no such node. */
   czxid(path: string): number;
@@ -28,21 +28,21 @@ export interface Reading {
  * Nodes are compared by czxid and mzxid. A re-created node is thus reported as deleted and created, even if its version
  * is unchanged.
  */
-export function differences(before: Reading, now: Reading): NodeChange[] {
+export function differences(before: ZxidIndex, now: ZxidIndex): NodeChange[] {
   const deleted: NodeChange[] = [];
   const others: NodeChange[] = [];
   for (const path of before.paths()) {
-    if (before.czxid(path) !== now.czxid(path)) deleted.push(foundOut("deleted", path, null));
+    if (before.czxid(path) !== now.czxid(path)) deleted.push(inferredChange("deleted", path, null));
   }
   for (const path of now.paths()) {
-    if (before.czxid(path) !== now.czxid(path)) others.push(foundOut("created", path, now.czxid(path)));
-    else if (before.mzxid(path) !== now.mzxid(path)) others.push(foundOut("dataChanged", path, now.mzxid(path)));
+    if (before.czxid(path) !== now.czxid(path)) others.push(inferredChange("created", path, now.czxid(path)));
+    else if (before.mzxid(path) !== now.mzxid(path)) others.push(inferredChange("dataChanged", path, now.mzxid(path)));
   }
   deleted.sort((a, b) => b.path.length - a.path.length);
   return [...deleted, ...others.sort(byZxid)];
 }
 
-export function foundOut(type: NodeChange["type"], path: string, zxid: number | null): NodeChange {
+export function inferredChange(type: NodeChange["type"], path: string, zxid: number | null): NodeChange {
   return { type, path, zxid, observed: false };
 }
 

@@ -3,11 +3,11 @@ import { setTimeout as wait } from "node:timers/promises";
 import { ClientConnection, type ServerInService } from "../../service/index.ts";
 import { Entries } from "../json.ts";
 import {
-  type Answer,
-  type Asked,
+  type CommandResponse,
+  type CommandContext,
   CHANGES_COUNTERS,
   type Command,
-  refused,
+  errorResponse,
   SHOWS_SESSIONS,
   SHOWS_STATUS,
 } from "./command.ts";
@@ -22,7 +22,7 @@ export const clientCommands: readonly Command[] = [
     names: ["connection_stat_reset", "crst"],
     access: CHANGES_COUNTERS,
     run(server) {
-      for (const { figures } of server.listener.connections()) figures.reset();
+      for (const { stats } of server.listener.connections()) stats.reset();
       return {};
     },
   },
@@ -40,14 +40,14 @@ export const clientCommands: readonly Command[] = [
     names: ["watches", "wchc"],
     access: SHOWS_SESSIONS,
     run: ({ tree }) => ({
-      session_id_to_watched_paths: mapped(tree.watches.data.byWatcher(), ([who, paths]) => [sessionOf(who), paths]),
+      session_id_to_watched_paths: mapped(tree.watches.data.byWatcher(), ([watcher, paths]) => [sessionOf(watcher), paths]),
     }),
   },
   {
     names: ["watches_by_path", "wchp"],
     access: SHOWS_SESSIONS,
     run: ({ tree }) => ({
-      path_to_session_ids: mapped(tree.watches.data.byPath(), ([path, who]) => [path, [...who].map(sessionOf)]),
+      path_to_session_ids: mapped(tree.watches.data.byPath(), ([path, watcher]) => [path, [...watcher].map(sessionOf)]),
     }),
   },
   {
@@ -67,26 +67,26 @@ export const clientCommands: readonly Command[] = [
 ];
 
 /** How long to wait for the closeSession transaction to commit. */
-const END_WITHIN_MS = 5000;
-const END_LOOK_MS = 5;
+const CLOSE_TIMEOUT_MS = 5000;
+const CLOSE_POLL_MS = 5;
 
 /**
  * Closes a session, whichever server it is connected to, which deletes its ephemeral nodes. Apache ZooKeeper has no
  * such command.
  */
-async function closeSession(server: ServerInService, { query }: Asked): Promise<Answer> {
+async function closeSession(server: ServerInService, { query }: CommandContext): Promise<CommandResponse> {
   const text = query.get("id") ?? "";
   if (!/^0x[0-9a-f]{1,16}$/i.test(text))
-    return refused(400, "missing or invalid session ID: pass it as `cons` prints it, such as ?id=0x1000a3c5f2b0000");
+    return errorResponse(400, "missing or invalid session ID: pass it as `cons` prints it, such as ?id=0x1000a3c5f2b0000");
   const id = BigInt.asIntN(64, BigInt(text));
-  if (!server.tree.sessions.has(id)) return refused(404, `session ${text} does not exist`);
+  if (!server.tree.sessions.has(id)) return errorResponse(404, `session ${text} does not exist`);
   server.logger.warn("closing a session for the admin command close_session", { session: text });
   server.closeSession(id);
-  const deadlineMs = performance.now() + END_WITHIN_MS;
+  const deadlineMs = performance.now() + CLOSE_TIMEOUT_MS;
   while (server.tree.sessions.has(id)) {
     if (performance.now() > deadlineMs)
-      return refused(504, `timed out closing session ${text}; check that the ensemble has a quorum`);
-    await wait(END_LOOK_MS);
+      return errorResponse(504, `timed out closing session ${text}; check that the ensemble has a quorum`);
+    await wait(CLOSE_POLL_MS);
   }
   return { data: { session_id: id } };
 }
@@ -94,27 +94,27 @@ async function closeSession(server: ServerInService, { query }: Asked): Promise<
 /** Yields the details of each connection for the `connections` command, or the brief form for `stats`. */
 export function* connections({ listener }: ServerInService, { brief }: { brief: boolean }) {
   for (const connection of listener.connections()) {
-    const { figures, intake, session } = connection;
-    const about = {
+    const { stats, receiveBuffer, session } = connection;
+    const summary = {
       remote_socket_address: connection.peer,
-      interest_ops: connection.isRead ? 1 : 0,
-      outstanding_requests: intake.outstanding,
-      packets_received: figures.received,
-      packets_sent: figures.sent,
+      interest_ops: connection.isReading ? 1 : 0,
+      outstanding_requests: receiveBuffer.outstanding,
+      packets_received: stats.received,
+      packets_sent: stats.sent,
     };
-    if (brief || session === null) yield about;
+    if (brief || session === null) yield summary;
     else {
-      const { last, latency } = figures;
+      const { last, latency } = stats;
       yield {
-        ...about,
+        ...summary,
         session_id: session.id,
         last_operation: last.op,
-        established: figures.establishedMs,
+        established: stats.establishedMs,
         session_timeout: session.timeoutMs,
         last_cxid: last.cxid,
         last_zxid: last.zxid,
         last_response_time: Math.floor(last.responseMs),
-        last_latency: Math.floor(figures.lastLatencyMs),
+        last_latency: Math.floor(stats.lastLatencyMs),
         min_latency: Math.floor(latency.min),
         avg_latency: Math.floor(latency.average),
         max_latency: Math.floor(latency.max),

@@ -1,13 +1,13 @@
 /** The request and the server state that an admin command runs with. */
 
 import type { Id } from "@vivarium/core/protocol";
-import type { RunningServer, ServerFacts, ServerInService } from "../../service/index.ts";
+import type { RunningServer, ServerStatus, ServerInService } from "../../service/index.ts";
 import type { Traffic } from "../../traffic/index.ts";
 import type { RateLimit } from "../rate-limit.ts";
 
-export interface Asked {
+export interface CommandContext {
   readonly caller: Authorized;
-  readonly facts: ServerFacts;
+  readonly status: ServerStatus;
   readonly running: RunningServer;
   readonly traffic: Traffic | undefined;
   /** The query parameters. */
@@ -18,7 +18,7 @@ export interface Asked {
 }
 
 /** A command's response, for when it needs more than status 200 with JSON. */
-export interface Answer {
+export interface CommandResponse {
   readonly status?: number;
   readonly headers?: Readonly<Record<string, string>>;
   readonly data?: Data;
@@ -26,7 +26,7 @@ export interface Answer {
   readonly stream?: ReadableStream<Uint8Array> | Uint8Array<ArrayBuffer>;
 }
 
-export function refused(status: number, error: string | null): Answer {
+export function errorResponse(status: number, error: string | null): CommandResponse {
   return { status, data: { error } };
 }
 
@@ -66,7 +66,7 @@ export const SHOWS_STATUS: Access = { origin: "apache", exposes: "status", chang
 export const SHOWS_SESSIONS: Access = { origin: "apache", exposes: "sessions", changes: "nothing" };
 export const CHANGES_COUNTERS: Access = { origin: "apache", exposes: "nothing", changes: "counters" };
 
-interface Described {
+interface CommandDescription {
   /** The primary name, which the command list shows, followed by any aliases. */
   readonly names: readonly [string, ...string[]];
   readonly method?: "GET" | "POST";
@@ -74,21 +74,21 @@ interface Described {
 }
 
 /** A command that requires the server to be serving requests. */
-export interface ServerCommand extends Described {
+export interface ServerCommand extends CommandDescription {
   readonly always?: false;
-  run(server: ServerInService, asked: Asked): Data | Promise<Data>;
+  run(server: ServerInService, context: CommandContext): Data | Promise<Data>;
 }
 
 /** A command that is available in every server state. */
-export interface FreeCommand extends Described {
+export interface AlwaysAvailableCommand extends CommandDescription {
   readonly always: true;
-  run(asked: Asked): Data | Promise<Data>;
+  run(context: CommandContext): Data | Promise<Data>;
 }
 
 /** A command that sets its own status, headers or binary body. */
-export interface RichCommand extends Described {
+export interface CustomResponseCommand extends CommandDescription {
   readonly always?: false;
-  respond(server: ServerInService, asked: Asked): Answer | Promise<Answer>;
+  respond(server: ServerInService, context: CommandContext): CommandResponse | Promise<CommandResponse>;
 }
 
-export type Command = ServerCommand | FreeCommand | RichCommand;
+export type Command = ServerCommand | AlwaysAvailableCommand | CustomResponseCommand;

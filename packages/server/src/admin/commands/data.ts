@@ -4,7 +4,7 @@ import { stat } from "node:fs/promises";
 import { Readable } from "node:stream";
 import { zxidHex } from "@vivarium/core/protocol";
 import type { ServerInService } from "../../service/index.ts";
-import { type Answer, type Asked, type Command, refused } from "./command.ts";
+import { type CommandResponse, type CommandContext, type Command, errorResponse } from "./command.ts";
 
 export const dataCommands: readonly Command[] = [
   { names: ["snapshot", "snap"], access: { origin: "apache", exposes: "data", changes: "nothing" }, respond: snapshot },
@@ -22,67 +22,67 @@ export const dataCommands: readonly Command[] = [
   },
 ];
 
-const MAX_JSON_LETTERS = 4096;
+const MAX_JSON_CHARACTERS = 4096;
 
 const NO_ZXID = "snapshots have no zxid: set serializeLastProcessedZxid.enabled=true";
 
-const MEMBER =
+const NOT_STANDALONE =
   "cannot restore a single member of an ensemble, because its leader would resynchronize it: restore a standalone server, and start all members on copies of its data";
 
 /** Takes a snapshot and streams the file. With `?streaming=false`, only writes it to disk. */
-async function snapshot({ config, stats, logger }: ServerInService, asked: Asked): Promise<Answer> {
-  if (!config.serializeLastProcessedZxid) return refused(500, NO_ZXID);
-  if (!asked.limits.snapshot.admits(performance.now())) {
+async function snapshot({ config, stats, logger }: ServerInService, request: CommandContext): Promise<CommandResponse> {
+  if (!config.serializeLastProcessedZxid) return errorResponse(500, NO_ZXID);
+  if (!request.limits.snapshot.admits(performance.now())) {
     stats.snapshotsRefused++;
-    return refused(429, null);
+    return errorResponse(429, null);
   }
   try {
-    const file = await asked.facts.takeSnapshot();
+    const file = await request.status.takeSnapshot();
     if (file === null) throw new Error("the server's role changed during the snapshot; try again");
     const { size } = await stat(file.path);
     const headers = { last_zxid: `0x${zxidHex(file.zxid)}`, snapshot_size: String(size) };
-    if (asked.query.get("streaming")?.toLowerCase() === "false") return { headers };
+    if (request.query.get("streaming")?.toLowerCase() === "false") return { headers };
     const stream = Readable.toWeb(createReadStream(file.path)) as ReadableStream<Uint8Array>;
     return { headers: { ...headers, "content-length": String(size) }, stream };
   } catch (error) {
     stats.snapshotErrors++;
     logger.warn("the admin command snapshot failed", { problem: (error as Error).message });
-    return refused(500, (error as Error).message);
+    return errorResponse(500, (error as Error).message);
   }
 }
 
 /** Replaces all data with the snapshot in the request body. */
-async function restore({ config, stats, logger, clock }: ServerInService, asked: Asked): Promise<Answer> {
-  if (!config.serializeLastProcessedZxid) return refused(500, NO_ZXID);
-  if (asked.body === null) return refused(400, "the snapshot is missing: send it as the body of the request");
-  if (asked.running.restore === undefined) return refused(500, MEMBER);
-  if (!asked.limits.restore.admits(performance.now())) {
+async function restore({ config, stats, logger, clock }: ServerInService, request: CommandContext): Promise<CommandResponse> {
+  if (!config.serializeLastProcessedZxid) return errorResponse(500, NO_ZXID);
+  if (request.body === null) return errorResponse(400, "the snapshot is missing: send it as the body of the request");
+  if (request.running.restore === undefined) return errorResponse(500, NOT_STANDALONE);
+  if (!request.limits.restore.admits(performance.now())) {
     stats.restoresRefused++;
-    return refused(429, null);
+    return errorResponse(429, null);
   }
   const startMs = clock.monotonicMs();
   try {
-    const zxid = await asked.running.restore(asked.body);
+    const zxid = await request.running.restore(request.body);
     stats.restores.add(clock.monotonicMs() - startMs);
     logger.warn("restored a snapshot, replacing all data", { zxid: `0x${zxidHex(zxid)}` });
     return { data: { last_zxid: zxid } };
   } catch (error) {
     stats.restoreErrors++;
     logger.warn("the admin command restore failed", { problem: (error as Error).message });
-    return refused(500, (error as Error).message);
+    return errorResponse(500, (error as Error).message);
   }
 }
 
 /** Closes each connection with the given probability, in percent. The clients reconnect, possibly to another server. */
-async function shed({ listener, logger }: ServerInService, { body }: Asked): Promise<Answer> {
-  if (body === null) return refused(400, "Request body is required");
+async function shed({ listener, logger }: ServerInService, { body }: CommandContext): Promise<CommandResponse> {
+  if (body === null) return errorResponse(400, "Request body is required");
   let json = "";
   for await (const chunk of body) {
     json += Buffer.from(chunk).toString();
-    if (json.length > MAX_JSON_LETTERS) return refused(413, 'Request body is too long: send {"percentage": 10}');
+    if (json.length > MAX_JSON_CHARACTERS) return errorResponse(413, 'Request body is too long: send {"percentage": 10}');
   }
   const percentage = percentageIn(json);
-  if (typeof percentage === "string") return refused(400, percentage);
+  if (typeof percentage === "string") return errorResponse(400, percentage);
   let count = 0;
   for (const connection of [...listener.connections()]) {
     if (Math.random() * 100 >= percentage) continue;
@@ -96,14 +96,14 @@ async function shed({ listener, logger }: ServerInService, { body }: Asked): Pro
 
 /** Parses a body such as `{"percentage": 10}`. Returns the percentage or an error message. */
 function percentageIn(json: string): number | string {
-  let asked: unknown;
+  let request: unknown;
   try {
-    asked = JSON.parse(json);
+    request = JSON.parse(json);
   } catch (error) {
     return `Invalid JSON: ${(error as Error).message}`;
   }
-  const percentage = (asked as { percentage?: unknown } | null)?.percentage;
+  const percentage = (request as { percentage?: unknown } | null)?.percentage;
   if (percentage === undefined) return "Missing required field: percentage";
-  const isGood = typeof percentage === "number" && percentage >= 0 && percentage <= 100;
-  return isGood ? percentage : "Percentage must be between 0 and 100";
+  const isValid = typeof percentage === "number" && percentage >= 0 && percentage <= 100;
+  return isValid ? percentage : "Percentage must be between 0 and 100";
 }

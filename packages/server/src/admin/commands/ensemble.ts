@@ -3,19 +3,19 @@ import {
   formatHostAndPort,
   type Member,
   Role,
-  readWholeNumber,
+  parseNonNegativeInteger,
   zxidCounter,
   zxidEpoch,
   zxidHex,
 } from "@vivarium/core/protocol";
-import type { ObserverLink, ServerFacts } from "../../service/index.ts";
+import type { ObserverLink, ServerStatus } from "../../service/index.ts";
 import {
-  type Answer,
-  type Asked,
+  type CommandResponse,
+  type CommandContext,
   CHANGES_COUNTERS,
   type Command,
   type Data,
-  refused,
+  errorResponse,
   SHOWS_STATUS,
 } from "./command.ts";
 
@@ -23,7 +23,7 @@ export const ensembleCommands: readonly Command[] = [
   {
     names: ["leader", "lead"],
     access: SHOWS_STATUS,
-    run(_, { facts: { ensemble } }) {
+    run(_, { status: { ensemble } }) {
       if (ensemble === undefined) return { error: "server is not initialized" };
       const { leaderId, membership } = ensemble;
       return {
@@ -33,12 +33,12 @@ export const ensembleCommands: readonly Command[] = [
       };
     },
   },
-  { names: ["voting_view"], access: SHOWS_STATUS, run: (_, { facts }) => ({ current_config: votingView(facts) }) },
-  { names: ["zabstate"], access: SHOWS_STATUS, always: true, run: ({ facts }) => zabState(facts) },
+  { names: ["voting_view"], access: SHOWS_STATUS, run: (_, { status }) => ({ current_config: votingView(status) }) },
+  { names: ["zabstate"], access: SHOWS_STATUS, always: true, run: ({ status }) => zabState(status) },
   {
     names: ["observers", "obsr"],
     access: SHOWS_STATUS,
-    run(_, { facts: { ensemble } }) {
+    run(_, { status: { ensemble } }) {
       const observers = ensemble?.observers ?? [];
       return { synced_observers: observers.length, observers: observers.map(observer) };
     },
@@ -47,14 +47,14 @@ export const ensembleCommands: readonly Command[] = [
     names: ["learner_master"],
     access: { origin: "vivarium", exposes: "nothing", changes: "service" },
     method: "POST",
-    respond: (_, asked) => learnFrom(asked),
+    respond: (_, context) => learnFrom(context),
   },
   // Vivarium keeps no resettable statistics for observer connections.
   { names: ["observer_connection_stat_reset", "orst"], access: CHANGES_COUNTERS, run: () => ({}) },
   {
     names: ["last_snapshot", "lsnp"],
     access: SHOWS_STATUS,
-    run(_, { facts: { lastSnapshot } }) {
+    run(_, { status: { lastSnapshot } }) {
       const { zxid, wallMs } = lastSnapshot ?? { zxid: -1, wallMs: 0 };
       return { zxid: zxid < 0 ? "ffffffffffffffff" : zxidHex(zxid), timestamp: Math.floor(wallMs / 1000) };
     },
@@ -65,14 +65,14 @@ export const ensembleCommands: readonly Command[] = [
  * Makes this observer sync from the server given by `?id=`. Apache ZooKeeper offers this as the JMX attribute
  * LearnerMaster.
  */
-function learnFrom({ query, running }: Asked): Answer {
-  const id = readWholeNumber(query.get("id") ?? undefined);
-  if (id === undefined) return refused(400, "missing or invalid server ID: use learner_master?id=2, for example");
+function learnFrom({ query, running }: CommandContext): CommandResponse {
+  const id = parseNonNegativeInteger(query.get("id") ?? undefined);
+  if (id === undefined) return errorResponse(400, "missing or invalid server ID: use learner_master?id=2, for example");
   const refusal = running.learnFrom === undefined ? "this server is standalone" : running.learnFrom(id);
-  return refusal === null ? { data: { learner_master: id } } : refused(409, refusal);
+  return refusal === null ? { data: { learner_master: id } } : errorResponse(409, refusal);
 }
 
-function votingView({ ensemble, clientPort, config }: ServerFacts): ReadonlyMap<number, unknown> {
+function votingView({ ensemble, clientPort, config }: ServerStatus): ReadonlyMap<number, unknown> {
   if (ensemble === undefined) return new Map();
   const { membership } = ensemble;
   const voters = membership.voters.flatMap((id) => membership.members.get(id) ?? []);
@@ -95,15 +95,15 @@ function addresses({ addresses }: Member, port: "quorumPort" | "electionPort"): 
   return addresses.map((address) => formatHostAndPort({ host: address.host, port: address[port] }));
 }
 
-function zabState({ server, ensemble, clientPort, config }: ServerFacts): Data {
+function zabState({ server, ensemble, clientPort, config }: ServerStatus): Data {
   if (server === null || ensemble === undefined) return { voting: false, zabstate: "" };
   const { self } = ensemble.membership;
   const zxid = server.lastZxid;
   return {
     myid: self.id,
     is_leader: ensemble.leaderId === self.id,
-    quorum_address: severalAddresses(self, "quorumPort"),
-    election_address: severalAddresses(self, "electionPort"),
+    quorum_address: multipleAddressesJson(self, "quorumPort"),
+    election_address: multipleAddressesJson(self, "electionPort"),
     client_address: formatHostAndPort({ host: config.clientPortAddress ?? "0.0.0.0", port: clientPort }),
     voting: self.role === Role.participant,
     last_zxid: `0x${zxidHex(zxid)}`,
@@ -114,7 +114,7 @@ function zabState({ server, ensemble, clientPort, config }: ServerFacts): Data {
 }
 
 /** The fields that Apache ZooKeeper serializes for a `MultipleAddresses` object. */
-function severalAddresses(member: Member, port: "quorumPort" | "electionPort"): Data {
+function multipleAddressesJson(member: Member, port: "quorumPort" | "electionPort"): Data {
   const all = addresses(member, port);
   const ports = member.addresses.map((address) => address[port]);
   return {

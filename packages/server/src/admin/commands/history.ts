@@ -14,7 +14,7 @@ import {
   readableChange,
 } from "../../data-files/index.ts";
 import type { ServerInService } from "../../service/index.ts";
-import { type Answer, type Asked, type Command, refused } from "./command.ts";
+import { type CommandResponse, type CommandContext, type Command, errorResponse } from "./command.ts";
 
 export const historyCommands: readonly Command[] = [
   {
@@ -32,20 +32,20 @@ const ACL_ENTRY_BYTES = 64;
 /** Servers whose logs are being read. The scan is expensive, so each server runs only one at a time. */
 const busy = new WeakSet<object>();
 
-async function history(server: ServerInService, { query, caller }: Asked): Promise<Answer> {
+async function history(server: ServerInService, { query, caller }: CommandContext): Promise<CommandResponse> {
   const { config, log } = server;
   const path = query.get("path") ?? "";
-  if (!path.startsWith("/")) return refused(400, "missing or invalid path: use ?path=/config/app, for example");
-  if (busy.has(config)) return refused(429, "another history request is in progress; try again shortly");
+  if (!path.startsWith("/")) return errorResponse(400, "missing or invalid path: use ?path=/config/app, for example");
+  if (busy.has(config)) return errorResponse(429, "another history request is in progress; try again shortly");
   busy.add(config);
   try {
-    const directory = (place: string) => join(place, "version-2");
+    const directory = (parent: string) => join(parent, "version-2");
     const files = { disk: new NodeDisk(), snapshots: directory(config.dataDir), logs: directory(config.dataLogDir) };
     const { changes, problems } = await newestChanges(files, path, readerOf(server, path, caller.ids));
     return { data: { path, changes: changes.map(changeFields), problems } };
   } catch (error) {
     log.warn("the admin command history failed", { path, problem: (error as Error).message });
-    return refused(500, (error as Error).message);
+    return errorResponse(500, (error as Error).message);
   } finally {
     busy.delete(config);
   }

@@ -6,26 +6,26 @@ import {
   environmentEntries,
   FULL_VERSION,
   monitorLines,
-  type ServerFacts,
+  type ServerStatus,
   type ServerInService,
   trace,
 } from "../../service/index.ts";
 import { connections } from "./clients.ts";
-import { type Asked, CHANGES_COUNTERS, type Command, type Data, SHOWS_STATUS } from "./command.ts";
+import { type CommandContext, CHANGES_COUNTERS, type Command, type Data, SHOWS_STATUS } from "./command.ts";
 
 export const statusCommands: readonly Command[] = [
   { names: ["ruok"], access: SHOWS_STATUS, run: () => ({}) },
   {
     names: ["is_read_only", "isro"],
     access: SHOWS_STATUS,
-    run: (_, { facts }) => ({ read_only: facts.serverState === "read-only" }),
+    run: (_, { status }) => ({ read_only: status.serverState === "read-only" }),
   },
-  { names: ["configuration", "conf", "config"], access: SHOWS_STATUS, run: (_, { facts }) => configuration(facts) },
+  { names: ["configuration", "conf", "config"], access: SHOWS_STATUS, run: (_, { status }) => configuration(status) },
   {
     names: ["initial_configuration", "icfg"],
     access: SHOWS_STATUS,
     run: ({ config }) => ({
-      initial_configuration: given(config)
+      initial_configuration: configuredSettings(config)
         .map(([name, value]) => `${name}=${value}\n`)
         .join(""),
     }),
@@ -40,23 +40,23 @@ export const statusCommands: readonly Command[] = [
     names: ["system_properties", "sysp"],
     access: SHOWS_STATUS,
     always: true,
-    run: ({ facts }) => ({
+    run: ({ status }) => ({
       ...Object.fromEntries(environmentEntries()),
-      ...Object.fromEntries(given(facts.config).map(([name, value]) => [`zookeeper.${name}`, value])),
+      ...Object.fromEntries(configuredSettings(status.config).map(([name, value]) => [`zookeeper.${name}`, value])),
     }),
   },
   {
     names: ["monitor", "mntr"],
     access: SHOWS_STATUS,
     always: true,
-    run: ({ facts }) => Object.fromEntries([...monitorLines(facts)].map(({ name, value }) => [name, value])),
+    run: ({ status }) => Object.fromEntries([...monitorLines(status)].map(({ name, value }) => [name, value])),
   },
   { names: ["server_stats", "srvr"], access: SHOWS_STATUS, run: serverStats },
   {
     names: ["stats", "stat"],
     access: SHOWS_STATUS,
-    run: async (server, asked) => ({
-      ...(await serverStats(server, asked)),
+    run: async (server, context) => ({
+      ...(await serverStats(server, context)),
       connections: connections(server, { brief: true }),
       secure_connections: [],
     }),
@@ -72,8 +72,8 @@ export const statusCommands: readonly Command[] = [
   {
     names: ["dirs"],
     access: SHOWS_STATUS,
-    async run(_, { facts }) {
-      const { dataDirBytes, dataLogDirBytes } = await facts.directorySizes();
+    async run(_, { status }) {
+      const { dataDirBytes, dataLogDirBytes } = await status.directorySizes();
       return { datadir_size: dataDirBytes, logdir_size: dataLogDirBytes };
     },
   },
@@ -92,7 +92,7 @@ export const statusCommands: readonly Command[] = [
   { names: ["set_trace_mask", "stmk"], access: CHANGES_COUNTERS, always: true, run: setTraceMask },
 ];
 
-function configuration({ config, clientPort, serverId }: ServerFacts): Data {
+function configuration({ config, clientPort, serverId }: ServerStatus): Data {
   return {
     client_port: clientPort,
     data_dir: `${config.dataDir}/version-2`,
@@ -107,22 +107,22 @@ function configuration({ config, clientPort, serverId }: ServerFacts): Data {
 }
 
 /** Returns the explicitly configured settings. Secrets are redacted, because these commands need no authentication. */
-function given(config: ServerFacts["config"]): [name: string, value: string][] {
+function configuredSettings(config: ServerStatus["config"]): [name: string, value: string][] {
   return [...config.given].map(([name, value]) => [name, shownValue(name, value)]);
 }
 
-async function serverStats(server: ServerInService, { facts }: Asked): Promise<Data> {
+async function serverStats(server: ServerInService, { status }: CommandContext): Promise<Data> {
   const { stats } = server;
-  const { dataDirBytes, dataLogDirBytes } = await facts.directorySizes();
+  const { dataDirBytes, dataLogDirBytes } = await status.directorySizes();
   const responses = {
     last_buffer_size: stats.lastResponseBytes,
     min_buffer_size: stats.minResponseBytes,
     max_buffer_size: stats.maxResponseBytes,
   };
-  const proposals = facts.ensemble?.leader?.proposalSizes;
+  const proposals = status.ensemble?.leader?.proposalSizes;
   return {
     version: FULL_VERSION,
-    read_only: facts.serverState === "read-only",
+    read_only: status.serverState === "read-only",
     server_stats: {
       packets_sent: stats.sent,
       packets_received: stats.received,
@@ -131,9 +131,9 @@ async function serverStats(server: ServerInService, { facts }: Asked): Promise<D
       data_dir_size: dataDirBytes,
       log_dir_size: dataLogDirBytes,
       provider_null: false,
-      last_processed_zxid: facts.serverState === "leader" ? server.lastZxid : server.lastProcessedZxid,
+      last_processed_zxid: status.serverState === "leader" ? server.lastZxid : server.lastProcessedZxid,
       outstanding_requests: server.dispatcher.outstanding,
-      server_state: facts.serverState,
+      server_state: status.serverState,
       avg_latency: stats.latency.average,
       max_latency: Math.floor(stats.latency.max),
       min_latency: Math.floor(stats.latency.min),
@@ -155,11 +155,11 @@ async function serverStats(server: ServerInService, { facts }: Asked): Promise<D
   };
 }
 
-function setTraceMask({ query }: Asked): Data {
+function setTraceMask({ query }: CommandContext): Data {
   const text = query.get("traceMask");
-  const wanted = "setTraceMask requires long traceMask argument";
-  if (text === null) return { error: wanted };
-  if (!/^[+-]?\d{1,19}$/.test(text)) return { error: `${wanted}, got ${text}` };
+  const usage = "setTraceMask requires long traceMask argument";
+  if (text === null) return { error: usage };
+  if (!/^[+-]?\d{1,19}$/.test(text)) return { error: `${usage}, got ${text}` };
   trace.mask = BigInt.asIntN(64, BigInt(text));
   return { tracemask: trace.mask };
 }

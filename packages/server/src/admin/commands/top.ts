@@ -1,15 +1,15 @@
-import { type RichCommand, refused } from "./command.ts";
+import { type CustomResponseCommand, errorResponse } from "./command.ts";
 
 const MAX_SECONDS = 60;
 /** Each request hook adds overhead to every request. */
-const MAX_ONLOOKERS = 6;
+const MAX_REQUEST_HOOKS = 6;
 const ORDERS = ["requests", "reads", "writes", "bytes"] as const;
 
 /**
  * `top?seconds=5&depth=2&rows=10&by=requests` samples requests for some seconds and reports the heaviest traffic.
  * Apache ZooKeeper has no such command.
  */
-export const topCommand: RichCommand = {
+export const topCommand: CustomResponseCommand = {
   names: ["top"],
   access: { origin: "vivarium", exposes: "sessions", changes: "nothing" },
   async respond({ clock }, { traffic, query }) {
@@ -18,12 +18,12 @@ export const topCommand: RichCommand = {
     const rows = Number(query.get("rows") ?? 10);
     const by = ORDERS.find((order) => order === (query.get("by") ?? "requests"));
     if (!(seconds > 0 && seconds <= MAX_SECONDS))
-      return refused(400, `seconds must be greater than 0 and at most ${MAX_SECONDS}`);
+      return errorResponse(400, `seconds must be greater than 0 and at most ${MAX_SECONDS}`);
     if (![depth, rows].every((count) => Number.isInteger(count) && count >= 1 && count <= 1000))
-      return refused(400, "depth and rows must be integers from 1 to 1000");
-    if (by === undefined) return refused(400, `by must be one of: ${ORDERS.join(", ")}`);
-    if (traffic === undefined) return refused(501, "request sampling is not available on this server");
-    if (traffic.onlookers >= MAX_ONLOOKERS) return refused(429, "too many samples are in progress; try again later");
+      return errorResponse(400, "depth and rows must be integers from 1 to 1000");
+    if (by === undefined) return errorResponse(400, `by must be one of: ${ORDERS.join(", ")}`);
+    if (traffic === undefined) return errorResponse(501, "request sampling is not available on this server");
+    if (traffic.hookCount >= MAX_REQUEST_HOOKS) return errorResponse(429, "too many samples are in progress; try again later");
     const end = traffic.sample({ depth, rows, by });
     await new Promise<void>((resolve) => clock.setTimer(seconds * 1000, resolve, { background: true }));
     return { data: { seconds, ...end() } };

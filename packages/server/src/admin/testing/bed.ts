@@ -23,8 +23,8 @@ const JAAS = {
 export interface Bed {
   readonly server: RunningServer;
   readonly admin: Admin;
-  readonly lines: readonly LogRecord[];
-  ask(path: string, init?: RequestInit): Promise<Response>;
+  readonly logs: readonly LogRecord[];
+  request(path: string, init?: RequestInit): Promise<Response>;
 }
 
 export async function startBed(
@@ -50,10 +50,10 @@ export async function startBed(
   });
   const { logger, records } = collectLogs();
   let admin: Admin | undefined;
-  const ask = (path: string, init?: RequestInit) => fetch(`http://127.0.0.1:${admin?.adminPort}${path}`, init);
+  const request = (path: string, init?: RequestInit) => fetch(`http://127.0.0.1:${admin?.adminPort}${path}`, init);
   const onCreated = async (server: RunningServer, traffic: Traffic | undefined) => {
     admin = await openAdmin(server, logger, traffic);
-    await early?.({ ask });
+    await early?.({ request });
   };
   const server = await startServer({ config, logger, onCreated }).catch(async (error: unknown) => {
     // An open port would keep the process of a failed test alive.
@@ -66,5 +66,5 @@ export async function startBed(
     await server.stop();
     await close();
   });
-  return { server, admin, lines: records, ask };
+  return { server, admin, logs: records, request };
 }

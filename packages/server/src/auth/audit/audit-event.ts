@@ -17,7 +17,7 @@ export interface AuditEvent {
   readonly result: "success" | "failure" | "invoked";
 }
 
-const NAMES = [
+const FIELD_NAMES = [
   ["session", "session"],
   ["user", "user"],
   ["ip", "ip"],
@@ -30,7 +30,7 @@ const NAMES = [
 
 /** Returns the fields that are set, with Apache's names and in Apache's order. */
 export function fieldsOf(event: AuditEvent): [name: string, value: string][] {
-  return NAMES.flatMap(([field, name]) => {
+  return FIELD_NAMES.flatMap(([field, name]) => {
     const value = event[field];
     return value === undefined ? [] : [[name, value]];
   });

@@ -35,7 +35,7 @@ const REPEATED_NAMES_LENGTH = 256;
 export class AuditTrail {
   readonly #options: AuditTrailOptions;
   /** The identity lists whose long names have already been logged in full. */
-  readonly #introduced = new WeakSet<readonly Id[]>();
+  readonly #loggedInFull = new WeakSet<readonly Id[]>();
 
   constructor(options: AuditTrailOptions) {
     this.#options = options;
@@ -45,22 +45,22 @@ export class AuditTrail {
    * Captures a request for auditing, or returns null if its type is not audited. `reader` must be at the request body,
    * and its offset is preserved.
    */
-  asked(connection: AuditedClient, type: number, reader: Reader): AuditedRequest | null {
+  captureRequest(connection: AuditedClient, type: number, reader: Reader): AuditedRequest | null {
     const write = readAudited(type, reader);
     if (write === undefined) return null;
     const session = `0x${sessionHex(connection.sessionId)}`;
-    return { write, authInfo: connection.authInfo, who: { session, ip: connection.socket.remoteAddress } };
+    return { write, authInfo: connection.authInfo, client: { session, ip: connection.socket.remoteAddress } };
   }
 
-  done({ write, authInfo, who }: AuditedRequest, result: TxnResult): void {
+  recordResult({ write, authInfo, client }: AuditedRequest, result: TxnResult): void {
     const names = this.#namesOf(authInfo);
     for (const event of eventsOf(write, result)) {
-      this.#options.record({ ...who, user: this.#shortened(names, authInfo) || undefined, ...event });
+      this.#options.record({ ...client, user: this.#shortened(names, authInfo) || undefined, ...event });
     }
   }
 
   /** Records that a caller was authorized to run a protected admin command. */
-  commanded(command: string, ids: readonly Id[], ip: string): void {
+  recordAdminCommand(command: string, ids: readonly Id[], ip: string): void {
     this.#options.record({ user: this.#namesOf(ids), ip, operation: `admin:${command}`, result: "invoked" });
   }
 
@@ -71,8 +71,8 @@ export class AuditTrail {
 
   #shortened(names: string, ids: readonly Id[]): string {
     if (names.length <= REPEATED_NAMES_LENGTH) return names;
-    if (this.#introduced.has(ids)) return `${names.slice(0, REPEATED_NAMES_LENGTH)}...`;
-    this.#introduced.add(ids);
+    if (this.#loggedInFull.has(ids)) return `${names.slice(0, REPEATED_NAMES_LENGTH)}...`;
+    this.#loggedInFull.add(ids);
     return names;
   }
 
@@ -89,7 +89,7 @@ export class AuditTrail {
     record({ user, operation: "serverStart", result: "success" });
   }
 
-  serverStops(): void {
+  serverStopping(): void {
     const { serverUser: user, record } = this.#options;
     record({ user, operation: "serverStop", result: "invoked" });
   }

@@ -25,7 +25,7 @@ import type { AuditEvent } from "./audit-event.ts";
 export interface AuditedRequest {
   readonly write: AuditedWrite;
   readonly authInfo: readonly Id[];
-  readonly who: Pick<AuditEvent, "session" | "ip">;
+  readonly client: Pick<AuditEvent, "session" | "ip">;
 }
 
 /** The audit fields that are known before the result. */
@@ -117,14 +117,14 @@ const operations = new Map<number, string>([
 
 /** Returns one event, or for a successful multi one event per operation that changed a node. */
 export function eventsOf(write: AuditedWrite, { err, path, results }: TxnResult): AuditEvent[] {
-  const { types, ...asked } = write;
+  const { types, ...requested } = write;
   if (types === undefined) {
     return err === ErrorCode.OK
-      ? [{ ...asked, znode: path ?? asked.znode, result: "success" }]
-      : [{ ...asked, result: "failure" }];
+      ? [{ ...requested, znode: path ?? requested.znode, result: "success" }]
+      : [{ ...requested, result: "failure" }];
   }
   if (err !== ErrorCode.OK || results === undefined || results.some((part) => part.err !== ErrorCode.OK)) {
-    return [{ ...asked, result: "failure" }];
+    return [{ ...requested, result: "failure" }];
   }
   return results.flatMap((part): AuditEvent[] => {
     const operation = operations.get(part.type);

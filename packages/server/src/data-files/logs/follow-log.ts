@@ -19,9 +19,9 @@ export interface FollowLogOptions<T> {
 }
 
 /** The polling interval. */
-const LOOK_EVERY_MS = 250;
+const POLL_INTERVAL_MS = 250;
 /** Allows for the coarse modification times of some file systems. */
-const CHANGED_LATELY_MS = 2000;
+const RECENT_CHANGE_MS = 2000;
 
 /** Yields the transactions that are written after the call. */
 export async function* followLog<T>(options: FollowLogOptions<T>): AsyncGenerator<T[], void, undefined> {
@@ -29,20 +29,20 @@ export async function* followLog<T>(options: FollowLogOptions<T>): AsyncGenerato
   let current = (await listLogs(disk, directory)).at(-1);
   let position = 0;
   if (current !== undefined) {
-    const passing = readLogFile({ disk, path: current.path, keep: () => undefined });
-    const { value } = await passing.next();
+    const initialScan = readLogFile({ disk, path: current.path, keep: () => undefined });
+    const { value } = await initialScan.next();
     position = (value as { goodBytes: number }).goodBytes;
   }
   // Compare successive modification times, not the current time: the consumer may be slow, and the disk may use a
   // different clock.
   let seenMs: number | undefined;
   let seenAtMs = 0;
-  let isSettled = false;
+  let isIdle = false;
   const mayHaveMore = async (path: string) => {
     const modifiedMs = (await disk.stat(path))?.modifiedMs;
     if (modifiedMs !== seenMs) [seenMs, seenAtMs] = [modifiedMs, clock.monotonicMs()];
-    else if (isSettled) return false;
-    isSettled = clock.monotonicMs() - seenAtMs > CHANGED_LATELY_MS;
+    else if (isIdle) return false;
+    isIdle = clock.monotonicMs() - seenAtMs > RECENT_CHANGE_MS;
     return modifiedMs !== undefined;
   };
   while (!signal.aborted) {
@@ -57,13 +57,13 @@ export async function* followLog<T>(options: FollowLogOptions<T>): AsyncGenerato
       position = batch.value.goodBytes;
     }
     if (next === undefined) await pause(clock, signal);
-    else [current, position, isSettled, seenMs] = [next, 0, false, undefined];
+    else [current, position, isIdle, seenMs] = [next, 0, false, undefined];
   }
 }
 
 function pause(clock: Clock, signal: AbortSignal): Promise<void> {
   return new Promise((resolve) => {
-    const timer = clock.setTimer(LOOK_EVERY_MS, () => {
+    const timer = clock.setTimer(POLL_INTERVAL_MS, () => {
       signal.removeEventListener("abort", end);
       resolve();
     });

@@ -7,11 +7,11 @@ import { listLogs, StorageError } from "../../storage/index.ts";
  * zxid order.
  * @throws StorageError if a directory has no log
  */
-export async function logFilesAt(disk: Disk, places: readonly string[]): Promise<string[]> {
+export async function logFilesAt(disk: Disk, paths: readonly string[]): Promise<string[]> {
   const files: string[] = [];
-  for (const place of places) {
-    const directory = await versionDirectory(disk, place);
-    if (directory === undefined) files.push(place);
+  for (const location of paths) {
+    const directory = await versionDirectory(disk, location);
+    if (directory === undefined) files.push(location);
     else {
       const logs = await listLogs(disk, directory);
       if (logs.length === 0) {
@@ -31,10 +31,10 @@ export async function logFilesAt(disk: Disk, places: readonly string[]): Promise
  * Returns the directory that holds the data files, or undefined if the path is a file. @throws StorageError if the path
  * does not exist
  */
-export async function versionDirectory(disk: Disk, place: string): Promise<string | undefined> {
-  const found = await disk.stat(place);
-  if (found === null) throw new StorageError(place, "there is no such file or directory", "Correct the path.");
+export async function versionDirectory(disk: Disk, location: string): Promise<string | undefined> {
+  const found = await disk.stat(location);
+  if (found === null) throw new StorageError(location, "there is no such file or directory", "Correct the path.");
   if (found.kind === "file") return undefined;
-  const inside = join(place, "version-2");
-  return (await disk.stat(inside))?.kind === "directory" ? inside : place;
+  const nested = join(location, "version-2");
+  return (await disk.stat(nested))?.kind === "directory" ? nested : location;
 }

@@ -28,7 +28,7 @@ async function linesOf(path: string): Promise<string[]> {
   return lines;
 }
 
-async function spoil(path: string, change: (bytes: Buffer) => Uint8Array): Promise<void> {
+async function corruptFile(path: string, change: (bytes: Buffer) => Uint8Array): Promise<void> {
   await writeFile(path, change(await readFile(path)));
 }
 
@@ -45,7 +45,7 @@ const damages: readonly [about: string, plant: (folder: string) => Promise<void>
   ["nothing", async () => {}, []],
   [
     "a flipped bit",
-    (folder) => spoil(join(folder, "log.11"), flip("/all/null")),
+    (folder) => corruptFile(join(folder, "log.11"), flip("/all/null")),
     [
       /damaged at byte \d+: its checksum is wrong/,
       /intact transactions follow from offset \d+: \d+, from 0x\w+ to 0x20/,
@@ -54,7 +54,7 @@ const damages: readonly [about: string, plant: (folder: string) => Promise<void>
   ["a missing file", (folder) => rm(join(folder, "log.11")), [/transactions 0x11 to 0x20 are missing/]],
   [
     "a file truncated at a record boundary and followed by another file",
-    (folder) => spoil(join(folder, "log.1"), (bytes) => bytes.subarray(0, bytes.indexOf("B\0\0\0\0", 400) + 1)),
+    (folder) => corruptFile(join(folder, "log.1"), (bytes) => bytes.subarray(0, bytes.indexOf("B\0\0\0\0", 400) + 1)),
     [/transactions 0x\w+ to 0x10 are missing before the record at byte 16/],
   ],
   [
@@ -69,10 +69,10 @@ const damages: readonly [about: string, plant: (folder: string) => Promise<void>
   ],
 ];
 
-for (const [about, plant, expected] of damages) {
+for (const [about, injectDamage, expected] of damages) {
   test(`verifying finds ${about}`, async (t) => {
     const folder = await copyOf(t, "rolled");
-    await plant(folder);
+    await injectDamage(folder);
     const problems: string[] = [];
     for await (const report of verifyLogs(disk, await logFilesAt(disk, [folder]))) problems.push(...report.problems);
     assert.equal(problems.length, expected.length, problems.join("\n"));
@@ -82,14 +82,14 @@ for (const [about, plant, expected] of damages) {
 
 test("a log truncated at any offset is read up to there, and the offset is reported", async (t) => {
   const path = join(await copyOf(t, "ensemble"), "log.100000001");
-  const whole = await linesOf(path);
+  const allLines = await linesOf(path);
   const bytes = await readFile(path);
   const end = bytes.length - bytes.reverse().findIndex((byte) => byte !== 0);
   bytes.reverse();
   for (let size = 0; size < end; size += 37) {
     await writeFile(path, bytes.subarray(0, size));
     const lines = await linesOf(path);
-    assert.deepEqual(lines, whole.slice(0, lines.length), `cut at ${size}`);
+    assert.deepEqual(lines, allLines.slice(0, lines.length), `cut at ${size}`);
   }
   const reading = readLogFile({ disk, path, keep: () => undefined });
   const { value } = await reading.next();
@@ -99,19 +99,19 @@ test("a log truncated at any offset is read up to there, and the offset is repor
 test("a damaged log is truncated at the damage, and a record with only a wrong checksum can be repaired", async (t) => {
   const folder = await copyOf(t, "ensemble");
   const path = join(folder, "log.100000001");
-  const whole = await linesOf(path);
-  await spoil(path, (bytes) => {
+  const allLines = await linesOf(path);
+  await corruptFile(path, (bytes) => {
     const at = bytes.indexOf("/in-ensemble");
     // The checksum of the record: before its length, its header and the length of the path.
     bytes[at - 4 - 32 - 4 - 1] = (bytes[at - 4 - 32 - 4 - 1] as number) ^ 1;
     return bytes;
   });
   const cut = await rewriteLog({ disk, from: path, to: join(folder, "cut") });
-  assert.deepEqual(await linesOf(join(folder, "cut")), whole.slice(0, 1));
+  assert.deepEqual(await linesOf(join(folder, "cut")), allLines.slice(0, 1));
   assert.deepEqual([cut.records, cut.end.kind], [1, "corrupt"]);
-  const mended = await rewriteLog({ disk, from: path, to: join(folder, "mended"), believesContent: true });
-  assert.deepEqual(mended.believed, [0x100000002]);
-  assert.deepEqual(await linesOf(join(folder, "mended")), whole);
+  const repaired = await rewriteLog({ disk, from: path, to: join(folder, "mended"), ignoreChecksums: true });
+  assert.deepEqual(repaired.corrected, [0x100000002]);
+  assert.deepEqual(await linesOf(join(folder, "mended")), allLines);
   await assert.rejects(rewriteLog({ disk, from: path, to: join(folder, "cut") }), /it already exists/);
 });
 
@@ -133,11 +133,11 @@ async function historyOf(t: TestContext, path: string): Promise<string[]> {
   return changes.map((line) => line.slice("2026-11-23T03:48:48.466Z ".length));
 }
 
-const who = "session 0x100001108500000 (server 1)";
+const sessionLabel = "session 0x100001108500000 (server 1)";
 const histories: readonly [path: string, expected: readonly string[]][] = [
   [
     "/all/create2",
-    [`0x6 created by ${who} "two"`, `0x15 set by ${who} "two" → "changed"`, `0x16 set by ${who} "changed" → null`],
+    [`0x6 created by ${sessionLabel} "two"`, `0x15 set by ${sessionLabel} "two" → "changed"`, `0x16 set by ${sessionLabel} "changed" → null`],
   ],
   [
     "/all/short-lived",
@@ -146,7 +146,7 @@ const histories: readonly [path: string, expected: readonly string[]][] = [
       `0x2b deleted by the end of its session 0x100001108500001 (server 1) was ""`,
     ],
   ],
-  ["/all/m", [`0x1e created by ${who} "m"`]],
+  ["/all/m", [`0x1e created by ${sessionLabel} "m"`]],
   ["/all/m/never", []],
 ];
 
@@ -184,16 +184,16 @@ test("a log is followed from one file to the next", async () => {
       if (seen.includes(0x20)) stop.abort();
     }
   })();
-  const passing = (): Promise<void> => clock.run(5000);
-  await passing();
+  const advanceClock = (): Promise<void> => clock.run(5000);
+  await advanceClock();
   assert.deepEqual(seen, [], "existing transactions are not shown");
   await put("/data/log.1", first as Buffer);
-  await passing();
+  await advanceClock();
   assert.equal(seen.at(-1), 0x10);
   await put("/data/log.11", second as Buffer);
-  await passing();
+  await advanceClock();
   stop.abort();
-  await passing();
+  await advanceClock();
   await done;
   assert.deepEqual(
     seen,

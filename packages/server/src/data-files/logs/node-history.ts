@@ -139,8 +139,8 @@ export class NodeHistory {
 
   #applyOne(body: TxnBody, header: TxnHeader): NodeChange[] {
     if (body.type === OpCode.closeSession) {
-      const isIts = body.paths2Delete.includes(this.#path) || (this.#owner !== 0n && this.#owner === header.clientId);
-      return isIts ? [this.#change(header, "deleted", null, true)] : [];
+      const isOwnedBySession = body.paths2Delete.includes(this.#path) || (this.#owner !== 0n && this.#owner === header.clientId);
+      return isOwnedBySession ? [this.#change(header, "deleted", null, true)] : [];
     }
     if (!("path" in body) || body.path !== this.#path) return [];
     switch (body.type) {
@@ -189,7 +189,7 @@ const serverOf = (session: bigint): number => Number(BigInt.asUintN(64, session)
 const verbs = { created: "created", changed: "set", acl: "given another ACL", deleted: "deleted" } as const;
 
 export function changeText({ header, what, before, after, acl, bySessionClose }: NodeChange): string {
-  const who = `session ${sessionText(header.clientId)} (server ${serverOf(header.clientId)})`;
+  const actor = `session ${sessionText(header.clientId)} (server ${serverOf(header.clientId)})`;
   const values = {
     created: () => dataText(after),
     changed: () => `${before === undefined ? "?" : dataText(before)} → ${dataText(after)}`,
@@ -197,7 +197,7 @@ export function changeText({ header, what, before, after, acl, bySessionClose }:
     deleted: () => (before === undefined ? "" : `was ${dataText(before)}`),
   };
   const by = bySessionClose ? "by the end of its" : "by";
-  return `${timeText(header.time)} ${zxidText(header.zxid)} ${verbs[what]} ${by} ${who} ${values[what]()}`.trimEnd();
+  return `${timeText(header.time)} ${zxidText(header.zxid)} ${verbs[what]} ${by} ${actor} ${values[what]()}`.trimEnd();
 }
 
 export function changeFields({ header, what, before, after, acl, bySessionClose }: NodeChange): object {

@@ -40,7 +40,7 @@ export function readLogFile<T>({
   from,
   keep,
 }: ReadLogOptions<T>): AsyncGenerator<T[], LogFileEnd, undefined> {
-  return inBatches(async ({ push, paced }) => {
+  return inBatches(async ({ push, withBackpressure }) => {
     const file = await disk.open(path, "read");
     try {
       const visit = (entry: Reader, zxid: Zxid, offset: number): boolean => {
@@ -48,7 +48,7 @@ export function readLogFile<T>({
         if (kept !== undefined) push(kept);
         return true;
       };
-      return await scanLogFile(paced(file), visit, from);
+      return await scanLogFile(withBackpressure(file), visit, from);
     } finally {
       await file.close();
     }

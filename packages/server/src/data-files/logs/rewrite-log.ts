@@ -17,15 +17,15 @@ export interface RewriteOptions {
   /** The last transaction to keep. Default: all. */
   readonly through?: Zxid | undefined;
   /** If true, a record with a wrong checksum is kept if its framing is intact and its transaction can be decoded. */
-  readonly believesContent?: boolean | undefined;
+  readonly ignoreChecksums?: boolean | undefined;
 }
 
-export interface Rewritten {
+export interface RewriteResult {
   readonly records: number;
   /** The last zxid kept; null if there is none. */
   readonly last: Zxid | null;
   /** The transactions that were kept despite a wrong checksum. */
-  readonly believed: readonly Zxid[];
+  readonly corrected: readonly Zxid[];
   readonly hasThrough: boolean;
   /** Where and why reading of the input file ended. */
   readonly end: LogFileEnd;
@@ -35,13 +35,13 @@ const HEADER_BYTES = 12;
 const MAX_ENTRY_BYTES = 256 * 1024 * 1024;
 
 /** @throws StorageError if `to` exists or `from` is not a log */
-export async function rewriteLog({ disk, from, to, through, believesContent }: RewriteOptions): Promise<Rewritten> {
+export async function rewriteLog({ disk, from, to, through, ignoreChecksums }: RewriteOptions): Promise<RewriteResult> {
   if (to !== undefined && (await disk.stat(to)) !== null) {
     throw new StorageError(to, "it already exists", "Move it away, or specify another file with --out.");
   }
   const output = to === undefined ? undefined : new RecordOutput(await disk.open(to, "create"));
   try {
-    const rewritten = await copyRecords({ disk, from, through, believesContent }, output);
+    const rewritten = await copyRecords({ disk, from, through, ignoreChecksums }, output);
     await output?.finish();
     return rewritten;
   } catch (error) {
@@ -52,10 +52,10 @@ export async function rewriteLog({ disk, from, to, through, believesContent }: R
 }
 
 async function copyRecords(
-  { disk, from, through = Number.POSITIVE_INFINITY, believesContent = false }: Omit<RewriteOptions, "to">,
+  { disk, from, through = Number.POSITIVE_INFINITY, ignoreChecksums = false }: Omit<RewriteOptions, "to">,
   output: RecordOutput | undefined,
-): Promise<Rewritten> {
-  const believed: Zxid[] = [];
+): Promise<RewriteResult> {
+  const corrected: Zxid[] = [];
   let records = 0;
   let last: Zxid | null = null;
   let hasThrough = false;
@@ -83,11 +83,11 @@ async function copyRecords(
         "it does not begin with ZKLG, so it is not a transaction log",
         "Specify another file.",
       );
-    const record = believesContent && end.kind === "corrupt" ? await readSpoiled(disk, from, end.goodBytes) : undefined;
+    const record = ignoreChecksums && end.kind === "corrupt" ? await readIgnoringChecksum(disk, from, end.goodBytes) : undefined;
     if (record === undefined || record.zxid > through || record.zxid <= (last ?? 0))
-      return { records, last, believed, hasThrough, end };
+      return { records, last, corrected, hasThrough, end };
     await output?.add(record.bytes);
-    believed.push(record.zxid);
+    corrected.push(record.zxid);
     records++;
     last = record.zxid;
     position = end.goodBytes + HEADER_BYTES + record.bytes.length + 1;
@@ -95,7 +95,7 @@ async function copyRecords(
 }
 
 /** Reads the entry at offset `at`. Returns undefined unless everything but its checksum is valid. */
-async function readSpoiled(
+async function readIgnoringChecksum(
   disk: Disk,
   path: string,
   at: number,
@@ -153,4 +153,4 @@ class RecordOutput {
 }
 
 /** Formats the zxids of the transactions whose checksums were corrected. */
-export const believedText = (believed: readonly Zxid[]): string => believed.map(zxidText).join(", ");
+export const correctedText = (corrected: readonly Zxid[]): string => corrected.map(zxidText).join(", ");

@@ -20,17 +20,17 @@ export function headerText({ time, clientId, cxid, zxid }: TxnHeader): string {
 }
 
 /** Caches the last formatted second. Many transactions share it, and date formatting is the slowest step. */
-let lastSecond = { begunMs: Number.NaN, text: "" };
+let lastSecond = { secondMs: Number.NaN, text: "" };
 
 /** Formats a timestamp as ISO 8601. A value outside the range of `Date`, as in a corrupt file, is shown as a number. */
 export function timeText(ms: number): string {
-  const begunMs = Math.floor(ms / 1000) * 1000;
-  if (begunMs !== lastSecond.begunMs) {
-    const date = new Date(begunMs);
+  const secondMs = Math.floor(ms / 1000) * 1000;
+  if (secondMs !== lastSecond.secondMs) {
+    const date = new Date(secondMs);
     if (Number.isNaN(date.getTime())) return String(ms);
-    lastSecond = { begunMs, text: date.toISOString().slice(0, -4) };
+    lastSecond = { secondMs, text: date.toISOString().slice(0, -4) };
   }
-  return `${lastSecond.text}${String(ms - begunMs).padStart(3, "0")}Z`;
+  return `${lastSecond.text}${String(ms - secondMs).padStart(3, "0")}Z`;
 }
 
 export function bodyText(body: TxnBody): string {

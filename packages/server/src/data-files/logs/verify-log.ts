@@ -37,12 +37,12 @@ export interface LogReport extends LogFindings {
   readonly file: string;
   readonly records: number;
   /** Null when there is no record. */
-  readonly first: Landmark | null;
-  readonly last: Landmark | null;
+  readonly first: TxnPosition | null;
+  readonly last: TxnPosition | null;
   readonly end: LogFileEnd;
 }
 
-export interface Landmark {
+export interface TxnPosition {
   readonly zxid: Zxid;
   /** By the leader's clock, milliseconds since 1970; undefined for a transaction of unknown type. */
   readonly wallMs: number | undefined;
@@ -54,7 +54,7 @@ export interface VerifyLogsOptions {
 }
 
 /** At most this many problems of one kind are listed for a file. */
-const LISTED = 10;
+const MAX_LISTED_PROBLEMS = 10;
 
 /**
  * Yields a report for each file, in their order. A file must continue the one before it if both are in one directory.
@@ -167,8 +167,8 @@ class DirectoryVerifier {
     const findings = noFindings();
     const breaks: Break[] = [];
     let records = 0;
-    let first: Landmark | null = null;
-    let last: Landmark | null = null;
+    let first: TxnPosition | null = null;
+    let last: TxnPosition | null = null;
     const reading = readLogFile({
       disk: this.#disk,
       path: file,
@@ -179,7 +179,7 @@ class DirectoryVerifier {
           breaks.push({ step, last: previous, next: zxid, place: `the record at byte ${offset}`, tails });
         }
         const { txn, problem } = recordOf(entry, zxid, offset);
-        if (problem !== undefined && findings.problems.length < LISTED) {
+        if (problem !== undefined && findings.problems.length < MAX_LISTED_PROBLEMS) {
           findings.problems.push(
             `transaction ${zxidText(zxid)} at byte ${offset} has a correct checksum but is malformed: ${problem}`,
           );
@@ -232,7 +232,7 @@ class DirectoryVerifier {
   }
 
   async #checkBreak({ step, last, next, place, tails }: Break, findings: LogFindings): Promise<void> {
-    if (findings.problems.length >= LISTED) return;
+    if (findings.problems.length >= MAX_LISTED_PROBLEMS) return;
     if (step.kind === "gap") {
       const cause = tails[0] === undefined ? "" : ` (in ${basename(tails[0].path)}, ${tails[0].reason})`;
       await this.#checkGap(step.gap, `${step.gap.reason} before ${place}${cause}`, tails, findings);

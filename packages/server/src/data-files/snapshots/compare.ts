@@ -45,19 +45,19 @@ export async function* compareSnapshots(options: CompareOptions): AsyncGenerator
   const prints = new Fingerprints();
   const print: Fingerprint = { high: 0, low: 0, content: 0 };
   const printOf = (node: SnapshotNode, acls: Acls): Fingerprint =>
-    fingerprintOf(node, aclSum(acls, node.aclId), withStat, print);
-  const isAsked = (node: SnapshotNode): boolean => top === "/" || isBelow(pathOf(node), top);
+    fingerprintOf(node, aclChecksum(acls, node.aclId), withStat, print);
+  const isInSubtree = (node: SnapshotNode): boolean => top === "/" || isBelow(pathOf(node), top);
 
   await readNodes({
     disk,
     path: left,
-    keep: (node, acls) => void (isAsked(node) && prints.add(printOf(node, acls))),
+    keep: (node, acls) => void (isInSubtree(node) && prints.add(printOf(node, acls))),
   }).next();
   const created = readNodes({
     disk,
     path: right,
     keep(node, acls): Difference | undefined {
-      if (!isAsked(node)) return undefined;
+      if (!isInSubtree(node)) return undefined;
       const slot = prints.find(printOf(node, acls));
       if (slot === -1) return { path: pathOf(node), left: null, right: entryOf(node, acls) };
       prints.setMark(slot, prints.hasContent(slot, print.content) ? Mark.same : Mark.differs);
@@ -71,7 +71,7 @@ export async function* compareSnapshots(options: CompareOptions): AsyncGenerator
     let kept = 0;
     const changed = new Map<number, NodeEntry>();
     const keepChanged = (node: SnapshotNode, acls: Acls): undefined => {
-      if (!isAsked(node)) return;
+      if (!isInSubtree(node)) return;
       const slot = prints.find(printOf(node, acls));
       if (slot === -1 || prints.mark(slot) !== Mark.differs) return;
       if (kept > keptBytes) isMore = true;
@@ -85,12 +85,12 @@ export async function* compareSnapshots(options: CompareOptions): AsyncGenerator
       disk,
       path: left,
       keep(node, acls): Difference | undefined {
-        if (!isAsked(node)) return undefined;
+        if (!isInSubtree(node)) return undefined;
         const slot = prints.find(printOf(node, acls));
-        const isGone = isFirst && prints.mark(slot) === Mark.onlyLeft;
+        const isDeleted = isFirst && prints.mark(slot) === Mark.onlyLeft;
         const after = changed.get(slot);
-        if (after !== undefined) prints.setMark(slot, Mark.told);
-        else if (!isGone) return undefined;
+        if (after !== undefined) prints.setMark(slot, Mark.reported);
+        else if (!isDeleted) return undefined;
         return { path: pathOf(node), left: entryOf(node, acls), right: after ?? null };
       },
     });
@@ -98,7 +98,7 @@ export async function* compareSnapshots(options: CompareOptions): AsyncGenerator
 }
 
 /** Hashes the content of an ACL, because ACL IDs differ between files. */
-function aclSum(acls: Acls, id: number): number {
+function aclChecksum(acls: Acls, id: number): number {
   const acl = acls.get(id);
   return acl === undefined ? 0 : crc32(acl.map(aclText).sort().join());
 }

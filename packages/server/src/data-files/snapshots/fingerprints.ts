@@ -8,7 +8,7 @@ export interface Fingerprint {
   content: number;
 }
 
-export const Mark = { onlyLeft: 0, same: 1, differs: 2, told: 3 } as const;
+export const Mark = { onlyLeft: 0, same: 1, differs: 2, reported: 3 } as const;
 export type Mark = (typeof Mark)[keyof typeof Mark];
 
 const FIELDS = 3;

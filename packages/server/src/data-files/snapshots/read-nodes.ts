@@ -36,7 +36,7 @@ export interface NodeEntry {
 }
 
 /** The content of a snapshot other than its nodes. */
-export interface SnapshotFacts {
+export interface SnapshotInfo {
   readonly nodeCount: number;
   /** Timeouts in milliseconds by session. */
   readonly sessions: ReadonlyMap<bigint, number>;
@@ -57,14 +57,14 @@ export interface ReadNodesOptions<T> {
  * Yields the nodes of an Apache or Vivarium snapshot in batches. The file may be compressed.
  * @throws StorageError if the file is damaged or not a snapshot; discard the earlier batches in that case
  */
-export function readNodes<T>({ disk, path, keep }: ReadNodesOptions<T>): AsyncGenerator<T[], SnapshotFacts, undefined> {
-  return inBatches(async ({ push, paced }) => {
+export function readNodes<T>({ disk, path, keep }: ReadNodesOptions<T>): AsyncGenerator<T[], SnapshotInfo, undefined> {
+  return inBatches(async ({ push, withBackpressure }) => {
     const sessions = new Map<bigint, number>();
     const acls = new Map<number, readonly ACL[]>();
     let digest: ZxidDigest | null = null;
     const file = await disk.open(path, "read");
     try {
-      const parser = await readSnapshotFile(paced(file), compressionOf(path), {
+      const parser = await readSnapshotFile(withBackpressure(file), compressionOf(path), {
         session: (id, timeoutMs) => void sessions.set(id, timeoutMs),
         acl: (id, acl) => void acls.set(id, acl),
         digest: (found) => {
@@ -91,9 +91,9 @@ export function readNodes<T>({ disk, path, keep }: ReadNodesOptions<T>): AsyncGe
  * Resolves a path to a snapshot file. A directory resolves to its newest snapshot. @throws StorageError if there is
  * none
  */
-export async function snapshotFileAt(disk: Disk, place: string): Promise<string> {
-  const directory = await versionDirectory(disk, place);
-  if (directory === undefined) return place;
+export async function snapshotFileAt(disk: Disk, location: string): Promise<string> {
+  const directory = await versionDirectory(disk, location);
+  if (directory === undefined) return location;
   const [newest] = await listSnapshots(disk, directory);
   if (newest !== undefined) return newest.path;
   throw new StorageError(directory, "there is no snapshot", "Specify the dataDir from zoo.cfg, or a snapshot file.");
@@ -112,11 +112,11 @@ const RULES = { extendedTypes: true, emulate353Ttl: false };
 /** Copies a node out of the reader's reused buffer. */
 export function entryOf(node: SnapshotNode, acls: ReadonlyMap<number, readonly ACL[]>): NodeEntry {
   const data = node.data?.slice() ?? null;
-  return described({ path: pathOf(node), data, acl: acls.get(node.aclId) ?? OPEN_ACL_UNSAFE, stat: node.stat });
+  return withKind({ path: pathOf(node), data, acl: acls.get(node.aclId) ?? OPEN_ACL_UNSAFE, stat: node.stat });
 }
 
 /** Adds the node's kind and TTL, which are encoded in `ephemeralOwner`. */
-export function described(node: Omit<NodeEntry, "kind" | "ttlMs">): NodeEntry {
+export function withKind(node: Omit<NodeEntry, "kind" | "ttlMs">): NodeEntry {
   const owner = node.stat.ephemeralOwner;
   const kind = nodeKind(owner, RULES);
   return { ...node, kind, ...(kind === "ttl" ? { ttlMs: ownerTtlMs(owner) } : {}) };
@@ -131,5 +131,5 @@ export const readEntries = (
   disk: Disk,
   path: string,
   top: string,
-): AsyncGenerator<NodeEntry[], SnapshotFacts, undefined> =>
+): AsyncGenerator<NodeEntry[], SnapshotInfo, undefined> =>
   readNodes({ disk, path, keep: (node, acls) => (isBelow(pathOf(node), top) ? entryOf(node, acls) : undefined) });

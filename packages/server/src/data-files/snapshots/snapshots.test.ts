@@ -56,9 +56,9 @@ test("compression does not affect the nodes read, and a corrupted byte is detect
   const [gz, plain] = [join(apache("snapshot-gz"), "snapshot.2d.gz"), join(apache("snapshot-none"), "snapshot.2d")];
   const [here, there] = await Promise.all([gz, plain].map(async (file) => [...(await nodesOf(file)).keys()].sort()));
   assert.deepEqual(here, there);
-  const spoilt = join(await temporary(t), "snapshot.2d");
-  await writeFile(spoilt, (await readFile(plain)).fill("x", 1000, 1001));
-  await assert.rejects(nodesOf(spoilt), /cannot be read as a snapshot/);
+  const corrupted = join(await temporary(t), "snapshot.2d");
+  await writeFile(corrupted, (await readFile(plain)).fill("x", 1000, 1001));
+  await assert.rejects(nodesOf(corrupted), /cannot be read as a snapshot/);
   await assert.rejects(nodesOf(join(apache("rolled"), "log.1")), /cannot be read as a snapshot/);
 });
 
@@ -88,10 +88,10 @@ test("a past tree is the same regardless of the snapshot it is built from", asyn
   for (const newer of ["snapshot.f", "snapshot.1f"]) await rm(join(folder, newer));
   const growing = await PastTree.load(files, 1);
   for (let zxid = 1; zxid <= last; zxid++) {
-    await growing.goOn(zxid);
+    await growing.advanceTo(zxid);
     assert.deepEqual(growing.subtree("/"), all.get(zxid), `at ${zxid.toString(16)}`);
   }
-  await assert.rejects(growing.goOn(last + 1), /the log ends with 0x27, before 0x28/);
+  await assert.rejects(growing.advanceTo(last + 1), /the log ends with 0x27, before 0x28/);
   await rm(join(folder, "snapshot.0"));
   await assert.rejects(PastTree.load(files, 1), /no snapshot is old enough/);
 });

@@ -5,9 +5,9 @@
 import type { SnapshotNode } from "@vivarium/core/protocol";
 import type { Disk } from "@vivarium/core/runtime";
 import { isBelow } from "../logs/selection.ts";
-import { pathOf, readNodes, type SnapshotFacts } from "./read-nodes.ts";
+import { pathOf, readNodes, type SnapshotInfo } from "./read-nodes.ts";
 
-export interface SubtreeSum {
+export interface SubtreeTotals {
   readonly path: string;
   /** The number of nodes, including the subtree's root. */
   nodes: number;
@@ -26,13 +26,13 @@ export interface SummaryOptions {
 }
 
 export interface Summary {
-  readonly facts: SnapshotFacts;
+  readonly info: SnapshotInfo;
   /** Sorted by path, so parents precede their children. */
-  readonly subtrees: readonly SubtreeSum[];
+  readonly subtrees: readonly SubtreeTotals[];
 }
 
 export async function summarize({ disk, path, top = "/", depth }: SummaryOptions): Promise<Summary> {
-  const sums = new Map<string, SubtreeSum>();
+  const sums = new Map<string, SubtreeTotals>();
   const keep = (node: SnapshotNode): undefined => {
     const each = pathOf(node);
     if (!isBelow(each, top)) return;
@@ -53,7 +53,7 @@ export async function summarize({ disk, path, top = "/", depth }: SummaryOptions
       end = next === -1 ? each.length : next;
     }
   };
-  const facts = (await readNodes({ disk, path, keep }).next()).value as SnapshotFacts;
+  const info = (await readNodes({ disk, path, keep }).next()).value as SnapshotInfo;
   const subtrees = [...sums.values()].sort((a, b) => (a.path < b.path ? -1 : 1));
-  return { facts, subtrees };
+  return { info, subtrees };
 }

@@ -26,7 +26,7 @@ export const PATHS = Array.from({ length: 10 }, (_, index) => `/n${index}`);
 export async function ensembleWithData(options: EnsembleOptions = {}): Promise<Ensemble> {
   const ensemble = await Ensemble.start(options);
   await write(ensemble, PATHS);
-  await ensemble.agree();
+  await ensemble.assertConverged();
   return ensemble;
 }
 
@@ -78,5 +78,5 @@ export async function restartDamaged(member: Member): Promise<void> {
 }
 
 export function repairState(member: Member): string | undefined {
-  return member.peer.facts().ensemble?.repair.state;
+  return member.peer.status().ensemble?.repair.state;
 }

@@ -10,7 +10,7 @@ const CLIENT_HOST = "10.0.9.9";
 const STEP_MS = 10;
 /** Enough virtual time for a request to complete in a healthy ensemble. */
 const SETTLE_MS = 20;
-const PATIENCE_MS = 30_000;
+const DEFAULT_TIMEOUT_MS = 30_000;
 
 export interface EnsembleOptions {
   /** The number of voting members, with IDs from 1. Default 3. */
@@ -40,7 +40,7 @@ export class Ensemble {
   readonly network: MemoryNetwork;
   readonly members: readonly Member[];
   /** All members except the joiners. */
-  readonly #first: readonly Member[];
+  readonly #initialMembers: readonly Member[];
 
   constructor(options: EnsembleOptions = {}) {
     const { servers = 3, observers = 0, joiners = 0, settings = {}, jaas, latencyMs = 0, rules = {} } = options;
@@ -57,13 +57,13 @@ export class Ensemble {
     this.members = ids.map(
       (id) => new Member({ id, clock, network: this.network, settings: { ...linesFor(id), ...settings }, jaas, rules }),
     );
-    this.#first = this.members.slice(0, known);
+    this.#initialMembers = this.members.slice(0, known);
   }
 
   /** Starts all members except the joiners, and waits until they serve. */
   static async start(options?: EnsembleOptions): Promise<Ensemble> {
     const ensemble = new Ensemble(options);
-    for (const member of ensemble.#first) await member.start();
+    for (const member of ensemble.#initialMembers) await member.start();
     await ensemble.serving();
     return ensemble;
   }
@@ -97,10 +97,10 @@ export class Ensemble {
     return this.clock.run(ms);
   }
 
-  async until(what: string, isSo: () => boolean, patienceMs = PATIENCE_MS): Promise<void> {
-    for (let waitedMs = 0; !isSo(); waitedMs += STEP_MS) {
-      if (waitedMs >= patienceMs)
-        assert.fail(`timed out after ${patienceMs} ms waiting for: ${what}\n${this.#story()}`);
+  async until(what: string, condition: () => boolean, timeoutMs = DEFAULT_TIMEOUT_MS): Promise<void> {
+    for (let waitedMs = 0; !condition(); waitedMs += STEP_MS) {
+      if (waitedMs >= timeoutMs)
+        assert.fail(`timed out after ${timeoutMs} ms waiting for: ${what}\n${this.#recentLogs()}`);
       await this.clock.run(STEP_MS);
     }
   }
@@ -112,7 +112,7 @@ export class Ensemble {
     await this.until(`servers ${members.map(({ id }) => id).join(", ")} serve`, isServing);
   }
 
-  #story(): string {
+  #recentLogs(): string {
     const lines = this.members.flatMap(({ id, role, logs }) => [
       `server ${id}: ${role}`,
       ...logs.records.slice(-12).map(({ timeMs, level, message, fields }) => {
@@ -167,9 +167,9 @@ export class Ensemble {
   }
 
   /** Sends a four-letter word and returns the complete response. */
-  async word(member: Member, word: string): Promise<string> {
+  async fourLetterWord(member: Member, fourLetterWord: string): Promise<string> {
     const client = await this.connect(member);
-    client.sendBytes(word);
+    client.sendBytes(fourLetterWord);
     await this.settle();
     return client.text;
   }
@@ -178,9 +178,9 @@ export class Ensemble {
 
   /**
    * Waits until all running members have applied the same zxid. Then asserts that their trees are equal, and that no
-   * member except `excused` has logged an error.
+   * member except `allowErrorsFrom` has logged an error.
    */
-  async agree({ excused }: { excused?: Member } = {}): Promise<void> {
+  async assertConverged({ allowErrorsFrom }: { allowErrorsFrom?: Member } = {}): Promise<void> {
     await this.serving();
     await this.until(
       "all members have applied the same zxid",
@@ -191,7 +191,7 @@ export class Ensemble {
     for (const { id, tree } of others)
       assert.deepEqual(contentOf(tree), expected, `server ${id} differs from the first running member`);
     for (const member of this.members)
-      if (member !== excused) assert.deepEqual(member.said("error"), [], `errors of server ${member.id}`);
+      if (member !== allowErrorsFrom) assert.deepEqual(member.logged("error"), [], `errors of server ${member.id}`);
   }
 
   async end(): Promise<void> {

@@ -10,7 +10,7 @@ import {
 import type { Connection } from "@vivarium/core/runtime";
 import { PacketReader } from "../../quorum-transport/index.ts";
 
-export interface ImpostorOptions {
+export interface FakeLearnerOptions {
   readonly id: number;
   readonly lastZxid: number;
   readonly currentEpoch: number;
@@ -18,12 +18,12 @@ export interface ImpostorOptions {
 }
 
 /** A fake learner that completes the sync protocol correctly, after which a test can send any packet to the leader. */
-export class Impostor {
+export class FakeLearner {
   readonly connection: Connection;
   readonly #reader = new PacketReader(1 << 20);
   isActive = false;
 
-  constructor(connection: Connection, options: ImpostorOptions) {
+  constructor(connection: Connection, options: FakeLearnerOptions) {
     const { id, lastZxid, currentEpoch, acceptedEpoch = 0 } = options;
     this.connection = connection;
     const info = encode(LearnerInfo, { serverid: id, protocolVersion: 0x10000, configVersion: 0 });

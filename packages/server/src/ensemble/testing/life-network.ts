@@ -4,11 +4,11 @@
  */
 import type { Connection, ConnectOptions, Listener, ListenOptions, Network } from "@vivarium/core/runtime";
 
-export class LifeNetwork implements Network {
+export class KillableNetwork implements Network {
   readonly #network: Network;
   readonly #listeners = new Set<Listener>();
   readonly #connections = new Set<Connection>();
-  #isOver = false;
+  #isKilled = false;
 
   constructor(network: Network) {
     this.#network = network;
@@ -25,13 +25,13 @@ export class LifeNetwork implements Network {
 
   connect(options: ConnectOptions): Connection {
     const connection = this.#network.connect(options);
-    if (this.#isOver) connection.destroy();
+    if (this.#isKilled) connection.destroy();
     this.#connections.add(connection);
     return connection;
   }
 
   async end(): Promise<void> {
-    this.#isOver = true;
+    this.#isKilled = true;
     for (const connection of this.#connections) {
       connection.onConnect = connection.onData = connection.onDrain = connection.onEnd = connection.onClose = () => {};
       connection.destroy();

@@ -3,7 +3,7 @@ import type { Txn } from "@vivarium/core/protocol";
 import {
   type CollectedLogs,
   collectLogs,
-  LifeClock,
+  KillableClock,
   MemoryDisk,
   type MemoryNetwork,
   SeededRandom,
@@ -15,11 +15,11 @@ import type { DataTree } from "../../tree/index.ts";
 import type { Rules } from "../../zab/index.ts";
 import { loadConfig } from "../load-config.ts";
 import { QuorumPeer } from "../quorum-peer.ts";
-import { loadMembership, startServerWithRules } from "../start-server.ts";
-import { LifeNetwork } from "./life-network.ts";
+import { loadEnsembleModule, startServerWithRules } from "../start-server.ts";
+import { KillableNetwork } from "./life-network.ts";
 
 // Loading takes real time, which a virtual clock does not wait for.
-await loadMembership();
+await loadEnsembleModule();
 
 /** zoo.cfg settings by name. */
 export type Settings = Readonly<Record<string, string | number | boolean>>;
@@ -40,10 +40,10 @@ export interface MemberOptions {
   readonly jaas?: string | undefined;
 }
 
-interface Life {
+interface ServerProcess {
   readonly peer: QuorumPeer;
-  readonly clock: LifeClock;
-  readonly network: LifeNetwork;
+  readonly clock: KillableClock;
+  readonly network: KillableNetwork;
 }
 
 export function hostOf(id: number): string {
@@ -68,8 +68,8 @@ export class Member {
   /** Called for every transaction that this member applies to its tree. */
   onApplied: (txn: Txn) => void = () => {};
   readonly #options: MemberOptions;
-  #life: Life | null = null;
-  #lives = 0;
+  #process: ServerProcess | null = null;
+  #startCount = 0;
 
   constructor(options: MemberOptions) {
     this.id = options.id;
@@ -86,27 +86,27 @@ export class Member {
   }
 
   get isUp(): boolean {
-    return this.#life !== null;
+    return this.#process !== null;
   }
 
   get peer(): QuorumPeer {
-    if (this.#life === null) throw new Error(`server ${this.id} is not running`);
-    return this.#life.peer;
+    if (this.#process === null) throw new Error(`server ${this.id} is not running`);
+    return this.#process.peer;
   }
 
   /** "leader", "follower" or "observer"; null while the member is down or not serving. */
   get role(): string | null {
-    return this.#life?.peer.role ?? null;
+    return this.#process?.peer.role ?? null;
   }
 
   /** Makes each clock read take time, so that the server can apply only a few transactions per event-loop turn. */
   slowDown(): void {
-    if (this.#life !== null) this.#life.clock.lookMs = 3;
+    if (this.#process !== null) this.#process.clock.advancePerReadMs = 3;
   }
 
   /** Makes the server throw after it has read its clock this many times. */
-  plantFault(looks: number): void {
-    if (this.#life !== null) this.#life.clock.looksToFault = looks;
+  injectFault(clockReads: number): void {
+    if (this.#process !== null) this.#process.clock.readsUntilFault = clockReads;
   }
 
   get tree(): DataTree {
@@ -114,12 +114,12 @@ export class Member {
   }
 
   /** Returns the messages that this member has logged at this level. */
-  said(level: "error" | "warn" | "info" | "debug"): string[] {
+  logged(level: "error" | "warn" | "info" | "debug"): string[] {
     return this.logs.records.filter((record) => record.level === level).map(({ message }) => message);
   }
 
   async start(): Promise<void> {
-    assert.ok(this.#life === null, `server ${this.id} is already running`);
+    assert.ok(this.#process === null, `server ${this.id} is already running`);
     const { clock, network, settings, rules = {} } = this.#options;
     const given: Settings = {
       tickTime: 200,
@@ -134,15 +134,15 @@ export class Member {
       ...this.settings,
     };
     const config = await this.#configFrom(given);
-    const life = {
-      clock: new LifeClock(clock),
-      network: new LifeNetwork(network.host(this.host, secondHostOf(this.id))),
+    const running = {
+      clock: new KillableClock(clock),
+      network: new KillableNetwork(network.host(this.host, secondHostOf(this.id))),
     };
-    const random = new SeededRandom(1000 * this.id + this.#lives++);
-    const ports = { ...life, disk: this.disk, random, onApplied: (txn: Txn) => this.onApplied(txn) };
-    const peer = await clock.runUntil(startServerWithRules({ config, logger: this.logs.logger, ports }, rules));
+    const random = new SeededRandom(1000 * this.id + this.#startCount++);
+    const environment = { ...running, disk: this.disk, random, onApplied: (txn: Txn) => this.onApplied(txn) };
+    const peer = await clock.runUntil(startServerWithRules({ config, logger: this.logs.logger, environment }, rules));
     assert.ok(peer instanceof QuorumPeer);
-    this.#life = { ...life, peer };
+    this.#process = { ...running, peer };
   }
 
   /**
@@ -186,17 +186,17 @@ export class Member {
 
   async stop(): Promise<void> {
     await this.#options.clock.runUntil(this.peer.stop());
-    this.#life = null;
+    this.#process = null;
   }
 
   /** Simulates SIGKILL: nothing is flushed, closed cleanly or logged. */
   async kill(): Promise<void> {
-    const life = this.#life;
-    if (life === null) return;
-    this.#life = null;
-    life.clock.isOver = true;
+    const running = this.#process;
+    if (running === null) return;
+    this.#process = null;
+    running.clock.isKilled = true;
     this.disk.kill();
-    await life.network.end();
+    await running.network.end();
   }
 
   /** Like `kill`, but data that was not fsynced may be lost. */
@@ -207,7 +207,7 @@ export class Member {
 
   /** Replaces the disk with an empty one. The member keeps its server ID. */
   wipe(): void {
-    assert.ok(this.#life === null, "kill the member before wiping its disk");
+    assert.ok(this.#process === null, "kill the member before wiping its disk");
     this.disk = this.#newDisk();
   }
 }

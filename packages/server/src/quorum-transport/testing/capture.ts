@@ -23,7 +23,7 @@ export const capturedElections = captured.filter(({ port }) => port === "electio
 export const capturedQuorums = captured.filter(({ port }) => port === "quorum");
 
 /** The messages that server `from` sent on a connection. */
-export function said({ messages }: CapturedConnection, from: number): (CapturedMessage & { bytes: Uint8Array })[] {
+export function sentBy({ messages }: CapturedConnection, from: number): (CapturedMessage & { bytes: Uint8Array })[] {
   return messages.flatMap((message) => {
     if (message.from !== from || message.hex === undefined) return [];
     return [{ ...message, bytes: Uint8Array.from(Buffer.from(message.hex, "hex")) }];

@@ -75,7 +75,7 @@ export class PeerBed {
   }
 
   /** Listens as a fake peer, and returns the list to which accepted connections are added. */
-  async foreign(id: number, port: number): Promise<RawEnd[]> {
+  async listenRaw(id: number, port: number): Promise<RawEnd[]> {
     const ends: RawEnd[] = [];
     await this.network.host(hostOf(id)).listen({ port }, (connection) => ends.push(new RawEnd(connection)));
     return ends;

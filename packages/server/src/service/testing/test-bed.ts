@@ -1,7 +1,7 @@
 import {
   type CollectedLogs,
   collectLogs,
-  LifeClock,
+  KillableClock,
   MemoryDisk,
   MemoryNetwork,
   SeededRandom,
@@ -9,8 +9,8 @@ import {
 } from "@vivarium/core/runtime";
 import { type HelloOptions, RawClient } from "@vivarium/test-support";
 import { parseConfig } from "../../config/index.ts";
-import { type RunningServer, started } from "../running-server.ts";
-import { portsOf } from "../server-ports.ts";
+import { type RunningServer, startOrCleanUp } from "../running-server.ts";
+import { createEnvironment } from "../server-ports.ts";
 import { StandaloneServer } from "../standalone-server.ts";
 
 export const SERVER_ADDRESS = "10.0.0.1";
@@ -19,7 +19,7 @@ const PORT = 2181;
 
 export type Settings = Readonly<Record<string, string | number | boolean>>;
 
-interface MoreOptions {
+interface TestBedOptions {
   /** The text of the JAAS file. */
   readonly jaas?: string;
   /** Whether startup waits for real I/O, such as reading files from the real disk. */
@@ -44,23 +44,23 @@ export class TestBed {
   };
   readonly logs: CollectedLogs = collectLogs();
   settings: Settings;
-  readonly #more: MoreOptions;
+  readonly #more: TestBedOptions;
   #running: RunningServer | null = null;
-  #life = new LifeClock(this.clock);
+  #life = new KillableClock(this.clock);
 
-  constructor(settings: Settings = {}, more: MoreOptions = {}) {
+  constructor(settings: Settings = {}, more: TestBedOptions = {}) {
     this.settings = settings;
     this.#more = more;
   }
 
-  static async start(settings: Settings = {}, more: MoreOptions = {}): Promise<TestBed> {
+  static async start(settings: Settings = {}, more: TestBedOptions = {}): Promise<TestBed> {
     const bed = new TestBed(settings, more);
     await bed.start();
     return bed;
   }
 
   async start(): Promise<void> {
-    const running = started(new StandaloneServer(this.#options()));
+    const running = startOrCleanUp(new StandaloneServer(this.#options()));
     this.#running = await (this.#more.readsFiles ? this.until(running) : this.clock.runUntil(running));
   }
 
@@ -75,8 +75,8 @@ export class TestBed {
       ...this.settings,
     };
     const overrides = Object.entries(settings).map(([name, value]) => ({ name, value: String(value) }));
-    this.#life = new LifeClock(this.clock);
-    const ports = portsOf({
+    this.#life = new KillableClock(this.clock);
+    const environment = createEnvironment({
       clock: this.#life,
       disk: this.disk,
       network: this.network.host(SERVER_ADDRESS),
@@ -85,7 +85,7 @@ export class TestBed {
     });
     const { jaas: text } = this.#more;
     const jaas = text === undefined ? undefined : { file: "/jaas.conf", text };
-    return { config: parseConfig({ overrides, jaas }).config, logger: this.logs.logger, ports };
+    return { config: parseConfig({ overrides, jaas }).config, logger: this.logs.logger, environment };
   }
 
   get running(): RunningServer {
@@ -103,18 +103,18 @@ export class TestBed {
   }
 
   /** Makes the server throw after it has read its clock this many times. */
-  plantFault(looks: number): void {
-    this.#life.looksToFault = looks;
+  injectFault(clockReads: number): void {
+    this.#life.readsUntilFault = clockReads;
   }
 
   /** Simulates a slow CPU: from now on each clock read advances the time by this many milliseconds. */
-  slowDown(lookMs: number): void {
-    this.#life.lookMs = lookMs;
+  slowDown(msPerClockRead: number): void {
+    this.#life.advancePerReadMs = msPerClockRead;
   }
 
   /** Simulates SIGKILL: nothing is flushed, closed or logged. */
   kill(): void {
-    this.#life.isOver = true;
+    this.#life.isKilled = true;
     this.network.reset(SERVER_ADDRESS);
     this.network = new MemoryNetwork({ clock: this.clock });
     this.disk.kill();
@@ -168,15 +168,15 @@ export class TestBed {
   }
 
   /** Sends a four-letter word and returns the complete response. */
-  async word(word: string, address?: string): Promise<string> {
+  async fourLetterWord(fourLetterWord: string, address?: string): Promise<string> {
     const client = await this.connect(address);
-    client.sendBytes(word);
+    client.sendBytes(fourLetterWord);
     await this.settle();
     return client.text;
   }
 
   /** The messages logged at this level so far. */
-  said(level: "error" | "warn" | "info" | "debug"): string[] {
+  logged(level: "error" | "warn" | "info" | "debug"): string[] {
     return this.logs.records.filter((record) => record.level === level).map((record) => record.message);
   }
 }

@@ -3,20 +3,20 @@ import { Writer } from "@vivarium/core/jute";
 import type { Zxid } from "@vivarium/core/protocol";
 import { readWatermark } from "../index.ts";
 import { writeLogHeader, writeRecord } from "../txn-log-format.ts";
-import { type Life, VERSION_DIR, type World } from "./memory-storage.ts";
+import { type ServerRun, VERSION_DIR, type World } from "./memory-storage.ts";
 import { createEntry } from "./test-state.ts";
 
 export const range = (first: Zxid, last: Zxid): Zxid[] => Array.from({ length: last - first + 1 }, (_, i) => first + i);
 
-export async function writeAll(world: World, life: Life, zxids: readonly Zxid[]): Promise<void> {
-  for (const zxid of zxids) life.write(zxid);
-  await world.settle(life.storage.drained());
+export async function writeAll(world: World, server: ServerRun, zxids: readonly Zxid[]): Promise<void> {
+  for (const zxid of zxids) server.write(zxid);
+  await world.settle(server.storage.drained());
 }
 
 /** Simulates a SNAP sync. */
-export async function receiveSnapshot(world: World, life: Life, zxid: Zxid): Promise<void> {
-  life.state.lastZxid = zxid;
-  await world.settle(life.storage.replace(life.state.source()));
+export async function receiveSnapshot(world: World, server: ServerRun, zxid: Zxid): Promise<void> {
+  server.state.lastZxid = zxid;
+  await world.settle(server.storage.replace(server.state.source()));
 }
 
 /** @param change returns the new content, or null to delete the file */

@@ -4,7 +4,7 @@
 import { dirname } from "node:path";
 import { Reader } from "@vivarium/core/jute";
 import { readTxn, type Zxid } from "@vivarium/core/protocol";
-import { LifeClock, MemoryDisk, SeededRandom, VirtualClock } from "@vivarium/core/runtime";
+import { KillableClock, MemoryDisk, SeededRandom, VirtualClock } from "@vivarium/core/runtime";
 import { type Recovered, Storage, type StorageConfig } from "../index.ts";
 import { createEntry, type TestState, testStateBuilder } from "./test-state.ts";
 
@@ -13,7 +13,7 @@ export interface World {
   disk: MemoryDisk;
   random: SeededRandom;
   /** The currently running server, if any. */
-  life: Life | null;
+  server: ServerRun | null;
   settle<T>(promise: Promise<T>): Promise<T>;
 }
 
@@ -21,10 +21,10 @@ export function makeWorld(seed = 1): World {
   const clock = new VirtualClock();
   const random = new SeededRandom(seed);
   const disk = new MemoryDisk({ clock, random: random.fork("disk") });
-  return { clock, disk, random, life: null, settle: (promise) => clock.runUntil(promise) };
+  return { clock, disk, random, server: null, settle: (promise) => clock.runUntil(promise) };
 }
 
-export interface Life {
+export interface ServerRun {
   storage: Storage;
   recovered: Recovered<TestState>;
   state: TestState;
@@ -43,9 +43,9 @@ export const VERSION_DIR = "/data/version-2";
  * Starts a new server run: stops the previous run's timers, opens the storage and recovers. Takes snapshots when they
  * are due.
  */
-export async function start(world: World, config: Partial<StorageConfig> = {}): Promise<Life> {
-  if (world.life !== null) world.life.clock.isOver = true;
-  const clock = new LifeClock(world.clock);
+export async function start(world: World, config: Partial<StorageConfig> = {}): Promise<ServerRun> {
+  if (world.server !== null) world.server.clock.isOver = true;
+  const clock = new KillableClock(world.clock);
   const flushed: Zxid[] = [];
   const errors: Error[] = [];
   const warnings: string[] = [];
@@ -59,13 +59,13 @@ export async function start(world: World, config: Partial<StorageConfig> = {}): 
       config: { preAllocSizeKb: 4, trustEmptySnapshot: true, ...config },
       onFlushed: (zxid) => flushed.push(zxid),
       onFatal: (error) => errors.push(error),
-      onSnapshotDue: () => void storage.takeSnapshot(life.state.source()).catch((error) => errors.push(error)),
+      onSnapshotDue: () => void storage.takeSnapshot(server.state.source()).catch((error) => errors.push(error)),
       onWarning: (message) => warnings.push(message),
     }),
   );
   const recovered = await world.settle(storage.recover(testStateBuilder));
   const { state } = recovered;
-  const life: Life = {
+  const server: ServerRun = {
     storage,
     recovered,
     state,
@@ -79,8 +79,8 @@ export async function start(world: World, config: Partial<StorageConfig> = {}): 
       state.apply(readTxn(new Reader(entry)));
     },
   };
-  world.life = life;
-  return life;
+  world.server = server;
+  return server;
 }
 
 export async function contentOf(disk: MemoryDisk, path: string): Promise<Uint8Array> {

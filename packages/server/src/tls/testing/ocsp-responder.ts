@@ -20,27 +20,27 @@ const BASIC = Uint8Array.of(6, 9, 0x2b, 6, 1, 5, 5, 7, 0x30, 1, 1);
 const timeAt = (ms: number) =>
   writeDer(TIME, Buffer.from(new Date(ms).toISOString().replace(/\.\d+|[-:T]/g, ""), "latin1"));
 
-export interface AnswerOptions {
+export interface ResponseOptions {
   readonly nowMs?: number;
-  readonly namesEnd?: boolean;
+  readonly hasNextUpdate?: boolean;
   /** Default: the key of the CA, and no certificate. */
   readonly signer?: { readonly key: KeyObject; readonly certificate?: X509Certificate };
   readonly isUnknown?: boolean;
   readonly signsWithSha1?: boolean;
 }
 
-export function answerOf(question: Uint8Array, options: AnswerOptions = {}): Uint8Array {
-  const { nowMs: now = Date.now(), namesEnd = true, signer, isUnknown = false, signsWithSha1 = false } = options;
+export function responseFor(ocspRequest: Uint8Array, options: ResponseOptions = {}): Uint8Array {
+  const { nowMs: now = Date.now(), hasNextUpdate = true, signer, isUnknown = false, signsWithSha1 = false } = options;
   // The CertID is the first element of OCSPRequest, TBSRequest, requestList and Request.
-  let id = decode(question);
+  let id = decode(ocspRequest);
   for (let depth = 0; depth < 4; depth++) id = elementsOf(id)[0] ?? id;
   const serial = elementsOf(id)[3];
   const isBad = serial !== undefined && badSerial.equals(contentsOf(serial));
-  const end = namesEnd ? [writeDer(Tag.context0, timeAt(now + DAY_MS))] : [];
+  const end = hasNextUpdate ? [writeDer(Tag.context0, timeAt(now + DAY_MS))] : [];
   const state = isBad ? writeDer(0xa1, timeAt(now - DAY_MS)) : writeDer(isUnknown ? 0x82 : 0x80);
-  const about = writeDer(Tag.sequence, id.valueBeforeDecodeView, state, timeAt(now), ...end);
-  const by = writeDer(0xa2, writeDer(Tag.octets));
-  const data = writeDer(Tag.sequence, by, timeAt(now), writeDer(Tag.sequence, about));
+  const singleResponse = writeDer(Tag.sequence, id.valueBeforeDecodeView, state, timeAt(now), ...end);
+  const responderId = writeDer(0xa2, writeDer(Tag.octets));
+  const data = writeDer(Tag.sequence, responderId, timeAt(now), writeDer(Tag.sequence, singleResponse));
   const [hash, algorithm] = signsWithSha1 ? ["sha1", ECDSA_SHA1] : ["sha256", ECDSA_SHA256];
   const signature = writeDer(3, Uint8Array.of(0), sign(hash, data, signer?.key ?? key));
   const certificates = signer?.certificate
@@ -55,16 +55,16 @@ export function answerOf(question: Uint8Array, options: AnswerOptions = {}): Uin
 }
 
 export class OcspResponder {
-  questions = 0;
-  onQuestion: () => void = () => {};
-  respond: (question: Uint8Array, response: ServerResponse) => void = (question, response) =>
-    void response.end(answerOf(question));
+  requestCount = 0;
+  onRequest: () => void = () => {};
+  respond: (ocspRequest: Uint8Array, response: ServerResponse) => void = (ocspRequest, response) =>
+    void response.end(responseFor(ocspRequest));
   readonly #server: Server;
 
   private constructor() {
     this.#server = createServer(async (request, response) => {
-      this.questions++;
-      this.onQuestion();
+      this.requestCount++;
+      this.onRequest();
       this.respond(Buffer.concat(await request.toArray()), response);
     });
   }

@@ -51,7 +51,7 @@ export class SecurePort {
     const limits = { ...DEFAULT_HANDSHAKE_LIMITS, maxHandshakes: 100, handshakeTimeoutMs: 5000 };
     const log = new LogThrottle({ logger: logs.logger, now: () => clock.monotonicMs() });
     const stage = new HandshakeStage({ handshake: handshakes[which], limits, clock, log });
-    const listener = await network.listen({ port: 0, host: "127.0.0.1", lendsInput: true }, (connection) => {
+    const listener = await network.listen({ port: 0, host: "127.0.0.1", zeroCopyReads: true }, (connection) => {
       opened.arrived.push(connection);
       stage.accept(connection, () => opened.#echo(connection));
     });
@@ -94,13 +94,13 @@ export class SecurePort {
   }
 
   /** Connects and sends "hello". Returns the echo, or "closed". */
-  async ask(certificate: string | null, options: object = {}): Promise<string> {
-    return answerTo(this.connect(certificate, options));
+  async sendHello(certificate: string | null, options: object = {}): Promise<string> {
+    return echoFrom(this.connect(certificate, options));
   }
 }
 
 /** Sends "hello". Returns the echo, or "closed". */
-export function answerTo(socket: NodeJS.ReadWriteStream & { destroy(): unknown }): Promise<string> {
+export function echoFrom(socket: NodeJS.ReadWriteStream & { destroy(): unknown }): Promise<string> {
   return new Promise((resolve) => {
     socket.on("error", () => {});
     socket.on("close", () => resolve("closed"));

@@ -19,7 +19,7 @@ export interface CertificateNames {
 }
 
 /** Authenticated identities, which may expire before their connection closes. */
-export interface Proof {
+export interface AuthResult {
   readonly ids: readonly Id[];
   /** The expiry time in milliseconds since 1970. The connection is then closed unless it has authenticated again. */
   readonly untilMs?: number;
@@ -47,7 +47,7 @@ export interface AuthProvider {
    * If defined, it is called instead of `authenticate`. Use it for authentication that is asynchronous or expires. The
    * client's later requests wait for the result. A rejection is logged, and authentication fails.
    */
-  authenticateAsync?(auth: Uint8Array, context: AuthContext): Promise<Proof | undefined>;
+  authenticateAsync?(auth: Uint8Array, context: AuthContext): Promise<AuthResult | undefined>;
   /**
    * Whether this auth packet shows that the client has connected to the wrong server. The connection is then closed
    * without a response, so that the client tries another server; AUTHFAILED would end its session. Default: false.

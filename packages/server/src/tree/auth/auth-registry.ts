@@ -1,6 +1,6 @@
 import { utf8Length } from "@vivarium/core/jute";
 import { type ACL, type ClientInfo, ErrorCode, type Id, MAX_ACL_BYTES } from "@vivarium/core/protocol";
-import type { AuthContext, AuthProvider, Proof } from "./auth-provider.ts";
+import type { AuthContext, AuthProvider, AuthResult } from "./auth-provider.ts";
 import { Grants, isAnyone } from "./grants.ts";
 import type { Roles } from "./roles.ts";
 
@@ -53,7 +53,7 @@ export class AuthRegistry {
     scheme: string | null,
     auth: Uint8Array | null,
     context: AuthContext,
-  ): Promise<Proof | undefined> | undefined {
+  ): Promise<AuthResult | undefined> | undefined {
     return this.#providers.get(scheme ?? "")?.authenticateAsync?.(auth ?? NO_DATA, context);
   }
 
@@ -71,7 +71,7 @@ export class AuthRegistry {
 
   /** Whether a role grants any of the permissions in `perms` at this path to a connection with these IDs. */
   checkRoles(roles: Roles, path: string, perms: number, authInfo: readonly Id[]): boolean {
-    for (const rule of roles.about(path)) {
+    for (const rule of roles.rulesFor(path)) {
       if ((rule.perms & perms) !== 0 && this.#grants.of(rule.acl, authInfo) !== 0) return true;
     }
     return this.isUnlimited(authInfo);
@@ -89,13 +89,13 @@ export class AuthRegistry {
     let expandedBytes = 0;
     for (const entry of withoutDuplicates(acl)) {
       if (entry.id.scheme === "auth") {
-        const proven = authInfo.filter((id) => this.#isProven(id));
+        const authenticated = authInfo.filter((id) => this.#isAuthenticated(id));
         // Without a limit, the number of entries times the number of identities could reach gigabytes.
-        expandedBytes += bytesOfIds(proven);
-        if (proven.length === 0 || expandedBytes > MAX_ACL_BYTES) return ErrorCode.INVALIDACL;
-        for (const id of proven) fixed.push({ perms: entry.perms, id });
+        expandedBytes += bytesOfIds(authenticated);
+        if (authenticated.length === 0 || expandedBytes > MAX_ACL_BYTES) return ErrorCode.INVALIDACL;
+        for (const id of authenticated) fixed.push({ perms: entry.perms, id });
       } else {
-        const refused = this.#refuseId(entry.id);
+        const refused = this.#validateId(entry.id);
         if (refused !== ErrorCode.OK) return refused;
         fixed.push(entry);
       }
@@ -103,7 +103,7 @@ export class AuthRegistry {
     return fixed;
   }
 
-  #isProven(id: Id): boolean {
+  #isAuthenticated(id: Id): boolean {
     return id.scheme !== null && (this.#providers.get(id.scheme)?.isAuthenticated ?? false);
   }
 
@@ -111,7 +111,7 @@ export class AuthRegistry {
    * Returns an ErrorCode for the ID of an ACL entry. A null ID is a marshalling error for a known scheme, and an
    * invalid ACL otherwise.
    */
-  #refuseId({ scheme, id }: Id): number {
+  #validateId({ scheme, id }: Id): number {
     if (scheme === null) return ErrorCode.INVALIDACL;
     const provider = this.#providers.get(scheme);
     if (id === null) return provider || scheme === "world" ? ErrorCode.MARSHALLINGERROR : ErrorCode.INVALIDACL;

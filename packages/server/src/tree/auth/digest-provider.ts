@@ -31,7 +31,7 @@ export class DigestProvider implements AuthProvider {
   authenticate(auth: Uint8Array): Id[] {
     const id = this.digest(utf8Read(auth, 0, auth.length));
     const own = { scheme: this.scheme, id };
-    return isSame(id, this.#superDigest ?? "") ? [{ scheme: "super", id: "" }, own] : [own];
+    return timingSafeEquals(id, this.#superDigest ?? "") ? [{ scheme: "super", id: "" }, own] : [own];
   }
 
   /** The id of "user:password". */
@@ -47,7 +47,7 @@ export class DigestProvider implements AuthProvider {
   }
 
   matches(id: string, expression: string): boolean {
-    return isSame(id, expression);
+    return timingSafeEquals(id, expression);
   }
 
   userName(id: string): string {
@@ -57,7 +57,7 @@ export class DigestProvider implements AuthProvider {
 }
 
 /** Compares in constant time, so that an attacker cannot recover a hash through a timing attack. */
-function isSame(id: string, wanted: string): boolean {
+function timingSafeEquals(id: string, wanted: string): boolean {
   if (id.length !== wanted.length) return false;
   let difference = 0;
   for (let i = 0; i < id.length; i++) difference |= id.charCodeAt(i) ^ wanted.charCodeAt(i);

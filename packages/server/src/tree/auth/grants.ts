@@ -4,7 +4,7 @@ import type { AuthProvider } from "./auth-provider.ts";
 /** An ACL with more entries than this keeps its index for its lifetime. */
 export const LONG_ACL_ENTRIES = 16;
 /** The cache is cleared after this many results. */
-const REMEMBERED = 1 << 16;
+const MAX_CACHED_RESULTS = 1 << 16;
 const ALL_BITS = -1;
 
 /** An index of ACL entries or of a caller's IDs. Keys are "scheme:id". */
@@ -17,9 +17,9 @@ interface Index {
   matched: Map<string, number> | undefined;
 }
 
-interface Asker {
+interface CallerCache {
   readonly index: Index;
-  readonly answers: WeakMap<readonly ACL[], number>;
+  readonly results: WeakMap<readonly ACL[], number>;
 }
 
 /**
@@ -36,8 +36,8 @@ interface Asker {
 export class Grants {
   readonly #providers: ReadonlyMap<string, AuthProvider>;
   readonly #ofLongAcls = new WeakMap<readonly ACL[], Index>();
-  #askers = new WeakMap<readonly Id[], Asker>();
-  #answers = 0;
+  #callers = new WeakMap<readonly Id[], CallerCache>();
+  #resultCount = 0;
 
   constructor(providers: ReadonlyMap<string, AuthProvider>) {
     this.#providers = providers;
@@ -45,20 +45,20 @@ export class Grants {
 
   /** Returns a bitmask of Perms. */
   of(acl: readonly ACL[], ids: readonly Id[]): number {
-    const asker = this.#askers.get(ids) ?? this.#newAsker(ids);
-    const known = asker.answers.get(acl);
+    const caller = this.#callers.get(ids) ?? this.#newCaller(ids);
+    const known = caller.results.get(acl);
     if (known !== undefined) return known;
-    const perms = this.#given(this.#ofLongAcls.get(acl) ?? this.#newIndex(acl), asker.index);
-    asker.answers.set(acl, perms);
-    if (++this.#answers % REMEMBERED === 0) this.#askers = new WeakMap();
+    const perms = this.#granted(this.#ofLongAcls.get(acl) ?? this.#newIndex(acl), caller.index);
+    caller.results.set(acl, perms);
+    if (++this.#resultCount % MAX_CACHED_RESULTS === 0) this.#callers = new WeakMap();
     return perms;
   }
 
-  #given(acl: Index, asker: Index): number {
+  #granted(acl: Index, caller: Index): number {
     let perms = acl.anyone;
-    const [few, many] = acl.literal.size < asker.literal.size ? [acl, asker] : [asker, acl];
+    const [few, many] = acl.literal.size < caller.literal.size ? [acl, caller] : [caller, acl];
     for (const [key, bits] of few.literal) perms |= bits & (many.literal.get(key) ?? 0);
-    for (const { id } of asker.others) perms |= id.scheme === "super" ? ALL_BITS : this.#matched(acl, id);
+    for (const { id } of caller.others) perms |= id.scheme === "super" ? ALL_BITS : this.#matched(acl, id);
     return perms;
   }
 
@@ -67,19 +67,19 @@ export class Grants {
     if (known !== undefined) return known;
     const provider = this.#providers.get(id.scheme ?? "");
     let perms = 0;
-    for (const { id: meant, perms: bits } of others) {
-      if (meant.scheme !== id.scheme || meant.id === null || id.id === null) continue;
-      if (provider?.matches(id.id, meant.id)) perms |= bits;
+    for (const { id: entryId, perms: bits } of others) {
+      if (entryId.scheme !== id.scheme || entryId.id === null || id.id === null) continue;
+      if (provider?.matches(id.id, entryId.id)) perms |= bits;
     }
     if (matched !== undefined && matched.size > others.length) matched.clear();
     matched?.set(keyOf(id), perms);
     return perms;
   }
 
-  #newAsker(ids: readonly Id[]): Asker {
-    const asker = { index: this.#indexOf(ids.map((id) => ({ perms: ALL_BITS, id }))), answers: new WeakMap() };
-    this.#askers.set(ids, asker);
-    return asker;
+  #newCaller(ids: readonly Id[]): CallerCache {
+    const caller = { index: this.#indexOf(ids.map((id) => ({ perms: ALL_BITS, id }))), results: new WeakMap() };
+    this.#callers.set(ids, caller);
+    return caller;
   }
 
   #newIndex(acl: readonly ACL[]): Index {

@@ -21,8 +21,8 @@ const about: readonly (readonly [rule: string, yes: string[], no: string[]])[] =
 for (const [path, yes, no] of about) {
   test(`a role for ${path} matches ${yes[0]}, but not ${no[0] ?? "any other path"}`, () => {
     const roles = Roles.parse(bytes({ r: role({ [path]: "r" }) }));
-    for (const one of yes) assert.equal(roles.about(one).length, 1, one);
-    for (const one of no) assert.equal(roles.about(one).length, 0, one);
+    for (const one of yes) assert.equal(roles.rulesFor(one).length, 1, one);
+    for (const one of no) assert.equal(roles.rulesFor(one).length, 0, one);
   });
 }
 
@@ -34,24 +34,24 @@ test("returns the matching rules of all roles, each with its permissions", () =>
     }),
   );
   assert.deepEqual(
-    roles.about("/a/b").map((rule) => [rule.role, rule.path, permsText(rule.perms)]),
+    roles.rulesFor("/a/b").map((rule) => [rule.role, rule.path, permsText(rule.perms)]),
     [
       ["admins", "/**", "cdrwa"],
       ["dev", "/a/b", "d"],
       ["dev", "/a/*", "rw"],
     ],
   );
-  assert.deepEqual(roles.about("/")[0]?.members, [
+  assert.deepEqual(roles.rulesFor("/")[0]?.members, [
     { scheme: "x509", id: "CN=a,O=b" },
     { scheme: "ip", id: "10.0.0.0/8" },
   ]);
-  assert.equal(roles.about("/")[0]?.perms, Perms.ALL);
+  assert.equal(roles.rulesFor("/")[0]?.perms, Perms.ALL);
   assert.equal(roles.size, 2);
 });
 
 test("matches very deep paths", () => {
   const path = "/a".repeat(50_000);
-  assert.equal(Roles.parse(bytes({ r: role({ [path]: "r" }) })).about(path).length, 1);
+  assert.equal(Roles.parse(bytes({ r: role({ [path]: "r" }) })).rulesFor(path).length, 1);
 });
 
 const refused: readonly (readonly [text: unknown, why: RegExp])[] = [

@@ -19,7 +19,7 @@ interface Branch {
   readonly below: Rule[];
   readonly named: Map<string, Branch>;
   /** Wildcard segments, with the text before and after the `*`. */
-  readonly starred: { readonly start: string; readonly end: string; readonly branch: Branch }[];
+  readonly wildcards: { readonly start: string; readonly end: string; readonly branch: Branch }[];
 }
 
 /**
@@ -53,13 +53,13 @@ export class Roles {
   }
 
   /** Returns all rules that match a path. */
-  about(path: string): Rule[] {
+  rulesFor(path: string): Rule[] {
     const found: Rule[] = [];
     let branches = [this.#top];
     for (const name of namesOf(path)) {
       if (branches.length === 0) break;
       for (const { below } of branches) found.push(...below);
-      branches = branches.flatMap((branch) => fitting(branch, name));
+      branches = branches.flatMap((branch) => matchingBranches(branch, name));
     }
     for (const { below, here } of branches) found.push(...below, ...here);
     return found;
@@ -80,7 +80,7 @@ export class RolesError extends Error {
 }
 
 function newBranch(): Branch {
-  return { here: [], below: [], named: new Map(), starred: [] };
+  return { here: [], below: [], named: new Map(), wildcards: [] };
 }
 
 /** Requests may also name the root "", which must not match the rules for its children. */
@@ -88,7 +88,7 @@ function namesOf(path: string): string[] {
   return path === "/" || path === "" ? [] : path.slice(1).split("/");
 }
 
-function childOf({ named, starred }: Branch, name: string): Branch {
+function childOf({ named, wildcards }: Branch, name: string): Branch {
   const star = name.indexOf("*");
   if (star === -1) {
     const known = named.get(name) ?? newBranch();
@@ -96,18 +96,18 @@ function childOf({ named, starred }: Branch, name: string): Branch {
     return known;
   }
   const [start, end] = [name.slice(0, star), name.slice(star + 1)];
-  const known = starred.find((one) => one.start === start && one.end === end);
+  const known = wildcards.find((one) => one.start === start && one.end === end);
   if (known !== undefined) return known.branch;
   const branch = newBranch();
-  starred.push({ start, end, branch });
+  wildcards.push({ start, end, branch });
   return branch;
 }
 
 /** Returns the child branches that match a path segment. */
-function fitting({ named, starred }: Branch, name: string): Branch[] {
+function matchingBranches({ named, wildcards }: Branch, name: string): Branch[] {
   const exact = named.get(name);
   const found = exact === undefined ? [] : [exact];
-  for (const { start, end, branch } of starred) {
+  for (const { start, end, branch } of wildcards) {
     if (name.length >= start.length + end.length && name.startsWith(start) && name.endsWith(end)) found.push(branch);
   }
   return found;

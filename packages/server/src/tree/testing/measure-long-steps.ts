@@ -7,7 +7,7 @@ import { encode, Reader, Writer } from "@vivarium/core/jute";
 import { OpCode, PathRequest } from "@vivarium/core/protocol";
 import { AuthRegistry } from "../auth/auth-registry.ts";
 import { Reads } from "../reads.ts";
-import { here, Workbench } from "./workbench.ts";
+import { localIpId, Workbench } from "./workbench.ts";
 
 const [nodes = 1_000_000, ephemerals = 100_000, watches = 1_000_000] = process.argv.slice(2).map(Number);
 const SESSION = 7n;
@@ -33,7 +33,7 @@ const watcher = { id: 1, process: () => undefined };
 const reader = new Reader(encode(PathRequest, { path: "/top" }));
 const count = new Writer();
 const answer = () =>
-  reads.answer(OpCode.getAllChildrenNumber, { sessionId: 1n, authInfo: [here], watcher }, reader, count);
+  reads.execute(OpCode.getAllChildrenNumber, { sessionId: 1n, authInfo: [localIpId], watcher }, reader, count);
 measure(`getAllChildrenNumber of ${nodes} nodes`, answer);
 console.log(`  ${count.view.getInt32(0)}`);
 
@@ -47,7 +47,7 @@ create("/services");
 const name = "n".repeat(80);
 for (let i = 0; i < ephemerals; i++) create(`/services/${name}${i}`, { flags: 1 }, SESSION);
 measure(`preparing closeSession with ${ephemerals} ephemerals`, () =>
-  bench.decide(OpCode.closeSession, new Uint8Array(0), { sessionId: SESSION }),
+  bench.submit(OpCode.closeSession, new Uint8Array(0), { sessionId: SESSION }),
 );
 measure("applying it", () => bench.apply());
 

@@ -3,7 +3,7 @@ import { Reader, Writer } from "@vivarium/core/jute";
 import { OpCode } from "@vivarium/core/protocol";
 import { AuthRegistry } from "../auth/auth-registry.ts";
 import { Reads } from "../reads.ts";
-import { encodeRequest, here, Workbench } from "./workbench.ts";
+import { encodeRequest, localIpId, Workbench } from "./workbench.ts";
 
 const ROUNDS = 200_000;
 /** CPU time, because other programs may be running. */
@@ -35,7 +35,7 @@ function measure(name: string, digest: boolean, request: (i: number) => [type: n
       const from = nowMs();
       for (let j = i; j < Math.min(i + DEPTH, (round + 1) * half); j++) {
         reader.reset(frames.bytes, starts[j] as number, starts[j + 1] as number);
-        if (bench.decideFrom(reader, types[j] as number).err !== 0) throw new Error(`${name} was refused`);
+        if (bench.submitFrom(reader, types[j] as number).err !== 0) throw new Error(`${name} was refused`);
       }
       const between = nowMs();
       bench.apply();
@@ -66,7 +66,7 @@ for (const digest of [true, false]) {
 const bench = new Workbench();
 for (let i = 0; i < 1000; i++) bench.do(OpCode.create, { path: `/n${i}`, data: "x".repeat(100) });
 const reads = new Reads({ tree: bench.tree, auth: new AuthRegistry([]) });
-const caller = { sessionId: 1n, authInfo: [here], watcher: { id: 1, process: () => undefined } };
+const caller = { sessionId: 1n, authInfo: [localIpId], watcher: { id: 1, process: () => undefined } };
 const gets = Array.from({ length: 1000 }, (_, i) => {
   const writer = new Writer();
   writer.ustring(`/n${i}`);
@@ -82,7 +82,7 @@ for (const type of [OpCode.getData, OpCode.exists]) {
       const bytes = gets[i % 1000] as Uint8Array;
       reader.reset(bytes, 0, bytes.length);
       writer.reset();
-      reads.answer(type, caller, reader, writer);
+      reads.execute(type, caller, reader, writer);
     }
     if (round === 1) console.log(`read ${type}: ${((nowMs() - from) / 1000).toFixed(3)} µs`);
   }

@@ -23,7 +23,7 @@ export class NodeBed {
     const parent = this.nodes.find(bytes, 0, nameStart - 1);
     const id = this.changes.insert(parent, bytes, nameStart, bytes.length, content);
     const crc = this.parts.digests.prefixCrcOf(bytes, bytes.length, content);
-    this.changes.born(id, aclId, owner, { zxid, time: 1000 }, crc);
+    this.changes.initStat(id, aclId, owner, { zxid, time: 1000 }, crc);
     return id;
   }
 }

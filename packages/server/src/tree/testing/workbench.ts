@@ -23,7 +23,7 @@ import type { Prepared } from "../txn-draft.ts";
 import type { WriteRequest } from "../write-request.ts";
 import type { WriteRules } from "../write-rules.ts";
 
-export const here: Id = { scheme: "ip", id: "127.0.0.1" };
+export const localIpId: Id = { scheme: "ip", id: "127.0.0.1" };
 export const digestProvider = new DigestProvider({
   hash: (bytes) => createHash("sha1").update(bytes).digest(),
 });
@@ -57,7 +57,7 @@ export function encodeRequest(type: number, fields: Fields): Uint8Array {
   return codec === undefined ? new Uint8Array(0) : encode(codec, withDefaults(fields));
 }
 
-export interface Asker {
+export interface RequestCaller {
   sessionId?: bigint;
   authInfo?: readonly Id[];
 }
@@ -70,7 +70,7 @@ export class Workbench {
   /** Decides the result of session checks. */
   session: (request: WriteRequest, ephemeral: boolean) => number = () => ErrorCode.OK;
   timeMs = 1000;
-  readonly #undone: Prepared[] = [];
+  readonly #outstanding: Prepared[] = [];
   #zxid = 0;
 
   constructor(
@@ -103,30 +103,30 @@ export class Workbench {
   }
 
   /** Prepares a request without applying it, so that its change stays outstanding. */
-  decide(type: number, bytes: Uint8Array, asker: Asker = {}): Prepared {
-    return this.decideFrom(new Reader(bytes), type, asker);
+  submit(type: number, bytes: Uint8Array, caller: RequestCaller = {}): Prepared {
+    return this.submitFrom(new Reader(bytes), type, caller);
   }
 
-  decideFrom(reader: Reader, type: number, asker: Asker = {}): Prepared {
-    const prepared = this.#prepare(reader, type, asker);
+  submitFrom(reader: Reader, type: number, caller: RequestCaller = {}): Prepared {
+    const prepared = this.#prepare(reader, type, caller);
     if (prepared === undefined) throw new Error(`a request of type ${type} that cannot be decoded`);
     return prepared;
   }
 
   /** Like `submit`, but returns undefined for a request that cannot be decoded. */
-  tryToDecide(type: number, bytes: Uint8Array, asker: Asker = {}): Prepared | undefined {
-    return this.#prepare(new Reader(bytes), type, asker);
+  trySubmit(type: number, bytes: Uint8Array, caller: RequestCaller = {}): Prepared | undefined {
+    return this.#prepare(new Reader(bytes), type, caller);
   }
 
-  #prepare(reader: Reader, type: number, { sessionId = 1n, authInfo = [here] }: Asker): Prepared | undefined {
+  #prepare(reader: Reader, type: number, { sessionId = 1n, authInfo = [localIpId] }: RequestCaller): Prepared | undefined {
     const prepared = this.prepare.prepare({ sessionId, cxid: this.#zxid, type, authInfo, reader }, ++this.timeMs);
-    if (prepared !== undefined) this.#undone.push(prepared);
+    if (prepared !== undefined) this.#outstanding.push(prepared);
     return prepared;
   }
 
   /** Applies outstanding transactions, oldest first. */
-  apply(count: number = this.#undone.length): TxnResult[] {
-    return this.#undone.splice(0, count).map(({ txn, hints }) => {
+  apply(count: number = this.#outstanding.length): TxnResult[] {
+    return this.#outstanding.splice(0, count).map(({ txn, hints }) => {
       const result = this.tree.apply(txn, hints);
       this.prepare.applied(txn.header.zxid);
       return result;
@@ -134,13 +134,13 @@ export class Workbench {
   }
 
   /** Prepares a request after all outstanding ones, and returns its ErrorCode. */
-  err(type: number, fields: Fields, asker: Asker = {}): number {
-    return this.decide(type, encodeRequest(type, fields), asker).err;
+  err(type: number, fields: Fields, caller: RequestCaller = {}): number {
+    return this.submit(type, encodeRequest(type, fields), caller).err;
   }
 
   /** Prepares and applies a request. @throws if the request is rejected */
-  do(type: number, fields: Fields, asker: Asker = {}): TxnResult {
-    const err = this.err(type, fields, asker);
+  do(type: number, fields: Fields, caller: RequestCaller = {}): TxnResult {
+    const err = this.err(type, fields, caller);
     if (err !== ErrorCode.OK) throw new Error(`refused with ${err}: ${type} ${fields["path"]}`);
     return this.apply().at(-1) as TxnResult;
   }

@@ -8,18 +8,18 @@ export class TestDisk {
   snapshotZxid: Zxid = 0;
   acceptedEpoch = 0;
   currentEpoch = 0;
-  inForce: VersionedMembership;
+  active: VersionedMembership;
   next: VersionedMembership | undefined;
 
-  constructor(inForce: VersionedMembership) {
-    this.inForce = inForce;
+  constructor(active: VersionedMembership) {
+    this.active = active;
   }
 
   get lastZxid(): Zxid {
     return this.log.at(-1)?.zxid ?? this.snapshotZxid;
   }
 
-  cut(last: Zxid): void {
+  truncate(last: Zxid): void {
     this.log = this.log.filter(({ zxid }) => zxid <= last);
     // A real disk would fall back to an older snapshot. This one keeps a single snapshot and truncates it instead.
     if (this.snapshotZxid > last) {

@@ -4,7 +4,7 @@ import type { Link } from "../link-io.ts";
 import { allRules, type Rules } from "../rules.ts";
 import { Checker } from "./checker.ts";
 import { versioned } from "./membership-of.ts";
-import { Seeded } from "./seeded.ts";
+import { SeededRng } from "./seeded.ts";
 import { type Message, TestServer, type World } from "./server.ts";
 
 export interface EnsembleOptions {
@@ -41,19 +41,19 @@ export class Ensemble implements World {
   nowMs = 0;
   readonly checker = new Checker();
   readonly servers = new Map<number, TestServer>();
-  readonly #random: Seeded;
+  readonly #random: SeededRng;
   readonly #options: EnsembleOptions;
   readonly #connections = new Map<Link, Connection>();
   /** Pending disconnect events that a server has not received yet. */
   #closing: (() => void)[] = [];
-  readonly #notes = new Map<string, Notification[]>();
+  readonly #notifications = new Map<string, Notification[]>();
   #nextLink = 1;
   #writes = 0;
   #chaos = true;
 
   constructor(options: EnsembleOptions) {
     this.#options = options;
-    this.#random = new Seeded(options.seed);
+    this.#random = new SeededRng(options.seed);
     const voters = Array.from({ length: options.voters ?? 3 }, (_, index) => index + 1);
     const observers = Array.from({ length: options.observers ?? 0 }, (_, index) => voters.length + index + 1);
     const membership = versioned(voters, 0, observers);
@@ -76,8 +76,8 @@ export class Ensemble implements World {
   notify(from: number, { to, notification }: { to: number; notification: Notification }): void {
     if (this.#chaos && this.#random.chance(0.1)) return;
     const key = `${from}>${to}`;
-    const waiting = this.#notes.get(key) ?? [];
-    this.#notes.set(key, [...waiting.slice(-1), notification]);
+    const waiting = this.#notifications.get(key) ?? [];
+    this.#notifications.set(key, [...waiting.slice(-1), notification]);
   }
 
   connect(from: number, to: number, role: Role): boolean {
@@ -124,12 +124,12 @@ export class Ensemble implements World {
   run(): void {
     for (const server of this.servers.values()) server.start();
     const steps = this.#options.steps ?? STEPS;
-    for (let step = 0; step < steps; step++) this.#happen();
+    for (let step = 0; step < steps; step++) this.#runEvent();
     this.#chaos = false;
     for (const server of this.servers.values()) if (!server.isUp) server.start();
     for (let step = 0; step < REPAIR_STEPS; step++) {
       if (step % 50 === 0 && this.#converged()) return;
-      this.#happen();
+      this.#runEvent();
     }
     const states = [...this.servers.values()].map(({ id, state, tree }) => `${id} ${state} ${tree.length}`);
     assert.fail(`no agreement after repair: ${states.join(", ")}; ${this.checker.committed.length} committed`);
@@ -144,7 +144,7 @@ export class Ensemble implements World {
     );
   }
 
-  #happen(): void {
+  #runEvent(): void {
     const random = this.#random;
     if (this.#chaos && random.chance(0.02)) this.#fault();
     else if (random.chance(0.15) && this.#chaos) this.#write();
@@ -199,15 +199,15 @@ export class Ensemble implements World {
       if (diskWork.length > 0) choices.push(() => diskWork.splice(this.#random.below(diskWork.length), 1)[0]?.());
       if (server.applyLag > 0) choices.push(() => server.apply());
     }
-    for (const [key, notes] of this.#notes) if (notes.length > 0) choices.push(() => this.#deliverNote(key, notes));
+    for (const [key, notes] of this.#notifications) if (notes.length > 0) choices.push(() => this.#deliverNotification(key, notes));
     if (this.#closing.length > 0) choices.push(() => this.#closing.shift()?.());
     return choices;
   }
 
-  #deliverNote(key: string, notes: Notification[]): void {
+  #deliverNotification(key: string, notes: Notification[]): void {
     const [from, to] = key.split(">").map(Number) as [number, number];
     const notification = notes.shift() as Notification;
-    if (this.#server(to).isUp) this.#server(to).hear(from, notification);
+    if (this.#server(to).isUp) this.#server(to).receiveNotification(from, notification);
   }
 
   #passTime(): void {

@@ -24,5 +24,5 @@ export function textOf(voters: readonly number[], version: Zxid, observers: read
 /** @param next the proposed membership; without it, reconfiguration is disabled */
 export function membershipOf(voters: readonly number[], next?: VersionedMembership, hasOracle = false): Membership {
   const [id = 1] = voters;
-  return new Membership({ id, inForce: versioned(voters, 0), next, mayChange: next !== undefined, hasOracle });
+  return new Membership({ id, active: versioned(voters, 0), next, mayChange: next !== undefined, hasOracle });
 }

@@ -1,5 +1,5 @@
 /** A seeded pseudo-random number generator (mulberry32). */
-export class Seeded {
+export class SeededRng {
   #state: number;
 
   constructor(seed: number) {

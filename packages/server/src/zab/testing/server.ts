@@ -117,7 +117,7 @@ export class TestServer {
   #newMembership(): Membership {
     const { id, mayChange } = this.#options;
     const { next } = this.disk;
-    const membership = new Membership({ id, inForce: withObserver(this.disk.inForce, id), next, mayChange });
+    const membership = new Membership({ id, active: withObserver(this.disk.active, id), next, mayChange });
     membership.onChange = () => {
       // A proposed membership is stored before its transaction is logged. The outcome is stored asynchronously.
       if (membership.proposed !== null) this.#storeMembership();
@@ -128,7 +128,7 @@ export class TestServer {
 
   #storeMembership(): void {
     const { proposed, lastSeen } = this.membership;
-    this.disk.inForce = this.membership.inForce;
+    this.disk.active = this.membership.active;
     this.disk.next = proposed === null ? undefined : lastSeen;
   }
 
@@ -198,7 +198,7 @@ export class TestServer {
     }
   }
 
-  hear(from: number, notification: (ElectionOutput & { type: "notify" })["notification"]): void {
+  receiveNotification(from: number, notification: (ElectionOutput & { type: "notify" })["notification"]): void {
     this.#electionStep(this.election.step({ type: "notification", from, notification }, this.#world.nowMs));
   }
 
@@ -435,7 +435,7 @@ export class TestServer {
       case "truncate":
         world.trace(id, `truncates to ${output.zxid}`);
         this.diskWork.push(() => {
-          this.disk.cut(output.zxid);
+          this.disk.truncate(output.zxid);
           this.#recover();
           this.learnerStep({ type: "truncated", zxid: this.lastZxid });
         });
@@ -449,7 +449,7 @@ export class TestServer {
         this.#notice(output);
         return this.#append(output);
       case "membership":
-        return this.membership.seen(output.text);
+        return this.membership.onNewLeader(output.text);
       case "commit":
         this.#notice(output);
         this.tree.push(output);
@@ -493,7 +493,7 @@ export class TestServer {
   #storeSnapshot(zxid: Zxid): void {
     const snapshot = [...this.tree];
     this.diskWork.push(() => {
-      this.disk.cut(zxid);
+      this.disk.truncate(zxid);
       this.diskWork.push(() => {
         Object.assign(this.disk, { snapshot, snapshotZxid: zxid, log: [] });
         this.learnerStep({ type: "snapshotStored", zxid });
@@ -503,13 +503,13 @@ export class TestServer {
 
   #storeEpoch(
     { type, epoch }: { type: "storeAcceptedEpoch" | "storeCurrentEpoch"; epoch: number },
-    tell: (input: { type: "acceptedEpochStored" | "currentEpochStored"; epoch: number }) => void,
+    report: (input: { type: "acceptedEpochStored" | "currentEpochStored"; epoch: number }) => void,
   ): void {
     this.diskWork.push(() => {
       if (type === "storeAcceptedEpoch") this.disk.acceptedEpoch = epoch;
       else this.disk.currentEpoch = epoch;
       assert.ok(this.disk.acceptedEpoch >= this.disk.currentEpoch, "currentEpoch before acceptedEpoch");
-      tell({ type: type === "storeAcceptedEpoch" ? "acceptedEpochStored" : "currentEpochStored", epoch });
+      report({ type: type === "storeAcceptedEpoch" ? "acceptedEpochStored" : "currentEpochStored", epoch });
     });
   }
 

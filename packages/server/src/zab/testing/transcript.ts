@@ -76,8 +76,8 @@ function packetBytes(type: number, zxid: Zxid, value: string): Uint8Array | null
   }
 }
 
-function parseValues(words: readonly string[]): Values {
-  return Object.fromEntries(words.map((word) => word.split("=") as [string, string]));
+function parseValues(tokens: readonly string[]): Values {
+  return Object.fromEntries(tokens.map((word) => word.split("=") as [string, string]));
 }
 
 function newLog(values: Values): CommittedLog {
@@ -99,11 +99,11 @@ interface World {
 function membershipFrom(values: Values): Membership {
   const voters = (values["voters"] ?? "1,2,3").split(",").map(Number);
   const [version, next] = (values["next"] ?? "").split(":");
-  if (next === undefined) return heard(membershipOf(voters, undefined, "oracle" in values), values["oracle"]);
+  if (next === undefined) return setOracleAnswer(membershipOf(voters, undefined, "oracle" in values), values["oracle"]);
   return membershipOf(voters, versioned(next.split(",").map(Number), parseZxid(version)));
 }
 
-function heard(membership: Membership, answer = "no"): Membership {
+function setOracleAnswer(membership: Membership, answer = "no"): Membership {
   if (membership.oracle !== null) membership.oracle.permits = answer === "yes";
   return membership;
 }
@@ -123,7 +123,7 @@ function newMachine(kind: string, values: Values, { committedLog, lost, off, mem
   if (kind === "observerMaster") return new ObserverMaster({ ...options, membership, epoch: currentEpoch }) as Machine;
   if (kind === "leader") {
     const concurrentSyncs = { snap: Number(values["snaps"] ?? 10), diff: Number(values["diffs"] ?? 100) };
-    const histories = toldHistories(values["told"]);
+    const histories = parseHistories(values["told"]);
     const historyOf = (server: number) => histories.get(server);
     return new Leader({ ...options, membership, concurrentSyncs, historyOf }) as Machine;
   }
@@ -131,7 +131,7 @@ function newMachine(kind: string, values: Values, { committedLog, lost, off, mem
   return new Learner({ ...options, role, configVersion: 0 }) as Machine;
 }
 
-function toldHistories(text = ""): Map<number, History> {
+function parseHistories(text = ""): Map<number, History> {
   const histories = new Map<number, History>();
   for (const part of text.split(",").filter((part) => part !== "")) {
     const [server, currentEpoch, zxid] = part.split(":");
@@ -154,8 +154,8 @@ function parseNotification(values: Values): Notification {
 
 type Input = ElectionInput | LeaderInput | LearnerInput | ObserverMasterInput;
 
-function parseInput(kind: string, words: readonly string[]): Input {
-  const [type = "", first = "", ...rest] = words;
+function parseInput(kind: string, tokens: readonly string[]): Input {
+  const [type = "", first = "", ...rest] = tokens;
   switch (type) {
     case "packet":
       if (kind === "learner") return { type, packet: parsePacket([first, ...rest]) };
@@ -217,25 +217,25 @@ const voteText = ({ leader, zxid, electionEpoch, peerEpoch }: Omit<Notification,
 const stateName = (state: number): string => Object.keys(ServerState)[state] as string;
 
 function outputText(output: Record<string, unknown> & { type: string }): string {
-  const words = [output.type];
+  const tokens = [output.type];
   for (const [key, value] of Object.entries(output)) {
     if (key === "type" || key === "entry" || key === "text" || key === "data") continue;
     if (key === "packet") {
       const { type, zxid } = value as QuorumPacket;
-      words.push(quorumPacketName(type), zxidText(zxid), ...membershipWords(value as QuorumPacket));
+      tokens.push(quorumPacketName(type), zxidText(zxid), ...membershipTokens(value as QuorumPacket));
     } else if (key === "notification") {
-      words.push(stateName((value as Notification).state), voteText(value as Notification));
-    } else if (key === "vote") words.push(voteText(value as Notification));
-    else if (key === "state") words.push(stateName(value as number));
+      tokens.push(stateName((value as Notification).state), voteText(value as Notification));
+    } else if (key === "vote") tokens.push(voteText(value as Notification));
+    else if (key === "state") tokens.push(stateName(value as number));
     else if (key === "zxid" || key === "lastZxid" || key === "from" || key === "through")
-      words.push(zxidText(value as number));
-    else words.push(String(value));
+      tokens.push(zxidText(value as number));
+    else tokens.push(String(value));
   }
-  return words.join(" ");
+  return tokens.join(" ");
 }
 
 /** Describes the membership version in NEWLEADER, or the designated leader of a reconfiguration. */
-function membershipWords({ type, data }: QuorumPacket): string[] {
+function membershipTokens({ type, data }: QuorumPacket): string[] {
   if (data === null) return [];
   if (type === QuorumPacketType.COMMITANDACTIVATE || type === QuorumPacketType.INFORMANDACTIVATE) {
     return [`leader ${new Reader(data).number()}`];
@@ -276,12 +276,12 @@ export function runTranscript(text: string, off: string | null = null): string {
     if (line.startsWith("#") || line === "") result.push(line);
     if (line.startsWith("#") || line === "" || line.startsWith("  ")) continue;
     result.push(line);
-    const words = line.trim().split(/\s+/);
-    const [type = ""] = words;
+    const tokens = line.trim().split(/\s+/);
+    const [type = ""] = tokens;
     if (MACHINES.has(type)) {
       kind = type;
       nowMs = 0;
-      const values = parseValues(words.slice(1));
+      const values = parseValues(tokens.slice(1));
       log = newLog(values);
       lost.clear();
       membership = membershipFrom(values);
@@ -298,13 +298,13 @@ export function runTranscript(text: string, off: string | null = null): string {
       );
       continue;
     }
-    if (type === "oracle") heard(membership, words[1]);
+    if (type === "oracle") setOracleAnswer(membership, tokens[1]);
     if (type === "oracle" && kind !== "election") continue;
-    if (type === "committed") log.add(parseZxid(words[1]), entry(parseZxid(words[1])));
-    if (type === "disconnected") lost.add(Number(words[1]));
-    if (type === "tick") nowMs = Number(words[1]);
-    if (type === "reconfig") membership.propose(textOf((words[2] ?? "").split(",").map(Number), parseZxid(words[1])));
-    for (const output of machine?.step(parseInput(kind, words), nowMs) ?? []) {
+    if (type === "committed") log.add(parseZxid(tokens[1]), entry(parseZxid(tokens[1])));
+    if (type === "disconnected") lost.add(Number(tokens[1]));
+    if (type === "tick") nowMs = Number(tokens[1]);
+    if (type === "reconfig") membership.propose(textOf((tokens[2] ?? "").split(",").map(Number), parseZxid(tokens[1])));
+    for (const output of machine?.step(parseInput(kind, tokens), nowMs) ?? []) {
       result.push(`  ${outputText(output as Record<string, unknown> & { type: string })}`);
     }
     // A driver would tick again at once, in a busy loop.
