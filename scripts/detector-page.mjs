@@ -50,7 +50,10 @@ function tuned(choice, heartbeats, evaluate = measure) {
 /** Measures a detector with its default parameters. */
 function withDefaults({ kind }, heartbeats) {
   const monitor = new LivenessMonitor({ kind }, TRACE.intervalMs);
-  return qualityOf({ heartbeat: (atMs) => monitor.recordActivity(atMs), deadline: () => monitor.deadlineMs }, heartbeats);
+  return qualityOf(
+    { heartbeat: (atMs) => monitor.recordActivity(atMs), deadline: () => monitor.deadlineMs },
+    heartbeats,
+  );
 }
 
 /** Measures a detector as used on a connection: a false positive closes it, and the next one starts a new detector. */

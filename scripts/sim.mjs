@@ -45,9 +45,8 @@ if (values.help) {
 }
 
 setup();
-const { DETECTORS, describeTally, FAULTS, isWorkload, MEMBERS, runBatch, runSeed, failureReport, RUN_SIZES } = await import(
-  "../tests/simulation/dist/index.js"
-);
+const { DETECTORS, describeTally, FAULTS, isWorkload, MEMBERS, runBatch, runSeed, failureReport, RUN_SIZES } =
+  await import("../tests/simulation/dist/index.js");
 
 const PROGRESS_MS = 10_000;
 /** The number of failures that are printed in full as soon as they are found. */

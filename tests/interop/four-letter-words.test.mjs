@@ -4,7 +4,7 @@
 import assert from "node:assert/strict";
 import { connect } from "node:net";
 import { test } from "node:test";
-import { unsupportedMetrics } from "../../packages/server/dist/metrics/not-here.js";
+import { unsupportedMetrics } from "../../packages/server/dist/metrics/unsupported-metrics.js";
 import { fourLetterWord, sleep } from "./lib/net.mjs";
 import { RawClient } from "./lib/raw-client.mjs";
 import { assertNoProblems, servers } from "./lib/suite.mjs";

@@ -4,14 +4,14 @@ import { before, test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { budgets } from "./budgets.ts";
 import { compare } from "./compare.ts";
-import { metrics } from "./figures.ts";
 import type { Measured } from "./measure.ts";
-import { measureAll } from "./run-guard.ts";
-import type { RegressionName } from "./testing/plants.ts";
+import { measureAll } from "./measure-all.ts";
+import { metrics } from "./metrics.ts";
+import type { RegressionName } from "./testing/regressions.ts";
 import { workloads } from "./workloads.ts";
 
 const WORKLOAD = "setData 1 KiB";
-const regressionMain = fileURLToPath(new URL("./testing/planted-main.js", import.meta.url));
+const regressionMain = fileURLToPath(new URL("./testing/regression-main.js", import.meta.url));
 
 async function measured(regression: RegressionName): Promise<Measured> {
   const found = await measureAll({ names: [WORKLOAD], program: [regressionMain, regression] });

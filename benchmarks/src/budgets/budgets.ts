@@ -3,7 +3,7 @@
  * `metrics.ts`. All values were measured; `npm run budgets -- --print` prints the current ones. Explain any increase in
  * the commit message.
  */
-import { type MetricValues, metrics } from "./figures.ts";
+import { type MetricValues, metrics } from "./metrics.ts";
 
 /** The Node.js major version with which the heap budgets were measured. Object sizes depend on the V8 version. */
 export const HEAP_MEASURED_ON_NODE = 20;

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { compare } from "./compare.ts";
-import type { MetricName, MetricValues } from "./figures.ts";
+import type { MetricName, MetricValues } from "./metrics.ts";
 
 const budget: MetricValues = {
   heap: 1000,

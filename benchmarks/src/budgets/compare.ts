@@ -1,5 +1,5 @@
-import { type MetricValues, metrics } from "./figures.ts";
 import type { Measured } from "./measure.ts";
+import { type MetricValues, metrics } from "./metrics.ts";
 
 /** The relative improvement above which the budget should be lowered. */
 const IMPROVEMENT_THRESHOLD = 0.05;

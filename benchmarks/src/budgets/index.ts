@@ -1,8 +1,8 @@
 /** Performance budgets: deterministic counts of what a request costs, used to detect regressions. */
 export { budgets, HEAP_MEASURED_ON_NODE } from "./budgets.ts";
 export { type BudgetResult, compare, type Finding } from "./compare.ts";
-export { type Metric, type MetricName, type MetricValues, metrics } from "./figures.ts";
 export type { Measured } from "./measure.ts";
+export { measureAll } from "./measure-all.ts";
+export { type Metric, type MetricName, type MetricValues, metrics } from "./metrics.ts";
 export { formatAsCode, formatWithBudgets } from "./report.ts";
-export { measureAll } from "./run-guard.ts";
 export { type Workload, workloads } from "./workloads.ts";

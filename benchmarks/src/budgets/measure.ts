@@ -1,8 +1,8 @@
 import { type CountName, noCounts } from "./counts.ts";
-import { type MetricName, type MetricValues, metrics } from "./figures.ts";
 import { type Allocated, type Allocator, allocatedBy, allocatorsOf } from "./heap-meter.ts";
+import { MeasuredCluster, type Regression } from "./measured-cluster.ts";
+import { type MetricName, type MetricValues, metrics } from "./metrics.ts";
 import { chunkOf } from "./requests.ts";
-import { MeasuredCluster, type Regression } from "./stage.ts";
 import type { Workload } from "./workloads.ts";
 
 export interface Measured {

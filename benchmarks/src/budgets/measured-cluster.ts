@@ -2,11 +2,11 @@ import { MemoryDisk, MemoryNetwork, type Network, SeededRandom, silentLogger } f
 import { parseConfig } from "@vivarium/server/internal/config";
 import { loadEnsembleModule, startServer } from "@vivarium/server/internal/ensemble";
 import type { RunningServer, ServerEnvironment } from "@vivarium/server/internal/service";
-import { FakeConnection } from "./client-wire.ts";
 import { CopyMeter } from "./copy-meter.ts";
 import { CountedClock, countedDisk, noCounts } from "./counts.ts";
+import { FakeConnection } from "./fake-connection.ts";
 import { connectFrame } from "./requests.ts";
-import { VirtualEventLoop } from "./turn-loop.ts";
+import { VirtualEventLoop } from "./virtual-event-loop.ts";
 
 // Load this module up front: a dynamic import takes real time, which the virtual clock does not wait for.
 await loadEnsembleModule();

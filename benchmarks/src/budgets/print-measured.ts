@@ -1,7 +1,7 @@
 /** Measures the named workload, prints the result as JSON, and exits the process. */
 import process from "node:process";
 import { measure } from "./measure.ts";
-import type { Regression } from "./stage.ts";
+import type { Regression } from "./measured-cluster.ts";
 import { workloads } from "./workloads.ts";
 
 export async function printMeasured(name: string | undefined, regression?: Regression): Promise<void> {

@@ -1,5 +1,5 @@
 /** Formats measurements as a table for reading, or as source code for `budgets.ts`. */
-import { type MetricValues, metrics } from "./figures.ts";
+import { type MetricValues, metrics } from "./metrics.ts";
 
 type ByWorkload = ReadonlyMap<string, MetricValues>;
 

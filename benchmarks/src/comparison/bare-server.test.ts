@@ -7,8 +7,8 @@ import { MemoryDisk, NodeClock, NodeNetwork, OpenMode, SeededRandom } from "@viv
 import {
   closeSessions,
   createMany,
-  fillerData,
   drive,
+  fillerData,
   openSessions,
   readsAndWrites,
 } from "../../../packages/cli/dist/load-generator/index.js";

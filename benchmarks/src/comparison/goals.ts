@@ -1,4 +1,4 @@
-import type { Scale } from "./part.ts";
+import type { Scale } from "./suite.ts";
 import { STALL } from "./with-server.ts";
 
 /** The reference with which a candidate's metric is compared. */

@@ -5,8 +5,8 @@ import {
   type Traffic,
   withSessions,
 } from "../../../packages/cli/dist/load-generator/index.js";
-import type { RunContext } from "./part.ts";
 import { hostsOf, network } from "./server-view.ts";
+import type { RunContext } from "./suite.ts";
 import { type Load, type LoadResult, runLoad } from "./zkload.ts";
 
 /** The CPU utilization above which the load generator may be the bottleneck. */

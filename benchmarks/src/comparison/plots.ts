@@ -3,8 +3,8 @@
  * draws the series in the results that have its name.
  */
 import * as echarts from "echarts";
-import type { Role } from "./contender.ts";
 import type { Results, TargetSeries } from "./results.ts";
+import type { Role } from "./target.ts";
 
 const WIDTH = 760;
 const HEIGHT = 420;

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { scales } from "./part.ts";
 import { ResultsCollector, resultsText } from "./results.ts";
+import { scales } from "./suite.ts";
 
 test("results are serialized as JSON with one measurement per line", () => {
   const about = { date: "2026-01-02", machine: "m", commit: "c", scale: scales.quick };

@@ -1,6 +1,6 @@
 import type { BenchmarkResult, Unit } from "../../../packages/cli/dist/load-generator/index.js";
-import type { Role, Target } from "./contender.ts";
-import type { Scale, Series } from "./part.ts";
+import type { Scale, Series } from "./suite.ts";
+import type { Role, Target } from "./target.ts";
 
 export interface MetricInfo {
   readonly title: string;
@@ -50,7 +50,10 @@ export class ResultsCollector {
     this.results = { ...about, names, metrics: {}, measurements: [], lines: [], remarks: [] };
   }
 
-  record(where: { suite: string; role: Role; round: number }, { key, title, unit, better, value }: BenchmarkResult): void {
+  record(
+    where: { suite: string; role: Role; round: number },
+    { key, title, unit, better, value }: BenchmarkResult,
+  ): void {
     const { suite, role, round } = where;
     const { metrics, measurements } = this.results;
     metrics[key] ??= { title, unit, better, suite };

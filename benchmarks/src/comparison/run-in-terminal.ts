@@ -1,8 +1,8 @@
 /** Runs a program in a pseudo-terminal, using `script` from util-linux, and times its output. */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import type { Program } from "./contender.ts";
 import { peakMegabytes } from "./server-view.ts";
+import type { Program } from "./target.ts";
 
 const POLL_MS = 50;
 const CTRL_D = "\x04";

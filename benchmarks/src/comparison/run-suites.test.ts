@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { opsPerSecond } from "../../../packages/cli/dist/load-generator/index.js";
-import type { Role, Target } from "./contender.ts";
-import { allRounds, oneRound, type RunContext, type Suite, scales } from "./part.ts";
 import { ResultsCollector } from "./results.ts";
-import { runSuites } from "./run-parts.ts";
+import { runSuites } from "./run-suites.ts";
+import { allRounds, oneRound, type RunContext, type Suite, scales } from "./suite.ts";
+import type { Role, Target } from "./target.ts";
 
 const target = (role: Role): Target => ({
   role,

@@ -1,8 +1,8 @@
 import type { BenchmarkResult } from "../../../packages/cli/dist/load-generator/index.js";
-import type { Target } from "./contender.ts";
-import type { RunContext, Scale, Suite } from "./part.ts";
 import { Progress } from "./progress.ts";
 import type { ResultsCollector } from "./results.ts";
+import type { RunContext, Scale, Suite } from "./suite.ts";
+import type { Target } from "./target.ts";
 
 export interface Plan {
   readonly targets: readonly Target[];

@@ -3,7 +3,11 @@ import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { type AddressInfo, createServer } from "node:net";
 import { NodeNetwork } from "@vivarium/core/runtime";
-import { LoadSession, createEmptyNode, type ServerProcessView } from "../../../packages/cli/dist/load-generator/index.js";
+import {
+  createEmptyNode,
+  LoadSession,
+  type ServerProcessView,
+} from "../../../packages/cli/dist/load-generator/index.js";
 
 export const network = new NodeNetwork();
 export const HOST = "127.0.0.1";

@@ -8,7 +8,7 @@
 import { openSync, readSync, renameSync, writeFileSync } from "node:fs";
 import { monitorEventLoopDelay } from "node:perf_hooks";
 import { isMainThread } from "node:worker_threads";
-import type { Stall } from "./contender.ts";
+import type { Stall } from "./target.ts";
 
 const RESOLUTION_MS = 2;
 /** Long enough for the timers to have fired. */

@@ -1,6 +1,6 @@
 import { existsSync, readFileSync, rmSync } from "node:fs";
 import { fileURLToPath } from "node:url";
-import type { Stall } from "./contender.ts";
+import type { Stall } from "./target.ts";
 
 const DEADLINE_MS = 30_000;
 const POLL_MS = 5;

@@ -1,5 +1,5 @@
 import type { BenchmarkResult } from "../../../packages/cli/dist/load-generator/index.js";
-import type { Role, Target } from "./contender.ts";
+import type { Role, Target } from "./target.ts";
 
 /** The size of a benchmark run. */
 export interface Scale {

@@ -1,9 +1,9 @@
 /** Summarizes measurements as table rows with medians, ranges, ratios and goals. */
 import type { Unit } from "../../../packages/cli/dist/load-generator/index.js";
-import type { Role } from "./contender.ts";
 import { type Goal, goalsOf } from "./goals.ts";
 import type { Results } from "./results.ts";
 import { type Spread, spread } from "./spread.ts";
+import type { Role } from "./target.ts";
 import { STALL, TURN } from "./with-server.ts";
 
 export interface Row {

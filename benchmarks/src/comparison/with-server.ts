@@ -1,8 +1,8 @@
 /** Starts a server, runs `work` once it is ready, records its stalls, then stops it and removes its data. */
 import { milliseconds } from "../../../packages/cli/dist/load-generator/index.js";
-import type { RunningServer, Settings } from "./contender.ts";
-import type { RunContext } from "./part.ts";
 import { untilServing } from "./server-view.ts";
+import type { RunContext } from "./suite.ts";
+import type { RunningServer, Settings } from "./target.ts";
 
 export async function withServer(
   context: RunContext,

@@ -1,11 +1,11 @@
 import { errorStack } from "@vivarium/core/base";
-import type { StartServer } from "./commands/server-command.ts";
+import type { StartServer } from "./commands/server/server-command.ts";
 import { ExitCode } from "./exit-code.ts";
 import { type RunOptions, run } from "./run.ts";
 import { processTerminal } from "./terminal.ts";
 
 const startServer: StartServer = async (options) => {
-  const server = await (await import("./commands/start-whole-server.ts")).startFullServer(options);
+  const server = await (await import("./commands/server/start-full-server.ts")).startFullServer(options);
   // Notify `vivarium start`, or a process manager such as pm2. The parent may already have exited.
   process.send?.("ready", () => {});
   return server;

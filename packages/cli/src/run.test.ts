@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { ConfigError, type ServerConfig } from "@vivarium/server/internal/config";
-import type { ServerHandle, StartServer } from "./commands/server-command.ts";
+import type { ServerHandle, StartServer } from "./commands/server/server-command.ts";
 import { run } from "./run.ts";
 import { FakeTerminal } from "./testing/fake-terminal.ts";
 

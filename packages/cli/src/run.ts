@@ -1,5 +1,5 @@
 import { type Invocation, parseCommandLine } from "./command-line.ts";
-import type { StartServer } from "./commands/server-command.ts";
+import type { StartServer } from "./commands/server/server-command.ts";
 import { createProgram } from "./definitions/program.ts";
 import { ExitCode } from "./exit-code.ts";
 import { guardedTerminal, type Terminal } from "./terminal.ts";

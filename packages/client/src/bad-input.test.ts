@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { BadArgumentsError, ClientOptionError, type DataCodec, ZooKeeper } from "./index.ts";
-import { startHarness } from "./testing/bench.ts";
+import { startHarness } from "./testing/harness.ts";
 
 // biome-ignore lint/suspicious/noExplicitAny: these calls are deliberately ill-typed.
 type Untyped = any;
@@ -88,4 +88,5 @@ const invalidConstructions: [string, () => unknown][] = [
   ["an option from another client library", () => new ZooKeeper("a:1", { sessionTimeout: 5 } as Untyped)],
   ["a chroot that is not a path", () => new ZooKeeper("a:1", { chroot: "x" })],
 ];
-for (const [what, make] of invalidConstructions) test(`the constructor rejects ${what}`, () => assert.throws(make, ClientOptionError));
+for (const [what, make] of invalidConstructions)
+  test(`the constructor rejects ${what}`, () => assert.throws(make, ClientOptionError));

@@ -4,7 +4,7 @@ import { getEventListeners } from "node:events";
 import { test } from "node:test";
 import { Stat } from "@vivarium/core/protocol";
 import { AbortError, NoNodeError, RequestTimeoutError } from "./index.ts";
-import { startHarness } from "./testing/bench.ts";
+import { startHarness } from "./testing/harness.ts";
 import { type ScriptedServer, sampleStat } from "./testing/scripted-server.ts";
 
 test("helpers and addAuth respect a timeout and an abort signal", async () => {

@@ -1,8 +1,8 @@
 import { CONFIG_PATH, ErrorCode } from "@vivarium/core/protocol";
-import { limitsProblem, failWithBadArguments } from "./arguments.ts";
+import { failWithBadArguments, limitsProblem } from "./arguments.ts";
 import type { CallOptions } from "./call-options.ts";
-import { type ConnectTarget, type Host, formatHost } from "./connect-string.ts";
-import { Credential, type AuthCredential } from "./credentials.ts";
+import { type ConnectTarget, formatHost, type Host } from "./connect-string.ts";
+import { type AuthCredential, Credential } from "./credentials.ts";
 import { traceRequest, tracing } from "./diagnostics.ts";
 import { Driver } from "./driver.ts";
 import { AbortError, type ErrorContext, RequestTimeoutError, requestError } from "./errors.ts";

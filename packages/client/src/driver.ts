@@ -6,7 +6,7 @@ import type { Settings } from "./options.ts";
 import { CredentialRenewal } from "./renewal.ts";
 import type { Request } from "./request.ts";
 import type { SessionEvent } from "./session-event.ts";
-import { type MachineOptions, type MachineDriver, SessionMachine } from "./session-machine.ts";
+import { type MachineDriver, type MachineOptions, SessionMachine } from "./session-machine.ts";
 import { type Guarded, guard, unguard } from "./stall-guard.ts";
 
 /** A new output buffer is sized from the last write, within these bounds, so that an idle client holds little memory. */

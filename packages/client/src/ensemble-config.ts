@@ -10,7 +10,7 @@
  * @see QuorumPeer.QuorumServer
  */
 import { type Member, parseServerLine } from "@vivarium/core/protocol";
-import { type Host, formatHost } from "./connect-string.ts";
+import { formatHost, type Host } from "./connect-string.ts";
 
 const WILDCARDS = new Set(["0.0.0.0", "::", "0:0:0:0:0:0:0:0", "*", ""]);
 

@@ -95,7 +95,10 @@ export async function viewEnsemble(zk: ZooKeeper, options: EnsembleViewOptions):
  * @example
  * const servers = await viewMembers(await zk.members(), { hosts: "zk1:2181" });
  */
-export async function viewMembers(members: readonly EnsembleMember[], options: EnsembleViewOptions): Promise<ServerView[]> {
+export async function viewMembers(
+  members: readonly EnsembleMember[],
+  options: EnsembleViewOptions,
+): Promise<ServerView[]> {
   const { hosts, tls, timeoutMs = DEFAULT_TIMEOUT_MS, previous = [] } = options;
   const known = new Map(previous.map(({ id, client }) => [id, client]));
   const clients = await locateMembers(members, { hosts, tls, timeoutMs, known });
@@ -129,7 +132,10 @@ async function viewAll(targets: readonly QueryTarget[], options: EnsembleViewOpt
   });
 }
 
-async function queryServer({ client, isTls }: QueryTarget, { timeoutMs = DEFAULT_TIMEOUT_MS, tls }: EnsembleViewOptions): Promise<QueryResult> {
+async function queryServer(
+  { client, isTls }: QueryTarget,
+  { timeoutMs = DEFAULT_TIMEOUT_MS, tls }: EnsembleViewOptions,
+): Promise<QueryResult> {
   const unreachable = { state: "no answer", version: null, zxid: null, responseTimeMs: null };
   if (client === null) {
     return { ...unreachable, state: "unknown", problem: "its configuration entry has no client port" };

@@ -1,5 +1,5 @@
 import type { Random } from "@vivarium/core/runtime";
-import { type Host, formatHost } from "./connect-string.ts";
+import { formatHost, type Host } from "./connect-string.ts";
 
 const PROBABILITY_STEPS = 0x1_0000_0000;
 

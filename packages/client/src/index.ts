@@ -29,16 +29,17 @@ export {
   schema,
   text,
 } from "./codec.ts";
-export { type ConnectTarget, type Host, formatHost, parseConnectString } from "./connect-string.ts";
+export { type ConnectTarget, formatHost, type Host, parseConnectString } from "./connect-string.ts";
 export type { Counters } from "./counters.ts";
 export type { AuthCredential } from "./credentials.ts";
+export type { WaitOptions } from "./deadline.ts";
 export { REQUEST_CHANNEL, type RequestTrace } from "./diagnostics.ts";
 export { memberClientAddress } from "./ensemble-config.ts";
 export type { EnsembleConfig, EnsembleMember } from "./ensemble-members.ts";
 export {
   type EnsembleView,
-  type ServerView,
   type EnsembleViewOptions,
+  type ServerView,
   viewEnsemble,
   viewMembers,
 } from "./ensemble-view.ts";
@@ -83,16 +84,15 @@ export {
   UnknownSessionError,
 } from "./errors.ts";
 export { type FourLetterWordOptions, fourLetterWord } from "./four-letter-word.ts";
-export type { EnsurePathOptions } from "./helpers.ts";
-export type { PasswordLogin, SaslOptions, KerberosLogin } from "./login.ts";
+export type { KerberosLogin, PasswordLogin, SaslOptions } from "./login.ts";
 export type { CreateResult, GetAclResult, GetChildrenResult, GetDataResult } from "./operations.ts";
 export type { ClientLogger, ClientOptions } from "./options.ts";
-export type { WaitOptions } from "./patience.ts";
 export type { Data } from "./request.ts";
 export type { SrvResolver } from "./server-list.ts";
 export type { SessionEvent, SessionInfo, SessionState } from "./session-event.ts";
 export type { ClientTracer } from "./spans.ts";
 export type { ReadResult, ReadTransaction, Transaction } from "./transaction.ts";
+export type { EnsurePathOptions } from "./tree-operations.ts";
 export type { Watch } from "./watch.ts";
 export type { GapEvent, LostEvent, NodeEvent, WatchEvent, WatchListener } from "./watch-event.ts";
 export { connect, ZooKeeper } from "./zookeeper.ts";

@@ -1,12 +1,12 @@
 /** Helpers shared with the other Vivarium packages. They are not public API and may change in any release. */
 export { errorMessage } from "@vivarium/core/base";
-export { Deadline, withDeadline, type DeadlineContext } from "./patience.ts";
+export { Deadline, type DeadlineContext, withDeadline } from "./deadline.ts";
 export {
-  NO_TIMEOUT,
   isClientTerminated,
   isSessionReplaced,
-  retryOnConnectionLoss,
-  retryIgnoringNoNode,
+  NO_TIMEOUT,
   retryIgnoring,
+  retryIgnoringNoNode,
+  retryOnConnectionLoss,
   untilConnected,
-} from "./persist.ts";
+} from "./retry.ts";

@@ -79,7 +79,8 @@ export class Login {
     if (this.#isEnded) client.dispose?.();
     if (client.isComplete || this.#isEnded) return null;
     const response = await client.respond(token);
-    if (response === null && !client.isComplete) throw new SaslError("the server ended the login before it was complete");
+    if (response === null && !client.isComplete)
+      throw new SaslError("the server ended the login before it was complete");
     return response;
   }
 

@@ -1,4 +1,4 @@
-import { validateDetectorChoice, type DetectorChoice } from "@vivarium/core/failure-detector";
+import { type DetectorChoice, validateDetectorChoice } from "@vivarium/core/failure-detector";
 import type { ACL } from "@vivarium/core/protocol";
 import {
   type Clock,
@@ -225,8 +225,10 @@ export function resolveSettings(options: ClientOptions): Settings {
   }
   const problem = settings.sasl === undefined ? undefined : saslProblem(settings.sasl);
   if (problem !== undefined) throw new ClientOptionError(`sasl: ${problem}`);
-  const suggestion = settings.failureDetector === undefined ? undefined : validateDetectorChoice(settings.failureDetector);
-  if (suggestion !== undefined) throw new ClientOptionError(`failureDetector, such as { kind: "phi" }: write ${suggestion}`);
+  const suggestion =
+    settings.failureDetector === undefined ? undefined : validateDetectorChoice(settings.failureDetector);
+  if (suggestion !== undefined)
+    throw new ClientOptionError(`failureDetector, such as { kind: "phi" }: write ${suggestion}`);
   if (settings.sessionTimeoutMs > 0x7fffffff)
     throw new ClientOptionError("sessionTimeoutMs must fit in a signed 32-bit integer");
   return settings;

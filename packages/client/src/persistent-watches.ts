@@ -1,7 +1,7 @@
 /** Adds and removes persistent watches, both locally and on the server. */
 import { ErrorCode, WatcherType } from "@vivarium/core/protocol";
 import type { AddWatchOptions } from "./call-options.ts";
-import type { ClientCore } from "./core.ts";
+import type { ClientCore } from "./client-core.ts";
 import { BadArgumentsError, MarshallingError, requestError } from "./errors.ts";
 import { operations } from "./operations.ts";
 import { Request } from "./request.ts";

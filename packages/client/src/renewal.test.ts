@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { Reader } from "@vivarium/core/jute";
 import { AuthPacket } from "@vivarium/core/protocol";
 import { tokenExpiryMs } from "./renewal.ts";
-import { startHarness } from "./testing/bench.ts";
+import { startHarness } from "./testing/harness.ts";
 import type { ScriptedServer } from "./testing/scripted-server.ts";
 
 const part = (value: object) => Buffer.from(JSON.stringify(value)).toString("base64url");

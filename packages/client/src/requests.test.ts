@@ -15,7 +15,7 @@ import {
   RequestTimeoutError,
   UnimplementedError,
 } from "./index.ts";
-import { startHarness } from "./testing/bench.ts";
+import { startHarness } from "./testing/harness.ts";
 import { sampleStat } from "./testing/scripted-server.ts";
 
 const statBody = (writer: Writer): void => Stat.write(writer, sampleStat);
@@ -188,12 +188,14 @@ test("a response above maxReplyBytes fails only its own call, without a retry", 
   assert.equal(server.ops.filter((op) => op === "getData").length, 1);
 });
 
-const malformedResponses: [string, (connection: import("./testing/scripted-server.ts").ServerConnection, xid: number) => void][] =
-  [
-    ["a response with the wrong xid", (connection, xid) => connection.reply(xid + 1, 0, statBody)],
-    ["a truncated record", (connection, xid) => connection.reply(xid, 0, (writer) => writer.int(1))],
-    ["a negative length", (connection) => connection.raw(Buffer.from([255, 255, 255, 255]))],
-  ];
+const malformedResponses: [
+  string,
+  (connection: import("./testing/scripted-server.ts").ServerConnection, xid: number) => void,
+][] = [
+  ["a response with the wrong xid", (connection, xid) => connection.reply(xid + 1, 0, statBody)],
+  ["a truncated record", (connection, xid) => connection.reply(xid, 0, (writer) => writer.int(1))],
+  ["a negative length", (connection) => connection.raw(Buffer.from([255, 255, 255, 255]))],
+];
 for (const [what, send] of malformedResponses) {
   test(`${what} closes the connection, and the event names the server`, async () => {
     const { zk, server, run, events } = await startHarness({ readRetries: 0 });

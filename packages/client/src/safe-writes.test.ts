@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { Reader } from "@vivarium/core/jute";
 import { Stat as StatCodec } from "@vivarium/core/protocol";
 import { CreateMode, RequestTimeoutError, SessionExpiredError } from "./index.ts";
-import { type Harness, startHarness } from "./testing/bench.ts";
+import { type Harness, startHarness } from "./testing/harness.ts";
 import { type Received, sampleStat } from "./testing/scripted-server.ts";
 
 const pathOf = ({ body }: Received): string => new Reader(body).ustring();

@@ -63,7 +63,8 @@ async function retryUntilDeadline<T>(
     } catch (error) {
       if (!(error instanceof RequestError)) throw error;
       isInDoubt ||= error.mayHaveHappened;
-      if (!(error instanceof ConnectionLossError) || now() >= untilMs) throw isInDoubt ? markMayHaveHappened(error) : error;
+      if (!(error instanceof ConnectionLossError) || now() >= untilMs)
+        throw isInDoubt ? markMayHaveHappened(error) : error;
     }
   }
 }

@@ -7,7 +7,7 @@ import { ErrorCode, SaslToken } from "@vivarium/core/protocol";
 import { SeededRandom } from "@vivarium/core/runtime";
 import { Accounts, DigestMd5Server, SaslError, type SaslServer, ScramServer } from "@vivarium/core/sasl";
 import { AuthFailedError, ClientOptionError, type SaslOptions, ZooKeeper } from "./index.ts";
-import { startHarness } from "./testing/bench.ts";
+import { startHarness } from "./testing/harness.ts";
 import type { ScriptedServer, ServerConnection } from "./testing/scripted-server.ts";
 
 const random = new SeededRandom(5);
@@ -47,7 +47,11 @@ for (const mechanism of ["DIGEST-MD5", "SCRAM-SHA-256"] as const) {
     const prepare = (server: ScriptedServer): void => {
       users = enableSasl(server, servers("secret")[mechanism]);
     };
-    const { server, zk, run, events } = await startHarness({ sasl, prepare, auth: [{ scheme: "digest", auth: "a:b" }] });
+    const { server, zk, run, events } = await startHarness({
+      sasl,
+      prepare,
+      auth: [{ scheme: "digest", auth: "a:b" }],
+    });
     await Promise.all([zk.getData("/a"), run(1)]);
     assert.deepEqual(server.ops, ["sasl", "sasl", "auth", "getData"]);
     server.last.close();

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { Stat } from "@vivarium/core/protocol";
 import { type MemoryNetwork, SeededRandom } from "@vivarium/core/runtime";
 import { ZooKeeper } from "./index.ts";
-import { startHarness } from "./testing/bench.ts";
+import { startHarness } from "./testing/harness.ts";
 import { ScriptedServer, sampleStat } from "./testing/scripted-server.ts";
 
 test("dns-srv: resolves the record at startup and after each failed round", async () => {

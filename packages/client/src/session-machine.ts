@@ -5,7 +5,7 @@ import { ErrorCode, zxidHex } from "@vivarium/core/protocol";
 import type { Random } from "@vivarium/core/runtime";
 import { FIPS_MODE_ADVICE } from "@vivarium/core/sasl";
 import { Backoff, type BackoffOptions } from "./backoff.ts";
-import { type Host, formatHost } from "./connect-string.ts";
+import { formatHost, type Host } from "./connect-string.ts";
 import type { Credential } from "./credentials.ts";
 import { AuthFailedError, ClosedError, type ErrorContext, SessionExpiredError } from "./errors.ts";
 import { Exchange, type ExchangeOptions, type ExchangeOwner, type Handshake } from "./exchange.ts";

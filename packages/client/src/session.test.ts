@@ -10,7 +10,7 @@ import {
   type SessionEvent,
   SessionExpiredError,
 } from "./index.ts";
-import { startHarness } from "./testing/bench.ts";
+import { startHarness } from "./testing/harness.ts";
 import { ScriptedServer } from "./testing/scripted-server.ts";
 
 const last = (events: SessionEvent[]) => events.at(-1);

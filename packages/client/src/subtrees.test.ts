@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Reader } from "@vivarium/core/jute";
 import { ErrorCode, MultiRequest, MultiResponse, OpCode, Stat } from "@vivarium/core/protocol";
-import { startHarness } from "./testing/bench.ts";
+import { startHarness } from "./testing/harness.ts";
 import { type ScriptedServer, sampleStat } from "./testing/scripted-server.ts";
 
 /** Serves `nodes` as a tree. Calls `meanwhile` just before handling the first delete. */
@@ -91,5 +91,8 @@ test("deletes the entire subtree despite concurrent creates and deletes", async 
   await deleted;
   assert.deepEqual([...nodes], []);
   const singleDeletes = server.ops.filter((op) => op === "delete").length;
-  assert.ok(singleDeletes > 0 && singleDeletes < 1600, `${singleDeletes} single deletes; expected only those from rejected batches`);
+  assert.ok(
+    singleDeletes > 0 && singleDeletes < 1600,
+    `${singleDeletes} single deletes; expected only those from rejected batches`,
+  );
 });

@@ -93,7 +93,12 @@ export class Transaction<Results extends readonly unknown[] = []> {
     const full = this.#host.resolve("setData", path, false);
     throwIfInvalid("setData", path, callOptionsProblem("setData in a multi", options));
     throwIfInvalid("setData", path, versionProblem(version));
-    this.#ops.push({ type: OpCode.setData, path: full, data: bytesOf(encodeOrThrow("setData", path, data, codec)), version });
+    this.#ops.push({
+      type: OpCode.setData,
+      path: full,
+      data: bytesOf(encodeOrThrow("setData", path, data, codec)),
+      version,
+    });
     return this;
   }
 
@@ -119,7 +124,8 @@ export class Transaction<Results extends readonly unknown[] = []> {
     this.#committed = true;
     const results = await this.#host.send(true, this.#ops, options);
     const failed = results.findIndex((result) => isFailedOperation(result));
-    if (failed !== -1) throw operationError(results[failed] as MultiResult, this.#ops[failed] as MultiOp, failed, this.#host);
+    if (failed !== -1)
+      throw operationError(results[failed] as MultiResult, this.#ops[failed] as MultiOp, failed, this.#host);
     return results.map((result) => outcomeOf(result, this.#host)) as unknown as Results;
   }
 }

@@ -7,8 +7,8 @@ import { digestAcl, digestId, parsePerms } from "./acl.ts";
 import { ClientOptionError } from "./errors.ts";
 import { CodecError, gzip, json, type StandardSchema, schema, text } from "./index.ts";
 import { resolveSettings } from "./options.ts";
-import { rearmChunks, writeRearm } from "./rearm.ts";
 import { SessionClock } from "./session-clock.ts";
+import { rearmChunks, writeRearm } from "./set-watches.ts";
 
 test("setWatches is split into chunks below the size limit that contain every path once, in order", () => {
   const paths = fc.array(fc.string({ minLength: 1, maxLength: 30 }), { maxLength: 40 });

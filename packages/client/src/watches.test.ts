@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { Reader } from "@vivarium/core/jute";
 import { EventType, SetWatches, SetWatches2, Stat } from "@vivarium/core/protocol";
 import { type LostEvent, SessionExpiredError, type WatchEvent } from "./index.ts";
-import { startHarness } from "./testing/bench.ts";
+import { startHarness } from "./testing/harness.ts";
 import { type Received, sampleStat } from "./testing/scripted-server.ts";
 import { PersistentWatch } from "./watch.ts";
 

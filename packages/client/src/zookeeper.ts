@@ -15,15 +15,15 @@ import type { Clock, Random } from "@vivarium/core/runtime";
 import {
   aclProblem,
   createProblem,
-  encodeOrThrow,
-  setRequestData,
-  setRequestVersion,
   credentialProblem,
+  encodeOrThrow,
+  failWithBadArguments,
   limitsProblem,
   listenerProblem,
   type MaybeCodec,
   pathArgumentProblem,
-  failWithBadArguments,
+  setRequestData,
+  setRequestVersion,
 } from "./arguments.ts";
 import type {
   AddWatchOptions,
@@ -35,14 +35,13 @@ import type {
   SetDataOptions,
   VersionOptions,
 } from "./call-options.ts";
+import { ClientCore } from "./client-core.ts";
 import type { DataCodec } from "./codec.ts";
 import { normalizeChroot, parseConnectString, parseHosts } from "./connect-string.ts";
-import { ClientCore } from "./core.ts";
 import type { Counters } from "./counters.ts";
 import type { AuthCredential } from "./credentials.ts";
 import { type EnsembleConfig, type EnsembleMember, ensembleConfig } from "./ensemble-members.ts";
 import { NoNodeError, requestError } from "./errors.ts";
-import { createWithFallbacks, deleteSubtree, type EnsurePathOptions, ensurePath, listSubtree } from "./helpers.ts";
 import {
   type CreateDetail,
   type CreateResult,
@@ -67,6 +66,13 @@ import {
 import type { SessionEvent, SessionInfo, SessionState } from "./session-event.ts";
 import { sessionEvents } from "./session-stream.ts";
 import { ReadTransaction, Transaction, type TransactionHost } from "./transaction.ts";
+import {
+  createWithFallbacks,
+  deleteSubtree,
+  type EnsurePathOptions,
+  ensurePath,
+  listSubtree,
+} from "./tree-operations.ts";
 import { OneShotWatch, type Watch } from "./watch.ts";
 import type { WatchListener } from "./watch-event.ts";
 
@@ -454,7 +460,8 @@ export class ZooKeeper implements AsyncDisposable {
     if ([joining, leaving, newMembers].some((part) => typeof part !== "string") || !Number.isSafeInteger(fromConfig)) {
       failWithBadArguments(request, "joining, leaving and newMembers must be strings, fromConfig a number");
     }
-    if (leader !== undefined && !Number.isSafeInteger(leader)) failWithBadArguments(request, "leader must be the id of a server");
+    if (leader !== undefined && !Number.isSafeInteger(leader))
+      failWithBadArguments(request, "leader must be the id of a server");
     const all = leader === undefined ? joining : `${joining === "" ? "" : `${joining},`}leader=${leader}`;
     request.detail = { joining: all, leaving, newMembers, fromConfig } satisfies ReconfigDetail;
     return ensembleConfig("reconfig", (await this.#core.submit(request, options)) as GetDataResult);

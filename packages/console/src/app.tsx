@@ -1,18 +1,18 @@
 import { Keyboard, LogIn, LogOut, Moon, Sun } from "lucide-preact";
-import { linkTo, linkToNode, currentRoute, VIEWS, type View } from "./address.ts";
 import { ClientsPage } from "./clients/clients-page.tsx";
+import { DialogHost, openDialog } from "./components/dialog.tsx";
+import { attempt, Notices } from "./components/notices.tsx";
+import { isDark, switchTheme } from "./components/theme.ts";
 import { EnsemblePage } from "./ensemble/ensemble-page.tsx";
-import { isReachable } from "./gateway/ask.ts";
-import { signOut, signInStatus } from "./gateway/visitor.ts";
-import { KeysDialog } from "./keys.tsx";
+import { isReachable } from "./gateway/request.ts";
+import { signInStatus, signOut } from "./gateway/sign-in.ts";
 import { LocksPage } from "./locks/locks-page.tsx";
 import { NodePage } from "./node/node-page.tsx";
-import { DialogHost, openDialog } from "./parts/dialog.tsx";
-import { attempt, Notices } from "./parts/notices.tsx";
-import { isDark, switchTheme } from "./parts/theme.ts";
+import { currentRoute, linkTo, linkToNode, VIEWS, type View } from "./router.ts";
 import { SearchPage } from "./search/search-page.tsx";
+import { KeysDialog } from "./shortcuts.tsx";
 import { SignInDialog } from "./sign-in-dialog.tsx";
-import { SelectionBar } from "./tree/picked-bar.tsx";
+import { SelectionBar } from "./tree/selection-bar.tsx";
 import { TreeView } from "./tree/tree-view.tsx";
 import { WatchPage } from "./watch/watch-page.tsx";
 

@@ -1,8 +1,8 @@
 /** The browser entry point of the console. */
 import { h, render } from "preact";
 import { App } from "./app.tsx";
-import { pollSignInStatus } from "./gateway/visitor.ts";
-import { handleShortcut } from "./keys.tsx";
+import { pollSignInStatus } from "./gateway/sign-in.ts";
+import { handleShortcut } from "./shortcuts.tsx";
 import { tree } from "./tree/node-tree.ts";
 
 render(h(App, null), document.body);

@@ -1,5 +1,5 @@
 /** Keyboard shortcuts. Each key activates the element that names it in `aria-keyshortcuts`. */
-import { Dialog } from "./parts/dialog.tsx";
+import { Dialog } from "./components/dialog.tsx";
 
 const KEYS = {
   "1 … 6": "Switch view",

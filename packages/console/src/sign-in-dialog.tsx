@@ -1,7 +1,7 @@
 /** Signs in with a ZooKeeper identity: a user and password for the `digest` scheme, or a token. */
 import { useState } from "preact/hooks";
-import { signIn } from "./gateway/visitor.ts";
-import { Dialog } from "./parts/dialog.tsx";
+import { Dialog } from "./components/dialog.tsx";
+import { signIn } from "./gateway/sign-in.ts";
 
 export function SignInDialog() {
   const [user, setUser] = useState("");

@@ -1,9 +1,9 @@
 import { createHash } from "node:crypto";
 import { type ClientOptions, ZooKeeper } from "@vivarium/client";
-import { clientKeyOf, type CallerOrigin, type InProcessNetwork } from "@vivarium/core/runtime";
+import { type CallerOrigin, clientKeyOf, type InProcessNetwork } from "@vivarium/core/runtime";
 import { type FeedPool, Feeds } from "./events/feeds.ts";
 import { type EvictionPolicy, FairPool } from "./fair-pool.ts";
-import { type Caller, originOf, UNKNOWN_ADDRESS } from "./port/callers.ts";
+import { type Caller, originOf, UNKNOWN_ADDRESS } from "./http/callers.ts";
 import { Problem } from "./problem.ts";
 
 export interface AccountsOptions {

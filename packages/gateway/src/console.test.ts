@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
-import { type Bed, openBed, errorOf } from "./testing/bed.ts";
+import { type Bed, errorOf, openBed } from "./testing/bed.ts";
 
 async function openBedWithConsole(t: TestContext, isWritable: boolean): Promise<Bed> {
   const folder = mkdtempSync(join(tmpdir(), "console-"));
@@ -53,7 +53,8 @@ test("a signed-in user has the permissions of that identity until signing out", 
   const setCookie = signedIn.headers.get("set-cookie") ?? "";
   assert.match(setCookie, /^vivarium-\d+=\S{40,}; Max-Age=\d+; Path=\/; HttpOnly; SameSite=Strict$/);
   const cookie = setCookie.replace(/;.*/, "");
-  const signInStatus = async () => (await (await bed.send("GET", "/v1/sign-in", { headers: { cookie } })).json()) as object;
+  const signInStatus = async () =>
+    (await (await bed.send("GET", "/v1/sign-in", { headers: { cookie } })).json()) as object;
   assert.deepEqual(await signInStatus(), {
     user: "anna",
     certificate: null,
@@ -64,7 +65,13 @@ test("a signed-in user has the permissions of that identity until signing out", 
   assert.equal(await (await bed.send("GET", "/v1/nodes/own", { headers: { cookie } })).text(), "mine");
 
   await bed.send("DELETE", "/v1/sign-in", { headers: { ...headers, cookie } });
-  assert.deepEqual(await signInStatus(), { user: null, certificate: null, isConnected: true, isWritable: true, ensembles: [] });
+  assert.deepEqual(await signInStatus(), {
+    user: null,
+    certificate: null,
+    isConnected: true,
+    isWritable: true,
+    ensembles: [],
+  });
   assert.equal((await bed.send("GET", "/v1/nodes/own", { headers: { cookie } })).status, 401);
 });
 

@@ -3,7 +3,7 @@
 import { readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { getMimeType } from "hono/utils/mime";
-import type { RequestHandler } from "./port/reception.ts";
+import type { RequestHandler } from "./http/middleware.ts";
 import { Problem } from "./problem.ts";
 
 export interface NamedEnsemble {

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { acl, CreateMode } from "@vivarium/client";
 import { sessionText } from "./node-json.ts";
 import { Servers } from "./servers.ts";
-import { openBed, errorOf } from "./testing/bed.ts";
+import { errorOf, openBed } from "./testing/bed.ts";
 
 interface Clients {
   readonly total: number;

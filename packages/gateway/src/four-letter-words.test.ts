@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { isRefusal, parseMetrics, parseConnections, parseDump, parsePathsBySession } from "./server-words.ts";
+import { isRefusal, parseConnections, parseDump, parseMetrics, parsePathsBySession } from "./four-letter-words.ts";
 
 test("cons output is parsed, and connections without a session are skipped", () => {
   const output = ` /127.0.0.1:35658[1](queued=0,recved=7,sent=8,sid=0x1a2a97e6e8a0001,lop=PING,est=1798141058124,to=10000,lcxid=0x0,lzxid=0xffffffffffffffff,lresp=781,llat=0,minlat=0,avglat=1,maxlat=3)

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { type Bed, openBed, errorOf } from "./testing/bed.ts";
+import { type Bed, errorOf, openBed } from "./testing/bed.ts";
 
 async function sessionOf({ send }: Bed): Promise<{ "zookeeper-session": string }> {
   const { id } = (await (await send("POST", "/v1/sessions", { body: "{}" })).json()) as { id: string };

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { digestAcl, worldAcl } from "@vivarium/client";
-import { openBed, errorOf } from "./testing/bed.ts";
+import { errorOf, openBed } from "./testing/bed.ts";
 
 const PROBLEM = "application/problem+json";
 

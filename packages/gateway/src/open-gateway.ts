@@ -7,12 +7,12 @@ import { Accounts, type InProcessServer } from "./accounts.ts";
 import { AdminServer, type RunAdminCommand } from "./admin-server.ts";
 import type { ConsoleOptions } from "./console.ts";
 import { FeedPool } from "./events/feeds.ts";
-import { createRouter } from "./pages.ts";
-import { BufferPool } from "./port/buffer-pool.ts";
-import { Callers, plainAddress } from "./port/callers.ts";
-import { Middleware } from "./port/reception.ts";
-import { type ClientLimitOptions, ClientLimits } from "./port/shares.ts";
+import { BufferPool } from "./http/buffer-pool.ts";
+import { Callers, plainAddress } from "./http/callers.ts";
+import { type ClientLimitOptions, ClientLimits } from "./http/client-limits.ts";
+import { Middleware } from "./http/middleware.ts";
 import { Problem } from "./problem.ts";
+import { createRouter } from "./router.ts";
 import { Servers } from "./servers.ts";
 import { Sessions } from "./sessions.ts";
 import { SignIns } from "./sign-ins.ts";
@@ -114,12 +114,22 @@ function refuseInvalidUrl(error: unknown): Response {
  */
 export async function openGateway(options: GatewayOptions): Promise<Gateway> {
   const { connectString, client = {}, host = "127.0.0.1", logger, inProcess, https } = options;
-  const { maxConnections = 10_000, maxIdentities = inProcess === undefined ? 40 : 1000, maxBodyBytes = 0xfffff } = options;
+  const {
+    maxConnections = 10_000,
+    maxIdentities = inProcess === undefined ? 40 : 1000,
+    maxBodyBytes = 0xfffff,
+  } = options;
   const callers = new Callers(options.trustedProxies ?? [], (socket) => https?.securityOf(socket));
   const clientLimits = new ClientLimits(options);
   const { maxSessions = 1000, maxStreams = 8000, maxJournalBytes = 32 << 20, budget = new MemoryBudget() } = options;
-  const defaultSessionsPerClient = Math.min(Math.ceil(maxSessions / 2), inProcess === undefined ? SESSIONS_OVER_TCP : maxSessions);
-  const sessions = new Sessions({ maxSessions, maxSessionsPerClient: options.maxSessionsPerClient ?? defaultSessionsPerClient });
+  const defaultSessionsPerClient = Math.min(
+    Math.ceil(maxSessions / 2),
+    inProcess === undefined ? SESSIONS_OVER_TCP : maxSessions,
+  );
+  const sessions = new Sessions({
+    maxSessions,
+    maxSessionsPerClient: options.maxSessionsPerClient ?? defaultSessionsPerClient,
+  });
   if (client.sasl !== undefined || client.tls?.cert !== undefined || (client.auth ?? []).length > 0) {
     logger.warn(SHARED_IDENTITY);
   }
@@ -162,7 +172,9 @@ export async function openGateway(options: GatewayOptions): Promise<Gateway> {
     maxConnections,
     // A proxy's connections are shared by its clients, so the per-client limit does not apply.
     maxConnectionsOf: (peer) =>
-      callers.isProxy(plainAddress(peer)) ? Number.POSITIVE_INFINITY : clientLimits.maxConnectionsOf(plainAddress(peer)),
+      callers.isProxy(plainAddress(peer))
+        ? Number.POSITIVE_INFINITY
+        : clientLimits.maxConnectionsOf(plainAddress(peer)),
     alwaysAdmits: false,
     spareDescriptors: MAX_SPARE_DESCRIPTORS,
     idleTimeoutMs: IDLE_TIMEOUT_MS,

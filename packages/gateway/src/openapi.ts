@@ -1,6 +1,6 @@
 import { z } from "zod";
-import { NODE_PATH } from "./node-address.ts";
-import type { ResponseDoc, AnyRoute } from "./route.ts";
+import { NODE_PATH } from "./node-url.ts";
+import type { AnyRoute, ResponseDoc } from "./route.ts";
 
 const NODE_PARAMETER = {
   name: "path",
@@ -10,7 +10,10 @@ const NODE_PARAMETER = {
   description: "The znode path without its leading slash. Slashes need not be encoded.",
 };
 /** Patterns of the path parameters, by name. */
-const PATH_PARAMETER_PATTERNS: Readonly<Record<string, string>> = { id: "^[0-9a-f-]{36}$", session: "^0x[0-9a-f]{1,16}$" };
+const PATH_PARAMETER_PATTERNS: Readonly<Record<string, string>> = {
+  id: "^[0-9a-f-]{36}$",
+  session: "^0x[0-9a-f]{1,16}$",
+};
 const PROBLEM = { $ref: "#/components/schemas/Problem" };
 
 /** Problem details (RFC 9457), extended with ZooKeeper's error information. */

@@ -9,8 +9,8 @@ import type { Accounts } from "./accounts.ts";
 import type { AdminServer } from "./admin-server.ts";
 import type { ConsoleOptions } from "./console.ts";
 import type { Feeds } from "./events/feeds.ts";
-import type { Caller } from "./port/callers.ts";
-import type { Exchange } from "./port/exchange.ts";
+import type { Caller } from "./http/callers.ts";
+import type { Exchange } from "./http/exchange.ts";
 import type { Reply } from "./reply.ts";
 import type { Servers } from "./servers.ts";
 import type { HeldSession, Sessions } from "./sessions.ts";
@@ -84,7 +84,8 @@ interface RouteDescription {
   readonly responses: Readonly<Record<number, ResponseDoc>>;
 }
 
-export interface Route<Query extends z.ZodType = z.ZodType, Body extends z.ZodType = z.ZodType> extends RouteDescription {
+export interface Route<Query extends z.ZodType = z.ZodType, Body extends z.ZodType = z.ZodType>
+  extends RouteDescription {
   readonly query?: Query;
   /** The schema of a JSON body, or "bytes" for a raw body. */
   readonly body?: Body | "bytes";

@@ -1,7 +1,7 @@
 import {
   type EnsembleView,
-  fourLetterWord,
   formatHost,
+  fourLetterWord,
   NoAuthError,
   parseConnectString,
   type ServerView,
@@ -9,16 +9,16 @@ import {
   viewEnsemble,
   type ZooKeeper,
 } from "@vivarium/client";
-import { type Problem, problemOf } from "./problem.ts";
 import {
   type ConnectedClient,
   type Dump,
   isRefusal,
-  parseMetrics,
   parseConnections,
   parseDump,
+  parseMetrics,
   parsePathsBySession,
-} from "./server-words.ts";
+} from "./four-letter-words.ts";
+import { type Problem, problemOf } from "./problem.ts";
 
 export interface ServersOptions {
   readonly connectString: string;
@@ -191,11 +191,16 @@ export class Servers {
     const clients = new Map<string, Client>();
     const ephemeralsOf = ownedIn([...dumps.results.values()]);
     for (const session of [...dumps.results.values()].flatMap(({ sessions }) => sessions)) {
-      clients.set(session, { ...DISCONNECTED, session, ephemerals: this.toClientPaths(ephemeralsOf.get(session) ?? []) });
+      clients.set(session, {
+        ...DISCONNECTED,
+        session,
+        ephemerals: this.toClientPaths(ephemeralsOf.get(session) ?? []),
+      });
     }
     for (const [{ client: server }, connections] of connected.results) {
       for (const connection of connections) {
-        const ephemerals = clients.get(connection.session)?.ephemerals ?? this.toClientPaths(ephemeralsOf.get(connection.session) ?? []);
+        const ephemerals =
+          clients.get(connection.session)?.ephemerals ?? this.toClientPaths(ephemeralsOf.get(connection.session) ?? []);
         clients.set(connection.session, { ...connection, server, ephemerals });
       }
     }

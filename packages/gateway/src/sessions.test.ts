@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { collectLogs } from "@vivarium/core/runtime";
-import { type Bed, openBed, errorOf } from "./testing/bed.ts";
+import { type Bed, errorOf, openBed } from "./testing/bed.ts";
 
 async function openSession({ send }: Bed, timeoutMs = 30_000): Promise<string> {
   const response = await send("POST", "/v1/sessions", { body: JSON.stringify({ timeoutMs }) });

@@ -3,7 +3,7 @@
  */
 import { NoAuthError, NoNodeError, UnimplementedError, type ZooKeeper } from "@vivarium/client";
 import type { Timer } from "@vivarium/core/runtime";
-import { childOf } from "./node-address.ts";
+import { childOf } from "./node-url.ts";
 
 export interface Walk {
   /** The cursor: the path segments of the last name on the previous page. */

@@ -5,12 +5,15 @@
 import assert from "node:assert/strict";
 import { json, text, worldAcl, type ZooKeeper } from "@vivarium/client";
 import * as recipes from "./index.ts";
-import { remainingEphemerals, recipeTest } from "./testing/recipe-test.ts";
+import { recipeTest, remainingEphemerals } from "./testing/recipe-test.ts";
 
 const PATH = "/guarded/it";
 const WAIT = { timeoutMs: 30_000 };
 
-async function useAndClose<T extends { close(): Promise<void> }>(recipe: T, use: (recipe: T) => Promise<unknown>): Promise<void> {
+async function useAndClose<T extends { close(): Promise<void> }>(
+  recipe: T,
+  use: (recipe: T) => Promise<unknown>,
+): Promise<void> {
   try {
     await use(recipe);
   } finally {
@@ -64,7 +67,8 @@ const uses: Readonly<Record<string, (zk: ZooKeeper) => Promise<unknown>>> = {
     return useQueue(queue, queue.put("a", WAIT));
   },
   RateLimiter: (zk) => new recipes.RateLimiter(zk, PATH, { limit: 1 }).acquire(1, WAIT),
-  ClusterJob: (zk) => once((callback, options) => new recipes.ClusterJob(zk, PATH, { everyMs: 50 }).run(callback, options)),
+  ClusterJob: (zk) =>
+    once((callback, options) => new recipes.ClusterJob(zk, PATH, { everyMs: 50 }).run(callback, options)),
   TwoPhaseCommit: async (zk) => {
     const commit = new recipes.TwoPhaseCommit(zk, `${PATH}/commit`);
     await Promise.all([commit.propose(["a"], null, WAIT), commit.proposal(WAIT).then(() => commit.vote("a", WAIT))]);
@@ -85,7 +89,8 @@ const uses: Readonly<Record<string, (zk: ZooKeeper) => Promise<unknown>>> = {
       await flags.set("a", false, WAIT);
     }),
   Group: async (zk) => useAndClose(await new recipes.Group(zk, PATH).join("a", "", WAIT), async () => undefined),
-  SetPartitioner: (zk) => once((callback, options) => new recipes.SetPartitioner(zk, PATH, ["a"]).run(callback, options)),
+  SetPartitioner: (zk) =>
+    once((callback, options) => new recipes.SetPartitioner(zk, PATH, ["a"]).run(callback, options)),
   PersistentNode: (zk) =>
     useAndClose(new recipes.PersistentNode(zk, `${PATH}/node`), async (node) => {
       await node.ready(WAIT);

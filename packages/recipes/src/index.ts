@@ -6,26 +6,31 @@
 export type { WaitOptions } from "@vivarium/client";
 export { Barrier } from "./barriers/barrier.ts";
 export { CountdownLatch, LatchDeletedError } from "./barriers/countdown-latch.ts";
-export { DoubleBarrier, type DoubleBarrierOptions, type BarrierMembership } from "./barriers/double-barrier.ts";
+export { type BarrierMembership, DoubleBarrier, type DoubleBarrierOptions } from "./barriers/double-barrier.ts";
 export * from "./caches/index.ts";
 export { Configuration, type ConfigurationOptions, type Rollout } from "./configuration/configuration.ts";
-export { FeatureFlags, type FeatureFlag } from "./configuration/feature-flags.ts";
-export type { LockOptions } from "./core/contest.ts";
+export { type FeatureFlag, FeatureFlags } from "./configuration/feature-flags.ts";
+export type { Contender } from "./core/contender.ts";
 export { EvictedError, ForeignNodeError, type LossReason, NotHeldError, RecipeError } from "./core/errors.ts";
-export type { LockHandle, LockHandleOptions } from "./core/handle.ts";
-export type { Contender } from "./core/holder.ts";
+export type { LockHandle, LockHandleOptions } from "./core/lock-handle.ts";
+export type { LockOptions } from "./core/lock-internals.ts";
+export { LOCK_CHANNEL, type LockTrace } from "./core/lock-trace.ts";
 export type { NodeNameFormat } from "./core/node-names.ts";
-export { LOCK_CHANNEL, type LockTrace } from "./core/turn-trace.ts";
 export { AtomicLong, type CounterOptions } from "./counters/atomic-long.ts";
 export { AtomicValue, type AtomicValueOptions } from "./counters/atomic-value.ts";
 export { IdBlocks, type IdBlocksOptions } from "./counters/id-blocks.ts";
 export type { NumberFormat } from "./counters/numbers.ts";
 export { RateLimiter, type RateLimiterOptions } from "./counters/rate-limiter.ts";
 export { SharedCount } from "./counters/shared-count.ts";
-export { type ServiceDiscoveryOptions, type ServiceInstanceInit, type ServiceRegistration, ServiceDiscovery } from "./discovery/discovery.ts";
-export { NoInstanceError, type ServiceProvider, type ServiceProviderOptions } from "./discovery/service.ts";
+export {
+  ServiceDiscovery,
+  type ServiceDiscoveryOptions,
+  type ServiceInstanceInit,
+  type ServiceRegistration,
+} from "./discovery/discovery.ts";
 export { type ServiceInstance, serviceUrl } from "./discovery/service-instance.ts";
-export { randomInstance, roundRobin, type ProviderStrategy, sticky, zoneFirst } from "./discovery/strategies.ts";
+export { NoInstanceError, type ServiceProvider, type ServiceProviderOptions } from "./discovery/service-provider.ts";
+export { type ProviderStrategy, randomInstance, roundRobin, sticky, zoneFirst } from "./discovery/strategies.ts";
 export { Group, type GroupOptions } from "./groups/group.ts";
 export { PersistentNode, type PersistentNodeOptions } from "./groups/persistent-node.ts";
 export { type PartitionTask, SetPartitioner, type SetPartitionerOptions } from "./groups/set-partitioner.ts";
@@ -34,20 +39,20 @@ export { ClusterJob, type ClusterJobOptions, type JobSchedule } from "./leadersh
 export type { Election } from "./leadership/election.ts";
 export { LeaderLatch } from "./leadership/leader-latch.ts";
 export { type LeaderOptions, LeaderSelector, type LeaderTask } from "./leadership/leader-selector.ts";
-export { type InspectedLock, inspectLocks, type LockReport, type DeadlockParticipant } from "./locks/inspect-locks.ts";
-export type { AcquireOptions, FairLock } from "./locks/line-lock.ts";
+export type { AcquireOptions, FairLock } from "./locks/fair-lock.ts";
+export { type DeadlockParticipant, type InspectedLock, inspectLocks, type LockReport } from "./locks/inspect-locks.ts";
 export type { Lock } from "./locks/lock.ts";
-export { type MultiLockHandle, MultiLock } from "./locks/multi-lock.ts";
+export { MultiLock, type MultiLockHandle } from "./locks/multi-lock.ts";
 export { Mutex } from "./locks/mutex.ts";
 export { ReadWriteLock } from "./locks/read-write-lock.ts";
 export { LimitMismatchError, Semaphore, type SemaphoreOptions } from "./locks/semaphore.ts";
 export type { QueueOptions } from "./queues/base-queue.ts";
-export { DelayQueue, type DelayedPutOptions } from "./queues/delay-queue.ts";
+export { type DelayedPutOptions, DelayQueue } from "./queues/delay-queue.ts";
 export type { QueueFormat } from "./queues/entry-names.ts";
-export type { QueueItem } from "./queues/item.ts";
 export { PriorityQueue } from "./queues/priority-queue.ts";
 export type { ProcessOptions } from "./queues/process-items.ts";
 export { type PutOptions, Queue } from "./queues/queue.ts";
+export type { QueueItem } from "./queues/queue-item.ts";
 export { ShardedQueue, type ShardedQueueOptions } from "./queues/sharded-queue.ts";
 export { type OptimisticTransaction, transact } from "./transactions/transact.ts";
 export { type CommitDecision, NotParticipantError, TwoPhaseCommit } from "./transactions/two-phase-commit.ts";

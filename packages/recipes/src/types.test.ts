@@ -4,7 +4,7 @@
  */
 import { test } from "node:test";
 import type { Stat } from "@vivarium/client";
-import type { LockHandle, LeaderLatch, MultiLock, Mutex } from "./index.ts";
+import type { LeaderLatch, LockHandle, MultiLock, Mutex } from "./index.ts";
 
 /** Never called. */
 export async function wrongUsesDoNotCompile(mutex: Mutex, all: MultiLock, latch: LeaderLatch): Promise<void> {

@@ -4,4 +4,4 @@ export type { OpName } from "./op-names.ts";
 export type { SeedTree } from "./seed.ts";
 export type { TestServerOptions } from "./server-config.ts";
 export { type SessionRef, TestServer } from "./test-server.ts";
-export type { TreeDump, TestNode } from "./tree-view.ts";
+export type { TestNode, TreeDump } from "./tree-view.ts";

@@ -57,7 +57,10 @@ for (const [name, options] of storageKinds) {
       await server.kill();
       const acknowledgedAtCrash = acknowledged;
       await server.restart();
-      assert.ok(Number(server.node("/n")?.data) >= acknowledgedAtCrash, `${server.node("/n")?.data} < ${acknowledgedAtCrash}`);
+      assert.ok(
+        Number(server.node("/n")?.data) >= acknowledgedAtCrash,
+        `${server.node("/n")?.data} < ${acknowledgedAtCrash}`,
+      );
     }
     stop = true;
     await writing;

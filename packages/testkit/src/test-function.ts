@@ -2,9 +2,9 @@
 import {
   chrootFor,
   connectStringOf,
+  finishTest,
   type ServerFixtures,
   type ServerTestOptions,
-  finishTest,
   startFixtureServer,
 } from "./fixtures.ts";
 import type { TestServer } from "./test-server.ts";

@@ -15,15 +15,15 @@ import {
 import { startServer } from "@vivarium/server/internal/ensemble";
 import type { RunningServer } from "@vivarium/server/internal/service";
 import { FaultNetwork } from "./fault-network.ts";
-import { describeLeaks, findLeaks, type Leaks, formatSessionId } from "./leaks.ts";
-import { KillableClock } from "./mortal-clock.ts";
-import { KillableDisk } from "./mortal-disk.ts";
+import { KillableClock } from "./killable-clock.ts";
+import { KillableDisk } from "./killable-disk.ts";
+import { describeLeaks, findLeaks, formatSessionId, type Leaks } from "./leaks.ts";
 import { type OpName, typesOf } from "./op-names.ts";
-import { seedNodes, type SeedTree } from "./seed.ts";
+import { type SeedTree, seedNodes } from "./seed.ts";
 import { HOST, serverConfig, type TestServerOptions } from "./server-config.ts";
 import { TestCertificate } from "./test-certificate.ts";
 import { TestClock } from "./test-clock.ts";
-import { type TreeDump, dumpTree, findNode, type TestNode } from "./tree-view.ts";
+import { dumpTree, findNode, type TestNode, type TreeDump } from "./tree-view.ts";
 
 /** Identifies a session by its id or by its client. */
 export type SessionRef = bigint | ZooKeeper;
@@ -101,7 +101,10 @@ export class TestServer implements AsyncDisposable {
   }
 
   async #startWith(extraSettings: Record<string, string>): Promise<void> {
-    const config = serverConfig({ ...this.#options, settings: { ...extraSettings, ...this.#options.settings } }, this.#port);
+    const config = serverConfig(
+      { ...this.#options, settings: { ...extraSettings, ...this.#options.settings } },
+      this.#port,
+    );
     const clock = new KillableClock(this.#clock);
     const disk = this.#disk instanceof MemoryDisk ? this.#disk : new KillableDisk(this.#disk);
     const environment = { clock, disk, network: this.#faults, random: this.#random };

@@ -1,6 +1,6 @@
 /** Test server fixtures for Vitest and other runners with a compatible `test.extend`. */
 import type { ZooKeeper } from "@vivarium/client";
-import { chrootFor, connectStringOf, type ServerTestOptions, finishTest, startFixtureServer } from "./fixtures.ts";
+import { chrootFor, connectStringOf, finishTest, type ServerTestOptions, startFixtureServer } from "./fixtures.ts";
 import type { TestServer } from "./test-server.ts";
 
 export type { ServerFixtures, ServerTestOptions } from "./fixtures.ts";

@@ -43,7 +43,7 @@ const scripts = (...names) =>
 const settings = (...lines) => `printf '%s\\n' ${lines.join(" ")} >>zoo.cfg`;
 const ensembleOfOne = `mkdir data; echo 1 >data/myid
   ${settings("initLimit=10", "syncLimit=5", "standaloneEnabled=false", "server.1=zk1:2888:3888")}`;
-const shownCommands = "packages/cli/src/commands/shown-commands.test.ts";
+const shownCommands = "packages/cli/src/commands/documented-commands.test.ts";
 
 /** @type {Record<string, Fixture>} */
 export const fixtures = {

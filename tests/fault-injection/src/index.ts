@@ -1,7 +1,7 @@
 // Fault-injection tests against real server processes: crashes, malformed input and resource exhaustion.
-export { runAbuseTest } from "./abuse/abuse-trial.ts";
-export { runBackupCrashTest } from "./backup/backup-trial.ts";
-export { runCrashTest } from "./crash/crash-trial.ts";
-export { runEnsembleCrashTest } from "./ensemble/ensemble-trial.ts";
-export { runReconfigCrashTest } from "./ensemble/reconfig-trial.ts";
-export { runFuzzTest, SUBJECTS } from "./fuzz/fuzz-trial.ts";
+export { runAbuseTest } from "./abuse/run-abuse-test.ts";
+export { runBackupCrashTest } from "./crash/backup-crash.ts";
+export { runEnsembleCrashTest } from "./crash/ensemble-crash.ts";
+export { runReconfigCrashTest } from "./crash/reconfig-crash.ts";
+export { runCrashTest } from "./crash/standalone-crash.ts";
+export { runFuzzTest, SUBJECTS } from "./fuzz/run-fuzz-test.ts";

@@ -3,10 +3,10 @@
 import assert from "node:assert/strict";
 import { register } from "node:module";
 import { test } from "node:test";
+import { failureReport } from "./failure-report.ts";
 import type { SwarmOptions } from "./faults/swarm.ts";
 import { runSeed } from "./run-seed.ts";
 import type { Edit } from "./scenarios/scenario.ts";
-import { failureReport } from "./story.ts";
 import { findSeed } from "./testing/find-seed.ts";
 
 interface Bug {
@@ -64,7 +64,7 @@ const bugs: readonly Bug[] = [
     title: "a restore to a zxid continues to the end of the backup",
     edits: [
       {
-        file: "backup/moment.ts",
+        file: "backup/restore-point.ts",
         from: "return { backup, through };",
         to: "return { backup, through: endOf(backup.manifest) };",
       },

@@ -1,5 +1,5 @@
+import { formatLine, type TraceLine } from "./environment/trace.ts";
 import type { SeedReport } from "./run-seed.ts";
-import { formatLine, type TraceLine } from "./world/trace.ts";
 
 /** Kinds of trace line that are relevant to every violation. */
 const ALWAYS: readonly string[] = ["seed", "fault", "phase", "server", "crash", "check"];

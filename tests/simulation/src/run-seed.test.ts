@@ -1,9 +1,9 @@
 // Tests of complete runs: determinism, the regression seeds, and a few more seeds.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { REGRESSION_SEEDS } from "./kept-seeds.ts";
+import { failureReport, replayCommand } from "./failure-report.ts";
+import { REGRESSION_SEEDS } from "./regression-seeds.ts";
 import { runSeed, type SeedOptions } from "./run-seed.ts";
-import { replayCommand, failureReport } from "./story.ts";
 
 async function assertPasses(options: SeedOptions): Promise<void> {
   const report = await runSeed(options);

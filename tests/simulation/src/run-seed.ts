@@ -2,14 +2,14 @@ import { errorMessage, setInternalSizes } from "@vivarium/core/base";
 import { OpCode } from "@vivarium/core/protocol";
 import type { Rules } from "@vivarium/server/internal/ensemble";
 import { checkBackups } from "./checkers/check-backups.ts";
-import { checkDuplicateSessions } from "./checkers/check-doubles.ts";
+import { checkDuplicateSessions } from "./checkers/check-duplicate-sessions.ts";
 import { checkDamagedFiles, checkFiles } from "./checkers/check-files.ts";
 import { checkNoLocalLeft, checkNothingLeft } from "./checkers/check-sessions.ts";
 import { checkTree } from "./checkers/check-tree.ts";
 import type { CommittedTxn } from "./checkers/committed.ts";
+import { CommittedHistory } from "./checkers/committed-history.ts";
 import { LeaderChecker } from "./checkers/leaders.ts";
 import { MembershipChecker } from "./checkers/memberships.ts";
-import { CommittedHistory } from "./checkers/truth.ts";
 import { type Violation, violation } from "./checkers/violation.ts";
 import { type DataFiles, ServerNode } from "./ensemble/server-node.ts";
 import {
@@ -20,6 +20,10 @@ import {
   serverAddress,
   zooCfg,
 } from "./ensemble/zoo-cfg.ts";
+import { WALL_START_MS } from "./environment/machine-clock.ts";
+import { Simulation } from "./environment/simulation.ts";
+import { Timeline, ViolationError } from "./environment/timeline.ts";
+import type { TraceLine } from "./environment/trace.ts";
 import { Detectors, type DetectorsChoice } from "./faults/detectors.ts";
 import type { FaultKind, ProgramFault } from "./faults/faults.ts";
 import { Nemesis } from "./faults/nemesis.ts";
@@ -27,8 +31,8 @@ import {
   describeSwarm,
   drawSwarm,
   type MembersChoice,
-  type SwarmOptions,
   type RunSizeChoice,
+  type SwarmOptions,
   withOnly,
 } from "./faults/swarm.ts";
 import { type BackupSet, Backups } from "./operations/backups.ts";
@@ -36,11 +40,7 @@ import { recoverFromOne, restoreFromBackup, type Survivors } from "./operations/
 import { RecipeWorkload } from "./recipes/recipe-workload.ts";
 import { CallsWorkload } from "./workload/calls.ts";
 import { ReaderClient } from "./workload/reader-client.ts";
-import type { Workload, WorkloadChoice, WorkloadOptions, WorkloadClient } from "./workload/workload.ts";
-import { WALL_START_MS } from "./world/machine-clock.ts";
-import { ViolationError, Timeline } from "./world/timeline.ts";
-import type { TraceLine } from "./world/trace.ts";
-import { Simulation } from "./world/world.ts";
+import type { Workload, WorkloadChoice, WorkloadClient, WorkloadOptions } from "./workload/workload.ts";
 
 export interface SeedOptions {
   seed: number;

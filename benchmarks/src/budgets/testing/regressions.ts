@@ -1,5 +1,5 @@
 import type { Connection, Network } from "@vivarium/core/runtime";
-import type { Regression } from "../stage.ts";
+import type { Regression } from "../measured-cluster.ts";
 
 const noop = (): void => {};
 

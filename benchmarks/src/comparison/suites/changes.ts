@@ -8,10 +8,15 @@ import {
   SetDataRequest,
   WatchedPathRequest,
 } from "@vivarium/core/protocol";
-import { fillerData, LoadSession, milliseconds, ServerError } from "../../../../packages/cli/dist/load-generator/index.js";
-import type { RunningServer } from "../contender.ts";
-import { oneRound, type Suite } from "../part.ts";
+import {
+  fillerData,
+  LoadSession,
+  milliseconds,
+  ServerError,
+} from "../../../../packages/cli/dist/load-generator/index.js";
 import { HOST, modeOf, network } from "../server-view.ts";
+import { oneRound, type Suite } from "../suite.ts";
+import type { RunningServer } from "../target.ts";
 
 /** Number of times that each change is measured. */
 const REPETITIONS = 7;

@@ -1,17 +1,17 @@
 import {
   childPaths,
+  createEmptyNode,
   createMany,
   creates,
   fillerData,
-  createEmptyNode,
   readsAndWrites,
   TIMELINE_MS,
   withSessions,
 } from "../../../../packages/cli/dist/load-generator/index.js";
-import type { RunningServer } from "../contender.ts";
 import { driveServer } from "../load-server.ts";
-import { oneRound, type RunContext, type Suite } from "../part.ts";
 import { hostsOf, network } from "../server-view.ts";
+import { oneRound, type RunContext, type Suite } from "../suite.ts";
+import type { RunningServer } from "../target.ts";
 import { withServer } from "../with-server.ts";
 
 const CONNECTIONS = 50;

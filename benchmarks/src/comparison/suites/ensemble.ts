@@ -1,7 +1,7 @@
 import { megabytes, microseconds, opsPerSecond } from "../../../../packages/cli/dist/load-generator/index.js";
 import { loadServers } from "../load-server.ts";
-import { allRounds, type Suite } from "../part.ts";
 import { residentMegabytes, settle } from "../server-view.ts";
+import { allRounds, type Suite } from "../suite.ts";
 import { recordStall } from "../with-server.ts";
 
 const pipelined = { connections: 30, window: 20, sizeBytes: 1024 };

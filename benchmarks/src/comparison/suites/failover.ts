@@ -1,9 +1,9 @@
 import { setTimeout as wait } from "node:timers/promises";
-import { LoadSession, createEmptyNode, milliseconds } from "../../../../packages/cli/dist/load-generator/index.js";
-import type { Settings } from "../contender.ts";
+import { createEmptyNode, LoadSession, milliseconds } from "../../../../packages/cli/dist/load-generator/index.js";
 import { loadServers } from "../load-server.ts";
-import { halfTheRounds, type RunContext, type Suite } from "../part.ts";
 import { hostsOf, network, untilServing } from "../server-view.ts";
+import { halfTheRounds, type RunContext, type Suite } from "../suite.ts";
+import type { Settings } from "../target.ts";
 
 const LOAD = { connections: 30, window: 20, sizeBytes: 1024, readPercent: 50 };
 /** Idle time after the load. Together they are long enough for a detector to warm up. */

@@ -1,5 +1,5 @@
 /** All suites, in the order in which they run. */
-import type { Suite } from "../part.ts";
+import type { Suite } from "../suite.ts";
 import { archive } from "./archive.ts";
 import { changes } from "./changes.ts";
 import { curves } from "./curves.ts";

@@ -1,8 +1,8 @@
 import { readdir } from "node:fs/promises";
 import { join } from "node:path";
 import { createMany, fillerData, seconds, withSessions } from "../../../../packages/cli/dist/load-generator/index.js";
-import { halfTheRounds, type Suite } from "../part.ts";
 import { hostsOf, network, untilServing } from "../server-view.ts";
+import { halfTheRounds, type Suite } from "../suite.ts";
 import { filledPath } from "./memory.ts";
 
 /** Produces about 60 MB of log. */

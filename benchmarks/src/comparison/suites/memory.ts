@@ -7,10 +7,10 @@ import {
   readsAndWritesAmong,
   seconds,
 } from "../../../../packages/cli/dist/load-generator/index.js";
-import type { RunningServer } from "../contender.ts";
 import { driveServer, loadServers } from "../load-server.ts";
-import { halfTheRounds, type RunContext, type Suite } from "../part.ts";
 import { hostsOf, network, peakMegabytes, residentMegabytes, settle, untilServing } from "../server-view.ts";
+import { halfTheRounds, type RunContext, type Suite } from "../suite.ts";
+import type { RunningServer } from "../target.ts";
 import { recordStall } from "../with-server.ts";
 
 const ZNODE_BYTES = 100;

@@ -6,11 +6,11 @@ import {
   opsPerSecond,
   withSessions,
 } from "../../../../packages/cli/dist/load-generator/index.js";
-import type { RunningServer } from "../contender.ts";
 import { loadServers } from "../load-server.ts";
-import { allRounds, type RunContext, type Suite } from "../part.ts";
 import { adminSettings, hostsOf, network } from "../server-view.ts";
 import { spread } from "../spread.ts";
+import { allRounds, type RunContext, type Suite } from "../suite.ts";
+import type { RunningServer } from "../target.ts";
 import { withServer } from "../with-server.ts";
 
 const LOAD = { connections: 50, window: 20, sizeBytes: 100, readPercent: 67, seconds: 1 };

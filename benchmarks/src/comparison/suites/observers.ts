@@ -1,6 +1,6 @@
 import { createMany, fillerData, kilobytes, withSessions } from "../../../../packages/cli/dist/load-generator/index.js";
-import { oneRound, type Suite } from "../part.ts";
 import { hostsOf, network, writtenBytes } from "../server-view.ts";
+import { oneRound, type Suite } from "../suite.ts";
 
 const OBSERVERS = 6;
 const WRITES = 20_000;

@@ -1,6 +1,6 @@
 import { openSessions, opsPerSecond, withSessions } from "../../../../packages/cli/dist/load-generator/index.js";
-import { halfTheRounds, type Suite } from "../part.ts";
 import { hostsOf, network } from "../server-view.ts";
+import { halfTheRounds, type Suite } from "../suite.ts";
 
 /** Number of warm-up sessions. */
 const WARM_UP = 1000;

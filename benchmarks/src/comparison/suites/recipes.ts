@@ -1,15 +1,15 @@
 import {
+  type BenchmarkResult,
   createMany,
   fillerData,
-  type BenchmarkResult,
   megabytes,
   opsPerSecond,
   seconds,
   withSessions,
 } from "../../../../packages/cli/dist/load-generator/index.js";
-import type { RecipeTask } from "../contender.ts";
-import { halfTheRounds, type Suite } from "../part.ts";
 import { hostsOf, network, untilServing } from "../server-view.ts";
+import { halfTheRounds, type Suite } from "../suite.ts";
+import type { RecipeTask } from "../target.ts";
 import { filledPath } from "./memory.ts";
 
 const CACHED = 100_000;

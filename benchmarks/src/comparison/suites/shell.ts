@@ -11,10 +11,10 @@ import {
   seconds,
   withSessions,
 } from "../../../../packages/cli/dist/load-generator/index.js";
-import { cleanEnvironment, runInTerminal } from "../at-terminal.ts";
-import type { Program, RunningServer } from "../contender.ts";
-import { halfTheRounds, oneRound, type RunContext, type Suite } from "../part.ts";
+import { cleanEnvironment, runInTerminal } from "../run-in-terminal.ts";
 import { HOST, hostsOf, network, untilServing } from "../server-view.ts";
+import { halfTheRounds, oneRound, type RunContext, type Suite } from "../suite.ts";
+import type { Program, RunningServer } from "../target.ts";
 import { filledPath } from "./memory.ts";
 
 /** Number of repetitions for commands that take less than a second. */

@@ -1,6 +1,6 @@
 import { microseconds, opsPerSecond } from "../../../../packages/cli/dist/load-generator/index.js";
 import { loadServers } from "../load-server.ts";
-import { halfTheRounds, type Suite } from "../part.ts";
+import { halfTheRounds, type Suite } from "../suite.ts";
 import { withServer } from "../with-server.ts";
 
 /** Measures creates over a period long enough to include snapshots. */

@@ -1,6 +1,6 @@
 import { microseconds, opsPerSecond } from "../../../../packages/cli/dist/load-generator/index.js";
 import { loadServers } from "../load-server.ts";
-import { allRounds, type Suite } from "../part.ts";
+import { allRounds, type Suite } from "../suite.ts";
 import { withServer } from "../with-server.ts";
 import type { Load } from "../zkload.ts";
 

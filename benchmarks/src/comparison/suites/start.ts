@@ -1,7 +1,7 @@
 import { seconds } from "../../../../packages/cli/dist/load-generator/index.js";
-import { allRounds, type Suite } from "../part.ts";
 import { untilServing } from "../server-view.ts";
 import { spread } from "../spread.ts";
+import { allRounds, type Suite } from "../suite.ts";
 
 const REPETITIONS = 3;
 

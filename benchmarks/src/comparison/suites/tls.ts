@@ -11,10 +11,10 @@ import {
   opsPerSecond,
   withSessions,
 } from "../../../../packages/cli/dist/load-generator/index.js";
-import type { RunningServer } from "../contender.ts";
 import { loadServers } from "../load-server.ts";
-import { allRounds, halfTheRounds, type RunContext, type Suite } from "../part.ts";
 import { HOST, hostsOf, network, residentMegabytes, settle } from "../server-view.ts";
+import { allRounds, halfTheRounds, type RunContext, type Suite } from "../suite.ts";
+import type { RunningServer } from "../target.ts";
 import { withServer } from "../with-server.ts";
 import { buildZkload } from "../zkload.ts";
 

@@ -1,6 +1,6 @@
 import { runWorkloads, type Workload, workloads } from "../../../../packages/cli/dist/load-generator/index.js";
-import { halfTheRounds, oneRound, type Suite } from "../part.ts";
 import { hostsOf, network, viewOf } from "../server-view.ts";
+import { halfTheRounds, oneRound, type Suite } from "../suite.ts";
 import { withServer } from "../with-server.ts";
 
 /** Workloads that other suites measure with zkload. */

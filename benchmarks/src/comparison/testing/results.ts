@@ -1,6 +1,6 @@
-import type { Role } from "../contender.ts";
-import { scales } from "../part.ts";
 import type { Measurement, MetricInfo, Results } from "../results.ts";
+import { scales } from "../suite.ts";
+import type { Role } from "../target.ts";
 
 const info = (title: string, unit: MetricInfo["unit"], better: MetricInfo["better"], suite: string): MetricInfo => ({
   title,

@@ -18,7 +18,7 @@ import { allCommands } from "@vivarium/server/internal/admin";
 import { loadConfig } from "@vivarium/server/internal/ensemble";
 import { consoleOptionsFor } from "../console-files.ts";
 import { freePorts } from "../testing/member-processes.ts";
-import { startFullServer } from "./start-whole-server.ts";
+import { startFullServer } from "./server/start-full-server.ts";
 
 const DATA = "classified-data";
 const CHILD = "classified-name";

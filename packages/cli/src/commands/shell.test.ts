@@ -65,10 +65,7 @@ test("the shell on a pseudo-terminal", { skip: noPseudoTerminal }, async (t) => 
   });
   await t.test("control characters are escaped in JSON, error messages and the prompt", async () => {
     const lines = String.raw`create $'/a\u202e' $'\x9b2J'|get $'/a\u202e' --json|create $'/a\u202e'|cd $'/a\u202e'|`;
-    assert.doesNotMatch(
-      await terminal.type(lines.replaceAll("|", "\r"), /u009b2J.*exists.*u202e> $/s),
-      /[\u202e\x9b]/,
-    );
+    assert.doesNotMatch(await terminal.type(lines.replaceAll("|", "\r"), /u009b2J.*exists.*u202e> $/s), /[\u202e\x9b]/);
   });
   await t.test("the prompt shows a lost connection, and the session is resumed", async () => {
     await terminal.type("cd /\rcreate -e /mine\r", /Created \/mine\n.*> $/);

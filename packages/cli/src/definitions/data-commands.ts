@@ -166,8 +166,8 @@ const filterOptions = () => [
 function defineLogCommand(root: LazyCommand): void {
   const define = defineFileCommands(root, "log", "Inspect, verify and repair transaction logs", "dump data");
   const reading = () => import("../commands/files/log-command.ts");
-  const repairing = () => import("../commands/files/repair-tools.ts");
-  const history = () => import("../commands/files/past-tools.ts");
+  const repairing = () => import("../commands/files/log-repair.ts");
+  const history = () => import("../commands/files/log-history.ts");
   const logs = ["<file|dir...>", "Log files, data directories or their version-2 directories"] as const;
   const directory = ["<dir>", "Data directory or its version-2 directory"] as const;
 
@@ -186,7 +186,7 @@ function defineLogCommand(root: LazyCommand): void {
     "verify",
     "Check for corruption, gaps and digest mismatches",
     "data",
-    async () => (await import("../commands/files/verify-tool.ts")).verifyLogCommand,
+    async () => (await import("../commands/files/log-verify.ts")).verifyLogCommand,
     VERIFY_EXIT_CODES,
   )
     .argument(...logs)

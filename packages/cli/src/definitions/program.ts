@@ -1,6 +1,6 @@
 import { Argument } from "commander";
 import { LazyCommand } from "../command-line.ts";
-import type { StartServer } from "../commands/server-command.ts";
+import type { StartServer } from "../commands/server/server-command.ts";
 import { ExitCode } from "../exit-code.ts";
 import type { Workload } from "../load-generator/index.ts";
 import { defineAdminCommands } from "./admin-commands.ts";

@@ -1,7 +1,7 @@
 import { logLevels } from "@vivarium/core/runtime";
 import { Option } from "commander";
 import { integerOption, type LazyCommand, repeatableOption } from "../command-line.ts";
-import type { StartServer } from "../commands/server-command.ts";
+import type { StartServer } from "../commands/server/server-command.ts";
 import { identityOptions, serverOption } from "./shared-options.ts";
 
 const serverSettings = () => [
@@ -52,7 +52,7 @@ SIGTERM or SIGINT stops the server gracefully. A second signal stops it immediat
       page: "operate",
     })
     .handler(async () => {
-      const { serverCommand } = await import("../commands/server-command.ts");
+      const { serverCommand } = await import("../commands/server/server-command.ts");
       return (invocation) => serverCommand(invocation, startServer);
     });
   defineServiceCommands(root);
@@ -165,5 +165,5 @@ function defineGatewayCommand(root: LazyCommand): void {
       exitCodes: "0 clean shutdown, 1 failure, 2 invalid arguments or settings",
       page: "http",
     })
-    .handler(async () => (await import("../commands/gateway-command.ts")).gatewayCommand);
+    .handler(async () => (await import("../commands/gateway/gateway-command.ts")).gatewayCommand);
 }

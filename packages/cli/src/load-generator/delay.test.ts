@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { delay, withTimeout } from "./elapse.ts";
+import { delay, withTimeout } from "./delay.ts";
 
 test("a delay rejects as soon as its signal is aborted", async () => {
   const stop = new AbortController();

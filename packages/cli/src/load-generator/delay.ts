@@ -6,7 +6,11 @@ const TICK_MS = 100;
  *
  * @throws the signal's reason as soon as the signal is aborted
  */
-export function delay(ms: number, signal: AbortSignal, onProgress: (fraction: number) => void = () => {}): Promise<void> {
+export function delay(
+  ms: number,
+  signal: AbortSignal,
+  onProgress: (fraction: number) => void = () => {},
+): Promise<void> {
   return new Promise((resolve, reject) => {
     if (signal.aborted) return reject(signal.reason);
     const startMs = performance.now();

@@ -45,7 +45,8 @@ session.onLost = (error) => {
 };
 port.on("message", () => {
   // Include the request that is still in flight, with its latency so far.
-  const maxLatencyUs = (kind: "ping" | "read", { maxUs }: Histogram) => Math.max(maxUs, waitsFor === kind ? elapsedUs() : 0);
+  const maxLatencyUs = (kind: "ping" | "read", { maxUs }: Histogram) =>
+    Math.max(maxUs, waitsFor === kind ? elapsedUs() : 0);
   const probe: ProbeReport = {
     pings: pings.count,
     maxPingUs: maxLatencyUs("ping", pings),

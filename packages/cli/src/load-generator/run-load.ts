@@ -1,4 +1,4 @@
-import { delay, withTimeout } from "./elapse.ts";
+import { delay, withTimeout } from "./delay.ts";
 import { Histogram } from "./histogram.ts";
 import type { LoadSession } from "./session.ts";
 
@@ -47,7 +47,9 @@ export async function drive(
 ): Promise<DriveResult> {
   const { window, seconds, warmUpSeconds = Math.min(1, seconds), signal, onProgress = () => {} } = options;
   const meter = new Meter(traffic.kinds);
-  const windows = sessions.map((session, index) => new RequestWindow(session, traffic.connection(index), window, meter));
+  const windows = sessions.map(
+    (session, index) => new RequestWindow(session, traffic.connection(index), window, meter),
+  );
   const abort = new AbortController();
   const stopped = signal === undefined ? abort.signal : AbortSignal.any([signal, abort.signal]);
   for (const session of sessions) session.onLost = (error) => abort.abort(error);

@@ -2,7 +2,7 @@ import { errorMessage } from "@vivarium/core/base";
 import type { Network } from "@vivarium/core/runtime";
 import { createEmptyNode, removeTree } from "./bulk.ts";
 import { type Address, LoadSession } from "./session.ts";
-import type { WorkloadContext, BenchmarkResult, Workload } from "./workload.ts";
+import type { BenchmarkResult, Workload, WorkloadContext } from "./workload.ts";
 
 export interface RunOptions extends Pick<WorkloadContext, "network" | "hosts" | "settings" | "signal" | "onWarning"> {
   readonly process?: WorkloadContext["process"];

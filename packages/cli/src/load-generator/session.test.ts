@@ -19,7 +19,9 @@ test("replies are matched to requests, and an error code rejects the call", asyn
 });
 
 test("an out-of-order reply closes the connection", async () => {
-  const { network, address } = await startScriptedServer(6000, (xid, connection) => connection.write(reply(xid + 1, 0)));
+  const { network, address } = await startScriptedServer(6000, (xid, connection) =>
+    connection.write(reply(xid + 1, 0)),
+  );
   const session = await LoadSession.open(network, address);
   await assert.rejects(session.call(OpCode.sync), /expected a reply with xid 1, got xid 2/);
   assert.match(session.lost?.message ?? "", /got xid 2/);

@@ -1,4 +1,4 @@
-import { FrameBuffer, Reader, BufferPool, Writer } from "@vivarium/core/jute";
+import { BufferPool, FrameBuffer, Reader, Writer } from "@vivarium/core/jute";
 import { ConnectRequest, ConnectResponse, errorName, OpCode, SpecialXid } from "@vivarium/core/protocol";
 import type { Connection, Network } from "@vivarium/core/runtime";
 
@@ -147,7 +147,8 @@ export class LoadSession {
 
   #startReceiving(): void {
     this.#pings = setInterval(() => this.ping(), this.#timeoutMs / 3);
-    this.#connection.onClose = (error) => this.#handleConnectionLoss(error ?? new Error("the server closed the connection"));
+    this.#connection.onClose = (error) =>
+      this.#handleConnectionLoss(error ?? new Error("the server closed the connection"));
     this.#connection.onData = (chunk) => {
       this.#arrivedMs = performance.now();
       this.#frames.append(chunk);
@@ -167,7 +168,8 @@ export class LoadSession {
     if (xid === SpecialXid.ping) return this.onPing();
     if (xid === SpecialXid.notification) return this.onEvent(reader);
     const expected = this.#xid - this.#inFlight + 1;
-    if (xid !== expected) return this.#handleConnectionLoss(new Error(`expected a reply with xid ${expected}, got xid ${xid}`));
+    if (xid !== expected)
+      return this.#handleConnectionLoss(new Error(`expected a reply with xid ${expected}, got xid ${xid}`));
     this.#inFlight--;
     this.onReply(err, reader);
   }

@@ -1,6 +1,6 @@
 import { CreateMode, CreateRequest, DeleteRequest, type MultiOp, MultiRequest, OpCode } from "@vivarium/core/protocol";
 import { bodies, createValue, fillerData } from "./bodies.ts";
-import type { Traffic } from "./drive.ts";
+import type { Traffic } from "./run-load.ts";
 import type { LoadSession } from "./session.ts";
 
 /** Returns a fast, deterministic xorshift generator of integers from 0 to `bound - 1`. */

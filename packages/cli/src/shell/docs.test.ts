@@ -7,7 +7,7 @@ import { test } from "node:test";
 import { TestServer } from "@vivarium/testkit";
 import { commands } from "./commands/index.ts";
 import { commandsPage } from "./commands/reference-page.ts";
-import { runShellScript } from "./testing/typed.ts";
+import { runShellScript } from "./testing/run-script.ts";
 
 const page = (name: string): string => readFileSync(new URL(`../../../../docs/${name}`, import.meta.url), "utf8");
 

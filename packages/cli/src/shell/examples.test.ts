@@ -9,7 +9,7 @@ import { CreateMode } from "@vivarium/client";
 import { TestServer } from "@vivarium/testkit";
 import { commands } from "./commands/index.ts";
 import { runShell } from "./run-shell.ts";
-import { Sink, runShellScript } from "./testing/typed.ts";
+import { runShellScript, Sink } from "./testing/run-script.ts";
 
 const CONFIG = '{"server":{"port":80},"hosts":["web-3"]}';
 const TREE = [
@@ -33,7 +33,11 @@ const SETUP: Readonly<Record<string, string>> = {
  * These examples run until Ctrl-C. The test interrupts each one when this text appears in its output or a program's
  * arguments.
  */
-const RUNS_UNTIL_INTERRUPTED: Readonly<Record<string, string>> = { top: "standalone", watch: "reload web", template: "-s reload" };
+const RUNS_UNTIL_INTERRUPTED: Readonly<Record<string, string>> = {
+  top: "standalone",
+  watch: "reload web",
+  template: "-s reload",
+};
 /** A standalone server rejects reconfig. src/commands/shell.test.ts runs that example on three servers. */
 const EXPECTED_ERRORS: Readonly<Record<string, RegExp>> = { reconfig: /reconfig/i };
 

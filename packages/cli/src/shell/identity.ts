@@ -1,5 +1,5 @@
 import type { ClientOptions, SaslOptions, TlsOptions } from "@vivarium/client";
-import { file, booleanFlag, oneOf, valueFlag, text } from "./commands/parameters.ts";
+import { booleanFlag, file, oneOf, text, valueFlag } from "./commands/parameters.ts";
 import { UsageError } from "./language/usage-error.ts";
 import { readText } from "./read-text.ts";
 

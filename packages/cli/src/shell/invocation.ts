@@ -4,11 +4,11 @@
 
 import type { ClientOptions } from "@vivarium/client";
 import { type Command, command } from "./commands/command.ts";
-import { integer, booleanFlag, seconds, valueFlag, text, verbatim } from "./commands/parameters.ts";
+import { booleanFlag, integer, seconds, text, valueFlag, verbatim } from "./commands/parameters.ts";
 import { type IdentityOptions, identityFlags } from "./identity.ts";
 import { readInput } from "./language/read-input.ts";
+import { tokenize } from "./language/tokens.ts";
 import { helpOf } from "./language/usage.ts";
-import { tokenize } from "./language/words.ts";
 
 export interface Invocation {
   readonly hosts: string;
@@ -34,7 +34,8 @@ const DEFAULT_TIMEOUT_MS = 30_000;
 const invocation = command({
   name: "vivarium shell",
   topic: "shell",
-  description: "A shell for any ZooKeeper server. Runs commands interactively, from the command line, or from standard input.",
+  description:
+    "A shell for any ZooKeeper server. Runs commands interactively, from the command line, or from standard input.",
   args: { hosts: verbatim("command") },
   flags: {
     server: valueFlag(
@@ -49,7 +50,11 @@ const invocation = command({
     stopAtFailure: booleanFlag("", "Stop a script at the first failed command"),
     anyServer: booleanFlag("r", "Allow connecting to a read-only server that has no quorum"),
     waitforconnection: booleanFlag("", "Ignored; accepted for compatibility with zkCli"),
-    tunnel: valueFlag("", { ...text, label: "user@host" }, "Connect through this SSH jump host, using key authentication"),
+    tunnel: valueFlag(
+      "",
+      { ...text, label: "user@host" },
+      "Connect through this SSH jump host, using key authentication",
+    ),
     runOnce: valueFlag("", { ...text, label: "line" }, "Run this command line and exit (as in zk-shell)"),
     runFromStdin: booleanFlag("", "Read commands without a prompt, even from a terminal (as in zk-shell)"),
     connectTimeout: valueFlag("", seconds, "Like --timeout, but in seconds (as in zk-shell)"),

@@ -1,11 +1,11 @@
 import { ClientOptionError, NoAuthError, NoNodeError } from "@vivarium/client";
 import { isProgrammingError } from "@vivarium/core/base";
 import { UsageError } from "./language/usage-error.ts";
-import { suggestPath } from "./meant-path.ts";
 import { failureText } from "./results/failure-text.ts";
 import { notice } from "./results/result.ts";
 import type { Screen } from "./results/screen.ts";
 import type { CommandShell } from "./shell.ts";
+import { suggestPath } from "./suggest-path.ts";
 
 /** The conventional exit code after Ctrl-C: 128 + SIGINT. */
 export const INTERRUPTED = 130;
@@ -20,7 +20,8 @@ const GLOBAL_FLAGS = { "--json": "asJson", "--yes": "saysYes" } as const;
  */
 export async function runCommand(shell: CommandShell, args: readonly string[], screen: Screen): Promise<number> {
   const end = args.includes("--") ? args.indexOf("--") : args.length;
-  const isGlobalFlag = (arg: string, at: number): arg is keyof typeof GLOBAL_FLAGS => at < end && Object.hasOwn(GLOBAL_FLAGS, arg);
+  const isGlobalFlag = (arg: string, at: number): arg is keyof typeof GLOBAL_FLAGS =>
+    at < end && Object.hasOwn(GLOBAL_FLAGS, arg);
   const before = { asJson: screen.asJson, saysYes: shell.assumeYes };
   for (const arg of args.filter(isGlobalFlag)) {
     if (GLOBAL_FLAGS[arg] === "asJson") screen.asJson = true;

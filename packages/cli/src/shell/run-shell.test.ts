@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { TestServer } from "@vivarium/testkit";
-import { runShellWith, runShellScript } from "./testing/typed.ts";
+import { runShellScript, runShellWith } from "./testing/run-script.ts";
 
 let server: TestServer;
 before(async () => {
@@ -47,7 +47,8 @@ test("a single command accepts positional hosts, -server and zkCli's other optio
     ["-timeout", "5000", "-r", "-server", hosts, "ls", "/zookeeper"],
     [hosts, "--timeout", "5000", "ls", "/zookeeper"],
   ];
-  for (const args of invocations) assert.deepEqual(await runShellWith(args), { code: 0, out: "[config, quota]\n", err: "" });
+  for (const args of invocations)
+    assert.deepEqual(await runShellWith(args), { code: 0, out: "[config, quota]\n", err: "" });
 });
 
 test("--json prints one value per line and marks binary data as base64", async () => {

@@ -4,8 +4,8 @@ import { commands } from "./commands/index.ts";
 import { Connection } from "./connection.ts";
 import { clientIdentity } from "./identity.ts";
 import { type Invocation, readInvocation, shellHelp } from "./invocation.ts";
+import { tokenize } from "./language/tokens.ts";
 import { UsageError } from "./language/usage-error.ts";
-import { tokenize } from "./language/words.ts";
 import { plain } from "./results/plain.ts";
 import type { Printer } from "./results/printer.ts";
 import { Screen } from "./results/screen.ts";
@@ -79,7 +79,7 @@ async function resolveHosts({ hosts, tunnel }: Invocation, { errors, environment
 /** Selects the TTY printer, which escapes node data, for a terminal, and the plain printer for a pipe or file. */
 async function printerFor({ output, environment = process.env }: RunShellOptions): Promise<Printer> {
   if (output.isTTY !== true) return plain;
-  const { ttyPrinter } = await import("./results/person.ts");
+  const { ttyPrinter } = await import("./results/tty.ts");
   const useColor = environment["NO_COLOR"] === undefined;
   return ttyPrinter({ useColor, width: () => output.columns ?? 80 });
 }

@@ -1,6 +1,6 @@
 import { childPath, type ZooKeeper } from "@vivarium/client";
 import { nearestName } from "@vivarium/core/base";
-import { quoted } from "./language/words.ts";
+import { quoted } from "./language/tokens.ts";
 
 /** Limits on the time and the number of names spent on a suggestion. */
 const LOOKUP_OPTIONS = { timeoutMs: 1000 };

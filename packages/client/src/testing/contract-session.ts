@@ -274,7 +274,10 @@ export const sessionCases: ContractCase[] = [
       const created = await withLostResponse(() => proxied.create("/q/lock-", "x", { mode, protected: true }));
       assert.match(created.path, /^\/q\/_c_[0-9a-f-]{36}-lock-\d{10}$/);
       assert.deepEqual((await zk.getChildren("/q")).children, [created.path.slice(3)]);
-      assert.equal((await withLostResponse(() => proxied.setData("/a", "1", { version: 0, idempotent: true }))).version, 1);
+      assert.equal(
+        (await withLostResponse(() => proxied.setData("/a", "1", { version: 0, idempotent: true }))).version,
+        1,
+      );
       assert.equal((await withLostResponse(() => proxied.create("/i", "x", { idempotent: true }))).path, "/i");
       await withLostResponse(() => proxied.delete("/d", { idempotent: true }));
       assert.equal(await zk.exists("/d"), null);

@@ -1,6 +1,6 @@
 import { randomUUID } from "node:crypto";
 import { type ClientOptions, connect, type ZooKeeper } from "../index.ts";
-import { FaultProxy } from "./cutting-proxy.ts";
+import { FaultProxy } from "./fault-proxy.ts";
 
 /**
  * The context of one contract test. These tests specify the client's behaviour against any real server. `npm run

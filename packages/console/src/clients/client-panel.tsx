@@ -1,11 +1,11 @@
 import { X } from "lucide-preact";
-import { linkToNode } from "../address.ts";
-import { request } from "../gateway/ask.ts";
-import { signInStatus } from "../gateway/visitor.ts";
-import { Dialog, openDialog } from "../parts/dialog.tsx";
-import { notify } from "../parts/notices.tsx";
-import { formatCount } from "../parts/texts.ts";
-import { usePolled } from "../parts/use-polled.ts";
+import { Dialog, openDialog } from "../components/dialog.tsx";
+import { formatCount } from "../components/format.ts";
+import { notify } from "../components/notices.tsx";
+import { usePolled } from "../components/use-polled.ts";
+import { request } from "../gateway/request.ts";
+import { signInStatus } from "../gateway/sign-in.ts";
+import { linkToNode } from "../router.ts";
 
 interface Details {
   readonly address: string | null;

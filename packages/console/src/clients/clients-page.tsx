@@ -1,7 +1,7 @@
 import { useState } from "preact/hooks";
-import { request } from "../gateway/ask.ts";
-import { formatRelativeTime, formatCount, formatDateTime } from "../parts/texts.ts";
-import { usePolled } from "../parts/use-polled.ts";
+import { formatCount, formatDateTime, formatRelativeTime } from "../components/format.ts";
+import { usePolled } from "../components/use-polled.ts";
+import { request } from "../gateway/request.ts";
 import { ClientPanel } from "./client-panel.tsx";
 
 export interface Client {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { formatRelativeTime, formatSize } from "./texts.ts";
+import { formatRelativeTime, formatSize } from "./format.ts";
 
 test("sizes have at most three digits, and one decimal below ten", () => {
   assert.deepEqual([0, 999, 1000, 1536, 20_480, 1 << 20].map(formatSize), [

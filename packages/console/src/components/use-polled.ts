@@ -1,6 +1,6 @@
 /** The state of a polled resource. */
 import { useEffect, useState } from "preact/hooks";
-import { wasAborted } from "../gateway/ask.ts";
+import { wasAborted } from "../gateway/request.ts";
 
 export interface Polled<T> {
   /** The latest value, or undefined before the first response. */

@@ -1,11 +1,11 @@
-import { request } from "../gateway/ask.ts";
-import { signInStatus } from "../gateway/visitor.ts";
-import { openDialog } from "../parts/dialog.tsx";
-import { formatRelativeTime, formatTime, formatSize, formatDateTime } from "../parts/texts.ts";
-import { usePolled } from "../parts/use-polled.ts";
+import { openDialog } from "../components/dialog.tsx";
+import { formatDateTime, formatRelativeTime, formatSize, formatTime } from "../components/format.ts";
+import { usePolled } from "../components/use-polled.ts";
+import { request } from "../gateway/request.ts";
+import { signInStatus } from "../gateway/sign-in.ts";
 import { changesBetween } from "./changes.ts";
-import { type MetricsSample, History, type Measure } from "./history.ts";
-import { JoinDialog, TransferLeadershipDialog, LeaveDialog } from "./member-dialogs.tsx";
+import { History, type Measure, type MetricsSample } from "./history.ts";
+import { JoinDialog, LeaveDialog, TransferLeadershipDialog } from "./member-dialogs.tsx";
 import { MetricsTable } from "./metrics-table.tsx";
 import { Plot } from "./plot.tsx";
 
@@ -131,7 +131,10 @@ function ServerCard({ server, version }: { readonly server: Server; readonly ver
     ["Last zxid", zxid === null ? null : `0x${zxid.toString(16)}, epoch ${epoch}`],
     ["Lag", lag === null || state === "leader" ? null : `${formatInteger(lag)} transactions`],
     ["Response time", responseTimeMs === null ? null : `${responseTimeMs} ms`],
-    ["Last contact", responseTimeMs !== null || lastContactMs === null ? null : formatRelativeTime(lastContactMs, Date.now())],
+    [
+      "Last contact",
+      responseTimeMs !== null || lastContactMs === null ? null : formatRelativeTime(lastContactMs, Date.now()),
+    ],
   ];
   return (
     <section class="panel" aria-label={name}>
@@ -149,7 +152,9 @@ function ServerCard({ server, version }: { readonly server: Server; readonly ver
             text !== null && (
               <div key={term}>
                 <dt>{term}</dt>
-                <dd title={term === "Last contact" && lastContactMs !== null ? formatDateTime(lastContactMs) : undefined}>
+                <dd
+                  title={term === "Last contact" && lastContactMs !== null ? formatDateTime(lastContactMs) : undefined}
+                >
                   {text}
                 </dd>
               </div>
@@ -159,7 +164,11 @@ function ServerCard({ server, version }: { readonly server: Server; readonly ver
       {id !== null && version !== undefined && (
         <footer>
           {state === "follower" && (
-            <button type="button" class="subtle" onClick={() => openDialog(<TransferLeadershipDialog id={id} version={version} />)}>
+            <button
+              type="button"
+              class="subtle"
+              onClick={() => openDialog(<TransferLeadershipDialog id={id} version={version} />)}
+            >
               Make leader
             </button>
           )}

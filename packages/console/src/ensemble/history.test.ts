@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { type MetricsSample, History } from "./history.ts";
+import { History, type MetricsSample } from "./history.ts";
 
 const at = (timestampMs: number, ...metrics: Record<string, number>[]): MetricsSample => ({
   timestampMs,

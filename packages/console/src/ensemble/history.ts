@@ -54,9 +54,15 @@ export class History {
   }
 }
 
-const nameOf = ({ client, id }: MetricsSample["servers"][number]): string => (id === null ? (client ?? "") : `Server ${id}`);
+const nameOf = ({ client, id }: MetricsSample["servers"][number]): string =>
+  id === null ? (client ?? "") : `Server ${id}`;
 
-function measureSample(measure: Measure, name: string, sample: MetricsSample, before: MetricsSample | undefined): number | null {
+function measureSample(
+  measure: Measure,
+  name: string,
+  sample: MetricsSample,
+  before: MetricsSample | undefined,
+): number | null {
   const read = (from: MetricsSample | undefined, metric: string): number | null => {
     const value = from?.servers.find((server) => nameOf(server) === name)?.metrics[metric];
     return typeof value === "number" ? value : null;

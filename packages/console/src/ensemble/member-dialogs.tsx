@@ -3,9 +3,9 @@
  * concurrent change.
  */
 import { useState } from "preact/hooks";
-import { request } from "../gateway/ask.ts";
-import { Dialog } from "../parts/dialog.tsx";
-import { notify } from "../parts/notices.tsx";
+import { Dialog } from "../components/dialog.tsx";
+import { notify } from "../components/notices.tsx";
+import { request } from "../gateway/request.ts";
 
 interface MemberProps {
   readonly id: number;

@@ -1,7 +1,7 @@
 import { useEffect, useRef } from "preact/hooks";
 import type UPlot from "uplot";
-import { formatTime } from "../parts/texts.ts";
-import { isDark } from "../parts/theme.ts";
+import { formatTime } from "../components/format.ts";
+import { isDark } from "../components/theme.ts";
 import type { Series } from "./history.ts";
 
 const HEIGHT_PX = 130;

@@ -1,5 +1,5 @@
-import { request, wasAborted } from "./ask.ts";
 import type { Stat } from "./nodes.ts";
+import { request, wasAborted } from "./request.ts";
 
 export interface NodeEvent {
   readonly type: "ready" | "created" | "dataChanged" | "childrenChanged" | "deleted" | "gap";

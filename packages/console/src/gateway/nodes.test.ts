@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { stubFetch } from "../testing/fixtures.ts";
-import { bytesOf, createNode, listPages, encodeData } from "./nodes.ts";
+import { bytesOf, createNode, encodeData, listPages } from "./nodes.ts";
 
 const newNode = { bytes: new Uint8Array(), kind: "persistent", ttlMs: undefined } as const;
 

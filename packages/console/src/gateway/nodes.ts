@@ -1,5 +1,5 @@
 /** Typed wrappers for the gateway's znode, children, ACL and multi endpoints. */
-import { request } from "./ask.ts";
+import { request } from "./request.ts";
 
 export interface Stat {
   readonly czxid: number;
@@ -62,7 +62,10 @@ export const parentOf = (path: string): string => path.slice(0, path.lastIndexOf
 export const nameOf = (path: string): string => path.slice(path.lastIndexOf("/") + 1);
 
 export async function readNode(path: string, signal?: AbortSignal): Promise<Node> {
-  const response = await request("GET", endpointUrl("nodes", path), { headers: { accept: "application/json" }, signal });
+  const response = await request("GET", endpointUrl("nodes", path), {
+    headers: { accept: "application/json" },
+    signal,
+  });
   const { stat, ...encoded } = (await response.json()) as { stat: Stat } & EncodedData;
   return { path, stat, etag: response.headers.get("etag") ?? "", data: bytesOf(encoded) };
 }
@@ -115,7 +118,10 @@ export interface ListOptions {
 /** Yields the children or descendants of a znode page by page, parents first. */
 export async function* listPages(path: string, { signal, ...query }: ListOptions): AsyncGenerator<Child[], void, void> {
   for (let after = ""; ; ) {
-    const response = await request("GET", endpointUrl("children", path), { query: { limit: 1000, ...query, after }, signal });
+    const response = await request("GET", endpointUrl("children", path), {
+      query: { limit: 1000, ...query, after },
+      signal,
+    });
     const { children, next } = (await response.json()) as { children: Child[]; next?: string };
     yield children;
     if (next === undefined) return;

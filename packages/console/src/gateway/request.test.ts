@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { stubFetch } from "../testing/fixtures.ts";
-import { request, isReachable } from "./ask.ts";
+import { isReachable, request } from "./request.ts";
 
 test("an error response becomes an error with its status, code and detail", async (t) => {
   stubFetch(t, () => Response.json({ code: "NONODE", detail: "no /a" }, { status: 404 }));

@@ -1,6 +1,6 @@
 /** The current user and the gateway's status, from `GET /v1/sign-in`. */
 import { computed, effect, signal } from "@preact/signals";
-import { request, isReachable } from "./ask.ts";
+import { isReachable, request } from "./request.ts";
 
 export interface SignInStatus {
   /** Null if no user is signed in. */
@@ -43,7 +43,9 @@ export function pollSignInStatus(onReset: () => void): void {
     setTimeout(() => requestAnimationFrame(poll), POLL_INTERVAL_MS);
   };
   void poll();
-  const connectedUser = computed(() => (isReachable.value && signInStatus.value.isConnected ? signInStatus.value.user : undefined));
+  const connectedUser = computed(() =>
+    isReachable.value && signInStatus.value.isConnected ? signInStatus.value.user : undefined,
+  );
   let before = connectedUser.peek();
   effect(() => {
     if (connectedUser.value !== before && connectedUser.value !== undefined) queueMicrotask(onReset);

@@ -1,9 +1,9 @@
 import { useState } from "preact/hooks";
-import { linkToNode, currentRoute } from "../address.ts";
-import { request } from "../gateway/ask.ts";
+import { formatRelativeTime } from "../components/format.ts";
+import { usePolled } from "../components/use-polled.ts";
 import { endpointUrl } from "../gateway/nodes.ts";
-import { formatRelativeTime } from "../parts/texts.ts";
-import { usePolled } from "../parts/use-polled.ts";
+import { request } from "../gateway/request.ts";
+import { currentRoute, linkToNode } from "../router.ts";
 
 interface Contender {
   readonly path: string;
@@ -48,8 +48,8 @@ export function LocksPage() {
       )}
       {value?.deadlocks.map((cycle) => (
         <p key={cycle[0]?.waitsFor} class="conflict" role="alert">
-          <strong>Deadlock:</strong>{" "}
-          {cycle.map(({ holder, waitsFor }) => `${holder} waits for ${waitsFor}`).join(", ")}.
+          <strong>Deadlock:</strong> {cycle.map(({ holder, waitsFor }) => `${holder} waits for ${waitsFor}`).join(", ")}
+          .
         </p>
       ))}
       {value?.locks.length === 0 && (

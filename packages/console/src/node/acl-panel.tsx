@@ -1,9 +1,9 @@
 import { Plus, X } from "lucide-preact";
 import { useEffect, useState } from "preact/hooks";
-import { hasErrorCode } from "../gateway/ask.ts";
+import { attempt, notify } from "../components/notices.tsx";
 import { type AclEntry, readAcl, type Stat, writeAcl } from "../gateway/nodes.ts";
-import { signInStatus } from "../gateway/visitor.ts";
-import { attempt, notify } from "../parts/notices.tsx";
+import { hasErrorCode } from "../gateway/request.ts";
+import { signInStatus } from "../gateway/sign-in.ts";
 import { setAclBelow } from "./subtree.ts";
 
 const PERMISSIONS = { r: "read", w: "write", c: "create", d: "delete", a: "admin" } as const;

@@ -1,11 +1,11 @@
 /** Dialogs that create, copy, move and delete znodes. */
 import { useEffect, useState } from "preact/hooks";
-import { goToNode } from "../address.ts";
-import { childOf, deleteNode, createNode, parentOf } from "../gateway/nodes.ts";
-import { Dialog } from "../parts/dialog.tsx";
-import { notify } from "../parts/notices.tsx";
-import { formatCount } from "../parts/texts.ts";
-import { copySubtree, type SubtreeSummary, summarizeSubtree, MAX_PREVIEW_NAMES } from "./subtree.ts";
+import { Dialog } from "../components/dialog.tsx";
+import { formatCount } from "../components/format.ts";
+import { notify } from "../components/notices.tsx";
+import { childOf, createNode, deleteNode, parentOf } from "../gateway/nodes.ts";
+import { goToNode } from "../router.ts";
+import { copySubtree, MAX_PREVIEW_NAMES, type SubtreeSummary, summarizeSubtree } from "./subtree.ts";
 
 const KINDS = {
   persistent: "kept until it is deleted",

@@ -1,8 +1,8 @@
 import { useState } from "preact/hooks";
-import { linkToNode } from "../address.ts";
-import { childOf, type Stat, listPages } from "../gateway/nodes.ts";
-import { formatRelativeTime, formatSize } from "../parts/texts.ts";
-import { usePolled } from "../parts/use-polled.ts";
+import { formatRelativeTime, formatSize } from "../components/format.ts";
+import { usePolled } from "../components/use-polled.ts";
+import { childOf, listPages, type Stat } from "../gateway/nodes.ts";
+import { linkToNode } from "../router.ts";
 
 /** The panel is hidden for a znode with more children. They are still listed in the tree. */
 export const MAX_CHILDREN = 1000;

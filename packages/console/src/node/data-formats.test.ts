@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { FORMATS, detectFormat, isText, findSyntaxError, fromText, toText, prettyPrint } from "./data-forms.ts";
+import { detectFormat, FORMATS, findSyntaxError, fromText, isText, prettyPrint, toText } from "./data-formats.ts";
 
 test("bytes round-trip through every format that can represent them", () => {
   fc.assert(

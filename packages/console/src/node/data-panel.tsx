@@ -1,11 +1,22 @@
 import type { VNode } from "preact";
 import { useEffect, useMemo, useState } from "preact/hooks";
-import { hasErrorCode } from "../gateway/ask.ts";
+import { formatSize } from "../components/format.ts";
+import { attempt, notify } from "../components/notices.tsx";
 import { type Node, nameOf, writeNode } from "../gateway/nodes.ts";
-import { signInStatus } from "../gateway/visitor.ts";
-import { attempt, notify } from "../parts/notices.tsx";
-import { formatSize } from "../parts/texts.ts";
-import { FORMATS, type Format, formatNames, detectFormat, isSecret, isText, findSyntaxError, fromText, toText, prettyPrint } from "./data-forms.ts";
+import { hasErrorCode } from "../gateway/request.ts";
+import { signInStatus } from "../gateway/sign-in.ts";
+import {
+  detectFormat,
+  FORMATS,
+  type Format,
+  findSyntaxError,
+  formatNames,
+  fromText,
+  isSecret,
+  isText,
+  prettyPrint,
+  toText,
+} from "./data-formats.ts";
 import { gzip } from "./gzip.ts";
 import { TextArea } from "./text-area.tsx";
 import type { ShownNode } from "./use-node.ts";
@@ -179,7 +190,11 @@ interface FormatSelectorProps {
 
 function FormatSelector({ format, data, onChoose }: FormatSelectorProps) {
   return (
-    <select aria-label="Format" value={format} onChange={({ currentTarget }) => onChoose(currentTarget.value as Format)}>
+    <select
+      aria-label="Format"
+      value={format}
+      onChange={({ currentTarget }) => onChoose(currentTarget.value as Format)}
+    >
       {formatsFor(data).map((each) => (
         <option key={each} value={each}>
           {formatNames[each]}

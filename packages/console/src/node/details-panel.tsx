@@ -1,5 +1,5 @@
+import { formatDateTime, formatRelativeTime } from "../components/format.ts";
 import type { Stat } from "../gateway/nodes.ts";
-import { formatRelativeTime, formatDateTime } from "../parts/texts.ts";
 
 const hex = (zxid: number): string => `0x${zxid.toString(16)}`;
 

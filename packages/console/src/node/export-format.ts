@@ -1,5 +1,5 @@
 /** The export file format, shared with the `export` and `import` commands of `vivarium shell`. */
-import { aclEntryOf, aclText, bytesOf, type Child, type Operation, type EncodedData } from "../gateway/nodes.ts";
+import { aclEntryOf, aclText, bytesOf, type Child, type EncodedData, type Operation } from "../gateway/nodes.ts";
 import { pathBelow } from "./subtree.ts";
 
 /** Entries by path relative to the exported znode, which is "/". */

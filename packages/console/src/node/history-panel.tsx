@@ -1,10 +1,10 @@
 import { useEffect, useState } from "preact/hooks";
-import { request, hasErrorCode } from "../gateway/ask.ts";
-import { aclEntryOf, endpointUrl, type Node, nameOf, writeNode, multi, encodeData } from "../gateway/nodes.ts";
-import { signInStatus } from "../gateway/visitor.ts";
-import { attempt, notify } from "../parts/notices.tsx";
-import { formatRelativeTime, formatSize, formatDateTime } from "../parts/texts.ts";
-import { detectFormat, toText } from "./data-forms.ts";
+import { formatDateTime, formatRelativeTime, formatSize } from "../components/format.ts";
+import { attempt, notify } from "../components/notices.tsx";
+import { aclEntryOf, encodeData, endpointUrl, multi, type Node, nameOf, writeNode } from "../gateway/nodes.ts";
+import { hasErrorCode, request } from "../gateway/request.ts";
+import { signInStatus } from "../gateway/sign-in.ts";
+import { detectFormat, toText } from "./data-formats.ts";
 import { TextArea } from "./text-area.tsx";
 
 interface Value {

@@ -1,9 +1,9 @@
 /** Downloads a subtree as a file, and imports such a file. */
 import { useState } from "preact/hooks";
+import { Dialog } from "../components/dialog.tsx";
+import { formatCount } from "../components/format.ts";
+import { attempt, notify } from "../components/notices.tsx";
 import { nameOf } from "../gateway/nodes.ts";
-import { Dialog } from "../parts/dialog.tsx";
-import { attempt, notify } from "../parts/notices.tsx";
-import { formatCount } from "../parts/texts.ts";
 import { type ExportFile, entryOf, type ImportPlan, planImport } from "./export-format.ts";
 import { tryGunzip } from "./gzip.ts";
 import { isPersistent, readSubtree, writeAll } from "./subtree.ts";

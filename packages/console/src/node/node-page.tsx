@@ -1,18 +1,18 @@
 import { Copy, Download, History as HistoryIcon, Plus, RefreshCw, Trash2, Upload } from "lucide-preact";
 import { useState } from "preact/hooks";
-import { linkToNode } from "../address.ts";
-import { hasErrorCode } from "../gateway/ask.ts";
+import { openDialog } from "../components/dialog.tsx";
 import { parentOf } from "../gateway/nodes.ts";
-import { signInStatus } from "../gateway/visitor.ts";
-import { openDialog } from "../parts/dialog.tsx";
+import { hasErrorCode } from "../gateway/request.ts";
+import { signInStatus } from "../gateway/sign-in.ts";
+import { linkToNode } from "../router.ts";
 import { AclPanel } from "./acl-panel.tsx";
 import { CopyDialog, CreateDialog, DeleteDialog } from "./change-dialogs.tsx";
 import { ChildrenPanel, MAX_CHILDREN } from "./children-panel.tsx";
 import { DataPanel } from "./data-panel.tsx";
 import { DetailsPanel } from "./details-panel.tsx";
 import { HistoryPanel } from "./history-panel.tsx";
+import { exportSubtree, ImportDialog } from "./import-export.tsx";
 import { PathBar } from "./path-bar.tsx";
-import { exportSubtree, ImportDialog } from "./transfer.tsx";
 import { useNode } from "./use-node.ts";
 
 /** The view of one znode: its path, data, Stat, ACL, children and actions. */
@@ -68,7 +68,11 @@ function NodeError({ path, error }: { readonly path: string; readonly error: Err
   return (
     <section class="panel">
       <h2>
-        {isMissing ? "Node does not exist" : hasErrorCode(error, "NOAUTH") ? "Permission denied" : "Cannot read the node"}
+        {isMissing
+          ? "Node does not exist"
+          : hasErrorCode(error, "NOAUTH")
+            ? "Permission denied"
+            : "Cannot read the node"}
       </h2>
       <p class="muted">{isMissing ? "It will appear here when it is created." : error.message}</p>
       {path !== "/" && <a href={linkToNode(parentOf(path))}>Go to its parent</a>}

@@ -1,6 +1,6 @@
 /** Breadcrumbs for a znode's path. Clicking beside them opens a field for typing a path. */
 import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
-import { goToNode, linkToNode } from "../address.ts";
+import { goToNode, linkToNode } from "../router.ts";
 
 export function PathBar({ path }: { readonly path: string }) {
   const [typed, setTyped] = useState<string>();

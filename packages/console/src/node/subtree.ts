@@ -6,13 +6,13 @@ import {
   type AclEntry,
   type Child,
   childOf,
+  encodeData,
+  listPages,
+  multi,
   type Operation,
   readAcl,
   readNode,
-  listPages,
   writeAcl,
-  multi,
-  encodeData,
 } from "../gateway/nodes.ts";
 
 const MAX_OPERATIONS = 500;

@@ -1,6 +1,6 @@
 import { useEffect, useMemo, useState } from "preact/hooks";
-import { hasErrorCode } from "../gateway/ask.ts";
 import { type Node, readNode } from "../gateway/nodes.ts";
+import { hasErrorCode } from "../gateway/request.ts";
 import { tree } from "../tree/node-tree.ts";
 import { tryGunzip } from "./gzip.ts";
 

@@ -1,5 +1,5 @@
 import { type Child, childOf } from "../gateway/nodes.ts";
-import { isSecret } from "../node/data-forms.ts";
+import { isSecret } from "../node/data-formats.ts";
 
 export interface SearchMatch {
   readonly path: string;

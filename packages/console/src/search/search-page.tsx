@@ -1,10 +1,10 @@
 import { signal } from "@preact/signals";
 import { useEffect, useRef, useState } from "preact/hooks";
-import { linkToNode, currentRoute } from "../address.ts";
-import { wasAborted } from "../gateway/ask.ts";
+import { formatCount } from "../components/format.ts";
+import { notify } from "../components/notices.tsx";
 import { listPages } from "../gateway/nodes.ts";
-import { notify } from "../parts/notices.tsx";
-import { formatCount } from "../parts/texts.ts";
+import { wasAborted } from "../gateway/request.ts";
+import { currentRoute, linkToNode } from "../router.ts";
 import { compilePattern, matchNode, type SearchMatch } from "./matching.ts";
 
 interface Search {

@@ -1,7 +1,7 @@
 import { signal } from "@preact/signals";
-import { hasErrorCode } from "../gateway/ask.ts";
 import { LiveNodes, type NodeEvent } from "../gateway/live.ts";
-import { childOf, listNames, parentOf, type Stat, listPages } from "../gateway/nodes.ts";
+import { childOf, listNames, listPages, parentOf, type Stat } from "../gateway/nodes.ts";
+import { hasErrorCode } from "../gateway/request.ts";
 import { Outline } from "./outline.ts";
 
 /** Stats are not loaded for a znode with more children than this. */

@@ -1,8 +1,9 @@
 /** The toolbar for the znodes selected in the tree. */
-import { signInStatus } from "../gateway/visitor.ts";
+
+import { openDialog } from "../components/dialog.tsx";
+import { formatCount } from "../components/format.ts";
+import { signInStatus } from "../gateway/sign-in.ts";
 import { DeleteDialog } from "../node/change-dialogs.tsx";
-import { openDialog } from "../parts/dialog.tsx";
-import { formatCount } from "../parts/texts.ts";
 import { selection } from "./tree-view.tsx";
 
 export function SelectionBar() {

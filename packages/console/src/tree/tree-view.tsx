@@ -1,10 +1,10 @@
 import { signal, useSignalEffect } from "@preact/signals";
 import { ChevronRight } from "lucide-preact";
 import { useEffect, useState } from "preact/hooks";
-import { goToNode, currentRoute } from "../address.ts";
-import { attempt } from "../parts/notices.tsx";
-import { VirtualList } from "../parts/rows.tsx";
-import { NodeBadge } from "./node-mark.tsx";
+import { attempt } from "../components/notices.tsx";
+import { VirtualList } from "../components/virtual-list.tsx";
+import { currentRoute, goToNode } from "../router.ts";
+import { NodeBadge } from "./node-badge.tsx";
 import { tree } from "./node-tree.ts";
 import type { Row } from "./outline.ts";
 
@@ -53,7 +53,12 @@ function TreeRow({ index, current }: { index: number; version: number; current: 
   const stat = tree.statOf(path);
   const isSelected = selection.value.has(path);
   const isLeaf = path !== "/" && stat?.numChildren === 0;
-  const classes = ["row", path === current && "current", isSelected && "selected", tree.isHighlighted(path) && "highlighted"];
+  const classes = [
+    "row",
+    path === current && "current",
+    isSelected && "selected",
+    tree.isHighlighted(path) && "highlighted",
+  ];
   return (
     // biome-ignore lint/a11y/useKeyWithClickEvents: the enclosing tree has the focus and handles the keyboard
     <div

@@ -1,10 +1,10 @@
 import { useEffect, useState } from "preact/hooks";
-import { linkToNode, currentRoute } from "../address.ts";
+import { formatTime } from "../components/format.ts";
 import type { NodeEvent } from "../gateway/live.ts";
-import { endpointUrl, type EncodedData } from "../gateway/nodes.ts";
-import { signInStatus } from "../gateway/visitor.ts";
-import { isSecret } from "../node/data-forms.ts";
-import { formatTime } from "../parts/texts.ts";
+import { type EncodedData, endpointUrl } from "../gateway/nodes.ts";
+import { signInStatus } from "../gateway/sign-in.ts";
+import { isSecret } from "../node/data-formats.ts";
+import { currentRoute, linkToNode } from "../router.ts";
 
 type ReceivedEvent = NodeEvent & EncodedData & { readonly nth: number; readonly atMs: number };
 
@@ -29,7 +29,10 @@ function useEvents(path: string): readonly ReceivedEvent[] {
     const open = () => {
       const opened = new EventSource(`${endpointUrl("events", path)}?recursive=true`);
       opened.onmessage = ({ data }) => {
-        seen = [{ ...JSON.parse(data), nth: (seen[0]?.nth ?? 0) + 1, atMs: Date.now() }, ...seen.slice(0, MAX_EVENTS - 1)];
+        seen = [
+          { ...JSON.parse(data), nth: (seen[0]?.nth ?? 0) + 1, atMs: Date.now() },
+          ...seen.slice(0, MAX_EVENTS - 1),
+        ];
       };
       return opened;
     };

@@ -7,7 +7,7 @@ export { errorMessage, errorStack, toError } from "./errors.ts";
 export { Fifo } from "./fifo.ts";
 export { hexDumpRows } from "./hex-dump.ts";
 export { type InternalSizes, internalSizes, setInternalSizes } from "./internal-sizes.ts";
-export { unreachable, InvariantError, invariant, isProgrammingError } from "./invariant.ts";
+export { InvariantError, invariant, isProgrammingError, unreachable } from "./invariant.ts";
 export {
   MEMORY_KINDS,
   type MemoryAccount,

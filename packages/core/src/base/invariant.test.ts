@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { unreachable, InvariantError, invariant, isProgrammingError } from "./invariant.ts";
+import { InvariantError, invariant, isProgrammingError, unreachable } from "./invariant.ts";
 
 test("a violated invariant throws an InvariantError with its description", () => {
   invariant(true, "one is one");
@@ -9,6 +9,7 @@ test("a violated invariant throws an InvariantError with its description", () =>
 });
 
 test("isProgrammingError distinguishes bugs from expected errors", () => {
-  for (const error of [new InvariantError("one is two"), new TypeError("x of undefined")]) assert.ok(isProgrammingError(error));
+  for (const error of [new InvariantError("one is two"), new TypeError("x of undefined")])
+    assert.ok(isProgrammingError(error));
   for (const error of [new Error("ECONNRESET"), "nothing", undefined]) assert.ok(!isProgrammingError(error));
 });

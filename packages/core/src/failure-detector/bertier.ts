@@ -1,5 +1,5 @@
 import { ExpectedArrival } from "./expected-arrival.ts";
-import { type FailureDetector, type DetectorTuning, elapsedFraction } from "./failure-detector.ts";
+import { type DetectorTuning, elapsedFraction, type FailureDetector } from "./failure-detector.ts";
 
 /** γ: the weight of the latest estimation error. */
 const GAIN = 0.1;

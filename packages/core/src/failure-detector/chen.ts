@@ -1,5 +1,5 @@
 import { ExpectedArrival } from "./expected-arrival.ts";
-import { type FailureDetector, type DetectorTuning, elapsedFraction } from "./failure-detector.ts";
+import { type DetectorTuning, elapsedFraction, type FailureDetector } from "./failure-detector.ts";
 
 /**
  * The expected arrival time plus a constant margin: NFD-E of Chen, Toueg and Aguilera, "On the Quality of Service of

@@ -1,6 +1,6 @@
-import type { DetectorChoice } from "./choice.ts";
+import type { DetectorChoice } from "./detector-choice.ts";
 import { NEVER } from "./failure-detector.ts";
-import { LivenessMonitor } from "./vigil.ts";
+import { LivenessMonitor } from "./liveness-monitor.ts";
 
 /**
  * A server's liveness monitors, one per session or connection. They live in a WeakMap so that sessions and connections

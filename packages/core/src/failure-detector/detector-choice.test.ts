@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { DETECTOR_KINDS, createDetector, parseDetectorChoice } from "./choice.ts";
+import { createDetector, DETECTOR_KINDS, parseDetectorChoice } from "./detector-choice.ts";
 import { phiOf } from "./normal-tail.ts";
 
 for (const kind of DETECTOR_KINDS) {

@@ -1,7 +1,7 @@
 import { nearestName } from "../base/index.ts";
 import { BertierDetector } from "./bertier.ts";
 import { ChenDetector } from "./chen.ts";
-import type { FailureDetector, DetectorTuning } from "./failure-detector.ts";
+import type { DetectorTuning, FailureDetector } from "./failure-detector.ts";
 import { FixedTimeout } from "./fixed.ts";
 import { HistogramDetector } from "./histogram.ts";
 import { PhiDetector } from "./phi.ts";
@@ -20,7 +20,10 @@ export interface DetectorChoice extends Partial<Omit<DetectorTuning, "intervalMs
 
 type Parameter = Exclude<keyof DetectorChoice, "kind">;
 
-const DETECTORS: Record<DetectorKind, { Detector: new (tuning: DetectorTuning) => FailureDetector; parameters: Parameter[] }> = {
+const DETECTORS: Record<
+  DetectorKind,
+  { Detector: new (tuning: DetectorTuning) => FailureDetector; parameters: Parameter[] }
+> = {
   fixed: { Detector: FixedTimeout, parameters: [] },
   chen: { Detector: ChenDetector, parameters: ["window"] },
   bertier: { Detector: BertierDetector, parameters: ["window"] },

@@ -1,4 +1,4 @@
-import { NEVER, type DetectorTuning } from "./failure-detector.ts";
+import { type DetectorTuning, NEVER } from "./failure-detector.ts";
 import { SlidingWindow } from "./sliding-window.ts";
 
 /**

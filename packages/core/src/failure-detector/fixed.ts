@@ -1,4 +1,4 @@
-import { type FailureDetector, NEVER, type DetectorTuning, elapsedFraction } from "./failure-detector.ts";
+import { type DetectorTuning, elapsedFraction, type FailureDetector, NEVER } from "./failure-detector.ts";
 
 /**
  * A fixed timeout that restarts with each heartbeat, as in ZooKeeper. This is the "simple algorithm" of Chen, Toueg and

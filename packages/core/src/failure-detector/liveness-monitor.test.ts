@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { DETECTOR_KINDS } from "./choice.ts";
+import { DETECTOR_KINDS } from "./detector-choice.ts";
 import { NEVER } from "./failure-detector.ts";
-import { LivenessMonitor } from "./vigil.ts";
+import { LivenessMonitor } from "./liveness-monitor.ts";
 
 for (const kind of DETECTOR_KINDS) {
   test(`${kind}: a busy period does not make the normal gap between pings suspicious`, () => {

@@ -1,4 +1,4 @@
-import { type DetectorChoice, createDetector } from "./choice.ts";
+import { createDetector, type DetectorChoice } from "./detector-choice.ts";
 import { type FailureDetector, NEVER } from "./failure-detector.ts";
 
 const WARM_UP = 10;

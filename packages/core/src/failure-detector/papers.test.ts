@@ -4,7 +4,7 @@
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { type DetectorChoice, createDetector } from "./choice.ts";
+import { createDetector, type DetectorChoice } from "./detector-choice.ts";
 import { exponential, LOST, type Network, normal, trace } from "./testing/networks.ts";
 import { HOUR_MS, qualityOf } from "./testing/quality.ts";
 

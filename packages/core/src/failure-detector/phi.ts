@@ -1,4 +1,4 @@
-import { type FailureDetector, NEVER, type DetectorTuning } from "./failure-detector.ts";
+import { type DetectorTuning, type FailureDetector, NEVER } from "./failure-detector.ts";
 import { deviationsOf, phiOf } from "./normal-tail.ts";
 import { SlidingWindow } from "./sliding-window.ts";
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { BufferPool, MIN_POOLED_BYTES } from "./buffer-pool.ts";
 import { FrameBuffer } from "./frame-buffer.ts";
-import { MIN_POOLED_BYTES, BufferPool } from "./spare-memory.ts";
 import { Writer } from "./writer.ts";
 
 test("a released buffer is reused for a request of the same or a slightly smaller size", () => {

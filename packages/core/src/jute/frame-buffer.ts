@@ -1,5 +1,5 @@
+import type { BufferPool } from "./buffer-pool.ts";
 import { ProtocolError } from "./protocol-error.ts";
-import type { BufferPool } from "./spare-memory.ts";
 
 const EMPTY = new Uint8Array(0);
 

@@ -1,4 +1,6 @@
 /** Jute, ZooKeeper's serialization format: reader, writer, codecs and framing. No I/O. */
+
+export { BufferPool, pooledSize } from "./buffer-pool.ts";
 export {
   bool,
   buffer,
@@ -23,6 +25,5 @@ export { copyBytes, copyOf } from "./copy.ts";
 export { FrameBuffer } from "./frame-buffer.ts";
 export { ProtocolError } from "./protocol-error.ts";
 export { Reader } from "./reader.ts";
-export { BufferPool, pooledSize } from "./spare-memory.ts";
 export { asciiWrite, utf8Length, utf8Read, utf8Write } from "./utf8.ts";
 export { Writer } from "./writer.ts";

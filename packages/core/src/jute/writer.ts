@@ -1,5 +1,5 @@
+import type { BufferPool } from "./buffer-pool.ts";
 import { copyOf } from "./copy.ts";
-import type { BufferPool } from "./spare-memory.ts";
 import { asciiWrite, utf8Length, utf8Write } from "./utf8.ts";
 
 /**

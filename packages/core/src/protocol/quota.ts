@@ -78,7 +78,9 @@ export class StatsTrack {
   toString(): string {
     const extraEntries = [...this.#values].filter(([key]) => key !== "count" && key !== "bytes").sort(byKey);
     const text = `count=${this.count},bytes=${this.bytes}`;
-    return extraEntries.length === 0 ? text : `${text}=${extraEntries.map(([key, value]) => `;${key}=${value}`).join("")}`;
+    return extraEntries.length === 0
+      ? text
+      : `${text}=${extraEntries.map(([key, value]) => `;${key}=${value}`).join("")}`;
   }
 
   encode(): Uint8Array {

@@ -25,8 +25,18 @@ for (const { title, entries, newAddress, evicted } of [
     newAddress: "b",
     evicted: 1,
   },
-  { title: "an IPv6 /64 is one client", entries: ["fd00::1", "fd00::5:0:0:2"], newAddress: "fd00:0:0:1::1", evicted: 1 },
-  { title: "two IPv6 /64s are two clients", entries: ["fd00::1", "fd00:0:0:1::1"], newAddress: "a", evicted: undefined },
+  {
+    title: "an IPv6 /64 is one client",
+    entries: ["fd00::1", "fd00::5:0:0:2"],
+    newAddress: "fd00:0:0:1::1",
+    evicted: 1,
+  },
+  {
+    title: "two IPv6 /64s are two clients",
+    entries: ["fd00::1", "fd00:0:0:1::1"],
+    newAddress: "a",
+    evicted: undefined,
+  },
 ]) {
   test(title, () => {
     const pool = new FairPool<number>();

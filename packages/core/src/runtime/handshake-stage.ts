@@ -158,7 +158,8 @@ export class HandshakeStage implements Handshake {
     }
     if (maxHandshakes <= 0 || this.#pending.size < maxHandshakes) return null;
     const nowMs = this.#options.clock.monotonicMs();
-    const isSlow = (candidate: Connection) => nowMs - (this.#pending.get(candidate)?.sinceMs ?? nowMs) >= fairHandshakeMs;
+    const isSlow = (candidate: Connection) =>
+      nowMs - (this.#pending.get(candidate)?.sinceMs ?? nowMs) >= fairHandshakeMs;
     const victim = this.#pool.evictFor(address, isSlow);
     if (victim === undefined)
       return `${this.#pending.size} handshakes are already in progress${advice(settingNames?.all)}`;

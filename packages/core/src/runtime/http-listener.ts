@@ -9,6 +9,8 @@ import { hostname } from "node:os";
 import type { Duplex } from "node:stream";
 import { acceptPriority } from "./accept-priority.ts";
 import { lastDescriptorFor, usesSpareDescriptor } from "./file-descriptors.ts";
+import { clientKeyOf } from "./http-client-key.ts";
+import { ConnectionPool, type ConnectionPoolOptions } from "./http-connection-pool.ts";
 import {
   type BrowserPolicy,
   DEFENSIVE_HEADERS,
@@ -18,9 +20,7 @@ import {
   refuseCrossSite,
   refuseUnknownHost,
   refuseUnnamedSender,
-} from "./http-browser-defences.ts";
-import { clientKeyOf } from "./http-client-key.ts";
-import { ConnectionPool, type ConnectionPoolOptions } from "./http-connection-pool.ts";
+} from "./http-csrf-protection.ts";
 import { type Logger, LogThrottle } from "./log/index.ts";
 import type { ListenOptions } from "./network.ts";
 import { listeningAddress, refuseForLackOfDescriptors } from "./node-network.ts";

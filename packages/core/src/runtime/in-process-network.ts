@@ -28,7 +28,8 @@ export class InProcessNetwork implements Network {
   listen(_options: ListenOptions, onConnection: (connection: Connection) => void): Promise<Listener> {
     return this.#memory.host(LISTENER_ADDRESS.host).listen(LISTENER_ADDRESS, (connection) => {
       const security = this.#pendingSecurity.get(connection.remotePort);
-      const details: Partial<Connection> = security === undefined ? { isInProcess: true } : { isInProcess: true, security };
+      const details: Partial<Connection> =
+        security === undefined ? { isInProcess: true } : { isInProcess: true, security };
       onConnection(Object.assign(connection, details));
     });
   }

@@ -12,8 +12,8 @@ export {
   redactUrlsIn,
   splitMemory,
 } from "../base/index.ts";
-export { currentUser } from "./account.ts";
 export type { Clock, Timer, TimerOptions } from "./clock.ts";
+export { currentUser } from "./current-user.ts";
 export {
   type CreateOptions,
   DirectoryLockedError,
@@ -30,19 +30,19 @@ export { freeMemory } from "./free-memory.ts";
 export { type Handshake, type Handshakes, plainHandshake, plainHandshakes } from "./handshake.ts";
 export {
   DEFAULT_HANDSHAKE_LIMITS,
-  type HandshakeMetrics,
   type HandshakeLimits,
+  type HandshakeMetrics,
   HandshakeStage,
   type HandshakeStageOptions,
 } from "./handshake-stage.ts";
-export { isSameOrigin } from "./http-browser-defences.ts";
 export { clientKeyOf } from "./http-client-key.ts";
+export { isSameOrigin } from "./http-csrf-protection.ts";
 export { type HttpListener, type HttpListenOptions, hasUnknownHost, listenForHttp } from "./http-listener.ts";
-export { type CallerOrigin, InProcessNetwork } from "./inside-network.ts";
-export { KillableClock } from "./life-clock.ts";
+export { type CallerOrigin, InProcessNetwork } from "./in-process-network.ts";
+export { KillableClock } from "./killable-clock.ts";
 export * from "./log/index.ts";
 export { type DiskOperation, MemoryDisk, type MemoryDiskOptions } from "./memory-disk.ts";
-export { unlimitedMemory, type MemoryGauge, NodeMemoryGauge } from "./memory-gauge.ts";
+export { type MemoryGauge, NodeMemoryGauge, unlimitedMemory } from "./memory-gauge.ts";
 export { MemoryNetwork, type MemoryNetworkOptions } from "./memory-network.ts";
 export {
   type Connection,
@@ -52,10 +52,10 @@ export {
   type ListenOptions,
   type Network,
   type PeerCertificate,
+  poisonBorrowedChunk,
   type Security,
   type StartTls,
   startTls,
-  poisonBorrowedChunk,
 } from "./network.ts";
 export { NodeClock } from "./node-clock.ts";
 export { holderOf, LOCK_FILE } from "./node-directory-lock.ts";

@@ -122,7 +122,9 @@ export class MemoryDisk implements Disk {
   readDirectory(path: string): Promise<string[]> {
     return this.perform("readDirectory", path, () => {
       const absolutePath = resolve(path);
-      const below = [...this.#directories.keys()].filter((other) => other !== absolutePath && dirname(other) === absolutePath);
+      const below = [...this.#directories.keys()].filter(
+        (other) => other !== absolutePath && dirname(other) === absolutePath,
+      );
       return [...this.#directory(path).names(), ...below.map((other) => basename(other))];
     });
   }
@@ -166,7 +168,10 @@ export class MemoryDisk implements Disk {
     return this.perform("removeDirectory", path, () => {
       const absolutePath = resolve(path);
       const isEmpty = this.#directory(absolutePath).names().next().done === true;
-      if (!isEmpty || [...this.#directories.keys()].some((other) => other !== absolutePath && dirname(other) === absolutePath)) {
+      if (
+        !isEmpty ||
+        [...this.#directories.keys()].some((other) => other !== absolutePath && dirname(other) === absolutePath)
+      ) {
         throw failure("ENOTEMPTY", "rmdir", path);
       }
       this.#directories.delete(absolutePath);

@@ -10,8 +10,8 @@
 import { createHash, timingSafeEqual } from "node:crypto";
 import type { Random } from "../runtime/index.ts";
 import type { Accounts } from "./accounts.ts";
-import { type SaslClient, SaslError, type SaslServer } from "./conversation.ts";
 import { readDirectives, writeDirectives } from "./directives.ts";
+import { type SaslClient, SaslError, type SaslServer } from "./exchange.ts";
 
 /** For errors that suggest that the other side does not offer DIGEST-MD5. It has no final full stop. */
 export const FIPS_MODE_ADVICE =

@@ -1,5 +1,5 @@
 /** The format of DIGEST-MD5 tokens: `name=value,name="quoted value"`, in any order. See RFC 2831, section 7.1. */
-import { SaslError } from "./conversation.ts";
+import { SaslError } from "./exchange.ts";
 
 /** The longest token that the RFC allows. */
 const MAX_BYTES = 4096;

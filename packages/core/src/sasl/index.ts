@@ -1,8 +1,8 @@
 export { Accounts } from "./accounts.ts";
-export { MAX_TOKEN_BYTES, type SaslClient, SaslError, type SaslServer } from "./conversation.ts";
 export { DigestMd5Client, DigestMd5Server, FIPS_MODE_ADVICE, type PasswordClientOptions } from "./digest-md5.ts";
-export { SaslServerFactory, type SaslServerFactoryOptions } from "./door.ts";
+export { MAX_TOKEN_BYTES, type SaslClient, SaslError, type SaslServer } from "./exchange.ts";
 export { Kerberos, type KerberosLogin } from "./gssapi/kerberos.ts";
 export { KerberosMissingError } from "./gssapi/library.ts";
 export { isScram, ScramClient, ScramServer } from "./scram.ts";
-export { isVerifier, createVerifier, writeVerifier } from "./scram-verifier.ts";
+export { createVerifier, isVerifier, writeVerifier } from "./scram-verifier.ts";
+export { SaslServerFactory, type SaslServerFactoryOptions } from "./server-factory.ts";

@@ -4,9 +4,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SeededRandom } from "../runtime/index.ts";
 import { Accounts } from "./accounts.ts";
-import { type SaslClient, SaslError, type SaslServer } from "./conversation.ts";
 import { DigestMd5Client, DigestMd5Server, digestResponse } from "./digest-md5.ts";
 import { readDirectives } from "./directives.ts";
+import { type SaslClient, SaslError, type SaslServer } from "./exchange.ts";
 import { isScram, ScramClient, ScramServer } from "./scram.ts";
 import { createVerifier, writeVerifier } from "./scram-verifier.ts";
 
@@ -155,7 +155,8 @@ for (const [name, { client, server }] of Object.entries(mechanisms)) {
     const impostor = server();
     const challenge = impostor.respond(saslClient.respond(new Uint8Array(0)) as Uint8Array) as Uint8Array;
     saslClient.respond(challenge);
-    for (const answer of ["rspauth=00", "v=AAAA", ""]) assert.throws(() => saslClient.respond(bytes(answer)), SaslError);
+    for (const answer of ["rspauth=00", "v=AAAA", ""])
+      assert.throws(() => saslClient.respond(bytes(answer)), SaslError);
     assert.equal(saslClient.isComplete, false);
   });
 }
@@ -172,9 +173,12 @@ test("a stored verifier works for SCRAM but not for DIGEST-MD5", () => {
 });
 
 test("SCRAM: the challenge for an unknown user looks normal and keeps its salt", () => {
-  const challengeFor = (user: string) => text(new ScramServer({ accounts, random }).respond(bytes(`n,,n=${user},r=abc`)));
+  const challengeFor = (user: string) =>
+    text(new ScramServer({ accounts, random }).respond(bytes(`n,,n=${user},r=abc`)));
   const pattern = /^r=abc[^,]{24},s=([^,]{24}),i=4096$/;
-  const [bob, unknownUser, again, other] = ["bob", "carol", "carol", "dave"].map((user) => pattern.exec(challengeFor(user))?.[1]);
+  const [bob, unknownUser, again, other] = ["bob", "carol", "carol", "dave"].map(
+    (user) => pattern.exec(challengeFor(user))?.[1],
+  );
   assert.ok(bob !== undefined && unknownUser !== undefined);
   assert.equal(unknownUser, again);
   assert.notEqual(unknownUser, other);

@@ -7,8 +7,8 @@
 import { timingSafeEqual } from "node:crypto";
 import type { Random } from "../runtime/index.ts";
 import type { Account, Accounts } from "./accounts.ts";
-import { type SaslClient, SaslError, type SaslServer } from "./conversation.ts";
 import type { PasswordClientOptions } from "./digest-md5.ts";
+import { type SaslClient, SaslError, type SaslServer } from "./exchange.ts";
 import { hmac, ITERATIONS, MAX_ITERATIONS, saltPassword, sha256 } from "./scram-verifier.ts";
 
 const NONCE_BYTES = 18;
@@ -66,7 +66,9 @@ export class ScramServer implements SaslServer {
   respond(token: Uint8Array): Uint8Array {
     if (this.#user !== undefined) throw new SaslError("received a SASL token after the exchange completed");
     const text = textOf(token);
-    return utf8(this.#challengeState === undefined ? this.#createChallenge(text) : this.#verify(text, this.#challengeState));
+    return utf8(
+      this.#challengeState === undefined ? this.#createChallenge(text) : this.#verify(text, this.#challengeState),
+    );
   }
 
   #createChallenge(text: string): string {

@@ -5,9 +5,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SeededRandom } from "../runtime/index.ts";
 import { Accounts } from "./accounts.ts";
-import { SaslError } from "./conversation.ts";
 import { DigestMd5Server, digestResponse } from "./digest-md5.ts";
 import { readDirectives, writeDirectives } from "./directives.ts";
+import { SaslError } from "./exchange.ts";
 import { ScramClient, ScramServer } from "./scram.ts";
 import { hmac, ITERATIONS, MAX_ITERATIONS, saltPassword, sha256 } from "./scram-verifier.ts";
 

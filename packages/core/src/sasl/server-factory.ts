@@ -1,7 +1,7 @@
 import type { Random } from "../runtime/index.ts";
 import { Accounts } from "./accounts.ts";
-import type { SaslServer } from "./conversation.ts";
 import { DigestMd5Server } from "./digest-md5.ts";
+import type { SaslServer } from "./exchange.ts";
 import { Kerberos, type KerberosLogin } from "./gssapi/kerberos.ts";
 import { isScram, ScramServer } from "./scram.ts";
 
@@ -49,7 +49,10 @@ export class SaslServerFactory {
     const accounts = new Accounts(options.users, options.random);
     if (options.kerberos === undefined) return new SaslServerFactory({ ...options, accounts, kerberos: undefined }, "");
     const kerberos = await Kerberos.load();
-    return new SaslServerFactory({ ...options, accounts, kerberos: kerberos.acceptor(options.kerberos) }, kerberos.defaultRealm);
+    return new SaslServerFactory(
+      { ...options, accounts, kerberos: kerberos.acceptor(options.kerberos) },
+      kerberos.defaultRealm,
+    );
   }
 
   /**

@@ -1,14 +1,14 @@
 import { CreateMode, type Stat, type ZooKeeper } from "@vivarium/client";
 import { type Context, type Handler, Hono } from "hono";
 import type { Accounts } from "../accounts.ts";
-import { childOf, nodeUrl as nodeAddress, pathOf } from "../node-address.ts";
-import { rejectConsoleWrite } from "../port/cors.ts";
-import type { Exchange } from "../port/exchange.ts";
-import type { Env, RequestHandler, Middleware } from "../port/reception.ts";
+import { rejectConsoleWrite } from "../http/cors.ts";
+import type { Exchange } from "../http/exchange.ts";
+import type { Env, Middleware, RequestHandler } from "../http/middleware.ts";
+import { childOf, nodeUrl as nodeAddress, pathOf } from "../node-url.ts";
 import { Problem } from "../problem.ts";
 import type { Reply } from "../reply.ts";
 import type { Sessions } from "../sessions.ts";
-import { contentTypeOf, type Fields, type Format, negotiateFormat, serialize } from "./forms.ts";
+import { contentTypeOf, type Fields, type Format, negotiateFormat, serialize } from "./formats.ts";
 
 const ZNODES = "/znodes/v1";
 const SESSIONS = "/sessions/v1";
@@ -161,7 +161,12 @@ function octets(data: Buffer | null): Reply {
   return { status: 200, headers: { "content-type": "application/octet-stream" }, body: data };
 }
 
-function formatReply(c: Context, name: string, fields: Fields, { status, headers: extraHeaders }: Reply = { status: 200 }): Reply {
+function formatReply(
+  c: Context,
+  name: string,
+  fields: Fields,
+  { status, headers: extraHeaders }: Reply = { status: 200 },
+): Reply {
   const format = requestedFormat(c);
   const callback = c.req.query("callback");
   // Allow only word characters in the callback name, to prevent script injection.

@@ -73,7 +73,8 @@ export class Journal {
     this.#entries.push({ id, bytes, characters: json.length });
     this.#sizeBytes += bytes.length + ENTRY_OVERHEAD_BYTES;
     this.#characters += json.length;
-    while (this.#entries.length > this.#limits.entries || this.#characters > this.#limits.characters) this.#dropOldest();
+    while (this.#entries.length > this.#limits.entries || this.#characters > this.#limits.characters)
+      this.#dropOldest();
   }
 
   #dropOldest(): void {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ClientLimits } from "./shares.ts";
+import { ClientLimits } from "./client-limits.ts";
 
 test("each client, or IPv6 /64 network, has its own request limit per second", () => {
   const limits = new ClientLimits({ maxRequestsPerSecond: 2 });

@@ -94,14 +94,18 @@ export class Exchange {
   }
 
   /** @param extraHeaders headers that do not depend on the reply */
-  send({ status, headers, body, stream, policy = SANDBOX_POLICY }: Reply, extraHeaders: ReplyHeaders | undefined): void {
+  send(
+    { status, headers, body, stream, policy = SANDBOX_POLICY }: Reply,
+    extraHeaders: ReplyHeaders | undefined,
+  ): void {
     const outgoing = this.#outgoing;
     const { method, socket } = this.#incoming;
     const sizeBytes = typeof body === "string" ? Buffer.byteLength(body) : (body?.length ?? 0);
     if (sizeBytes > SMALL_BYTES) {
       // After a write, a 503 would wrongly imply that it was not applied. Closing the connection leaves the outcome
       // unknown.
-      if (!this.#hold(sizeBytes)) return method === "GET" ? this.send(buffersFull().toReply(), extraHeaders) : this.abort();
+      if (!this.#hold(sizeBytes))
+        return method === "GET" ? this.send(buffersFull().toReply(), extraHeaders) : this.abort();
       outgoing.setTimeout(STALLED_MS);
     }
     const lines = ["x-content-type-options", "nosniff", "content-security-policy", policy];

@@ -31,7 +31,10 @@ test("malformed HTTP gets an error status with problem details", async (t) => {
     [head("GET /", `X: ${"x".repeat(20_000)}`), 431],
   ];
   for (const [text, status] of cases) {
-    assert.match((await sendRaw(bed, text).toArray()).join(""), new RegExp(`^HTTP/1.1 ${status} .*"detail":"\\w+ `, "s"));
+    assert.match(
+      (await sendRaw(bed, text).toArray()).join(""),
+      new RegExp(`^HTTP/1.1 ${status} .*"detail":"\\w+ `, "s"),
+    );
   }
 });
 
@@ -39,7 +42,10 @@ test("pipelined requests are handled in order", async (t) => {
   const bed = await openBed(t);
   const text = `${head("PUT /v1/nodes/a", "Content-Length: 3")}one${head("HEAD /v1/events/a")}`;
   const first = `${head("PUT /v1/nodes/b", "Content-Length: 3")}two${head("GET /v1/nodes/b")}`;
-  assert.match((await sendRaw(bed, first + text).toArray()).join(""), /^HTTP\/1.1 201 .*twoHTTP\/1.1 201 .*event-stream/s);
+  assert.match(
+    (await sendRaw(bed, first + text).toArray()).join(""),
+    /^HTTP\/1.1 201 .*twoHTTP\/1.1 201 .*event-stream/s,
+  );
 });
 
 test("the rate limit applies to each client behind a proxy separately", async (t) => {

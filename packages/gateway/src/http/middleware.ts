@@ -6,9 +6,9 @@ import type { Context } from "hono";
 import { Problem, problemOf } from "../problem.ts";
 import type { Reply } from "../reply.ts";
 import type { Caller, Callers } from "./callers.ts";
+import type { ClientLimits } from "./client-limits.ts";
 import { corsHeaders, type Origins } from "./cors.ts";
 import { type BodyLimits, Exchange } from "./exchange.ts";
-import type { ClientLimits } from "./shares.ts";
 
 export type Env = { Bindings: HttpBindings };
 export type RequestHandler = (c: Context<Env>, exchange: Exchange, caller: Caller) => Reply | Promise<Reply>;

@@ -2,10 +2,10 @@
 
 import { NoAuthError, NoNodeError, type ZooKeeper } from "@vivarium/client";
 import { z } from "zod";
-import { childOf } from "../node-address.ts";
 import { dataJson, dataShape, StatSchema, statJson } from "../node-json.ts";
+import { childOf } from "../node-url.ts";
 import { jsonReply, type Reply } from "../reply.ts";
-import { consistency, flag, readWithConsistency, route, integerParameter } from "../route.ts";
+import { consistency, flag, integerParameter, readWithConsistency, route } from "../route.ts";
 import { bytesOfNames, namesBelow } from "../walk.ts";
 import { aclJson, Entry } from "./acls.ts";
 

@@ -1,10 +1,10 @@
 /** Routes that report on the servers and their clients, for the console and for monitoring scripts. */
 
 import { z } from "zod";
-import { originOf } from "../port/callers.ts";
+import { originOf } from "../http/callers.ts";
 import { Problem } from "../problem.ts";
 import { jsonReply } from "../reply.ts";
-import { route, integerParameter } from "../route.ts";
+import { integerParameter, route } from "../route.ts";
 import { visiblePaths } from "../visible-paths.ts";
 
 const address = "/v1/ensemble";

@@ -7,7 +7,7 @@ import { type EventId, eventOf, formatEventId, parseEventId } from "../events/jo
 import { Reader } from "../events/reader.ts";
 import { Problem } from "../problem.ts";
 import { jsonReply } from "../reply.ts";
-import { type RouteContext, flag, route, integerParameter } from "../route.ts";
+import { flag, integerParameter, type RouteContext, route } from "../route.ts";
 
 const MAX_WAIT_S = 300;
 /** The maximum number of paths in one stream, which is more than the console displays at a time. */
@@ -65,8 +65,7 @@ async function readerOf(
   const { feed, leave } = await feeds.join(path, recursive, exchange);
   exchange.whenOver(leave);
   const reader = new Reader(feed, path, since);
-  if (since !== undefined && reader.hasMissed && !recursive && (await isUnchanged(zk, path, since)))
-    reader.clearGap();
+  if (since !== undefined && reader.hasMissed && !recursive && (await isUnchanged(zk, path, since))) reader.clearGap();
   return reader;
 }
 
@@ -131,10 +130,18 @@ const eventsOfMany = route({
     const readers = await Promise.all(
       [...new Set(body.paths)].map((path) => {
         const zxid = body.since[path];
-        return readerOf(context, { path, recursive: false, since: zxid === undefined ? undefined : endOfTransaction(zxid) });
+        return readerOf(context, {
+          path,
+          recursive: false,
+          since: zxid === undefined ? undefined : endOfTransaction(zxid),
+        });
       }),
     );
-    return eventStream(readers, { id: endOfTransaction(zk.session.lastZxid ?? 0), event: { type: "ready" } }, chargeTargetOf(context));
+    return eventStream(
+      readers,
+      { id: endOfTransaction(zk.session.lastZxid ?? 0), event: { type: "ready" } },
+      chargeTargetOf(context),
+    );
   },
 });
 

@@ -1,7 +1,7 @@
 /** The route that returns the change history of a znode from a server's transaction logs. */
 import { NoNodeError } from "@vivarium/client";
 import { z } from "zod";
-import { originOf } from "../port/callers.ts";
+import { originOf } from "../http/callers.ts";
 import { jsonReply } from "../reply.ts";
 import { route } from "../route.ts";
 

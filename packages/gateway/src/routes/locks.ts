@@ -1,16 +1,16 @@
 /** Routes that acquire, release and inspect distributed locks, with deadlock detection. */
 
 import { RequestTimeoutError, type ZooKeeper } from "@vivarium/client";
-import { ForeignNodeError, type LockHandle, inspectLocks, type LockReport, Mutex } from "@vivarium/recipes";
+import { ForeignNodeError, inspectLocks, type LockHandle, type LockReport, Mutex } from "@vivarium/recipes";
 import { z } from "zod";
-import { childOf } from "../node-address.ts";
 import { sessionText } from "../node-json.ts";
+import { childOf } from "../node-url.ts";
 import { Problem } from "../problem.ts";
 import { jsonReply } from "../reply.ts";
-import { flag, route, integerParameter } from "../route.ts";
+import { flag, integerParameter, route } from "../route.ts";
 import type { HeldSession } from "../sessions.ts";
 import { parentOf } from "../visible-paths.ts";
-import { BATCH_SIZE, areLeaves, bytesOfNames, visibleChildren } from "../walk.ts";
+import { areLeaves, BATCH_SIZE, bytesOfNames, visibleChildren } from "../walk.ts";
 
 const address = "/v1/locks";
 const MAX_WAIT_S = 300;
@@ -190,7 +190,11 @@ function reportJson({ locks, deadlocks }: LockReport): Omit<z.output<typeof Repo
   });
   const held = locks.filter(({ holders }) => holders.some(({ sessionId }) => sessionId !== 0n));
   return {
-    locks: held.map(({ path, holders, waiting }) => ({ path, holders: holders.map(contenderJson), waiting: waiting.map(contenderJson) })),
+    locks: held.map(({ path, holders, waiting }) => ({
+      path,
+      holders: holders.map(contenderJson),
+      waiting: waiting.map(contenderJson),
+    })),
     deadlocks: deadlocks.map((cycle) =>
       cycle.map(({ sessionId, holder, waitsFor }) => ({ session: sessionText(sessionId), holder, waitsFor })),
     ),

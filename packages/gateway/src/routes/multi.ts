@@ -2,8 +2,8 @@
 
 import type { CreateResult, Stat, Transaction } from "@vivarium/client";
 import { z } from "zod";
-import { NODE_PATH } from "../node-address.ts";
 import { dataOf, dataShape, StatSchema, statJson } from "../node-json.ts";
+import { NODE_PATH } from "../node-url.ts";
 import { Problem, problemOf } from "../problem.ts";
 import { jsonReply } from "../reply.ts";
 import { route } from "../route.ts";

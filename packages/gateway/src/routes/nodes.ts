@@ -2,12 +2,12 @@
 
 import { type CreateResult, NoNodeError } from "@vivarium/client";
 import { z } from "zod";
-import { ifAbsent, ifMatches, matchesEtag, isCreateOnly } from "../conditions.ts";
-import { nodeUrl, childOf, NODE_PATH } from "../node-address.ts";
+import { ifAbsent, ifMatches, isCreateOnly, matchesEtag } from "../conditions.ts";
 import { dataJson, etagOf, statHeaders, statJson, statText } from "../node-json.ts";
+import { childOf, NODE_PATH, nodeUrl } from "../node-url.ts";
 import { Problem } from "../problem.ts";
 import type { Reply } from "../reply.ts";
-import { bytesRoute, consistency, flag, readWithConsistency, route, integerParameter } from "../route.ts";
+import { bytesRoute, consistency, flag, integerParameter, readWithConsistency, route } from "../route.ts";
 import { kind, MAX_TTL_MS, modeOf } from "./node-modes.ts";
 
 const address = "/v1/nodes";

@@ -1,5 +1,11 @@
 import { type ACL, NodeExistsError, type WaitOptions, type ZooKeeper } from "@vivarium/client";
-import { NO_TIMEOUT, withDeadline, retryOnConnectionLoss, retryIgnoringNoNode, retryIgnoring } from "@vivarium/client/internal";
+import {
+  NO_TIMEOUT,
+  retryIgnoring,
+  retryIgnoringNoNode,
+  retryOnConnectionLoss,
+  withDeadline,
+} from "@vivarium/client/internal";
 import { until } from "../core/until.ts";
 
 /**

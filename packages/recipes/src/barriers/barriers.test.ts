@@ -1,7 +1,14 @@
 import assert from "node:assert/strict";
 import { CodecError, RequestTimeoutError, type ZooKeeper } from "@vivarium/client";
-import { Barrier, CountdownLatch, DoubleBarrier, EvictedError, type BarrierMembership, LatchDeletedError } from "../index.ts";
-import { remainingEphemerals, recipeTest } from "../testing/recipe-test.ts";
+import {
+  Barrier,
+  type BarrierMembership,
+  CountdownLatch,
+  DoubleBarrier,
+  EvictedError,
+  LatchDeletedError,
+} from "../index.ts";
+import { recipeTest, remainingEphemerals } from "../testing/recipe-test.ts";
 
 const PATH = "/barriers/import";
 

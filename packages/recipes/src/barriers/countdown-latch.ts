@@ -1,5 +1,5 @@
 import type { WaitOptions, ZooKeeper } from "@vivarium/client";
-import { NO_TIMEOUT, withDeadline, retryOnConnectionLoss } from "@vivarium/client/internal";
+import { NO_TIMEOUT, retryOnConnectionLoss, withDeadline } from "@vivarium/client/internal";
 import { RecipeError } from "../core/errors.ts";
 import { until } from "../core/until.ts";
 import { AtomicLong } from "../counters/atomic-long.ts";

@@ -1,13 +1,20 @@
 import { BadVersionError, NoNodeError, type WaitOptions, type ZooKeeper } from "@vivarium/client";
-import { NO_TIMEOUT, type Deadline, withDeadline, retryOnConnectionLoss, retryIgnoring, untilConnected } from "@vivarium/client/internal";
-import type { LockOptions } from "../core/contest.ts";
+import {
+  type Deadline,
+  NO_TIMEOUT,
+  retryIgnoring,
+  retryOnConnectionLoss,
+  untilConnected,
+  withDeadline,
+} from "@vivarium/client/internal";
+import { joinWithDeadline } from "../core/acquire.ts";
+import { DEFAULT_HOLDER } from "../core/contender.ts";
 import { EvictedError } from "../core/errors.ts";
-import { LockHandle } from "../core/handle.ts";
-import { DEFAULT_HOLDER } from "../core/holder.ts";
-import { WaitQueue, type OwnNode } from "../core/line.ts";
+import { LockHandle } from "../core/lock-handle.ts";
+import type { LockOptions } from "../core/lock-internals.ts";
 import { compareSequence, type Member, NodeNames } from "../core/node-names.ts";
-import { joinWithDeadline } from "../core/turn.ts";
 import { until } from "../core/until.ts";
+import { type OwnNode, WaitQueue } from "../core/wait-queue.ts";
 
 const NAMES = new NodeNames({ curator: { member: "member-" } });
 
@@ -95,7 +102,9 @@ export class DoubleBarrier {
           if (begun === null || own === null) throw new EvictedError(ownNode.path);
           const last = NAMES.parse(begun.data?.toString() ?? "");
           if (last !== undefined && compareSequence(ownNode, last) <= 0) return last;
-          const waiting = (await queue.members()).filter((member) => last === undefined || compareSequence(member, last) > 0);
+          const waiting = (await queue.members()).filter(
+            (member) => last === undefined || compareSequence(member, last) > 0,
+          );
           if (waiting.length < this.#options.members) return undefined;
           await this.#startRound(waiting, begun.stat.version);
         }

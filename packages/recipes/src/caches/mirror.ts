@@ -1,5 +1,5 @@
 import { type DataCodec, type LostEvent, NoAuthError, type WatchEvent, type ZooKeeper } from "@vivarium/client";
-import { NO_TIMEOUT, isSessionReplaced, retryOnConnectionLoss } from "@vivarium/client/internal";
+import { isSessionReplaced, NO_TIMEOUT, retryOnConnectionLoss } from "@vivarium/client/internal";
 import type { NodeChange } from "./changes/differences.ts";
 import { differences } from "./changes/differences.ts";
 import { ByteColumn, type Column, ValueColumn } from "./columns.ts";
@@ -134,7 +134,9 @@ export class Mirror<T> {
     const listener = (event: WatchEvent | LostEvent): void => this.#onWatchEvent(event);
     const recursive = this.#options.depth > 0;
     const { signal } = this.#stop;
-    const watch = await retryOnConnectionLoss(() => zk.addWatch(this.#path, { recursive, listener, signal, ...NO_TIMEOUT }));
+    const watch = await retryOnConnectionLoss(() =>
+      zk.addWatch(this.#path, { recursive, listener, signal, ...NO_TIMEOUT }),
+    );
     try {
       while (!this.#isEnded) {
         try {

@@ -91,7 +91,8 @@ export class Timeline<T> {
     const steps = this.#byPath.get(path) ?? [];
     const exact = steps.findLast(({ zxid }) => zxid !== null && zxid === reading?.stat.mzxid);
     const before = steps.findLast(({ position }) => position < pushedAtRequest);
-    const isDeletedLater = reading === null && steps.some(({ type, position }) => type === "deleted" && position >= pushedAtRequest);
+    const isDeletedLater =
+      reading === null && steps.some(({ type, position }) => type === "deleted" && position >= pushedAtRequest);
     const step = exact ?? (isDeletedLater ? undefined : before);
     if (step !== undefined) step.reading = reading;
   }

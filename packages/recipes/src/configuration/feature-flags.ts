@@ -84,6 +84,9 @@ export class FeatureFlags<Name extends string = string> extends ChildrenCache<Fe
    * @throws CodecError if `flag` is invalid; nothing is written
    */
   async set(name: Name, flag: FeatureFlag, options?: WaitOptions): Promise<void> {
-    await new AtomicValue<FeatureFlag>(this.#zk, childPath(this.path, name), { codec, initial: false }).set(flag, options);
+    await new AtomicValue<FeatureFlag>(this.#zk, childPath(this.path, name), { codec, initial: false }).set(
+      flag,
+      options,
+    );
   }
 }

@@ -6,13 +6,13 @@
  * client's current session can acquire. After a session is replaced, the waiter rejoins at the end of the queue.
  */
 import type { Data, WaitOptions } from "@vivarium/client";
-import { type Deadline, withDeadline, untilConnected } from "@vivarium/client/internal";
+import { type Deadline, untilConnected, withDeadline } from "@vivarium/client/internal";
 import { EvictedError } from "./errors.ts";
-import { LockHandle, type LockHandleOptions } from "./handle.ts";
-import type { Joined, WaitQueue } from "./line.ts";
+import { LockHandle, type LockHandleOptions } from "./lock-handle.ts";
+import { traceLock } from "./lock-trace.ts";
 import { compareSequence, type Member } from "./node-names.ts";
-import { traceLock } from "./turn-trace.ts";
-import { type WatchingReader, until } from "./until.ts";
+import { until, type WatchingReader } from "./until.ts";
+import type { Joined, WaitQueue } from "./wait-queue.ts";
 
 /**
  * Determines what blocks `own`: a specific member, `"anyChange"` to wait for any change of the queue, or null if
@@ -55,7 +55,9 @@ export async function acquireInQueue<Kind extends string>(
   const traced = { queue, kind: request.kind, sinceMs: queue.zk.environment.clock.monotonicMs() };
   try {
     const operation = { op: "acquire", path: queue.path };
-    const handle = await withDeadline(queue.zk, request, operation, (deadline) => joinAndWait(queue, request, deadline));
+    const handle = await withDeadline(queue.zk, request, operation, (deadline) =>
+      joinAndWait(queue, request, deadline),
+    );
     traceLock(handle === null ? "gaveUp" : "acquired", { ...traced, node: handle?.path });
     return handle;
   } catch (error) {

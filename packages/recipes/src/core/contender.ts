@@ -2,8 +2,8 @@ import { hostname } from "node:os";
 import process from "node:process";
 import type { GetDataResult } from "@vivarium/client";
 import { NO_TIMEOUT, retryIgnoringNoNode } from "@vivarium/client/internal";
-import type { WaitQueue } from "./line.ts";
 import { compareSequence, type Member } from "./node-names.ts";
+import type { WaitQueue } from "./wait-queue.ts";
 
 /** A holder of, or waiter for, a lock, lease or leadership. */
 export interface Contender<Kind extends string = string> {

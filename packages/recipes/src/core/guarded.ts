@@ -1,6 +1,6 @@
 import { type CallOptions, NoNodeError, type ZooKeeper } from "@vivarium/client";
 import { NotHeldError } from "./errors.ts";
-import { type TransactionBuilder, commitWithPrefix } from "./hidden-front.ts";
+import { commitWithPrefix, type TransactionBuilder } from "./transaction-prefix.ts";
 
 /**
  * Commits a transaction only if all `held` lock nodes still exist.

@@ -7,8 +7,8 @@ import {
   type ZooKeeper,
 } from "@vivarium/client";
 import { NO_TIMEOUT, retryOnConnectionLoss } from "@vivarium/client/internal";
-import { type TransactionBuilder, commitWithPrefix } from "./hidden-front.ts";
 import { perClient } from "./per-client.ts";
+import { commitWithPrefix, type TransactionBuilder } from "./transaction-prefix.ts";
 
 /** The parent of all journal markers. */
 export const JOURNAL_PATH = "/vivarium/journal";
@@ -80,7 +80,9 @@ class Journal {
    */
   async #determineOutcome(marker: Marker, error: RequestError): Promise<"applied" | "notApplied"> {
     const zk = this.#zk;
-    const [, stat] = await retryOnConnectionLoss(() => Promise.all([zk.sync(marker.path, NO_TIMEOUT), zk.exists(marker.path, NO_TIMEOUT)]));
+    const [, stat] = await retryOnConnectionLoss(() =>
+      Promise.all([zk.sync(marker.path, NO_TIMEOUT), zk.exists(marker.path, NO_TIMEOUT)]),
+    );
     if (stat === null) throw error;
     if (stat.version !== marker.version) {
       marker.version = stat.version;
@@ -103,7 +105,9 @@ class Journal {
     const path = `${JOURNAL_PATH}/${Buffer.from(zk.environment.random.bytes(16)).toString("hex")}`;
     for (;;) {
       try {
-        const { stat } = await retryOnConnectionLoss(() => zk.create(path, null, { mode: CreateMode.EPHEMERAL, ...NO_TIMEOUT }));
+        const { stat } = await retryOnConnectionLoss(() =>
+          zk.create(path, null, { mode: CreateMode.EPHEMERAL, ...NO_TIMEOUT }),
+        );
         return { path, sessionId: stat.ephemeralOwner, version: 0 };
       } catch (error) {
         if (error instanceof NodeExistsError) {

@@ -2,9 +2,9 @@ import { type CallOptions, NoNodeError, type SessionEvent, type Transaction, typ
 import { NO_TIMEOUT, retryOnConnectionLoss } from "@vivarium/client/internal";
 import { type LossReason, NotHeldError } from "./errors.ts";
 import { guarded } from "./guarded.ts";
-import type { WaitQueue, OwnNode } from "./line.ts";
+import { traceLock } from "./lock-trace.ts";
 import { isRevocationRequest } from "./revocation.ts";
-import { traceLock } from "./turn-trace.ts";
+import type { OwnNode, WaitQueue } from "./wait-queue.ts";
 
 /** Options that control when a {@link LockHandle} counts as lost. */
 export interface LockHandleOptions {

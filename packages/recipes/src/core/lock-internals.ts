@@ -1,10 +1,10 @@
 import type { ACL, WaitOptions, ZooKeeper } from "@vivarium/client";
-import type { LockHandle, LockHandleOptions } from "./handle.ts";
-import { type Contender, contendersOf, DEFAULT_HOLDER } from "./holder.ts";
-import { WaitQueue } from "./line.ts";
+import { acquireInQueue, type BlockingRule } from "./acquire.ts";
+import { type Contender, contendersOf, DEFAULT_HOLDER } from "./contender.ts";
+import type { LockHandle, LockHandleOptions } from "./lock-handle.ts";
 import { type NodeNameFormat, NodeNames, type RecipeNames } from "./node-names.ts";
 import { requestRevocation } from "./revocation.ts";
-import { type BlockingRule, acquireInQueue } from "./turn.ts";
+import { WaitQueue } from "./wait-queue.ts";
 
 /** Options for locks, semaphores and elections. */
 export interface LockOptions extends LockHandleOptions {

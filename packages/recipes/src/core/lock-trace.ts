@@ -1,5 +1,5 @@
 import { channel } from "node:diagnostics_channel";
-import type { WaitQueue } from "./line.ts";
+import type { WaitQueue } from "./wait-queue.ts";
 
 /**
  * The name of the `node:diagnostics_channel` that receives a {@link LockTrace} whenever this process acquires, fails to

@@ -1,5 +1,5 @@
 import { ConnectionLossError, NoNodeError, type ZooKeeper } from "@vivarium/client";
-import { NO_TIMEOUT, isSessionReplaced, untilConnected } from "@vivarium/client/internal";
+import { isSessionReplaced, NO_TIMEOUT, untilConnected } from "@vivarium/client/internal";
 import { perClient } from "./per-client.ts";
 
 const CLOCK_PATH = "/vivarium/clock";

@@ -3,7 +3,14 @@
  * watches survive reconnections, and a replaced session also counts as a change.
  */
 import type { GetDataResult, Stat, Timer, WatchListener, ZooKeeper } from "@vivarium/client";
-import { NO_TIMEOUT, isSessionReplaced, Deadline, retryOnConnectionLoss, retryIgnoringNoNode, type DeadlineContext } from "@vivarium/client/internal";
+import {
+  Deadline,
+  type DeadlineContext,
+  isSessionReplaced,
+  NO_TIMEOUT,
+  retryIgnoringNoNode,
+  retryOnConnectionLoss,
+} from "@vivarium/client/internal";
 
 /** Reads nodes with watches, and calls `wake` when any of them changes. */
 export class WatchingReader {

@@ -8,8 +8,8 @@ import {
   SessionExpiredError,
   type ZooKeeper,
 } from "@vivarium/client";
-import { NO_TIMEOUT, isSessionReplaced, retryOnConnectionLoss, retryIgnoringNoNode } from "@vivarium/client/internal";
-import { MAX_PARENT_CREATIONS, createContainer } from "./container.ts";
+import { isSessionReplaced, NO_TIMEOUT, retryIgnoringNoNode, retryOnConnectionLoss } from "@vivarium/client/internal";
+import { createContainer, MAX_PARENT_CREATIONS } from "./container.ts";
 import { ForeignNodeError } from "./errors.ts";
 import { type Member, NodeNames } from "./node-names.ts";
 

@@ -7,12 +7,12 @@ import {
   type WaitOptions,
   type ZooKeeper,
 } from "@vivarium/client";
-import { NO_TIMEOUT, withDeadline, retryOnConnectionLoss, retryIgnoringNoNode } from "@vivarium/client/internal";
+import { NO_TIMEOUT, retryIgnoringNoNode, retryOnConnectionLoss, withDeadline } from "@vivarium/client/internal";
 import { bytesOf, encodeFor } from "../core/codec.ts";
 import { withParent } from "../core/container.ts";
 import { journalOf } from "../core/journal.ts";
-import { WriteBatcher } from "../core/together.ts";
 import { watchResults } from "../core/until.ts";
+import { WriteBatcher } from "../core/write-batcher.ts";
 import { type OptimisticTransaction, transact } from "../transactions/transact.ts";
 
 /** Options for {@link AtomicValue}. */

@@ -1,6 +1,6 @@
 import type { WaitOptions, ZooKeeper } from "@vivarium/client";
 import { withDeadline } from "@vivarium/client/internal";
-import { SingleFlight } from "../core/shared.ts";
+import { SingleFlight } from "../core/single-flight.ts";
 import { AtomicLong, type CounterOptions } from "./atomic-long.ts";
 
 /** Options for {@link IdBlocks}. */

@@ -7,8 +7,8 @@ import {
   roundRobin,
   ServiceDiscovery,
   type ServiceInstance,
-  sticky,
   serviceUrl,
+  sticky,
   zoneFirst,
 } from "../index.ts";
 import { recipeTest } from "../testing/recipe-test.ts";

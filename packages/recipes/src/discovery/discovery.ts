@@ -1,9 +1,9 @@
 import { childPath, type StandardSchema, type WaitOptions, type ZooKeeper } from "@vivarium/client";
 import { retryIgnoringNoNode } from "@vivarium/client/internal";
 import { PersistentNode } from "../groups/persistent-node.ts";
-import { type RegistrationNode, StaticNode } from "./lasting-node.ts";
-import { ServiceProvider, type ServiceProviderOptions } from "./service.ts";
 import { type InstanceCodec, instanceCodec, type ServiceInstance } from "./service-instance.ts";
+import { ServiceProvider, type ServiceProviderOptions } from "./service-provider.ts";
+import { type RegistrationNode, StaticNode } from "./static-node.ts";
 
 /** Options for {@link ServiceDiscovery}. */
 export interface ServiceDiscoveryOptions<T> {

@@ -128,7 +128,10 @@ function withClass(payload: unknown, name: string | undefined): unknown {
  * const api = await new ServiceDiscovery(zk, "/services").service("api").ready();
  * await fetch(serviceUrl(api.pick()));
  */
-export function serviceUrl(instance: ServiceInstance, variables: Readonly<Record<string, string | number>> = {}): string {
+export function serviceUrl(
+  instance: ServiceInstance,
+  variables: Readonly<Record<string, string | number>> = {},
+): string {
   const { name, id, address, port, sslPort, registrationTimeUTC, serviceType, uriSpec } = instance;
   const values: Record<string, string | number | null> = {
     scheme: sslPort === null ? "http" : "https",

@@ -1,8 +1,8 @@
 import type { ZooKeeper } from "@vivarium/client";
-import { ChildrenCache, type CacheSelection } from "../caches/index.ts";
+import { type CacheSelection, ChildrenCache } from "../caches/index.ts";
 import { RecipeError } from "../core/errors.ts";
 import type { InstanceCodec, ServiceInstance } from "./service-instance.ts";
-import { roundRobin, type ProviderStrategy } from "./strategies.ts";
+import { type ProviderStrategy, roundRobin } from "./strategies.ts";
 
 /** Options for {@link ServiceDiscovery.service}. */
 export interface ServiceProviderOptions<T> {
@@ -93,7 +93,9 @@ export class ServiceProvider<T> extends ChildrenCache<ServiceInstance<T>> {
     const { instances } = this;
     if (instances.length === 0) throw new NoInstanceError(this.path, this.zxid > 0);
     const healthy = instances.filter((instance) => !this.#isExcluded(instance));
-    return this.#strategy(healthy.length === 0 ? instances : healthy, (below) => this.#zk.environment.random.int(below));
+    return this.#strategy(healthy.length === 0 ? instances : healthy, (below) =>
+      this.#zk.environment.random.int(below),
+    );
   }
 
   /**

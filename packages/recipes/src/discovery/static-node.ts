@@ -1,5 +1,5 @@
 import type { Data, WaitOptions, ZooKeeper } from "@vivarium/client";
-import { NO_TIMEOUT, withDeadline, retryOnConnectionLoss, retryIgnoringNoNode } from "@vivarium/client/internal";
+import { NO_TIMEOUT, retryIgnoringNoNode, retryOnConnectionLoss, withDeadline } from "@vivarium/client/internal";
 import { withParent } from "../core/container.ts";
 import type { PersistentNode } from "../groups/persistent-node.ts";
 

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { NoAuthError, READ_ACL_UNSAFE, SessionExpiredError } from "@vivarium/client";
-import { Group, Mutex, TtlDisabledError, PersistentNode, SetPartitioner, TtlNode } from "../index.ts";
+import { Group, Mutex, PersistentNode, SetPartitioner, TtlDisabledError, TtlNode } from "../index.ts";
 import { recipeTest } from "../testing/recipe-test.ts";
-import { assignedItems } from "./shares.ts";
+import { assignedItems } from "./assignment.ts";
 
 recipeTest(
   "a persistent node is re-created in a new session with its latest data",
@@ -267,5 +267,8 @@ recipeTest(
 
 recipeTest("the error names the required setting if the servers do not support TTL nodes", async ({ zk }) => {
   const start = new TtlNode(zk, "/n", null, { ttlMs: 1000 }).start();
-  await assert.rejects(start, (error) => error instanceof TtlDisabledError && /extendedTypesEnabled/.test(error.message));
+  await assert.rejects(
+    start,
+    (error) => error instanceof TtlDisabledError && /extendedTypesEnabled/.test(error.message),
+  );
 });

@@ -9,7 +9,14 @@ import {
   type WaitOptions,
   type ZooKeeper,
 } from "@vivarium/client";
-import { NO_TIMEOUT, isClientTerminated, isSessionReplaced, Deadline, retryOnConnectionLoss, retryIgnoring } from "@vivarium/client/internal";
+import {
+  Deadline,
+  isClientTerminated,
+  isSessionReplaced,
+  NO_TIMEOUT,
+  retryIgnoring,
+  retryOnConnectionLoss,
+} from "@vivarium/client/internal";
 import { createContainer } from "../core/container.ts";
 import { isDeleteDenied } from "../core/errors.ts";
 import { WatchingReader } from "../core/until.ts";

@@ -1,10 +1,10 @@
 import { AbortError, type ZooKeeper } from "@vivarium/client";
+import { isCancellation, linkedAbortController, untilAborted } from "../core/abort.ts";
 import { EvictedError } from "../core/errors.ts";
-import type { LockHandle } from "../core/handle.ts";
-import { untilAborted, isCancellation, linkedAbortController } from "../core/stop.ts";
+import type { LockHandle } from "../core/lock-handle.ts";
 import { Mutex } from "../locks/mutex.ts";
+import { assignedItems } from "./assignment.ts";
 import { Group } from "./group.ts";
-import { assignedItems } from "./shares.ts";
 
 /** Options for {@link SetPartitioner}. */
 export interface SetPartitionerOptions {

@@ -1,5 +1,5 @@
 import { CreateMode, type Data, NoNodeError, UnimplementedError, type ZooKeeper } from "@vivarium/client";
-import { NO_TIMEOUT, isSessionReplaced, retryOnConnectionLoss, retryIgnoringNoNode } from "@vivarium/client/internal";
+import { isSessionReplaced, NO_TIMEOUT, retryIgnoringNoNode, retryOnConnectionLoss } from "@vivarium/client/internal";
 import { createContainer } from "../core/container.ts";
 import { RecipeError } from "../core/errors.ts";
 

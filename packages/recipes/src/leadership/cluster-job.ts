@@ -1,5 +1,5 @@
 import { AbortError, type ZooKeeper } from "@vivarium/client";
-import { isSessionReplaced, type Deadline, withDeadline } from "@vivarium/client/internal";
+import { type Deadline, isSessionReplaced, withDeadline } from "@vivarium/client/internal";
 import { serverClockOf } from "../core/server-clock.ts";
 import { AtomicLong } from "../counters/atomic-long.ts";
 

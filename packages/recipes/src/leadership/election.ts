@@ -1,10 +1,10 @@
 import type { WaitOptions, ZooKeeper } from "@vivarium/client";
-import { LockInternals, type LockOptions } from "../core/contest.ts";
-import type { LockHandle } from "../core/handle.ts";
-import { type Contender, contenderAt } from "../core/holder.ts";
+import { nearestPredecessor } from "../core/acquire.ts";
+import { type Contender, contenderAt } from "../core/contender.ts";
+import type { LockHandle } from "../core/lock-handle.ts";
+import { LockInternals, type LockOptions } from "../core/lock-internals.ts";
 import { compareSequence, type RecipeNames } from "../core/node-names.ts";
-import { nearestPredecessor } from "../core/turn.ts";
-import { watchResults, type WatchingReader } from "../core/until.ts";
+import { type WatchingReader, watchResults } from "../core/until.ts";
 
 export type CandidateNames = RecipeNames<"candidate">;
 
@@ -36,7 +36,10 @@ export class Election {
    * @throws The same errors as {@link Lock.acquire}.
    */
   campaign(options: WaitOptions = {}): Promise<LockHandle> {
-    return this.#internals.enter({ kind: "candidate", rule: nearestPredecessor(() => true) }, options) as Promise<LockHandle>;
+    return this.#internals.enter(
+      { kind: "candidate", rule: nearestPredecessor(() => true) },
+      options,
+    ) as Promise<LockHandle>;
   }
 
   /** Returns all candidates in order. The first one is the leader. */
@@ -57,14 +60,19 @@ export class Election {
     const { zk } = this.#internals.queue;
     const operation = { op: "leaders", path: this.path };
     let lastReported: string | null | undefined;
-    for await (const { leader } of watchResults(zk, signal, operation, (reader) => this.#leaderAfter(lastReported, reader))) {
+    for await (const { leader } of watchResults(zk, signal, operation, (reader) =>
+      this.#leaderAfter(lastReported, reader),
+    )) {
       lastReported = leader?.path ?? null;
       yield leader;
     }
   }
 
   /** Returns the current leader, or undefined if it is still the one reported last. */
-  async #leaderAfter(lastReported: string | null | undefined, reader: WatchingReader): Promise<{ leader: Contender | null } | undefined> {
+  async #leaderAfter(
+    lastReported: string | null | undefined,
+    reader: WatchingReader,
+  ): Promise<{ leader: Contender | null } | undefined> {
     const { queue } = this.#internals;
     for (;;) {
       let members = await queue.members();

@@ -1,5 +1,5 @@
 import type { Clock, Timer } from "@vivarium/client";
-import { pause } from "../core/stop.ts";
+import { pause } from "../core/abort.ts";
 
 /** Health check options for leader election. */
 export interface HealthCheckOptions {

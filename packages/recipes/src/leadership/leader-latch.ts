@@ -1,8 +1,8 @@
 import type { WaitOptions, ZooKeeper } from "@vivarium/client";
 import { Deadline } from "@vivarium/client/internal";
+import { untilAborted } from "../core/abort.ts";
 import { isDeleteDenied } from "../core/errors.ts";
-import type { LockHandle } from "../core/handle.ts";
-import { untilAborted } from "../core/stop.ts";
+import type { LockHandle } from "../core/lock-handle.ts";
 import type { CandidateNames } from "./election.ts";
 import { type LeaderOptions, LeaderSelector } from "./leader-selector.ts";
 

@@ -1,8 +1,8 @@
 import type { ZooKeeper } from "@vivarium/client";
-import type { LockOptions } from "../core/contest.ts";
+import { isCancellation, linkedAbortController } from "../core/abort.ts";
 import { EvictedError, isDeleteDenied } from "../core/errors.ts";
-import type { LockHandle } from "../core/handle.ts";
-import { isCancellation, linkedAbortController } from "../core/stop.ts";
+import type { LockHandle } from "../core/lock-handle.ts";
+import type { LockOptions } from "../core/lock-internals.ts";
 import { type CandidateNames, Election } from "./election.ts";
 import { type HealthCheckOptions, HealthGate } from "./health-gate.ts";
 

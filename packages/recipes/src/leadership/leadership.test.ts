@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { SessionExpiredError } from "@vivarium/client";
-import { type LockHandle, LeaderLatch, LeaderSelector } from "../index.ts";
+import { LeaderLatch, LeaderSelector, type LockHandle } from "../index.ts";
 import { recipeTest } from "../testing/recipe-test.ts";
 
 const PATH = "/leader/report";

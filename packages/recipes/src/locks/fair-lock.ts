@@ -1,7 +1,7 @@
 import type { WaitOptions } from "@vivarium/client";
-import type { LockInternals, LockMode } from "../core/contest.ts";
-import type { LockHandle } from "../core/handle.ts";
-import type { Contender } from "../core/holder.ts";
+import type { Contender } from "../core/contender.ts";
+import type { LockHandle } from "../core/lock-handle.ts";
+import type { LockInternals, LockMode } from "../core/lock-internals.ts";
 import { Lock } from "./lock.ts";
 
 /** Options for acquiring a {@link FairLock}. */

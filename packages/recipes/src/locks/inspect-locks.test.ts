@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { subscribe, unsubscribe } from "node:diagnostics_channel";
-import { inspectLocks, Mutex, ReadWriteLock, LOCK_CHANNEL, type LockTrace } from "../index.ts";
+import { inspectLocks, LOCK_CHANNEL, type LockTrace, Mutex, ReadWriteLock } from "../index.ts";
 import { recipeTest } from "../testing/recipe-test.ts";
 
 recipeTest("holders and waiters are reported for every format", async ({ zk, connect, advance }) => {

@@ -1,7 +1,7 @@
 import type { ZooKeeper } from "@vivarium/client";
-import { type Contender, contendersOf } from "../core/holder.ts";
-import { WaitQueue } from "../core/line.ts";
+import { type Contender, contendersOf } from "../core/contender.ts";
 import { NodeNames } from "../core/node-names.ts";
+import { WaitQueue } from "../core/wait-queue.ts";
 
 /** Regular expressions for the node names of all formats. The first match wins. */
 const NAMES = new NodeNames({

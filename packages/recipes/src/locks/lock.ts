@@ -1,5 +1,5 @@
 import type { WaitOptions } from "@vivarium/client";
-import type { LockHandle } from "../core/handle.ts";
+import type { LockHandle } from "../core/lock-handle.ts";
 
 /**
  * The base class of {@link Mutex}, {@link Semaphore}, {@link MultiLock} and the halves of a {@link ReadWriteLock}.

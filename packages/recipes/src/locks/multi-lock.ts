@@ -1,7 +1,7 @@
 import type { CallOptions, Transaction, WaitOptions, ZooKeeper } from "@vivarium/client";
-import type { LockOptions } from "../core/contest.ts";
 import { guarded } from "../core/guarded.ts";
-import type { LockHandle } from "../core/handle.ts";
+import type { LockHandle } from "../core/lock-handle.ts";
+import type { LockOptions } from "../core/lock-internals.ts";
 import { Lock } from "./lock.ts";
 import { Mutex } from "./mutex.ts";
 

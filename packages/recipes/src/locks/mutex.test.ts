@@ -264,7 +264,10 @@ recipeTest(
     await curatorMutex.run(async () => undefined);
     await zk.create(`${PATH}/readme`, "what this lock is for");
     const lock = await kazooMutex.acquire();
-    await assert.rejects(curatorMutex.acquire(), (error) => error instanceof ForeignNodeError && error.path === lock.path);
+    await assert.rejects(
+      curatorMutex.acquire(),
+      (error) => error instanceof ForeignNodeError && error.path === lock.path,
+    );
     await advance();
     assert.deepEqual(server.leaks().ephemerals, [lock.path]);
     await lock.release();

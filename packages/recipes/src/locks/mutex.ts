@@ -1,8 +1,8 @@
 import type { ZooKeeper } from "@vivarium/client";
-import { LockInternals, type LockOptions } from "../core/contest.ts";
+import { nearestPredecessor } from "../core/acquire.ts";
+import { LockInternals, type LockOptions } from "../core/lock-internals.ts";
 import type { RecipeNames } from "../core/node-names.ts";
-import { nearestPredecessor } from "../core/turn.ts";
-import { FairLock } from "./line-lock.ts";
+import { FairLock } from "./fair-lock.ts";
 
 const NAMES: RecipeNames<"lock"> = {
   curator: { lock: "lock-" },

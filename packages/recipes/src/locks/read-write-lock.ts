@@ -1,12 +1,12 @@
 import { CreateMode, NodeExistsError, NoNodeError, type ZooKeeper } from "@vivarium/client";
 import { NO_TIMEOUT, retryOnConnectionLoss } from "@vivarium/client/internal";
-import { LockInternals, type LockOptions } from "../core/contest.ts";
+import { nearestPredecessor } from "../core/acquire.ts";
 import { NotHeldError } from "../core/errors.ts";
-import type { LockHandle } from "../core/handle.ts";
-import type { OwnNode } from "../core/line.ts";
+import type { LockHandle } from "../core/lock-handle.ts";
+import { LockInternals, type LockOptions } from "../core/lock-internals.ts";
 import { digitsOf, type RecipeNames } from "../core/node-names.ts";
-import { nearestPredecessor } from "../core/turn.ts";
-import { FairLock } from "./line-lock.ts";
+import type { OwnNode } from "../core/wait-queue.ts";
+import { FairLock } from "./fair-lock.ts";
 
 type Kind = "read" | "write";
 
@@ -43,7 +43,10 @@ export class ReadWriteLock {
    */
   constructor(zk: ZooKeeper, path: string, options: LockOptions = {}) {
     this.#internals = new LockInternals(zk, path, NAMES, options);
-    this.read = new FairLock(this.#internals, { kind: "read", rule: nearestPredecessor(({ kind }) => kind === "write") });
+    this.read = new FairLock(this.#internals, {
+      kind: "read",
+      rule: nearestPredecessor(({ kind }) => kind === "write"),
+    });
     this.write = new FairLock(this.#internals, { kind: "write", rule: nearestPredecessor(() => true) });
   }
 
@@ -71,7 +74,9 @@ export class ReadWriteLock {
     const path = `${queue.path}/${name}`;
     const options = { mode: CreateMode.EPHEMERAL, ...queue.acl };
     try {
-      await retryOnConnectionLoss(() => zk.multi().create(path, holder, options).delete(writer.path).commit(NO_TIMEOUT));
+      await retryOnConnectionLoss(() =>
+        zk.multi().create(path, holder, options).delete(writer.path).commit(NO_TIMEOUT),
+      );
     } catch (error) {
       if (error instanceof NoNodeError) throw new NotHeldError(writer.path, "deleted");
       // NodeExists means that the previous attempt succeeded but its response was lost.

@@ -1,9 +1,9 @@
 import type { WaitOptions, ZooKeeper } from "@vivarium/client";
 import { NO_TIMEOUT, retryIgnoringNoNode } from "@vivarium/client/internal";
-import { LockInternals, type LockOptions } from "../core/contest.ts";
+import type { Contender } from "../core/contender.ts";
 import { RecipeError } from "../core/errors.ts";
-import type { LockHandle } from "../core/handle.ts";
-import type { Contender } from "../core/holder.ts";
+import type { LockHandle } from "../core/lock-handle.ts";
+import { LockInternals, type LockOptions } from "../core/lock-internals.ts";
 import { compareSequence, type Member, type RecipeNames } from "../core/node-names.ts";
 import { Lock } from "./lock.ts";
 import { Mutex } from "./mutex.ts";

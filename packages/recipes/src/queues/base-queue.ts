@@ -1,12 +1,12 @@
 import { CodecError, type WaitOptions, type ZooKeeper } from "@vivarium/client";
-import { NO_TIMEOUT, Deadline, withDeadline, retryOnConnectionLoss } from "@vivarium/client/internal";
-import { SingleFlight } from "../core/shared.ts";
-import { WriteBatcher } from "../core/together.ts";
-import { type WatchingReader, until } from "../core/until.ts";
+import { Deadline, NO_TIMEOUT, retryOnConnectionLoss, withDeadline } from "@vivarium/client/internal";
+import { SingleFlight } from "../core/single-flight.ts";
+import { until, type WatchingReader } from "../core/until.ts";
+import { WriteBatcher } from "../core/write-batcher.ts";
 import { type Entry, type EntryNames, inOrder } from "./entry-names.ts";
 import { EntryStore, type NewEntry, type StoreOptions } from "./entry-store.ts";
-import type { QueueItem } from "./item.ts";
 import { type ProcessOptions, processItems } from "./process-items.ts";
+import type { QueueItem } from "./queue-item.ts";
 
 /** Options common to all queues. */
 export interface QueueOptions<T> extends StoreOptions<T> {

@@ -1,16 +1,16 @@
 import { type ACL, CreateMode, type Data, type DataCodec, NodeExistsError, type ZooKeeper } from "@vivarium/client";
-import { NO_TIMEOUT, isSessionReplaced, retryIgnoringNoNode } from "@vivarium/client/internal";
+import { isSessionReplaced, NO_TIMEOUT, retryIgnoringNoNode } from "@vivarium/client/internal";
 import { encodeFor } from "../core/codec.ts";
 import { withParent } from "../core/container.ts";
+import { DEFAULT_HOLDER } from "../core/contender.ts";
 import { ForeignNodeError } from "../core/errors.ts";
-import { LockHandle, type LockHandleOptions } from "../core/handle.ts";
-import { DEFAULT_HOLDER } from "../core/holder.ts";
 import { journalOf } from "../core/journal.ts";
-import { WaitQueue } from "../core/line.ts";
+import { LockHandle, type LockHandleOptions } from "../core/lock-handle.ts";
 import { NodeNames } from "../core/node-names.ts";
+import { WaitQueue } from "../core/wait-queue.ts";
 import { unwrap, wrap } from "./entry-body.ts";
 import { type Entry, type EntryNames, parseEntry, type QueueFormat } from "./entry-names.ts";
-import { QueueItem } from "./item.ts";
+import { QueueItem } from "./queue-item.ts";
 
 /** Options for how a queue stores its entries and locks. */
 export interface StoreOptions<T> extends LockHandleOptions {

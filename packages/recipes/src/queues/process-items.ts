@@ -1,8 +1,8 @@
 import { AbortError, CodecError, type WaitOptions, type ZooKeeper } from "@vivarium/client";
 import { isSessionReplaced } from "@vivarium/client/internal";
+import { linkedAbortController, pause } from "../core/abort.ts";
 import { NotHeldError } from "../core/errors.ts";
-import { pause, linkedAbortController } from "../core/stop.ts";
-import type { QueueItem } from "./item.ts";
+import type { QueueItem } from "./queue-item.ts";
 
 /** Options for the `process` method of a queue. */
 export interface ProcessOptions<T> {

@@ -7,9 +7,9 @@ import {
   type ZooKeeper,
 } from "@vivarium/client";
 import { NotHeldError } from "../core/errors.ts";
-import type { LockHandle } from "../core/handle.ts";
-import { withIndex } from "../core/hidden-front.ts";
 import { journalOf } from "../core/journal.ts";
+import type { LockHandle } from "../core/lock-handle.ts";
+import { withIndex } from "../core/transaction-prefix.ts";
 import type { Entry } from "./entry-names.ts";
 
 export interface ItemSource {

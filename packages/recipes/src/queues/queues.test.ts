@@ -17,7 +17,7 @@ import {
   type QueueItem,
   ShardedQueue,
 } from "../index.ts";
-import { remainingEphemerals, recipeTest } from "../testing/recipe-test.ts";
+import { recipeTest, remainingEphemerals } from "../testing/recipe-test.ts";
 
 const PATH = "/queues/mail";
 const codec = text;

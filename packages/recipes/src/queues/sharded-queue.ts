@@ -1,11 +1,11 @@
 import { NoNodeError, NotEmptyError, type WaitOptions, type ZooKeeper } from "@vivarium/client";
-import { NO_TIMEOUT, withDeadline, retryOnConnectionLoss, retryIgnoringNoNode } from "@vivarium/client/internal";
-import { SingleFlight } from "../core/shared.ts";
-import { type WatchingReader, until } from "../core/until.ts";
+import { NO_TIMEOUT, retryIgnoringNoNode, retryOnConnectionLoss, withDeadline } from "@vivarium/client/internal";
+import { SingleFlight } from "../core/single-flight.ts";
+import { until, type WatchingReader } from "../core/until.ts";
 import type { QueueOptions } from "./base-queue.ts";
-import type { QueueItem } from "./item.ts";
 import { type ProcessOptions, processItems } from "./process-items.ts";
 import { Queue } from "./queue.ts";
+import type { QueueItem } from "./queue-item.ts";
 
 /** Options for {@link ShardedQueue}. */
 export interface ShardedQueueOptions<T> extends Omit<QueueOptions<T>, "format" | "lockPath" | "maxItems"> {

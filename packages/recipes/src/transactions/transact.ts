@@ -11,7 +11,7 @@ import {
   type WaitOptions,
   type ZooKeeper,
 } from "@vivarium/client";
-import { NO_TIMEOUT, type Deadline, withDeadline, retryOnConnectionLoss } from "@vivarium/client/internal";
+import { type Deadline, NO_TIMEOUT, retryOnConnectionLoss, withDeadline } from "@vivarium/client/internal";
 import { RecipeError } from "../core/errors.ts";
 import { journalOf } from "../core/journal.ts";
 

@@ -7,9 +7,15 @@ import {
   type WaitOptions,
   type ZooKeeper,
 } from "@vivarium/client";
-import { NO_TIMEOUT, withDeadline, retryOnConnectionLoss, retryIgnoringNoNode, retryIgnoring } from "@vivarium/client/internal";
+import {
+  NO_TIMEOUT,
+  retryIgnoring,
+  retryIgnoringNoNode,
+  retryOnConnectionLoss,
+  withDeadline,
+} from "@vivarium/client/internal";
 import { RecipeError } from "../core/errors.ts";
-import { type WatchingReader, until } from "../core/until.ts";
+import { until, type WatchingReader } from "../core/until.ts";
 
 /** The outcome of a {@link TwoPhaseCommit}. */
 export type CommitDecision = "commit" | "abort";
@@ -113,7 +119,9 @@ export class TwoPhaseCommit<T = unknown> {
    * @throws NotParticipantError, SessionExpiredError, NoAuthError
    */
   async vote(site: string, options: WaitOptions = {}): Promise<CommitDecision> {
-    const proposal = await this.#read({ data: (path) => retryIgnoringNoNode(() => this.#zk.getData(path, NO_TIMEOUT)) });
+    const proposal = await this.#read({
+      data: (path) => retryIgnoringNoNode(() => this.#zk.getData(path, NO_TIMEOUT)),
+    });
     if (proposal?.sites.includes(site) !== true) {
       const problem =
         proposal === null
@@ -148,18 +156,21 @@ export class TwoPhaseCommit<T = unknown> {
     const evaluate = async (reader: WatchingReader): Promise<CommitDecision | undefined> => {
       const proposal = await this.#read(reader);
       if (proposal === null)
-        throw new NotParticipantError(this.path, `${this.path} was deleted before all participants learned the decision`);
+        throw new NotParticipantError(
+          this.path,
+          `${this.path} was deleted before all participants learned the decision`,
+        );
       const children = new Set(await reader.children(this.path));
       if (children.has("decision")) return "abort";
       return proposal.sites.every((site) => children.has(`yes-${site}`)) ? "commit" : undefined;
     };
     const operation = { op: "decide", path: this.path };
-    const decision = await withDeadline(this.#zk, options, operation, (deadline) => until(this.#zk, deadline, evaluate)).catch(
-      (error): CommitDecision => {
-        if (error instanceof AbortError || error instanceof RequestTimeoutError) return "abort";
-        throw error;
-      },
-    );
+    const decision = await withDeadline(this.#zk, options, operation, (deadline) =>
+      until(this.#zk, deadline, evaluate),
+    ).catch((error): CommitDecision => {
+      if (error instanceof AbortError || error instanceof RequestTimeoutError) return "abort";
+      throw error;
+    });
     return this.#recordDecision(decision);
   }
 

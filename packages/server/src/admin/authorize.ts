@@ -13,7 +13,7 @@ import { type Id, Perms } from "@vivarium/core/protocol";
 import type { PeerCertificate } from "@vivarium/core/runtime";
 import type { ServerConfig } from "../config/index.ts";
 import { requiredSchemes, type ServerInService } from "../service/index.ts";
-import { type Access, type CommandResponse, type Authorized, errorResponse } from "./commands/command.ts";
+import { type Access, type Authorized, type CommandResponse, errorResponse } from "./commands/command.ts";
 
 /** The party that calls a command. Through the gateway it is the gateway's caller, never the gateway. */
 export interface Caller {
@@ -41,14 +41,17 @@ export async function authorize(
 
   const ids = await idsOf(server, caller);
   if (ids === undefined) return errorResponse(401, "Not authenticated");
-  if (required !== null && !meetsRequirement(ids, required)) return errorResponse(401, authenticationRequired(required));
+  if (required !== null && !meetsRequirement(ids, required))
+    return errorResponse(401, authenticationRequired(required));
   if (!isPrivileged) return { ids };
 
   const isFilteredForCaller = caller.via === "gateway" && access.filtersByAcl === true;
   const refusal = isFilteredForCaller ? undefined : refuseNonAdministrator(server, access, caller, ids);
   if (refusal !== undefined) return refusal;
-  if (access.exposes === "data" && !config.adminSnapshotEnabled) return errorResponse(503, "admin.snapshot.enabled is false");
-  if (access.changes === "data" && !config.adminRestoreEnabled) return errorResponse(503, "admin.restore.enabled is false");
+  if (access.exposes === "data" && !config.adminSnapshotEnabled)
+    return errorResponse(503, "admin.snapshot.enabled is false");
+  if (access.changes === "data" && !config.adminRestoreEnabled)
+    return errorResponse(503, "admin.restore.enabled is false");
   server.audit?.recordAdminCommand(name, ids, caller.address);
   return { ids };
 }
@@ -85,14 +88,16 @@ function refuseNonAdministrator(
   { via, credentials, unknownHost }: Caller,
   ids: readonly Id[],
 ): CommandResponse | undefined {
-  if (via === "admin port" && credentials === undefined) return errorResponse(401, "Auth info is missing for the command");
+  if (via === "admin port" && credentials === undefined)
+    return errorResponse(401, "Auth info is missing for the command");
   if (isSuperuser(ids)) return undefined;
   const { auth, tree } = server;
   // These commands bypass roles, so only a caller that roles do not restrict may run them.
   if (tree.roles !== null && !auth.isUnlimited(ids)) return errorResponse(403, "Not authorized");
   const acl = tree.acls.get(tree.nodes.aclId(tree.nodes.findPath("/")));
   const isAdministrator = (grants: (permission: number) => boolean) => ALL_PERMISSIONS.every(grants);
-  if (!isAdministrator((permission) => auth.checkACL(acl, permission, ids))) return errorResponse(403, "Not authorized");
+  if (!isAdministrator((permission) => auth.checkACL(acl, permission, ids)))
+    return errorResponse(403, "Not authorized");
 
   /** Unlike `checkACL`, this ignores world:anyone, an empty ACL and skipACL. */
   const isNamedByAcl = (candidates: readonly Id[]) =>

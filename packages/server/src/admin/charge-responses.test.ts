@@ -13,7 +13,10 @@ test("a caller that does not read a large response is shed", { timeout: 60_000 }
   const budget = new MemoryBudget(1 << 20);
   const router = new Hono<{ Bindings: HttpBindings }>().use(chargeResponses(budget));
   router.get("/", (c) => c.body(new Uint8Array(32 << 20)));
-  const server = createServer(getRequestListener(router.fetch, { overrideGlobalObjects: false })).listen(0, "127.0.0.1");
+  const server = createServer(getRequestListener(router.fetch, { overrideGlobalObjects: false })).listen(
+    0,
+    "127.0.0.1",
+  );
   await once(server, "listening");
   const caller = connect((server.address() as AddressInfo).port, "127.0.0.1").on("error", () => {});
   t.after(() => {

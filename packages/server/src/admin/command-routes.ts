@@ -12,7 +12,7 @@ import type { ServerConfig } from "../config/index.ts";
 import type { Caller } from "./authorize.ts";
 import type { CommandRunner } from "./command-runner.ts";
 import { allCommands, commandsByName } from "./commands/all-commands.ts";
-import { jsonResponse } from "./json-page.ts";
+import { jsonResponse } from "./json-response.ts";
 
 type Env = { Bindings: HttpBindings };
 

@@ -1,7 +1,7 @@
 import type { RunningServer } from "../service/index.ts";
 import { authorize, type Caller, NOT_SERVING } from "./authorize.ts";
 import { commandsByName } from "./commands/all-commands.ts";
-import { type CommandResponse, type CommandContext, errorResponse } from "./commands/command.ts";
+import { type CommandContext, type CommandResponse, errorResponse } from "./commands/command.ts";
 import { RateLimit } from "./rate-limit.ts";
 
 export interface CommandRequest {

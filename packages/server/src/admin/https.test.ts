@@ -25,7 +25,11 @@ const superUser = {
 type TestRequest = RequestOptions & { readonly as?: string; readonly body?: Uint8Array };
 
 /** Returns the status and body of the response, or "closed" if the connection fails. */
-function send(bed: Bed, address: string, { as, body, ...options }: TestRequest = {}): Promise<[number, string] | "closed"> {
+function send(
+  bed: Bed,
+  address: string,
+  { as, body, ...options }: TestRequest = {},
+): Promise<[number, string] | "closed"> {
   const [protocol, path] = address.split(":") as [string, string];
   const own = as === undefined ? {} : { key: read(as), cert: read(as) };
   const to = { host: "127.0.0.1", port: bed.admin.adminPort, path, agent: false, ...options };

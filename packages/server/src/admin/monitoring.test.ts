@@ -48,7 +48,10 @@ function checkExpression(expression: string): void {
   assert.notEqual(selectors.length, 0, expression);
   for (const { metric, quantile } of selectors) {
     const definition = serverMetrics.get(metric);
-    assert.ok(definition !== undefined || processMetrics.has(metric) || metric === "up", `the server does not export ${metric}`);
+    assert.ok(
+      definition !== undefined || processMetrics.has(metric) || metric === "up",
+      `the server does not export ${metric}`,
+    );
     if (definition?.kind !== "summary") assert.equal(quantile, undefined, expression);
     else assert.ok((definition.isDetailed ? ["0.5", "0.9", "0.99"] : ["0.5"]).includes(quantile ?? ""), expression);
   }

@@ -6,14 +6,14 @@ import type { RunningServer } from "../service/index.ts";
 import type { Https } from "../tls/index.ts";
 import type { Traffic } from "../traffic/index.ts";
 import { chargeResponses } from "./charge-responses.ts";
-import { changesState, commandRoutes } from "./command-pages.ts";
+import { changesState, commandRoutes } from "./command-routes.ts";
 import { CommandRunner } from "./command-runner.ts";
 import { DiskCheck } from "./disk-check.ts";
 import { type HttpPortOptions, openHttpPort } from "./http-port.ts";
-import { jsonResponse } from "./json-page.ts";
-import type { PrometheusExporter } from "./metrics-page.ts";
-import { throttleRequests } from "./pace.ts";
+import { jsonResponse } from "./json-response.ts";
 import { type CheckResults, Probes } from "./probes.ts";
+import type { PrometheusExporter } from "./prometheus.ts";
+import { throttleRequests } from "./throttle.ts";
 
 type Router = Hono<{ Bindings: HttpBindings }>;
 
@@ -150,8 +150,11 @@ function withMetrics(router: Router, exporter: () => Promise<PrometheusExporter>
 function lazyExporter(server: RunningServer): () => Promise<PrometheusExporter> {
   let exporter: Promise<PrometheusExporter> | undefined;
   return () => {
-    exporter ??= import("./metrics-page.ts").then(({ prometheusExporter }) =>
-      prometheusExporter({ status: () => server.status(), includesProcessMetrics: server.status().config.metricsOfProcess }),
+    exporter ??= import("./prometheus.ts").then(({ prometheusExporter }) =>
+      prometheusExporter({
+        status: () => server.status(),
+        includesProcessMetrics: server.status().config.metricsOfProcess,
+      }),
     );
     return exporter;
   };

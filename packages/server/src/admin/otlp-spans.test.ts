@@ -42,7 +42,8 @@ async function trace(t: TestContext, settings: Record<string, string>, isTraced:
   return { own: own.getFinishedSpans(), sent };
 }
 
-const attributeOf = ({ attributes }: SentSpan, name: string) => attributes.find(({ key }) => key === name)?.value.stringValue;
+const attributeOf = ({ attributes }: SentSpan, name: string) =>
+  attributes.find(({ key }) => key === name)?.value.stringValue;
 
 test("a request's span is a child of its client's", async (t) => {
   const { own, sent } = await trace(t, {}, true);

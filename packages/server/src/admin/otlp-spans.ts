@@ -27,7 +27,8 @@ export function exportSpans(traffic: Traffic, options: Options): OtlpExport {
     record(tracer, span);
   });
   return {
-    close: () => Promise.race([batches.shutdown().catch(() => {}), sleep(FINAL_EXPORT_TIMEOUT_MS, undefined, { ref: false })]),
+    close: () =>
+      Promise.race([batches.shutdown().catch(() => {}), sleep(FINAL_EXPORT_TIMEOUT_MS, undefined, { ref: false })]),
   };
 }
 

@@ -5,7 +5,14 @@
 
 import { escapeControls } from "@vivarium/core/runtime";
 import { collectDefaultMetrics, type Metric as PrometheusMetric, Registry } from "prom-client";
-import { type Distribution, type Metric, collectMetrics, RecentQuantiles, type Sample, type ServerStatus } from "../service/index.ts";
+import {
+  collectMetrics,
+  type Distribution,
+  type Metric,
+  RecentQuantiles,
+  type Sample,
+  type ServerStatus,
+} from "../service/index.ts";
 
 export interface PrometheusExporter {
   readonly contentType: string;

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { EventEmitter } from "node:events";
 import { test } from "node:test";
 import { Hono } from "hono";
-import { throttleRequests } from "./pace.ts";
+import { throttleRequests } from "./throttle.ts";
 
 test("in a burst, one request starts at once, a hundred wait, and the rest are rejected", async () => {
   let begun = 0;
@@ -16,7 +16,9 @@ test("in a burst, one request starts at once, a hundred wait, and the rest are r
 
 test("clients take turns, and a request whose connection has closed is not run", async () => {
   const order: string[] = [];
-  const router = new Hono().use(throttleRequests()).get("/:name", (c) => c.text(String(order.push(c.req.param("name")))));
+  const router = new Hono()
+    .use(throttleRequests())
+    .get("/:name", (c) => c.text(String(order.push(c.req.param("name")))));
   const send = (name: string, remoteAddress: string, outgoing = new EventEmitter()) =>
     router.request(`/${name}`, {}, { incoming: { socket: { remoteAddress } }, outgoing });
   const abandoned = new EventEmitter();

@@ -1,6 +1,6 @@
 import type { Id } from "@vivarium/core/protocol";
 import type { Logger, Random } from "@vivarium/core/runtime";
-import { SaslServerFactory, isVerifier, MAX_TOKEN_BYTES, SaslError, type SaslServer } from "@vivarium/core/sasl";
+import { isVerifier, MAX_TOKEN_BYTES, SaslError, type SaslServer, SaslServerFactory } from "@vivarium/core/sasl";
 import { type NameMapping, type SaslLogin, type ServerConfig, saslId } from "../config/index.ts";
 
 /** Apache's server and clients hard-code this service name and host name. */

@@ -9,7 +9,7 @@ import { sessionPassword } from "@vivarium/core/protocol";
 import { SeededRandom, silentLogger, VirtualClock } from "@vivarium/core/runtime";
 import { parseConfig } from "../config/index.ts";
 import { buildAuth } from "./build-auth.ts";
-import { CredentialExpiry } from "./proof-ends.ts";
+import { CredentialExpiry } from "./credential-expiry.ts";
 
 function authWith(settings: Record<string, string> = {}) {
   const overrides = Object.entries({ dataDir: "/data", clientPort: "2181", ...settings }).map(([name, value]) => ({

@@ -249,7 +249,9 @@ test("a crash at any point leaves existing backups intact, and the next run succ
     );
     target.crash();
     target.fault = () => null;
-    for (const { backup, through } of await Promise.all((await backupsOf(target)).map((one) => findRestorePoint([one])))) {
+    for (const { backup, through } of await Promise.all(
+      (await backupsOf(target)).map((one) => findRestorePoint([one])),
+    )) {
       assert.equal((await loadBackup(backup, through)).tree.digest(), server.digests.get(through));
     }
     const next = await backUp(target, { source: disk });

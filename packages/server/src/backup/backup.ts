@@ -4,9 +4,9 @@ import type { Disk, DiskFile } from "@vivarium/core/runtime";
 import { fileChunks, readSmallFile, writeFileAtomically } from "../storage/index.ts";
 import { BackupError, DamageError } from "./backup-error.ts";
 import type { BackupKey } from "./backup-key.ts";
+import { EncryptedFile, sealed } from "./encrypted-file.ts";
 import { type Manifest, manifestText, readManifest, type StoredFile } from "./manifest.ts";
 import { FilePrefix, ReadOnlyDisk } from "./read-only-disk.ts";
-import { EncryptedFile, sealed } from "./sealed-file.ts";
 
 export const MANIFEST_FILE = "backup.json";
 

@@ -5,7 +5,7 @@ import { buffer } from "node:stream/consumers";
 import { test } from "node:test";
 import { DamageError } from "./backup-error.ts";
 import { BackupKey } from "./backup-key.ts";
-import { EncryptedFile, sealed } from "./sealed-file.ts";
+import { EncryptedFile, sealed } from "./encrypted-file.ts";
 import { newDisk } from "./testing/small-server.ts";
 
 const key = new BackupKey(Buffer.from("0123456789abcdef0123456789abcdef"), "key");

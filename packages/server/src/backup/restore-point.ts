@@ -25,7 +25,10 @@ type Candidate = Omit<ResolvedRestorePoint, "warnings">;
  * @param point default: the end of the latest backup
  * @throws BackupError if no backup holds exactly this point, if histories disagree about it, or if it was never committed
  */
-export async function findRestorePoint(backups: readonly Backup[], point?: RestorePoint): Promise<ResolvedRestorePoint> {
+export async function findRestorePoint(
+  backups: readonly Backup[],
+  point?: RestorePoint,
+): Promise<ResolvedRestorePoint> {
   const latest = latestBackup(backups);
   if (latest === undefined)
     throw new BackupError("There is no backup to restore from", "Create one first; see vivarium backup --help.");
@@ -101,12 +104,17 @@ async function digestOf({ backup, through }: Candidate): Promise<bigint> {
 }
 
 /** The newest backup of a history that holds the point. A damaged one is skipped only if another holds it. */
-async function candidateIn(history: readonly Backup[], point: RestorePoint, warnings: string[]): Promise<Candidate | null> {
+async function candidateIn(
+  history: readonly Backup[],
+  point: RestorePoint,
+  warnings: string[],
+): Promise<Candidate | null> {
   let damage: DamageError | null = null;
   for (const backup of history) {
     try {
       const through = "zxid" in point ? point.zxid : await lastAt(backup, point.timeMs);
-      if (through === null || through < backup.manifest.snapshot.wholeFrom || !(await containsZxid(backup, through))) continue;
+      if (through === null || through < backup.manifest.snapshot.wholeFrom || !(await containsZxid(backup, through)))
+        continue;
       if (damage !== null) warnings.push(`${damage.problem}. Using ${backup.path}.`);
       return { backup, through };
     } catch (error) {

@@ -181,7 +181,11 @@ async function startFullBackup(run: Run, before: Predecessor | undefined): Promi
   }
 }
 
-async function writeFullBackup(location: BackupLocation, before: Predecessor | undefined, run: Run): Promise<TakenBackup> {
+async function writeFullBackup(
+  location: BackupLocation,
+  before: Predecessor | undefined,
+  run: Run,
+): Promise<TakenBackup> {
   const { folder, origin, source, nowMs } = run;
   const empty: Manifest = {
     origin: origin.name,
@@ -216,7 +220,9 @@ async function writeFullBackup(location: BackupLocation, before: Predecessor | u
   const lastChangeMs = last?.timeMs ?? survey.lastChangeMs;
   const successor = { landmarks, end, lastChangeMs, isCurrent };
   const history =
-    before === undefined ? empty.history : ((await inheritedHistory(before, successor, run)) ?? basename(location.path));
+    before === undefined
+      ? empty.history
+      : ((await inheritedHistory(before, successor, run)) ?? basename(location.path));
   const logs = await storeLogs(backup, parts, run);
   // The earliest time at which the snapshot's state is known to have been reached.
   const latestMs = known?.timeMs ?? parts[0]?.earliestMs ?? (isCurrent ? source.requestedMs : begunMs);

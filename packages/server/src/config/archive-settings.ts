@@ -1,7 +1,7 @@
 // Settings for continuous archiving (docs/backup.md). Apache ZooKeeper has no equivalent.
 
 import { integer, retention, word } from "./kinds.ts";
-import { withDefault, optional } from "./setting.ts";
+import { optional, withDefault } from "./setting.ts";
 
 export const archiveSettings = {
   archiveFolder: optional("archive.folder", {

@@ -1,8 +1,8 @@
 // Validates the TLS settings as a group: each TLS port needs a key store, and every requested feature must be
 // supported. The `tls` module reads the files when the server starts.
 
-import type { TlsSettings } from "./built-tls.ts";
-import { locationOf, type ConfigInput } from "./readings.ts";
+import { type ConfigInput, locationOf } from "./config-input.ts";
+import type { TlsSettings } from "./tls-settings.ts";
 
 /** "TLS" is Java's name for the latest version. */
 const safeProtocols = ["TLSv1.3", "TLSv1.2", "TLS"];

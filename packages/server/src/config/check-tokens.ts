@@ -1,6 +1,6 @@
 // Validates the bearer token settings as a group: a server that accepts tokens must know their issuer and audience.
 
-import { locationOf, type ConfigInput } from "./readings.ts";
+import { type ConfigInput, locationOf } from "./config-input.ts";
 
 /**
  * Only asymmetric algorithms are allowed. A shared secret that verifies tokens can also forge them, and `none` has no

@@ -2,7 +2,7 @@
 // FileTxnLog, FileTxnSnapLog and SyncRequestProcessor.
 
 import { choice, flag, integer, list, strictFlag, text, word, yesNo } from "./kinds.ts";
-import { withDefault, optional } from "./setting.ts";
+import { optional, withDefault } from "./setting.ts";
 
 const maxKib = Math.floor(Number.MAX_SAFE_INTEGER / 1024);
 

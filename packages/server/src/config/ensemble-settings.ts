@@ -2,7 +2,7 @@
 // QuorumCnxManager.
 
 import { decimal, flag, hexadecimalZxid, integer, strictFlag, word, yesNo } from "./kinds.ts";
-import { withDefault, optional } from "./setting.ts";
+import { optional, withDefault } from "./setting.ts";
 
 // The range is validated only in an ensemble, because Apache's standalone server accepts any number.
 const ticks = integer({ unit: "ticks" });

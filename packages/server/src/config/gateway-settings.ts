@@ -1,7 +1,7 @@
 // Settings for the HTTP gateway, embedded in a server or standalone. Apache ZooKeeper has no equivalent.
 
-import { choice, host, integer, type Kind, list, ensembleLinks, port, strictFlag } from "./kinds.ts";
-import { withDefault, optional } from "./setting.ts";
+import { choice, ensembleLinks, host, integer, type Kind, list, port, strictFlag } from "./kinds.ts";
+import { optional, withDefault } from "./setting.ts";
 
 const limit = integer({ min: 1 });
 const perClientLimit = integer({ min: 0 });

@@ -1,15 +1,13 @@
 // Server configuration: the settings table, and the parser that turns zoo.cfg, the dynamic file and myid into a
 // ServerConfig.
 
-export type { TlsSettings } from "./built-tls.ts";
-export type { TokenSettings } from "./built-tokens.ts";
 export { ConfigError, type ConfigProblem, formatProblem } from "./config-error.ts";
 export { dynamicFileText, withDynamicFile, withOnlyServer } from "./dynamic-file.ts";
 export { fourLetterWords } from "./four-letter-words.ts";
 export { checkImageVariables } from "./image-variables.ts";
 export { isJdkSecurityProperty, isSecuritySetting, isServerProperty } from "./java-properties.ts";
 export { compileJavaRegex, compileJavaReplacement, JavaRegexError } from "./java-regex.ts";
-export { retention, type EnsembleLink, ensembleLinks } from "./kinds.ts";
+export { type EnsembleLink, ensembleLinks, retention } from "./kinds.ts";
 export {
   defaultConfig,
   type Override,
@@ -20,11 +18,13 @@ export {
 } from "./parse-config.ts";
 export { type NameMapping, readPrincipal, saslId } from "./principal.ts";
 export { PropertiesSyntaxError, type PropertyEntry, parseProperties } from "./properties.ts";
+export type { RateRule } from "./rate-rules.ts";
 export { configurationPage, settingsHelp } from "./reference-page.ts";
+export { isOnlyVoter, TRUNCATED_DYNAMIC_FILE } from "./resolve-membership.ts";
+export type { KerberosLogin, QuorumLogin, SaslLogin } from "./resolve-sasl.ts";
 export type { ServerConfig } from "./server-config.ts";
 export { serverNamesOf } from "./server-names.ts";
 export type { Setting, Status } from "./setting.ts";
 export { allSettings, findSetting, shownValue } from "./settings.ts";
-export { TRUNCATED_DYNAMIC_FILE, isOnlyVoter } from "./settle-membership.ts";
-export type { RateRule } from "./settle-rates.ts";
-export type { KerberosLogin, QuorumLogin, SaslLogin } from "./settle-sasl.ts";
+export type { TlsSettings } from "./tls-settings.ts";
+export type { TokenSettings } from "./token-settings.ts";

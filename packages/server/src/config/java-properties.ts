@@ -2,7 +2,7 @@
 // less secure here: each security property is either honoured, or an error.
 
 import type { ConfigProblem } from "./config-error.ts";
-import { type RawValue, type NamedValue, locationOf, type ConfigInput } from "./readings.ts";
+import { type ConfigInput, locationOf, type NamedValue, type RawValue } from "./config-input.ts";
 import { findSetting } from "./settings.ts";
 
 const PREFIX = "zookeeper.";
@@ -64,7 +64,11 @@ export function mergeSystemProperties(input: {
     if (plain === name || isInFile(name)) continue;
     if (!RELAXING.some(([setting, relaxed]) => setting.test(plain) && relaxed.test(value.value))) continue;
     const message = `Apache ZooKeeper ignores this line because of the prefix "${PREFIX}", and here it would turn off a security check`;
-    errors.push({ ...locationOf(value), message, hint: `Remove the line, or write ${plain}=${value.value} to apply it.` });
+    errors.push({
+      ...locationOf(value),
+      message,
+      hint: `Remove the line, or write ${plain}=${value.value} to apply it.`,
+    });
   }
   const forServer = systemProperties.filter(({ name }) => isServerProperty(name));
   for (const { name, value } of forServer) {

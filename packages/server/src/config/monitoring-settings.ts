@@ -1,7 +1,7 @@
 // Settings for monitoring: the pause monitor, metrics, OpenTelemetry and the admin server.
 
 import { decimal, flag, host, integer, type Kind, list, port, strictFlag, word } from "./kinds.ts";
-import { withDefault, optional } from "./setting.ts";
+import { optional, withDefault } from "./setting.ts";
 
 const milliseconds = integer({ min: 0, unit: "ms" });
 

@@ -2,7 +2,7 @@
 // Apache's NIOServerCnxnFactory, BlueThrottle, RequestThrottler and ZooKeeperServer.
 
 import { bytesOrPercentage, decimal, flag, host, integer, port, strictFlag } from "./kinds.ts";
-import { withDefault, optional } from "./setting.ts";
+import { optional, withDefault } from "./setting.ts";
 
 export const listenerSettings = {
   clientPort: optional("clientPort", {

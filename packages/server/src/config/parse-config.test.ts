@@ -312,7 +312,10 @@ test("a listen address may be an IPv6 literal, with or without brackets", () => 
     assert.equal(read(`clientPortAddress=${text}`).config.clientPortAddress, expected);
   }
   for (const text of ["", "[::1]:2181", "10.0.0.1:2181", "[zk", "[zk]"]) {
-    assert.match(parseError(`${base}clientPortAddress=${text}`).message, /Write a host name or address, without a port/);
+    assert.match(
+      parseError(`${base}clientPortAddress=${text}`).message,
+      /Write a host name or address, without a port/,
+    );
   }
 });
 

@@ -8,13 +8,13 @@
 
 import { parseNonNegativeInteger } from "@vivarium/core/protocol";
 import { ConfigError, type ConfigProblem } from "./config-error.ts";
+import { type ConfigInput, locationOf, type NamedValue, type RawValue } from "./config-input.ts";
 import { checkJdkProperties, mergeSystemProperties } from "./java-properties.ts";
 import { PropertiesSyntaxError, type PropertyEntry, parseProperties } from "./properties.ts";
-import { type RawValue, type NamedValue, locationOf, type ConfigInput } from "./readings.ts";
+import { isPlugIn, resolveConfig } from "./resolve-config.ts";
 import type { ServerConfig } from "./server-config.ts";
 import type { Setting } from "./setting.ts";
-import { type ParsedValues, settingGroups, supportedSettings, findSetting, shownValue } from "./settings.ts";
-import { isPlugIn, resolveConfig } from "./settle-config.ts";
+import { findSetting, type ParsedValues, settingGroups, shownValue, supportedSettings } from "./settings.ts";
 
 /** A setting given outside the file. */
 export interface Override {
@@ -106,7 +106,8 @@ export function parseConfig(options: ParseConfigOptions): ParsedConfig {
     if (jaas?.text.includes(`\${${name}}`)) continue;
     const isPlugInSetting = hasPlugIn && found.as === "unknown";
     if (isPlugInSetting) given.set(name, value);
-    if (!isPlugInSetting || found.nearest !== undefined) warnings.push({ ...locationOf(value), ...describeUnknownKey(found) });
+    if (!isPlugInSetting || found.nearest !== undefined)
+      warnings.push({ ...locationOf(value), ...describeUnknownKey(found) });
   }
 
   const state = { given, errors, warnings, defaults: text === undefined ? developmentDefaults : {} };
@@ -271,7 +272,11 @@ function readGiven(setting: Setting, value: RawValue, state: ParseState): unknow
   if ("problem" in parsed) {
     const example = setting.default === undefined ? "" : `, for example ${setting.name}=${setting.default}`;
     const hint = `Write ${parsed.problem}${example}.`;
-    state.errors.push({ ...locationOf(value), message: `"${shownValue(setting.name, value.value)}" cannot be used`, hint });
+    state.errors.push({
+      ...locationOf(value),
+      message: `"${shownValue(setting.name, value.value)}" cannot be used`,
+      hint,
+    });
     return readDefault(setting, state);
   }
   if (parsed.note !== undefined) {

@@ -1,7 +1,7 @@
 // Parses the rateLimit.X rules.
 
 import { pathProblem } from "@vivarium/core/protocol";
-import { locationOf, type ConfigInput } from "./readings.ts";
+import { type ConfigInput, locationOf } from "./config-input.ts";
 
 /** A rule such as `rateLimit.NAME=500 writes below /app for sasl:*`. */
 export interface RateRule {

@@ -1,7 +1,7 @@
 // Renders the settings table as docs/configuration.md and as the output of `vivarium server --help-settings`.
 
 import type { Setting } from "./setting.ts";
-import { settingsByArea, unimplementedSettings, settingPatterns, ignoredSettings } from "./settings.ts";
+import { ignoredSettings, settingPatterns, settingsByArea, unimplementedSettings } from "./settings.ts";
 
 /** Returns the contents of docs/configuration.md. */
 export function configurationPage(): string {

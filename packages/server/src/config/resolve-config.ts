@@ -3,9 +3,11 @@
 
 import { nearestName } from "@vivarium/core/base";
 import type { Member, VersionedMembership } from "@vivarium/core/protocol";
+import { checkTls } from "./check-tls.ts";
+import { checkTokens } from "./check-tokens.ts";
+import { type ConfigInput, locationOf } from "./config-input.ts";
 import { allowedWords, fourLetterWords } from "./four-letter-words.ts";
-import { locationOf, type ConfigInput } from "./readings.ts";
-import type { ServerConfig } from "./server-config.ts";
+import { readRateRules } from "./rate-rules.ts";
 import {
   checkMembership,
   checkOwnId,
@@ -13,11 +15,9 @@ import {
   readJoiner,
   readMembership,
   readNextMembership,
-} from "./settle-membership.ts";
-import { readRateRules } from "./settle-rates.ts";
-import { readJaasFile, resolveClientLogin, resolveQuorumLogin } from "./settle-sasl.ts";
-import { checkTls } from "./settle-tls.ts";
-import { checkTokens } from "./settle-tokens.ts";
+} from "./resolve-membership.ts";
+import { readJaasFile, resolveClientLogin, resolveQuorumLogin } from "./resolve-sasl.ts";
+import type { ServerConfig } from "./server-config.ts";
 
 /** Resolves dependent defaults, and appends any conflicts to `errors` and `warnings`. */
 export function resolveConfig(input: ConfigInput): ServerConfig {
@@ -81,7 +81,11 @@ function checkStandaloneDoesNotJoin({ values, given, errors }: ConfigInput): voi
   const value = given.get("joinExistingCluster");
   if (!values.joinExistingCluster || value === undefined) return;
   const hint = "Add a server.N line for each member of the cluster and for this server, or remove the setting.";
-  errors.push({ ...locationOf(value), message: "is set, but this server is standalone and has no cluster to join", hint });
+  errors.push({
+    ...locationOf(value),
+    message: "is set, but this server is standalone and has no cluster to join",
+    hint,
+  });
 }
 
 function missing(input: ConfigInput, options: { readonly key: string; readonly example: string }): void {

@@ -4,14 +4,14 @@ import {
   type Member,
   parseGroupLine,
   parseMembership,
+  parseNonNegativeInteger,
   parseServerLine,
   Role,
-  parseNonNegativeInteger,
   type VersionedMembership,
   zxidCounter,
 } from "@vivarium/core/protocol";
 import type { ConfigProblem } from "./config-error.ts";
-import { type RawValue, locationOf, type ConfigInput } from "./readings.ts";
+import { type ConfigInput, locationOf, type RawValue } from "./config-input.ts";
 
 /**
  * Parses the server.N, group.N and weight.N lines, and records an error for each invalid one. Returns undefined if any
@@ -33,7 +33,11 @@ export function readMembership({ patterned, values, errors }: ConfigInput): Vers
     } else if (name === "server.N") {
       const member = parseServerLine(id, value.value);
       if ("problem" in member) {
-        reportError(value, `"${value.value}": ${member.problem}`, `Write ${value.key}=host:2888:3888;2181, for example.`);
+        reportError(
+          value,
+          `"${value.value}": ${member.problem}`,
+          `Write ${value.key}=host:2888:3888;2181, for example.`,
+        );
       } else if (member.addresses.length > 1 && !values.multiAddressEnabled) {
         reportError(value, "has several addresses", "Write multiAddress.enabled=true as well, or keep one.");
       } else {
@@ -83,10 +87,14 @@ export function readNextMembership({ next, values, errors, warnings }: ConfigInp
  * other, and its own line in a separate file. It must be able to restart: it may be the only server that knows that its
  * removal was committed, and the others need to learn that from it.
  */
-export function readJoiner({ members }: VersionedMembership, { id, unlisted, warnings }: ConfigInput): Member | undefined {
+export function readJoiner(
+  { members }: VersionedMembership,
+  { id, unlisted, warnings }: ConfigInput,
+): Member | undefined {
   if (unlisted === undefined || members.some((member) => member.id === id)) return undefined;
   const unlistedMembership = parseMembership(unlisted.text);
-  const own = "problem" in unlistedMembership ? undefined : unlistedMembership.members.find((member) => member.id === id);
+  const own =
+    "problem" in unlistedMembership ? undefined : unlistedMembership.members.find((member) => member.id === id);
   if (own === undefined) return undefined;
   const message = "this server is not a member, and runs without a vote";
   const hint = "Add it with `vivarium member add`, or stop it if it was removed permanently.";
@@ -103,7 +111,9 @@ function isTruncated({ members, version }: VersionedMembership, { id, backup, va
   if (version === 0 || !isOnlyVoter(members, id)) return false;
   if (zxidCounter(version) > 0) return values.standaloneEnabled;
   const before = parseMembership(backup?.text ?? "");
-  return !("problem" in before) && before.members.some((member) => member.id === id) && !isOnlyVoter(before.members, id);
+  return (
+    !("problem" in before) && before.members.some((member) => member.id === id) && !isOnlyVoter(before.members, id)
+  );
 }
 
 /** The message and hint for a truncated dynamic file. */

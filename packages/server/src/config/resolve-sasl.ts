@@ -1,8 +1,8 @@
 // Derives the SASL configuration from the JAAS file: the users that this server accepts, and the credentials that it
 // presents to other servers.
 
+import { type ConfigInput, locationOf } from "./config-input.ts";
 import { type JaasModule, type JaasSection, JaasSyntaxError, parseJaas } from "./jaas-file.ts";
-import { locationOf, type ConfigInput } from "./readings.ts";
 
 /** The contents of one JAAS section. */
 export interface SaslLogin {

@@ -3,7 +3,7 @@
 
 import { flag, lowerCaseFlag, strictFlag, text, word } from "./kinds.ts";
 import { nameRules } from "./principal.ts";
-import { withDefault, optional } from "./setting.ts";
+import { optional, withDefault } from "./setting.ts";
 
 export const saslSettings = {
   jaasFile: optional("java.security.auth.login.config", {

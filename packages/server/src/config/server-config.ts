@@ -1,7 +1,7 @@
 import type { Member, VersionedMembership } from "@vivarium/core/protocol";
+import type { RateRule } from "./rate-rules.ts";
+import type { QuorumLogin, SaslLogin } from "./resolve-sasl.ts";
 import type { ParsedValues } from "./settings.ts";
-import type { RateRule } from "./settle-rates.ts";
-import type { QuorumLogin, SaslLogin } from "./settle-sasl.ts";
 
 /** Settings whose type in ServerConfig differs from the type of their parsed text. */
 type ResolvedField = "saslSuperPassword" | "dataDir" | "dataLogDir" | "fourLetterWords" | "countsNamespaces";

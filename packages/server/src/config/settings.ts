@@ -4,20 +4,20 @@
 // The rows are defined by area in the *-settings.ts files.
 
 import { nearestName, redactUrl, redactUrlsIn } from "@vivarium/core/base";
-import { archiveSettings } from "./built-archive.ts";
-import { detectorSettings } from "./built-detectors.ts";
-import { ensembleSettings } from "./built-ensemble.ts";
-import { gatewaySettings } from "./built-gateway.ts";
-import { connectionThrottleSettings, listenerSettings, requestSettings, timeSettings } from "./built-network.ts";
-import { adminSettings, metricsSettings, otlpSettings, pauseSettings } from "./built-operations.ts";
-import { quorumSaslSettings, saslSettings } from "./built-sasl.ts";
-import { accessSettings, auditSettings, storageSettings, treeSettings } from "./built-state.ts";
-import { certificateIdSettings, clientTlsSettings, peerTlsSettings, tlsPortSettings } from "./built-tls.ts";
-import { tokenSettings } from "./built-tokens.ts";
-import { trafficSettings } from "./built-traffic.ts";
-import { unimplementedEnsembleSettings } from "./later-ensemble.ts";
+import { archiveSettings } from "./archive-settings.ts";
+import { accessSettings, auditSettings, storageSettings, treeSettings } from "./data-settings.ts";
+import { ensembleSettings } from "./ensemble-settings.ts";
+import { detectorSettings } from "./failure-detector-settings.ts";
+import { gatewaySettings } from "./gateway-settings.ts";
+import { ignoredSettings } from "./ignored-settings.ts";
+import { adminSettings, metricsSettings, otlpSettings, pauseSettings } from "./monitoring-settings.ts";
+import { connectionThrottleSettings, listenerSettings, requestSettings, timeSettings } from "./network-settings.ts";
+import { quorumSaslSettings, saslSettings } from "./sasl-settings.ts";
 import type { Setting, ValuesOf } from "./setting.ts";
-import { ignoredSettings } from "./unneeded.ts";
+import { certificateIdSettings, clientTlsSettings, peerTlsSettings, tlsPortSettings } from "./tls-settings.ts";
+import { tokenSettings } from "./token-settings.ts";
+import { trafficSettings } from "./traffic-settings.ts";
+import { unimplementedEnsembleSettings } from "./unimplemented-settings.ts";
 
 /** The supported settings, by documentation section. */
 export const settingsByArea = {

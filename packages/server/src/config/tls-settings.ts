@@ -2,7 +2,7 @@
 // Apache's X509Util, ClientX509Util, QuorumX509Util and NettyServerCnxnFactory.
 
 import { choice, flag, host, integer, list, pattern, port, strictFlag, text, word } from "./kinds.ts";
-import { withDefault, optional, type ValuesOf } from "./setting.ts";
+import { optional, type ValuesOf, withDefault } from "./setting.ts";
 
 export const tlsPortSettings = {
   secureClientPort: optional("secureClientPort", {

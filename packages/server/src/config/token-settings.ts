@@ -2,7 +2,7 @@
 // no equivalent.
 
 import { integer, list, strictFlag, word } from "./kinds.ts";
-import { withDefault, optional, type ValuesOf } from "./setting.ts";
+import { optional, type ValuesOf, withDefault } from "./setting.ts";
 
 export const tokenSettings = {
   keys: optional("token.jwks", {

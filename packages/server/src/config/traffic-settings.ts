@@ -1,7 +1,7 @@
 // Settings for rate limits, path statistics and per-namespace metrics.
 
 import { decimal, flag, integer, strictFlag } from "./kinds.ts";
-import { withDefault, optional } from "./setting.ts";
+import { optional, withDefault } from "./setting.ts";
 
 /** The maximum is just below the longest delay that a timer supports. */
 const minutes = (min: number) => integer({ min, max: 35_000, unit: "minutes", scale: 60_000 });

@@ -2,14 +2,14 @@ import { Writer } from "@vivarium/core/jute";
 import { formatHostAndPort, type Id, KeeperState, SpecialXid, sessionHex, WatcherEvent } from "@vivarium/core/protocol";
 import type { Connection } from "@vivarium/core/runtime";
 import { ipId } from "../auth/index.ts";
-import { ConnectionStats } from "../metrics/connection-figures.ts";
+import { ConnectionStats } from "../metrics/connection-stats.ts";
 import type { Expiring } from "../sessions/expiry-queue.ts";
 import type { Session } from "../sessions/session.ts";
 import { bytesOfIds, type Caller, type WatchEvent, type Watcher } from "../tree/index.ts";
 import { ConnectionMemory, type ConnectionMemoryHost } from "./connection-memory.ts";
-import { ReceiveBuffer } from "./intake.ts";
-import { SendBuffer, type SendBufferHost } from "./outlet.ts";
-import { PauseReason } from "./reading.ts";
+import { PauseReason } from "./read-control.ts";
+import { ReceiveBuffer } from "./receive-buffer.ts";
+import { SendBuffer, type SendBufferHost } from "./send-buffer.ts";
 
 /** The parts of the server that a connection uses. */
 export interface ConnectionHost extends SendBufferHost, ConnectionMemoryHost {
@@ -103,7 +103,11 @@ export class ClientConnection implements Watcher, Caller, Expiring {
 
   /** Whether the server is processing this client's requests as they arrive. */
   get isReading(): boolean {
-    return !this.receiveBuffer.readControl.isPausedBy(PauseReason.limits) && this.state !== "answering" && this.state !== "closed";
+    return (
+      !this.receiveBuffer.readControl.isPausedBy(PauseReason.limits) &&
+      this.state !== "answering" &&
+      this.state !== "closed"
+    );
   }
 
   countReceived(): void {

@@ -16,13 +16,13 @@ import type { ServerStats } from "../metrics/server-stats.ts";
 import type { ListeningTime } from "../sessions/listening-clock.ts";
 import type { Watcher } from "../tree/index.ts";
 import { ClientConnection, type ConnectionHost } from "./client-connection.ts";
-import { DeferredQueue } from "./late-queue.ts";
+import { ConnectionExpiry, type IdleLimits } from "./connection-expiry.ts";
+import { DeferredQueue } from "./deferred-queue.ts";
 import { ListenerHeartbeat } from "./listener-heartbeat.ts";
-import { ParkedConnections } from "./newcomers.ts";
-import type { SendBuffer } from "./outlet.ts";
 import { OutputQueue } from "./output-queue.ts";
-import { PauseReason } from "./reading.ts";
-import { type IdleLimits, ConnectionExpiry } from "./silent-connections.ts";
+import { ParkedConnections } from "./parked-connections.ts";
+import { PauseReason } from "./read-control.ts";
+import type { SendBuffer } from "./send-buffer.ts";
 import { TurnBudget } from "./turn-budget.ts";
 
 export interface ListenerLimits extends IdleLimits {
@@ -128,7 +128,11 @@ export class ClientListener implements ConnectionHost {
     });
     this.#parked = new ParkedConnections(clock, (connection) => this.postpone(connection));
     const { tickTimeMs } = host.limits;
-    this.#heartbeat = new ListenerHeartbeat({ clock, tickTimeMs, onHeartbeat: (nowMs) => this.#keepThrottledAlive(nowMs) });
+    this.#heartbeat = new ListenerHeartbeat({
+      clock,
+      tickTimeMs,
+      onHeartbeat: (nowMs) => this.#keepThrottledAlive(nowMs),
+    });
     this.listening = this.#heartbeat.listening;
     this.#expiry = new ConnectionExpiry({ ...host, budget: this.budget, listening: this.listening });
   }
@@ -154,7 +158,16 @@ export class ClientListener implements ConnectionHost {
     const host = at.host === undefined ? {} : { host: at.host };
     const backlog = at.backlog > 0 ? { backlog: at.backlog } : {};
     const { port, keepAlive, busyPollMs, spareDescriptors, reusePort } = at;
-    const options = { port, keepAlive, busyPollMs, spareDescriptors, reusePort, zeroCopyReads: true, ...host, ...backlog };
+    const options = {
+      port,
+      keepAlive,
+      busyPollMs,
+      spareDescriptors,
+      reusePort,
+      zeroCopyReads: true,
+      ...host,
+      ...backlog,
+    };
     const onError = (error: Error) => {
       this.stats.connectionsRejected++;
       this.#host.log.warn("could not accept a connection", { error });

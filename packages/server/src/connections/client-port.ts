@@ -10,9 +10,9 @@ import {
 import type { ServerConfig } from "../config/index.ts";
 import { answerFourLetterWord } from "../four-letter-words/index.ts";
 import type { ServerStats } from "../metrics/server-stats.ts";
-import { MemoryMonitor } from "../service/memory-keeper.ts";
-import type { ServerStatus } from "../service/server-facts.ts";
-import type { ServerEnvironment } from "../service/server-ports.ts";
+import { MemoryMonitor } from "../service/memory-monitor.ts";
+import type { ServerEnvironment } from "../service/server-environment.ts";
+import type { ServerStatus } from "../service/server-status.ts";
 import type { ClientConnection } from "./client-connection.ts";
 import { ClientListener } from "./client-listener.ts";
 
@@ -47,7 +47,13 @@ export class ClientPort {
     const { clock } = environment;
     this.#options = options;
     const log = new LogThrottle({ logger, now: () => clock.monotonicMs() });
-    this.#memoryMonitor = new MemoryMonitor({ config, budget: environment.budget, gauge: environment.memory, clock, log });
+    this.#memoryMonitor = new MemoryMonitor({
+      config,
+      budget: environment.budget,
+      gauge: environment.memory,
+      clock,
+      log,
+    });
     const handshakes = (handshake: Handshake) =>
       new HandshakeStage({ handshake, limits: clientHandshakeLimits(config), clock, log, metrics: stats });
     this.#plainHandshakes = handshakes(environment.handshakes.clients);

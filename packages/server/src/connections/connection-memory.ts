@@ -1,10 +1,10 @@
 import type { MemoryAccount, MemoryBudget, MemoryConsumer } from "@vivarium/core/base";
 import type { Id } from "@vivarium/core/protocol";
 import { type Clock, type Connection, clientKeyOf } from "@vivarium/core/runtime";
-import type { ConnectionStats } from "../metrics/connection-figures.ts";
+import type { ConnectionStats } from "../metrics/connection-stats.ts";
 import type { Watcher } from "../tree/index.ts";
-import type { ReceiveBuffer } from "./intake.ts";
-import type { SendBuffer } from "./outlet.ts";
+import type { ReceiveBuffer } from "./receive-buffer.ts";
+import type { SendBuffer } from "./send-buffer.ts";
 
 /** The objects of an idle connection and its socket. */
 const CONNECTION_BYTES = 4 << 10;

@@ -1,7 +1,7 @@
 import { Fifo } from "@vivarium/core/base";
 import type { Clock } from "@vivarium/core/runtime";
 import type { ClientConnection } from "./client-connection.ts";
-import { type ReadControl, PauseReason } from "./reading.ts";
+import { PauseReason, type ReadControl } from "./read-control.ts";
 import type { TurnBudget } from "./turn-budget.ts";
 
 /** A waiting connection is paused once it has this much unprocessed input. */

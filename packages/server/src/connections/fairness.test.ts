@@ -2,7 +2,7 @@
 // clients.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { summarizePackets, create, getData, ping, type RawClient, setData } from "@vivarium/test-support";
+import { create, getData, ping, type RawClient, setData, summarizePackets } from "@vivarium/test-support";
 import { TestBed } from "../service/testing/test-bed.ts";
 
 const CLIENTS = 30;

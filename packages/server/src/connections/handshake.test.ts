@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { CreateMode, sessionPassword } from "@vivarium/core/protocol";
-import { summarizePackets, create, exists, getData } from "@vivarium/test-support";
+import { create, exists, getData, summarizePackets } from "@vivarium/test-support";
 import { TestBed } from "../service/testing/test-bed.ts";
 
 const EPHEMERAL = { mode: CreateMode.EPHEMERAL };

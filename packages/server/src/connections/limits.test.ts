@@ -4,7 +4,6 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { EventType } from "@vivarium/core/protocol";
 import {
-  summarizePackets,
   create,
   dataOf,
   exists,
@@ -14,10 +13,11 @@ import {
   type Reply,
   remove,
   setData,
+  summarizePackets,
 } from "@vivarium/test-support";
 import { type Settings, TestBed } from "../service/testing/test-bed.ts";
 import { OPEN_ACL_ID } from "../tree/index.ts";
-import { PauseReason } from "./reading.ts";
+import { PauseReason } from "./read-control.ts";
 
 const stopServer = async (bed: TestBed): Promise<void> => {
   bed.disk.syncDelayMs = 0;

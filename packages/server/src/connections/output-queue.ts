@@ -1,5 +1,5 @@
 import type { Clock, TurnClock } from "@vivarium/core/runtime";
-import type { SendBuffer } from "./outlet.ts";
+import type { SendBuffer } from "./send-buffer.ts";
 import type { TurnBudget } from "./turn-budget.ts";
 
 /** The number of connections flushed between checks of the time budget. */

@@ -4,7 +4,7 @@
  */
 import type { Clock, Timer } from "@vivarium/core/runtime";
 import type { ClientConnection } from "./client-connection.ts";
-import { PauseReason } from "./reading.ts";
+import { PauseReason } from "./read-control.ts";
 
 /** The longest wait for the next leader. A transfer usually takes a tenth of this. */
 const MAX_PARK_MS = 1000;

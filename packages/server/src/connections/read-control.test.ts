@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Connection } from "@vivarium/core/runtime";
-import { ReadControl, PauseReason } from "./reading.ts";
+import { PauseReason, ReadControl } from "./read-control.ts";
 
 test("a socket resumes when its last pause reason is cleared, in any order", () => {
   const { handshake, limits, turn } = PauseReason;

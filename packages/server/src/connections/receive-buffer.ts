@@ -1,10 +1,10 @@
 import { Fifo } from "@vivarium/core/base";
-import { FrameBuffer, BufferPool } from "@vivarium/core/jute";
+import { BufferPool, FrameBuffer } from "@vivarium/core/jute";
 import { ErrorCode } from "@vivarium/core/protocol";
 import { type Connection, freeMemory } from "@vivarium/core/runtime";
 import type { AuditedRequest } from "../auth/index.ts";
 import { PendingLoad } from "./pending-load.ts";
-import { ReadControl } from "./reading.ts";
+import { ReadControl } from "./read-control.ts";
 
 /** A request that has arrived and is not yet answered. */
 export interface PendingRequest {

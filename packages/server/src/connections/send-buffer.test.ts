@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Connection } from "@vivarium/core/runtime";
-import { ConnectionStats } from "../metrics/connection-figures.ts";
+import { ConnectionStats } from "../metrics/connection-stats.ts";
 import { ServerStats } from "../metrics/server-stats.ts";
-import { SendBuffer } from "./outlet.ts";
+import { SendBuffer } from "./send-buffer.ts";
 
 test("a buffer is reused when its socket sends it later without a drain event", () => {
   const buffers = new Set<ArrayBufferLike>();

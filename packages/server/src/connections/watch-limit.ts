@@ -1,9 +1,9 @@
 import { unreachable } from "@vivarium/core/base";
 import type { Clock, LogThrottle } from "@vivarium/core/runtime";
 import type { WatchTable } from "../tree/index.ts";
+import { BackgroundTasks } from "./background-tasks.ts";
 import type { ClientConnection } from "./client-connection.ts";
 import type { ClientListener } from "./client-listener.ts";
-import { BackgroundTasks } from "./loose-ends.ts";
 
 export interface WatchLimitOptions {
   readonly watches: WatchTable;
@@ -53,7 +53,8 @@ export class WatchLimit {
 
   #dropLargest(): void {
     const { watches, limitBytes, log } = this.#options;
-    const largest = (watches.largestWatcher() ?? unreachable("a non-empty watch table has a watcher")) as ClientConnection;
+    const largest = (watches.largestWatcher() ??
+      unreachable("a non-empty watch table has a watcher")) as ClientConnection;
     // The connection belongs to the previous term.
     if (largest.state === "closed") return this.forget(largest);
     log.warn("closed the connection with the most watches because watches exceed watchMemoryLimit", {

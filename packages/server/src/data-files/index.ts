@@ -2,6 +2,8 @@
  * Tools for a server's data files: list, verify, repair and follow logs, show a node's history, and summarize and
  * compare snapshots.
  */
+
+export { aclText, dataFields, dataText, pathText, quoted, sessionText, zxidText } from "./format.ts";
 export { LineBuffer } from "./line-buffer.ts";
 export { followLog } from "./logs/follow-log.ts";
 export { logFilesAt, versionDirectory } from "./logs/log-files.ts";
@@ -15,6 +17,5 @@ export { type LogFindings, type LogReport, verifyLogs, verifyWithoutLogs } from 
 export { compareSnapshots, type Difference } from "./snapshots/compare.ts";
 export { type NodeEntry, readEntries, type SnapshotInfo, snapshotFileAt } from "./snapshots/read-nodes.ts";
 export { type Summary, summarize } from "./snapshots/summary.ts";
-export { aclText, dataFields, dataText, pathText, quoted, sessionText, zxidText } from "./texts.ts";
 export { type DataFiles, PastTree, zxidAt } from "./tree-at.ts";
 export { DigestReplay, type Verification, verifyLogDigests, verifySnapshot } from "./verify-digests.ts";

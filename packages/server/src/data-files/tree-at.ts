@@ -15,10 +15,10 @@ import {
   StorageError,
 } from "../storage/index.ts";
 import { type DataTree, type DataTreeOptions, NONE, SnapshotLoader } from "../tree/index.ts";
+import { zxidText } from "./format.ts";
 import { LogWalk } from "./logs/log-walk.ts";
 import { readLogFile } from "./logs/read-log.ts";
-import { withKind, type NodeEntry } from "./snapshots/read-nodes.ts";
-import { zxidText } from "./texts.ts";
+import { type NodeEntry, withKind } from "./snapshots/read-nodes.ts";
 
 export interface DataFiles {
   readonly disk: Disk;

@@ -16,8 +16,8 @@ import {
   StorageError,
 } from "../storage/index.ts";
 import { DataTree, type DataTreeOptions, ReplayMismatches, SnapshotLoader } from "../tree/index.ts";
+import { zxidText } from "./format.ts";
 import { isBadContent } from "./snapshots/read-nodes.ts";
-import { zxidText } from "./texts.ts";
 import type { DataFiles } from "./tree-at.ts";
 
 /** The result of a check. `detail` is a sentence without its full stop. */
@@ -170,7 +170,12 @@ async function load({ disk }: DataFiles, snapshot: SnapshotFile, replay: DigestR
   }
 }
 
-async function replayLog(files: DataFiles, tree: DataTree, replay: DigestReplay, shouldContinue: () => boolean): Promise<void> {
+async function replayLog(
+  files: DataFiles,
+  tree: DataTree,
+  replay: DigestReplay,
+  shouldContinue: () => boolean,
+): Promise<void> {
   const { disk, logs } = files;
   await readTxnLog({
     disk,

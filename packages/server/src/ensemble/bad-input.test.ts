@@ -9,7 +9,7 @@ import { makeZxid, QuorumPacketType, quorumPacket } from "@vivarium/core/protoco
 import type { Connection } from "@vivarium/core/runtime";
 import { create } from "@vivarium/test-support";
 import { Ensemble } from "./testing/ensemble.ts";
-import { FakeLearner } from "./testing/impostor.ts";
+import { FakeLearner } from "./testing/fake-learner.ts";
 import { ELECTION_PORT, Member, QUORUM_PORT } from "./testing/member.ts";
 
 const UNKNOWN_HOST = "10.0.7.7";

@@ -75,7 +75,13 @@ const forks = [
   { how: "is ahead of the leader", forkWrites: 50, clusterWrites: 10, newEpoch: false, settings: {} },
   { how: "would get a DIFF", forkWrites: 10, clusterWrites: 50, newEpoch: false, settings: {} },
   { how: "would get a TRUNC", forkWrites: 50, clusterWrites: 10, newEpoch: true, settings: {} },
-  { how: "would get a SNAP", forkWrites: 10, clusterWrites: 600, newEpoch: false, settings: { snapshotSizeFactor: -1 } },
+  {
+    how: "would get a SNAP",
+    forkWrites: 10,
+    clusterWrites: 600,
+    newEpoch: false,
+    settings: { snapshotSizeFactor: -1 },
+  },
 ];
 
 for (const { how, forkWrites, clusterWrites, newEpoch, settings } of forks) {
@@ -301,7 +307,12 @@ async function runStandalone(ensemble: Ensemble, member: Member, path: string) {
   const { clock } = ensemble;
   const settings = { dataDir: "/data", clientPort: "2181", clientPortAddress: member.host, preAllocSize: "0" };
   const { config } = parseConfig({ overrides: Object.entries(settings).map(([name, value]) => ({ name, value })) });
-  const environment = { clock, disk: member.disk, network: ensemble.network.host(member.host), random: new SeededRandom(9) };
+  const environment = {
+    clock,
+    disk: member.disk,
+    network: ensemble.network.host(member.host),
+    random: new SeededRandom(9),
+  };
   const server = await clock.runUntil(startServer({ config, logger: collectLogs().logger, environment }));
   const client = await ensemble.client(member);
   assert.equal(await client.outcome(create(path)), "OK");

@@ -1,6 +1,6 @@
 import { unreachable } from "@vivarium/core/base";
 import { CONFIG_PATH, parseMembership } from "@vivarium/core/protocol";
-import { ConfigError, TRUNCATED_DYNAMIC_FILE, isOnlyVoter, type ServerConfig } from "../config/index.ts";
+import { ConfigError, isOnlyVoter, type ServerConfig, TRUNCATED_DYNAMIC_FILE } from "../config/index.ts";
 import type { DataTree } from "../tree/index.ts";
 import { Membership } from "../zab/index.ts";
 

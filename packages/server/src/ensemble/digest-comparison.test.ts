@@ -79,7 +79,10 @@ for (const [about, options, pick] of victims) {
     await ensemble.run(5 * INTERVAL_MS);
     assert.deepEqual(states(ensemble), expected);
     assert.equal(victim.peer.status().server, null, "the quarantined member does not serve read-only clients either");
-    assert.match(await ensemble.fourLetterWord(victim, "srvr"), /not currently serving requests\nReason: it is quarantined/);
+    assert.match(
+      await ensemble.fourLetterWord(victim, "srvr"),
+      /not currently serving requests\nReason: it is quarantined/,
+    );
     await assert.rejects(ensemble.clock.runUntil(victim.peer.database.storage.purge()), /a digest alarm is open/);
     await victim.stop();
   });

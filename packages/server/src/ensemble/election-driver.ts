@@ -60,7 +60,16 @@ export class ElectionDriver {
   #foreignLeader: string | undefined;
   readonly #oracle: OracleFile | null;
 
-  constructor({ config, environment, handshakes, logger, settings, membership, voter, elected }: ElectionDriverOptions) {
+  constructor({
+    config,
+    environment,
+    handshakes,
+    logger,
+    settings,
+    membership,
+    voter,
+    elected,
+  }: ElectionDriverOptions) {
     this.#elected = elected;
     this.#membership = membership;
     this.#voter = voter;

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { InvariantError } from "@vivarium/core/base";
 import { CreateMode } from "@vivarium/core/protocol";
 import type { RawClient } from "@vivarium/test-support";
-import { create, trackStop, exists, setData } from "@vivarium/test-support";
+import { create, exists, setData, trackStop } from "@vivarium/test-support";
 import { Ensemble } from "./testing/ensemble.ts";
 import type { Member } from "./testing/member.ts";
 

@@ -10,7 +10,9 @@ test("a member confirms the latest committed zxid only while it can reach its le
   const [connected, partitioned] = followers as [Member, Member];
   ensemble.isolate(partitioned);
   await ensemble.client(leader);
-  const servers = [leader, connected, partitioned].map(({ peer }) => peer.status().server ?? assert.fail("not serving"));
+  const servers = [leader, connected, partitioned].map(
+    ({ peer }) => peer.status().server ?? assert.fail("not serving"),
+  );
   const latest = servers[0]?.lastProcessedZxid;
   let answers: (number | null)[] = [];
   void Promise.all(servers.map((server) => server.latestCommitted())).then((all) => {

@@ -13,7 +13,7 @@ import {
   type DigestComparisonOutput,
   type Link,
 } from "../zab/index.ts";
-import { DigestParticipant } from "./digest-witness.ts";
+import { DigestParticipant } from "./digest-participant.ts";
 import { MachineDriver } from "./machine-driver.ts";
 import type { PeerContext } from "./peer-context.ts";
 

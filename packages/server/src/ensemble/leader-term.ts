@@ -16,17 +16,24 @@ import {
 } from "@vivarium/core/protocol";
 import type { QuorumListener } from "../quorum-transport/index.ts";
 import type { LeaderMetrics, ObserverLink, Session, ZooKeeperServer } from "../service/index.ts";
-import { crc32, ContainerReaper, LeaderPath, leaderSessionCheck, SessionExpiry, SessionTracker } from "../service/index.ts";
+import {
+  ContainerReaper,
+  crc32,
+  LeaderPath,
+  leaderSessionCheck,
+  SessionExpiry,
+  SessionTracker,
+} from "../service/index.ts";
 import type { WriteRequest } from "../tree/index.ts";
-import { Leader, type LeaderInput, type LeaderOutput, type Link, applyReconfig } from "../zab/index.ts";
+import { applyReconfig, Leader, type LeaderInput, type LeaderOutput, type Link } from "../zab/index.ts";
 import { type Forwarded, ForwardedQueue } from "./forwarded-queue.ts";
+import { HeartbeatSchedule } from "./heartbeat-schedule.ts";
 import { LeaderDigests } from "./leader-digests.ts";
 import { LeaderFlow } from "./leader-flow.ts";
 import { LearnerStreams, withCopiedPacket } from "./learner-streams.ts";
-import { HeartbeatSchedule } from "./life-signs.ts";
 import { MachineDriver } from "./machine-driver.ts";
 import { machineOptions, storeEpoch } from "./machine-epochs.ts";
-import { proposedMembership } from "./membership-keeper.ts";
+import { proposedMembership } from "./membership-applier.ts";
 import type { PeerContext, Term } from "./peer-context.ts";
 import { ProposalSizes, ProposalTimes } from "./proposal-metrics.ts";
 import { releaseWatermark } from "./release-watermark.ts";
@@ -329,7 +336,9 @@ export class LeaderTerm implements Term {
     this.#path = new LeaderPath(server, {
       crc32,
       sessions,
-      ...(local === null ? {} : { checkSession: leaderSessionCheck({ local, global: sessions, serverId: this.leaderId }) }),
+      ...(local === null
+        ? {}
+        : { checkSession: leaderSessionCheck({ local, global: sessions, serverId: this.leaderId }) }),
       replication: {
         nextZxid: () => ++this.#zxid,
         released: () => releaseWatermark(this.#peer),
@@ -343,7 +352,10 @@ export class LeaderTerm implements Term {
     this.#forwarded = new ForwardedQueue({
       clock: server.clock,
       slice: new TurnSlice(server.clock, server.listener.turn),
-      limitBytes: Math.min(QUEUE_LIMIT_FACTOR * server.config.globalOutstandingBytes, this.#peer.limits.outstandingBytes),
+      limitBytes: Math.min(
+        QUEUE_LIMIT_FACTOR * server.config.globalOutstandingBytes,
+        this.#peer.limits.outstandingBytes,
+      ),
       handle: (forwarded) => this.#handleLearnerMessage(forwarded),
       isConnected: ({ link }) => this.#streams.get(link)?.closeReason === null,
       endOfTurn: () => server.endOfTurn(),

@@ -1,5 +1,5 @@
 import { DigestMessage, DigestMessageKind, digestPacket, packetData, type QuorumPacket } from "@vivarium/core/protocol";
-import { DigestParticipant } from "./digest-witness.ts";
+import { DigestParticipant } from "./digest-participant.ts";
 import type { PeerContext } from "./peer-context.ts";
 
 export interface LearnerDigestsOptions {

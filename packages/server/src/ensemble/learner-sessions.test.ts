@@ -4,7 +4,10 @@ import { SessionIds } from "../service/index.ts";
 import { LearnerSessions } from "./learner-sessions.ts";
 
 test("a session is reported in every ping response until the leader has responded to its revalidation", () => {
-  const sessions = new LearnerSessions({ ids: new SessionIds({ first: 1n, isTaken: () => false }), sendRevalidate() {} });
+  const sessions = new LearnerSessions({
+    ids: new SessionIds({ first: 1n, isTaken: () => false }),
+    sendRevalidate() {},
+  });
   sessions.resume({ id: 7n, timeoutMs: 4000, nowMs: 0 }, () => {});
   const reported = [{ sessionId: 7n, timeOut: 4000 }];
   assert.deepEqual([sessions.takeTouches(), sessions.takeTouches()], [reported, reported]);

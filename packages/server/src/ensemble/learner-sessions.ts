@@ -27,7 +27,10 @@ export class LearnerSessions implements SessionPolicy {
   /** The sessions touched since the last ping response, with their timeouts. */
   readonly #touches = new Map<bigint, number>();
   /** The callbacks that wait for a REVALIDATE response, per session and in request order. */
-  readonly #pendingRevalidations = new Map<bigint, { readonly timeoutMs: number; readonly callbacks: RevalidationCallback[] }>();
+  readonly #pendingRevalidations = new Map<
+    bigint,
+    { readonly timeoutMs: number; readonly callbacks: RevalidationCallback[] }
+  >();
 
   constructor(options: LearnerSessionsOptions) {
     this.#options = options;

@@ -33,15 +33,15 @@ import {
   type Vote,
 } from "../zab/index.ts";
 import { assertDurableBeforeSent } from "./durable-before-sent.ts";
+import { HeartbeatSchedule } from "./heartbeat-schedule.ts";
 import { Lag } from "./lag.ts";
 import { LearnerDigests } from "./learner-digests.ts";
 import { LearnerFlow } from "./learner-flow.ts";
 import { type Forwarding, LearnerPath } from "./learner-path.ts";
 import { LearnerSessions } from "./learner-sessions.ts";
-import { HeartbeatSchedule } from "./life-signs.ts";
 import { MachineDriver } from "./machine-driver.ts";
 import { machineOptions, storeEpoch } from "./machine-epochs.ts";
-import { proposedMembership } from "./membership-keeper.ts";
+import { proposedMembership } from "./membership-applier.ts";
 import { ObserverPort } from "./observer-port.ts";
 import type { PeerContext, Term } from "./peer-context.ts";
 import { NOTHING_RELEASED, releaseWatermark } from "./release-watermark.ts";

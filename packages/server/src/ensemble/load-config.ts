@@ -60,7 +60,11 @@ export async function loadConfig(options: LoadConfigOptions): Promise<ParsedConf
     const text = dynamic === undefined ? undefined : await readOptional(disk, `${file}.${ending}`);
     return text === undefined ? undefined : { file: `${file}.${ending}`, text };
   };
-  const [next, backup, unlisted] = [await readSibling("dynamic.next"), await readSibling("bak"), await readSibling("unlisted")];
+  const [next, backup, unlisted] = [
+    await readSibling("dynamic.next"),
+    await readSibling("bak"),
+    await readSibling("unlisted"),
+  ];
   const idFile = named.dataDir && join(named.dataDir, "myid");
   const assumed = options.assumesId ? /^\s*server\.(\d+)/m.exec(dynamic?.text ?? text ?? "")?.[1] : undefined;
   const myid = idFile === undefined ? undefined : { file: idFile, text: (await readOptional(disk, idFile)) ?? assumed };

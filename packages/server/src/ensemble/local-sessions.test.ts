@@ -3,7 +3,6 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { CreateMode, OpCode } from "@vivarium/core/protocol";
 import {
-  summarizePackets,
   closeSession,
   create,
   createBody,
@@ -14,6 +13,7 @@ import {
   type RawClient,
   remove,
   setData,
+  summarizePackets,
   sync,
 } from "@vivarium/test-support";
 import { Ensemble } from "./testing/ensemble.ts";

@@ -111,7 +111,12 @@ export class MemberIdentity {
   storeClusterId(leaderClusterId: ClusterId, epoch: number): Promise<void> {
     const own = this.#stored?.id === leaderClusterId.id ? this.clusterId : null;
     const isConfirmed = leaderClusterId.isConfirmed || (own?.isConfirmed ?? false);
-    const stored = { id: leaderClusterId.id, isConfirmed, origin: leaderClusterId.origin ?? own?.origin ?? null, epoch };
+    const stored = {
+      id: leaderClusterId.id,
+      isConfirmed,
+      origin: leaderClusterId.origin ?? own?.origin ?? null,
+      epoch,
+    };
     this.#stored = stored;
     return this.#write(() => writeClusterId(this.#options.environment.disk, this.#directory, stored));
   }
@@ -212,7 +217,9 @@ export class MemberIdentity {
     if (this.#refusal !== null || lastZxid <= 0) return;
     const refusal = { lastZxid, currentEpoch, reason };
     this.#refusal = refusal;
-    this.#writeOrFail("the refusal record", () => writeRefusal(this.#options.environment.disk, this.#directory, refusal));
+    this.#writeOrFail("the refusal record", () =>
+      writeRefusal(this.#options.environment.disk, this.#directory, refusal),
+    );
   }
 
   #liftRefusal(): void {

@@ -381,7 +381,10 @@ export class MemberRepair {
   #remind(): void {
     const { logger } = this.#options;
     if (this.#conflict !== null) {
-      return logger.error(`cannot repair: this server ${this.#conflict}. See docs/repair.md`, this.#quarantineLogFields);
+      return logger.error(
+        `cannot repair: this server ${this.#conflict}. See docs/repair.md`,
+        this.#quarantineLogFields,
+      );
     }
     if (this.#marker?.cause === "join") {
       return logger.warn(

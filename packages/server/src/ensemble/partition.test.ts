@@ -21,7 +21,10 @@ test("a leader without its followers steps down, and the others elect another", 
   assert.equal(await (await ensemble.client(ensemble.leader)).outcome(create("/n")), "OK");
   await ensemble.run(10_000);
   assert.equal(old.role, null, "a minority does not serve");
-  assert.equal(await ensemble.fourLetterWord(old, "srvr"), "This ZooKeeper instance is not currently serving requests\n");
+  assert.equal(
+    await ensemble.fourLetterWord(old, "srvr"),
+    "This ZooKeeper instance is not currently serving requests\n",
+  );
   assert.equal(await ensemble.fourLetterWord(old, "isro"), "null");
   ensemble.heal();
   await ensemble.assertConverged();

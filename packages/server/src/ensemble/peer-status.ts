@@ -1,6 +1,6 @@
 /** The state from which a member's status is built, whether it is electing a leader, syncing or serving. */
 import type { ServerConfig } from "../config/index.ts";
-import type { Database, ServerStatus, ServerStats, ZooKeeperServer } from "../service/index.ts";
+import type { Database, ServerStats, ServerStatus, ZooKeeperServer } from "../service/index.ts";
 import type { Membership } from "../zab/index.ts";
 import type { EnsembleSettings } from "./ensemble-settings.ts";
 import type { MemberIdentity } from "./member-identity.ts";

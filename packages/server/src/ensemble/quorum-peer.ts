@@ -1,4 +1,4 @@
-import { unreachable, invariant, isProgrammingError, type MemoryAccount } from "@vivarium/core/base";
+import { invariant, isProgrammingError, type MemoryAccount, unreachable } from "@vivarium/core/base";
 import { Role, ServerState } from "@vivarium/core/protocol";
 import { type Logger, LogThrottle } from "@vivarium/core/runtime";
 import { buildAuth, NO_AUDIT, openAudit } from "../auth/index.ts";
@@ -8,18 +8,19 @@ import {
   type Address,
   ClientPort,
   Database,
-  Termination,
   type RunningServer,
-  type ServerStatus,
   type ServerEnvironment,
   ServerStats,
+  type ServerStatus,
   SessionSecret,
   supervised,
   supervisedEnvironment,
+  Termination,
   type ZooKeeperServer,
 } from "../service/index.ts";
 import { CommittedLog, type LogEntry, type Membership, type Vote } from "../zab/index.ts";
 import { checkAgainstData } from "./configured-membership.ts";
+import { ElectionBackoff } from "./election-backoff.ts";
 import { ElectionDriver } from "./election-driver.ts";
 import type { EnsembleSettings } from "./ensemble-settings.ts";
 import { ForwardedCxids } from "./forwarded-cxids.ts";
@@ -27,20 +28,19 @@ import { HistoryMarks } from "./history-marks.ts";
 import { LeaderTerm } from "./leader-term.ts";
 import { LearnerConnections } from "./learner-connections.ts";
 import { LearnerTerm } from "./learner-term.ts";
-import { readLogForLearner, loadCommittedLog } from "./log-window.ts";
+import { loadCommittedLog, readLogForLearner } from "./log-window.ts";
 import { MemberIdentity } from "./member-identity.ts";
 import { MemberRepair } from "./member-repair.ts";
+import { MembershipApplier } from "./membership-applier.ts";
 import { membershipFiles } from "./membership-files.ts";
-import { MembershipApplier } from "./membership-keeper.ts";
 import { ObserverMasters } from "./observer-masters.ts";
 import type { EndOfTerm, PeerContext, Term } from "./peer-context.ts";
-import { peerStatus } from "./peer-facts.ts";
 import { PeerHandshakes } from "./peer-handshakes.ts";
+import { peerStatus } from "./peer-status.ts";
 import { ReadOnlyService } from "./read-only-service.ts";
 import { type ReplicationLimits, replicationLimits } from "./replication-limits.ts";
 import { ServerFactory } from "./server-factory.ts";
 import { watchHandover } from "./term-guards.ts";
-import { ElectionBackoff } from "./term-pauses.ts";
 import { UnappliedTail } from "./unapplied-tail.ts";
 
 export interface QuorumPeerOptions {
@@ -470,7 +470,9 @@ export class QuorumPeer implements RunningServer {
       .then(() => {
         if (this.#stopping === null) this.#lookForLeader(successor);
       })
-      .catch((error: Error) => this.#termination.fail("cannot drain the transaction log at the end of the term", error));
+      .catch((error: Error) =>
+        this.#termination.fail("cannot drain the transaction log at the end of the term", error),
+      );
   }
 
   /** Ends the term, and brings the tree and the log to the same zxid. */
@@ -488,7 +490,8 @@ export class QuorumPeer implements RunningServer {
     if (repairedInEpoch !== undefined) await this.#repair.finish(repairedInEpoch);
     if (this.#repair.isActive) this.#hasNoTrustedData = true;
     else if (database.tree.lastProcessedZxid > 0 || repairedInEpoch !== undefined) this.#hasNoTrustedData = false;
-    if (this.#hasNoTrustedData || this.#committedLog.last !== database.tree.lastProcessedZxid) await this.#loadCommittedLog();
+    if (this.#hasNoTrustedData || this.#committedLog.last !== database.tree.lastProcessedZxid)
+      await this.#loadCommittedLog();
     if (this.#stopping === null) await this.#backoff.wait();
   }
 

@@ -56,22 +56,25 @@ async function openPort(t: TestContext, port: keyof typeof firstBytes, settings:
   const log = new LogThrottle({ logger, now: () => 0 });
   const handshakes = new PeerHandshakes({ config, environment: { ...environment, handshakes: tls }, membership, log });
   let report: (outcome: string) => void = () => {};
-  const listener = await environment.network.listen({ host: "127.0.0.1", port: 0, zeroCopyReads: true }, (connection) => {
-    const destroy = connection.destroy.bind(connection);
-    const reportOutcome = report;
-    connection.destroy = (reason) => {
-      reportOutcome(`refused: ${reason?.message}`);
-      destroy(reason);
-    };
-    handshakes[port].accept(connection, () => {
-      const received: number[] = [];
-      connection.onData = (chunk) => void received.push(...chunk);
-      connection.onEnd = () => {
-        reportOutcome(`accepted ${Buffer.from(received).toString("hex")}`);
-        connection.end();
+  const listener = await environment.network.listen(
+    { host: "127.0.0.1", port: 0, zeroCopyReads: true },
+    (connection) => {
+      const destroy = connection.destroy.bind(connection);
+      const reportOutcome = report;
+      connection.destroy = (reason) => {
+        reportOutcome(`refused: ${reason?.message}`);
+        destroy(reason);
       };
-    });
-  });
+      handshakes[port].accept(connection, () => {
+        const received: number[] = [];
+        connection.onData = (chunk) => void received.push(...chunk);
+        connection.onEnd = () => {
+          reportOutcome(`accepted ${Buffer.from(received).toString("hex")}`);
+          connection.end();
+        };
+      });
+    },
+  );
   t.after(async () => {
     handshakes.close();
     tls.close();

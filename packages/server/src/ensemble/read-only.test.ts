@@ -3,7 +3,6 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { CreateMode, OpCode } from "@vivarium/core/protocol";
 import {
-  summarizePackets,
   closeSession,
   create,
   createBody,
@@ -14,6 +13,7 @@ import {
   ping,
   remove,
   setData,
+  summarizePackets,
   sync,
 } from "@vivarium/test-support";
 import { Ensemble } from "./testing/ensemble.ts";
@@ -144,7 +144,11 @@ test("a member that starts without a quorum serves its data on disk to read-only
   remaining.wipe();
   await remaining.start();
   await ensemble.run(2500);
-  assert.equal(await ensemble.fourLetterWord(remaining, "isro"), "null", "a member without data does not enter read-only mode");
+  assert.equal(
+    await ensemble.fourLetterWord(remaining, "isro"),
+    "null",
+    "a member without data does not enter read-only mode",
+  );
   await ensemble.end();
 });
 

@@ -7,7 +7,6 @@ import { test } from "node:test";
 import { CreateMode, errorName, OpCode, type Txn, type TxnBody, type Zxid } from "@vivarium/core/protocol";
 import { SeededRandom } from "@vivarium/core/runtime";
 import {
-  summarizePackets,
   closeSession,
   create,
   createBody,
@@ -18,6 +17,7 @@ import {
   type Request,
   remove,
   setData,
+  summarizePackets,
 } from "@vivarium/test-support";
 import { Ensemble } from "./testing/ensemble.ts";
 import type { Member } from "./testing/member.ts";
@@ -112,7 +112,11 @@ function checkReplies({ client, sent, member }: SessionConnection, txns: Readonl
     );
     const outcome = errorName(reply.err);
     if (outcome !== "OK") assert.ok(testRequest.refusals.includes(outcome), `${outcome} from server ${member.id}`);
-    else assert.ok(testRequest.isDoneBy(body, reply), `server ${member.id} replied with the transaction of another request`);
+    else
+      assert.ok(
+        testRequest.isDoneBy(body, reply),
+        `server ${member.id} replied with the transaction of another request`,
+      );
   }
   return replies.length;
 }
@@ -132,7 +136,8 @@ test("each reply matches its request, however one session's requests interleave 
     const connections: SessionConnection[] = [{ member: ensemble.leader, client: firstClient, sent: [] }];
     firstClient.take();
     for (const member of ensemble.members) {
-      if (member !== ensemble.leader) connections.push({ member, client: await ensemble.client(member, session), sent: [] });
+      if (member !== ensemble.leader)
+        connections.push({ member, client: await ensemble.client(member, session), sent: [] });
     }
     for (let i = 0; i < 120; i++) {
       const connection = connections[random.int(connections.length)] as SessionConnection;

@@ -8,7 +8,7 @@ import { CreateMode } from "@vivarium/core/protocol";
 import { SeededRandom } from "@vivarium/core/runtime";
 import { create, dataOf, getData, type Reply, setData, sync } from "@vivarium/test-support";
 import { Ensemble } from "./testing/ensemble.ts";
-import { FakeLearner } from "./testing/impostor.ts";
+import { FakeLearner } from "./testing/fake-learner.ts";
 import { type Member, QUORUM_PORT } from "./testing/member.ts";
 
 const SLOW_SYNC_MS = 30;

@@ -7,7 +7,6 @@ import { test } from "node:test";
 import { CREATOR_ALL_ACL, CreateMode, OpCode } from "@vivarium/core/protocol";
 import {
   auth,
-  summarizePackets,
   closeSession,
   create,
   createBody,
@@ -21,6 +20,7 @@ import {
   remove,
   requestFrame,
   setData,
+  summarizePackets,
   sync,
 } from "@vivarium/test-support";
 import { Ensemble } from "./testing/ensemble.ts";
@@ -87,7 +87,10 @@ for (const role of ["leader", "follower"]) {
       old.take();
       old.sendBatch(write, getData("/n"), ping, sync("/"), exists("/n"));
       await ensemble.settle();
-      assert.deepEqual({ replies: summarizePackets(old.take()), isClosed: old.isClosed }, { replies: [], isClosed: true });
+      assert.deepEqual(
+        { replies: summarizePackets(old.take()), isClosed: old.isClosed },
+        { replies: [], isClosed: true },
+      );
       await ensemble.assertConverged();
       await ensemble.end();
     });
@@ -118,11 +121,7 @@ test("idle sessions expire and active sessions stay valid, on a server in any ro
     assert.equal(await active.outcome(exists(`/lively${member.id}`)), "OK");
     assert.ok(idle.isClosed);
     const again = await ensemble.connect(follower(ensemble));
-    assert.equal(
-      (await again.hello(idle.session))?.timeOut,
-      0,
-      "the client is informed that its session has expired",
-    );
+    assert.equal((await again.hello(idle.session))?.timeOut, 0, "the client is informed that its session has expired");
     assert.equal(await active.outcome(closeSession), "OK");
   }
   await ensemble.assertConverged();

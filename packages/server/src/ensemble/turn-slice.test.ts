@@ -4,7 +4,7 @@
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { summarizePackets, create, dataOf, getData, ping } from "@vivarium/test-support";
+import { create, dataOf, getData, ping, summarizePackets } from "@vivarium/test-support";
 import { Ensemble } from "./testing/ensemble.ts";
 import type { Member } from "./testing/member.ts";
 

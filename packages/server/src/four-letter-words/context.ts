@@ -1,5 +1,5 @@
 import type { ClientConnection } from "../connections/client-connection.ts";
-import type { ServerStatus } from "../service/server-facts.ts";
+import type { ServerStatus } from "../service/server-status.ts";
 
 /** The server state available to four-letter words. */
 export interface FourLetterWordContext extends ServerStatus {

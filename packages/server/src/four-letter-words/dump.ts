@@ -5,7 +5,7 @@ import { sessionHex } from "@vivarium/core/protocol";
 import type { Clock } from "@vivarium/core/runtime";
 import type { ClientConnection } from "../connections/client-connection.ts";
 import type { Session } from "../sessions/session.ts";
-import type { FourLetterWordContext } from "./word-context.ts";
+import type { FourLetterWordContext } from "./context.ts";
 
 export function* dump({ server }: FourLetterWordContext): Generator<string, void, void> {
   if (server === null) return;

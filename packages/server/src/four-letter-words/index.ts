@@ -8,14 +8,14 @@
 import type { Clock } from "@vivarium/core/runtime";
 import type { ClientConnection } from "../connections/client-connection.ts";
 import { requiredSchemes } from "../service/required-authentication.ts";
+import type { FourLetterWordContext } from "./context.ts";
 import { dump } from "./dump.ts";
 import { environment } from "./environment.ts";
 import { monitor } from "./monitor.ts";
 import { configuration, connections, serverStatus } from "./status.ts";
 import { watchesByPath, watchesBySession, watchSummary } from "./watches.ts";
-import type { FourLetterWordContext } from "./word-context.ts";
 
-export type { FourLetterWordContext } from "./word-context.ts";
+export type { FourLetterWordContext } from "./context.ts";
 
 /** Apache ZooKeeper's trace mask. It is stored so that clients can read back what they set, but has no effect. */
 export const trace: { mask: bigint } = { mask: 0x132n };
@@ -77,7 +77,11 @@ function wordNumber(name: string): number {
  * Executes the four-letter word encoded in `number`, and closes the connection.
  * @returns false if `number` is not a four-letter word, in which case it is the length of a ConnectRequest
  */
-export function answerFourLetterWord(context: FourLetterWordContext, connection: ClientConnection, number: number): boolean {
+export function answerFourLetterWord(
+  context: FourLetterWordContext,
+  connection: ClientConnection,
+  number: number,
+): boolean {
   if (number === TELNET_CLOSE) {
     connection.close("telnet");
     return true;
@@ -114,7 +118,12 @@ function refusalOf({ allowed, config, requester }: FourLetterWordContext, name: 
 }
 
 /** Sends one turn's worth of a long response, and the rest in later turns as fast as the client reads it. */
-function streamResponse(connection: ClientConnection, name: string, chunks: Generator<string, void, void>, clock: Clock): void {
+function streamResponse(
+  connection: ClientConnection,
+  name: string,
+  chunks: Generator<string, void, void>,
+  clock: Clock,
+): void {
   let text = "";
   while (text.length < TURN_CHARACTERS) {
     const chunk = chunks.next();

@@ -1,11 +1,11 @@
 import { escapeControls } from "@vivarium/core/base";
-import { collectMetrics } from "../metrics/all-figures.ts";
-import type { Metric } from "../metrics/figure.ts";
+import { collectMetrics } from "../metrics/all-metrics.ts";
+import type { Metric } from "../metrics/metric.ts";
 import type { Distribution } from "../metrics/summary.ts";
-import type { ServerStatus } from "../service/server-facts.ts";
+import type { ServerStatus } from "../service/server-status.ts";
 import { FULL_VERSION } from "../service/version.ts";
-import { formatDouble, toLong } from "./figures.ts";
-import type { FourLetterWordContext } from "./word-context.ts";
+import type { FourLetterWordContext } from "./context.ts";
+import { formatDouble, toLong } from "./java-numbers.ts";
 
 /** One line of output: a metric, or one statistic of a summary. */
 export interface MonitorLine {
@@ -77,5 +77,8 @@ function summaryLines(name: string, value: Distribution, isDetailed: boolean): M
     long(`sum_${name}`, value.total),
   ];
   if (!isDetailed) return lines;
-  return [...lines, ...Object.entries(PERCENTILES).map(([part, share]) => long(`${part}_${name}`, value.quantile(share)))];
+  return [
+    ...lines,
+    ...Object.entries(PERCENTILES).map(([part, share]) => long(`${part}_${name}`, value.quantile(share))),
+  ];
 }

@@ -1,10 +1,10 @@
 /** The `srvr`, `stat`, `cons` and `conf` commands. */
 import { Role, sessionHex, zxidHex } from "@vivarium/core/protocol";
 import type { ClientConnection } from "../connections/client-connection.ts";
-import type { EnsembleStatus } from "../metrics/ensemble-facts.ts";
+import type { EnsembleStatus } from "../metrics/ensemble-status.ts";
 import { FULL_VERSION } from "../service/version.ts";
-import { formatDouble, toLong } from "./figures.ts";
-import type { FourLetterWordContext } from "./word-context.ts";
+import type { FourLetterWordContext } from "./context.ts";
+import { formatDouble, toLong } from "./java-numbers.ts";
 
 /** The `electionAlg` number of the only election algorithm that Apache ZooKeeper still supports. */
 const FAST_LEADER_ELECTION = 3;

@@ -4,7 +4,7 @@ import { escapeControls } from "@vivarium/core/base";
 import { sessionHex } from "@vivarium/core/protocol";
 import { ClientConnection } from "../connections/client-connection.ts";
 import type { Watcher } from "../tree/index.ts";
-import type { FourLetterWordContext } from "./word-context.ts";
+import type { FourLetterWordContext } from "./context.ts";
 
 export function watchSummary({ server }: FourLetterWordContext): string {
   if (server === null) return "";

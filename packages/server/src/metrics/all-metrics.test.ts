@@ -3,9 +3,9 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
-import { metricDefinitions } from "./all-figures.ts";
+import { metricDefinitions } from "./all-metrics.ts";
 import { metricsPage } from "./metrics-page.ts";
-import { unsupportedMetrics } from "./not-here.ts";
+import { unsupportedMetrics } from "./unsupported-metrics.ts";
 
 const at = (path: string) => new URL(`../../${path}`, import.meta.url);
 

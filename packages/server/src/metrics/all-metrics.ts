@@ -3,14 +3,14 @@
 import type { SessionPasswordStatus } from "../auth/index.ts";
 import type { DigestAlarm } from "../service/digest-alarm.ts";
 import type { ServerInService } from "../service/server-in-service.ts";
-import type { EnsembleStatus } from "./ensemble-facts.ts";
-import type { Metric, MetricDefinition } from "./figure.ts";
-import { connectionMetrics, packetMetrics } from "./of-clients.ts";
-import { ensembleMetrics, leaderMetrics, learnerMetrics } from "./of-ensemble.ts";
-import { processMetrics } from "./of-process.ts";
-import { operationMetrics, requestMetrics } from "./of-requests.ts";
-import { quotaMetrics, storageMetrics, treeMetrics, watchMetrics } from "./of-state.ts";
+import { connectionMetrics, packetMetrics } from "./client-metrics.ts";
+import { quotaMetrics, storageMetrics, treeMetrics, watchMetrics } from "./data-metrics.ts";
+import { ensembleMetrics, leaderMetrics, learnerMetrics } from "./ensemble-metrics.ts";
+import type { EnsembleStatus } from "./ensemble-status.ts";
+import type { Metric, MetricDefinition } from "./metric.ts";
+import { processMetrics } from "./process-metrics.ts";
 import { quotaSums } from "./quota-sums.ts";
+import { operationMetrics, requestMetrics } from "./request-metrics.ts";
 import type { ServerStats } from "./server-stats.ts";
 
 export const metricDefinitions: Readonly<Record<string, readonly MetricDefinition[]>> = {

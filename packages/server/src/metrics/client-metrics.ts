@@ -1,5 +1,5 @@
 /** Metrics for client connections, sessions and packets. */
-import { counter, type MetricDefinition, fraction, gauge, summary } from "./figure.ts";
+import { counter, fraction, gauge, type MetricDefinition, summary } from "./metric.ts";
 
 export const connectionMetrics: readonly MetricDefinition[] = [
   gauge("num_alive_connections", "connections", "Open client connections.", ({ server }) => server?.listener.size),

@@ -1,6 +1,6 @@
 /** Metrics for the server's data: the tree, watches, quotas, the log and snapshots. */
 import type { DataTree } from "../tree/index.ts";
-import { labeledBy, counter, distribution, type MetricDefinition, gauge, summary } from "./figure.ts";
+import { counter, distribution, gauge, labeledBy, type MetricDefinition, summary } from "./metric.ts";
 
 const hasDigest = (tree: DataTree): boolean => tree.digestEnabled && !tree.digests.isFuzzy;
 

@@ -1,6 +1,6 @@
 /** Metrics for replication: elections, the leader, learners and proposals. */
 import { Role } from "@vivarium/core/protocol";
-import { labeledBy, counter, distribution, type MetricDefinition, gauge, summary } from "./figure.ts";
+import { counter, distribution, gauge, labeledBy, type MetricDefinition, summary } from "./metric.ts";
 
 export const ensembleMetrics: readonly MetricDefinition[] = [
   gauge(
@@ -85,7 +85,12 @@ export const leaderMetrics: readonly MetricDefinition[] = [
   counter("proposal_count", "transactions", "Transactions proposed as a leader.", "proposals"),
   counter("commit_count", "transactions", "Transactions committed as a leader.", "commits"),
   distribution("quorum_ack_latency", "ms", "Time from a proposal to its acknowledgement by a quorum.", "quorumAck"),
-  labeledBy("server").distribution("ack_latency", "ms", "Time from a proposal to its acknowledgement by one server.", "acks"),
+  labeledBy("server").distribution(
+    "ack_latency",
+    "ms",
+    "Time from a proposal to its acknowledgement by one server.",
+    "acks",
+  ),
   counter("snap_count", "snapshots", "Learners synced by sending a full snapshot.", "snapshotsSent"),
   counter("diff_count", "differences", "Learners synced without a snapshot.", "diffsSent"),
   summary(

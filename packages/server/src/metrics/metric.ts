@@ -10,7 +10,7 @@
 import type { SessionPasswordStatus } from "../auth/index.ts";
 import type { DigestAlarm } from "../service/digest-alarm.ts";
 import type { ServerInService } from "../service/server-in-service.ts";
-import type { EnsembleStatus, LeaderMetrics } from "./ensemble-facts.ts";
+import type { EnsembleStatus, LeaderMetrics } from "./ensemble-status.ts";
 import type { QuotaSums } from "./quota-sums.ts";
 import type { ServerStats } from "./server-stats.ts";
 import type { Distribution } from "./summary.ts";

@@ -1,13 +1,15 @@
 /** Renders the metric definitions as docs/metrics.md. */
-import { metricDefinitions } from "./all-figures.ts";
-import type { MetricDefinition } from "./figure.ts";
-import { unsupportedMetrics } from "./not-here.ts";
+import { metricDefinitions } from "./all-metrics.ts";
+import type { MetricDefinition } from "./metric.ts";
+import { unsupportedMetrics } from "./unsupported-metrics.ts";
 
 export function metricsPage(): string {
   const sections = Object.entries(metricDefinitions).map(([title, rows]) =>
     [`## ${title}`, "", "| Name | Kind | Unit | Description |", "|---|---|---|---|", ...rows.map(line)].join("\n"),
   );
-  const missing = unsupportedMetrics.map(({ reason, names }) => `| ${names.map((name) => `\`${name}\``).join(" ")} | ${reason} |`);
+  const missing = unsupportedMetrics.map(
+    ({ reason, names }) => `| ${names.map((name) => `\`${name}\``).join(" ")} | ${reason} |`,
+  );
   const others = ["## Unsupported metrics", "", "| Apache ZooKeeper metrics | Reason |", "|---|---|", ...missing].join(
     "\n",
   );

@@ -4,7 +4,7 @@ import { readdirSync } from "node:fs";
 import process from "node:process";
 import { limitInBytes, MEMORY_KINDS, splitMemory } from "@vivarium/core/base";
 import { maxOpenFiles } from "@vivarium/core/runtime";
-import { counter, distribution, type MetricDefinition, gauge } from "./figure.ts";
+import { counter, distribution, gauge, type MetricDefinition } from "./metric.ts";
 
 export const processMetrics: readonly MetricDefinition[] = [
   gauge("uptime", "ms", "Time since this server last started serving clients.", ({ server }) => {

@@ -1,6 +1,6 @@
 /** Metrics for request latency, throttling and counts by type. */
 import { OpCode } from "@vivarium/core/protocol";
-import { labeledBy, counter, distribution, type MetricDefinition, fraction, gauge } from "./figure.ts";
+import { counter, distribution, fraction, gauge, labeledBy, type MetricDefinition } from "./metric.ts";
 
 export const requestMetrics: readonly MetricDefinition[] = [
   fraction(
@@ -56,8 +56,18 @@ export const requestMetrics: readonly MetricDefinition[] = [
     "Requests refused by `largeRequestMaxBytes`.",
     "largeRequestsRejected",
   ),
-  labeledBy("rule").counter("rate_limit_waits", "requests", "Times a `rateLimit.X` made a connection wait.", "rateWaits"),
-  labeledBy("rule").counter("rate_limit_refusals", "requests", "Requests that a `rateLimit.X` refused.", "rateRefusals"),
+  labeledBy("rule").counter(
+    "rate_limit_waits",
+    "requests",
+    "Times a `rateLimit.X` made a connection wait.",
+    "rateWaits",
+  ),
+  labeledBy("rule").counter(
+    "rate_limit_refusals",
+    "requests",
+    "Requests that a `rateLimit.X` refused.",
+    "rateRefusals",
+  ),
   labeledBy("namespace").summary(
     "read_per_namespace",
     "bytes",

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { RecentQuantiles } from "./recent.ts";
+import { RecentQuantiles } from "./recent-quantiles.ts";
 import { Distribution, Summary } from "./summary.ts";
 
 test("a summary has the minimum, average and maximum of the values since the last reset", () => {

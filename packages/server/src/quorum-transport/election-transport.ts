@@ -12,7 +12,7 @@ import { AwaitedGreeting } from "./awaited-greeting.ts";
 import { type Dial, dial, electionAddresses, remoteEnd } from "./dial.ts";
 import { ElectionChannel } from "./election-channel.ts";
 import { listenForPeers, type PeerListeners } from "./listen-for-peers.ts";
-import { listenWithRetry } from "./listen-persistently.ts";
+import { listenWithRetry } from "./listen-with-retry.ts";
 import { chainHandshakes } from "./peer-login.ts";
 
 export interface ElectionTransportOptions {
@@ -356,7 +356,8 @@ export class ElectionTransport {
     const nowMs = clock.monotonicMs();
     this.#unlisted.delete(peer);
     if (this.#unlisted.size >= MAX_UNLISTED_PEERS) {
-      const isIdle = ({ id, lastReceivedMs }: Peer): boolean => members.has(id) || nowMs - lastReceivedMs >= IDLE_CONNECTION_MS;
+      const isIdle = ({ id, lastReceivedMs }: Peer): boolean =>
+        members.has(id) || nowMs - lastReceivedMs >= IDLE_CONNECTION_MS;
       const victim = this.#unlisted.evictFor(remoteAddress, isIdle);
       if (victim === undefined) return false;
       // A peer that has since become a member frees its slot but stays connected.

@@ -5,7 +5,7 @@
 export { callerStage } from "./caller-stage.ts";
 export { ElectionTransport } from "./election-transport.ts";
 export { dialLeader } from "./learner-dialer.ts";
-export { listenWithRetry } from "./listen-persistently.ts";
+export { listenWithRetry } from "./listen-with-retry.ts";
 export { PacketReader } from "./packet-reader.ts";
 export type { PacketStream } from "./packet-stream.ts";
 export { chainHandshakes, PeerLogin, type PeerLoginOptions } from "./peer-login.ts";

@@ -8,7 +8,7 @@ import {
   type Network,
   plainHandshake,
 } from "@vivarium/core/runtime";
-import { listenWithRetry, DNS_FAILURE_CODES } from "./listen-persistently.ts";
+import { DNS_FAILURE_CODES, listenWithRetry } from "./listen-with-retry.ts";
 
 /**
  * File descriptors that peer connections must leave free for this server's files. Client connections leave more
@@ -87,7 +87,14 @@ export async function listenForPeers(options: ListenForPeersOptions): Promise<Pe
 }
 
 async function listenAt(at: BindAddress, options: ListenForPeersOptions): Promise<Listener> {
-  const { network, keepAlive = false, zeroCopyReads = false, handshake = plainHandshake, onConnection, onError } = options;
+  const {
+    network,
+    keepAlive = false,
+    zeroCopyReads = false,
+    handshake = plainHandshake,
+    onConnection,
+    onError,
+  } = options;
   const accept = (connection: Connection) => handshake.accept(connection, () => onConnection(connection));
   const extra = onError === undefined ? {} : { onError };
   const limits = { keepAlive, zeroCopyReads, spareDescriptors: SPARE_DESCRIPTORS };

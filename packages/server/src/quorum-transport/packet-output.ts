@@ -1,4 +1,4 @@
-import { unreachable, Fifo } from "@vivarium/core/base";
+import { Fifo, unreachable } from "@vivarium/core/base";
 import { BufferPool, Writer } from "@vivarium/core/jute";
 import { QuorumPacket, type SnapshotSource } from "@vivarium/core/protocol";
 import { type Clock, type Connection, freeMemory } from "@vivarium/core/runtime";

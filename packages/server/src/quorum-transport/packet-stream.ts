@@ -169,7 +169,8 @@ export class PacketStream {
     const sent = this.#output.sendSnapshot(source);
     const watch = (slices: number): Timer =>
       this.#clock.setTimer(stallTimeoutMs, () => {
-        if (this.#output.slices === slices) return this.#fail(`the peer read no snapshot data for ${stallTimeoutMs} ms`);
+        if (this.#output.slices === slices)
+          return this.#fail(`the peer read no snapshot data for ${stallTimeoutMs} ms`);
         timer = watch(this.#output.slices);
       });
     let timer = watch(this.#output.slices);

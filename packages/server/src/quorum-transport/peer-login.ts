@@ -9,7 +9,6 @@ import {
 import type { Clock, Connection, Handshake, Random, Timer } from "@vivarium/core/runtime";
 import {
   DigestMd5Client,
-  SaslServerFactory,
   FIPS_MODE_ADVICE,
   Kerberos,
   type KerberosLogin,
@@ -17,8 +16,9 @@ import {
   type SaslClient,
   SaslError,
   type SaslServer,
+  SaslServerFactory,
 } from "@vivarium/core/sasl";
-import { AuthExchange } from "./login-talk.ts";
+import { AuthExchange } from "./auth-exchange.ts";
 
 export interface PeerLoginOptions {
   readonly random: Random;

@@ -11,7 +11,7 @@ import {
   type LogThrottle,
   plainHandshake,
 } from "@vivarium/core/runtime";
-import { AuthExchange } from "./login-talk.ts";
+import { AuthExchange } from "./auth-exchange.ts";
 
 export interface ServerIdCheckOptions {
   readonly port: keyof typeof ID_READERS;

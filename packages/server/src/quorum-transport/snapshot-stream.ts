@@ -40,7 +40,8 @@ export class SnapshotStreamParser {
     }
     if (reader.remaining < SIGNATURE_BYTES) return false;
     const signature = reader.ustring();
-    if (signature !== SNAPSHOT_SIGNATURE) throw new ProtocolError(`the snapshot ends with ${JSON.stringify(signature)}`);
+    if (signature !== SNAPSHOT_SIGNATURE)
+      throw new ProtocolError(`the snapshot ends with ${JSON.stringify(signature)}`);
     return true;
   }
 }

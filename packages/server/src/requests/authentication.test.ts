@@ -3,7 +3,17 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type ACL, CREATOR_ALL_ACL, ErrorCode, OpCode, Perms } from "@vivarium/core/protocol";
-import { auth, summarizePackets, closeSession, create, getData, ping, type Reply, raw, setData } from "@vivarium/test-support";
+import {
+  auth,
+  closeSession,
+  create,
+  getData,
+  ping,
+  type Reply,
+  raw,
+  setData,
+  summarizePackets,
+} from "@vivarium/test-support";
 import { CLIENT_ADDRESS, TestBed } from "../service/testing/test-bed.ts";
 
 const only = (scheme: string, id: string): ACL[] => [{ perms: Perms.ALL, id: { scheme, id } }];

@@ -1,7 +1,7 @@
 import type { Reader } from "@vivarium/core/jute";
 import { OpCode } from "@vivarium/core/protocol";
 import type { ClientConnection } from "../connections/client-connection.ts";
-import type { PendingRequest } from "../connections/intake.ts";
+import type { PendingRequest } from "../connections/receive-buffer.ts";
 import { type DataTree, PARSED_BYTE_WEIGHT, readWeight } from "../tree/index.ts";
 
 /** The weight limit: a few milliseconds of work. */

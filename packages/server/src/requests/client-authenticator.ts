@@ -13,10 +13,10 @@ import { SaslError } from "@vivarium/core/sasl";
 import { CredentialExpiry, type ServerAuth } from "../auth/index.ts";
 import type { ServerConfig } from "../config/index.ts";
 import type { ClientConnection } from "../connections/client-connection.ts";
-import { PauseReason } from "../connections/reading.ts";
+import { PauseReason } from "../connections/read-control.ts";
 import type { ServerStats } from "../metrics/server-stats.ts";
 import { requiredSchemes } from "../service/required-authentication.ts";
-import { type AuthContext, bytesOfIds, type AuthResult, withIds } from "../tree/index.ts";
+import { type AuthContext, type AuthResult, bytesOfIds, withIds } from "../tree/index.ts";
 
 export interface ClientAuthenticatorOptions {
   readonly auth: ServerAuth;
@@ -148,7 +148,11 @@ export class ClientAuthenticator {
     if (this.#options.auth.registry.provider(scheme ?? "") === undefined) {
       return this.#failed(connection, "authentication failed", `unknown scheme ${scheme?.slice(0, 64)}`);
     }
-    this.#failed(connection, `authentication failed for scheme ${scheme}`, authentication === undefined ? reason : TOO_MANY);
+    this.#failed(
+      connection,
+      `authentication failed for scheme ${scheme}`,
+      authentication === undefined ? reason : TOO_MANY,
+    );
   }
 
   /**

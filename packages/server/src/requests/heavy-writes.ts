@@ -1,7 +1,7 @@
 import { encode, type Reader, ustring } from "@vivarium/core/jute";
 import { OpCode } from "@vivarium/core/protocol";
 import type { ClientConnection } from "../connections/client-connection.ts";
-import type { PendingRequest } from "../connections/intake.ts";
+import type { PendingRequest } from "../connections/receive-buffer.ts";
 import type { DataTree } from "../tree/index.ts";
 
 /**

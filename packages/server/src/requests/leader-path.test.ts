@@ -9,7 +9,8 @@ import { SessionTracker } from "../sessions/session-tracker.ts";
 import { LeaderPath } from "./leader-path.ts";
 
 const WRITES = 200;
-const MISMATCH_MESSAGE = "digest mismatch: the tree differs from the digest in the log; compare this server with other members";
+const MISMATCH_MESSAGE =
+  "digest mismatch: the tree differs from the digest in the log; compare this server with other members";
 
 for (const { name, checksum, logsMismatch } of [
   { name: "correctly and logs no mismatch", checksum: crc32, logsMismatch: false },

@@ -11,7 +11,7 @@ import {
 import type { Clock, LogThrottle, MemoryGauge } from "@vivarium/core/runtime";
 import type { ServerConfig } from "../config/index.ts";
 import type { ClientConnection } from "../connections/client-connection.ts";
-import type { PendingRequest } from "../connections/intake.ts";
+import type { PendingRequest } from "../connections/receive-buffer.ts";
 import type { TurnBudget } from "../connections/turn-budget.ts";
 import type { SessionTracker } from "../sessions/session-tracker.ts";
 import { type AuthRegistry, type Crc32, Prepare, type Prepared, type WriteRequest } from "../tree/index.ts";

@@ -5,7 +5,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { encode } from "@vivarium/core/jute";
 import { AuthPacket, ErrorCode, OpCode, SaslToken } from "@vivarium/core/protocol";
-import { summarizePackets, create, exists, ping, type Reply, raw, setData } from "@vivarium/test-support";
+import { create, exists, ping, type Reply, raw, setData, summarizePackets } from "@vivarium/test-support";
 import { TestBed } from "../service/testing/test-bed.ts";
 
 test("a write that cannot be decoded is refused in order, uses no zxid and is not logged", async () => {

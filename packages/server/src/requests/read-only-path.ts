@@ -3,7 +3,7 @@
  */
 import { ErrorCode } from "@vivarium/core/protocol";
 import type { ClientConnection } from "../connections/client-connection.ts";
-import type { PendingRequest } from "../connections/intake.ts";
+import type { PendingRequest } from "../connections/receive-buffer.ts";
 import type { OwnedWrite, WriteHost, WritePath } from "./write-path.ts";
 
 export class ReadOnlyPath implements WritePath {

@@ -6,7 +6,6 @@ import { test } from "node:test";
 import { encode } from "@vivarium/core/jute";
 import { CreateMode, CreateRequest, ErrorCode, OpCode } from "@vivarium/core/protocol";
 import {
-  summarizePackets,
   check,
   create,
   createBody,
@@ -19,6 +18,7 @@ import {
   type Reply,
   raw,
   requestFrame,
+  summarizePackets,
 } from "@vivarium/test-support";
 import { TestBed } from "../service/testing/test-bed.ts";
 

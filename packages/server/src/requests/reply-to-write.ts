@@ -2,7 +2,7 @@
 import { invariant } from "@vivarium/core/base";
 import { ErrorCode, OpCode, type Zxid } from "@vivarium/core/protocol";
 import type { ClientConnection } from "../connections/client-connection.ts";
-import type { PendingRequest } from "../connections/intake.ts";
+import type { PendingRequest } from "../connections/receive-buffer.ts";
 import { type TxnResult, writeResult } from "../tree/index.ts";
 import type { WriteHost } from "./write-path.ts";
 

@@ -2,20 +2,20 @@ import { ProtocolError, Reader } from "@vivarium/core/jute";
 import { ErrorCode, OpCode, opName, SpecialXid, TRACE_CONTEXT_OP } from "@vivarium/core/protocol";
 import type { Clock } from "@vivarium/core/runtime";
 import type { ClientConnection } from "../connections/client-connection.ts";
-import { newRequest, type PendingRequest, type RequestFrame } from "../connections/intake.ts";
-import { PauseReason } from "../connections/reading.ts";
+import { PauseReason } from "../connections/read-control.ts";
+import { newRequest, type PendingRequest, type RequestFrame } from "../connections/receive-buffer.ts";
 import type { ServerStats } from "../metrics/server-stats.ts";
 import type { RequestLimits } from "../service/server-limits.ts";
 import type { Session } from "../sessions/session.ts";
 import type { DataTree } from "../tree/index.ts";
-import { AuthThrottle } from "./auth-meter.ts";
+import { AuthThrottle } from "./auth-throttle.ts";
 import { Backlog } from "./backlog.ts";
+import type { ClientAuthenticator } from "./client-authenticator.ts";
 import { HeavyWrites, LIGHT_WRITE_BYTES } from "./heavy-writes.ts";
-import type { ClientAuthenticator } from "./identification.ts";
 import { RecordMemory } from "./record-memory.ts";
 import { RequestThrottle } from "./request-throttle.ts";
 import { mayTakeLong, type Route, routeOf, sendsEvents } from "./routes.ts";
-import type { Read, TrafficMonitor } from "./traffic-watch.ts";
+import type { Read, TrafficMonitor } from "./traffic-monitor.ts";
 
 /** The empty body of a request that is answered with an error without being executed. */
 const NO_RECORD = { bytes: new Uint8Array(0), start: 0, end: 0 };
@@ -245,7 +245,8 @@ export class RequestDispatcher {
     this.heavyWrites.begin(connection, request);
     connection.receiveBuffer.pending.push(request);
     if (route === "write" && request.refusal === ErrorCode.OK) {
-      if (connection.receiveBuffer.syncs > 0) this.#hold(connection, request, this.#records.keep(bytes, reader.offset, end));
+      if (connection.receiveBuffer.syncs > 0)
+        this.#hold(connection, request, this.#records.keep(bytes, reader.offset, end));
       else this.#host.submit(connection, request, reader);
     } else if (request.type === OpCode.sync) {
       request.frame = this.#records.keep(bytes, reader.offset, end);
@@ -354,11 +355,9 @@ export class RequestDispatcher {
 
   #closeOverrun(connection: ClientConnection): void {
     const client = connection.describe();
-    this.#host.log(
-      "warn",
-      "closed a connection whose queued reads became too large while they waited for a write",
-      { client },
-    );
+    this.#host.log("warn", "closed a connection whose queued reads became too large while they waited for a write", {
+      client,
+    });
     connection.close("the queued reads are too large");
   }
 

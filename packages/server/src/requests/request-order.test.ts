@@ -5,7 +5,6 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import {
   auth,
-  summarizePackets,
   create,
   createdPath,
   dataOf,
@@ -18,6 +17,7 @@ import {
   type Request,
   remove,
   setData,
+  summarizePackets,
   sync,
 } from "@vivarium/test-support";
 import { TestBed } from "../service/testing/test-bed.ts";

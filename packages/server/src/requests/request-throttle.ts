@@ -1,8 +1,8 @@
 import { invariant } from "@vivarium/core/base";
 import { ProtocolError } from "@vivarium/core/jute";
 import type { ClientConnection } from "../connections/client-connection.ts";
-import type { PendingRequest } from "../connections/intake.ts";
-import { type ReadControl, PauseReason } from "../connections/reading.ts";
+import { PauseReason, type ReadControl } from "../connections/read-control.ts";
+import type { PendingRequest } from "../connections/receive-buffer.ts";
 import type { ServerStats } from "../metrics/server-stats.ts";
 import type { RequestLimits } from "../service/server-limits.ts";
 

@@ -7,7 +7,6 @@ import { type ACL, AddWatchMode, CreateMode, OPEN_ACL_UNSAFE, OpCode, Perms } fr
 import {
   addWatch,
   auth,
-  summarizePackets,
   create,
   exists,
   getChildren,
@@ -18,6 +17,7 @@ import {
   remove,
   setACL,
   setData,
+  summarizePackets,
   watchAll,
 } from "@vivarium/test-support";
 import { TestBed } from "../service/testing/test-bed.ts";

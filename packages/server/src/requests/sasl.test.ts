@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { decode, encode } from "@vivarium/core/jute";
 import { type ACL, CREATOR_ALL_ACL, ErrorCode, errorName, OpCode, Perms, SaslToken } from "@vivarium/core/protocol";
 import { SeededRandom } from "@vivarium/core/runtime";
-import { DigestMd5Client, createVerifier, type SaslClient, ScramClient, writeVerifier } from "@vivarium/core/sasl";
+import { createVerifier, DigestMd5Client, type SaslClient, ScramClient, writeVerifier } from "@vivarium/core/sasl";
 import { auth, create, getData, ping, type RawClient, type Reply, raw, setData } from "@vivarium/test-support";
 import { TestBed } from "../service/testing/test-bed.ts";
 

@@ -7,7 +7,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { type ACL, CREATOR_ALL_ACL, Perms } from "@vivarium/core/protocol";
-import { auth, summarizePackets, create, getData, type RawClient, type Request } from "@vivarium/test-support";
+import { auth, create, getData, type RawClient, type Request, summarizePackets } from "@vivarium/test-support";
 import { TestBed } from "../service/testing/test-bed.ts";
 
 const curve = { namedCurve: "P-256" };

@@ -1,7 +1,7 @@
 import type { Reader, Writer } from "@vivarium/core/jute";
 import type { Zxid } from "@vivarium/core/protocol";
 import type { ClientConnection } from "../connections/client-connection.ts";
-import type { PendingRequest } from "../connections/intake.ts";
+import type { PendingRequest } from "../connections/receive-buffer.ts";
 import type { ServerStats } from "../metrics/server-stats.ts";
 
 /** Executes a read, appends the reply body to `out`, and returns the error code. */

@@ -9,7 +9,6 @@ import { AddWatchMode, EventType, OpCode, Perms, ROLES_PATH, SetWatches, SetWatc
 import {
   addWatch,
   auth,
-  summarizePackets,
   create,
   exists,
   getChildren,
@@ -20,6 +19,7 @@ import {
   remove,
   setACL,
   setData,
+  summarizePackets,
   sync,
 } from "@vivarium/test-support";
 import { TestBed } from "../service/testing/test-bed.ts";

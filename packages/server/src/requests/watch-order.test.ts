@@ -6,7 +6,6 @@ import { AddWatchMode, CreateMode, EventType, Perms } from "@vivarium/core/proto
 import {
   addWatch,
   auth,
-  summarizePackets,
   closeSession,
   create,
   dataOf,
@@ -16,6 +15,7 @@ import {
   type Packet,
   remove,
   setData,
+  summarizePackets,
 } from "@vivarium/test-support";
 import { TestBed } from "../service/testing/test-bed.ts";
 

@@ -1,10 +1,10 @@
 import type { Txn, Zxid } from "@vivarium/core/protocol";
 import type { AuditTrail } from "../auth/index.ts";
 import type { ClientConnection } from "../connections/client-connection.ts";
-import type { PendingRequest } from "../connections/intake.ts";
+import type { PendingRequest } from "../connections/receive-buffer.ts";
 import type { ServerStats } from "../metrics/server-stats.ts";
 import type { DataTree, WriteRequest } from "../tree/index.ts";
-import type { TrafficMonitor } from "./traffic-watch.ts";
+import type { TrafficMonitor } from "./traffic-monitor.ts";
 
 /** A write request with the owner of its session. */
 export interface OwnedWrite extends WriteRequest {

@@ -8,7 +8,7 @@ import { promisify } from "node:util";
 import { encode } from "@vivarium/core/jute";
 import { ErrorCode, MultiRequest, OPEN_ACL_UNSAFE, OpCode, Perms, ROLES_PATH } from "@vivarium/core/protocol";
 import { textFormat } from "@vivarium/core/runtime";
-import { auth, summarizePackets, create, exists, multi, raw, remove, setACL, setData } from "@vivarium/test-support";
+import { auth, create, exists, multi, raw, remove, setACL, setData, summarizePackets } from "@vivarium/test-support";
 import { TestBed } from "./testing/test-bed.ts";
 
 const SUPER = {
@@ -25,7 +25,14 @@ test("CVE-2026-100235: a write behind an uncommitted setACL is checked against t
   const attacks = [setData("/a", "x"), create("/a/new"), remove("/a/child"), setACL("/a", OPEN_ACL_UNSAFE)];
   client.sendBatch(setACL("/a", READ_ONLY), ...attacks);
   await client.call(exists("/a"));
-  assert.deepEqual(summarizePackets(client.take()), ["#3 OK", "#4 NOAUTH", "#5 NOAUTH", "#6 NOAUTH", "#7 NOAUTH", "#8 OK"]);
+  assert.deepEqual(summarizePackets(client.take()), [
+    "#3 OK",
+    "#4 NOAUTH",
+    "#5 NOAUTH",
+    "#6 NOAUTH",
+    "#7 NOAUTH",
+    "#8 OK",
+  ]);
 });
 
 const readOnlyRoles = { type: OpCode.setData, path: ROLES_PATH, data: Buffer.from(rolesWith("r")), version: -1 };

@@ -14,8 +14,8 @@ import {
   SnapshotLoader,
 } from "../tree/index.ts";
 import { DigestAlarm } from "./digest-alarm.ts";
+import type { ServerEnvironment } from "./server-environment.ts";
 import { storageConfig } from "./server-limits.ts";
-import type { ServerEnvironment } from "./server-ports.ts";
 
 export interface DatabaseOptions {
   config: ServerConfig;

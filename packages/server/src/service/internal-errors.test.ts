@@ -6,7 +6,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { InvariantError } from "@vivarium/core/base";
 import { CreateMode } from "@vivarium/core/protocol";
-import { create, trackStop, exists, setData } from "@vivarium/test-support";
+import { create, exists, setData, trackStop } from "@vivarium/test-support";
 import { TestBed } from "./testing/test-bed.ts";
 
 const SEQUENTIAL = { mode: CreateMode.PERSISTENT_SEQUENTIAL };

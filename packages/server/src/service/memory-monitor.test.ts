@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { MemoryBudget } from "@vivarium/core/base";
 import { unlimitedMemory, VirtualClock } from "@vivarium/core/runtime";
-import { MemoryMonitor } from "./memory-keeper.ts";
+import { MemoryMonitor } from "./memory-monitor.ts";
 
 for (const [when, residentBytes, garbageBytes, expected] of [
   ["far below the limit", 100e6, 50e6, 0],

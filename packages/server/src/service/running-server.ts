@@ -1,6 +1,6 @@
 import type { Zxid } from "@vivarium/core/protocol";
 import type { Address } from "../connections/client-port.ts";
-import type { ServerStatus } from "./server-facts.ts";
+import type { ServerStatus } from "./server-status.ts";
 import type { ZooKeeperServer } from "./zookeeper-server.ts";
 
 /**

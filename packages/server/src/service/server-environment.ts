@@ -15,7 +15,7 @@ import {
   plainHandshakes,
   type Random,
 } from "@vivarium/core/runtime";
-import type { TrafficMonitor } from "../requests/traffic-watch.ts";
+import type { TrafficMonitor } from "../requests/traffic-monitor.ts";
 import type { DataTree } from "../tree/index.ts";
 
 export interface ServerEnvironment {

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { CreateMode } from "@vivarium/core/protocol";
-import { summarizePackets, create, dataOf, exists, getData, setData } from "@vivarium/test-support";
+import { create, dataOf, exists, getData, setData, summarizePackets } from "@vivarium/test-support";
 import { TestBed } from "./testing/test-bed.ts";
 
 test("stop flushes and answers proposed writes, ignores new requests, then closes connections", async () => {

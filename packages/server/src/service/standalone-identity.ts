@@ -2,14 +2,17 @@
 import { CLUSTER_ID_BYTES, type ClusterId, formatClusterId, zxidEpoch } from "@vivarium/core/protocol";
 import { clusterIdAt, clusterIdOf, readClusterId, readEpochs, writeClusterId } from "../storage/index.ts";
 import type { Database } from "./database.ts";
-import type { ServerEnvironment } from "./server-ports.ts";
+import type { ServerEnvironment } from "./server-environment.ts";
 
 /**
  * Reads the ID, or creates one. No ID is created in an ensemble member's directory, because it would keep the member
  * from rejoining.
  * @throws StorageError
  */
-export async function loadStandaloneId(database: Database, { disk, random }: ServerEnvironment): Promise<ClusterId | null> {
+export async function loadStandaloneId(
+  database: Database,
+  { disk, random }: ServerEnvironment,
+): Promise<ClusterId | null> {
   const directory = database.storage.directories.snapshots;
   const stored = await readClusterId(disk, directory);
   const { currentEpoch } = await readEpochs(disk, directory);

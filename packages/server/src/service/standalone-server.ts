@@ -4,21 +4,21 @@ import { buildAuth, NO_AUDIT, openAudit, type ServerAuth } from "../auth/index.t
 import type { ServerConfig } from "../config/index.ts";
 import { type Address, ClientPort } from "../connections/client-port.ts";
 import { ServerStats } from "../metrics/server-stats.ts";
-import { type Replication, LeaderPath } from "../requests/leader-path.ts";
+import { LeaderPath, type Replication } from "../requests/leader-path.ts";
 import { SessionExpiry } from "../sessions/session-expiry.ts";
 import { SessionIds } from "../sessions/session-ids.ts";
 import { SessionSecret } from "../sessions/session-secret.ts";
 import { SessionTracker } from "../sessions/session-tracker.ts";
 import { Sessions } from "../sessions/sessions.ts";
 import { refuseUnfinishedRepair } from "../storage/index.ts";
+import { ContainerReaper } from "./container-reaper.ts";
 import { crc32, Database } from "./database.ts";
-import { ContainerReaper } from "./housekeeping.ts";
-import { Termination } from "./outcome.ts";
 import type { RunningServer } from "./running-server.ts";
-import type { ServerStatus } from "./server-facts.ts";
-import type { ServerEnvironment } from "./server-ports.ts";
+import type { ServerEnvironment } from "./server-environment.ts";
+import type { ServerStatus } from "./server-status.ts";
 import { loadStandaloneId, renewStandaloneId } from "./standalone-identity.ts";
-import { supervised, supervisedEnvironment } from "./supervised-ports.ts";
+import { supervised, supervisedEnvironment } from "./supervised-environment.ts";
+import { Termination } from "./termination.ts";
 import { ZooKeeperServer } from "./zookeeper-server.ts";
 
 /** A standalone server has no myid. Like Apache ZooKeeper, it issues session IDs as server 1. */

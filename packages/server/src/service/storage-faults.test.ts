@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { DiskOperation } from "@vivarium/core/runtime";
-import { summarizePackets, create, exists, getData } from "@vivarium/test-support";
+import { create, exists, getData, summarizePackets } from "@vivarium/test-support";
 import { type Settings, TestBed } from "./testing/test-bed.ts";
 
 /** Fails one kind of operation on the files whose path matches. */

@@ -12,7 +12,7 @@ import {
   type Timer,
   type TimerOptions,
 } from "@vivarium/core/runtime";
-import type { ServerEnvironment } from "./server-ports.ts";
+import type { ServerEnvironment } from "./server-environment.ts";
 
 type OnFault = (error: Error) => void;
 

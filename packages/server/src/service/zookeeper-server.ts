@@ -1,4 +1,4 @@
-import { unreachable, limitInBytes } from "@vivarium/core/base";
+import { limitInBytes, unreachable } from "@vivarium/core/base";
 import { encode, int, Reader } from "@vivarium/core/jute";
 import { type Id, OpCode, PathRequest, Perms, type Txn, type Zxid } from "@vivarium/core/protocol";
 import type { Clock, MemoryGauge, Random } from "@vivarium/core/runtime";
@@ -8,20 +8,20 @@ import type { ServerConfig } from "../config/index.ts";
 import type { ClientConnection } from "../connections/client-connection.ts";
 import type { ClientListener, ClientService } from "../connections/client-listener.ts";
 import { type ConnectionKind, ConnectionThrottle } from "../connections/connection-throttle.ts";
-import type { PendingRequest } from "../connections/intake.ts";
-import { PauseReason } from "../connections/reading.ts";
+import { PauseReason } from "../connections/read-control.ts";
+import type { PendingRequest } from "../connections/receive-buffer.ts";
 import { WatchLimit } from "../connections/watch-limit.ts";
 import type { ServerStats } from "../metrics/server-stats.ts";
-import { ClientAuthenticator } from "../requests/identification.ts";
+import { ClientAuthenticator } from "../requests/client-authenticator.ts";
 import { RequestDispatcher } from "../requests/request-dispatcher.ts";
 import { isWrite } from "../requests/routes.ts";
-import type { TrafficMonitor } from "../requests/traffic-watch.ts";
+import type { TrafficMonitor } from "../requests/traffic-monitor.ts";
 import type { WriteHost, WritePath } from "../requests/write-path.ts";
 import { LocalSessionPath } from "../sessions/local-session-path.ts";
 import type { Session } from "../sessions/session.ts";
-import { SessionCloser } from "../sessions/session-ends.ts";
+import { SessionCloser } from "../sessions/session-closer.ts";
 import { SessionEstablisher } from "../sessions/session-establisher.ts";
-import { SessionFloodLimit } from "../sessions/session-flood.ts";
+import { SessionFloodLimit } from "../sessions/session-flood-limit.ts";
 import { OWN_CLIENTS } from "../sessions/session-tracker.ts";
 import type { Sessions } from "../sessions/sessions.ts";
 import {
@@ -174,7 +174,12 @@ export class ZooKeeperServer implements ClientService, WriteHost {
     this.#submitInternal(0n, OpCode.deleteContainer, encode(PathRequest, { path }));
   }
 
-  #submitInternal(sessionId: bigint, type: number, record: Uint8Array, connection: ClientConnection | null = null): void {
+  #submitInternal(
+    sessionId: bigint,
+    type: number,
+    record: Uint8Array,
+    connection: ClientConnection | null = null,
+  ): void {
     const write = { sessionId, cxid: 0, type, owner: null, authInfo: [], reader: new Reader(record) };
     this.#path.submit(write, connection, null);
   }

@@ -1,7 +1,7 @@
 import { encode, int, Reader } from "@vivarium/core/jute";
 import { ErrorCode, OpCode } from "@vivarium/core/protocol";
 import type { ClientConnection } from "../connections/client-connection.ts";
-import type { PendingRequest } from "../connections/intake.ts";
+import type { PendingRequest } from "../connections/receive-buffer.ts";
 import type { OwnedWrite, WriteHost, WritePath } from "../requests/write-path.ts";
 import { createsEphemeral } from "../tree/index.ts";
 import type { Session } from "./session.ts";

@@ -3,7 +3,16 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { CreateMode } from "@vivarium/core/protocol";
-import { summarizePackets, closeSession, create, exists, getData, ping, requestFrame, setData } from "@vivarium/test-support";
+import {
+  closeSession,
+  create,
+  exists,
+  getData,
+  ping,
+  requestFrame,
+  setData,
+  summarizePackets,
+} from "@vivarium/test-support";
 import { TestBed } from "../service/testing/test-bed.ts";
 
 const EPHEMERAL = { mode: CreateMode.EPHEMERAL };

@@ -4,7 +4,7 @@ import type { SessionPasswords } from "../auth/index.ts";
 import type { ClientConnection } from "../connections/client-connection.ts";
 import type { ConnectionKind } from "../connections/connection-throttle.ts";
 import type { Session } from "./session.ts";
-import type { SessionFloodLimit } from "./session-flood.ts";
+import type { SessionFloodLimit } from "./session-flood-limit.ts";
 import type { ResumeResult, Resumption } from "./session-policy.ts";
 import type { Sessions } from "./sessions.ts";
 

@@ -1,6 +1,6 @@
 import type { Clock, Timer } from "@vivarium/core/runtime";
 import type { ListeningTime } from "./listening-clock.ts";
-import type { SessionCloser } from "./session-ends.ts";
+import type { SessionCloser } from "./session-closer.ts";
 
 export interface SessionExpiryHost {
   readonly clock: Clock;

@@ -3,7 +3,7 @@ import type { Logger } from "@vivarium/core/runtime";
 import type { SessionPasswordStatus, SessionPasswords } from "../auth/index.ts";
 import type { ServerConfig } from "../config/index.ts";
 import type { Database } from "../service/database.ts";
-import type { ServerEnvironment } from "../service/server-ports.ts";
+import type { ServerEnvironment } from "../service/server-environment.ts";
 import { readEpochs, readSessionSecret, type StoredSessionSecret, writeSessionSecret } from "../storage/index.ts";
 
 const SECRET_BYTES = 32;

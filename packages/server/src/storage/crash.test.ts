@@ -8,9 +8,9 @@ import fc from "fast-check";
 import { Compression, type StorageConfig } from "./index.ts";
 import {
   contentOf,
-  type ServerRun,
   makeWorld,
   putContent,
+  type ServerRun,
   start,
   VERSION_DIR,
   type World,
@@ -145,7 +145,8 @@ async function checkRestartAfterFailedSync(dataBytes: number, seeds: number): Pr
   }
 }
 
-test("data from a failed sync is rewritten before the restarted server appends to the log", () => checkRestartAfterFailedSync(10, 20));
+test("data from a failed sync is rewritten before the restarted server appends to the log", () =>
+  checkRestartAfterFailedSync(10, 20));
 
 test("an entry larger than a group is also rewritten after a failed sync", () =>
   checkRestartAfterFailedSync(LARGER_THAN_A_GROUP_BYTES, 3));

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { makeZxid, type Zxid, zxidHex } from "@vivarium/core/protocol";
 import { changeFile, flipBit, range, receiveSnapshot, writeAll } from "./testing/data-files.ts";
-import { type ServerRun, makeWorld, start, type World } from "./testing/memory-storage.ts";
+import { makeWorld, type ServerRun, start, type World } from "./testing/memory-storage.ts";
 
 const FIRST_EPOCH = range(makeZxid(1, 1), makeZxid(1, 5));
 

@@ -84,7 +84,9 @@ async function scanRecords(window: FileWindow, visit: VisitRecord): Promise<LogF
   const entry = new Reader(window.reader.bytes);
   for (;;) {
     if (window.available < RECORD_HEADER_BYTES && !(await window.fill(RECORD_HEADER_BYTES))) {
-      return window.restIsZero() ? { kind: "complete", goodBytes: window.position } : classifyInvalidRecord(window, "it is truncated");
+      return window.restIsZero()
+        ? { kind: "complete", goodBytes: window.position }
+        : classifyInvalidRecord(window, "it is truncated");
     }
     const { view } = window.reader;
     const at = window.reader.offset;
@@ -94,7 +96,8 @@ async function scanRecords(window: FileWindow, visit: VisitRecord): Promise<LogF
     if (size < ENTRY_MIN_BYTES) return classifyInvalidRecord(window, `its length is ${size}`);
     const total = size + RECORD_OVERHEAD_BYTES;
     if (window.available < total) {
-      if (!(await window.fill(total))) return classifyInvalidRecord(window, `its length is ${size}, but the file ends before that`);
+      if (!(await window.fill(total)))
+        return classifyInvalidRecord(window, `its length is ${size}, but the file ends before that`);
       continue;
     }
     const start = at + RECORD_HEADER_BYTES;

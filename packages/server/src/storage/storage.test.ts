@@ -4,9 +4,9 @@ import { test } from "node:test";
 import { EpochFiles } from "./index.ts";
 import {
   contentOf,
-  type ServerRun,
   makeWorld,
   putContent,
+  type ServerRun,
   start,
   VERSION_DIR,
   type World,

@@ -12,7 +12,7 @@ import {
   watermarkZxid,
   writeAll,
 } from "./testing/data-files.ts";
-import { DATA_DIR, type ServerRun, makeWorld, start, VERSION_DIR, type World } from "./testing/memory-storage.ts";
+import { DATA_DIR, makeWorld, type ServerRun, start, VERSION_DIR, type World } from "./testing/memory-storage.ts";
 import { createEntry, testStateBuilder } from "./testing/test-state.ts";
 
 const INTERVAL_MS = 1000;
@@ -145,7 +145,10 @@ for (const [name, shorten, last] of [
 test("a truncation does not cut the log at damage before its target", async () => {
   const { world, server } = await written();
   changeFile(world, "log.1", zeroSector);
-  await assert.rejects(world.settle(server.storage.truncate(25)), { damage: "corrupt", message: /cannot be truncated/ });
+  await assert.rejects(world.settle(server.storage.truncate(25)), {
+    damage: "corrupt",
+    message: /cannot be truncated/,
+  });
 });
 
 function joinEpoch(world: World): void {

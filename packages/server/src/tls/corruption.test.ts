@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { type AddressInfo, connect, createServer } from "node:net";
 import { test } from "node:test";
 import { SeededRandom } from "@vivarium/core/runtime";
-import { echoFrom, clientSettings, SecurePort } from "./testing/secure-port.ts";
+import { clientSettings, echoFrom, SecurePort } from "./testing/secure-port.ts";
 
 const CLIENTS = 160;
 const CONCURRENCY = 40;

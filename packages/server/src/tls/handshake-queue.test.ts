@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { VirtualClock } from "@vivarium/core/runtime";
-import { HandshakeQueue } from "./turn-queue.ts";
+import { HandshakeQueue } from "./handshake-queue.ts";
 
 /** A clock that advances only by `spentMs`. */
 class ManualClock extends VirtualClock {

@@ -7,7 +7,7 @@ import { connect } from "node:tls";
 import { collectLogs, NodeClock } from "@vivarium/core/runtime";
 import { Https, type HttpsOptions } from "./https.ts";
 import { OcspResponder } from "./testing/ocsp-responder.ts";
-import { echoFrom, clientSettings, configOf, type Settings } from "./testing/secure-port.ts";
+import { clientSettings, configOf, echoFrom, type Settings } from "./testing/secure-port.ts";
 import { readTestdata, testdata } from "./testing/testdata.ts";
 
 /** Opens an HTTPS port with an echo server in place of the HTTP server. */

@@ -4,10 +4,10 @@ import { TLSSocket } from "node:tls";
 import { type Clock, DEFAULT_HANDSHAKE_LIMITS, type Logger, LogThrottle, type Security } from "@vivarium/core/runtime";
 import { ConfigError, type ServerConfig } from "../config/index.ts";
 import { certificateOf, chainOf } from "./client-certificate.ts";
-import { ReloadingContext } from "./current-context.ts";
+import { HandshakeQueue } from "./handshake-queue.ts";
+import { ReloadingContext } from "./reloading-context.ts";
 import { TlsAcceptor } from "./tls-acceptor.ts";
 import { HANDSHAKE_RECORD } from "./tls-handshake.ts";
-import { HandshakeQueue } from "./turn-queue.ts";
 
 export interface HttpsOptions {
   readonly config: ServerConfig;

@@ -2,9 +2,9 @@
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { encodeOcspRequest, verifyOcspResponse } from "./ocsp.ts";
-import { RevocationChecker } from "./revocations.ts";
+import { RevocationChecker } from "./revocation-checker.ts";
 import { type IssueOptions, issue } from "./testing/certificates.ts";
-import { type ResponseOptions, responseFor, OcspResponder } from "./testing/ocsp-responder.ts";
+import { OcspResponder, type ResponseOptions, responseFor } from "./testing/ocsp-responder.ts";
 
 const NOW = Date.UTC(2050, 0);
 const ca = issue("ca", { isCa: true });

@@ -1,10 +1,10 @@
 import { type Clock, type Handshakes, type Logger, plainHandshakes } from "@vivarium/core/runtime";
 import type { ServerConfig, TlsSettings } from "../config/index.ts";
-import { ReloadingContext } from "./current-context.ts";
+import { HandshakeQueue } from "./handshake-queue.ts";
 import { type HostResolver, systemResolver } from "./host-resolver.ts";
+import { ReloadingContext } from "./reloading-context.ts";
 import { TlsAcceptor } from "./tls-acceptor.ts";
 import { TlsHandshake } from "./tls-handshake.ts";
-import { HandshakeQueue } from "./turn-queue.ts";
 
 export interface OpenHandshakesOptions {
   readonly config: ServerConfig;

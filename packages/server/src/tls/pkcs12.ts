@@ -25,7 +25,7 @@ import {
   SafeContents,
 } from "pkijs";
 import { decode, elementsOf, octetsOf } from "./asn1.ts";
-import { Purpose, pkcs12Key } from "./pkcs12-keys.ts";
+import { Purpose, pkcs12Key } from "./pkcs12-kdf.ts";
 import { rc2Decrypt } from "./rc2.ts";
 import { StoreError, WRONG_PASSWORD } from "./store-error.ts";
 import type { StoredEntries } from "./stored-entries.ts";

@@ -1,7 +1,7 @@
 import { stat } from "node:fs/promises";
 import { errorMessage } from "@vivarium/core/base";
 import type { Clock, Logger, Timer } from "@vivarium/core/runtime";
-import { RevocationChecker } from "./revocations.ts";
+import { RevocationChecker } from "./revocation-checker.ts";
 import { filesOf, loadContext, type TlsContext, type TlsFiles } from "./tls-context.ts";
 
 /** The files are polled, because change notifications miss the symlink swaps with which Kubernetes updates secrets. */
@@ -58,7 +58,9 @@ export class ReloadingContext {
 
   #schedulePoll(): void {
     if (this.#isClosed) return;
-    this.#timer = this.#options.clock.setTimer(POLL_INTERVAL_MS, () => void this.#reloadIfChanged(), { background: true });
+    this.#timer = this.#options.clock.setTimer(POLL_INTERVAL_MS, () => void this.#reloadIfChanged(), {
+      background: true,
+    });
   }
 
   async #reloadIfChanged(): Promise<void> {

@@ -3,8 +3,8 @@ import assert from "node:assert/strict";
 import { X509Certificate } from "node:crypto";
 import { type TestContext, test } from "node:test";
 import { encodeOcspRequest, OcspError, verifyOcspResponse } from "./ocsp.ts";
-import { responseFor, OcspResponder } from "./testing/ocsp-responder.ts";
-import { echoFrom, clientSettings, SecurePort } from "./testing/secure-port.ts";
+import { OcspResponder, responseFor } from "./testing/ocsp-responder.ts";
+import { clientSettings, echoFrom, SecurePort } from "./testing/secure-port.ts";
 import { readTestdata, testdata } from "./testing/testdata.ts";
 
 const file = (name: string) => readTestdata(`ocsp/${name}`);
@@ -72,7 +72,10 @@ test("a port caches the status, accepts a good certificate, and rejects one that
   await responder.stop();
   // The responder URL in the certificate points to a closed port.
   const withoutResponder = await SecurePort.open(settings);
-  assert.deepEqual([await withoutResponder.sendHello("ocsp/good.pem"), await withoutResponder.sendHello("ocsp/bad.pem")], ["closed", "closed"]);
+  assert.deepEqual(
+    [await withoutResponder.sendHello("ocsp/good.pem"), await withoutResponder.sendHello("ocsp/bad.pem")],
+    ["closed", "closed"],
+  );
   assert.match(String(withoutResponder.problems[0]), /OCSP check of its certificate failed: /);
   assert.match(String(withoutResponder.problems[1]), /has no responder URL; set ssl\.ocsp\.responderUrl/);
   await withoutResponder.close();

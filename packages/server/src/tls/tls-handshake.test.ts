@@ -8,7 +8,7 @@ import { Duplex } from "node:stream";
 import { test } from "node:test";
 import type { Connection } from "@vivarium/core/runtime";
 import { openHandshakes } from "./open-handshakes.ts";
-import { echoFrom, clientSettings, configOf, SecurePort, type Settings } from "./testing/secure-port.ts";
+import { clientSettings, configOf, echoFrom, SecurePort, type Settings } from "./testing/secure-port.ts";
 import { testdata } from "./testing/testdata.ts";
 
 interface Case {
@@ -303,7 +303,10 @@ test("CBC cipher suites are offered only if they are configured", async (t) => {
     "ssl.ciphersuites": "TLS_ECDHE_ECDSA_WITH_AES_256_CBC_SHA",
   });
   t.after(() => Promise.all([byDefault.close(), named.close()]));
-  assert.deepEqual([await byDefault.sendHello("bob.pem", client), await named.sendHello("bob.pem", client)], ["closed", "hello"]);
+  assert.deepEqual(
+    [await byDefault.sendHello("bob.pem", client), await named.sendHello("bob.pem", client)],
+    ["closed", "hello"],
+  );
 });
 
 const invalidFiles: readonly (readonly [settings: Settings, message: RegExp])[] = [

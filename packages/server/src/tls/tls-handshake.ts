@@ -3,11 +3,11 @@ import { connect, type TLSSocket } from "node:tls";
 import { type Connection, type Handshake, plainHandshake, startTls } from "@vivarium/core/runtime";
 import type { TlsSettings } from "../config/index.ts";
 import { certificateOf, chainOf, decodingProblem } from "./client-certificate.ts";
-import type { ReloadingContext } from "./current-context.ts";
+import type { HandshakeQueue } from "./handshake-queue.ts";
 import { HostCheck } from "./host-check.ts";
 import type { HostResolver } from "./host-resolver.ts";
+import type { ReloadingContext } from "./reloading-context.ts";
 import type { HandshakeCallback, TlsAcceptor } from "./tls-acceptor.ts";
-import type { HandshakeQueue } from "./turn-queue.ts";
 
 /**
  * The first byte of a TLS handshake record. No ZooKeeper request, HTTP request, election message or four-letter word

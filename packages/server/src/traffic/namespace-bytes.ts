@@ -1,7 +1,7 @@
 import { Reader, utf8Read, type Writer } from "@vivarium/core/jute";
 import { ErrorCode, MultiResponse, OpCode, type TxnBody } from "@vivarium/core/protocol";
 import { Distribution, type Read, type ServerStats } from "../service/index.ts";
-import { pathsOf, truncatedCopy } from "./onlooker.ts";
+import { pathsOf, truncatedCopy } from "./request-hook.ts";
 
 const STAT_BYTES = 68;
 const SIZE_BYTES = 4;

@@ -2,9 +2,9 @@ import type { Reader } from "@vivarium/core/jute";
 import { ErrorCode, OpCode } from "@vivarium/core/protocol";
 import { type Clock, type Logger, LogThrottle } from "@vivarium/core/runtime";
 import type { ServerConfig } from "../config/index.ts";
-import { type ClientConnection, type PendingRequest, PauseReason, type TrafficHost } from "../service/index.ts";
-import { identityOf, nameOf, pathsOf } from "./onlooker.ts";
+import { type ClientConnection, PauseReason, type PendingRequest, type TrafficHost } from "../service/index.ts";
 import { Rate } from "./rate.ts";
+import { identityOf, nameOf, pathsOf } from "./request-hook.ts";
 
 /** Exempt requests: those that a client needs to keep or close its session and to restore its watches. */
 const exempt = new Set<number>([OpCode.ping, OpCode.closeSession, OpCode.setWatches, OpCode.setWatches2]);

@@ -1,6 +1,6 @@
 import type { RateRule } from "../config/index.ts";
 import { type ClientConnection, isWrite } from "../service/index.ts";
-import { identityOf, nameOf } from "./onlooker.ts";
+import { identityOf, nameOf } from "./request-hook.ts";
 
 const BURST_MS = 1000;
 

@@ -2,7 +2,7 @@ import type { Reader } from "@vivarium/core/jute";
 import { OpCode, opName, sessionHex } from "@vivarium/core/protocol";
 import type { Clock, Random } from "@vivarium/core/runtime";
 import type { ClientConnection, PendingRequest } from "../service/index.ts";
-import { type RequestHook, type RequestOutcome, pathsOf, truncatedCopy } from "./onlooker.ts";
+import { pathsOf, type RequestHook, type RequestOutcome, truncatedCopy } from "./request-hook.ts";
 
 /** The span of a request that has just been answered. */
 export interface RequestSpan extends RequestOutcome {
@@ -46,7 +46,8 @@ export class Spans implements RequestHook {
     const announced = this.#announced.get(connection);
     if (announced?.xid === request.xid) return this.#begin(connection, request, reader, announced.traceParent);
     const { sampleRate, random } = this.#options;
-    const isSampled = sampleRate > 0 && request.type !== OpCode.ping && random.int(RANDOM_RANGE) < sampleRate * RANDOM_RANGE;
+    const isSampled =
+      sampleRate > 0 && request.type !== OpCode.ping && random.int(RANDOM_RANGE) < sampleRate * RANDOM_RANGE;
     return isSampled ? this.#begin(connection, request, reader, undefined) : undefined;
   }
 

@@ -20,7 +20,7 @@ import {
   setData,
 } from "@vivarium/test-support";
 import { parseConfig } from "../config/index.ts";
-import { type Distribution, createEnvironment, StandaloneServer, startOrCleanUp } from "../service/index.ts";
+import { createEnvironment, type Distribution, StandaloneServer, startOrCleanUp } from "../service/index.ts";
 import { Traffic } from "./traffic.ts";
 
 const configOf = (lines: string) =>
@@ -34,7 +34,12 @@ async function start(lines = "") {
   const network = new MemoryNetwork({ clock });
   // Its own random stream keeps the samples independent of what else the server draws.
   const traffic = new Traffic({ config, clock, random: new SeededRandom(1), logger });
-  const ports = createEnvironment({ clock, random, disk: new MemoryDisk({ clock, random }), network: network.host("10.0.0.1") });
+  const ports = createEnvironment({
+    clock,
+    random,
+    disk: new MemoryDisk({ clock, random }),
+    network: network.host("10.0.0.1"),
+  });
   const server = await clock.runUntil(
     startOrCleanUp(new StandaloneServer({ config, logger, environment: traffic.installIn(ports) })),
   );

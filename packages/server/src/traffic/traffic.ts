@@ -12,8 +12,8 @@ import type {
   TrafficMonitor,
 } from "../service/index.ts";
 import { NamespaceBytes } from "./namespace-bytes.ts";
-import type { RequestHook, RequestOutcome } from "./onlooker.ts";
 import { RateLimits } from "./rate-limits.ts";
+import type { RequestHook, RequestOutcome } from "./request-hook.ts";
 import { type RequestSpan, Spans } from "./spans.ts";
 import { type Top, type TopOptions, TopSample } from "./top-sample.ts";
 

@@ -1,4 +1,4 @@
-import { unreachable, invariant } from "@vivarium/core/base";
+import { invariant, unreachable } from "@vivarium/core/base";
 import { utf8Length } from "@vivarium/core/jute";
 import { type ACL, parentPath, type Zxid } from "@vivarium/core/protocol";
 import { type Crc32, crc32OfView, crc32 as portableCrc32 } from "./crc32.ts";

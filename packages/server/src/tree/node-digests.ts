@@ -1,5 +1,5 @@
-import { newNodeDigest } from "./born-digest.ts";
 import { type Crc32, crc32OfView, crc32 as portableCrc32 } from "./crc32.ts";
+import { newNodeDigest } from "./new-node-digest.ts";
 import { NONE, type NodeId, type NodeMemory, ROOT } from "./node-memory.ts";
 import { copyPath, nameOf, pathLength } from "./node-path.ts";
 import * as at from "./node-record.ts";

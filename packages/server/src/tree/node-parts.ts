@@ -5,7 +5,7 @@ import { NodeDigests } from "./node-digests.ts";
 import { NodeExtras } from "./node-extras.ts";
 import { NodeLinks } from "./node-links.ts";
 import { NodeMemory, ROOT } from "./node-memory.ts";
-import { isAt, hasSamePath } from "./node-path.ts";
+import { hasSamePath, isAt } from "./node-path.ts";
 import { NodeStore } from "./node-store.ts";
 import { PathIndex } from "./path-index.ts";
 

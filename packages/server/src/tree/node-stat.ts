@@ -56,7 +56,13 @@ export function copyDigestedStat(memory: NodeMemory, id: NodeId, target: DataVie
   copyStatFields(memory, id, target, 0, DIGESTED);
 }
 
-function copyStatFields({ records, extras }: NodeMemory, id: NodeId, target: DataView, start: number, to: StatLayout): void {
+function copyStatFields(
+  { records, extras }: NodeMemory,
+  id: NodeId,
+  target: DataView,
+  start: number,
+  to: StatLayout,
+): void {
   const pzxidAt = start + to.pzxid;
   const timesAt = start + to.times;
   const record = records.chunk(id);

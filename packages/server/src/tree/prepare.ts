@@ -19,9 +19,9 @@ import type { Released } from "./entry-memory.ts";
 import type { Hints } from "./hints.ts";
 import { NONE } from "./node-store.ts";
 import { type Prepared, TxnDraft } from "./txn-draft.ts";
-import { WriteValidator } from "./write-judge.ts";
 import { isSingleWrite, readMultiOps, readWriteOp, type WriteOp, type WriteRequest } from "./write-request.ts";
 import type { WriteRules } from "./write-rules.ts";
+import { WriteValidator } from "./write-validator.ts";
 
 export interface PrepareOptions {
   tree: DataTree;

@@ -1,4 +1,4 @@
-import { markFreed, invariant } from "@vivarium/core/base";
+import { invariant, markFreed } from "@vivarium/core/base";
 import { BufferPool, pooledSize } from "@vivarium/core/jute";
 import { SlotPool } from "./slot-pool.ts";
 

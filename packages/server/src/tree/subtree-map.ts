@@ -63,7 +63,8 @@ export class SubtreeMap<V> {
       hash = mixHash(hash, path.charCodeAt(length - 1));
       const isTop = length === 1 || length === path.length || path.charCodeAt(length) === SLASH;
       const subtrees = isTop ? this.#byHash.get(hash) : undefined;
-      if (subtrees !== undefined) for (const subtree of subtrees) if (subtree.top.length === length) found.push(subtree);
+      if (subtrees !== undefined)
+        for (const subtree of subtrees) if (subtree.top.length === length) found.push(subtree);
     }
     return found.reverse();
   }

@@ -20,7 +20,7 @@ import { AclTable, OPEN_ACL_ID } from "./acl-table.ts";
 import { Roles, RolesError } from "./auth/roles.ts";
 import { DigestScan } from "./digest-scan.ts";
 import type { Hints } from "./hints.ts";
-import { NodeChanges, type ChangeStamp } from "./node-changes.ts";
+import { type ChangeStamp, NodeChanges } from "./node-changes.ts";
 import { NodeLoader } from "./node-loader.ts";
 import { type NodeOptions, NodeParts } from "./node-parts.ts";
 import { isAt } from "./node-path.ts";

@@ -3,7 +3,7 @@ import type { ElectionInput, ElectionOptions, ElectionOutput, Vote } from "./ele
 import type { History } from "./foreign-history.ts";
 import type { ServerSet } from "./quorum-verifier.ts";
 import { allRules, type Rules } from "./rules.ts";
-import { isNewer, supports, type ReceivedVote, receivedVote } from "./vote.ts";
+import { isNewer, type ReceivedVote, receivedVote, supports } from "./vote.ts";
 
 const FINALIZE_WAIT_MS = 200;
 const MIN_NOTIFICATION_INTERVAL_MS = 200;
@@ -318,7 +318,8 @@ export class FastLeaderElection {
     }
     this.#outOfElection.set(from, vote);
     if (this.#hasEstablishedLeader(this.#outOfElection, vote)) return this.#join(vote);
-    if (this.#wouldVoteFor(notification) && this.#hasEstablishedLeader(this.#outOfElection, vote, true)) this.#offerOwnVote(vote, nowMs);
+    if (this.#wouldVoteFor(notification) && this.#hasEstablishedLeader(this.#outOfElection, vote, true))
+      this.#offerOwnVote(vote, nowMs);
   }
 
   #join(vote: ReceivedVote): void {

@@ -32,7 +32,7 @@ export type { LearnerCounts, LearnerStatus, Link, LinkInput, LinkOutput } from "
 export { Membership } from "./membership.ts";
 export { ObserverMaster, type ObserverMasterInput } from "./observer-master.ts";
 export type { Oracle } from "./oracle.ts";
-export { type RequestedMembership, type ReconfigurationContext, applyReconfig } from "./reconfiguration.ts";
+export { applyReconfig, type ReconfigurationContext, type RequestedMembership } from "./reconfiguration.ts";
 export { aliasOf, RepairSync } from "./repair-sync.ts";
 export { allRules, type Rules } from "./rules.ts";
 export { type Voter, VoteScreen } from "./vote-screen.ts";

@@ -1,4 +1,4 @@
-import { unreachable, invariant } from "@vivarium/core/base";
+import { invariant, unreachable } from "@vivarium/core/base";
 import { encode } from "@vivarium/core/jute";
 import {
   type ClusterId,

@@ -1,4 +1,4 @@
-import { unreachable, Fifo, invariant } from "@vivarium/core/base";
+import { Fifo, invariant, unreachable } from "@vivarium/core/base";
 import { ProtocolError } from "@vivarium/core/jute";
 import { entryZxid, type Zxid, zxidHex } from "@vivarium/core/protocol";
 import { type CommittedLog, isSuccessor, type LogEntry } from "./committed-log.ts";

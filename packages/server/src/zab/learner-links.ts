@@ -296,7 +296,8 @@ export class LearnerLinks {
   announceEpoch(epoch: number): void {
     this.#epoch = epoch;
     this.#isEpochAnnounced = true;
-    for (const learner of this.#links.values()) if (learner.phase === LinkPhase.infoReceived) this.#sendLeaderInfo(learner);
+    for (const learner of this.#links.values())
+      if (learner.phase === LinkPhase.infoReceived) this.#sendLeaderInfo(learner);
   }
 
   /** Sends LEADERINFO. A refusal carries epoch 0, which both Vivarium and Apache learners reject. */

@@ -7,7 +7,7 @@ import type { LinkOptions } from "./link-io.ts";
 import type { Outbox } from "./outbox.ts";
 import { newLeaderPacket } from "./packet-content.ts";
 import type { Rules } from "./rules.ts";
-import { planSync, planSyncFromDisk, type SyncPlan, type SyncContext } from "./sync-decision.ts";
+import { planSync, planSyncFromDisk, type SyncContext, type SyncPlan } from "./sync-decision.ts";
 
 const CONCURRENT_SYNCS = { snap: 10, diff: 100 };
 

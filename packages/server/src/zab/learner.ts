@@ -1,4 +1,4 @@
-import { unreachable, Fifo, invariant } from "@vivarium/core/base";
+import { Fifo, invariant, unreachable } from "@vivarium/core/base";
 import { LivenessMonitor } from "@vivarium/core/failure-detector";
 import { encode, ProtocolError, utf8Read } from "@vivarium/core/jute";
 import {
@@ -435,7 +435,8 @@ export class Learner {
     if (!this.#acknowledges) return;
     for (let i = from; i < to; i++) {
       const output = this.#outputs[i];
-      const { zxid } = output?.type === "append" ? output : unreachable("LearnerHistory.append emits only append outputs");
+      const { zxid } =
+        output?.type === "append" ? output : unreachable("LearnerHistory.append emits only append outputs");
       if (this.#rules.ackAfterFlush) this.#unacked.push(zxid);
       else this.#send(QuorumPacketType.ACK, zxid);
     }

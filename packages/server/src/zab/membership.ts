@@ -1,4 +1,4 @@
-import { unreachable, invariant } from "@vivarium/core/base";
+import { invariant, unreachable } from "@vivarium/core/base";
 import {
   formatMembership,
   type Member,
@@ -132,7 +132,8 @@ export class Membership {
 
   /** A server of weight 0 never leads. */
   weight(id: number): number {
-    const isInPeerProposal = votersOf(this.#peerProposal).includes(id) && (this.#peerProposal?.weights.get(id) ?? 1) > 0;
+    const isInPeerProposal =
+      votersOf(this.#peerProposal).includes(id) && (this.#peerProposal?.weights.get(id) ?? 1) > 0;
     return Math.max(this.#committed.weight(id), this.#proposed?.weight(id) ?? 0, isInPeerProposal ? 1 : 0);
   }
 
@@ -339,7 +340,8 @@ function votersOf(membership: VersionedMembership | null): number[] {
   return (membership?.members ?? []).filter(({ role }) => role === Role.participant).map(({ id }) => id);
 }
 
-const addressKey = ({ host, quorumPort, electionPort }: MemberAddress): string => `${host} ${quorumPort} ${electionPort}`;
+const addressKey = ({ host, quorumPort, electionPort }: MemberAddress): string =>
+  `${host} ${quorumPort} ${electionPort}`;
 
 /** The member may or may not have moved yet, so peers try both its current and its proposed addresses. */
 function mergeAddresses(now: Member, next: Member): MemberAddress[] {

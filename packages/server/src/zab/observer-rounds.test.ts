@@ -17,6 +17,13 @@ test("an observer returns to a voter's earlier round once per interval, so notif
       ...new Set(outputs.flatMap((output) => (output.type === "notify" ? output.notification.electionEpoch : []))),
     ];
   };
-  const announced = [receive(1, 4, 0), receive(2, 1, 1), receive(1, 4, 2), receive(2, 1, 3), receive(1, 4, 4), receive(2, 1, 201)];
+  const announced = [
+    receive(1, 4, 0),
+    receive(2, 1, 1),
+    receive(1, 4, 2),
+    receive(2, 1, 3),
+    receive(1, 4, 4),
+    receive(2, 1, 201),
+  ];
   assert.deepEqual(announced, [[4], [1], [4], [], [], [1]]);
 });

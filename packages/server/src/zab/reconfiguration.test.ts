@@ -8,7 +8,7 @@ import {
   type ReconfigRequest,
   type VersionedMembership,
 } from "@vivarium/core/protocol";
-import { type RequestedMembership, type ReconfigurationContext, applyReconfig } from "./reconfiguration.ts";
+import { applyReconfig, type ReconfigurationContext, type RequestedMembership } from "./reconfiguration.ts";
 
 const line = (id: number, rest = ""): string => `server.${id}=s${id}:2888:3888${rest}`;
 

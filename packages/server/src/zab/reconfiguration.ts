@@ -12,10 +12,10 @@ import {
   ErrorCode,
   type Member,
   parseMembership,
+  parseNonNegativeInteger,
   parseServerLine,
   type ReconfigRequest,
   Role,
-  parseNonNegativeInteger,
   type VersionedMembership,
   type Zxid,
 } from "@vivarium/core/protocol";

@@ -6,9 +6,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { CreateMode, CreateRequest, ErrorCode, OPEN_ACL_UNSAFE, OpCode } from "@vivarium/core/protocol";
-import { CheckingClient } from "./caller.ts";
-import { freePort, ServerProcess } from "./server-process.ts";
-import { IdleConnection } from "./stranger.ts";
+import { CheckingClient } from "../support/checking-client.ts";
+import { freePort, ServerProcess } from "../support/server-process.ts";
+import { IdleConnection } from "./idle-connection.ts";
 
 /** Loading the gateway's dependencies opens about 200 files at once. */
 const OPEN_FILES = 400;

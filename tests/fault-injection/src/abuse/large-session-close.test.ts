@@ -6,9 +6,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { CreateMode, ErrorCode, MultiRequest, OPEN_ACL_UNSAFE, OpCode, PathRequest } from "@vivarium/core/protocol";
-import { CheckingClient } from "../caller.ts";
-import { fourLetterWord } from "../four-letter-word.ts";
-import { EnsembleProcesses } from "./ensemble-processes.ts";
+import { CheckingClient } from "../support/checking-client.ts";
+import { EnsembleProcesses } from "../support/ensemble-processes.ts";
+import { fourLetterWord } from "../support/four-letter-word.ts";
 
 const EPHEMERALS = 100_000;
 const BATCH_SIZE = 2000;

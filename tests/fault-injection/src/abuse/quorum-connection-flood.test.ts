@@ -6,9 +6,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { CreateMode, CreateRequest, ErrorCode, OPEN_ACL_UNSAFE, OpCode } from "@vivarium/core/protocol";
-import { CheckingClient } from "../caller.ts";
-import { IdleConnection } from "../stranger.ts";
-import { EnsembleProcesses, type Member } from "./ensemble-processes.ts";
+import { CheckingClient } from "../support/checking-client.ts";
+import { EnsembleProcesses, type Member } from "../support/ensemble-processes.ts";
+import { IdleConnection } from "./idle-connection.ts";
 
 const OPEN_FILES = 100;
 /** Number of idle connections to each port of each server. */

@@ -5,10 +5,10 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { ErrorCode } from "@vivarium/core/protocol";
 import { auth, create, getData, type Request, setData } from "@vivarium/test-support";
-import { CheckingClient } from "../caller.ts";
-import { EnsembleProcesses } from "../ensemble/ensemble-processes.ts";
-import { fourLetterWord } from "../four-letter-word.ts";
-import { freePort, ServerProcess } from "../server-process.ts";
+import { CheckingClient } from "../support/checking-client.ts";
+import { EnsembleProcesses } from "../support/ensemble-processes.ts";
+import { fourLetterWord } from "../support/four-letter-word.ts";
+import { freePort, ServerProcess } from "../support/server-process.ts";
 import {
   type Attack,
   Attacker,
@@ -20,7 +20,7 @@ import {
   LARGE_NODE,
   LONG_NODE,
   type Target,
-} from "./abuses.ts";
+} from "./attacks.ts";
 
 /** Longer than syncLimit, so the leader both queues for the follower and has to sync it again. */
 const FOLLOWER_STALL_MS = 15_000;

@@ -17,8 +17,8 @@ import {
   OpCode,
 } from "@vivarium/core/protocol";
 import type { Reply } from "@vivarium/test-support";
-import { CheckingClient, ConnectionLost } from "../caller.ts";
-import { EnsembleProcesses } from "./ensemble-processes.ts";
+import { CheckingClient, ConnectionLost } from "../support/checking-client.ts";
+import { EnsembleProcesses } from "../support/ensemble-processes.ts";
 
 /** The original bug crashed a server in about one round in ten. */
 const ROUNDS = 20;

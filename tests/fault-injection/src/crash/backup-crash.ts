@@ -2,7 +2,6 @@ import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { SeededRandom } from "@vivarium/core/runtime";
-import { CheckingClient } from "../caller.ts";
 import {
   type BaseReport,
   type CrashOptions,
@@ -14,8 +13,9 @@ import {
 } from "../crash/harness.ts";
 import { observe } from "../crash/observation.ts";
 import { InvariantViolation } from "../crash/reconcile.ts";
-import { freePort, ServerProcess } from "../server-process.ts";
-import { type BackupGuarantees, isInterrupted, newestBackup, runVivarium } from "./command.ts";
+import { CheckingClient } from "../support/checking-client.ts";
+import { freePort, ServerProcess } from "../support/server-process.ts";
+import { type BackupGuarantees, isInterrupted, newestBackup, runVivarium } from "./backup-command.ts";
 import { History } from "./history.ts";
 
 export interface BackupCrashReport extends BaseReport {

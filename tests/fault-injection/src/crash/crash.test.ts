@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ErrorCode } from "@vivarium/core/protocol";
-import { runCrashTest } from "./crash-trial.ts";
 import { Model } from "./model.ts";
 import type { Observation, SeenNode } from "./observation.ts";
 import type { Action, Operation } from "./operation.ts";
 import { InvariantViolation, reconcile } from "./reconcile.ts";
+import { runCrashTest } from "./standalone-crash.ts";
 
 const SESSION = 7n;
 const bytes = (text: string) => new Uint8Array(Buffer.from(text));

@@ -2,8 +2,8 @@ import { setTimeout as delay } from "node:timers/promises";
 import { SeededRandom } from "@vivarium/core/runtime";
 import { type BaseReport, type CrashOptions, type CrashTest, pickOne, runInTempDirectory } from "../crash/harness.ts";
 import { InvariantViolation } from "../crash/reconcile.ts";
+import { EnsembleProcesses, type Member } from "../support/ensemble-processes.ts";
 import { EnsembleLoad } from "./ensemble-load.ts";
-import { EnsembleProcesses, type Member } from "./ensemble-processes.ts";
 
 export interface EnsembleCrashReport extends BaseReport {
   /** Number of znodes in the final tree, which is identical on all members. */

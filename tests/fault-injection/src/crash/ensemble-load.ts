@@ -2,15 +2,15 @@ import assert from "node:assert/strict";
 import { setTimeout as delay } from "node:timers/promises";
 import { OpCode, PathRequest } from "@vivarium/core/protocol";
 import type { SeededRandom } from "@vivarium/core/runtime";
-import { CheckingClient, ConnectionLost } from "../caller.ts";
-import { checkStandaloneRecovery, stopCleanly } from "../crash/files-alone.ts";
 import { countWrites, createWriters, type WriteCounts } from "../crash/harness.ts";
 import { type Observation, observe, type SeenNode } from "../crash/observation.ts";
 import { InvariantViolation } from "../crash/reconcile.ts";
 import type { Writer } from "../crash/writer.ts";
-import type { ServerProcess } from "../server-process.ts";
+import { CheckingClient, ConnectionLost } from "../support/checking-client.ts";
+import type { ServerProcess } from "../support/server-process.ts";
+import { AvailabilityProbe } from "./availability-probe.ts";
 import { FLOOD_PATH, Flood } from "./flood.ts";
-import { AvailabilityProbe } from "./pulse.ts";
+import { checkStandaloneRecovery, stopCleanly } from "./standalone-recovery.ts";
 
 const RETRY_MS = 5;
 /** The longest allowed period without a successful write. */

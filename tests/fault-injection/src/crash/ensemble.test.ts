@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { runEnsembleCrashTest } from "./ensemble-trial.ts";
-import { runReconfigCrashTest } from "./reconfig-trial.ts";
+import { runEnsembleCrashTest } from "./ensemble-crash.ts";
+import { runReconfigCrashTest } from "./reconfig-crash.ts";
 
 test("a three-server ensemble loses no acknowledged write when its members are killed one at a time", {
   timeout: 120_000,

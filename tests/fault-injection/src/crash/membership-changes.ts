@@ -6,7 +6,7 @@ import {
   type VersionedMembership,
 } from "@vivarium/core/protocol";
 import type { SeededRandom } from "@vivarium/core/runtime";
-import { lineOf, type ReconfigurableServer } from "./changing-members.ts";
+import { lineOf, type ReconfigurableServer } from "./reconfigurable-ensemble.ts";
 
 export interface Change {
   readonly kind: ChangeKind;

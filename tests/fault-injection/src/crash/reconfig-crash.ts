@@ -13,14 +13,14 @@ import {
 } from "@vivarium/core/protocol";
 import { SeededRandom } from "@vivarium/core/runtime";
 import type { Reply } from "@vivarium/test-support";
-import { CheckingClient, ConnectionLost } from "../caller.ts";
-import { verifyLogs } from "../crash/files-alone.ts";
 import { type BaseReport, type CrashOptions, type CrashTest, runInTempDirectory } from "../crash/harness.ts";
 import { InvariantViolation } from "../crash/reconcile.ts";
-import { fourLetterWord } from "../four-letter-word.ts";
-import { clientPorts, ReconfigurableEnsemble, type ReconfigurableServer } from "./changing-members.ts";
+import { CheckingClient, ConnectionLost } from "../support/checking-client.ts";
+import { fourLetterWord } from "../support/four-letter-word.ts";
 import { EnsembleLoad } from "./ensemble-load.ts";
-import { type Change, dispensableIn, type EnsembleState, NO_CHANGE, randomChange } from "./member-changes.ts";
+import { type Change, dispensableIn, type EnsembleState, NO_CHANGE, randomChange } from "./membership-changes.ts";
+import { clientPorts, ReconfigurableEnsemble, type ReconfigurableServer } from "./reconfigurable-ensemble.ts";
+import { verifyLogs } from "./standalone-recovery.ts";
 
 export interface ReconfigCrashReport extends BaseReport {
   znodes: number;

@@ -1,8 +1,8 @@
 import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { formatServerLine, type Member, Role, type VersionedMembership } from "@vivarium/core/protocol";
-import { freePort, ServerProcess } from "../server-process.ts";
-import type { Settings } from "./ensemble-processes.ts";
+import type { Settings } from "../support/ensemble-processes.ts";
+import { freePort, ServerProcess } from "../support/server-process.ts";
 
 /** A server's client, quorum and election ports. */
 export interface PortSet {

@@ -2,8 +2,7 @@ import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { SeededRandom } from "@vivarium/core/runtime";
-import { freePort } from "../server-process.ts";
-import { checkStandaloneRecovery, stopCleanly } from "./files-alone.ts";
+import { freePort } from "../support/server-process.ts";
 import {
   type BaseReport,
   type CrashOptions,
@@ -13,8 +12,9 @@ import {
   runInTempDirectory,
   StandaloneHarness,
 } from "./harness.ts";
-import { chooseKillPoint, type KillPoint, waitForKillPoint } from "./killer.ts";
+import { chooseKillPoint, type KillPoint, waitForKillPoint } from "./kill-point.ts";
 import { InvariantViolation } from "./reconcile.ts";
+import { checkStandaloneRecovery, stopCleanly } from "./standalone-recovery.ts";
 
 export interface CrashReport extends BaseReport {
   /** Number of kills at each kill point. */

@@ -4,8 +4,8 @@
 import { cpSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { runVivarium } from "../backup/command.ts";
-import { freePort, ServerProcess } from "../server-process.ts";
+import { freePort, ServerProcess } from "../support/server-process.ts";
+import { runVivarium } from "./backup-command.ts";
 import { InvariantViolation } from "./reconcile.ts";
 
 export interface StandaloneRecoveryOptions {

@@ -1,6 +1,6 @@
 /** Builds a valid TLS ClientHello (RFC 8446, section 4.1.2), from which the malformed ones are derived. */
 import type { SeededRandom } from "@vivarium/core/runtime";
-import { join } from "./damage.ts";
+import { join } from "./mutations.ts";
 
 const bytesOf = (hex: string) => new Uint8Array(Buffer.from(hex, "hex"));
 

@@ -6,8 +6,8 @@ import { createServer } from "node:tls";
 import { SeededRandom } from "@vivarium/core/runtime";
 import { certificates } from "./certificates.ts";
 import { clientHello } from "./client-hello.ts";
-import { runFuzzTest } from "./fuzz-trial.ts";
 import { malformed } from "./malformed.ts";
+import { runFuzzTest } from "./run-fuzz-test.ts";
 
 test("the same seed produces the same malformed frames", () => {
   const draw = () => {

@@ -1,6 +1,6 @@
 import { connect } from "node:net";
-import type { Fuzzer, Target } from "./assailant.ts";
-import { mutatedRequest } from "./damaged-http.ts";
+import type { Fuzzer, Target } from "./fuzzer.ts";
+import { mutatedRequest } from "./malformed-http.ts";
 
 const RESPONSE_DEADLINE_MS = 30_000;
 

@@ -1,6 +1,6 @@
 import type { SeededRandom } from "@vivarium/core/runtime";
 import { clientHello, handshakeMessage, hello, helloBody, tlsRecord } from "./client-hello.ts";
-import { extended, flipped, join, type Kind, pick, truncated } from "./damage.ts";
+import { extended, flipped, join, type Kind, pick, truncated } from "./mutations.ts";
 
 const BOUNDARY_LENGTHS = [0, 1, 0x3fff, 0x4001, 0x7fff, 0xffff];
 /** Handshake types that are invalid as a first message: server messages, later messages and unknown types. */

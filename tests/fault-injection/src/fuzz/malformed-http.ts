@@ -2,7 +2,7 @@
  * Gateway requests with one mutated part. Most are still valid HTTP and reach a route. The others test the HTTP parser.
  */
 import type { SeededRandom } from "@vivarium/core/runtime";
-import { flipped, pick, truncated } from "./damage.ts";
+import { flipped, pick, truncated } from "./mutations.ts";
 import { BAD_ROOT } from "./valid-requests.ts";
 
 interface Request {

@@ -6,9 +6,9 @@
 import { OpCode } from "@vivarium/core/protocol";
 import type { SeededRandom } from "@vivarium/core/runtime";
 import { framed } from "@vivarium/test-support";
-import type { Session } from "../caller.ts";
-import { extended, flipped, join, type Kind, pick, truncated } from "./damage.ts";
-import { malformedHellos } from "./damaged-hellos.ts";
+import type { Session } from "../support/checking-client.ts";
+import { malformedHellos } from "./malformed-hellos.ts";
+import { extended, flipped, join, type Kind, pick, truncated } from "./mutations.ts";
 import { BAD_ROOT, connectRequest, validRequest } from "./valid-requests.ts";
 
 /** "hello" is before the TLS handshake, "new" is before the ConnectRequest, and "open" is within a session. */

@@ -2,9 +2,9 @@ import { decode } from "@vivarium/core/jute";
 import { ErrorCode, OpCode, SaslToken } from "@vivarium/core/protocol";
 import type { SeededRandom } from "@vivarium/core/runtime";
 import { DigestMd5Client, type SaslClient, SaslError, ScramClient } from "@vivarium/core/sasl";
-import { CheckingClient, ConnectionLost, type Session, SessionExpired } from "../caller.ts";
-import type { Fuzzer, Target } from "./assailant.ts";
-import { extended, flipped, pick, truncated } from "./damage.ts";
+import { CheckingClient, ConnectionLost, type Session, SessionExpired } from "../support/checking-client.ts";
+import type { Fuzzer, Target } from "./fuzzer.ts";
+import { extended, flipped, pick, truncated } from "./mutations.ts";
 
 /** The user in the server's JAAS configuration. */
 export const USER = { user: "bob", password: "secret" } as const;

@@ -2,9 +2,9 @@ import { connect as connectTcp, type Socket } from "node:net";
 import { Duplex } from "node:stream";
 import { connect, createSecureContext } from "node:tls";
 import type { SeededRandom } from "@vivarium/core/runtime";
-import type { Fuzzer, Target } from "./assailant.ts";
 import { certificates } from "./certificates.ts";
-import { extended, flipped, pick, truncated } from "./damage.ts";
+import type { Fuzzer, Target } from "./fuzzer.ts";
+import { extended, flipped, pick, truncated } from "./mutations.ts";
 
 const RESPONSE_DEADLINE_MS = 20_000;
 /** Covers the handshake and the first application records. */

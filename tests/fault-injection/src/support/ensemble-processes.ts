@@ -1,7 +1,7 @@
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { fourLetterWord } from "../four-letter-word.ts";
-import { freePort, ServerProcess } from "../server-process.ts";
+import { fourLetterWord } from "./four-letter-word.ts";
+import { freePort, ServerProcess } from "./server-process.ts";
 
 export type Settings = Readonly<Record<string, string | number>>;
 

@@ -3,10 +3,10 @@ import { readFileSync } from "node:fs";
 import { createServer } from "node:net";
 import process from "node:process";
 import { fileURLToPath } from "node:url";
-import { CheckingClient } from "./caller.ts";
+import { CheckingClient } from "./checking-client.ts";
 
 /** The entry point of the `vivarium` command. */
-export const COMMAND = fileURLToPath(new URL("../../../packages/cli/bin/vivarium.js", import.meta.url));
+export const COMMAND = fileURLToPath(new URL("../../../../packages/cli/bin/vivarium.js", import.meta.url));
 const KEPT_OUTPUT = 100_000;
 const START_DEADLINE_MS = 30_000;
 

@@ -1,9 +1,9 @@
 import { type ChildProcess, fork } from "node:child_process";
 import { availableParallelism } from "node:os";
 import { fileURLToPath } from "node:url";
+import { type Replay, replayCommand } from "../failure-report.ts";
 import type { DetectorsChoice } from "../faults/detectors.ts";
 import type { MembersChoice, RunSizeChoice } from "../faults/swarm.ts";
-import { type Replay, replayCommand } from "../story.ts";
 import type { WorkloadChoice } from "../workload/workload.ts";
 import { addTally, emptyTally, type Tally } from "./tally.ts";
 

@@ -1,5 +1,5 @@
+import { failureReport, type Replay, replayCommand } from "../failure-report.ts";
 import type { SeedReport } from "../run-seed.ts";
-import { type Replay, replayCommand, failureReport } from "../story.ts";
 
 export interface Failure extends Replay {
   readonly rule: string;

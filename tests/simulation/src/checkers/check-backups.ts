@@ -1,8 +1,15 @@
 import { type Zxid, zxidHex } from "@vivarium/core/protocol";
-import { type Backup, BackupError, endOf, findRestorePoint, loadBackup, type RestorePoint } from "@vivarium/server/internal/backup";
-import type { Rng } from "../world/dice.ts";
+import {
+  type Backup,
+  BackupError,
+  endOf,
+  findRestorePoint,
+  loadBackup,
+  type RestorePoint,
+} from "@vivarium/server/internal/backup";
+import type { Rng } from "../environment/rng.ts";
 import { checkTree } from "./check-tree.ts";
-import type { CommittedHistory } from "./truth.ts";
+import type { CommittedHistory } from "./committed-history.ts";
 import { violation } from "./violation.ts";
 
 export interface BackupCheck {
@@ -33,7 +40,9 @@ export async function checkBackups(check: BackupCheck): Promise<void> {
     if (backups.length === 0) return;
     // One past a transaction is the next one, or, at the end of an epoch, a zxid that was never committed.
     const { zxid } = rng.pick(committedHistory.transactions);
-    const endsOfEpochs = committedHistory.transactions.filter((txn) => committedHistory.get(txn.zxid + 1) === undefined);
+    const endsOfEpochs = committedHistory.transactions.filter(
+      (txn) => committedHistory.get(txn.zxid + 1) === undefined,
+    );
     for (const at of [zxid, rng.pick(endsOfEpochs).zxid + 1]) await checkAtZxid(check, at, fail);
     await checkAtTime(check, fail);
   } catch (error) {
@@ -86,7 +95,9 @@ async function restore({ name, backups, committedHistory }: BackupCheck, restore
     // After a power failure, a standalone server gives the zxids of lost proposals to other transactions.
     if (isSameTransaction || found.warnings.length === 0) checkTree(label, tree, committedHistory.until(found.through));
   } else {
-    committedHistory.report(violation(RULE, `${name}: ${label} was never committed, and there is no warning`, "backup"));
+    committedHistory.report(
+      violation(RULE, `${name}: ${label} was never committed, and there is no warning`, "backup"),
+    );
   }
   return found;
 }

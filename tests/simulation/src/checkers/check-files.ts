@@ -5,9 +5,9 @@
 import { basename } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import { readTxn, type Zxid, zxidHex } from "@vivarium/core/protocol";
-import { unlimitedMemory, createLogger, SeededRandom } from "@vivarium/core/runtime";
+import { createLogger, SeededRandom, unlimitedMemory } from "@vivarium/core/runtime";
 import type { ServerConfig } from "@vivarium/server/internal/config";
-import { Database, createEnvironment, ServerStats } from "@vivarium/server/internal/service";
+import { createEnvironment, Database, ServerStats } from "@vivarium/server/internal/service";
 import {
   DamagedDataError,
   DataDirectories,
@@ -16,12 +16,12 @@ import {
   scanLogFile,
 } from "@vivarium/server/internal/storage";
 import type { DataTree } from "@vivarium/server/internal/tree";
+import { type Files, offlineClock, offlineDisk } from "../environment/offline-disk.ts";
+import type { Rng } from "../environment/rng.ts";
 import { drawDamage, isBeyondWatermark } from "../faults/damage.ts";
-import type { Rng } from "../world/dice.ts";
-import { type Files, offlineClock, offlineDisk } from "../world/offline-disk.ts";
 import { checkTree } from "./check-tree.ts";
 import { committedFrom, isSameTxn } from "./committed.ts";
-import type { CommittedHistory } from "./truth.ts";
+import type { CommittedHistory } from "./committed-history.ts";
 import { violation } from "./violation.ts";
 
 export interface MemberFiles {
@@ -52,7 +52,11 @@ export async function checkFiles(member: MemberFiles, committedHistory: Committe
  * but not before the watermark.
  * @param rng chooses the file and the damage
  */
-export async function checkDamagedFiles(member: MemberFiles, committedHistory: CommittedHistory, rng: Rng): Promise<void> {
+export async function checkDamagedFiles(
+  member: MemberFiles,
+  committedHistory: CommittedHistory,
+  rng: Rng,
+): Promise<void> {
   const damage = drawDamage(rng, member.files);
   if (damage === null || member.isDamaged) return;
   const name = `${member.name} with ${damage.what}`;
@@ -107,7 +111,12 @@ function checkRecovered(name: string, tree: DataTree, committedHistory: Committe
   committedHistory.compareDigest(`the files of ${name}`, committedHistory.lastZxid, tree.digest());
 }
 
-function checkReaches(name: string, { lastProcessedZxid }: DataTree, required: Zxid, committedHistory: CommittedHistory): void {
+function checkReaches(
+  name: string,
+  { lastProcessedZxid }: DataTree,
+  required: Zxid,
+  committedHistory: CommittedHistory,
+): void {
   if (lastProcessedZxid >= required) return;
   const what = `the files of ${name} end at 0x${zxidHex(lastProcessedZxid)}, but 0x${zxidHex(required)} was committed`;
   committedHistory.report(violation("committed transactions survive", what, name.split(" ")[0] as string));

@@ -1,8 +1,8 @@
 import { ErrorCode, type Stat, type Zxid, zxidHex } from "@vivarium/core/protocol";
 import type { History, Operation } from "../workload/history.ts";
 import { describeOperation, isWrite, type Placement } from "./check-writes.ts";
+import type { CommittedHistory } from "./committed-history.ts";
 import type { ModelNode, State } from "./model.ts";
-import type { CommittedHistory } from "./truth.ts";
 import { violation } from "./violation.ts";
 
 /** For each read, the first zxid of the state that it returned. */
@@ -21,7 +21,11 @@ export interface ReadOptions {
  * Errors count as reads: NoNode means that the node was absent in some state that the session may see.
  */
 export function checkReads(
-  { history, committedHistory, placement }: { history: History; committedHistory: CommittedHistory; placement: Placement },
+  {
+    history,
+    committedHistory,
+    placement,
+  }: { history: History; committedHistory: CommittedHistory; placement: Placement },
   options: ReadOptions,
 ): ReadStates {
   const states: ReadStates = new Map();
@@ -163,7 +167,11 @@ class SessionReader {
 /**
  * Returns the condition that a node must meet for a call to fail with `code`, or undefined if the code implies none.
  */
-function conditionForError(kind: string, code: number, version: number): ((node: ModelNode | null) => boolean) | undefined {
+function conditionForError(
+  kind: string,
+  code: number,
+  version: number,
+): ((node: ModelNode | null) => boolean) | undefined {
   switch (code) {
     case ErrorCode.NONODE:
       return kind === "create" ? undefined : (node) => node === null;

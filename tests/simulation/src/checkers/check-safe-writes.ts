@@ -1,7 +1,7 @@
 import type { History, SafeWrite } from "../workload/history.ts";
 import { SAFE } from "../workload/safe-writes.ts";
 import type { CommittedTxn, Effect } from "./committed.ts";
-import type { CommittedHistory } from "./truth.ts";
+import type { CommittedHistory } from "./committed-history.ts";
 import { violation } from "./violation.ts";
 
 /** Whether a transaction belongs to a safe write. The other checkers skip these. */

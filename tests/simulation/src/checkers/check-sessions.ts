@@ -3,8 +3,8 @@
  * client may still rely on it, and a lock has at most one holder.
  */
 import type { LockInterval, SessionRecord } from "../workload/history.ts";
+import type { CommittedHistory } from "./committed-history.ts";
 import { hex } from "./model.ts";
-import type { CommittedHistory } from "./truth.ts";
 import { violation } from "./violation.ts";
 
 /** The maximum difference between client and server clocks. */

@@ -1,7 +1,7 @@
 import { type Zxid, zxidHex } from "@vivarium/core/protocol";
 import type { SessionRecord, SubtreeWatch } from "../workload/history.ts";
 import { type Observation, observationsOf, type WatchCheck } from "./check-watches.ts";
-import type { CommittedHistory } from "./truth.ts";
+import type { CommittedHistory } from "./committed-history.ts";
 import { violation } from "./violation.ts";
 
 const TYPES = { create: "created", setData: "dataChanged", delete: "deleted" } as const;
@@ -65,7 +65,11 @@ function matchesEvent(change: Expected, event: SubtreeWatch["events"][number] | 
 }
 
 /** Returns the first change that the session could observe before it had received the watch event. */
-function missing(watch: SubtreeWatch, expected: readonly Expected[], shown: readonly Observation[]): Expected | undefined {
+function missing(
+  watch: SubtreeWatch,
+  expected: readonly Expected[],
+  shown: readonly Observation[],
+): Expected | undefined {
   for (const { order, zxid, connection } of shown) {
     if (connection !== watch.connection || (watch.closedOrder !== 0 && order > watch.closedOrder)) continue;
     const receivedCount = watch.events.filter((event) => event.order < order).length;

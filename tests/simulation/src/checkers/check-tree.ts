@@ -1,7 +1,7 @@
 import type { RunningServer } from "@vivarium/server/internal/service";
 import { text } from "./committed.ts";
+import type { CommittedHistory } from "./committed-history.ts";
 import type { ModelNode } from "./model.ts";
-import type { CommittedHistory } from "./truth.ts";
 import { violation } from "./violation.ts";
 
 type Tree = RunningServer["server"]["tree"];
@@ -10,7 +10,11 @@ const NONE = -1;
 const ROOT = 0;
 
 /** Compares a server's tree with the model, node by node. */
-export function checkTree(server: string, tree: Tree, committedHistory: Pick<CommittedHistory, "model" | "report">): void {
+export function checkTree(
+  server: string,
+  tree: Tree,
+  committedHistory: Pick<CommittedHistory, "model" | "report">,
+): void {
   const { nodes: expected } = committedHistory.model;
   let count = 0;
   const wrong = (what: string, path: string): void =>

@@ -1,7 +1,7 @@
 import { ACCOUNTS, COUNTERS, FIRST_BALANCE, numberIn } from "../workload/actions.ts";
 import type { History, Operation } from "../workload/history.ts";
 import { describeOperation } from "./check-writes.ts";
-import type { CommittedHistory } from "./truth.ts";
+import type { CommittedHistory } from "./committed-history.ts";
 import { violation } from "./violation.ts";
 
 /**

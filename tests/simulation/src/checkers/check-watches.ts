@@ -3,8 +3,8 @@ import type { History, Operation, SessionRecord, WatchRecord } from "../workload
 import type { ReadStates } from "./check-reads.ts";
 import { indexAt } from "./check-reads.ts";
 import { describeOperation, type Placement } from "./check-writes.ts";
+import type { CommittedHistory } from "./committed-history.ts";
 import type { ModelNode, State } from "./model.ts";
-import type { CommittedHistory } from "./truth.ts";
 import { violation } from "./violation.ts";
 
 export interface WatchCheck {

@@ -1,10 +1,10 @@
 import { errorName, OpCode, type Zxid, zxidHex } from "@vivarium/core/protocol";
+import { DUPLICATE_PREFIX } from "../workload/duplicate-session.ts";
 import type { History, Operation } from "../workload/history.ts";
-import { DUPLICATE_PREFIX } from "../workload/session-double.ts";
 import { isSafeWriteTxn } from "./check-safe-writes.ts";
 import type { CommittedTxn, Effect } from "./committed.ts";
+import type { CommittedHistory } from "./committed-history.ts";
 import { hex } from "./model.ts";
-import type { CommittedHistory } from "./truth.ts";
 import { violation } from "./violation.ts";
 
 const WRITES: readonly string[] = ["create", "setData", "delete", "multi"];
@@ -68,7 +68,11 @@ function place(history: History, committedHistory: CommittedHistory): Map<Operat
  * A delete has no data that identifies it. Acknowledged deletes are matched to transactions first, then those with an
  * unknown outcome.
  */
-function placeDeletes(history: History, deletes: Map<string, CommittedTxn[]>, placement: Map<Operation, CommittedTxn>): void {
+function placeDeletes(
+  history: History,
+  deletes: Map<string, CommittedTxn[]>,
+  placement: Map<Operation, CommittedTxn>,
+): void {
   for (const outcomes of [["ok"], ["unknown", "pending"]]) {
     for (const operation of history.operations) {
       if (operation.kind !== "delete" || !outcomes.includes(operation.outcome)) continue;
@@ -83,7 +87,11 @@ function placeDeletes(history: History, deletes: Map<string, CommittedTxn[]>, pl
   }
 }
 
-function checkAcknowledged(operation: Operation, txn: CommittedTxn | undefined, committedHistory: CommittedHistory): void {
+function checkAcknowledged(
+  operation: Operation,
+  txn: CommittedTxn | undefined,
+  committedHistory: CommittedHistory,
+): void {
   const { session, maxSeenBefore, seen, path } = operation;
   const fail = (rule: string, what: string): void =>
     committedHistory.report(violation(rule, `${describeOperation(operation)} ${what}`, path, session.name));

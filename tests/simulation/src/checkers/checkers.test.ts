@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ErrorCode, makeZxid, OpCode } from "@vivarium/core/protocol";
-import { HistoryBuilder } from "../testing/planted.ts";
+import { HistoryBuilder } from "../testing/history-builder.ts";
 import { ACCOUNTS } from "../workload/actions.ts";
 import type { SessionRecord, SubtreeWatch, WatchRecord } from "../workload/history.ts";
 import { LeaderChecker } from "./leaders.ts";
@@ -385,7 +385,11 @@ for (const { name, violated, build, linearizable = false } of histories) {
   test(`${violated.length === 0 ? "accepts" : "detects"} ${name}`, () => {
     const fixture = createFixture();
     build(fixture);
-    assert.deepEqual(fixture.builder.check({ linearizable }).sort(), [...violated].sort(), describeViolations(fixture.builder));
+    assert.deepEqual(
+      fixture.builder.check({ linearizable }).sort(),
+      [...violated].sort(),
+      describeViolations(fixture.builder),
+    );
   });
 }
 
@@ -435,114 +439,117 @@ function views() {
   return { builder, view, tree, txn };
 }
 
-const servers: readonly { name: string; violated: readonly string[]; act: (given: ReturnType<typeof views>) => void }[] =
-  [
-    {
-      name: "two servers that agree",
-      violated: [],
-      act: ({ view, tree, txn }) => {
-        for (const name of ["s1", "s2"]) {
-          tree.lastProcessedZxid = 0;
-          const server = view(name);
-          server.startedServing(tree, { knowsUpTo: 0 });
-          for (const zxid of [1, 2]) server.applied(txn(zxid), tree);
-        }
-      },
-    },
-    {
-      name: "a standalone server that lost an unacknowledged transaction and reused its zxid",
-      violated: [],
-      act: ({ view, txn }) => {
-        const server = view("s1");
-        const replay = (clientId: bigint) => {
-          const tree = { lastProcessedZxid: 2, digest: () => 2n };
-          server.applied(txn(1), tree);
-          server.applied(txn(2, clientId), tree);
-          return tree;
-        };
-        replay(1n);
-        server.startedServing(replay(2n), { knowsUpTo: 0 });
-      },
-    },
-    {
-      name: "a server that skips a transaction",
-      violated: ["committed prefixes agree"],
-      act: ({ builder, view, tree, txn }) => {
-        for (const zxid of [1, 2, 3]) builder.commit(zxid);
-        const server = view("s2");
+const servers: readonly {
+  name: string;
+  violated: readonly string[];
+  act: (given: ReturnType<typeof views>) => void;
+}[] = [
+  {
+    name: "two servers that agree",
+    violated: [],
+    act: ({ view, tree, txn }) => {
+      for (const name of ["s1", "s2"]) {
+        tree.lastProcessedZxid = 0;
+        const server = view(name);
         server.startedServing(tree, { knowsUpTo: 0 });
-        server.applied(txn(3), tree);
-      },
-    },
-    {
-      name: "a server that has another transaction at a zxid",
-      violated: ["committed prefixes agree"],
-      act: ({ builder, view, tree, txn }) => {
-        builder.commit(1, { type: OpCode.error });
-        const server = view("s2");
-        server.startedServing(tree, { knowsUpTo: 0 });
-        server.applied(txn(1, 99n), tree);
-      },
-    },
-    {
-      name: "a server with another digest",
-      violated: ["equal zxid, equal digest"],
-      act: ({ builder, view, tree, txn }) => {
-        builder.commit(1, { type: OpCode.error, digest: 77n });
-        const server = view("s2");
-        server.startedServing(tree, { knowsUpTo: 0 });
-        server.applied(txn(1), tree);
-      },
-    },
-    {
-      name: "a standalone server that lost a committed transaction",
-      violated: ["committed transactions survive"],
-      act: ({ builder, view, tree }) => {
-        builder.commit(1);
-        view("s1").startedServing(tree, { knowsUpTo: Number.POSITIVE_INFINITY });
-      },
-    },
-    {
-      name: "a current leader that lost a committed transaction",
-      violated: ["committed transactions survive"],
-      act: ({ builder, view, tree }) => {
-        builder.commit(1);
-        builder.commit(makeZxid(2, 1));
-        view("s1").startedServing(tree, { knowsUpTo: makeZxid(2, 0) });
-      },
-    },
-    {
-      name: "a deposed leader that is unaware of its successor's commits",
-      violated: [],
-      act: ({ builder, view, tree }) => {
-        builder.commit(1);
-        builder.commit(makeZxid(2, 1));
-        tree.lastProcessedZxid = 1;
-        view("s1").startedServing(tree, { knowsUpTo: makeZxid(2, 0) });
-      },
-    },
-    {
-      name: "a server that serves an uncommitted state",
-      violated: ["committed prefixes agree"],
-      act: ({ builder, view, tree }) => {
-        builder.commit(1);
-        builder.commit(3);
-        tree.lastProcessedZxid = 2;
-        view("s2").startedServing(tree, { knowsUpTo: 0 });
-      },
-    },
-    {
-      name: "replay that is committed once the server serves",
-      violated: [],
-      act: ({ builder, view, tree, txn }) => {
-        const server = view("s1");
         for (const zxid of [1, 2]) server.applied(txn(zxid), tree);
-        assert.equal(builder.committedHistory.lastZxid, 0);
-        server.startedServing(tree, { knowsUpTo: Number.POSITIVE_INFINITY });
-        assert.equal(builder.committedHistory.lastZxid, 2);
-      },
+      }
     },
-  ];
+  },
+  {
+    name: "a standalone server that lost an unacknowledged transaction and reused its zxid",
+    violated: [],
+    act: ({ view, txn }) => {
+      const server = view("s1");
+      const replay = (clientId: bigint) => {
+        const tree = { lastProcessedZxid: 2, digest: () => 2n };
+        server.applied(txn(1), tree);
+        server.applied(txn(2, clientId), tree);
+        return tree;
+      };
+      replay(1n);
+      server.startedServing(replay(2n), { knowsUpTo: 0 });
+    },
+  },
+  {
+    name: "a server that skips a transaction",
+    violated: ["committed prefixes agree"],
+    act: ({ builder, view, tree, txn }) => {
+      for (const zxid of [1, 2, 3]) builder.commit(zxid);
+      const server = view("s2");
+      server.startedServing(tree, { knowsUpTo: 0 });
+      server.applied(txn(3), tree);
+    },
+  },
+  {
+    name: "a server that has another transaction at a zxid",
+    violated: ["committed prefixes agree"],
+    act: ({ builder, view, tree, txn }) => {
+      builder.commit(1, { type: OpCode.error });
+      const server = view("s2");
+      server.startedServing(tree, { knowsUpTo: 0 });
+      server.applied(txn(1, 99n), tree);
+    },
+  },
+  {
+    name: "a server with another digest",
+    violated: ["equal zxid, equal digest"],
+    act: ({ builder, view, tree, txn }) => {
+      builder.commit(1, { type: OpCode.error, digest: 77n });
+      const server = view("s2");
+      server.startedServing(tree, { knowsUpTo: 0 });
+      server.applied(txn(1), tree);
+    },
+  },
+  {
+    name: "a standalone server that lost a committed transaction",
+    violated: ["committed transactions survive"],
+    act: ({ builder, view, tree }) => {
+      builder.commit(1);
+      view("s1").startedServing(tree, { knowsUpTo: Number.POSITIVE_INFINITY });
+    },
+  },
+  {
+    name: "a current leader that lost a committed transaction",
+    violated: ["committed transactions survive"],
+    act: ({ builder, view, tree }) => {
+      builder.commit(1);
+      builder.commit(makeZxid(2, 1));
+      view("s1").startedServing(tree, { knowsUpTo: makeZxid(2, 0) });
+    },
+  },
+  {
+    name: "a deposed leader that is unaware of its successor's commits",
+    violated: [],
+    act: ({ builder, view, tree }) => {
+      builder.commit(1);
+      builder.commit(makeZxid(2, 1));
+      tree.lastProcessedZxid = 1;
+      view("s1").startedServing(tree, { knowsUpTo: makeZxid(2, 0) });
+    },
+  },
+  {
+    name: "a server that serves an uncommitted state",
+    violated: ["committed prefixes agree"],
+    act: ({ builder, view, tree }) => {
+      builder.commit(1);
+      builder.commit(3);
+      tree.lastProcessedZxid = 2;
+      view("s2").startedServing(tree, { knowsUpTo: 0 });
+    },
+  },
+  {
+    name: "replay that is committed once the server serves",
+    violated: [],
+    act: ({ builder, view, tree, txn }) => {
+      const server = view("s1");
+      for (const zxid of [1, 2]) server.applied(txn(zxid), tree);
+      assert.equal(builder.committedHistory.lastZxid, 0);
+      server.startedServing(tree, { knowsUpTo: Number.POSITIVE_INFINITY });
+      assert.equal(builder.committedHistory.lastZxid, 2);
+    },
+  },
+];
 
 for (const { name, violated, act } of servers) {
   test(`${violated.length === 0 ? "accepts" : "detects"} ${name}`, () => {

@@ -1,6 +1,6 @@
 import { digestToBigInt, type Txn, type Zxid, zxidCounter, zxidHex } from "@vivarium/core/protocol";
 import { type CommittedTxn, committedFrom } from "./committed.ts";
-import type { CommittedHistory } from "./truth.ts";
+import type { CommittedHistory } from "./committed-history.ts";
 import { violation } from "./violation.ts";
 
 /** The part of a server's tree that the view needs. */

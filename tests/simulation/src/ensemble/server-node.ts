@@ -1,6 +1,6 @@
 import { errorMessage } from "@vivarium/core/base";
 import { makeZxid, type Txn, type Zxid } from "@vivarium/core/protocol";
-import { unlimitedMemory, createLogger, type LogRecord } from "@vivarium/core/runtime";
+import { createLogger, type LogRecord, unlimitedMemory } from "@vivarium/core/runtime";
 import { parseConfig, type ServerConfig } from "@vivarium/server/internal/config";
 import {
   loadConfig,
@@ -13,13 +13,13 @@ import {
 import type { RunningServer } from "@vivarium/server/internal/service";
 import { StorageError, writeFileAtomically } from "@vivarium/server/internal/storage";
 import type { DataTree } from "@vivarium/server/internal/tree";
+import type { CommittedHistory } from "../checkers/committed-history.ts";
 import type { LeaderChecker } from "../checkers/leaders.ts";
 import { ServerView } from "../checkers/server-view.ts";
-import type { CommittedHistory } from "../checkers/truth.ts";
 import { violation } from "../checkers/violation.ts";
-import type { Process } from "../world/event-loop.ts";
-import { Machine } from "../world/machine.ts";
-import type { Simulation } from "../world/world.ts";
+import type { Process } from "../environment/event-loop.ts";
+import { Machine } from "../environment/machine.ts";
+import type { Simulation } from "../environment/simulation.ts";
 
 const FOLDER = "/data/version-2";
 const ZOO_CFG = "/conf/zoo.cfg";
@@ -244,7 +244,10 @@ export class ServerNode {
     sim.trace.add(this.name, "server", `starts (start number ${this.starts})`);
     const view = this.#view;
     const options = {
-      logger: createLogger({ now: () => this.machine.clock.wallMs(), write: (record) => this.#logged(record, serverProcess) }),
+      logger: createLogger({
+        now: () => this.machine.clock.wallMs(),
+        write: (record) => this.#logged(record, serverProcess),
+      }),
       ports: {
         clock: this.machine.clock,
         network: this.machine.network,

@@ -1,7 +1,7 @@
 /** A simulated machine's clock, network and disk satisfy the same contracts as the Node.js implementations. */
 import { clockContract, diskContract, networkContract } from "@vivarium/test-support";
 import { Machine } from "./machine.ts";
-import { Simulation } from "./world.ts";
+import { Simulation } from "./simulation.ts";
 
 function start() {
   const sim = new Simulation(1);

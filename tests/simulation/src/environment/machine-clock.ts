@@ -1,7 +1,7 @@
 import { unreachable } from "@vivarium/core/base";
 import type { Clock, Timer } from "@vivarium/core/runtime";
-import type { MachineHandle } from "./computer.ts";
 import type { EventLoop, Process } from "./event-loop.ts";
+import type { MachineHandle } from "./machine-handle.ts";
 
 /** A time in 2024, so that traces and Stats show realistic timestamps. */
 export const WALL_START_MS = 1_720_000_000_000;

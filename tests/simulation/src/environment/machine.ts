@@ -3,7 +3,7 @@ import { type EventLoop, Process } from "./event-loop.ts";
 import { MachineClock } from "./machine-clock.ts";
 import { SimDisk } from "./sim-disk.ts";
 import type { SimNetwork } from "./sim-network.ts";
-import type { Simulation } from "./world.ts";
+import type { Simulation } from "./simulation.ts";
 
 export interface MachineOptions {
   /** As traces show it: "s1", "c2". */

@@ -1,7 +1,7 @@
 import { type DiskOperation, MemoryDisk } from "@vivarium/core/runtime";
-import type { MachineHandle } from "./computer.ts";
 import type { Process } from "./event-loop.ts";
-import type { Simulation } from "./world.ts";
+import type { MachineHandle } from "./machine-handle.ts";
+import type { Simulation } from "./simulation.ts";
 
 /** A power failure just before or after the disk operation that follows `operationsLeft` others. */
 export interface CrashPoint {

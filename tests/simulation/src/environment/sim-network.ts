@@ -1,7 +1,7 @@
 import type { Connection, ConnectOptions, Listener, ListenOptions, Network } from "@vivarium/core/runtime";
-import type { MachineHandle } from "./computer.ts";
-import type { Rng } from "./dice.ts";
 import type { EventLoop, Process } from "./event-loop.ts";
+import type { MachineHandle } from "./machine-handle.ts";
+import type { Rng } from "./rng.ts";
 import { failure, type Link, SimConnection } from "./sim-connection.ts";
 import type { Trace } from "./trace.ts";
 
@@ -163,7 +163,11 @@ export class SimNetwork implements Link {
   /** Handles a connection attempt, and retries it while the host is unreachable. */
   #attemptConnect(near: SimConnection, host: string, port: number): void {
     if (near.isClosed) return;
-    if (this.isPartitioned(near.localAddress, host) || this.isPartitioned(host, near.localAddress) || !this.hasPower(host)) {
+    if (
+      this.isPartitioned(near.localAddress, host) ||
+      this.isPartitioned(host, near.localAddress) ||
+      !this.hasPower(host)
+    ) {
       this.loop.after(CONNECT_AGAIN_MS, null, () => this.#attemptConnect(near, host, port));
       return;
     }

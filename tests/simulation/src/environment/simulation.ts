@@ -1,7 +1,7 @@
 import { poisonFreedMemory } from "@vivarium/core/base";
 import { SeededRandom } from "@vivarium/core/runtime";
-import { Rng } from "./dice.ts";
 import { EventLoop } from "./event-loop.ts";
+import { Rng } from "./rng.ts";
 import { SimNetwork } from "./sim-network.ts";
 import { Trace } from "./trace.ts";
 

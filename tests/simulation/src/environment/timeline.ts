@@ -1,5 +1,5 @@
 import { type Violation, violation } from "../checkers/violation.ts";
-import type { Simulation } from "./world.ts";
+import type { Simulation } from "./simulation.ts";
 
 /** Thrown by every waiting method once there is a violation. */
 export class ViolationError extends Error {}

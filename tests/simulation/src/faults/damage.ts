@@ -1,8 +1,8 @@
 /** Storage faults: what a disk, a file system or an operator can do to a file that was written and synced correctly. */
 import { basename, dirname } from "node:path";
 import { readWatermark, scanLogFile } from "@vivarium/server/internal/storage";
-import type { Rng } from "../world/dice.ts";
-import { type Files, offlineDisk } from "../world/offline-disk.ts";
+import { type Files, offlineDisk } from "../environment/offline-disk.ts";
+import type { Rng } from "../environment/rng.ts";
 
 export interface FileDamage {
   readonly path: string;

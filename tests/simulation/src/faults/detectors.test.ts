@@ -4,19 +4,26 @@ import { test } from "node:test";
 import { type ClientOptions, ZooKeeper } from "@vivarium/client";
 import { DETECTOR_KINDS } from "@vivarium/core/failure-detector";
 import { CLIENT_PORT, clientAddress } from "../ensemble/zoo-cfg.ts";
+import { Machine } from "../environment/machine.ts";
+import { failureReport, replayCommand } from "../failure-report.ts";
 import { runSeed } from "../run-seed.ts";
-import { TestCluster } from "../scenarios/stage.ts";
-import { replayCommand, failureReport } from "../story.ts";
-import { Machine } from "../world/machine.ts";
+import { TestCluster } from "../scenarios/test-cluster.ts";
 
 /** Servers ping each other every 100 ms, and syncLimit is a second. */
 async function warmCluster(setting: string): Promise<TestCluster> {
-  const cluster = await TestCluster.open({ rules: {}, config: () => ["tickTime=200", "maxSessionTimeout=12000", setting] });
+  const cluster = await TestCluster.open({
+    rules: {},
+    config: () => ["tickTime=200", "maxSessionTimeout=12000", setting],
+  });
   await cluster.pass(2000);
   return cluster;
 }
 
-async function happensWithin(cluster: TestCluster, [fromMs, toMs]: readonly [number, number], condition: () => boolean) {
+async function happensWithin(
+  cluster: TestCluster,
+  [fromMs, toMs]: readonly [number, number],
+  condition: () => boolean,
+) {
   const startMs = cluster.sim.loop.nowMs;
   await cluster.until("the condition holds", condition, toMs);
   const tookMs = cluster.sim.loop.nowMs - startMs;

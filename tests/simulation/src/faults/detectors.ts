@@ -1,6 +1,6 @@
 import { invariant } from "@vivarium/core/base";
 import { DETECTOR_KINDS, type DetectorChoice, parseDetectorChoice } from "@vivarium/core/failure-detector";
-import type { Simulation } from "../world/world.ts";
+import type { Simulation } from "../environment/simulation.ts";
 import type { SwarmOptions } from "./swarm.ts";
 
 /** No detectors (the default), a random kind for each use, or the same kind everywhere. */

@@ -1,3 +1,3 @@
-import { testScenarios } from "../testing/try-scenarios.ts";
+import { testScenarios } from "../testing/test-scenarios.ts";
 
 await testScenarios(import.meta.url);

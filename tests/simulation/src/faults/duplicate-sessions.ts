@@ -2,9 +2,10 @@
  * Full simulation runs in which one session is used on several servers at once. The mutant restores a bug that such
  * runs found.
  */
+
+import { failureReport } from "../failure-report.ts";
 import { runSeed } from "../run-seed.ts";
 import type { Scenario } from "../scenarios/scenario.ts";
-import { failureReport } from "../story.ts";
 
 const SEEDS = 30;
 

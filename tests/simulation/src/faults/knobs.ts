@@ -3,7 +3,7 @@
  * hundred transactions. With production sizes it would never reuse a pooled chunk, roll a log by size or need a SNAP sync.
  */
 import type { InternalSizes } from "@vivarium/core/base";
-import type { Rng } from "../world/dice.ts";
+import type { Rng } from "../environment/rng.ts";
 
 /** Values that differ from their defaults. */
 export interface Knobs {

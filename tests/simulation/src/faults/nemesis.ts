@@ -1,12 +1,12 @@
 import type { DiskOperation } from "@vivarium/core/runtime";
 import type { ServerNode } from "../ensemble/server-node.ts";
+import type { Machine } from "../environment/machine.ts";
+import type { Rng } from "../environment/rng.ts";
+import type { Simulation } from "../environment/simulation.ts";
 import type { Backups } from "../operations/backups.ts";
-import { DuplicateSession } from "../workload/session-double.ts";
+import { DuplicateSession } from "../workload/duplicate-session.ts";
 import type { WorkloadClient } from "../workload/workload.ts";
-import type { Rng } from "../world/dice.ts";
-import type { Machine } from "../world/machine.ts";
-import type { Simulation } from "../world/world.ts";
-import { FAULTS, type FaultKind, ENVIRONMENT_FAULTS } from "./faults.ts";
+import { ENVIRONMENT_FAULTS, FAULTS, type FaultKind } from "./faults.ts";
 import { Operator } from "./operator.ts";
 import { StorageFaults } from "./storage-faults.ts";
 import type { SwarmOptions } from "./swarm.ts";

@@ -1,9 +1,9 @@
 import { type ReconfigOptions, ZooKeeper } from "@vivarium/client";
 import type { ServerNode } from "../ensemble/server-node.ts";
 import { CLIENT_PORT, OPERATOR, operatorAddress } from "../ensemble/zoo-cfg.ts";
-import type { Rng } from "../world/dice.ts";
-import { Machine } from "../world/machine.ts";
-import type { Simulation } from "../world/world.ts";
+import { Machine } from "../environment/machine.ts";
+import type { Rng } from "../environment/rng.ts";
+import type { Simulation } from "../environment/simulation.ts";
 
 /**
  * Quorum and election ports. Only server 1 changes its ports: a server that is down while all others move could never

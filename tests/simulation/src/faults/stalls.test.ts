@@ -3,8 +3,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ping } from "@vivarium/test-support";
 import type { ServerNode } from "../ensemble/server-node.ts";
-import type { TestClusterOptions } from "../scenarios/cast.ts";
-import { TestCluster } from "../scenarios/stage.ts";
+import { TestCluster } from "../scenarios/test-cluster.ts";
+import type { TestClusterOptions } from "../scenarios/topology.ts";
 
 const TIMEOUT_MS = 600;
 const PING_MS = TIMEOUT_MS / 3;

@@ -13,9 +13,9 @@ import { isDeepStrictEqual } from "node:util";
 import { Damage, DamagedDataError, type StorageError, WATERMARK_FILE } from "@vivarium/server/internal/storage";
 import { text } from "../checkers/committed.ts";
 import type { ServerNode } from "../ensemble/server-node.ts";
-import type { Rng } from "../world/dice.ts";
-import type { Files } from "../world/offline-disk.ts";
-import type { Simulation } from "../world/world.ts";
+import type { Files } from "../environment/offline-disk.ts";
+import type { Rng } from "../environment/rng.ts";
+import type { Simulation } from "../environment/simulation.ts";
 import { drawDamage, type FileDamage, isBeyondWatermark, logsOf, usedPart } from "./damage.ts";
 
 interface Injected extends FileDamage {

@@ -1,7 +1,7 @@
+import type { Rng } from "../environment/rng.ts";
+import type { Simulation } from "../environment/simulation.ts";
 import { ACTIONS } from "../workload/actions.ts";
-import type { Rng } from "../world/dice.ts";
-import type { Simulation } from "../world/world.ts";
-import { type FaultKind, FILE_FAULTS, PROGRAM_FAULTS, type ProgramFault, ENVIRONMENT_FAULTS } from "./faults.ts";
+import { ENVIRONMENT_FAULTS, type FaultKind, FILE_FAULTS, PROGRAM_FAULTS, type ProgramFault } from "./faults.ts";
 import { describeKnobs, drawKnobs, type Knobs, NO_KNOBS } from "./knobs.ts";
 
 /**
@@ -96,7 +96,10 @@ export interface SwarmRequest {
  * Draws the configuration of a run from its seed (swarm testing). Each seed omits some faults and actions, because a
  * run with all of them enabled rarely reaches the states that only a few of them produce.
  */
-export function drawSwarm(sim: Simulation, { servers, runSize, forcedFaults = [], members = "mixed" }: SwarmRequest): SwarmOptions {
+export function drawSwarm(
+  sim: Simulation,
+  { servers, runSize, forcedFaults = [], members = "mixed" }: SwarmRequest,
+): SwarmOptions {
   const isLong = sim.rng("size").chance(LONG_SHARE) ? runSize !== "short" : runSize === "long";
   const rng = sim.rng("swarm");
   const modes = sim.rng("modes");

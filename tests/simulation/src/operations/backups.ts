@@ -11,13 +11,13 @@ import {
   originOfServer,
   takeBackup,
 } from "@vivarium/server/internal/backup";
-import type { CommittedHistory } from "../checkers/truth.ts";
+import type { CommittedHistory } from "../checkers/committed-history.ts";
 import { violation } from "../checkers/violation.ts";
 import type { ServerNode } from "../ensemble/server-node.ts";
-import type { Rng } from "../world/dice.ts";
-import type { Process } from "../world/event-loop.ts";
-import { offlineDisk } from "../world/offline-disk.ts";
-import type { Simulation } from "../world/world.ts";
+import type { Process } from "../environment/event-loop.ts";
+import { offlineDisk } from "../environment/offline-disk.ts";
+import type { Rng } from "../environment/rng.ts";
+import type { Simulation } from "../environment/simulation.ts";
 
 const ARCHIVE = "/archive";
 const BACKUPS = "/backups";

@@ -12,13 +12,13 @@ import { recoverMember } from "@vivarium/server/internal/ensemble";
 import { checkNothingLeft } from "../checkers/check-sessions.ts";
 import { checkTree } from "../checkers/check-tree.ts";
 import { type CommittedTxn, committedFrom } from "../checkers/committed.ts";
+import type { CommittedHistory } from "../checkers/committed-history.ts";
 import { LeaderChecker } from "../checkers/leaders.ts";
 import { hex } from "../checkers/model.ts";
-import type { CommittedHistory } from "../checkers/truth.ts";
 import { violation } from "../checkers/violation.ts";
 import type { ServerNode } from "../ensemble/server-node.ts";
-import type { Timeline } from "../world/timeline.ts";
-import type { Simulation } from "../world/world.ts";
+import type { Simulation } from "../environment/simulation.ts";
+import type { Timeline } from "../environment/timeline.ts";
 import type { BackupSet } from "./backups.ts";
 import { ProbeClient } from "./probe-client.ts";
 

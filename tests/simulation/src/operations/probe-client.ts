@@ -1,8 +1,8 @@
 import { CreateMode, ZooKeeper } from "@vivarium/client";
 import type { ServerNode } from "../ensemble/server-node.ts";
 import { CLIENT_PORT } from "../ensemble/zoo-cfg.ts";
-import { Machine } from "../world/machine.ts";
-import type { Simulation } from "../world/world.ts";
+import { Machine } from "../environment/machine.ts";
+import type { Simulation } from "../environment/simulation.ts";
 
 const SESSION_TIMEOUT_MS = 4000;
 

@@ -1,9 +1,9 @@
 /** Barrier workloads: no client passes a barrier early. */
 import { Barrier, CountdownLatch, DoubleBarrier } from "@vivarium/recipes";
-import type { CommittedHistory } from "../checkers/truth.ts";
+import type { CommittedHistory } from "../checkers/committed-history.ts";
 import { violation } from "../checkers/violation.ts";
+import type { Exercise, ExerciseContext } from "./exercise.ts";
 import { drawTimeout } from "./holders.ts";
-import type { Exercise, ExerciseContext } from "./play.ts";
 
 /** Draws a finite timeout, because the other participants may never arrive. */
 const drawWaitMs = ({ rng }: ExerciseContext): number => rng.ms(0, rng.pick([50, 500, 3000]));

@@ -2,9 +2,9 @@
 import { NodeExistsError, NoNodeError, text } from "@vivarium/client";
 import { zxidHex } from "@vivarium/core/protocol";
 import { TreeCache } from "@vivarium/recipes";
-import type { CommittedHistory } from "../checkers/truth.ts";
+import type { CommittedHistory } from "../checkers/committed-history.ts";
 import { violation } from "../checkers/violation.ts";
-import type { Exercise, ExerciseContext } from "./play.ts";
+import type { Exercise, ExerciseContext } from "./exercise.ts";
 
 const PATH = "/play/cached";
 const NODES = ["a", "b", "c"].flatMap((name) => [`${PATH}/${name}`, `${PATH}/${name}/below`]);

@@ -3,8 +3,8 @@ import { text } from "@vivarium/client";
 import { zxidHex } from "@vivarium/core/protocol";
 import { AtomicValue, IdBlocks } from "@vivarium/recipes";
 import { violation } from "../checkers/violation.ts";
+import type { Exercise } from "./exercise.ts";
 import { drawTimeout } from "./holders.ts";
-import type { Exercise } from "./play.ts";
 
 /** Each update appends a unique word to this node. */
 const WORDS = "/play/words";

@@ -1,8 +1,8 @@
 /** Workloads for decisions that are made exactly once: two-phase commit, scheduled jobs and rate limiter permits. */
 import { ClusterJob, RateLimiter, TwoPhaseCommit } from "@vivarium/recipes";
 import { violation } from "../checkers/violation.ts";
+import type { Exercise } from "./exercise.ts";
 import { drawTimeout } from "./holders.ts";
-import type { Exercise } from "./play.ts";
 
 const COMMITS = "/play/commits";
 const SITES = ["a", "b"];

@@ -2,10 +2,10 @@
 import { json } from "@vivarium/client";
 import { zxidHex } from "@vivarium/core/protocol";
 import { Configuration, ServiceDiscovery } from "@vivarium/recipes";
-import type { CommittedHistory } from "../checkers/truth.ts";
+import type { CommittedHistory } from "../checkers/committed-history.ts";
 import { violation } from "../checkers/violation.ts";
+import type { Exercise, ExerciseContext } from "./exercise.ts";
 import { drawTimeout } from "./holders.ts";
-import type { Exercise, ExerciseContext } from "./play.ts";
 
 const SERVICES = "/play/services";
 const GONE = "gone ";

@@ -1,6 +1,6 @@
 import type { ZooKeeper } from "@vivarium/client";
-import type { CommittedHistory } from "../checkers/truth.ts";
-import type { Rng } from "../world/dice.ts";
+import type { CommittedHistory } from "../checkers/committed-history.ts";
+import type { Rng } from "../environment/rng.ts";
 
 /** The client that runs an exercise, with its current session. */
 export interface ExerciseContext {

@@ -1,16 +1,16 @@
 /** The exercise for each recipe, by name. */
-import { barrier, countdownLatch, doubleBarrier } from "./barrier-plays.ts";
-import { treeCache } from "./cache-plays.ts";
-import { changes } from "./changes-play.ts";
-import { atomicValue, idBlocks } from "./counter-plays.ts";
-import { configuration, discovery } from "./discovery-plays.ts";
-import { persistentNode, setPartitioner } from "./group-plays.ts";
-import { leaderLatch, leaderSelector } from "./leadership-plays.ts";
-import { multiLock, mutex, readWriteLock, semaphore } from "./lock-plays.ts";
-import { clusterJob, rateLimiter, twoPhaseCommit } from "./once-plays.ts";
-import type { Exercise } from "./play.ts";
-import { queue, shardedQueue } from "./queue-plays.ts";
-import { transact } from "./transact-play.ts";
+import { barrier, countdownLatch, doubleBarrier } from "./barrier-exercises.ts";
+import { treeCache } from "./cache-exercises.ts";
+import { changes } from "./changes-exercise.ts";
+import { atomicValue, idBlocks } from "./counter-exercises.ts";
+import { clusterJob, rateLimiter, twoPhaseCommit } from "./decision-exercises.ts";
+import { configuration, discovery } from "./discovery-exercises.ts";
+import type { Exercise } from "./exercise.ts";
+import { persistentNode, setPartitioner } from "./group-exercises.ts";
+import { leaderLatch, leaderSelector } from "./leadership-exercises.ts";
+import { multiLock, mutex, readWriteLock, semaphore } from "./lock-exercises.ts";
+import { queue, shardedQueue } from "./queue-exercises.ts";
+import { transact } from "./transact-exercise.ts";
 
 export const EXERCISES: Readonly<Record<string, Exercise>> = {
   mutex,

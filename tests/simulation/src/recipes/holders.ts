@@ -5,9 +5,9 @@
 import type { ZooKeeper } from "@vivarium/client";
 import { zxidHex } from "@vivarium/core/protocol";
 import type { Contender, LockHandle } from "@vivarium/recipes";
-import type { CommittedHistory } from "../checkers/truth.ts";
+import type { CommittedHistory } from "../checkers/committed-history.ts";
 import { violation } from "../checkers/violation.ts";
-import type { ExerciseContext } from "./play.ts";
+import type { ExerciseContext } from "./exercise.ts";
 
 /** Writes several times, so that a concurrent holder's writes would interleave. */
 export async function writeAsHolder(

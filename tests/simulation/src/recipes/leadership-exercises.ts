@@ -1,7 +1,7 @@
 /** Leader election workloads: two leaders never write concurrently. */
 import { LeaderLatch, LeaderSelector } from "@vivarium/recipes";
-import { checkHolders, evict, drawTimeout, writeAsHolder } from "./holders.ts";
-import type { Exercise } from "./play.ts";
+import type { Exercise } from "./exercise.ts";
+import { checkHolders, drawTimeout, evict, writeAsHolder } from "./holders.ts";
 
 const WRITTEN = "/play/leader-written";
 const LONGEST_MS = 2000;

@@ -1,9 +1,12 @@
 /** Lock workloads: conflicting holders never write concurrently, however their sessions end. */
 import { MultiLock, Mutex, ReadWriteLock, Semaphore } from "@vivarium/recipes";
-import { checkHolders, checkLimit, evict, drawTimeout, writeAsHolder } from "./holders.ts";
-import type { Exercise, ExerciseContext } from "./play.ts";
+import type { Exercise, ExerciseContext } from "./exercise.ts";
+import { checkHolders, checkLimit, drawTimeout, evict, writeAsHolder } from "./holders.ts";
 
-const optionsOf = ({ name, rng }: ExerciseContext) => ({ holder: name, stopAt: rng.pick(["loss", "suspicion"] as const) });
+const optionsOf = ({ name, rng }: ExerciseContext) => ({
+  holder: name,
+  stopAt: rng.pick(["loss", "suspicion"] as const),
+});
 
 const MUTEX = "/play/mutex-written";
 

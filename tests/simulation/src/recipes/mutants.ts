@@ -2,9 +2,10 @@
  * Mutation tests of the recipes in full simulation runs. The unmodified recipes keep their guarantees, and removing one
  * safeguard causes a violation. Most safeguards prevent a bug that Curator or kazoo had.
  */
+
+import { failureReport } from "../failure-report.ts";
 import { runSeed } from "../run-seed.ts";
 import type { Scenario } from "../scenarios/scenario.ts";
-import { failureReport } from "../story.ts";
 import type { WorkloadChoice } from "../workload/workload.ts";
 
 /** Changes to the server alter the course of a seed, so mutants run with more seeds than the correct code. */
@@ -18,7 +19,8 @@ function runSeeds(workload: WorkloadChoice, count: number): Scenario["run"] {
   return async (_rules, expected) => {
     for (let seed = 1; seed <= (expected === undefined ? count : SEARCH_SEEDS); seed++) {
       const report = await runSeed({ seed, workload });
-      if (report.violation !== null && expected?.test(failureReport(report)) !== false) throw new Error(failureReport(report));
+      if (report.violation !== null && expected?.test(failureReport(report)) !== false)
+        throw new Error(failureReport(report));
     }
   };
 }
@@ -33,7 +35,7 @@ const UNGUARDED = {
   to: 'prefix.check("/")',
   also: [
     {
-      file: "recipes/core/handle.ts",
+      file: "recipes/core/lock-handle.ts",
       from: "if (this.#node.lost !== undefined) throw this.#node.lost;",
       to: "",
     },
@@ -48,14 +50,14 @@ export const scenarios: readonly Scenario[] = [
     mutants: [
       {
         bug: "the client does not look for its node after losing the reply to a create",
-        file: "recipes/core/line.ts",
+        file: "recipes/core/wait-queue.ts",
         from: "const found = await this.#find(marker);",
         to: "const found = undefined;",
         fails: LEFT_BEHIND,
       },
       {
         bug: "an acquire that is canceled during the create leaks its node",
-        file: "recipes/core/turn.ts",
+        file: "recipes/core/acquire.ts",
         from: "joining.then(({ ownNode }) => queue.leave(ownNode.path))",
         to: "joining",
         fails: LEFT_BEHIND,
@@ -74,12 +76,12 @@ export const scenarios: readonly Scenario[] = [
     mutants: [
       {
         bug: "a reader checks only its immediate predecessor",
-        file: "recipes/core/turn.ts",
+        file: "recipes/core/acquire.ts",
         from: "|| !blocks(member)) continue;",
         to: ") continue;",
         also: [
           {
-            file: "recipes/core/turn.ts",
+            file: "recipes/core/acquire.ts",
             from: "return nearest;",
             to: "return nearest !== null && blocks(nearest) ? nearest : null;",
           },
@@ -116,7 +118,7 @@ export const scenarios: readonly Scenario[] = [
     mutants: [
       {
         bug: "a waiter that gives up stays in the queue",
-        file: "recipes/core/turn.ts",
+        file: "recipes/core/acquire.ts",
         from: "void queue.leave(ownNode.path).catch(() => undefined);",
         to: "undefined;",
         fails: LEFT_BEHIND,
@@ -150,7 +152,7 @@ export const scenarios: readonly Scenario[] = [
         also: [
           ...UNGUARDED.also,
           {
-            file: "recipes/core/handle.ts",
+            file: "recipes/core/lock-handle.ts",
             from: 'if (this.#released !== undefined) throw new NotHeldError(this.path, "released");',
             to: "",
           },
@@ -339,7 +341,7 @@ export const scenarios: readonly Scenario[] = [
     title: "values can still be updated when their version wraps around to -1",
     given: [
       {
-        file: "tree/write-judge.ts",
+        file: "tree/write-validator.ts",
         from: "const version = (node.version + 1) | 0; if",
         to: 'const version = node.version === 0 && node.path === "/play/words" && node.dataLength < 60 ? -5 : (node.version + 1) | 0; if',
       },

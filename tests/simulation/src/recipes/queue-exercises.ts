@@ -3,7 +3,7 @@ import { text } from "@vivarium/client";
 import { zxidHex } from "@vivarium/core/protocol";
 import { Queue, ShardedQueue } from "@vivarium/recipes";
 import { violation } from "../checkers/violation.ts";
-import type { Exercise, ExerciseContext } from "./play.ts";
+import type { Exercise, ExerciseContext } from "./exercise.ts";
 
 interface QueueSpec {
   readonly path: string;

@@ -1,8 +1,8 @@
 import { RequestError, ZooKeeper } from "@vivarium/client";
 import { RecipeError } from "@vivarium/recipes";
-import type { ClientIdentity, WorkloadOptions, WorkloadClient } from "../workload/workload.ts";
-import { Machine } from "../world/machine.ts";
-import type { Exercise, ExerciseContext } from "./play.ts";
+import { Machine } from "../environment/machine.ts";
+import type { ClientIdentity, WorkloadClient, WorkloadOptions } from "../workload/workload.ts";
+import type { Exercise, ExerciseContext } from "./exercise.ts";
 
 export interface RecipeClientOptions extends ClientIdentity, WorkloadOptions {
   readonly exercises: readonly Exercise[];

@@ -1,8 +1,14 @@
 import { violation } from "../checkers/violation.ts";
-import type { ClientIdentity, Workload, WorkloadChoice, WorkloadOptions, WorkloadClient } from "../workload/workload.ts";
-import type { Rng } from "../world/dice.ts";
-import type { Exercise } from "./play.ts";
-import { EXERCISES } from "./plays.ts";
+import type { Rng } from "../environment/rng.ts";
+import type {
+  ClientIdentity,
+  Workload,
+  WorkloadChoice,
+  WorkloadClient,
+  WorkloadOptions,
+} from "../workload/workload.ts";
+import type { Exercise } from "./exercise.ts";
+import { EXERCISES } from "./exercises.ts";
 import { RecipeClient } from "./recipe-client.ts";
 
 const MAX_EXERCISES = 3;

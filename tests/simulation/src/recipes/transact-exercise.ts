@@ -2,8 +2,8 @@
 import { zxidHex } from "@vivarium/core/protocol";
 import { transact as transactOn } from "@vivarium/recipes";
 import { violation } from "../checkers/violation.ts";
+import type { Exercise } from "./exercise.ts";
 import { drawTimeout } from "./holders.ts";
-import type { Exercise } from "./play.ts";
 
 const PATH = "/play/count";
 

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { OpCode, zxidCounter } from "@vivarium/core/protocol";
 import { check, create, exists, raw, setData, sync } from "@vivarium/test-support";
 import type { Edit, Scenario } from "./scenario.ts";
-import { TestCluster } from "./stage.ts";
+import { TestCluster } from "./test-cluster.ts";
 
 const LAST_COUNTER = 40;
 

@@ -1,6 +1,6 @@
 import { ZooKeeper } from "@vivarium/client";
-import { Machine } from "../world/machine.ts";
-import type { Simulation } from "../world/world.ts";
+import { Machine } from "../environment/machine.ts";
+import type { Simulation } from "../environment/simulation.ts";
 
 export interface ClusterClientOptions {
   readonly name: string;

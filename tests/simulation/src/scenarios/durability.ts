@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { QuorumPacketType, zxidCounter } from "@vivarium/core/protocol";
 import type { Scenario } from "./scenario.ts";
-import { TestCluster } from "./stage.ts";
+import { TestCluster } from "./test-cluster.ts";
 
 const LOG = /log\./;
 

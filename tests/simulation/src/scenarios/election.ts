@@ -2,7 +2,7 @@
 import { encodeElectionGreeting } from "@vivarium/core/protocol";
 import { serverAddress } from "../ensemble/zoo-cfg.ts";
 import type { Scenario } from "./scenario.ts";
-import { TestCluster } from "./stage.ts";
+import { TestCluster } from "./test-cluster.ts";
 
 const ELECTION = "zab/fast-leader-election.ts";
 const ELECTION_PORT = 3888;

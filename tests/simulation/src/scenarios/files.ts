@@ -1,8 +1,8 @@
 /** Durability and recovery scenarios that involve only the files of one server. */
 import assert from "node:assert/strict";
 import { makeZxid } from "@vivarium/core/protocol";
-import { StorageFixture } from "./lone-storage.ts";
 import type { Scenario } from "./scenario.ts";
+import { StorageFixture } from "./storage-fixture.ts";
 
 export const scenarios: readonly Scenario[] = [
   {
@@ -207,7 +207,9 @@ export const scenarios: readonly Scenario[] = [
       const fixture = new StorageFixture();
       await fixture.open({ serializeLastProcessedZxid: true });
       await fixture.write(1, 2);
-      await fixture.wait(fixture.storage.takeSnapshot(Object.assign(fixture.tree.snapshotSource(), { digest: () => null })));
+      await fixture.wait(
+        fixture.storage.takeSnapshot(Object.assign(fixture.tree.snapshotSource(), { digest: () => null })),
+      );
       await fixture.close();
       await fixture.open();
       assert.ok(fixture.has(2));

@@ -5,8 +5,8 @@
 import type { DiskOperation } from "@vivarium/core/runtime";
 import type { ServerNode } from "../ensemble/server-node.ts";
 import type { Edit, Scenario } from "./scenario.ts";
-import { NO_SYNC_FROM_DISK, shortCommittedLog } from "./short-memory.ts";
-import { TestCluster } from "./stage.ts";
+import { NO_SYNC_FROM_DISK, shortCommittedLog } from "./short-committed-log.ts";
+import { TestCluster } from "./test-cluster.ts";
 
 interface FailurePoint {
   readonly operation: DiskOperation;
@@ -85,7 +85,11 @@ export const scenarios: readonly Scenario[] = Object.entries(POINTS).map(
     title: `the disk of a follower is full ${where}`,
     given: [shortCommittedLog],
     async run(rules) {
-      const cluster = await TestCluster.open({ rules, servers: 5, config: () => ["preAllocSize=4", NO_SYNC_FROM_DISK] });
+      const cluster = await TestCluster.open({
+        rules,
+        servers: 5,
+        config: () => ["preAllocSize=4", NO_SYNC_FROM_DISK],
+      });
       const [victim] = cluster.three;
       await cluster.writeMany(cluster.leader, "/before", 5);
       let failures = 0;

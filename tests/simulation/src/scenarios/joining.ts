@@ -3,8 +3,8 @@ import assert from "node:assert/strict";
 import { CreateMode } from "@vivarium/client";
 import { QuorumPacketType } from "@vivarium/core/protocol";
 import type { Scenario } from "./scenario.ts";
-import { shortCommittedLog } from "./short-memory.ts";
-import { TestCluster } from "./stage.ts";
+import { shortCommittedLog } from "./short-committed-log.ts";
+import { TestCluster } from "./test-cluster.ts";
 
 const LOG = /log\./;
 const SYNC_DECISION = "zab/sync-decision.ts";

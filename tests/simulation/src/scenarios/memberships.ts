@@ -3,9 +3,9 @@ import assert from "node:assert/strict";
 import { QuorumPacketType } from "@vivarium/core/protocol";
 import { readSmallFile } from "@vivarium/server/internal/storage";
 import { CLIENT_PORT, OPERATOR } from "../ensemble/zoo-cfg.ts";
-import { membership, settingsOf } from "./cast.ts";
 import type { Scenario } from "./scenario.ts";
-import { TestCluster } from "./stage.ts";
+import { TestCluster } from "./test-cluster.ts";
+import { membership, settingsOf } from "./topology.ts";
 
 export const scenarios: readonly Scenario[] = [
   {
@@ -89,7 +89,11 @@ export const scenarios: readonly Scenario[] = [
       assert.ok(!s1.isServing);
       await cluster.serving();
       await cluster.pass(100);
-      assert.deepEqual(await dynamicConfigOf(cluster, s1), await dynamicConfigOf(cluster, s3), "it uses the new membership");
+      assert.deepEqual(
+        await dynamicConfigOf(cluster, s1),
+        await dynamicConfigOf(cluster, s3),
+        "it uses the new membership",
+      );
       await cluster.assertConverges();
     },
     mutants: [{ without: "changeDuringSync", fails: /it uses the new membership/ }],
@@ -172,7 +176,7 @@ export const scenarios: readonly Scenario[] = [
     mutants: [
       {
         bug: "a reconfiguration waits until the election port is free",
-        file: "ensemble/membership-keeper.ts",
+        file: "ensemble/membership-applier.ts",
         from: "this.#movePorts();",
         to: "this.#write(() => this.#options.moveElectionPort());",
         fails: /a reply|answer/,
@@ -231,7 +235,7 @@ export const scenarios: readonly Scenario[] = [
     mutants: [
       {
         bug: "they continue without the membership on disk",
-        file: "ensemble/membership-keeper.ts",
+        file: "ensemble/membership-applier.ts",
         from: "if (!FORBIDDEN.includes(code)) throw error;",
         to: "if (!FORBIDDEN.includes(code)) return;",
         fails: /serv/,
@@ -242,7 +246,11 @@ export const scenarios: readonly Scenario[] = [
     about: ["removed-server-is-the-only-witness"],
     title: "all servers lose power when only the removed server knows that its removal is committed",
     async run(rules) {
-      const cluster = await TestCluster.open({ rules, servers: 2, config: () => [...changing(), "standaloneEnabled=false"] });
+      const cluster = await TestCluster.open({
+        rules,
+        servers: 2,
+        config: () => [...changing(), "standaloneEnabled=false"],
+      });
       const [s1, s2] = cluster.servers as [Server, Server];
       cluster.holdingBefore(s2, s1, ({ type }) => type === QuorumPacketType.COMMITANDACTIVATE);
       await change(cluster, s2, "", "2");
@@ -282,7 +290,10 @@ async function change(cluster: TestCluster, by: Server, joining: string, leaving
 }
 
 /** Returns the name and contents of the dynamic configuration file that a server's zoo.cfg refers to. */
-async function dynamicConfigOf(cluster: TestCluster, server: Server): Promise<[name: string | undefined, text: string | null]> {
+async function dynamicConfigOf(
+  cluster: TestCluster,
+  server: Server,
+): Promise<[name: string | undefined, text: string | null]> {
   const { disk } = server.machine;
   const config = await cluster.waitFor(readSmallFile(disk, "/conf/zoo.cfg"));
   const name = /^dynamicConfigFile=(.*)$/m.exec(config ?? "")?.[1];

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import type { ServerNode } from "../ensemble/server-node.ts";
 import type { Rules, Scenario } from "./scenario.ts";
-import { TestCluster } from "./stage.ts";
+import { TestCluster } from "./test-cluster.ts";
 
 const REFUSED = "this server's history differs from the ensemble's";
 

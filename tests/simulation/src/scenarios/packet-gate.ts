@@ -1,8 +1,8 @@
 import { ProtocolError, Reader } from "@vivarium/core/jute";
 import { QuorumPacket } from "@vivarium/core/protocol";
-import type { Machine } from "../world/machine.ts";
-import type { SimConnection } from "../world/sim-connection.ts";
-import type { SimNetwork } from "../world/sim-network.ts";
+import type { Machine } from "../environment/machine.ts";
+import type { SimConnection } from "../environment/sim-connection.ts";
+import type { SimNetwork } from "../environment/sim-network.ts";
 
 const QUORUM_PORT = 2888;
 

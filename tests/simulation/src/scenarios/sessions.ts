@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { CREATOR_ALL_ACL, CreateMode } from "@vivarium/client";
 import { closeSession, create, ping, type RawClient } from "@vivarium/test-support";
 import type { Scenario } from "./scenario.ts";
-import { TestCluster } from "./stage.ts";
+import { TestCluster } from "./test-cluster.ts";
 
 const NONE = -1;
 

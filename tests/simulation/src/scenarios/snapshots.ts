@@ -5,8 +5,8 @@ import { Storage } from "@vivarium/server/internal/storage";
 import { DataTree, SnapshotLoader } from "@vivarium/server/internal/tree";
 import type { ServerNode } from "../ensemble/server-node.ts";
 import type { Edit, Scenario } from "./scenario.ts";
-import { NO_SYNC_FROM_DISK, shortCommittedLog } from "./short-memory.ts";
-import { TestCluster } from "./stage.ts";
+import { NO_SYNC_FROM_DISK, shortCommittedLog } from "./short-committed-log.ts";
+import { TestCluster } from "./test-cluster.ts";
 
 const APPLY_MS = 20;
 

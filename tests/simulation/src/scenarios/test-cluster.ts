@@ -5,17 +5,17 @@ import { type QuorumPacket, zxidHex } from "@vivarium/core/protocol";
 import { SeededRandom } from "@vivarium/core/runtime";
 import { RawClient } from "@vivarium/test-support";
 import { checkTree } from "../checkers/check-tree.ts";
-import { CommittedHistory } from "../checkers/truth.ts";
+import { CommittedHistory } from "../checkers/committed-history.ts";
 import { violation } from "../checkers/violation.ts";
 import type { ServerNode } from "../ensemble/server-node.ts";
 import { CLIENT_PORT, clientAddress } from "../ensemble/zoo-cfg.ts";
-import { Machine } from "../world/machine.ts";
-import { Timeline } from "../world/timeline.ts";
-import { type StreamName, Simulation } from "../world/world.ts";
-import { createServers, type TestClusterOptions } from "./cast.ts";
+import { Machine } from "../environment/machine.ts";
+import { Simulation, type StreamName } from "../environment/simulation.ts";
+import { Timeline } from "../environment/timeline.ts";
+import { ClusterClient } from "./cluster-client.ts";
+import { ClusterDisks } from "./cluster-disks.ts";
 import { PacketGate } from "./packet-gate.ts";
-import { ClusterClient } from "./stage-client.ts";
-import { ClusterDisks } from "./stage-disks.ts";
+import { createServers, type TestClusterOptions } from "./topology.ts";
 
 /** The time for an acknowledged write to reach all servers. */
 const PROPAGATION_MS = 5;

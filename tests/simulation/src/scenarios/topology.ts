@@ -1,9 +1,10 @@
 /** The servers of a scenario and their configuration. */
+
+import type { CommittedHistory } from "../checkers/committed-history.ts";
 import { LeaderChecker } from "../checkers/leaders.ts";
-import type { CommittedHistory } from "../checkers/truth.ts";
 import { ServerNode } from "../ensemble/server-node.ts";
 import { CLIENT_PORT, serverAddress } from "../ensemble/zoo-cfg.ts";
-import type { Simulation } from "../world/world.ts";
+import type { Simulation } from "../environment/simulation.ts";
 import type { Rules } from "./scenario.ts";
 
 export interface TestClusterOptions {
@@ -22,7 +23,11 @@ export interface TestClusterOptions {
 const RESTART_MS = 1000;
 
 /** Creates the servers without starting them. */
-export function createServers(sim: Simulation, committedHistory: CommittedHistory, options: TestClusterOptions): ServerNode[] {
+export function createServers(
+  sim: Simulation,
+  committedHistory: CommittedHistory,
+  options: TestClusterOptions,
+): ServerNode[] {
   const { rules, servers = 3, observers = 0, config = () => [], hostOf = serverAddress } = options;
   const leaders = new LeaderChecker(committedHistory.report);
   const ids = Array.from({ length: servers + observers }, (_, index) => index + 1);

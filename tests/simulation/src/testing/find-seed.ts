@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import type { TestContext } from "node:test";
+import { Simulation } from "../environment/simulation.ts";
 import { drawSwarm, type SwarmOptions } from "../faults/swarm.ts";
 import type { SeedOptions, SeedReport } from "../run-seed.ts";
-import { Simulation } from "../world/world.ts";
 
 export interface Search {
   /** The seed that found the bug when the test was last updated. */

@@ -7,7 +7,7 @@ import { checkValues } from "../checkers/check-values.ts";
 import { checkWatches } from "../checkers/check-watches.ts";
 import { checkWrites } from "../checkers/check-writes.ts";
 import type { CommittedTxn, Effect } from "../checkers/committed.ts";
-import { CommittedHistory } from "../checkers/truth.ts";
+import { CommittedHistory } from "../checkers/committed-history.ts";
 import type { Violation } from "../checkers/violation.ts";
 import { History, type Operation, type SessionRecord } from "../workload/history.ts";
 

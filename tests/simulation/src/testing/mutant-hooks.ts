@@ -49,11 +49,14 @@ let mutants: readonly Mutant[] = [];
 const sources = new Map<string, Promise<string>>();
 
 export function initialize(given: readonly (readonly Edit[])[]): void {
-  mutants = given.map((edits) => ({ edits, modules: new Set(edits.flatMap(({ file }) => AFFECTED_MODULES[moduleOf(file)] ?? [])) }));
+  mutants = given.map((edits) => ({
+    edits,
+    modules: new Set(edits.flatMap(({ file }) => AFFECTED_MODULES[moduleOf(file)] ?? [])),
+  }));
 }
 
 const moduleOf = (file: string): string => file.slice(0, file.indexOf("/"));
-/** Turns the URL of a built file into the form that edits use, such as `zab/leader.ts` or `recipes/core/line.ts`. */
+/** Turns the URL of a built file into the form that edits use, such as `zab/leader.ts` or `recipes/core/wait-queue.ts`. */
 const sourceName = (url: string): string =>
   url
     .replace(/^.*\/(?:packages\/(?:core|server)\/dist\/|(?:packages|tests)\/([\w-]+\/)dist\/)/, "$1")
@@ -64,7 +67,8 @@ const numberOf = (url: string | undefined): string | undefined => /\?mutant=(\d+
 export async function resolve(specifier: string, context: Context, next: Next<{ url: string }>) {
   const resolved = await next(specifier, context);
   const number = numberOf(context.parentURL);
-  if (number === undefined || !mutants[Number(number)]?.modules.has(moduleOf(sourceName(resolved.url)))) return resolved;
+  if (number === undefined || !mutants[Number(number)]?.modules.has(moduleOf(sourceName(resolved.url))))
+    return resolved;
   return { ...resolved, url: `${resolved.url}?mutant=${number}` };
 }
 

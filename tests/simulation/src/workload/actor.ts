@@ -1,5 +1,5 @@
 /** The context in which an action runs. */
-import type { Rng } from "../world/dice.ts";
+import type { Rng } from "../environment/rng.ts";
 import type { Caller } from "./caller.ts";
 import type { History, LockInterval } from "./history.ts";
 

@@ -14,7 +14,7 @@ import {
   type ZooKeeper,
 } from "@vivarium/client";
 import { errorName, zxidHex } from "@vivarium/core/protocol";
-import type { Simulation } from "../world/world.ts";
+import type { Simulation } from "../environment/simulation.ts";
 import type { History, Operation, Part, Request, SessionRecord, SubtreeWatch, WatchRecord } from "./history.ts";
 
 const PLAIN: Request = {

@@ -7,7 +7,7 @@ import { checkWatches } from "../checkers/check-watches.ts";
 import { checkWrites } from "../checkers/check-writes.ts";
 import { History } from "./history.ts";
 import { SimClient } from "./sim-client.ts";
-import type { ClientIdentity, Workload, WorkloadOptions, WorkloadClient } from "./workload.ts";
+import type { ClientIdentity, Workload, WorkloadClient, WorkloadOptions } from "./workload.ts";
 
 /** A workload of clients that make plain API calls. Every call is recorded for the checkers. */
 export class CallsWorkload implements Workload {

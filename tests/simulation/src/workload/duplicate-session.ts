@@ -2,9 +2,9 @@ import { encode } from "@vivarium/core/jute";
 import { CreateRequest, ErrorCode, OPEN_ACL_UNSAFE, OpCode, sessionPassword } from "@vivarium/core/protocol";
 import { RawClient, type Reply, type Request, raw, remove, setData } from "@vivarium/test-support";
 import { CLIENT_PORT } from "../ensemble/zoo-cfg.ts";
-import type { Rng } from "../world/dice.ts";
-import { Machine } from "../world/machine.ts";
-import type { Simulation } from "../world/world.ts";
+import { Machine } from "../environment/machine.ts";
+import type { Rng } from "../environment/rng.ts";
+import type { Simulation } from "../environment/simulation.ts";
 
 /** The prefix of the nodes that only duplicate sessions create. */
 export const DUPLICATE_PREFIX = "/double-";

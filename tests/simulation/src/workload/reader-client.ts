@@ -1,9 +1,9 @@
 import { NoNodeError, NotReadOnlyError, type Stat, ZooKeeper } from "@vivarium/client";
 import { text } from "../checkers/committed.ts";
 import { violation } from "../checkers/violation.ts";
-import type { Rng } from "../world/dice.ts";
-import { Machine } from "../world/machine.ts";
-import type { ClientIdentity, WorkloadOptions, WorkloadClient } from "./workload.ts";
+import { Machine } from "../environment/machine.ts";
+import type { Rng } from "../environment/rng.ts";
+import type { ClientIdentity, WorkloadClient, WorkloadOptions } from "./workload.ts";
 
 /** A node that is never created. */
 const MISSING_PATH = "/absent";

@@ -1,8 +1,8 @@
 import { type SessionEvent, ZooKeeper } from "@vivarium/client";
+import { Machine } from "../environment/machine.ts";
+import type { Rng } from "../environment/rng.ts";
+import type { Simulation } from "../environment/simulation.ts";
 import type { Detectors } from "../faults/detectors.ts";
-import type { Rng } from "../world/dice.ts";
-import { Machine } from "../world/machine.ts";
-import type { Simulation } from "../world/world.ts";
 import { ACTIONS, burst, finalRead, prepare } from "./actions.ts";
 import type { Action, Actor } from "./actor.ts";
 import { Caller } from "./caller.ts";

@@ -1,8 +1,8 @@
-import type { CommittedHistory } from "../checkers/truth.ts";
+import type { CommittedHistory } from "../checkers/committed-history.ts";
+import type { Machine } from "../environment/machine.ts";
+import type { Simulation } from "../environment/simulation.ts";
 import type { Detectors } from "../faults/detectors.ts";
 import type { SwarmOptions } from "../faults/swarm.ts";
-import type { Machine } from "../world/machine.ts";
-import type { Simulation } from "../world/world.ts";
 
 /** Plain calls, recipes chosen by the seed, or named recipes such as "recipes:mutex,semaphore". */
 export type WorkloadChoice = "calls" | "recipes" | `recipes:${string}`;

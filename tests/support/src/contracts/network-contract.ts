@@ -36,7 +36,9 @@ async function pair({ network, host, zeroCopyReads = false, settle }: NetworkUnd
   const far = new Promise<ReturnType<typeof observe>>((resolve) => {
     accepted = (connection) => resolve(observe(connection));
   });
-  const listener = await settle(network.listen({ host, port: 0, zeroCopyReads: zeroCopyReads }, (connection) => accepted(connection)));
+  const listener = await settle(
+    network.listen({ host, port: 0, zeroCopyReads: zeroCopyReads }, (connection) => accepted(connection)),
+  );
   const near = observe(network.connect({ host, port: listener.port, zeroCopyReads: zeroCopyReads }));
   const connected = new Promise<void>((resolve) => {
     near.connection.onConnect = resolve;

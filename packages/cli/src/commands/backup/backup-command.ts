@@ -19,8 +19,8 @@ import { ExitCode } from "../../exit-code.ts";
 import { ProgressLine } from "../../progress-line.ts";
 import type { Terminal } from "../../terminal.ts";
 import { readAuth } from "../client-options.ts";
-import { describeFailure } from "../start-failure.ts";
-import { readKey, readOrigin } from "./places.ts";
+import { describeFailure } from "../server/start-failure.ts";
+import { readKey, readOrigin } from "./locations.ts";
 import { verifyBackups } from "./verify-backups.ts";
 
 interface TakeBackupPlan {

@@ -18,7 +18,7 @@ import { ProgressLine } from "../../progress-line.ts";
 import { identityArguments, readAuth, sequenceArguments } from "../client-options.ts";
 import { describeNewHistory, readNewHistorySettings } from "../new-history-options.ts";
 import { reportError } from "./backup-command.ts";
-import { readDataLocation, readKey } from "./places.ts";
+import { readDataLocation, readKey } from "./locations.ts";
 
 interface SubtreeTarget {
   readonly subtree: string;

@@ -2,7 +2,7 @@ import { type Logger, NodeClock, NodeDisk } from "@vivarium/core/runtime";
 import { Archive, BackupFolder, originOfServer } from "@vivarium/server/internal/backup";
 import type { ServerConfig } from "@vivarium/server/internal/config";
 import type { RunningServer } from "@vivarium/server/internal/service";
-import { readKey } from "./places.ts";
+import { readKey } from "./locations.ts";
 
 /** Starts continuous archiving of a server's data into `path` (`archive.folder`). */
 export function openArchive(server: RunningServer, config: ServerConfig, logger: Logger, path: string): Archive {

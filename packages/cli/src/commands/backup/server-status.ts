@@ -6,7 +6,7 @@ import { formatHostAndPort, type Member, type Zxid, zxidCounter } from "@vivariu
 import { isWildcardAddress } from "@vivarium/core/runtime";
 import type { Origin, OriginStatus } from "@vivarium/server/internal/backup";
 import type { ServerConfig } from "@vivarium/server/internal/config";
-import { reachableAt } from "../reachable-at.ts";
+import { reachableAt } from "../server/local-address.ts";
 import { serverPidFor } from "../service/server-process.ts";
 
 /** The mode and zxid from a server's `srvr` response. */

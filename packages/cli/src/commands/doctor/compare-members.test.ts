@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { ServerInfo } from "./ask-servers.ts";
 import { compareStates } from "./compare-members.ts";
 import { differentClusters, digestAlarms, severalLeaders } from "./integrity-findings.ts";
 import type { MemberState } from "./member-states.ts";
+import type { ServerInfo } from "./query-servers.ts";
 
 /** Digests and node counts by zxid. */
 type Reported = readonly [digests: Record<number, number>, nodeCounts?: Record<number, number>];

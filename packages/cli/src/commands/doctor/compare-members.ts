@@ -1,9 +1,9 @@
 import { createHash } from "node:crypto";
 import { type ClientOptions, ZooKeeper } from "@vivarium/client";
 import { zxidText } from "@vivarium/server/internal/data-files";
-import type { ServerInfo } from "./ask-servers.ts";
 import { type Diagnosis, type Finding, plural, REPAIR_ADVICE } from "./finding.ts";
 import type { MemberState } from "./member-states.ts";
+import type { ServerInfo } from "./query-servers.ts";
 import { walkTree } from "./walk-tree.ts";
 
 /** How many differing paths are listed. */

@@ -60,7 +60,11 @@ async function starter(t: TestContext) {
     await writeFile(join(home, "myid"), String(id));
     const file = join(home, "zoo.cfg");
     await writeFile(file, [`dataDir=${home}`, SETTINGS + more, ...serverLines].join("\n"));
-    const server = await startServer({ config: (await loadConfig({ file })).config, logger: silentLogger, environment });
+    const server = await startServer({
+      config: (await loadConfig({ file })).config,
+      logger: silentLogger,
+      environment,
+    });
     t.after(() => server.stop());
     return server;
   };

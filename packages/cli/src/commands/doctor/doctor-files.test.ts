@@ -11,9 +11,9 @@ import { NodeClock, NodeDisk } from "@vivarium/core/runtime";
 import { Compression, writeSnapshot } from "@vivarium/server/internal/storage";
 import { cliCommand } from "../../testing/cli-command.ts";
 import { FakeTerminal } from "../../testing/fake-terminal.ts";
-import type { ServerInfo } from "./ask-servers.ts";
 import { diskFindings } from "./disk-space.ts";
 import type { Diagnosis } from "./finding.ts";
+import type { ServerInfo } from "./query-servers.ts";
 import { serverChecks } from "./server-findings.ts";
 
 const doctorCommand = cliCommand("doctor");

@@ -88,7 +88,8 @@ function memberText(
   all: readonly NamedConfig[],
 ): string {
   const lines = all.flatMap(({ config }) => config.membership.members.filter((member) => member.id === id));
-  const called = lines.flatMap((line) => line.addresses).find(({ host }) => !isWildcardAddress(host))?.host ?? "0.0.0.0";
+  const called =
+    lines.flatMap((line) => line.addresses).find(({ host }) => !isWildcardAddress(host))?.host ?? "0.0.0.0";
   const texts = addresses.map(
     ({ host, quorumPort, electionPort }) => `${isWildcardAddress(host) ? called : host}:${quorumPort}:${electionPort}`,
   );

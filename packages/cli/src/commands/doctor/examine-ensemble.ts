@@ -9,11 +9,11 @@ import {
 } from "@vivarium/client";
 import { formatHostAndPort } from "@vivarium/core/protocol";
 import { inspectLocks } from "@vivarium/recipes";
-import { queryServer, type ServerInfo } from "./ask-servers.ts";
 import { compareMembers } from "./compare-members.ts";
 import { couldNotCheck, type Diagnosis, diagnosisOf, type Finding } from "./finding.ts";
 import { differentClusters, digestAlarms, severalLeaders } from "./integrity-findings.ts";
 import { sampleMembers } from "./member-states.ts";
+import { queryServer, type ServerInfo } from "./query-servers.ts";
 import { serverChecks } from "./server-findings.ts";
 import { sessionFindings } from "./session-findings.ts";
 import { examineLivePasswords } from "./session-passwords.ts";

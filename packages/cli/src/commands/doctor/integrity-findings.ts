@@ -1,7 +1,8 @@
 /** Findings about the integrity of the data, from what running servers report about themselves. */
-import type { ServerInfo } from "./ask-servers.ts";
+
 import { type Diagnosis, type Finding, plural, REPAIR_ADVICE } from "./finding.ts";
 import type { MemberState } from "./member-states.ts";
+import type { ServerInfo } from "./query-servers.ts";
 
 /** Open digest alarms and past mismatches. A serving member without metrics counts as not checked. */
 export function digestAlarms(servers: readonly ServerInfo[]): Diagnosis {

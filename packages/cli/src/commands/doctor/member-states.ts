@@ -1,7 +1,7 @@
 /** Collects digests and node counts from live members with four-letter words. */
 import { setTimeout as delay } from "node:timers/promises";
-import { fourLetterWord, type EnsembleViewOptions } from "@vivarium/client";
-import type { ServerInfo } from "./ask-servers.ts";
+import { type EnsembleViewOptions, fourLetterWord } from "@vivarium/client";
+import type { ServerInfo } from "./query-servers.ts";
 
 /** The state of one member's tree, as reported by that member. The maps are keyed by zxid. */
 export interface MemberState {

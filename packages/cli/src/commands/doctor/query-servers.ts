@@ -1,4 +1,4 @@
-import { fourLetterWord, type ServerView, type EnsembleViewOptions } from "@vivarium/client";
+import { type EnsembleViewOptions, fourLetterWord, type ServerView } from "@vivarium/client";
 
 /**
  * The information that a Vivarium or Apache ZooKeeper server reports through four-letter words. A field is empty if the

@@ -1,5 +1,5 @@
-import type { ServerInfo } from "./ask-servers.ts";
 import { bytesText, type Finding, OUT_OF_SERVICE_ADVICE, plural, REPAIR_ADVICE } from "./finding.ts";
+import type { ServerInfo } from "./query-servers.ts";
 
 /** Looks for one kind of problem in the servers' metrics and settings. */
 type Check = (servers: readonly ServerInfo[]) => Finding[];

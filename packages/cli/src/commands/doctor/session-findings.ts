@@ -1,5 +1,5 @@
-import type { ServerInfo } from "./ask-servers.ts";
 import type { Finding } from "./finding.ts";
+import type { ServerInfo } from "./query-servers.ts";
 import { orphanedEphemerals } from "./tree-survey.ts";
 
 /** A disconnected session is normal. It is reported only if its expiry is at least this far away. */

@@ -4,8 +4,8 @@ import { NodeDisk } from "@vivarium/core/runtime";
 import type { ServerConfig } from "@vivarium/server/internal/config";
 import { SESSION_PASSWORD_ADVICE } from "@vivarium/server/internal/service";
 import { listSnapshots, readEpochs, readSessionSecret } from "@vivarium/server/internal/storage";
-import type { ServerInfo } from "./ask-servers.ts";
 import type { Diagnosis, Finding } from "./finding.ts";
+import type { ServerInfo } from "./query-servers.ts";
 
 type SessionConfig = Pick<ServerConfig, "sessionSecretFile" | "sessionPasswords">;
 

@@ -20,8 +20,8 @@ import { intactText, tailOf } from "@vivarium/server/internal/storage";
 import { type CommandLine, type Invocation, UsageError } from "../../command-line.ts";
 import { ExitCode } from "../../exit-code.ts";
 import type { Terminal } from "../../terminal.ts";
-import { readSelection } from "./points.ts";
-import { jsonLine, streamOutput } from "./tool.ts";
+import { jsonLine, streamOutput } from "./output.ts";
+import { readSelection } from "./transaction-filters.ts";
 
 /** `vivarium log dump` */
 export async function dumpLog({ line, terminal }: Invocation): Promise<ExitCode> {

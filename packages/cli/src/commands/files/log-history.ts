@@ -18,8 +18,8 @@ import { ExitCode } from "../../exit-code.ts";
 import type { Terminal } from "../../terminal.ts";
 import { sequenceArguments } from "../client-options.ts";
 import { differenceFields, differencesBetween, differenceText } from "./differences.ts";
-import { readPath, readPoint } from "./points.ts";
-import { jsonLine, streamOutput } from "./tool.ts";
+import { jsonLine, streamOutput } from "./output.ts";
+import { readPath, readPoint } from "./transaction-filters.ts";
 
 export async function showHistory({ line, terminal }: Invocation): Promise<ExitCode> {
   const { path, files } = await readPathAndFiles(line);

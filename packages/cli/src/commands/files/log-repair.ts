@@ -15,7 +15,7 @@ import {
 } from "@vivarium/server/internal/storage";
 import { type Invocation, UsageError } from "../../command-line.ts";
 import { ExitCode } from "../../exit-code.ts";
-import { readPoint } from "./points.ts";
+import { readPoint } from "./transaction-filters.ts";
 
 export async function chopLog({ line, terminal }: Invocation): Promise<ExitCode> {
   const [from = "", zxid = ""] = line.operands;
@@ -25,7 +25,9 @@ export async function chopLog({ line, terminal }: Invocation): Promise<ExitCode>
   const disk = new NodeDisk();
   const { hasThrough, records } = await rewriteLog({ disk, from, to: undefined, through: point.zxid });
   if (!hasThrough) {
-    terminal.printError(`vivarium log chop: ${from} has no transaction ${zxidText(point.zxid)}. Nothing was written.\n`);
+    terminal.printError(
+      `vivarium log chop: ${from} has no transaction ${zxidText(point.zxid)}. Nothing was written.\n`,
+    );
     return ExitCode.unexpected;
   }
   await rewriteLog({ disk, from, to, through: point.zxid });

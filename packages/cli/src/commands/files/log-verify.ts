@@ -16,7 +16,7 @@ import { listLogs, listSnapshots, readWatermark, StorageError } from "@vivarium/
 import { type CommandLine, type Invocation, UsageError } from "../../command-line.ts";
 import { ExitCode } from "../../exit-code.ts";
 import type { Terminal } from "../../terminal.ts";
-import { jsonLine } from "./tool.ts";
+import { jsonLine } from "./output.ts";
 
 /** `vivarium log verify`. Exit codes: 0 healthy, 1 damaged, 5 could not check. */
 export async function verifyLogCommand({ line, terminal }: Invocation): Promise<ExitCode> {

@@ -16,7 +16,7 @@ import type { CommandLine, Invocation } from "../../command-line.ts";
 import { ExitCode } from "../../exit-code.ts";
 import { ProgressLine } from "../../progress-line.ts";
 import { reportError } from "../backup/backup-command.ts";
-import { readDataLocation } from "../backup/places.ts";
+import { readDataLocation } from "../backup/locations.ts";
 
 function readPlan(line: CommandLine) {
   const [place = ""] = line.operands;

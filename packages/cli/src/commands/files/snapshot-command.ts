@@ -21,8 +21,8 @@ import { type CommandLine, type Invocation, UsageError } from "../../command-lin
 import { ExitCode } from "../../exit-code.ts";
 import { formatTable, tableText } from "../../table.ts";
 import { differenceFields, differenceText, nodeFields } from "./differences.ts";
-import { readPath } from "./points.ts";
-import { jsonLine, streamOutput } from "./tool.ts";
+import { jsonLine, streamOutput } from "./output.ts";
+import { readPath } from "./transaction-filters.ts";
 
 const disk = new NodeDisk();
 

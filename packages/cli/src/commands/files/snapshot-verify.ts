@@ -4,7 +4,7 @@ import { type Verification, verifySnapshot, versionDirectory } from "@vivarium/s
 import { listSnapshots, StorageError } from "@vivarium/server/internal/storage";
 import type { Invocation } from "../../command-line.ts";
 import { ExitCode } from "../../exit-code.ts";
-import { jsonLine } from "./tool.ts";
+import { jsonLine } from "./output.ts";
 
 type FileVerification = Verification & { readonly file: string };
 

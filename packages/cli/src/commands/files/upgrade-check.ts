@@ -5,8 +5,8 @@ import { ExitCode } from "../../exit-code.ts";
 import type { Terminal } from "../../terminal.ts";
 import { type Finding, findingText, plural } from "../doctor/finding.ts";
 import { checkData } from "../migration/check-data.ts";
-import { dataFiles } from "./past-tools.ts";
-import { jsonLine } from "./tool.ts";
+import { dataFiles } from "./log-history.ts";
+import { jsonLine } from "./output.ts";
 
 /**
  * `vivarium upgrade-check`: checks whether Vivarium can load a data directory, and lists the settings that it requires.

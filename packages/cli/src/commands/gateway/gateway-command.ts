@@ -2,12 +2,12 @@ import { formatHostAndPort } from "@vivarium/core/protocol";
 import { createLogger, MemoryBudget, NodeMemoryGauge, splitMemory, textFormat } from "@vivarium/core/runtime";
 import { openGateway } from "@vivarium/gateway";
 import { formatProblem, parseConfig } from "@vivarium/server/internal/config";
-import { type CommandLine, type Invocation, UsageError } from "../command-line.ts";
-import { ExitCode } from "../exit-code.ts";
-import { readConnectString, readIdentity } from "./client-options.ts";
+import { type CommandLine, type Invocation, UsageError } from "../../command-line.ts";
+import { ExitCode } from "../../exit-code.ts";
+import { readConnectString, readIdentity } from "../client-options.ts";
+import { readSettings } from "../server/server-command.ts";
+import { describeFailure } from "../server/start-failure.ts";
 import { gatewayOptionsOf } from "./gateway-options.ts";
-import { readSettings } from "./server-command.ts";
-import { describeFailure } from "./start-failure.ts";
 
 /** The port of the REST service in Apache ZooKeeper's contrib directory, so that its clients work unchanged. */
 const DEFAULT_PORT = 9998;

@@ -1,7 +1,7 @@
 import { type Logger, NodeClock } from "@vivarium/core/runtime";
 import type { GatewayOptions, TlsLayer } from "@vivarium/gateway";
 import { type ServerConfig, serverNamesOf } from "@vivarium/server/internal/config";
-import { consoleOptionsFor } from "../console-files.ts";
+import { consoleOptionsFor } from "../../console-files.ts";
 
 /**
  * Converts the `gateway.*` settings to options, for an embedded or a standalone gateway.

@@ -10,10 +10,10 @@ import { fileURLToPath } from "node:url";
 import { acl, connect, ipAcl } from "@vivarium/client";
 import { collectLogs } from "@vivarium/core/runtime";
 import { parseConfig } from "@vivarium/server/internal/config";
-import { startFullServer } from "./start-whole-server.ts";
+import { startFullServer } from "../server/start-full-server.ts";
 
 const pem = (name: string): string =>
-  fileURLToPath(new URL(`../../../server/src/tls/testdata/${name}.pem`, import.meta.url));
+  fileURLToPath(new URL(`../../../../server/src/tls/testdata/${name}.pem`, import.meta.url));
 
 async function serve(t: TestContext, settings: Record<string, unknown>) {
   const dataDir = mkdtempSync(join(tmpdir(), "vivarium-gateway-"));

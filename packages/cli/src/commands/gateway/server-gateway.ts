@@ -3,8 +3,8 @@ import type { Gateway } from "@vivarium/gateway";
 import type { CommandRunner } from "@vivarium/server/internal/admin";
 import type { ServerConfig } from "@vivarium/server/internal/config";
 import type { RunningServer } from "@vivarium/server/internal/service";
+import { reachableAt } from "../server/local-address.ts";
 import { gatewayOptionsOf } from "./gateway-options.ts";
-import { reachableAt } from "./reachable-at.ts";
 
 interface ServerAccess extends Pick<RunningServer, "address"> {
   readonly commands: CommandRunner | undefined;

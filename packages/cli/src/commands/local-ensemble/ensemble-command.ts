@@ -4,11 +4,11 @@
 import { resolve } from "node:path";
 import { setTimeout as wait } from "node:timers/promises";
 import { type EnsembleMember, fourLetterWord } from "@vivarium/client";
-import { formatHostAndPort, formatServerLine, Role, parseNonNegativeInteger } from "@vivarium/core/protocol";
+import { formatHostAndPort, formatServerLine, parseNonNegativeInteger, Role } from "@vivarium/core/protocol";
 import { type CommandLine, type Invocation, UsageError } from "../../command-line.ts";
 import { ExitCode } from "../../exit-code.ts";
 import type { Terminal } from "../../terminal.ts";
-import { readSettings } from "../server-command.ts";
+import { readSettings } from "../server/server-command.ts";
 import { EnsembleDirectory, firstPortOf } from "./ensemble-directory.ts";
 import { EnsembleProcesses } from "./ensemble-processes.ts";
 

@@ -7,9 +7,9 @@ import {
   type EnsembleConfig,
   type EnsembleMember,
   type EnsembleView,
+  type EnsembleViewOptions,
   RequestError,
   type ServerView,
-  type EnsembleViewOptions,
   viewMembers,
   type ZooKeeper,
 } from "@vivarium/client";

@@ -10,13 +10,13 @@ import {
   viewMembers,
   ZooKeeper,
 } from "@vivarium/client";
-import { parseServerLine, Role, parseNonNegativeInteger, zxidHex } from "@vivarium/core/protocol";
+import { parseNonNegativeInteger, parseServerLine, Role, zxidHex } from "@vivarium/core/protocol";
 import { type CommandLine, type Invocation, UsageError } from "../../command-line.ts";
 import { ExitCode } from "../../exit-code.ts";
 import { tableText } from "../../table.ts";
 import type { Terminal } from "../../terminal.ts";
 import { readAuth, readIdentity } from "../client-options.ts";
-import { hasCaughtUp } from "./catching-up.ts";
+import { hasCaughtUp } from "./catch-up.ts";
 import { explainChangeFailure } from "./change-failure.ts";
 import {
   ChangeRefusedError,

@@ -17,7 +17,7 @@ import { ExitCode } from "../../exit-code.ts";
 import type { Terminal } from "../../terminal.ts";
 import { loadServerConfig } from "../environment/load-server-config.ts";
 import { describeNewHistory, readNewHistorySettings } from "../new-history-options.ts";
-import { describeFailure } from "../start-failure.ts";
+import { describeFailure } from "../server/start-failure.ts";
 
 /** The timeout for checking whether another member is running. */
 const PROBE_TIMEOUT_MS = 3000;

@@ -9,7 +9,7 @@ import { loadConfig, recoverMember, startServer } from "@vivarium/server/interna
 import { cliCommand } from "../../testing/cli-command.ts";
 import { FakeTerminal } from "../../testing/fake-terminal.ts";
 import { MemberProcesses } from "../../testing/member-processes.ts";
-import { verifyData } from "../migration/proven-data.ts";
+import { verifyData } from "../migration/verify-data.ts";
 
 const repairCommand = cliCommand("repair");
 

@@ -14,7 +14,7 @@ import type { CommandLine, Invocation } from "../../command-line.ts";
 import { ExitCode } from "../../exit-code.ts";
 import type { Terminal } from "../../terminal.ts";
 import { loadServerConfig } from "../environment/load-server-config.ts";
-import { describeFailure } from "../start-failure.ts";
+import { describeFailure } from "../server/start-failure.ts";
 
 interface Plan {
   readonly file: string;

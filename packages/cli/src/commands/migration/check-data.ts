@@ -6,7 +6,7 @@ import { zxidText } from "@vivarium/server/internal/data-files";
 import { DataDirectories } from "@vivarium/server/internal/storage";
 import { cannotStart, storedIntegrityFindings } from "../doctor/examine-files.ts";
 import { type Finding, REPAIR_ADVICE } from "../doctor/finding.ts";
-import { type VerifiedData, type VerifyConfig, verifyData } from "./proven-data.ts";
+import { type VerifiedData, type VerifyConfig, verifyData } from "./verify-data.ts";
 
 /** A setting without which some nodes would not behave as they do now. */
 export interface Requirement {

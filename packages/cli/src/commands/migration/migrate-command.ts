@@ -10,15 +10,15 @@ import { readIdentity } from "../client-options.ts";
 import { hasSessionSecret } from "../doctor/session-passwords.ts";
 import { systemPropertiesIn } from "../environment/jvm-flags.ts";
 import { loadServerConfig } from "../environment/load-server-config.ts";
-import { readSettings } from "../server-command.ts";
-import { describeFailure } from "../start-failure.ts";
+import { readSettings } from "../server/server-command.ts";
+import { describeFailure } from "../server/start-failure.ts";
 import { type Owner, ownerToRunAs, rootOwnedFiles } from "./data-owner.ts";
 import { blockersFromCommand, lostProperties, propertiesOfRunningServer } from "./lost-properties.ts";
-import type { VerifiedData } from "./proven-data.ts";
 import { runCommand } from "./run-command.ts";
 import { commandService, type Service, ServiceError, spawnedService } from "./service.ts";
 import { type Survey, survey } from "./survey.ts";
-import { RolledBackError, switchServer } from "./take-over.ts";
+import { RolledBackError, switchServer } from "./switch-server.ts";
+import type { VerifiedData } from "./verify-data.ts";
 
 interface Plan {
   readonly file: string;

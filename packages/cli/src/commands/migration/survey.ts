@@ -1,9 +1,9 @@
 import {
   type ClientOptions,
   type EnsembleMember,
+  type EnsembleViewOptions,
   memberClientAddress,
   type ServerView,
-  type EnsembleViewOptions,
   viewMembers,
   ZooKeeper,
 } from "@vivarium/client";
@@ -67,7 +67,8 @@ export async function survey({ config, warnings, identity, timeoutMs }: SurveyOp
  */
 function ownMember({ id = 0, membership, clientPort, clientPortAddress }: ServerConfig): EnsembleMember {
   const listed = membership.members.find((member) => member.id === id);
-  const host = clientPortAddress === undefined || isWildcardAddress(clientPortAddress) ? "127.0.0.1" : clientPortAddress;
+  const host =
+    clientPortAddress === undefined || isWildcardAddress(clientPortAddress) ? "127.0.0.1" : clientPortAddress;
   const client = listed?.client ?? { host, port: clientPort ?? CLIENT_PORT };
   return { id, role: Role.participant, addresses: [], ...listed, client };
 }

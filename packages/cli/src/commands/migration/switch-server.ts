@@ -4,10 +4,10 @@ import { zxidHex } from "@vivarium/core/protocol";
 import { NodeDisk } from "@vivarium/core/runtime";
 import type { ServerConfig } from "@vivarium/server/internal/config";
 import { DataDirectories, refuseUnfinishedRepair } from "@vivarium/server/internal/storage";
-import { hasCaughtUp } from "../members/catching-up.ts";
-import { type VerifiedData, verifyData } from "./proven-data.ts";
+import { hasCaughtUp } from "../members/catch-up.ts";
 import { type Service, ServiceError, StillRunningError } from "./service.ts";
 import type { Survey } from "./survey.ts";
+import { type VerifiedData, verifyData } from "./verify-data.ts";
 
 export interface SwitchOptions {
   readonly config: ServerConfig;

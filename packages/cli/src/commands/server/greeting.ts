@@ -1,7 +1,7 @@
 import { resolve } from "node:path";
 import { isWildcardAddress } from "@vivarium/core/runtime";
 import type { ServerConfig } from "@vivarium/server/internal/config";
-import { adminCommandsAt, reachableAt } from "./reachable-at.ts";
+import { adminCommandsAt, reachableAt } from "./local-address.ts";
 
 export interface GreetingOptions {
   readonly version: string;

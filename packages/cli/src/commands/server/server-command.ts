@@ -1,11 +1,11 @@
 import { createLogger, jsonFormat, type Logger, type LogLevel, openLogFile, textFormat } from "@vivarium/core/runtime";
 import { formatProblem, type Override, type ServerConfig, settingsHelp } from "@vivarium/server/internal/config";
 import type { RunningServer } from "@vivarium/server/internal/service";
-import { type CommandLine, type Invocation, UsageError } from "../command-line.ts";
-import { ExitCode } from "../exit-code.ts";
-import { StopSignals } from "../stop-signals.ts";
-import type { Terminal } from "../terminal.ts";
-import { type LoadedServerConfig, loadServerConfig } from "./environment/load-server-config.ts";
+import { type CommandLine, type Invocation, UsageError } from "../../command-line.ts";
+import { ExitCode } from "../../exit-code.ts";
+import { StopSignals } from "../../stop-signals.ts";
+import type { Terminal } from "../../terminal.ts";
+import { type LoadedServerConfig, loadServerConfig } from "../environment/load-server-config.ts";
 import { greeting } from "./greeting.ts";
 import { describeFailure } from "./start-failure.ts";
 
@@ -48,7 +48,7 @@ export async function serverCommand(
     for (const file of environmentFiles) logger.info("read an environment file", { file });
     for (const problem of warnings) logger.warn(formatProblem(problem));
     if (line.has("config-check")) {
-      const { checkConfig } = await import("./service/config-check.ts");
+      const { checkConfig } = await import("../service/config-check.ts");
       terminal.print(`${await checkConfig(config, logger)}\n`);
       return ExitCode.ok;
     }

@@ -1,7 +1,7 @@
 import { basename } from "node:path";
 import { ConfigError, formatProblem } from "@vivarium/server/internal/config";
-import { UsageError } from "../command-line.ts";
-import { ExitCode } from "../exit-code.ts";
+import { UsageError } from "../../command-line.ts";
+import { ExitCode } from "../../exit-code.ts";
 
 export interface Failure {
   readonly exitCode: ExitCode;

@@ -1,8 +1,8 @@
 import { InProcessNetwork, NodeClock } from "@vivarium/core/runtime";
 import type { Admin } from "@vivarium/server/internal/admin";
 import { type StartServerOptions, startServer } from "@vivarium/server/internal/ensemble";
+import { openServerGateway } from "../gateway/server-gateway.ts";
 import type { StartServer } from "./server-command.ts";
-import { openServerGateway } from "./server-gateway.ts";
 
 /**
  * Starts a server with its optional components: the admin server, the metrics endpoint, the gateway and the archive.
@@ -27,7 +27,7 @@ export const startFullServer: StartServer = async ({ config, logger }) => {
     const archive =
       archiveFolder === undefined
         ? undefined
-        : (await import("./backup/server-archive.ts")).openArchive(server, config, logger, archiveFolder);
+        : (await import("../backup/server-archive.ts")).openArchive(server, config, logger, archiveFolder);
     return {
       address: server.address,
       stopped: server.stopped,

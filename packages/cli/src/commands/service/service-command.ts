@@ -4,8 +4,8 @@ import { FileMode, silentLogger } from "@vivarium/core/runtime";
 import type { CommandLine, Invocation } from "../../command-line.ts";
 import { ExitCode } from "../../exit-code.ts";
 import type { Terminal } from "../../terminal.ts";
-import { readConfig } from "../server-command.ts";
-import { describeFailure } from "../start-failure.ts";
+import { readConfig } from "../server/server-command.ts";
+import { describeFailure } from "../server/start-failure.ts";
 import { checkConfig } from "./config-check.ts";
 import { hasEndedWithin, serverPidFor, startInBackground } from "./server-process.ts";
 

@@ -2,7 +2,7 @@ import { fourLetterWord } from "@vivarium/client";
 import type { Invocation } from "../../command-line.ts";
 import { ExitCode } from "../../exit-code.ts";
 import { readIdentity } from "../client-options.ts";
-import { reachableAt } from "../reachable-at.ts";
+import { reachableAt } from "../server/local-address.ts";
 import { serverPidFor } from "./server-process.ts";
 import { configOf, refuse } from "./service-command.ts";
 

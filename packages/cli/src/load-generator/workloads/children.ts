@@ -1,7 +1,7 @@
 /** Measures how getChildren latency scales with the number of children. */
 import { OpCode } from "@vivarium/core/protocol";
 import { bodies, childPaths, fillerData } from "../bodies.ts";
-import { createMany, createEmptyNode } from "../bulk.ts";
+import { createEmptyNode, createMany } from "../bulk.ts";
 import { repeated } from "../traffic.ts";
 import { type BenchmarkResult, microseconds, p50, type Workload } from "../workload.ts";
 import { measureLoad } from "./traffic.ts";

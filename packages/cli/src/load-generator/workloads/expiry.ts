@@ -1,9 +1,9 @@
 import { AddWatchMode, AddWatchRequest, CreateMode, EventType, OpCode, WatcherEvent } from "@vivarium/core/protocol";
 import { bodies, fillerData } from "../bodies.ts";
 import { createEmptyNode, withSessions } from "../bulk.ts";
-import { withTimeout } from "../elapse.ts";
+import { withTimeout } from "../delay.ts";
 import type { LoadSession } from "../session.ts";
-import { type WorkloadContext, type BenchmarkResult, microseconds, milliseconds, type Workload } from "../workload.ts";
+import { type BenchmarkResult, microseconds, milliseconds, type Workload, type WorkloadContext } from "../workload.ts";
 
 /** The requested session timeout. A server with a higher minSessionTimeout (by default 2 × tickTime) raises it. */
 const TIMEOUT_MS = 6000;
@@ -21,7 +21,8 @@ export const expiry: Workload = {
   async run(context) {
     const maxSessions = context.settings.sessions;
     const results: BenchmarkResult[] = [];
-    for (const count of [Math.max(1, Math.floor(maxSessions / SCALE_FACTOR)), maxSessions]) results.push(...(await expire(context, count)));
+    for (const count of [Math.max(1, Math.floor(maxSessions / SCALE_FACTOR)), maxSessions])
+      results.push(...(await expire(context, count)));
     return results;
   },
 };

@@ -5,7 +5,7 @@ import { expiry } from "./expiry.ts";
 import { sessions } from "./sessions.ts";
 import { sizes } from "./sizes.ts";
 import { storm } from "./storm.ts";
-import { throughputWorkloads, sequential } from "./traffic.ts";
+import { sequential, throughputWorkloads } from "./traffic.ts";
 import { watches } from "./watches.ts";
 import { ephemeral, multi, replicas } from "./writes.ts";
 

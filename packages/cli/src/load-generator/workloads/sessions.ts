@@ -1,7 +1,14 @@
 import { closeSessions, openSessions } from "../bulk.ts";
-import { delay } from "../elapse.ts";
+import { delay } from "../delay.ts";
 import type { LoadSession } from "../session.ts";
-import { type WorkloadContext, type BenchmarkResult, kilobytes, opsPerSecond, percent, type Workload } from "../workload.ts";
+import {
+  type BenchmarkResult,
+  kilobytes,
+  opsPerSecond,
+  percent,
+  type Workload,
+  type WorkloadContext,
+} from "../workload.ts";
 
 const SETTLE_MS = 3000;
 const TIMEOUT_MS = 30_000;
@@ -36,7 +43,11 @@ export const sessions: Workload = {
 };
 
 /** Measures the server process while it receives only pings. */
-async function measureIdle({ process, settings, signal, onProgress }: WorkloadContext, name: string, before: number): Promise<BenchmarkResult[]> {
+async function measureIdle(
+  { process, settings, signal, onProgress }: WorkloadContext,
+  name: string,
+  before: number,
+): Promise<BenchmarkResult[]> {
   if (process === undefined) return [];
   await delay(SETTLE_MS, signal);
   const eachKilobytes = ((process.residentMegabytes() - before) * 1024) / settings.sessions;

@@ -1,7 +1,7 @@
 import { createEmptyNode } from "../bulk.ts";
 import { readsAndWrites } from "../traffic.ts";
 import { type BenchmarkResult, opsPerSecond, type Settings, type Workload } from "../workload.ts";
-import { measureLoad, createKeys } from "./traffic.ts";
+import { createKeys, measureLoad } from "./traffic.ts";
 
 const SIZES = [0, 100, 1024, 10_240, 102_400, 1_000_000];
 const KEYS = 20;
@@ -19,7 +19,11 @@ export const sizes: Workload = {
     const results: BenchmarkResult[] = [];
     for (const sizeBytes of SIZES) {
       const root = `${context.root}/of-${sizeBytes}`;
-      const paths = await createKeys({ ...context, root: await createEmptyNode(context.control, root) }, KEYS, sizeBytes);
+      const paths = await createKeys(
+        { ...context, root: await createEmptyNode(context.control, root) },
+        KEYS,
+        sizeBytes,
+      );
       const load = limitLoad(context.settings, sizeBytes);
       for (const [kind, readPercent] of [
         ["read", 100],

@@ -1,8 +1,8 @@
 import { closeSessions, createEmptyNode, withSessions } from "../bulk.ts";
-import { withTimeout } from "../elapse.ts";
+import { withTimeout } from "../delay.ts";
 import { withProber } from "../prober.ts";
 import { LoadSession } from "../session.ts";
-import { type WorkloadContext, firstAddress, milliseconds, type Workload } from "../workload.ts";
+import { firstAddress, milliseconds, type Workload, type WorkloadContext } from "../workload.ts";
 
 const DEADLINE_MS = 120_000;
 

@@ -2,9 +2,17 @@
 import { errorName } from "@vivarium/core/protocol";
 import { childPaths, fillerData } from "../bodies.ts";
 import { createMany, withSessions } from "../bulk.ts";
-import { type DriveResult, drive, type Traffic } from "../drive.ts";
+import { type DriveResult, drive, type Traffic } from "../run-load.ts";
 import { readsAndWrites } from "../traffic.ts";
-import { type WorkloadContext, type BenchmarkResult, microseconds, opsPerSecond, p50, p99, type Workload } from "../workload.ts";
+import {
+  type BenchmarkResult,
+  microseconds,
+  opsPerSecond,
+  p50,
+  p99,
+  type Workload,
+  type WorkloadContext,
+} from "../workload.ts";
 
 const KEYS = 1000;
 /** Above this CPU utilization, the load generator may be the bottleneck. */

@@ -1,10 +1,10 @@
 import { OpCode } from "@vivarium/core/protocol";
 import { bodies, fillerData } from "../bodies.ts";
 import { createEmptyNode, withSessions } from "../bulk.ts";
-import { delay, withTimeout } from "../elapse.ts";
+import { delay, withTimeout } from "../delay.ts";
 import { type Prober, withProber } from "../prober.ts";
 import type { LoadSession } from "../session.ts";
-import { type WorkloadContext, firstAddress, milliseconds, type Workload } from "../workload.ts";
+import { firstAddress, milliseconds, type Workload, type WorkloadContext } from "../workload.ts";
 
 const ROUNDS = 5;
 const IDLE_WAIT_MS = 500;
@@ -26,7 +26,9 @@ export const watches: Workload = {
     const other = await createEmptyNode(control, `${root}/other`);
     onProgress(`opening ${count} sessions`, 0);
     const rounds = await withSessions(network, hosts, { count }, (watchers) =>
-      withProber({ address: firstAddress(hosts), path: other }, (prober) => measureRounds(context, { path, watchers, prober })),
+      withProber({ address: firstAddress(hosts), path: other }, (prober) =>
+        measureRounds(context, { path, watchers, prober }),
+      ),
     );
     const name = `${count.toLocaleString("en-US")} watches on one node`;
     const medianOf = (pick: (round: Round) => number) => median(rounds.map(pick));

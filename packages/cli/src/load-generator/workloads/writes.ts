@@ -3,7 +3,7 @@ import { fillerData } from "../bodies.ts";
 import { createMany } from "../bulk.ts";
 import { clickHouse, clickHouseNodes, ephemerals, multis } from "../traffic.ts";
 import { microseconds, opsPerSecond, p99, type Workload } from "../workload.ts";
-import { measureLoad, createKeys } from "./traffic.ts";
+import { createKeys, measureLoad } from "./traffic.ts";
 
 const KEYS = 1000;
 const VALUE_BYTES = 100;

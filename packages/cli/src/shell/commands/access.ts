@@ -3,7 +3,7 @@
 import { aclEntry } from "../results/json.ts";
 import { value } from "../results/result.ts";
 import { type Command, command } from "./command.ts";
-import { accessList, integer, booleanFlag, required, optional, path, valueFlag, text } from "./parameters.ts";
+import { accessList, booleanFlag, integer, optional, path, required, text, valueFlag } from "./parameters.ts";
 import { mapPipelined, walk } from "./walk.ts";
 
 const getAcl = command({
@@ -11,7 +11,10 @@ const getAcl = command({
   topic: "access",
   description: "Shows the ACL of a node.",
   args: { path: required(path) },
-  flags: { stat: booleanFlag("s", "Also show the node's Stat"), recursive: booleanFlag("R", "Include all descendants") },
+  flags: {
+    stat: booleanFlag("s", "Also show the node's Stat"),
+    recursive: booleanFlag("R", "Include all descendants"),
+  },
   example: "getAcl /app",
   async *run({ path, stat: withStat, recursive }, { zk, signal, progress }) {
     const read = async (path: string) => ({ path, ...(await zk.getACL(path, { signal })) });
@@ -32,7 +35,8 @@ const getAcl = command({
 const getAcls = command({
   name: "get_acls",
   topic: "access",
-  description: "Shows ACLs, one node per line. A depth includes that many levels of descendants; 0 includes all levels.",
+  description:
+    "Shows ACLs, one node per line. A depth includes that many levels of descendants; 0 includes all levels.",
   args: { path: required(path), depth: optional(integer("levels")) },
   flags: { ephemerals: booleanFlag("e", "Include ephemeral descendants") },
   switches: ["ephemerals"],
@@ -53,7 +57,10 @@ const getAcls = command({
   },
 });
 
-const ACL_NAMES: Readonly<Record<string, string>> = { "world:anyone:cdrwa": "WORLD_ALL", "world:anyone:r": "WORLD_READ" };
+const ACL_NAMES: Readonly<Record<string, string>> = {
+  "world:anyone:cdrwa": "WORLD_ALL",
+  "world:anyone:r": "WORLD_READ",
+};
 
 const setAcl = command({
   name: "setAcl",

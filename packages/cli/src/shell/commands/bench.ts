@@ -11,7 +11,8 @@ const MAX_DATA_BYTES = 1_000_000;
 export const bench = command({
   name: "bench",
   topic: "ensemble",
-  description: "Measures read and write performance on a temporary ephemeral node under the path. For a full benchmark, use vivarium bench.",
+  description:
+    "Measures read and write performance on a temporary ephemeral node under the path. For a full benchmark, use vivarium bench.",
   args: { path: optional(path) },
   flags: {
     seconds: valueFlag("s", seconds, "Duration of each measurement (default 1)"),

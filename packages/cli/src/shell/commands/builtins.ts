@@ -1,12 +1,12 @@
 /** Commands that control the shell: help, current node, connection and history. */
 
 import { ErrorCode, NoNodeError } from "@vivarium/client";
+import { tokenize } from "../language/tokens.ts";
 import { helpOf, usageOf } from "../language/usage.ts";
 import { UsageError } from "../language/usage-error.ts";
-import { tokenize } from "../language/words.ts";
 import { value } from "../results/result.ts";
 import { type Command, command, topics } from "./command.ts";
-import { integer, required, optional, path, text } from "./parameters.ts";
+import { integer, optional, path, required, text } from "./parameters.ts";
 
 const help = command({
   name: "help",
@@ -126,7 +126,8 @@ const SHOWN_LINES = 10;
 const history = command({
   name: "history",
   topic: "shell",
-  description: "Shows recent commands, or all commands that contain the given text. Pass a line's number to redo to run it again.",
+  description:
+    "Shows recent commands, or all commands that contain the given text. Pass a line's number to redo to run it again.",
   args: { match: optional(text) },
   flags: {},
   example: "history",

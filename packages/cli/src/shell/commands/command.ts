@@ -118,6 +118,8 @@ export interface CommandDefinition<A extends Arguments, F extends Flags> {
 export type Command = CommandDefinition<Arguments, Flags>;
 
 /** Defines a command, and infers the type of its input from its arguments and flags. */
-export function command<const A extends Arguments, const F extends Flags>(definition: CommandDefinition<A, F>): Command {
+export function command<const A extends Arguments, const F extends Flags>(
+  definition: CommandDefinition<A, F>,
+): Command {
   return definition as unknown as Command;
 }

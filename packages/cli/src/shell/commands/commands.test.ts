@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { TestServer } from "@vivarium/testkit";
 import { readInput } from "../language/read-input.ts";
-import { tokenize } from "../language/words.ts";
-import { runShellScript } from "../testing/typed.ts";
+import { tokenize } from "../language/tokens.ts";
+import { runShellScript } from "../testing/run-script.ts";
 import { commands } from "./index.ts";
 
 let server: TestServer;
@@ -47,7 +47,8 @@ test("subtree commands print the same output as zk-shell", async () => {
     ["child_matches /z member_", "/z/b/Deep\n"],
     ["big /z 1 -b 20", "/z/a\t26\t0\n"],
   ];
-  for (const [line, out] of lines) assert.deepEqual(await runShellScript(server, [line]), { code: 0, out, err: "" }, line);
+  for (const [line, out] of lines)
+    assert.deepEqual(await runShellScript(server, [line]), { code: 0, out, err: "" }, line);
 });
 
 test("JSON commands read and change values by key, and leave other values unchanged", async () => {

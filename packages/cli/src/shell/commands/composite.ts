@@ -1,11 +1,11 @@
 import { readInput } from "../language/read-input.ts";
+import { tokenize } from "../language/tokens.ts";
 import { UsageError } from "../language/usage-error.ts";
-import { tokenize } from "../language/words.ts";
 import { plain } from "../results/plain.ts";
 import { out, print } from "../results/printer.ts";
 import { type Result, value } from "../results/result.ts";
 import { type Command, command, type Shell } from "./command.ts";
-import { zeroOrMore, integer, required, optional, path, seconds, oneOrMore, text, verbatim } from "./parameters.ts";
+import { integer, oneOrMore, optional, path, required, seconds, text, verbatim, zeroOrMore } from "./parameters.ts";
 
 const splitArgs = (line: string): string[] => tokenize(line).map(({ text }) => text);
 
@@ -137,7 +137,8 @@ async function captureOutput(shell: Shell, args: readonly string[], formatChildr
 const pipe = command({
   name: "pipe",
   topic: "shell",
-  description: "Runs the first command, then runs the next command once per output line, with that line as its last argument.",
+  description:
+    "Runs the first command, then runs the next command once per output line, with that line as its last argument.",
   args: { first: required(text), next: oneOrMore(text) },
   flags: {},
   example: "pipe 'find /app config' get",

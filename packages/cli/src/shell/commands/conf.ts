@@ -1,7 +1,7 @@
 import { UsageError } from "../language/usage-error.ts";
 import { value } from "../results/result.ts";
 import { command } from "./command.ts";
-import { integer, required, oneOf, optional } from "./parameters.ts";
+import { integer, oneOf, optional, required } from "./parameters.ts";
 
 /**
  * zk-shell's variables for the differences between servers that `chkzk` tolerates. `metric` is the name in the output

@@ -1,11 +1,11 @@
-import { type Change, applyChanges, changesBetween } from "../declared/changes.ts";
-import { type ServerFiles, serverFileFlags } from "../declared/lifetimes.ts";
-import { openLocation, type Location } from "../declared/place.ts";
-import { maxSequenceSteps } from "../declared/sequences.ts";
 import { UsageError } from "../language/usage-error.ts";
 import { value } from "../results/result.ts";
+import { applyChanges, type Change, changesBetween } from "../tree-sync/changes.ts";
+import { type ServerFiles, serverFileFlags } from "../tree-sync/lifetimes.ts";
+import { type Location, openLocation } from "../tree-sync/location.ts";
+import { maxSequenceSteps } from "../tree-sync/sequences.ts";
 import { type Command, command, type Shell } from "./command.ts";
-import { ignoredFlag, integer, type ArgumentType, booleanFlag, required, path, valueFlag } from "./parameters.ts";
+import { type ArgumentType, booleanFlag, ignoredFlag, integer, path, required, valueFlag } from "./parameters.ts";
 import { isInside } from "./walk.ts";
 
 /** A node path, a URL of another ensemble, or a file. `Location` describes the syntax. */
@@ -80,7 +80,8 @@ const copySummary = (changes: readonly Change[], startedMs: number, what: string
 const mirror = command({
   name: "mirror",
   topic: "trees",
-  description: "Makes the destination subtree identical to the source. Nodes that exist only in the destination are deleted.",
+  description:
+    "Makes the destination subtree identical to the source. Nodes that exist only in the destination are deleted.",
   args: { src: required(location), dst: required(location) },
   flags: {
     ...serverFileFlags,
@@ -108,7 +109,8 @@ const mirror = command({
 const mv = command({
   name: "mv",
   topic: "trees",
-  description: "Moves a subtree. The source is deleted after the copy completes; nodes modified in the meantime are not deleted.",
+  description:
+    "Moves a subtree. The source is deleted after the copy completes; nodes modified in the meantime are not deleted.",
   args: { src: required(path), dst: required(path) },
   flags: { ...serverFileFlags, maxSequenceSteps },
   example: "mv /app/old /app/new",

@@ -3,7 +3,7 @@ import { UsageError } from "../language/usage-error.ts";
 import { readText } from "../read-text.ts";
 import { value } from "../results/result.ts";
 import { type Command, command } from "./command.ts";
-import { file, integer, type ArgumentType, booleanFlag, oneOf, optional, valueFlag, text } from "./parameters.ts";
+import { type ArgumentType, booleanFlag, file, integer, oneOf, optional, text, valueFlag } from "./parameters.ts";
 
 const config = command({
   name: "config",
@@ -41,10 +41,15 @@ const version: ArgumentType<number> = {
 const reconfig = command({
   name: "reconfig",
   topic: "ensemble",
-  description: "Adds or removes servers, or replaces the entire membership. Also accepts zk-shell's syntax: reconfig remove 3.",
+  description:
+    "Adds or removes servers, or replaces the entire membership. Also accepts zk-shell's syntax: reconfig remove 3.",
   args: { change: optional(oneOf(["add", "remove"])), servers: optional(text), from: optional(integer("version")) },
   flags: {
-    add: valueFlag("", { ...text, label: "servers" }, "Servers to add, separated by commas: server.4=host:2888:3888;2181"),
+    add: valueFlag(
+      "",
+      { ...text, label: "servers" },
+      "Servers to add, separated by commas: server.4=host:2888:3888;2181",
+    ),
     remove: valueFlag("", { ...text, label: "ids" }, "IDs of the servers to remove, separated by commas"),
     members: valueFlag("", { ...text, label: "servers" }, "The complete new list of servers"),
     file: valueFlag("", file, "Read the complete new list of servers from a file in zoo.cfg format"),

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { TestServer } from "@vivarium/testkit";
-import { runShellWith, runShellScript } from "../testing/typed.ts";
+import { runShellScript, runShellWith } from "../testing/run-script.ts";
 
 // Files written by Apache ZooKeeper, together with the output of Apache's tools for them.
 const apache = fileURLToPath(new URL("../../../../server/src/storage/testdata/apache-3.9.5/", import.meta.url));
@@ -75,6 +75,7 @@ test("containers and TTL nodes from a snapshot keep their types when imported", 
   const version2 = join(folder, "data", "version-2");
   const logs = (await readdir(version2)).filter((name) => name.startsWith("log."));
   const { out: log } = await runShellWith(["txnlog", join(version2, logs[0] ?? ""), "-p", "/copy"]);
-  for (const expected of ["createContainer /copy/container", "createTTL /copy/ttl"]) assert.ok(log.includes(expected), log);
+  for (const expected of ["createContainer /copy/container", "createTTL /copy/ttl"])
+    assert.ok(log.includes(expected), log);
   await rm(folder, { recursive: true });
 });

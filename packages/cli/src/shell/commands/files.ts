@@ -3,12 +3,13 @@ import { NodeDisk } from "@vivarium/core/runtime";
 import { UsageError } from "../language/usage-error.ts";
 import { notice, value } from "../results/result.ts";
 import { type Command, command } from "./command.ts";
-import { file, booleanFlag, required, valueFlag, text } from "./parameters.ts";
+import { booleanFlag, file, required, text, valueFlag } from "./parameters.ts";
 
 const txnlog = command({
   name: "txnlog",
   topic: "files",
-  description: "Lists the transactions in a log file and checks its integrity. Exits with code 1 if the file is corrupt.",
+  description:
+    "Lists the transactions in a log file and checks its integrity. Exits with code 1 if the file is corrupt.",
   args: { file: required(file) },
   flags: { path: valueFlag("p", { ...text, label: "path" }, "Show only transactions for this subtree") },
   example: "txnlog data/version-2/log.100000001 -p /app",
@@ -45,7 +46,7 @@ const snapshot = command({
   example: "snapshot data/version-2/snapshot.100000001 -p /app",
   async *run({ file, yaml, path: root = "/" }) {
     const { readEntries } = await import("@vivarium/server/internal/data-files");
-    const { storedTreeText } = await import("../declared/stored-tree.ts");
+    const { storedTreeText } = await import("../tree-sync/stored-tree.ts");
     try {
       const nodes = () => readEntries(new NodeDisk(), file, root);
       for await (const text of storedTreeText(nodes, { root, yaml })) yield { kind: "piece", text };

@@ -2,16 +2,16 @@
 
 import { writeFile } from "node:fs/promises";
 import { FileMode } from "@vivarium/core/runtime";
-import { type Change, applyChanges, changesBetween, showChange } from "../declared/changes.ts";
-import { readLifetimes, serverFileFlags } from "../declared/lifetimes.ts";
-import { collectTree, readTree } from "../declared/live-tree.ts";
-import { maxSequenceSteps } from "../declared/sequences.ts";
-import { isYaml, readEntries, writeEntries } from "../declared/tree-file.ts";
 import { UsageError } from "../language/usage-error.ts";
 import { readText } from "../read-text.ts";
 import { notice, value } from "../results/result.ts";
+import { applyChanges, type Change, changesBetween, showChange } from "../tree-sync/changes.ts";
+import { readLifetimes, serverFileFlags } from "../tree-sync/lifetimes.ts";
+import { collectTree, readTree } from "../tree-sync/live-tree.ts";
+import { maxSequenceSteps } from "../tree-sync/sequences.ts";
+import { isYaml, readEntries, writeEntries } from "../tree-sync/tree-file.ts";
 import { type Command, command, type Shell } from "./command.ts";
-import { file, booleanFlag, required, oneOf, optional, path, valueFlag } from "./parameters.ts";
+import { booleanFlag, file, oneOf, optional, path, required, valueFlag } from "./parameters.ts";
 
 const exportTree = command({
   name: "export",
@@ -43,7 +43,11 @@ const exportTree = command({
 const under = valueFlag("u", path, "The node that / in the file maps to (default: the current node)");
 const prune = booleanFlag("", "Delete nodes that are not in the file");
 
-async function planOf(shell: Shell, from: string, { root, prune }: { root: string; prune: boolean }): Promise<Change[]> {
+async function planOf(
+  shell: Shell,
+  from: string,
+  { root, prune }: { root: string; prune: boolean },
+): Promise<Change[]> {
   const wanted = await readEntries(await readText(from), from);
   return changesBetween(wanted, await collectTree(shell.zk, root, shell), { prune });
 }

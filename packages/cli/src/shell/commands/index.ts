@@ -2,21 +2,21 @@
 
 import { access } from "./access.ts";
 import { bench } from "./bench.ts";
+import { builtins } from "./builtins.ts";
 import type { Command } from "./command.ts";
-import { compositeCommands } from "./composing.ts";
+import { compositeCommands } from "./composite.ts";
 import { conf } from "./conf.ts";
 import { copying } from "./copying.ts";
-import { importExport } from "./declaring.ts";
 import { ensemble } from "./ensemble.ts";
 import { files } from "./files.ts";
+import { importExport } from "./import-export.ts";
 import { jsonNodes } from "./json-nodes.ts";
-import { jsonReports } from "./json-surveys.ts";
+import { jsonReports } from "./json-reports.ts";
 import { programs } from "./programs.ts";
 import { quotas } from "./quotas.ts";
 import { reading } from "./reading.ts";
 import { servers } from "./servers.ts";
 import { sessions } from "./sessions.ts";
-import { builtins } from "./shell-itself.ts";
 import { trees } from "./trees.ts";
 import { watching } from "./watching.ts";
 import { writing } from "./writing.ts";

@@ -6,7 +6,7 @@ import type { ZooKeeper } from "@vivarium/client";
 import { UsageError } from "../language/usage-error.ts";
 import { notice, value } from "../results/result.ts";
 import { type Command, command, type Shell } from "./command.ts";
-import { booleanFlag, required, oneOf, optional, path, oneOrMore, text } from "./parameters.ts";
+import { booleanFlag, oneOf, oneOrMore, optional, path, required, text } from "./parameters.ts";
 import { readNodes } from "./walk.ts";
 
 type Json = null | boolean | number | string | Json[] | { [key: string]: Json };
@@ -184,7 +184,10 @@ const get = command({
       if (found === undefined && !recursive) throw new UsageError(problem);
       if (found === undefined) yield notice(problem);
       else
-        yield value(recursive ? { path: each, value: found } : found, `${recursive ? `${each}: ` : ""}${formatJsonValue(found)}`);
+        yield value(
+          recursive ? { path: each, value: found } : found,
+          `${recursive ? `${each}: ` : ""}${formatJsonValue(found)}`,
+        );
     }
   },
 });

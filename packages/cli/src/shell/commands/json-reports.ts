@@ -1,8 +1,18 @@
 /** Commands that compare the value of one JSON key across many nodes. */
 import { notice, value } from "../results/result.ts";
 import { type Command, command, type Shell } from "./command.ts";
-import { readJsonNodes, formatJsonValue, valueAt } from "./json-nodes.ts";
-import { integer, booleanFlag, required, optional, path, valueFlag, text, booleanValue, textUnlessSwitch } from "./parameters.ts";
+import { formatJsonValue, readJsonNodes, valueAt } from "./json-nodes.ts";
+import {
+  booleanFlag,
+  booleanValue,
+  integer,
+  optional,
+  path,
+  required,
+  text,
+  textUnlessSwitch,
+  valueFlag,
+} from "./parameters.ts";
 import { topOf } from "./trees.ts";
 
 const reportErrors = booleanFlag("", "Report nodes with invalid JSON or without the key");
@@ -20,7 +30,12 @@ const countValues = command({
   name: "json_count_values",
   topic: "json",
   description: "Counts how often each value of a JSON key occurs among a node's descendants.",
-  args: { path: required(path), keys: required(text), top: optional(integer("number")), least: optional(integer("times", 0)) },
+  args: {
+    path: required(path),
+    keys: required(text),
+    top: optional(integer("number")),
+    least: optional(integer("times", 0)),
+  },
   flags: {
     reverse: valueFlag("", booleanValue, "Sort by descending count (default true)"),
     reportErrors,

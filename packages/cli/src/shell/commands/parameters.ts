@@ -57,9 +57,17 @@ export const verbatim = (completes: "command" | "file"): Argument<string[]> => (
 
 /** A boolean flag. `short` is its letter, or "" if it has only a long name. */
 export const booleanFlag = (short: string, doc: string): Flag<boolean> => ({ short, doc });
-export const valueFlag = <T>(short: string, kind: ArgumentType<T>, doc: string): Flag<T | undefined> => ({ short, kind, doc });
+export const valueFlag = <T>(short: string, kind: ArgumentType<T>, doc: string): Flag<T | undefined> => ({
+  short,
+  kind,
+  doc,
+});
 
-export const path: ArgumentType<string> = { label: "path", completes: "node", read: (token, resolver) => resolver.resolve(token) };
+export const path: ArgumentType<string> = {
+  label: "path",
+  completes: "node",
+  read: (token, resolver) => resolver.resolve(token),
+};
 export const text: ArgumentType<string> = { label: "text", read: (token) => token };
 export const file: ArgumentType<string> = { label: "file", completes: "file", read: (token) => token };
 
@@ -113,7 +121,10 @@ export const booleanValue: ArgumentType<boolean> = {
 };
 
 /** Optional text that does not consume a named switch such as "first=true". */
-export const textUnlessSwitch: ArgumentType<string> = { ...text, accepts: (token) => !(token.includes("=") && SWITCH.test(token)) };
+export const textUnlessSwitch: ArgumentType<string> = {
+  ...text,
+  accepts: (token) => !(token.includes("=") && SWITCH.test(token)),
+};
 
 /** A zk-shell switch that is accepted but has no effect. */
 export const ignoredFlag: Flag<boolean> = booleanFlag("", "Ignored; accepted for compatibility with zk-shell");

@@ -3,7 +3,7 @@ import { UsageError } from "../language/usage-error.ts";
 import { runProgram } from "../programs/run-program.ts";
 import { notice, type Result, value } from "../results/result.ts";
 import { type Command, command, type Shell } from "./command.ts";
-import { booleanFlag, required, path, seconds, valueFlag, text, verbatim } from "./parameters.ts";
+import { booleanFlag, path, required, seconds, text, valueFlag, verbatim } from "./parameters.ts";
 
 /** Holds a lock or leadership until the program exits, or until Ctrl-C if no program is given. Always releases it. */
 async function* whileHeld(
@@ -39,7 +39,8 @@ function waitForAbort(signals: readonly AbortSignal[]): Promise<void> {
 const lock = command({
   name: "lock",
   topic: "programs",
-  description: "Runs a program while holding a lock, or holds the lock until Ctrl-C. The program gets a fencing token in VIVARIUM_TOKEN.",
+  description:
+    "Runs a program while holding a lock, or holds the lock until Ctrl-C. The program gets a fencing token in VIVARIUM_TOKEN.",
   args: { path: required(path), command: verbatim("file") },
   flags: { timeout: valueFlag("t", seconds, "Fail if the lock is not acquired within this time") },
   example: "lock /locks/backup -- ./backup.sh --all",
@@ -136,7 +137,8 @@ const edit = command({
 const template = command({
   name: "template",
   topic: "programs",
-  description: "Renders a template with node data, such as <%= await get('/app/port') %>. Also provides json(path), children(path) and exists(path).",
+  description:
+    "Renders a template with node data, such as <%= await get('/app/port') %>. Also provides json(path), children(path) and exists(path).",
   args: { file: required({ ...text, completes: "file" }), command: verbatim("file") },
   flags: {
     out: valueFlag("o", { ...text, label: "file", completes: "file" }, "Write to this file, replacing it atomically"),

@@ -7,7 +7,7 @@ import { QUOTA_PATH, quotaLimitsPath, quotaStatsPath, StatsTrack, UNLIMITED } fr
 import { UsageError } from "../language/usage-error.ts";
 import { notice, value } from "../results/result.ts";
 import { type Command, command } from "./command.ts";
-import { integer, booleanFlag, required, path, valueFlag } from "./parameters.ts";
+import { booleanFlag, integer, path, required, valueFlag } from "./parameters.ts";
 import { type TaskContext, walk } from "./walk.ts";
 
 /** The flag names match the field names in the limits node. */
@@ -16,7 +16,8 @@ const LIMITS = ["count", "bytes", "countHardLimit", "byteHardLimit"] as const;
 const setquota = command({
   name: "setquota",
   topic: "quotas",
-  description: "Limits the number of nodes or bytes in a subtree. Exceeding a soft limit only logs a warning on the servers.",
+  description:
+    "Limits the number of nodes or bytes in a subtree. Exceeding a soft limit only logs a warning on the servers.",
   args: { path: required(path) },
   flags: {
     count: valueFlag("n", integer("nodes", 1), "Soft limit on the number of nodes"),

@@ -2,7 +2,7 @@ import { ErrorCode, NoNodeError } from "@vivarium/client";
 import { value } from "../results/result.ts";
 import { childrenTable } from "./children-table.ts";
 import { type Command, command } from "./command.ts";
-import { ignoredFlag, booleanFlag, required, optional, path, valueFlag, text } from "./parameters.ts";
+import { booleanFlag, ignoredFlag, optional, path, required, text, valueFlag } from "./parameters.ts";
 import { walk } from "./walk.ts";
 
 const get = command({
@@ -115,7 +115,8 @@ const getEphemerals = command({
 const sync = command({
   name: "sync",
   topic: "nodes",
-  description: "Waits until the connected server has caught up with the leader, so that later reads see all earlier writes.",
+  description:
+    "Waits until the connected server has caught up with the leader, so that later reads see all earlier writes.",
   args: { path: optional(path) },
   flags: {},
   example: "sync /",

@@ -4,7 +4,7 @@ import { formatHostAndPort } from "@vivarium/core/protocol";
 import { type Cell, notice, value } from "../results/result.ts";
 import { type Command, command, type Shell } from "./command.ts";
 import { TOLERANCES } from "./conf.ts";
-import { ignoredFlag, integer, booleanFlag, required, optional, seconds, valueFlag, text } from "./parameters.ts";
+import { booleanFlag, ignoredFlag, integer, optional, required, seconds, text, valueFlag } from "./parameters.ts";
 
 /** Returns "host:port" for each server in `hosts`, or for each of the shell's servers if `hosts` is undefined. */
 export function serversOf(shell: Shell, hosts: string | undefined): string[] {
@@ -59,7 +59,8 @@ async function fetchStatus(shell: Shell, server: string, extraWord?: "mntr"): Pr
   try {
     const response = await sendFourLetterWord(shell, server, "srvr");
     // If `mntr` is not allowed, the server's error text does not match the pattern below and is ignored.
-    const all = extraWord === undefined ? response : `${response}\n${await sendFourLetterWord(shell, server, extraWord)}`;
+    const all =
+      extraWord === undefined ? response : `${response}\n${await sendFourLetterWord(shell, server, extraWord)}`;
     const fields = Object.fromEntries(
       [...all.matchAll(/^([^:\t\n]+)(?:: |\t)(.*)$/gm)].map(([, name = "", text = ""]) => [name, text]),
     );
@@ -74,7 +75,8 @@ const number = (text: string | undefined): Cell => (text === undefined ? "" : Nu
 const chkzk = command({
   name: "chkzk",
   topic: "ensemble",
-  description: "Checks that all servers are serving, have one leader, and differ by no more than the conf limits. Exits with code 1 otherwise.",
+  description:
+    "Checks that all servers are serving, have one leader, and differ by no more than the conf limits. Exits with code 1 otherwise.",
   args: { hosts: optional(text) },
   flags: { verbose: booleanFlag("v", "Show the status of each server"), reverseLookup: ignoredFlag },
   switches: ["verbose", "reverseLookup"],

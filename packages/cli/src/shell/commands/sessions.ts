@@ -2,7 +2,7 @@ import { UsageError } from "../language/usage-error.ts";
 import { value } from "../results/result.ts";
 import { hex, sessionText } from "../results/stat-text.ts";
 import { type Command, command, type Shell } from "./command.ts";
-import { booleanFlag, required, optional, path, text, textUnlessSwitch } from "./parameters.ts";
+import { booleanFlag, optional, path, required, text, textUnlessSwitch } from "./parameters.ts";
 import { sendFourLetterWord, serversOf } from "./servers.ts";
 import { readNodes } from "./walk.ts";
 

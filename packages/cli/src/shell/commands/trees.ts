@@ -6,7 +6,7 @@ import { value } from "../results/result.ts";
 import { sessionText } from "../results/stat-text.ts";
 import { childrenTable } from "./children-table.ts";
 import { type Command, command, type Shell } from "./command.ts";
-import { integer, booleanFlag, required, optional, path, valueFlag, text } from "./parameters.ts";
+import { booleanFlag, integer, optional, path, required, text, valueFlag } from "./parameters.ts";
 import { mapPipelined, readNodes, walk } from "./walk.ts";
 
 const tree = command({

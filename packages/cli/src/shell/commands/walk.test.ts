@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { mapPipelined, isInside } from "./walk.ts";
+import { isInside, mapPipelined } from "./walk.ts";
 
 test("pipelined reads yield results in input order, even if they complete in reverse", async () => {
   const resolvers: (() => void)[] = [];
@@ -21,7 +21,9 @@ test("pipelined reads stop at 256 until the consumer takes a result", async () =
 });
 
 test("a failed read is thrown after the results that precede it", async () => {
-  const results = mapPipelined([1, 2, 3], (item) => (item === 2 ? Promise.reject(new Error("two")) : Promise.resolve(item)));
+  const results = mapPipelined([1, 2, 3], (item) =>
+    item === 2 ? Promise.reject(new Error("two")) : Promise.resolve(item),
+  );
   assert.equal((await results.next()).value, 1);
   await assert.rejects(results.next(), /two/);
 });

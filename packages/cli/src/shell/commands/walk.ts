@@ -57,7 +57,8 @@ export async function* walk(
   const first = await listChildren(root, 0);
   yield { path: root, depth: 0 };
   /** A stack with one iterator per level, over the child lists that are not visited yet. */
-  const levels: (Iterator<ChildList, unknown> | AsyncIterator<ChildList, unknown>)[] = maxDepth > 0 ? [[first].values()] : [];
+  const levels: (Iterator<ChildList, unknown> | AsyncIterator<ChildList, unknown>)[] =
+    maxDepth > 0 ? [[first].values()] : [];
   let [opened, listed] = [0, 0];
   for (let level = levels.at(-1); level !== undefined; level = levels.at(-1)) {
     const next = await level.next();

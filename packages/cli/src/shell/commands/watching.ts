@@ -3,7 +3,7 @@ import { ClosedError } from "@vivarium/client";
 import { failureText } from "../results/failure-text.ts";
 import { notice, type Result, value } from "../results/result.ts";
 import { type Command, command } from "./command.ts";
-import { booleanFlag, required, oneOf, optional, path, valueFlag } from "./parameters.ts";
+import { booleanFlag, oneOf, optional, path, required, valueFlag } from "./parameters.ts";
 
 const addWatch = command({
   name: "addWatch",
@@ -90,7 +90,8 @@ const childWatch = command({
 function childrenReport(path: string, children: string[], before: string[] | undefined): Result {
   if (before === undefined) return value({ path, count: children.length }, `\n${path}:${children.length}\n`);
   const [previous, current] = [new Set(before), new Set(children)];
-  const mark = (name: string): string => (previous.has(name) === current.has(name) ? " " : current.has(name) ? "+" : "-");
+  const mark = (name: string): string =>
+    previous.has(name) === current.has(name) ? " " : current.has(name) ? "+" : "-";
   const lines = [...new Set([...previous, ...current])].sort().map((name) => `${mark(name)} ${name}`);
   return value({ path, children }, `\n${path}:\n${lines.join("\n")}`);
 }

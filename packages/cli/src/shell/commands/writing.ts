@@ -1,7 +1,18 @@
 import { type ACL, CreateMode, ErrorCode, NoNodeError } from "@vivarium/client";
 import { UsageError } from "../language/usage-error.ts";
 import { type Command, command, type Shell } from "./command.ts";
-import { accessList, ignoredFlag, integer, booleanFlag, required, optional, path, oneOrMore, valueFlag, text } from "./parameters.ts";
+import {
+  accessList,
+  booleanFlag,
+  ignoredFlag,
+  integer,
+  oneOrMore,
+  optional,
+  path,
+  required,
+  text,
+  valueFlag,
+} from "./parameters.ts";
 
 const create = command({
   name: "create",
@@ -92,7 +103,8 @@ const remove = command({
   flags: { version: valueFlag("v", integer("version"), "Fail unless the node has this version") },
   example: "delete /app/old",
   writes: true,
-  addToTransaction: ({ path, expected, version = expected ?? -1 }, transaction) => transaction.delete(path, { version }),
+  addToTransaction: ({ path, expected, version = expected ?? -1 }, transaction) =>
+    transaction.delete(path, { version }),
   async run({ path, expected, version = expected ?? -1 }, { zk, signal }) {
     await zk.delete(path, { version, signal });
   },

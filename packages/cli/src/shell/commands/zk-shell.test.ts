@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import { TestServer } from "@vivarium/testkit";
-import { runShellWith, runShellScript } from "../testing/typed.ts";
+import { runShellScript, runShellWith } from "../testing/run-script.ts";
 
 let server: TestServer;
 before(async () => {

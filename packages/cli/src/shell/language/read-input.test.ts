@@ -1,7 +1,17 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { command } from "../commands/command.ts";
-import { accessList, integer, booleanFlag, required, optional, path, valueFlag, text, verbatim } from "../commands/parameters.ts";
+import {
+  accessList,
+  booleanFlag,
+  integer,
+  optional,
+  path,
+  required,
+  text,
+  valueFlag,
+  verbatim,
+} from "../commands/parameters.ts";
 import { readInput } from "./read-input.ts";
 
 const make = command({
@@ -49,7 +59,11 @@ test("flags are accepted in zkCli, zk-shell and GNU style", () => {
     ["/a true", { data: "true" }],
   ];
   for (const [args, values] of lines) {
-    assert.deepEqual(readInput(make, args.split(" "), resolver), { values: { ...defaults, ...values }, unused: [] }, args);
+    assert.deepEqual(
+      readInput(make, args.split(" "), resolver),
+      { values: { ...defaults, ...values }, unused: [] },
+      args,
+    );
   }
 });
 

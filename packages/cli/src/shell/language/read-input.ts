@@ -1,6 +1,6 @@
 import { nearestName } from "@vivarium/core/base";
 import type { Command } from "../commands/command.ts";
-import { type Argument, type Flag, type PathResolver, booleanValue } from "../commands/parameters.ts";
+import { type Argument, booleanValue, type Flag, type PathResolver } from "../commands/parameters.ts";
 import { flagName, usageOf } from "./usage.ts";
 import { UsageError } from "./usage-error.ts";
 
@@ -98,7 +98,10 @@ function readArguments(command: Command, { values, rest, resolver }: ParseState)
   const args = Object.entries(command.args);
   for (const [at, [name, argument]] of args.entries()) {
     const requiredAfter = args.slice(at + 1).filter(([, { count }]) => count === "one" || count === "some").length;
-    const taken = remaining.splice(0, remaining.length > requiredAfter || argument.count === "one" ? tokenCountFor(argument, remaining) : 0);
+    const taken = remaining.splice(
+      0,
+      remaining.length > requiredAfter || argument.count === "one" ? tokenCountFor(argument, remaining) : 0,
+    );
     const read = taken.map((token) => (argument.count === "verbatim" ? token : argument.kind.read(token, resolver)));
     const isMissing = read.length === 0 && (argument.count === "one" || argument.count === "some");
     if (isMissing) throw usageError(command, `missing argument: ${name}`);

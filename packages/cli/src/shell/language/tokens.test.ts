@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { quoted, escapeForTerminal, tokenize } from "./words.ts";
+import { escapeForTerminal, quoted, tokenize } from "./tokens.ts";
 
 const textsOf = (line: string): string[] => tokenize(line).map(({ text }) => text);
 

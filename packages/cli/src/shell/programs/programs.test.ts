@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { TestServer } from "@vivarium/testkit";
-import { runShellWith, runShellScript } from "../testing/typed.ts";
+import { runShellScript, runShellWith } from "../testing/run-script.ts";
 
 let server: TestServer;
 let folder: string;

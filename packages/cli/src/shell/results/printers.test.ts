@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { json } from "./json.ts";
-import { ttyPrinter } from "./person.ts";
 import { plain } from "./plain.ts";
 import { type Printer, print } from "./printer.ts";
 import { notice, type Result, value } from "./result.ts";
 import { sessionText } from "./stat-text.ts";
+import { ttyPrinter } from "./tty.ts";
 
 const tty = ttyPrinter({ useColor: false, width: () => 12 });
 const render = (printer: Printer, result: Result): string => print(printer, result).content.toString();

@@ -1,6 +1,6 @@
 import type { Writable } from "node:stream";
 import { ProgressLine } from "../../progress-line.ts";
-import { escapeForTerminal, escapeJsonForTerminal } from "../language/words.ts";
+import { escapeForTerminal, escapeJsonForTerminal } from "../language/tokens.ts";
 import { json } from "./json.ts";
 import { type Printer, print } from "./printer.ts";
 import type { Result } from "./result.ts";

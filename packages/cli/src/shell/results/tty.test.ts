@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ttyPrinter } from "./person.ts";
+import { ttyPrinter } from "./tty.ts";
 
 test("long text is truncated at a character boundary, and the number of omitted bytes is shown", () => {
   const { node } = ttyPrinter({ useColor: false, width: () => 80 });

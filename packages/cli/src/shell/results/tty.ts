@@ -1,7 +1,7 @@
 import { styleText } from "node:util";
 import { permsText } from "@vivarium/core/protocol";
 import { formatTable } from "../../table.ts";
-import { quoted, escapeForTerminal } from "../language/words.ts";
+import { escapeForTerminal, quoted } from "../language/tokens.ts";
 import { hexDump } from "./hex-dump.ts";
 import { textDecoder, utf8Text } from "./json.ts";
 import { err, out, type Printer } from "./printer.ts";
@@ -63,7 +63,9 @@ export function ttyPrinter({ useColor, width }: TtyPrinterOptions): Printer {
     },
     event: ({ event }) => {
       const description =
-        event.type === "gap" || event.type === "lost" ? `${event.type}: ${event.reason}` : eventDescriptions[event.type];
+        event.type === "gap" || event.type === "lost"
+          ? `${event.type}: ${event.reason}`
+          : eventDescriptions[event.type];
       return out(
         `${styled("cyan", "◆")} ${quoted(event.path)} ${description} ${styled("dim", new Date().toTimeString().slice(0, 8))}\n`,
       );

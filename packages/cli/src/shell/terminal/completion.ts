@@ -1,8 +1,8 @@
 import { readdir } from "node:fs/promises";
 import type { Command } from "../commands/command.ts";
 import type { Argument, ArgumentType } from "../commands/parameters.ts";
+import { escapeForTerminal, quoted, type Token, tokenize } from "../language/tokens.ts";
 import { flagName } from "../language/usage.ts";
-import { quoted, escapeForTerminal, type Token, tokenize } from "../language/words.ts";
 import type { CommandShell } from "../shell.ts";
 
 /** Maximum number of completions to show. Longer lists are slow to draw and hard to use. */
@@ -27,7 +27,10 @@ export async function complete(shell: CommandShell, line: string): Promise<[cand
   if (shown.length <= MAX_COMPLETIONS) return [shown, typed];
   const common = commonPrefix(shown);
   if (common.length > typed.length) return [[common], typed];
-  return [[...shown.slice(0, MAX_COMPLETIONS), `… ${(shown.length - MAX_COMPLETIONS).toLocaleString("en")} more`], typed];
+  return [
+    [...shown.slice(0, MAX_COMPLETIONS), `… ${(shown.length - MAX_COMPLETIONS).toLocaleString("en")} more`],
+    typed,
+  ];
 }
 
 async function candidates(

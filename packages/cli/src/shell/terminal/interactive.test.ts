@@ -4,8 +4,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { TestServer } from "@vivarium/testkit";
-import { TestTerminal } from "../testing/person.ts";
-import { runShellScript } from "../testing/typed.ts";
+import { runShellScript } from "../testing/run-script.ts";
+import { TestTerminal } from "../testing/test-terminal.ts";
 
 let server: TestServer;
 before(async () => {

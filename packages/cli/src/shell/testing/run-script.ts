@@ -26,6 +26,10 @@ export async function runShellWith(args: readonly string[], input = ""): Promise
 }
 
 /** Runs lines as a script against a test server. */
-export function runShellScript(server: TestServer, lines: readonly string[], options: readonly string[] = []): Promise<Outcome> {
+export function runShellScript(
+  server: TestServer,
+  lines: readonly string[],
+  options: readonly string[] = [],
+): Promise<Outcome> {
   return runShellWith([...options, server.connectString], `${lines.join("\n")}\n`);
 }

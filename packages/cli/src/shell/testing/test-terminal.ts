@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { PassThrough } from "node:stream";
 import { stripVTControlCharacters } from "node:util";
 import { runShell } from "../run-shell.ts";
-import { Sink } from "./typed.ts";
+import { Sink } from "./run-script.ts";
 
 /** How long to wait for expected output. */
 const OUTPUT_TIMEOUT_MS = 10_000;

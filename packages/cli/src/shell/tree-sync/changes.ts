@@ -15,8 +15,8 @@ import {
 import { type BatchLimits, batches } from "@vivarium/core/base";
 import { Perms } from "@vivarium/core/protocol";
 import { mapPipelined } from "../commands/walk.ts";
+import { escapeForTerminal, quoted } from "../language/tokens.ts";
 import { UsageError } from "../language/usage-error.ts";
-import { quoted, escapeForTerminal } from "../language/words.ts";
 import { failureText } from "../results/failure-text.ts";
 import { aclEntry, dataFields } from "../results/json.ts";
 import { type Result, value } from "../results/result.ts";
@@ -190,7 +190,8 @@ export async function applyChanges(
   try {
     await applyAll(initial);
     // After the creates: a container with a raised counter and no children may be deleted at any time.
-    for await (const _ of mapPipelined(sequences, ({ path, sequence }) => raise(absolutePath(root, path), sequence))) done++;
+    for await (const _ of mapPipelined(sequences, ({ path, sequence }) => raise(absolutePath(root, path), sequence)))
+      done++;
     // The root of the subtree, and the parents created for it, may have sequence numbers themselves.
     const isNew = planned.some(({ what, path }) => what === "create" && path === "");
     for (let path = root; isNew && path !== ""; path = parentOf(path)) {

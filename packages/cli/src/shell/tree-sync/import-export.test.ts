@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { TestServer } from "@vivarium/testkit";
 import fc from "fast-check";
-import { runShellScript } from "../testing/typed.ts";
+import { runShellScript } from "../testing/run-script.ts";
 import { readEntries, writeEntries } from "./tree-file.ts";
 
 let server: TestServer;
@@ -33,7 +33,10 @@ const dump = async (path: string): Promise<string> => (await runShellScript(serv
 test("export and import round-trip as JSON and YAML, and import creates missing parents", async () => {
   for (const extension of ["json", "yaml"]) {
     const file = join(folder, `app.${extension}`);
-    const { err } = await runShellScript(server, [`export /app -f ${file}`, `import ${file} --under /deep/${extension}/copy`]);
+    const { err } = await runShellScript(server, [
+      `export /app -f ${file}`,
+      `import ${file} --under /deep/${extension}/copy`,
+    ]);
     assert.equal(err, `Exported /app to ${file}\n`);
     assert.equal(await dump(`/deep/${extension}/copy`), await dump("/app"));
   }
@@ -69,7 +72,12 @@ test("a parent listed after its children is created with its data", async () => 
 test("plan shows drift, apply removes it, and only --prune deletes nodes", async () => {
   const file = join(folder, "plan.yaml");
   await writeFile(file, "/kept: same\n/changed: new\n/made/below: 80\n");
-  await runShellScript(server, ["create /plan", "create /plan/kept same", "create /plan/changed old", "create /plan/extra x"]);
+  await runShellScript(server, [
+    "create /plan",
+    "create /plan/kept same",
+    "create /plan/changed old",
+    "create /plan/extra x",
+  ]);
   const plan = await runShellScript(server, [`plan ${file} --under /plan --prune --exit-code`]);
   const lines = ["~ /plan/changed  old → new", "+ /plan/made  null", "+ /plan/made/below  80", "- /plan/extra", ""];
   assert.deepEqual([plan.code, plan.out], [1, lines.join("\n")]);
@@ -192,14 +200,19 @@ test("with --data-dir, containers and TTL nodes keep their types when copied", a
 
 test("credentials in a zk:// URL authenticate with the other ensemble", async () => {
   await runShellScript(server, ["create /mine secret username_password:me:pw:cdrwa"]);
-  const copy = (credentials: string) => `cp zk://${credentials}${server.connectString}/mine file://${join(folder, "mine")}`;
+  const copy = (credentials: string) =>
+    `cp zk://${credentials}${server.connectString}/mine file://${join(folder, "mine")}`;
   assert.match((await runShellScript(server, [copy("")])).err, /Insufficient permission/);
   await runShellScript(server, [copy("digest:me:pw@")]);
   assert.equal(await readFile(join(folder, "mine"), "utf8"), "secret");
 });
 
 test("a subtree with a read-only ACL is copied completely", async () => {
-  await runShellScript(server, ["create -p /sealed/a/b x", "setAcl -R /sealed world:anyone:r", "cp -R /sealed /sealed-too"]);
+  await runShellScript(server, [
+    "create -p /sealed/a/b x",
+    "setAcl -R /sealed world:anyone:r",
+    "cp -R /sealed /sealed-too",
+  ]);
   assert.match(await dump("/sealed"), /world:anyone:r/);
   assert.equal(await dump("/sealed-too"), await dump("/sealed"));
 });

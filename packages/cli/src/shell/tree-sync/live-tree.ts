@@ -4,7 +4,7 @@
  */
 import { type ACL, NoNodeError, type Stat, type ZooKeeper } from "@vivarium/client";
 import { PROC_PATH } from "@vivarium/core/protocol";
-import { mapPipelined, isInside, readNodes, type TaskContext } from "../commands/walk.ts";
+import { isInside, mapPipelined, readNodes, type TaskContext } from "../commands/walk.ts";
 import { aclEntry } from "../results/json.ts";
 import { mayBeSequential, nextSequenceOf } from "./sequences.ts";
 

@@ -10,7 +10,7 @@ import { FileMode } from "@vivarium/core/runtime";
 import type { Shell } from "../commands/command.ts";
 import { isInside, type TaskContext } from "../commands/walk.ts";
 import { UsageError } from "../language/usage-error.ts";
-import { type Change, applyChanges, changesBetween } from "./changes.ts";
+import { applyChanges, type Change, changesBetween } from "./changes.ts";
 import { readLifetimes, type ServerFiles } from "./lifetimes.ts";
 import { collectTree, type Entry, type LiveEntry } from "./live-tree.ts";
 import { isYaml, readEntries, writeEntries } from "./tree-file.ts";
@@ -46,7 +46,12 @@ export async function openLocation(arg: string, shell: Shell): Promise<Location>
   // secret.
   const { auth: _, sasl: __, tls = {}, ...publicOptions } = shell.connection.client;
   const identity = authScheme === undefined ? {} : identityOf(authScheme, auth);
-  const zk = await connect(hosts, { ...publicOptions, ...(scheme === "zks" ? { tls } : {}), ...identity, signal: shell.signal });
+  const zk = await connect(hosts, {
+    ...publicOptions,
+    ...(scheme === "zks" ? { tls } : {}),
+    ...identity,
+    signal: shell.signal,
+  });
   const root = rest.slice(slash).replace(/(?<=.)\/$/, "") || "/";
   return { ...nodeLocation({ zk, hosts, root }, shell), name: `${scheme}://${hosts}${root}`, close: () => zk.close() };
 }

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { CreateMode, connect, type ZooKeeper } from "@vivarium/client";
 import { TestServer } from "@vivarium/testkit";
-import { runShellScript } from "../testing/typed.ts";
+import { runShellScript } from "../testing/run-script.ts";
 
 let server: TestServer;
 let zk: ZooKeeper;

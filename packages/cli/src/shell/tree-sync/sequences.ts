@@ -50,7 +50,12 @@ export function impliedSequence(path: string): number {
  *
  * @throws UsageError if that takes more than `maxSequenceSteps`; RequestError if the server refuses
  */
-export async function raiseSequence(zk: ZooKeeper, path: string, sequence: number, context: SequenceContext): Promise<void> {
+export async function raiseSequence(
+  zk: ZooKeeper,
+  path: string,
+  sequence: number,
+  context: SequenceContext,
+): Promise<void> {
   const { signal, progress, maxSequenceSteps = DEFAULT_MAX_STEPS } = context;
   const child = childPath(path, raiseSequenceName(sequence));
   const read = async () => nextSequenceOf((await zk.getACL(path, { signal })).stat);

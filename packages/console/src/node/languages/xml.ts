@@ -1,4 +1,4 @@
 import { xml } from "@codemirror/lang-xml";
-import { syntaxErrorLinter } from "./unexpected.ts";
+import { syntaxErrorLinter } from "./syntax-errors.ts";
 
 export const language = [xml(), syntaxErrorLinter];

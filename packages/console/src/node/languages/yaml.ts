@@ -1,4 +1,4 @@
 import { yaml } from "@codemirror/lang-yaml";
-import { syntaxErrorLinter } from "./unexpected.ts";
+import { syntaxErrorLinter } from "./syntax-errors.ts";
 
 export const language = [yaml(), syntaxErrorLinter];

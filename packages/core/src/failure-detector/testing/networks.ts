@@ -19,7 +19,8 @@ export const LOST = Number.POSITIVE_INFINITY;
 const STEPS = 2 ** 32;
 
 export const exponential = (uniform: UniformRandom, mean: number): number => -mean * Math.log(uniform());
-export const normal = (uniform: UniformRandom): number => Math.sqrt(exponential(uniform, 2)) * Math.cos(2 * Math.PI * uniform());
+export const normal = (uniform: UniformRandom): number =>
+  Math.sqrt(exponential(uniform, 2)) * Math.cos(2 * Math.PI * uniform());
 
 /** Sends `count` heartbeats and returns the ones that arrive. They arrive in order, as on a TCP connection. */
 export function trace(network: Network, options: { intervalMs: number; count: number; seed: number }): Heartbeat[] {

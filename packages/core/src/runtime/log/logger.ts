@@ -55,7 +55,12 @@ export function createLogger(options: LoggerOptions): Logger {
   const withFields = (baseFields: LogFields): Logger => {
     const log = (level: LogLevel, message: string, fields: LogFields | undefined): void => {
       if (!enabled(level)) return;
-      write({ timeMs: now(), level, message, fields: fields === undefined ? baseFields : { ...baseFields, ...fields } });
+      write({
+        timeMs: now(),
+        level,
+        message,
+        fields: fields === undefined ? baseFields : { ...baseFields, ...fields },
+      });
     };
     return {
       error: (message, fields) => log("error", message, fields),

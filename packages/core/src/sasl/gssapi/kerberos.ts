@@ -1,4 +1,4 @@
-import { SaslError } from "../conversation.ts";
+import { SaslError } from "../exchange.ts";
 import { type Library, loadLibrary } from "./library.ts";
 import { GssapiClient, GssapiServer, type GssContext, type GssStep } from "./mechanism.ts";
 
@@ -191,7 +191,19 @@ class Acceptor extends Context implements GssContext<GssStep> {
     const { library, handle } = this;
     const outputToken = [{}];
     const status = check(library, (minor) =>
-      library.accept(minor, handle, this.#credential, input(token), null, this.#client, null, outputToken, null, null, null),
+      library.accept(
+        minor,
+        handle,
+        this.#credential,
+        input(token),
+        null,
+        this.#client,
+        null,
+        outputToken,
+        null,
+        null,
+        null,
+      ),
     );
     return { token: copyAndRelease(library, outputToken), isEstablished: status !== CONTINUE_NEEDED };
   }
@@ -253,7 +265,16 @@ class Initiator extends Context implements GssContext<Promise<GssStep>> {
     this.#names.push(nameOf(library, target.name, target.type));
     if (principal !== undefined) this.#names.push(nameOf(library, principal, PRINCIPAL));
     const [clientName = null, store] = [this.#names[1], storeOf(settings)];
-    await checkAsync(library, library.acquire, [clientName, INDEFINITE, null, INITIATE, store, this.#credential, null, null]);
+    await checkAsync(library, library.acquire, [
+      clientName,
+      INDEFINITE,
+      null,
+      INITIATE,
+      store,
+      this.#credential,
+      null,
+      null,
+    ]);
   }
 
   initiator(): string {

@@ -3,7 +3,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { SaslError } from "../conversation.ts";
+import { SaslError } from "../exchange.ts";
 import { GssapiClient, GssapiServer, type GssContext, type GssStep } from "./mechanism.ts";
 
 const SEAL = 0x5e;

@@ -4,7 +4,7 @@
  *
  *   client: ticket  ─►  server: AP-REP  ─►  client: (empty)  ─►  server: "no layer"  ─►  client: "no layer"
  */
-import { type SaslClient, SaslError, type SaslServer } from "../conversation.ts";
+import { type SaslClient, SaslError, type SaslServer } from "../exchange.ts";
 
 /** A GSS-API security context of a client or server. It holds native memory, so its owner must release it. */
 export interface GssContext<Step> {

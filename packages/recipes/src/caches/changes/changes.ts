@@ -1,6 +1,6 @@
 import { AbortError, childPath, type Stat, type WatchEvent, type ZooKeeper } from "@vivarium/client";
 import { NO_TIMEOUT, retryIgnoringNoNode } from "@vivarium/client/internal";
-import { ChangeTracker, type ChangeGap } from "./change-tracker.ts";
+import { type ChangeGap, ChangeTracker } from "./change-tracker.ts";
 import type { NodeChange } from "./differences.ts";
 
 /** Reports that all changes up to `zxid` have been delivered. */

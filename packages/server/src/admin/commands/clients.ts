@@ -3,10 +3,10 @@ import { setTimeout as wait } from "node:timers/promises";
 import { ClientConnection, type ServerInService } from "../../service/index.ts";
 import { Entries } from "../json.ts";
 import {
-  type CommandResponse,
-  type CommandContext,
   CHANGES_COUNTERS,
   type Command,
+  type CommandContext,
+  type CommandResponse,
   errorResponse,
   SHOWS_SESSIONS,
   SHOWS_STATUS,
@@ -40,7 +40,10 @@ export const clientCommands: readonly Command[] = [
     names: ["watches", "wchc"],
     access: SHOWS_SESSIONS,
     run: ({ tree }) => ({
-      session_id_to_watched_paths: mapped(tree.watches.data.byWatcher(), ([watcher, paths]) => [sessionOf(watcher), paths]),
+      session_id_to_watched_paths: mapped(tree.watches.data.byWatcher(), ([watcher, paths]) => [
+        sessionOf(watcher),
+        paths,
+      ]),
     }),
   },
   {
@@ -77,7 +80,10 @@ const CLOSE_POLL_MS = 5;
 async function closeSession(server: ServerInService, { query }: CommandContext): Promise<CommandResponse> {
   const text = query.get("id") ?? "";
   if (!/^0x[0-9a-f]{1,16}$/i.test(text))
-    return errorResponse(400, "missing or invalid session ID: pass it as `cons` prints it, such as ?id=0x1000a3c5f2b0000");
+    return errorResponse(
+      400,
+      "missing or invalid session ID: pass it as `cons` prints it, such as ?id=0x1000a3c5f2b0000",
+    );
   const id = BigInt.asIntN(64, BigInt(text));
   if (!server.tree.sessions.has(id)) return errorResponse(404, `session ${text} does not exist`);
   server.logger.warn("closing a session for the admin command close_session", { session: text });

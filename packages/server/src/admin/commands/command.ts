@@ -1,7 +1,7 @@
 /** The request and the server state that an admin command runs with. */
 
 import type { Id } from "@vivarium/core/protocol";
-import type { RunningServer, ServerStatus, ServerInService } from "../../service/index.ts";
+import type { RunningServer, ServerInService, ServerStatus } from "../../service/index.ts";
 import type { Traffic } from "../../traffic/index.ts";
 import type { RateLimit } from "../rate-limit.ts";
 

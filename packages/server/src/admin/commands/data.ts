@@ -4,7 +4,7 @@ import { stat } from "node:fs/promises";
 import { Readable } from "node:stream";
 import { zxidHex } from "@vivarium/core/protocol";
 import type { ServerInService } from "../../service/index.ts";
-import { type CommandResponse, type CommandContext, type Command, errorResponse } from "./command.ts";
+import { type Command, type CommandContext, type CommandResponse, errorResponse } from "./command.ts";
 
 export const dataCommands: readonly Command[] = [
   { names: ["snapshot", "snap"], access: { origin: "apache", exposes: "data", changes: "nothing" }, respond: snapshot },
@@ -52,7 +52,10 @@ async function snapshot({ config, stats, logger }: ServerInService, request: Com
 }
 
 /** Replaces all data with the snapshot in the request body. */
-async function restore({ config, stats, logger, clock }: ServerInService, request: CommandContext): Promise<CommandResponse> {
+async function restore(
+  { config, stats, logger, clock }: ServerInService,
+  request: CommandContext,
+): Promise<CommandResponse> {
   if (!config.serializeLastProcessedZxid) return errorResponse(500, NO_ZXID);
   if (request.body === null) return errorResponse(400, "the snapshot is missing: send it as the body of the request");
   if (request.running.restore === undefined) return errorResponse(500, NOT_STANDALONE);
@@ -79,7 +82,8 @@ async function shed({ listener, logger }: ServerInService, { body }: CommandCont
   let json = "";
   for await (const chunk of body) {
     json += Buffer.from(chunk).toString();
-    if (json.length > MAX_JSON_CHARACTERS) return errorResponse(413, 'Request body is too long: send {"percentage": 10}');
+    if (json.length > MAX_JSON_CHARACTERS)
+      return errorResponse(413, 'Request body is too long: send {"percentage": 10}');
   }
   const percentage = percentageIn(json);
   if (typeof percentage === "string") return errorResponse(400, percentage);

@@ -2,18 +2,18 @@
 import {
   formatHostAndPort,
   type Member,
-  Role,
   parseNonNegativeInteger,
+  Role,
   zxidCounter,
   zxidEpoch,
   zxidHex,
 } from "@vivarium/core/protocol";
 import type { ObserverLink, ServerStatus } from "../../service/index.ts";
 import {
-  type CommandResponse,
-  type CommandContext,
   CHANGES_COUNTERS,
   type Command,
+  type CommandContext,
+  type CommandResponse,
   type Data,
   errorResponse,
   SHOWS_STATUS,

@@ -6,7 +6,7 @@ import { open, readdir } from "node:fs/promises";
 import { join } from "node:path";
 import { zxidHex } from "@vivarium/core/protocol";
 import type { ServerInService } from "../../service/index.ts";
-import { type CommandResponse, type CommandContext, type Command, errorResponse } from "./command.ts";
+import { type Command, type CommandContext, type CommandResponse, errorResponse } from "./command.ts";
 
 export const fileCommands: readonly Command[] = [
   { names: ["files"], access: { origin: "vivarium", exposes: "data", changes: "nothing" }, respond: files },
@@ -37,7 +37,8 @@ async function files(server: ServerInService, { status, query }: CommandContext)
   }
   const [from, bytes] = [Number(query.get("from") ?? 0), Number(query.get("bytes") ?? MAX_CHUNK_BYTES)];
   const isValidRange = [from, bytes].every((number) => Number.isSafeInteger(number) && number >= 0);
-  if (!(NAME.test(name) || METADATA.includes(name)) || !isValidRange) return errorResponse(400, "invalid file name or byte range");
+  if (!(NAME.test(name) || METADATA.includes(name)) || !isValidRange)
+    return errorResponse(400, "invalid file name or byte range");
   for (const directory of directories) {
     const chunk = await readChunk(join(directory, name), from, Math.min(bytes, MAX_CHUNK_BYTES));
     if (chunk !== null) return chunk;

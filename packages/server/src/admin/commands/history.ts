@@ -14,7 +14,7 @@ import {
   readableChange,
 } from "../../data-files/index.ts";
 import type { ServerInService } from "../../service/index.ts";
-import { type CommandResponse, type CommandContext, type Command, errorResponse } from "./command.ts";
+import { type Command, type CommandContext, type CommandResponse, errorResponse } from "./command.ts";
 
 export const historyCommands: readonly Command[] = [
   {

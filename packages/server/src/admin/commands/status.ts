@@ -6,12 +6,12 @@ import {
   environmentEntries,
   FULL_VERSION,
   monitorLines,
-  type ServerStatus,
   type ServerInService,
+  type ServerStatus,
   trace,
 } from "../../service/index.ts";
 import { connections } from "./clients.ts";
-import { type CommandContext, CHANGES_COUNTERS, type Command, type Data, SHOWS_STATUS } from "./command.ts";
+import { CHANGES_COUNTERS, type Command, type CommandContext, type Data, SHOWS_STATUS } from "./command.ts";
 
 export const statusCommands: readonly Command[] = [
   { names: ["ruok"], access: SHOWS_STATUS, run: () => ({}) },

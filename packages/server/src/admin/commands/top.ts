@@ -23,7 +23,8 @@ export const topCommand: CustomResponseCommand = {
       return errorResponse(400, "depth and rows must be integers from 1 to 1000");
     if (by === undefined) return errorResponse(400, `by must be one of: ${ORDERS.join(", ")}`);
     if (traffic === undefined) return errorResponse(501, "request sampling is not available on this server");
-    if (traffic.hookCount >= MAX_REQUEST_HOOKS) return errorResponse(429, "too many samples are in progress; try again later");
+    if (traffic.hookCount >= MAX_REQUEST_HOOKS)
+      return errorResponse(429, "too many samples are in progress; try again later");
     const end = traffic.sample({ depth, rows, by });
     await new Promise<void>((resolve) => clock.setTimer(seconds * 1000, resolve, { background: true }));
     return { data: { seconds, ...end() } };

@@ -1,4 +1,4 @@
-import { currentUser, type Clock, type Disk, type Logger } from "@vivarium/core/runtime";
+import { type Clock, currentUser, type Disk, type Logger } from "@vivarium/core/runtime";
 import { ConfigError, type ServerConfig } from "../../config/index.ts";
 import type { AuthRegistry } from "../../tree/index.ts";
 import { type AuditEvent, apacheFormat, fieldsOf, jsonFormat } from "./audit-event.ts";

@@ -137,7 +137,11 @@ const sessionLabel = "session 0x100001108500000 (server 1)";
 const histories: readonly [path: string, expected: readonly string[]][] = [
   [
     "/all/create2",
-    [`0x6 created by ${sessionLabel} "two"`, `0x15 set by ${sessionLabel} "two" → "changed"`, `0x16 set by ${sessionLabel} "changed" → null`],
+    [
+      `0x6 created by ${sessionLabel} "two"`,
+      `0x15 set by ${sessionLabel} "two" → "changed"`,
+      `0x16 set by ${sessionLabel} "changed" → null`,
+    ],
   ],
   [
     "/all/short-lived",

@@ -7,8 +7,8 @@ import { escapeControls } from "@vivarium/core/base";
 import { type ACL, OpCode, type Txn, type TxnBody, type TxnHeader, type Zxid } from "@vivarium/core/protocol";
 import type { Disk } from "@vivarium/core/runtime";
 import { LogContinuity, listSnapshots, tailText } from "../../storage/index.ts";
+import { aclText, dataFields, dataText, sessionText, zxidText } from "../format.ts";
 import { type NodeEntry, readEntries } from "../snapshots/read-nodes.ts";
-import { aclText, dataFields, dataText, sessionText, zxidText } from "../texts.ts";
 import type { DataFiles } from "../tree-at.ts";
 import { logFilesAt } from "./log-files.ts";
 import { LogWalk } from "./log-walk.ts";
@@ -139,7 +139,8 @@ export class NodeHistory {
 
   #applyOne(body: TxnBody, header: TxnHeader): NodeChange[] {
     if (body.type === OpCode.closeSession) {
-      const isOwnedBySession = body.paths2Delete.includes(this.#path) || (this.#owner !== 0n && this.#owner === header.clientId);
+      const isOwnedBySession =
+        body.paths2Delete.includes(this.#path) || (this.#owner !== 0n && this.#owner === header.clientId);
       return isOwnedBySession ? [this.#change(header, "deleted", null, true)] : [];
     }
     if (!("path" in body) || body.path !== this.#path) return [];

@@ -6,7 +6,7 @@ import { ProtocolError, Reader, Writer } from "@vivarium/core/jute";
 import { readTxn, type Zxid } from "@vivarium/core/protocol";
 import type { Disk, DiskFile } from "@vivarium/core/runtime";
 import { type LogFileEnd, StorageError, writeLogHeader, writeRecord } from "../../storage/index.ts";
-import { zxidText } from "../texts.ts";
+import { zxidText } from "../format.ts";
 import { readLogFile } from "./read-log.ts";
 
 export interface RewriteOptions {
@@ -83,7 +83,8 @@ async function copyRecords(
         "it does not begin with ZKLG, so it is not a transaction log",
         "Specify another file.",
       );
-    const record = ignoreChecksums && end.kind === "corrupt" ? await readIgnoringChecksum(disk, from, end.goodBytes) : undefined;
+    const record =
+      ignoreChecksums && end.kind === "corrupt" ? await readIgnoringChecksum(disk, from, end.goodBytes) : undefined;
     if (record === undefined || record.zxid > through || record.zxid <= (last ?? 0))
       return { records, last, corrected, hasThrough, end };
     await output?.add(record.bytes);

@@ -8,7 +8,7 @@ import {
   type TxnBody,
   type TxnHeader,
 } from "@vivarium/core/protocol";
-import { aclText, dataFields, dataText, pathText, sessionText, zxidText } from "../texts.ts";
+import { aclText, dataFields, dataText, pathText, sessionText, zxidText } from "../format.ts";
 
 export type TxnFields = { readonly op: string; readonly [field: string]: unknown };
 

@@ -18,7 +18,7 @@ import {
   type TornTail,
   tailText,
 } from "../../storage/index.ts";
-import { zxidText } from "../texts.ts";
+import { zxidText } from "../format.ts";
 import { LogWalk } from "./log-walk.ts";
 import { endText, isDamaged, readLogFile, recordOf } from "./read-log.ts";
 import { SnapshotCover } from "./snapshot-cover.ts";

@@ -6,8 +6,8 @@
 import { crc32 } from "node:zlib";
 import type { ACL, SnapshotNode } from "@vivarium/core/protocol";
 import type { Disk } from "@vivarium/core/runtime";
+import { aclText } from "../format.ts";
 import { isBelow } from "../logs/selection.ts";
-import { aclText } from "../texts.ts";
 import { type Fingerprint, Fingerprints, fingerprintOf, Mark } from "./fingerprints.ts";
 import { entryOf, type NodeEntry, pathOf, readNodes } from "./read-nodes.ts";
 

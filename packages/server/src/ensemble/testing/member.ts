@@ -16,7 +16,7 @@ import type { Rules } from "../../zab/index.ts";
 import { loadConfig } from "../load-config.ts";
 import { QuorumPeer } from "../quorum-peer.ts";
 import { loadEnsembleModule, startServerWithRules } from "../start-server.ts";
-import { KillableNetwork } from "./life-network.ts";
+import { KillableNetwork } from "./killable-network.ts";
 
 // Loading takes real time, which a virtual clock does not wait for.
 await loadEnsembleModule();

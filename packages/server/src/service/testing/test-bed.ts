@@ -10,7 +10,7 @@ import {
 import { type HelloOptions, RawClient } from "@vivarium/test-support";
 import { parseConfig } from "../../config/index.ts";
 import { type RunningServer, startOrCleanUp } from "../running-server.ts";
-import { createEnvironment } from "../server-ports.ts";
+import { createEnvironment } from "../server-environment.ts";
 import { StandaloneServer } from "../standalone-server.ts";
 
 export const SERVER_ADDRESS = "10.0.0.1";

@@ -118,7 +118,11 @@ export class Workbench {
     return this.#prepare(new Reader(bytes), type, caller);
   }
 
-  #prepare(reader: Reader, type: number, { sessionId = 1n, authInfo = [localIpId] }: RequestCaller): Prepared | undefined {
+  #prepare(
+    reader: Reader,
+    type: number,
+    { sessionId = 1n, authInfo = [localIpId] }: RequestCaller,
+  ): Prepared | undefined {
     const prepared = this.prepare.prepare({ sessionId, cxid: this.#zxid, type, authInfo, reader }, ++this.timeMs);
     if (prepared !== undefined) this.#outstanding.push(prepared);
     return prepared;

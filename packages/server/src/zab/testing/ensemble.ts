@@ -199,7 +199,8 @@ export class Ensemble implements World {
       if (diskWork.length > 0) choices.push(() => diskWork.splice(this.#random.below(diskWork.length), 1)[0]?.());
       if (server.applyLag > 0) choices.push(() => server.apply());
     }
-    for (const [key, notes] of this.#notifications) if (notes.length > 0) choices.push(() => this.#deliverNotification(key, notes));
+    for (const [key, notes] of this.#notifications)
+      if (notes.length > 0) choices.push(() => this.#deliverNotification(key, notes));
     if (this.#closing.length > 0) choices.push(() => this.#closing.shift()?.());
     return choices;
   }
