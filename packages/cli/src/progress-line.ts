@@ -5,7 +5,7 @@ const LINE_WIDTH = 78;
 /** A counter appears only after this long without other output, and is redrawn at most this often. */
 const COUNTER_INTERVAL_MS = 300;
 
-type Output = Pick<Terminal, "complain" | "isInteractive" | "nowMs">;
+type Output = Pick<Terminal, "printError" | "isInteractive" | "nowMs">;
 
 /** Shows the progress of a command on standard error, as a bar or a counter that is redrawn in place on a TTY. */
 export class ProgressLine {

@@ -429,7 +429,7 @@ test("a member restored with a larger epoch increment gets the writes of the epo
     const { disk } = member;
     const place = { disk, clock, directory: VERSION_2, unfinishedSuffix: "0" };
     const format = { compression: Compression.none, lastProcessedZxid: true };
-    const control = { signal: new AbortController().signal, onWhole() {} };
+    const control = { signal: new AbortController().signal, onComplete() {} };
     await clock.runUntil(disk.makeDirectory(VERSION_2));
     await clock.runUntil(
       startNewHistory({

@@ -113,7 +113,7 @@ test("recovery from a power failure never needs an operator, even without forceS
       await world.clock.run(world.random.int(3));
     }
     world.disk.crash();
-    server.clock.isOver = true;
+    server.clock.isKilled = true;
     const durable = (await watermarkZxid(world)) as number;
     assert.ok((await start(world, config)).recovered.lastProcessedZxid >= durable, `seed ${seed}`);
   }

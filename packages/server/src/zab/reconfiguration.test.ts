@@ -101,7 +101,7 @@ test("if a server is listed twice, its last line is used", () => {
 test("invalid requests get Apache's error codes, in Apache's order of checks", () => {
   const none = { hasSyncedQuorum: () => false };
   for (const [request, context, expected] of [
-    [{ curConfigId: 5 }, { isUnderWay: true }, "RECONFIGINPROGRESS"],
+    [{ curConfigId: 5 }, { isInProgress: true }, "RECONFIGINPROGRESS"],
     [{ curConfigId: 5, newMembers: "invalid" }, {}, "BADVERSION"],
     [{ leavingServers: "3" }, { zxid: 0x100000001 }, "BADVERSION"],
     [{ curConfigId: 0x100000001, newMembers: "invalid" }, {}, "BADARGUMENTS"],

@@ -233,7 +233,7 @@ export const scenarios: readonly Scenario[] = [
         bug: "an item is deleted before it is processed",
         file: "recipes/queues/entry-store.ts",
         from: "return new QueueItem(",
-        to: "await retryIgnoringNoNode(() => zk.delete(path, FOREVER)); return new QueueItem(",
+        to: "await retryIgnoringNoNode(() => zk.delete(path, NO_TIMEOUT)); return new QueueItem(",
         fails: /a queue loses no item/,
       },
       {

@@ -18,7 +18,7 @@ const shortEpochs: Edit = {
 const slowToApply: readonly Edit[] = [
   {
     file: "requests/leader-path.ts",
-    from: "(applied % APPLY_SLICE === 0 || bytes > LIGHT_WRITE_BYTES) && budget.isOver()",
+    from: "(applied % APPLY_SLICE === 0 || bytes > LIGHT_WRITE_BYTES) && budget.isExhausted()",
     to: "true",
   },
   {
@@ -76,14 +76,14 @@ export const scenarios: readonly Scenario[] = [
       {
         bug: "reads do not wait for their session's own writes",
         file: "requests/request-dispatcher.ts",
-        from: 'const isImmediate = route === "read" && type !== OpCode.sync && connection.intake.pending.length === 0;',
+        from: 'const isImmediate = route === "read" && type !== OpCode.sync && connection.receiveBuffer.pending.length === 0;',
         to: 'const isImmediate = route === "read" && type !== OpCode.sync;',
         fails: /replies arrive in request order/,
       },
       {
         bug: "writes do not wait for a sync before them",
         file: "requests/request-dispatcher.ts",
-        from: "if (connection.intake.syncs > 0)",
+        from: "if (connection.receiveBuffer.syncs > 0)",
         to: "if (false)",
         fails: /replies arrive in request order/,
       },

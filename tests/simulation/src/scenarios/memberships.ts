@@ -64,9 +64,9 @@ export const scenarios: readonly Scenario[] = [
       {
         bug: "a server keeps using the membership of its first start",
         file: "ensemble/configured-membership.ts",
-        from: "const { id, joiner, membership: inForce } = config;",
+        from: "const { id, joiner, membership: active } = config;",
         to: `const { id, joiner, membership } = config;
-          const inForce =
+          const active =
             (globalThis.firstMemberships ??= new Map()).get(id) ??
             globalThis.firstMemberships.set(id, membership).get(id);`,
         fails: /two of four are no quorum/,
@@ -236,8 +236,8 @@ export const scenarios: readonly Scenario[] = [
       {
         bug: "they continue without the membership on disk",
         file: "ensemble/membership-applier.ts",
-        from: "if (!FORBIDDEN.includes(code)) throw error;",
-        to: "if (!FORBIDDEN.includes(code)) return;",
+        from: "if (!READ_ONLY_CODES.includes(code)) throw error;",
+        to: "if (!READ_ONLY_CODES.includes(code)) return;",
         fails: /serv/,
       },
     ],

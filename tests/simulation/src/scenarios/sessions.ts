@@ -122,9 +122,9 @@ export const scenarios: readonly Scenario[] = [
       {
         bug: "the connection is closed without a reply",
         file: "requests/reply-to-write.ts",
-        from: "connection.outlet.finishReply(at, request.xid, zxid, err);",
-        to: `if (request.type === OpCode.closeSession) connection.outlet.out.truncate(at);
-          else connection.outlet.finishReply(at, request.xid, zxid, err);`,
+        from: "connection.sendBuffer.finishReply(at, request.xid, zxid, err);",
+        to: `if (request.type === OpCode.closeSession) connection.sendBuffer.out.truncate(at);
+          else connection.sendBuffer.finishReply(at, request.xid, zxid, err);`,
         fails: /the reply precedes the close/,
       },
     ],

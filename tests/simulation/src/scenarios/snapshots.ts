@@ -14,7 +14,7 @@ const APPLY_MS = 20;
 const slowToApply: Edit = {
   file: "ensemble/leader-term.ts",
   from: "if (zxid !== -1) this.#path?.committed(zxid);",
-  to: `if (zxid !== -1) this.#peer.ports.clock.setTimer(${APPLY_MS}, () => this.#path?.committed(zxid));`,
+  to: `if (zxid !== -1) this.#peer.environment.clock.setTimer(${APPLY_MS}, () => this.#path?.committed(zxid));`,
 };
 
 export const scenarios: readonly Scenario[] = [
@@ -39,7 +39,7 @@ export const scenarios: readonly Scenario[] = [
         bug: "the election waits for the running snapshot",
         file: "service/database.ts",
         from: "this.storage.abandonSnapshot(); await this.storage.drained();",
-        to: "while (this.storage.snapshotRunning) await new Promise((resolve) => this.#options.ports.clock.setTimer(10, () => resolve(null)));",
+        to: "while (this.storage.snapshotRunning) await new Promise((resolve) => this.#options.environment.clock.setTimer(10, () => resolve(null)));",
         fails: /the others serve: not within/,
       },
     ],

@@ -70,7 +70,12 @@ async function writeOrphanedEphemeral(directory: string): Promise<void> {
       return false;
     },
   };
-  const options = { compression: Compression.none, lastProcessedZxid: true, unfinishedSuffix: "x", onWhole: () => {} };
+  const options = {
+    compression: Compression.none,
+    lastProcessedZxid: true,
+    unfinishedSuffix: "x",
+    onComplete: () => {},
+  };
   const signal = new AbortController().signal;
   await writeSnapshot(source, { ...options, directory, signal, disk: new NodeDisk(), clock: new NodeClock() });
 }

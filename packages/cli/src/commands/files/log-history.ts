@@ -61,7 +61,7 @@ export async function undoChanges({ line, terminal }: Invocation): Promise<ExitC
     return ExitCode.unexpected;
   }
   let text = "";
-  for await (const piece of storedTreeText(() => [[...nodes.values()]], { top: path })) text += piece;
+  for await (const piece of storedTreeText(() => [[...nodes.values()]], { root: path })) text += piece;
   const server = line.value("server");
   if (server !== undefined) return applyToEnsemble(server, path, text, line, terminal);
   terminal.print(text);

@@ -70,7 +70,7 @@ export async function exportSnapshot({ line, terminal }: Invocation): Promise<Ex
   const top = topOf(line);
   async function* texts() {
     const nodes = () => entriesBelow(file, top);
-    for await (const text of storedTreeText(nodes, { top, yaml: line.has("yaml") })) yield [text];
+    for await (const text of storedTreeText(nodes, { root: top, yaml: line.has("yaml") })) yield [text];
   }
   await streamOutput(texts(), terminal, (text) => text);
   return ExitCode.ok;

@@ -58,7 +58,7 @@ const throughputMixes = [
 
 export const throughputWorkloads: Workload[] = throughputMixes.map(({ name, title, readPercent }) => ({
   name,
-  about: `${title} with many requests in flight: throughput and 99th percentile`,
+  description: `${title} with many requests in flight: throughput and 99th percentile`,
   async run(context) {
     const { sizeBytes } = context.settings;
     const paths = await createKeys(context, KEYS, sizeBytes);

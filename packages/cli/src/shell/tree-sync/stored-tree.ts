@@ -8,7 +8,7 @@ import { writeEntries } from "./tree-file.ts";
 
 export interface StoredTreeOptions {
   /** The subtree to write. Its path becomes "/" in the output. */
-  readonly top: string;
+  readonly root: string;
   readonly yaml?: boolean;
 }
 
@@ -23,20 +23,20 @@ type NodeBatches = AsyncIterable<readonly NodeEntry[]> | Iterable<readonly NodeE
  */
 export async function* storedTreeText(
   readNodes: () => NodeBatches,
-  { top, yaml = false }: StoredTreeOptions,
+  { root, yaml = false }: StoredTreeOptions,
 ): AsyncGenerator<string, void, undefined> {
-  const prefix = top === "/" ? "" : top;
+  const prefix = root === "/" ? "" : root;
   const sequences = await sequencesOf(readNodes());
   let hasNodes = false;
   async function* entries(): AsyncGenerator<readonly [string, Entry], void, undefined> {
     for await (const batch of readNodes()) {
       for (const node of batch) {
-        if (isInside(node.path, PROC_PATH) || !isInside(node.path, top) || node.kind === "ephemeral") continue;
+        if (isInside(node.path, PROC_PATH) || !isInside(node.path, root) || node.kind === "ephemeral") continue;
         hasNodes = true;
         yield [node.path === "/" ? "" : node.path.slice(prefix.length), entryOf(node, sequences.get(node.path))];
       }
     }
-    if (!hasNodes) throw new UsageError(`There is no node ${top}.`);
+    if (!hasNodes) throw new UsageError(`There is no node ${root}.`);
   }
   yield* writeEntries(entries(), yaml);
 }

@@ -30,7 +30,7 @@ export interface Bed {
 export async function startBed(
   t: TestContext,
   settings: Record<string, string> = {},
-  early?: (bed: Pick<Bed, "ask">) => Promise<void>,
+  early?: (bed: Pick<Bed, "request">) => Promise<void>,
 ): Promise<Bed> {
   const given = {
     clientPort: "0",

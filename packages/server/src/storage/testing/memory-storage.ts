@@ -31,7 +31,7 @@ export interface ServerRun {
   flushed: Zxid[];
   errors: Error[];
   warnings: string[];
-  readonly clock: { isOver: boolean };
+  readonly clock: { isKilled: boolean };
   /** Appends and applies createEntry(zxid). */
   write(zxid: Zxid, dataBytes?: number): void;
 }
@@ -44,7 +44,7 @@ export const VERSION_DIR = "/data/version-2";
  * are due.
  */
 export async function start(world: World, config: Partial<StorageConfig> = {}): Promise<ServerRun> {
-  if (world.server !== null) world.server.clock.isOver = true;
+  if (world.server !== null) world.server.clock.isKilled = true;
   const clock = new KillableClock(world.clock);
   const flushed: Zxid[] = [];
   const errors: Error[] = [];
