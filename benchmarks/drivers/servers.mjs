@@ -114,13 +114,13 @@ class Display {
 
   progress(line) {
     if (!process.stdout.isTTY) return;
-    this.#queue = line.slice(0, (process.stdout.columns ?? 80) - 1);
-    process.stdout.write(`\r\x1b[K${this.#queue}`);
+    this.#line = line.slice(0, (process.stdout.columns ?? 80) - 1);
+    process.stdout.write(`\r\x1b[K${this.#line}`);
   }
 
   print(text) {
     if (!process.stdout.isTTY) return console.log(text);
-    process.stdout.write(`\r\x1b[K${text}\n${this.#queue}`);
+    process.stdout.write(`\r\x1b[K${text}\n${this.#line}`);
   }
 
   end() {

@@ -95,7 +95,7 @@ async function differences(left, right) {
     (before ?? after).data || onlyIn.some((each) => isBelow(each.path, path));
   return [
     [...text.matchAll(/^Node (\/\S*) found only in (left|right) tree/gm)].map(([, path, side]) => `${side} ${path}`),
-    onlyIn.filter(counts).map(({ path, left: isClosed }) => `${isClosed ? "left" : "right"} ${path}`),
+    onlyIn.filter(counts).map(({ path, left: isLeft }) => `${isLeft ? "left" : "right"} ${path}`),
   ];
 }
 

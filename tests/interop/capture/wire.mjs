@@ -192,7 +192,7 @@ async function auth(port) {
     ["getACL of auth", "getACL", { path: "/authed" }],
     ["auth unknown scheme", "auth", { scheme: "nosuch", auth: "x" }],
   ]);
-  await client.onUnhealthy;
+  await client.whenClosed;
 }
 
 async function connects(port) {
@@ -207,15 +207,15 @@ async function connects(port) {
   again.destroy();
   await step("connect with a wrong password", async () => {
     const client = await RawClient.connect({ port, onFrame, sessionId, passwd: Buffer.alloc(16, 1) });
-    await client.onUnhealthy;
+    await client.whenClosed;
   });
   await step("old connect to an unknown session", async () => {
     const client = await RawClient.connect({ port, onFrame, sessionId: 77n, passwd, readOnly: "absent" });
-    await client.onUnhealthy;
+    await client.whenClosed;
   });
   const top = await step("connect for refusals", () => RawClient.connect({ port, onFrame, readOnly: true }));
   await step("check at top level is UNIMPLEMENTED", () => top.call("check", { path: "/a" }));
-  await top.onUnhealthy;
+  await top.whenClosed;
 }
 
 /** Records reconfig on a one-server ensemble, because a standalone server rejects it. */

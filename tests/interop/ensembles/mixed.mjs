@@ -21,7 +21,7 @@ async function underLeader(scenario, kind, { long }) {
     scenario.wipeAndRestart(await scenario.follower(other(kind))),
   );
   await scenario.step(`${led}: a follower is left behind`, async () =>
-    scenario.leaveInBackground(await scenario.follower(other(kind))),
+    scenario.leaveBehind(await scenario.follower(other(kind))),
   );
   await scenario.step(`${led}: sessions expire`, async () =>
     scenario.expireSession(await scenario.follower(other(kind))),
@@ -31,7 +31,7 @@ async function underLeader(scenario, kind, { long }) {
     scenario.wipeAndRestart(await scenario.follower(kind)),
   );
   await scenario.step(`${led}: a follower of the same kind is left far behind`, async () =>
-    scenario.leaveInBackground(await scenario.follower(kind), 5000),
+    scenario.leaveBehind(await scenario.follower(kind), 5000),
   );
 }
 
@@ -73,7 +73,7 @@ const observers = {
           const label = `led by ${kind}: the ${observer.kind} observer`;
           await scenario.step(`${label} is killed and restarted`, () => scenario.killAndRestart(observer));
           await scenario.step(`${label} is wiped`, () => scenario.wipeAndRestart(observer));
-          await scenario.step(`${label} is left behind`, () => scenario.leaveInBackground(observer));
+          await scenario.step(`${label} is left behind`, () => scenario.leaveBehind(observer));
           await scenario.step(`${label}'s sessions expire`, () => scenario.expireSession(observer));
         }
         await scenario.step(`led by ${kind}: sessions move, also to observers`, () => scenario.moveSession());
@@ -107,7 +107,7 @@ const behindFollowers = (kind) => ({
       });
       await scenario.step("the observer is killed and restarted", () => scenario.killAndRestart(observer));
       await scenario.step("the observer is wiped", () => scenario.wipeAndRestart(observer));
-      await scenario.step("the observer is left behind", () => scenario.leaveInBackground(observer));
+      await scenario.step("the observer is left behind", () => scenario.leaveBehind(observer));
       await scenario.step("its sessions move", () => scenario.moveSession());
       await scenario.step("its sessions expire", () => scenario.expireSession(observer));
       await scenario.step("its follower is killed, and the other follower takes over", async () => {

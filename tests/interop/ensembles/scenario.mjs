@@ -194,7 +194,7 @@ export class EnsembleScenario {
    * Makes a member miss more writes than the leader keeps in memory, which forces a sync from the on-disk log or a
    * snapshot.
    */
-  async leaveInBackground(member, writes = 800) {
+  async leaveBehind(member, writes = 800) {
     await member.kill();
     const { port } = await this.ensemble.leader();
     const client = await RawClient.connect({ port, timeOut: 20_000 });

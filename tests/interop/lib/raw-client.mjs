@@ -40,7 +40,7 @@ export class RawClient {
     this.#socket.setNoDelay(true);
     this.#socket.on("data", (chunk) => this.#receive(chunk));
     this.#socket.on("error", () => {});
-    this.onUnhealthy = new Promise((resolve) => {
+    this.whenClosed = new Promise((resolve) => {
       this.#socket.on("close", () => {
         this.#closed();
         resolve();
@@ -126,7 +126,7 @@ export class RawClient {
   async close() {
     clearInterval(this.#pinger);
     await this.call("closeSession").catch(() => {});
-    await Promise.race([this.onUnhealthy, new Promise((resolve) => setTimeout(resolve, 1000))]);
+    await Promise.race([this.whenClosed, new Promise((resolve) => setTimeout(resolve, 1000))]);
     this.destroy();
   }
 
