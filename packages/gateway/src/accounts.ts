@@ -59,8 +59,9 @@ interface PooledAccount {
 }
 
 /**
- * Any user name and password is a valid digest identity, so made-up ones cannot be told from real ones. A flood of them
- * replaces its own newest streams, which spares earlier users at the same address.
+ * Any user name and password is a valid digest identity, so the gateway cannot distinguish fake identities from real
+ * ones. During a flood of logins, the newest identities with open streams are evicted first. This protects earlier
+ * users at the same address.
  */
 const EVICTION: EvictionPolicy<PooledAccount> = {
   idle: (known) => known.find(({ account }) => account.activeRequests === 0 && !account.feeds.hasReaders),
@@ -74,9 +75,12 @@ const EVICTION: EvictionPolicy<PooledAccount> = {
  */
 export class Accounts {
   readonly #options: AccountsOptions;
-  /** For callers without credentials, by the few addresses that are shared. They are not in the pool. */
+  /**
+   * The accounts of callers without credentials, keyed by loopback or placeholder address. They do not count against
+   * the pool limit.
+   */
   readonly #anonymous = new Map<string, Account>();
-  /** By a hash of their credentials. */
+  /** The pooled accounts, keyed by a hash of the credentials and origin. */
   readonly #known = new Map<string, PooledAccount>();
   readonly #pool: FairPool<PooledAccount>;
 

@@ -30,7 +30,7 @@ interface AdminResponse {
   readonly data?: Readonly<Record<string, unknown>>;
 }
 
-/** `history` reads all transaction logs. */
+/** Generous, because the `history` command reads all transaction logs. */
 const TIMEOUT_MS = 60_000;
 
 /**

@@ -9,7 +9,8 @@ export interface EvictionPolicy<T> {
 }
 
 /**
- * A pool of limited size that one client cannot monopolize. It only keeps the books: the caller ends what is evicted.
+ * A pool of limited size that one client cannot monopolize. It only tracks entries; the caller must close an evicted
+ * entry.
  *
  * @example
  * if (pool.isFull) {
@@ -60,9 +61,10 @@ export class FairPool<T> {
   }
 
   /**
-   * Removes one entry for the benefit of `client`: an idle one, else one of the largest client if that client would still
-   * hold at least as many as `client`, else one of `client` itself.
-   * @returns the entry, or undefined if the policy allows none
+   * Evicts one entry to make space for `client`. The first choice is an idle entry. The second is an entry of the
+   * client with the most entries, if that client keeps at least as many as `client`. The last is an entry of `client`
+   * itself.
+   * @returns the evicted entry, or undefined if the policy allows no eviction
    */
   evictFor(client: string, policy: EvictionPolicy<T>): T | undefined {
     const victim =

@@ -33,7 +33,7 @@ async function receivesChange({ body }: Response): Promise<boolean> {
 }
 
 for (const user of [USER, ATTACKER]) {
-  test(`made-up logins with open streams lock out no user at ${user}`, async (t) => {
+  test(`a flood of fake logins with open streams does not lock out a user at ${user}`, async (t) => {
     const send = await behindProxy(t, { maxIdentities: 4 });
     const earlier = await send(user, "GET", "/v1/events/", basic("anna"));
     const flood: Response[] = [];
@@ -70,7 +70,7 @@ test("sign-ins in use can be evicted for another address, and for the same addre
   assert.equal(signIns.find(cookie)?.user, USER);
 });
 
-test("the address with the most streams loses one to another address", async (t) => {
+test("when the stream limit is reached, the address with the most streams loses one", async (t) => {
   const send = await behindProxy(t, { maxStreams: 3 });
   const streams: Response[] = [];
   for (const from of [ATTACKER, ATTACKER, ATTACKER, USER]) streams.push(await send(from, "GET", "/v1/events/"));
@@ -79,7 +79,7 @@ test("the address with the most streams loses one to another address", async (t)
   assert.deepEqual(await Promise.all(streams.map(receivesChange)), [true, true, false, true]);
 });
 
-test("one address gets half of the sessions, on both interfaces", async (t) => {
+test("one address may open at most half of the sessions, across /v1/sessions and /sessions/v1", async (t) => {
   const send = await behindProxy(t, { maxSessions: 4 });
   const statuses: number[] = [];
   for (const from of [ATTACKER, ATTACKER, ATTACKER, USER]) {
@@ -106,7 +106,7 @@ test("an unused session can be evicted, and a used one cannot", async (t) => {
   assert.deepEqual([sessions.find(used)?.id, sessions.find(unused)?.id], [used, undefined]);
 });
 
-test("the address with the most buffered bytes loses its largest request to another address", () => {
+test("when the buffer pool is full, the largest request of the address with the most bytes is aborted", () => {
   const pool = new BufferPool(100_000, new MemoryBudget());
   const aborted: string[] = [];
   const grow = (client: string, name: string, bytes: number) =>

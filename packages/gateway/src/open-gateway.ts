@@ -92,10 +92,13 @@ export interface Gateway {
 /** The default timeout of a ZooKeeper request. */
 const ZOOKEEPER_TIMEOUT_MS = 10_000;
 /**
- * Asks the listener to leave as many file descriptors as it can, half of the limit, for a server in the same process.
+ * Makes the listener reserve as many file descriptors as it can (half of the limit) for a server in the same process.
  */
 const MAX_SPARE_DESCRIPTORS = Number.POSITIVE_INFINITY;
-/** With the 40 identities, the sessions of one address stay below the servers' default `maxClientCnxns` of 60. */
+/**
+ * The default session limit per client address for a standalone gateway. Together with the default of 40 identities, it
+ * stays below the servers' default `maxClientCnxns` of 60.
+ */
 const SESSIONS_OVER_TCP = 16;
 const SHARED_IDENTITY =
   "gateway: the gateway has its own credentials, so every HTTP caller has the permissions of that identity. Grant it only what anonymous callers may do, or run the gateway in the server's process";

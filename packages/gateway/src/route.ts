@@ -38,7 +38,7 @@ export interface RouteContext<Query, Body> {
   readonly session: HeldSession | undefined;
   readonly exchange: Pick<Exchange, "whenOver" | "client" | "abort" | "hold">;
   readonly walks: WalkLimiter;
-  /** The server reads its logs for one request at a time. */
+  /** Limits reads of the server's transaction logs to one request at a time. */
   readonly logReads: WalkLimiter;
   readonly caller: Caller;
   readonly accounts: Accounts;

@@ -44,7 +44,7 @@ test("sessions beyond the limit are rejected, and an expired session frees its s
   await openSession(bed);
 });
 
-test("a gateway warns if its callers share an identity of its own", async (t) => {
+test("a gateway with its own credentials warns that all callers share that identity", async (t) => {
   for (const auth of [[], [{ scheme: "digest", auth: "gateway:pass" }]]) {
     const { logger, records } = collectLogs();
     await openBed(t, { logger, client: { auth } });

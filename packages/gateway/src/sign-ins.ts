@@ -29,7 +29,7 @@ export class SignIns {
   readonly #pool: FairPool<SignIn>;
   readonly #now: () => number;
   readonly #budget: MemoryBudget;
-  /** By their secrets. */
+  /** The sign-ins, keyed by the secret in their cookie. */
   readonly #known = new Map<string, SignIn>();
   /** Cookies are not isolated by port, so the name includes the port to separate gateways on one host. */
   #cookie = "vivarium";
@@ -60,8 +60,9 @@ export class SignIns {
   }
 
   /**
-   * A flood of sign-ins replaces its own newest entries. That keeps earlier users signed in even if they share the
-   * attacker's address, as they do behind a proxy that is not in `gateway.trustedProxies`.
+   * Prefers to evict the newest unused sign-in, so a flood of sign-ins mostly evicts its own entries. Earlier users
+   * stay signed in even if they share the attacker's address, as they do behind a proxy that is not in
+   * `gateway.trustedProxies`.
    */
   #evictFor(client: string): void {
     const nowMs = this.#now();

@@ -2,8 +2,8 @@ import { NoAuthError, NoNodeError, type ZooKeeper } from "@vivarium/client";
 import { BATCH_SIZE } from "./walk.ts";
 
 /**
- * Returns the paths whose names this session may learn: those whose parent it may list. If the parent does not exist, the
- * nearest ancestor that does decides. Four-letter words report paths regardless of ACLs.
+ * Filters `paths` to those whose parent this session may list. If the parent does not exist, the nearest existing
+ * ancestor is checked instead. This is necessary because four-letter words report paths regardless of ACLs.
  */
 export async function visiblePaths(zk: ZooKeeper, paths: readonly string[]): Promise<string[]> {
   const listable = new Map<string, Promise<boolean>>();

@@ -17,12 +17,16 @@ export interface Walk {
 /** The number of znodes whose children are requested concurrently. */
 export const BATCH_SIZE = 64;
 /**
- * A child list of at least this size is cached for the next page, and is worth checking for consisting only of leaves.
+ * A child list of at least this size is cached for the next page. It is also checked with `areLeaves`, which can save
+ * one request per child.
  */
 const LARGE_LIST_SIZE = 5000;
 const CACHE_MS = 10_000;
 
-/** The most recent large list. All sessions share this one slot, so that made-up identities cannot multiply it. */
+/**
+ * The most recent large child list. All sessions share this one entry, so an attacker cannot multiply the memory by
+ * using many identities.
+ */
 let cached:
   | { readonly zk: ZooKeeper; readonly path: string; readonly pzxid: number; readonly names: string[] }
   | undefined;

@@ -11,7 +11,7 @@ export interface VirtualListProps {
   readonly render: (index: number) => ComponentChildren;
   /** Called with the range of rendered rows. `end` is exclusive. */
   readonly onRange?: (first: number, end: number) => void;
-  /** The index of the `chosen` row, or -1. */
+  /** The index of the selected row, or -1. */
   readonly current: number;
   /**
    * Identifies the selected row. The list scrolls to the row when this changes, but not when only its index changes.

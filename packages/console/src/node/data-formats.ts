@@ -124,7 +124,7 @@ export function prettyPrint(text: string, format: Format): string | undefined {
 }
 
 /**
- * Whether the path suggests a secret. The console hides such data until it is requested, against shoulder surfing. Only
- * ACLs protect it.
+ * Whether the path suggests a secret. The console masks such data until the user reveals it. This only prevents
+ * shoulder surfing; use ACLs for access control.
  */
 export const isSecret = (path: string): boolean => /passw|pwd|secret/i.test(path);

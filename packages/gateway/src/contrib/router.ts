@@ -23,7 +23,7 @@ export interface ContribOptions {
   readonly sessions: Sessions;
   readonly middleware: Middleware;
   readonly isConsoleWritable: boolean;
-  /** JSONP is a script, which a page of another site can include. */
+  /** Whether responses may use JSONP. This is a risk, because any website can load a JSONP response as a script. */
   readonly allowsJsonp: boolean;
 }
 

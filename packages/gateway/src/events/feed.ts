@@ -15,7 +15,9 @@ const MAX_DATA_BYTES = 64 << 10;
 const HEARTBEAT_MS = 15_000;
 /** The time per event-loop turn that may be spent notifying listeners. */
 const TURN_MS = 3;
-/** Events whose nodes have not been read yet. More are replaced by one `gap`. */
+/**
+ * The maximum number of events whose znodes have not been read yet. At the limit, they are replaced by one `gap` event.
+ */
 const MAX_PENDING = 10_000;
 /** Estimated memory of a feed with its watch and timers, and of one pending event. */
 const FEED_BYTES = 2048;
@@ -41,7 +43,10 @@ const bytesOf = ({ path }: Pending): number => PENDING_BYTES + 2 * path.length;
 export class Feed {
   readonly #zk: ZooKeeper;
   readonly #options: FeedOptions;
-  /** Covers the feed and its pending events. If it is shed, the feed ends and its readers reconnect. */
+  /**
+   * The memory account for the feed and its pending events. If the budget sheds it, the feed closes and its readers
+   * reconnect.
+   */
   readonly #account: MemoryAccount;
   readonly #pending: Pending[] = [];
   #journal = new Journal(0, LIMITS);

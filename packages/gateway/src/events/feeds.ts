@@ -5,7 +5,7 @@ import { Problem } from "../problem.ts";
 import { Feed } from "./feed.ts";
 import { JournalPool } from "./journal-pool.ts";
 
-/** Comfortably longer than the three seconds after which EventSource reconnects. */
+/** How long a feed without readers stays open. EventSource reconnects after three seconds, well within this time. */
 const LINGER_MS = 30_000;
 /** The limit on feeds without readers, across all sessions. Each holds a watch on a server. */
 const MAX_LINGERING = 500;

@@ -3,7 +3,10 @@ import type { Journal } from "./journal.ts";
 
 /** The journals trim themselves and are never shed, so they may take only this share of the memory budget. */
 const BUDGET_SHARE = 1 / 8;
-/** Trimming visits every journal, so it frees enough for many further events. */
+/**
+ * The fraction of the limit that remains after trimming. Trimming visits every journal, so it frees enough space to run
+ * rarely.
+ */
 const TRIMMED_SHARE = 3 / 4;
 
 /**

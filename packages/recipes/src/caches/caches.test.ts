@@ -132,39 +132,42 @@ cacheTest(
   },
 );
 
-cacheTest("React, signals and loops get the same value until it changes", async ({ zk, connect, advance }) => {
-  await zk.create("/s", "{}", { mode: CreateMode.PERSISTENT });
-  await zk.create("/s/a", '{"port":1}');
-  const cache = new TreeCache(await connect(), "/s", { codec: json<{ port: number }>() });
-  const selection = cache.select(({ get }) => get.call(cache, "/s/a")?.data);
-  const nodes = cache.select((now) => now.children("/s").map((name) => now.get(`/s/${name}`)));
-  assert.equal(selection.getSnapshot(), undefined);
-  let calls = 0;
-  const stop = selection.subscribe(() => calls++);
-  await cache.ready();
-  const first = selection.getSnapshot();
-  const firstNodes = nodes.getSnapshot();
-  assert.deepEqual([first, calls], [{ port: 1 }, 1]);
-  await zk.setData("/s", '{"x":1}');
-  await advance();
-  assert.deepEqual([selection.getSnapshot() === first, nodes.getSnapshot() === firstNodes, calls], [true, true, 1]);
-  const seen: unknown[] = [];
-  const controller = new AbortController();
-  const loop = (async () => {
-    for await (const value of selection.values({ signal: controller.signal })) seen.push(value?.port);
-  })();
-  await advance();
-  await zk.setData("/s/a", '{"port":2}');
-  await advance();
-  assert.deepEqual([seen, calls], [[1, 2], 2]);
-  stop();
-  controller.abort();
-  await loop;
-  await zk.delete("/s/a");
-  await advance();
-  assert.deepEqual([seen, calls, selection.getSnapshot()], [[1, 2], 2, undefined]);
-  await cache.close();
-});
+cacheTest(
+  "a selection keeps the same value until it changes, through getSnapshot, subscribe and iteration",
+  async ({ zk, connect, advance }) => {
+    await zk.create("/s", "{}", { mode: CreateMode.PERSISTENT });
+    await zk.create("/s/a", '{"port":1}');
+    const cache = new TreeCache(await connect(), "/s", { codec: json<{ port: number }>() });
+    const selection = cache.select(({ get }) => get.call(cache, "/s/a")?.data);
+    const nodes = cache.select((now) => now.children("/s").map((name) => now.get(`/s/${name}`)));
+    assert.equal(selection.getSnapshot(), undefined);
+    let calls = 0;
+    const stop = selection.subscribe(() => calls++);
+    await cache.ready();
+    const first = selection.getSnapshot();
+    const firstNodes = nodes.getSnapshot();
+    assert.deepEqual([first, calls], [{ port: 1 }, 1]);
+    await zk.setData("/s", '{"x":1}');
+    await advance();
+    assert.deepEqual([selection.getSnapshot() === first, nodes.getSnapshot() === firstNodes, calls], [true, true, 1]);
+    const seen: unknown[] = [];
+    const controller = new AbortController();
+    const loop = (async () => {
+      for await (const value of selection.values({ signal: controller.signal })) seen.push(value?.port);
+    })();
+    await advance();
+    await zk.setData("/s/a", '{"port":2}');
+    await advance();
+    assert.deepEqual([seen, calls], [[1, 2], 2]);
+    stop();
+    controller.abort();
+    await loop;
+    await zk.delete("/s/a");
+    await advance();
+    assert.deepEqual([seen, calls, selection.getSnapshot()], [[1, 2], 2, undefined]);
+    await cache.close();
+  },
+);
 
 cacheTest(
   "unreadable and invalid nodes are listed in problems and do not affect other nodes",

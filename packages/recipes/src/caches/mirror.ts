@@ -271,7 +271,7 @@ export class Mirror<T> {
     }
   }
 
-  /** Publishes a view. `seen` is a zxid up to which the subtree is known to have no further changes. */
+  /** Publishes a view. `confirmedZxid` is a zxid up to which the subtree is known to have no further changes. */
   #publish(steps: readonly Step<T>[], seen: number): void {
     const next = this.#next;
     const isFirst = this.zxid === 0;

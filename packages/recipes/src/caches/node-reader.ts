@@ -46,7 +46,7 @@ export class NodeReader<T> {
   }
 
   /**
-   * Reads all `paths`, including those that `found` appends. Stops early and returns false once `shouldStop` returns
+   * Reads all `paths`, including those that `onResult` appends. Stops early and returns false once `shouldStop` returns
    * true.
    * @throws SessionExpiredError, or any other error that is not specific to one node
    */

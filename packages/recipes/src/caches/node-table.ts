@@ -27,7 +27,7 @@ export class NodeTable<T> {
   readonly #data: Column<T>;
   readonly #free: number[] = [];
   readonly #paths: string[] = [];
-  /** The NUMBERS fields in row-major order. */
+  /** The values of NUMERIC_STAT_FIELDS in row-major order. */
   #numbers = new Float64Array(INITIAL_ROWS * NUMBERS.length);
   #owners = new BigInt64Array(INITIAL_ROWS);
   /** Four row numbers per row: parent, first child, next sibling and previous sibling. */

@@ -74,7 +74,7 @@ class Follower {
     for (const event of this.#server.events.splice(0, count)) this.timeline.push(event);
   }
 
-  /** `meanwhile` is called between the reads, before the responses arrive. */
+  /** `betweenReads` is called before each read, while no response has arrived yet. */
   catchUp(int: Int, meanwhile: () => void): boolean {
     const { timeline } = this;
     const pushedAtRequest = timeline.pushed;

@@ -61,7 +61,9 @@ export class Timeline<T> {
     else others.push(step);
   }
 
-  /** Marks the end of the initial load. `found` returns the zxids of the loaded nodes, or 0 for a missing node. */
+  /**
+   * Marks the end of the initial load. `loadedNodes` returns the zxids of the loaded nodes, or 0 for a missing node.
+   */
   begin(found: { czxid(path: string): number; mzxid(path: string): number }): void {
     this.#floor = this.#steps.length;
     for (const step of this.#steps) {

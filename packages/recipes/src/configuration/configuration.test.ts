@@ -66,26 +66,29 @@ recipeTest("a rollout grows monotonically, and set() completes it atomically", a
   await config.close();
 });
 
-recipeTest("feature flags", async ({ zk, connect, advance }) => {
-  const flags = new FeatureFlags(await connect(), "/flags", { checkout: false, dark: true });
-  assert.deepEqual([flags.isOn("checkout", "a"), flags.isOn("dark")], [false, true]);
-  await flags.ready();
-  await flags.set("checkout", { percent: 50, on: ["a"], off: ["b"] });
-  await advance();
-  assert.deepEqual(
-    [flags.isOn("checkout", "a"), flags.isOn("checkout", "b"), flags.isOn("checkout")],
-    [true, false, false],
-  );
-  const on = Array.from({ length: 1000 }, (_, at) => flags.isOn("checkout", `user-${at}`)).filter(Boolean).length;
-  assert.ok(Math.abs(on - 500) < 50, `${on}`);
-  await zk.setData("/flags/checkout", '{"percent":"all"}');
-  await advance();
-  assert.deepEqual([flags.isOn("checkout", "a"), [...flags.problems.keys()]], [true, ["/flags/checkout"]]);
-  await assert.rejects(flags.set("dark", { percent: 200 }), CodecError);
-  // @ts-expect-error A misspelt name does not compile.
-  assert.throws(() => flags.isOn("chekcout"), /the known flags are checkout, dark/);
-  await flags.set("dark", false);
-  await advance();
-  assert.equal(flags.isOn("dark"), false);
-  await flags.close();
-});
+recipeTest(
+  "feature flags apply defaults, percentages and per-unit overrides, and ignore invalid data",
+  async ({ zk, connect, advance }) => {
+    const flags = new FeatureFlags(await connect(), "/flags", { checkout: false, dark: true });
+    assert.deepEqual([flags.isOn("checkout", "a"), flags.isOn("dark")], [false, true]);
+    await flags.ready();
+    await flags.set("checkout", { percent: 50, on: ["a"], off: ["b"] });
+    await advance();
+    assert.deepEqual(
+      [flags.isOn("checkout", "a"), flags.isOn("checkout", "b"), flags.isOn("checkout")],
+      [true, false, false],
+    );
+    const on = Array.from({ length: 1000 }, (_, at) => flags.isOn("checkout", `user-${at}`)).filter(Boolean).length;
+    assert.ok(Math.abs(on - 500) < 50, `${on}`);
+    await zk.setData("/flags/checkout", '{"percent":"all"}');
+    await advance();
+    assert.deepEqual([flags.isOn("checkout", "a"), [...flags.problems.keys()]], [true, ["/flags/checkout"]]);
+    await assert.rejects(flags.set("dark", { percent: 200 }), CodecError);
+    // @ts-expect-error A misspelt name does not compile.
+    assert.throws(() => flags.isOn("chekcout"), /the known flags are checkout, dark/);
+    await flags.set("dark", false);
+    await advance();
+    assert.equal(flags.isOn("dark"), false);
+    await flags.close();
+  },
+);

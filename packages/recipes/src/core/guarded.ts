@@ -3,7 +3,7 @@ import { NotHeldError } from "./errors.ts";
 import { commitWithPrefix, type TransactionBuilder } from "./transaction-prefix.ts";
 
 /**
- * Commits a transaction only if all `held` lock nodes still exist.
+ * Commits a transaction only if all nodes in `lockPaths` still exist.
  * @throws NotHeldError if one of them is gone; nothing is written
  */
 export async function guarded<Results extends readonly unknown[]>(

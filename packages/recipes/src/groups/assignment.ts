@@ -1,7 +1,7 @@
 import { hash } from "../core/hash.ts";
 
 /**
- * Returns the items assigned to `own`, using rendezvous hashing with bounded loads. All members compute the same
+ * Returns the items assigned to `memberName`, using rendezvous hashing with bounded loads. All members compute the same
  * assignment independently, and few items move when the membership changes. No member gets more than the average,
  * rounded up.
  * @see https://en.wikipedia.org/wiki/Rendezvous_hashing

@@ -38,7 +38,7 @@ export class OptimisticTransaction {
   readonly #reads = new Map<string, Promise<GetDataResult | null>>();
   readonly #checks: Step[] = [];
   readonly #writes: Step[] = [];
-  /** The nodes that were read. #seenAtMs is the time of the first read. */
+  /** The Stat of each node that was read. #firstReadAtMs is the time of the first read. */
   readonly #seen = new Map<string, Stat>();
   #seenAtMs = 0;
 

@@ -15,7 +15,10 @@ const SUPER = "digest super:test";
 
 const REQUIRE_SASL = { "java.security.auth.login.config": "jaas.conf", sessionRequireClientSASLAuth: "true" };
 
-/** Written out, so that a wrong declaration in the table fails a test. Every other command is public. */
+/**
+ * The expected access levels, listed independently of the commands' `access` declarations so that a wrong declaration
+ * fails a test. Every other command is public.
+ */
 const OWN = ["close_session", "files", "history", "learner_master", "top"];
 const PRIVILEGED = [...OWN, "restore", "shed_connections", "snapshot"];
 const RESTRICTED = [
@@ -42,7 +45,10 @@ async function start(t: TestContext, settings: Record<string, string>, rootAcl?:
   return bed;
 }
 
-/** The primary names of the commands that respond with one of `statuses`. Every alias and HEAD must agree. */
+/**
+ * Returns the primary names of the commands that respond with one of `statuses`. Asserts that all aliases of a command,
+ * and its HEAD request, give the same result.
+ */
 async function commandsWithStatus(bed: Bed, statuses: readonly number[], authorization?: string): Promise<string[]> {
   const headers = authorization === undefined ? {} : { authorization };
   const found: string[] = [];
@@ -68,7 +74,7 @@ const cases: readonly {
   denied: readonly (readonly [authorization: string | undefined, commands: readonly string[]])[];
 }[] = [
   {
-    title: "world:anyone authorizes Apache's commands, but none of our own",
+    title: "world:anyone authorizes Apache's commands, but no Vivarium-only command",
     denied: [
       [undefined, PRIVILEGED],
       ["ip", OWN],
@@ -76,7 +82,7 @@ const cases: readonly {
       [SUPER, []],
     ],
   },
-  { title: "skipACL authorizes none of our own commands", settings: { skipACL: "yes" }, denied: [["ip", OWN]] },
+  { title: "skipACL authorizes no Vivarium-only command", settings: { skipACL: "yes" }, denied: [["ip", OWN]] },
   {
     title: "an identity that the root's ACL names with all permissions may run every command",
     rootAcl: [entry("digest", ALICE), entry("world", "anyone", Perms.READ)],
@@ -91,7 +97,7 @@ const cases: readonly {
     denied: [["digest alice:secret", OWN]],
   },
   {
-    title: "required SASL applies to everything but status, and only the superuser satisfies it",
+    title: "when SASL is required, only the superuser may run commands other than status commands",
     settings: REQUIRE_SASL,
     denied: [
       ...[undefined, "ip", "digest made:up", "sasl bob"].map((as) => [as, [...PRIVILEGED, ...RESTRICTED]] as const),
@@ -107,7 +113,7 @@ const cases: readonly {
     ],
   },
   {
-    title: "enforce.auth.commands=false opens no privileged command",
+    title: "enforce.auth.commands=false does not make privileged commands accessible",
     settings: { ...REQUIRE_SASL, "enforce.auth.commands": "false" },
     denied: [["ip", PRIVILEGED]],
   },
@@ -129,7 +135,7 @@ test("admin.snapshot.enabled and admin.restore.enabled disable every command tha
   assert.deepEqual(await commandsWithStatus(noRestore, [503], SUPER), ["restore"]);
 });
 
-test("a four-letter word needs the required authentication exactly if its admin command does", async (t) => {
+test("a four-letter word requires authentication if and only if the equivalent admin command does", async (t) => {
   const words = "conf cons crst dirs dump envi gtmk hash isro mntr ruok srst srvr stat stmk wchc wchp wchs".split(" ");
   const restricted = allCommands.flatMap(({ names }) => (RESTRICTED.includes(names[0]) ? names : []));
   for (const isEnforced of [true, false]) {
@@ -165,7 +171,7 @@ async function statusThroughGateway({ admin }: Bed, name: string, caller: Partia
   return status;
 }
 
-test("through the gateway an anonymous caller may run history, unless a setting forbids it, and nothing privileged", async (t) => {
+test("through the gateway, an anonymous caller may run history unless a setting forbids it, but no other privileged command", async (t) => {
   const open = await start(t, {}, [entry("world", "anyone")]);
   assert.equal(await statusThroughGateway(open, "history"), 200);
   for (const name of ["close_session", "files"]) assert.equal(await statusThroughGateway(open, name), 403, name);

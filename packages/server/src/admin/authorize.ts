@@ -15,7 +15,10 @@ import type { ServerConfig } from "../config/index.ts";
 import { requiredSchemes, type ServerInService } from "../service/index.ts";
 import { type Access, type Authorized, type CommandResponse, errorResponse } from "./commands/command.ts";
 
-/** The party that calls a command. Through the gateway it is the gateway's caller, never the gateway. */
+/**
+ * The caller of a command. For a request through the gateway, this is the gateway's HTTP client, never the gateway
+ * itself.
+ */
 export interface Caller {
   readonly address: string;
   /** The client certificate that TLS has verified. */
@@ -105,7 +108,8 @@ function refuseNonAdministrator(
       acl.some(({ perms, id }) => (perms & permission) !== 0 && candidates.some((own) => matches(server, own, id))),
     );
   if (origin === "vivarium" && !isNamedByAcl(ids)) return errorResponse(403, WORLD_IS_NOT_ENOUGH);
-  // A page that has rebound its name to this server has the browser's address, but no secret.
+  // In a DNS rebinding attack, the page connects from the browser's address but has no credentials, so ignore `ip`
+  // identities.
   if (unknownHost !== undefined && !isNamedByAcl(ids.filter(({ scheme }) => scheme !== "ip"))) {
     const advice = "send the credentials of an administrator, or add the name to http.allowedHosts";
     return errorResponse(403, `Not authorized: ${unknownHost} is not a known name of this server; ${advice}`);

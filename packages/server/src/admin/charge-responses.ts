@@ -24,7 +24,8 @@ export function chargeResponses(budget: MemoryBudget): MiddlewareHandler<{ Bindi
       account.close();
       socket.off("close", end);
     };
-    // A pipelined response that never gets its turn has no close event of its own.
+    // A pipelined response that is still queued when the socket closes emits no close event, so listen on the socket
+    // too.
     socket.setMaxListeners(0).once("close", end);
     outgoing.once("close", end);
     measure();

@@ -1,4 +1,4 @@
-// The shared HTTP listener, through the admin and metrics ports and over real sockets.
+// Tests the shared HTTP listener through the admin and metrics ports, over real sockets.
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { readFile } from "node:fs/promises";
@@ -60,7 +60,7 @@ test("a loopback port refuses every unknown Host, except for health checks", asy
   ]);
 });
 
-test("any other port serves an unknown Host to programs, but not to browsers, and not on their address alone", async (t) => {
+test("a non-loopback port accepts an unknown Host only from non-browser clients, and then ignores ip credentials", async (t) => {
   const settings = { ...SUPERUSER, "admin.serverAddress": "0.0.0.0", "admin.rateLimiterIntervalInMS": "0" };
   const { admin } = await startBed(t, settings);
   const host = "zk1.example.com:8080";
@@ -92,7 +92,7 @@ test("HTTPS is served under any Host, and plain HTTP on the same port is not", a
   await assertStatuses(port, [["/commands/ruok", headers, 421]]);
 });
 
-test("a page of another site can run no command that changes something, not even by GET", async (t) => {
+test("a cross-site page cannot run a state-changing command, even with GET", async (t) => {
   const { admin } = await startBed(t);
   const crossSite = { "sec-fetch-site": "cross-site" };
   await assertStatuses(admin.adminPort, [
@@ -146,7 +146,7 @@ const attacks: Readonly<Record<string, string>> = {
 };
 
 for (const [attack, text] of Object.entries(attacks)) {
-  test(`connections that ${attack} do not keep out a health check from the same address`, async (t) => {
+  test(`connections that ${attack} do not block a health check from the same address`, async (t) => {
     const { admin } = await startBed(t, { ...SUPERUSER, "admin.maxConnectionsPerClient": "3" });
     const closings: Promise<unknown>[] = [];
     for (let i = 0; i < 3; i++) {

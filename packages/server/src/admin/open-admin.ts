@@ -35,7 +35,7 @@ export interface Admin {
 export async function openAdmin(server: RunningServer, logger: Logger, traffic?: Traffic): Promise<Admin> {
   const { config } = server.status();
   const exporter = lazyExporter(server);
-  // A scrape is certain, so load the library now instead of stalling clients later.
+  // Prometheus will scrape this server, so load the library now. Loading it on the first scrape would stall clients.
   if (config.metricsProvider === "prometheus") await exporter();
   const commands = new CommandRunner(server, traffic);
   const admin =

@@ -17,7 +17,7 @@ const MAX_WAITING = 100;
  * A request leaves the queue when its connection closes, so the port's connection limit bounds the queue.
  */
 export function throttleRequests(): MiddlewareHandler<{ Bindings: HttpBindings }> {
-  /** By client, in the order of their turns. No set is empty. */
+  /** The waiting requests of each client, in round-robin order. No set is empty. */
   const waiting = new Map<string, Set<() => void>>();
   let isBusy = false;
   const startNext = () => {

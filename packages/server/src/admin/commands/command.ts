@@ -39,9 +39,15 @@ export interface Authorized {
   readonly ids: readonly Id[];
 }
 
-/** What a command exposes and changes. `authorize` derives from this who may run it; commands check nothing themselves. */
+/**
+ * Declares what a command exposes and changes. `authorize` uses it to decide which callers may run the command;
+ * commands perform no access checks themselves.
+ */
 export interface Access {
-  /** "apache": Apache ZooKeeper has the command too, and its rules apply. "vivarium": the stricter rules of our own. */
+  /**
+   * "apache": Apache ZooKeeper has the command too, and its access rules apply. "vivarium": only Vivarium has the
+   * command, and stricter rules apply.
+   */
   readonly origin: "apache" | "vivarium";
   /**
    * - "status": metrics, settings, membership and client addresses.
@@ -56,8 +62,8 @@ export interface Access {
    */
   readonly changes: "nothing" | "counters" | "service" | "data";
   /**
-   * The command returns only what the ACLs let `Asked.caller` read. The gateway in the server's process may then run it
-   * for callers that are not administrators.
+   * The command returns only data that the ACLs allow `CommandContext.caller` to read. The gateway in the server's
+   * process may then run it for callers that are not administrators.
    */
   readonly filtersByAcl?: true;
 }

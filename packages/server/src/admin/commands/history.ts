@@ -88,7 +88,7 @@ async function newestChanges(
   return { changes, problems: isWithheld ? [...next.value, WITHHELD] : next.value };
 }
 
-/** An ACL can be as large as the data. */
+/** Estimates the size of a change in bytes. The ACL is included, because it can be as large as the data. */
 function sizeOf({ before, after, acl = [] }: NodeChange): number {
   return acl.reduce(
     (sum, { id }) => sum + ACL_ENTRY_BYTES + (id.id?.length ?? 0),

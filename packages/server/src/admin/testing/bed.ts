@@ -1,4 +1,4 @@
-/** A server with its admin port, over real sockets. */
+/** The temporary parent of the servers' data directories. It is removed after the tests. */
 import assert from "node:assert/strict";
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
@@ -20,6 +20,7 @@ const JAAS = {
   text: 'Server { org.apache.zookeeper.server.auth.DigestLoginModule required user_bob="password"; };',
 };
 
+/** A test fixture: a server and its admin port, listening on real sockets. */
 export interface Bed {
   readonly server: RunningServer;
   readonly admin: Admin;
