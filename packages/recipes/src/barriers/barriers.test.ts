@@ -77,7 +77,7 @@ recipeTest(
   },
 );
 
-recipeTest("the members of a double barrier enter and leave together in each round", async ({ server, connect }) => {
+recipeTest("all enter together and leave together, round after round", async ({ server, connect }) => {
   const clients = [await connect(), await connect(), await connect()];
   let entering = 0;
   let leaving = 0;
