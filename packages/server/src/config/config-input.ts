@@ -35,7 +35,7 @@ export interface ConfigInput {
   readonly next: { readonly file: string; readonly text: string } | undefined;
   /** The copy of zoo.cfg from before the server first rewrote it. */
   readonly backup: { readonly file: string; readonly text: string } | undefined;
-  /** The file with this server's line, if the membership does not contain it. */
+  /** The file with this server's own server.N entry, used while it is not a member. */
   readonly unlisted: { readonly file: string; readonly text: string } | undefined;
   /** The file that java.security.auth.login.config names. */
   readonly jaas: { readonly file: string; readonly text: string } | undefined;

@@ -1,5 +1,5 @@
-// Bitnami's ZooKeeper image turns environment variables into security settings. Vivarium does not, so it refuses to start
-// while such a variable asks for a protection that the configuration lacks.
+// Bitnami's ZooKeeper image turns environment variables into security settings. Vivarium does not, so it refuses to
+// start if such a variable enables a security feature that the configuration leaves disabled.
 
 import type { ConfigProblem } from "./config-error.ts";
 import type { ServerConfig } from "./server-config.ts";

@@ -32,7 +32,10 @@ function formOf(name: string): string | undefined {
   return found.as === "setting" ? found.setting.form : undefined;
 }
 
-/** Keys of zoo.cfg that would open a port or move the data, if a property that Apache ignores could set them. */
+/**
+ * zoo.cfg keys that open a port or choose a data directory. Apache ignores them as system properties, so they must not
+ * take effect here either.
+ */
 const PORTS_AND_DIRECTORIES = /^zookeeper\.(?:clientPort|observerMasterPort|quorumListenOnAllIPs|dataLogDir)$/;
 
 /** Values that turn a security check off. */

@@ -47,7 +47,7 @@ export interface ParseConfigOptions {
   readonly next?: { readonly file: string; readonly text: string } | undefined;
   /** zoo.cfg.bak: the configuration, with its server lines, from before the server first rewrote zoo.cfg. */
   readonly backup?: { readonly file: string; readonly text: string } | undefined;
-  /** zoo.cfg.unlisted: this server's line, if the membership does not contain it. */
+  /** zoo.cfg.unlisted: this server's own server.N entry, used while it is not a member. */
   readonly unlisted?: { readonly file: string; readonly text: string } | undefined;
   /** The JAAS file that java.security.auth.login.config names. */
   readonly jaas?: { readonly file: string; readonly text: string } | undefined;

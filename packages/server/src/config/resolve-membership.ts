@@ -83,9 +83,9 @@ export function readNextMembership({ next, values, errors, warnings }: ConfigInp
 }
 
 /**
- * Reads the line of a server that is waiting to be added or was removed. Such a server stores the membership like any
- * other, and its own line in a separate file. It must be able to restart: it may be the only server that knows that its
- * removal was committed, and the others need to learn that from it.
+ * Reads this server's own server.N entry if it is waiting to be added or was removed. Such a server stores the
+ * membership as usual, and its own entry in zoo.cfg.unlisted. It must be able to restart: it may be the only server
+ * that knows that its removal was committed, and the others need to learn that from it.
  */
 export function readJoiner(
   { members }: VersionedMembership,

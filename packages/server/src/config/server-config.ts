@@ -42,7 +42,7 @@ export interface ServerConfig extends Omit<ParsedValues, ResolvedField> {
   /** A newer membership that a reconfiguration has proposed and may have committed. Set only with reconfigEnabled. */
   readonly nextMembership: VersionedMembership | undefined;
   /**
-   * This server's line if the membership does not list it, because the server is waiting to be added or was removed.
+   * This server's own server.N entry. Set only while it is not a member: before it is added, or after it is removed.
    */
   readonly joiner: Member | undefined;
   /** This server's ID from dataDir/myid, or undefined if it has none. */

@@ -35,7 +35,7 @@ const LISTEN_OPTIONS = {
   spareDescriptors: 0,
 };
 
-/** The duration of one write in milliseconds, chosen so that two slices fit into a turn. */
+/** The duration of one write in milliseconds, chosen so that two batches of 16 writes fit into one event-loop turn. */
 const WRITE_MS = 0.2;
 
 function given(count: number) {

@@ -282,8 +282,8 @@ export class ClientListener implements ConnectionHost {
       const { receiveBuffer } = connection;
       if (!receiveBuffer.isDeferred && !receiveBuffer.readControl.isThrottled) continue;
       const isWaiting = this.#service?.keepAliveIfWaiting(connection, tickTimeMs, nowMs) ?? false;
-      // Only open connections are extended. A client soon gives up waiting for its ConnectResponse, and a paused socket
-      // would not show that it has left.
+      // Only open connections are extended. A client soon stops waiting for its ConnectResponse, and a paused socket
+      // would not report the disconnect.
       if (isWaiting && connection.state === "open") this.#expiry.keepAlive(connection, tickTimeMs, nowMs);
     }
   }

@@ -93,7 +93,7 @@ for (const [name, attack] of Object.entries(ATTACKS)) {
   });
 }
 
-test("a client in the middle of the largest request outlives smaller ones that have stalled at other addresses", async () => {
+test("a client that is still sending the largest request is kept, and smaller stalled clients at other addresses are shed", async () => {
   const bed = await TestBed.start({ bufferMemoryLimit: BUDGET_BYTES });
   const good = await bed.client();
   for (let i = 0; i < 40; i++) {
@@ -111,7 +111,7 @@ for (const [ageMs, isShed] of [
   [0, true],
   [10_000, false],
 ] as const) {
-  test(`the largest connection of an address is ${isShed ? "shed" : "spared"} at an age of ${ageMs} ms`, async () => {
+  test(`the largest connection of an address is ${isShed ? "shed" : "not shed"} when it is ${ageMs} ms old`, async () => {
     const bed = await TestBed.start({ bufferMemoryLimit: BUDGET_BYTES, maxClientCnxns: 0 });
     const largest = await bed.client();
     for (let ms = 0; ms < ageMs; ms += 1000) {
@@ -138,7 +138,7 @@ test("watches that have fired are no longer charged", async () => {
   await bed.stop();
 });
 
-test("a reply that would not fit into the budget is refused, and the connection stays", async () => {
+test("a reply that would not fit into the budget is refused, and the connection stays open", async () => {
   const bed = await TestBed.start({ bufferMemoryLimit: 1_000_000 });
   const client = await bed.client();
   for (let i = 0; i < 3; i++) await client.call(create(`${LONG_PATH}${i}`));
@@ -146,7 +146,7 @@ test("a reply that would not fit into the budget is refused, and the connection 
   await bed.stop();
 });
 
-test("the tree stops growing early enough to leave the budget and the slack free", async () => {
+test("the tree stops growing early enough to leave memory for the buffer budget and the safety margin", async () => {
   const bed = await TestBed.start({ memoryLimit: 200e6 });
   const client = await bed.client();
   const data = new Uint8Array(1_000_000);
@@ -157,7 +157,7 @@ test("the tree stops growing early enough to leave the budget and the slack free
   await bed.stop();
 });
 
-test("the budget follows a container that is resized", async () => {
+test("the budget is adjusted when the container's memory limit changes", async () => {
   const bed = await TestBed.start();
   const { budget } = bed.running.status();
   const before = budget.limitBytes;
@@ -167,7 +167,7 @@ test("the budget follows a container that is resized", async () => {
   await bed.stop();
 });
 
-test("connections from one IPv6 /64 are added up, so that a larger client elsewhere is not shed for them", async () => {
+test("connections from one IPv6 /64 count as one consumer, so a larger client at another address is not shed", async () => {
   const bed = await TestBed.start({ bufferMemoryLimit: BUDGET_BYTES });
   const good = await bed.client();
   good.sendBytes(partialFrame());

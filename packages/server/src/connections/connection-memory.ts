@@ -6,11 +6,11 @@ import type { Watcher } from "../tree/index.ts";
 import type { ReceiveBuffer } from "./receive-buffer.ts";
 import type { SendBuffer } from "./send-buffer.ts";
 
-/** The objects of an idle connection and its socket. */
+/** The memory used by the objects of an idle connection and its socket. */
 const CONNECTION_BYTES = 4 << 10;
 /** OpenSSL's state and record buffers, and the stream between it and the socket. */
 const TLS_BYTES = 48 << 10;
-/** The objects of one identity, without its text. */
+/** The memory used by the objects of one identity, excluding its text. */
 const IDENTITY_BYTES = 128;
 /** Unread output or an incomplete request counts as stalled after this time. */
 // It must be longer than a slow turn of the server's event loop.
@@ -40,10 +40,11 @@ export interface ConnectionMemoryHost {
 }
 
 /**
- * Charges everything that one client connection holds to the memory budget. The account stays open until the socket is
- * gone, because a closed connection keeps its unsent output until then.
+ * Charges the memory that one client connection holds to the memory budget. The account stays open until the socket has
+ * closed, because a closed connection keeps its unsent output until then.
  *
- * The parts keep their own sizes; `update` adds them up, so a missed call delays a charge but cannot leak one.
+ * Each buffer tracks its size, and `update` recomputes the total. A missed call therefore delays a charge but cannot
+ * leak memory from the budget.
  */
 export class ConnectionMemory implements MemoryConsumer {
   readonly kind = "clients";
@@ -111,7 +112,7 @@ export class ConnectionMemory implements MemoryConsumer {
     if (socketBytes === 0) this.#outputSinceMs = NOT_WAITING;
     else if (this.#outputSinceMs === NOT_WAITING) this.#outputSinceMs = this.#host.clock.monotonicMs();
 
-    // TLS holds a second copy of what the socket has not sent.
+    // TLS holds a second copy of the unsent output.
     const tlsBytes = this.#isTls ? TLS_BYTES + socketBytes : 0;
     const authBytes = IDENTITY_BYTES * authInfo.length + 2 * identityBytes + this.saslBytes;
     const bufferBytes = inputBytes + receiveBuffer.load.memoryBytes + sendBuffer.out.bytes.length + socketBytes;

@@ -53,7 +53,11 @@ for (const { name, readOnly, answered } of [
     readOnly: true,
     answered: false,
   },
-  { name: "a client up to 3.3 sends 44 bytes and gets 36", readOnly: null, answered: undefined },
+  {
+    name: "a client of version 3.3 or older sends a 44-byte ConnectRequest and gets a 36-byte response",
+    readOnly: null,
+    answered: undefined,
+  },
 ]) {
   test(name, async () => {
     const bed = await TestBed.start();

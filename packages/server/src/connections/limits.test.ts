@@ -50,7 +50,7 @@ test("maxCnxns: limits the connections of all addresses in total", async () => {
   await bed.stop();
 });
 
-test("maxCnxns: one address may take all connections, and yields to others down to an equal share", async () => {
+test("maxCnxns: one address may use all connections, but is evicted down to an equal share when other addresses connect", async () => {
   const bed = await TestBed.start({ maxCnxns: 4 });
   const openOf = async (address: string) => {
     const clients = [];
@@ -81,7 +81,7 @@ test("maxCnxns: a connection without a session can be evicted after a second, ev
   await bed.stop();
 });
 
-test("globalOutstandingLimit: a client that fills it does not delay another client's write behind its own", async () => {
+test("globalOutstandingLimit: a client that reaches the limit does not starve other clients' writes", async () => {
   const bed = await TestBed.start({ globalOutstandingLimit: 10 });
   const [greedy, other] = [await bed.connect("10.0.0.10"), await bed.connect("10.0.0.11")];
   for (const client of [greedy, other]) await client.hello();
@@ -313,10 +313,18 @@ test("memoryLimit: above the limit only writes that grow the tree are refused, a
 });
 
 for (const { when, growsAt, expected } of [
-  { when: "during deletes keeps the freed memory usable", growsAt: "delete", expected: "OK" },
-  { when: "while the tree grows again stops that growth", growsAt: "create", expected: "QUOTAEXCEEDED" },
+  {
+    when: "memory freed by deletes is reusable even if RSS rose during the deletes",
+    growsAt: "delete",
+    expected: "OK",
+  },
+  {
+    when: "creates are rejected if RSS rises while they reuse freed memory",
+    growsAt: "create",
+    expected: "QUOTAEXCEEDED",
+  },
 ]) {
-  test(`memoryLimit: growth of the process ${when}`, async () => {
+  test(`memoryLimit: ${when}`, async () => {
     const bed = await TestBed.start({ memoryLimit: "80%" });
     const client = await bed.client();
     const grow = (index: number) => client.outcome(create(`/n${index}`, { data: "x".repeat(900_000) }));
@@ -378,7 +386,7 @@ test("a client that does not read its watch events is closed before they exhaust
   await bed.stop();
 });
 
-test("memoryLimit follows a container whose memory is reduced and raised at run time", async () => {
+test("memoryLimit is adjusted when the container's memory limit is lowered or raised at run time", async () => {
   const bed = await TestBed.start();
   const client = await bed.client();
   bed.memory.resident = 600e6;

@@ -2,7 +2,9 @@
 export class PendingLoad {
   /** True if the next request must wait until no request is pending. */
   isBlocked = false;
-  /** The memory of the requests that are not yet answered. Each request subtracts its own, so `clear` leaves it. */
+  /**
+   * The memory used by unanswered requests. It is decreased as each request is answered, so `clear` does not reset it.
+   */
   memoryBytes = 0;
   #largestWriteBytes = 0;
   #weight = 0;

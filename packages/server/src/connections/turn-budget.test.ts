@@ -32,7 +32,7 @@ test("all work in a turn shares one budget, which resets for the next turn", () 
   assert.equal(work(1), true);
 });
 
-test("in a busy turn, the time between pieces of work counts too", () => {
+test("in a busy turn, the time between two tasks also counts towards the budget", () => {
   const { clock, work } = given();
   assert.equal(work(1), true);
   clock.workedMs += 3;

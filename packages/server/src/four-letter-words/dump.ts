@@ -28,8 +28,8 @@ export function* dump({ server }: FourLetterWordContext): Generator<string, void
 }
 
 /**
- * Returns a Buffer to keep the text off the heap: there may be millions of paths, and a slow reader holds them for
- * long.
+ * Returns a Buffer to keep the text off the heap: there may be millions of paths, and a slow reader keeps them in
+ * memory for a long time.
  */
 function pathLines(paths: readonly string[]): Buffer {
   return Buffer.from(paths.length === 0 ? "" : `\t${paths.map(escapeControls).join("\n\t")}\n`);

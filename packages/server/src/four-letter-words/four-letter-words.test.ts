@@ -156,7 +156,7 @@ test("mntr: every line has a unique key and a value, and the metrics reflect the
   await bed.stop();
 });
 
-test("mntr: the metrics that monitoring scripts need are in the first 2048 bytes, because some read no more", async () => {
+test("mntr: the metrics that monitoring scripts need are in the first 2048 bytes, because some scripts read only those", async () => {
   const bed = await TestBed.start();
   const start = (await bed.fourLetterWord("mntr")).slice(0, 2048);
   const wanted =

@@ -62,7 +62,7 @@ test("recent quantiles exclude measurements older than ten minutes or from befor
   assert.equal(median(1), 5);
   for (let i = 0; i < 3; i++) latency.add(20);
   assert.equal(median(2), 5);
-  assert.equal(median(11.5), 20, "only the three of the last ten minutes are left");
+  assert.equal(median(11.5), 20, "only the three measurements of the last ten minutes remain");
   assert.equal(median(30), Number.NaN);
   latency.reset();
   latency.add(7);

@@ -37,7 +37,7 @@ export class Summary {
   }
 }
 
-/** Each power of two is divided into this many buckets; values below it have one each. */
+/** Each power of two is divided into this many buckets. Each integer below this number has a separate bucket. */
 const STEPS = 32;
 const STEP_BITS = 5;
 const BUCKETS = STEPS * 27;

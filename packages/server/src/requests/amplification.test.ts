@@ -264,7 +264,7 @@ test("large sessions that expire together close one at a time, and a small sessi
   await bed.stop();
 });
 
-test("above watchMemoryLimit the connection with the most watches is closed, not the one that set the last", async () => {
+test("above watchMemoryLimit the connection with the most watches is closed, not the connection that set the latest watch", async () => {
   const bed = await TestBed.start({ watchMemoryLimit: 1e6 });
   const [greedy, modest] = [await bed.client(), await bed.client()];
   await greedy.call(watchAll(times(6000, (i) => `/greedy${i}`)));

@@ -9,8 +9,8 @@ const FULL_WEIGHT = 8 << 20;
 /** Reached only by reads whose nodes grew a lot while they waited. */
 const OVERRUN_WEIGHT = 32 * FULL_WEIGHT;
 /**
- * Weighing a getData costs nearly as much as answering it. The first reads are therefore not weighed, as long as their
- * replies cannot exceed this size.
+ * Estimating the cost of a getData takes nearly as long as answering it. The first reads of a connection therefore skip
+ * the estimate, as long as their replies cannot exceed this total size.
  */
 const UNWEIGHED_BYTES = 32 << 20;
 const SHORT_REQUEST_BYTES = 1024;

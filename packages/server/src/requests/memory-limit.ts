@@ -19,8 +19,9 @@ const SPARE_ADDRESS_BYTES = 256 << 20;
 /** If the process grows by this share in spite of the limit, the tree is not reusing memory and must stop growing. */
 const TOLERANCE = 0.02;
 /**
- * A tree below this share of the memory for data may grow until the process reaches `memoryLimit` itself. The allocator
- * keeps much of what a burst of buffers has freed, and that must not make a nearly empty server refuse writes.
+ * A tree smaller than this fraction of the data memory limit may grow until the process reaches `memoryLimit` itself.
+ * The allocator retains much of the memory freed after a burst of buffers, which must not make a nearly empty server
+ * refuse writes.
  */
 const SMALL_TREE_SHARE = 1 / 4;
 
@@ -38,7 +39,7 @@ export class MemoryLimit {
   #sinceCheckBytes = CHECK_INTERVAL_BYTES;
   /** The maximum size of the tree; infinite while memory is available. */
   #maxTreeSize = Number.POSITIVE_INFINITY;
-  /** The process's memory, excluding buffers, when `#maxTreeSize` was set; 0 while memory is available. */
+  /** The process's RSS, excluding buffers, when `#maxTreeSize` was set; 0 while memory is available. */
   #residentBytes = 0;
   /** The size of the tree at the last check. */
   #treeBytes = 0;
@@ -75,7 +76,8 @@ export class MemoryLimit {
       this.#maxTreeSize = Number.POSITIVE_INFINITY;
       this.#residentBytes = 0;
     } else if (unchargedBytes > this.#residentBytes * (1 + TOLERANCE)) {
-      // Deletes produce garbage too, so process growth while the tree shrank is no evidence against reuse.
+      // Deletes also produce garbage, so a rise in RSS while the tree shrank does not mean that memory is not being
+      // reused.
       const mayReuse = this.#maxTreeSize === Number.POSITIVE_INFINITY || hasShrunk;
       this.#maxTreeSize = Math.min(this.#maxTreeSize, mayReuse ? tree.peakSizeBytes : tree.sizeBytes);
       this.#residentBytes = unchargedBytes;

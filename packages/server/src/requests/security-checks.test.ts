@@ -21,7 +21,7 @@ async function logIn(client: RawClient, password: string): Promise<Reply> {
   return send(decode(SaslToken, body).token ?? new Uint8Array(0));
 }
 
-test("allowSaslFailedClients does not keep a failed client where SASL is required", async () => {
+test("allowSaslFailedClients does not keep a client connected after a failed login if SASL is required", async () => {
   const bed = await TestBed.start({ allowSaslFailedClients: true, sessionRequireClientSASLAuth: true }, { jaas });
   const client = await bed.client();
   assert.equal((await logIn(client, "guess")).err, ErrorCode.SESSIONCLOSEDREQUIRESASLAUTH);

@@ -187,13 +187,13 @@ test("a valid token that does not name token.superUser is subject to ACLs", asyn
   assert.deepEqual(await answer(bed, client, ...requests), ["OK", "OK", "NOAUTH"]);
 });
 
-test("token.ignoreExpired does not excuse a forged token", async (t) => {
+test("token.ignoreExpired does not accept a forged token", async (t) => {
   const { bed } = await begin(t, { "token.ignoreExpired": true });
   const forged = sign(bed, {}, untrusted.privateKey);
   assert.deepEqual(await answer(bed, await bed.client(), auth("token", forged)), ["AUTHFAILED"]);
 });
 
-test("a token that fits several keys is refused for its claims once one key verifies it", async (t) => {
+test("if a token matches several keys and one verifies its signature, an invalid claim is reported as the reason", async (t) => {
   const { bed, file } = await begin(t);
   await writeKeys(file, untrusted.publicKey, issuer.publicKey);
   assert.deepEqual(await answer(bed, await bed.client(), auth("token", sign(bed, { aud: "kafka" }))), ["AUTHFAILED"]);

@@ -60,7 +60,7 @@ for (const [name, hello] of [
   });
 }
 
-test("an address that opens and abandons sessions is refused further ones, and other addresses are not", async () => {
+test("an address that opens and abandons many sessions is refused new sessions, and other addresses are unaffected", async () => {
   const bed = await TestBed.start({ bufferMemoryLimit: 204_800 });
   let opened = 0;
   for (let i = 0; i < 250; i++) {

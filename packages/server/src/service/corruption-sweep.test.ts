@@ -12,7 +12,7 @@ import { type Settings, TestBed } from "./testing/test-bed.ts";
 
 const BLOCK_BYTES = 512;
 const NODES = 40;
-/** zlib works outside the virtual clock. */
+/** Needed because zlib runs in real time, outside the virtual clock. */
 const REAL_TIME = { readsFiles: true };
 
 interface Case {

@@ -23,7 +23,7 @@ export interface DigestAlarmOptions {
 }
 
 /**
- * Whether this server's tree is in doubt, in memory and on disk. See docs/digests.md.
+ * Records, in memory and on disk, whether this server's tree may be corrupt. See docs/digests.md.
  *
  *   closed ⇄ disputed ─► mismatch ─► quarantined
  *
@@ -35,7 +35,7 @@ export class DigestAlarm {
   onOpened: () => void = () => {};
   readonly #options: DigestAlarmOptions;
   #record: DigestAlarmRecord | null = null;
-  /** The latest zxid at which a difference was seen. Only evidence from there on can close the alarm. */
+  /** The latest zxid at which a digest differed. Only a match at this zxid or later can close the alarm. */
   #latestZxid: Zxid = -1;
   #saved: Promise<void> = Promise.resolve();
 

@@ -2,7 +2,10 @@ import { bufferLimitAt, type MemoryBudget, splitMemory } from "@vivarium/core/ba
 import type { Clock, LogThrottle, MemoryGauge, Timer } from "@vivarium/core/runtime";
 import type { ServerConfig } from "../config/index.ts";
 
-/** How fast the process is assumed to grow at worst. The next check comes before it could have reached its threshold. */
+/**
+ * The assumed worst-case growth rate of RSS. The next check is scheduled before RSS could reach its threshold at this
+ * rate.
+ */
 const GROWTH_BYTES_PER_MS = 1 << 20;
 const MIN_INTERVAL_MS = 20;
 const MAX_INTERVAL_MS = 1000;
@@ -12,7 +15,7 @@ const NEAR_BYTES = 512 << 20;
 const GARBAGE_SHARE = 0.04;
 /** Larger than V8's young generation, which V8 collects promptly on its own. */
 const MIN_GARBAGE_BYTES = 20 << 20;
-/** After a collection the next one waits this many times as long as it took. */
+/** After a garbage collection, the next one is delayed by this multiple of its duration. */
 const COOLDOWN_FACTOR = 3;
 
 export interface MemoryMonitorOptions {
@@ -35,7 +38,7 @@ export class MemoryMonitor {
   /** The lowest allocated size seen since the last collection. */
   #liveBytes = 0;
   #cooldownUntilMs = 0;
-  /** How far the process was from the size at which garbage is collected, at the last check. */
+  /** The difference, at the last check, between RSS and the threshold at which garbage is collected. */
   #headroomBytes = 0;
 
   constructor(options: MemoryMonitorOptions) {
@@ -80,7 +83,8 @@ export class MemoryMonitor {
     const { processBytes, bufferBytes, dataBytes } = splitMemory(config, gauge.totalBytes);
     const garbageBytes = Math.max(GARBAGE_SHARE * Math.min(processBytes, gauge.totalBytes), MIN_GARBAGE_BYTES);
     const residentBytes = gauge.residentBytes();
-    // Starts below the point at which the tree stops growing, so that garbage does not take the tree's memory.
+    // Collection starts below the limit at which the tree stops growing, so that garbage does not use memory meant for
+    // the tree.
     this.#headroomBytes = dataBytes - garbageBytes - residentBytes;
     // Once the safety margin is in use, memory matters more than the time that collections take.
     if (residentBytes > dataBytes + bufferBytes && residentBytes < processBytes) this.#cooldownUntilMs = 0;

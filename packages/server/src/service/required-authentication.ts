@@ -1,8 +1,8 @@
 import type { ServerConfig } from "../config/index.ts";
 
 /**
- * The schemes of which a caller needs at least one identity before it is served: `sessionRequireClientSASLAuth`, or
- * `enforce.auth.schemes`. Requests, four-letter words and admin commands all take the rule from here.
+ * Returns the schemes required by `sessionRequireClientSASLAuth` or `enforce.auth.schemes`. A caller must authenticate
+ * with at least one of them. The rule applies to requests, four-letter words and admin commands.
  *
  * @returns null if the server does not require authentication
  */

@@ -28,7 +28,7 @@ async function heldBack(limit: Settings, dataBytes: number) {
 }
 
 for (const [limit, dataBytes] of limits) {
-  test(`a client that is held back by ${Object.keys(limit)} keeps its session and its connection`, async () => {
+  test(`a client that is throttled by ${Object.keys(limit)} keeps its session and its connection`, async () => {
     const { bed, client } = await heldBack(limit, dataBytes);
     for (let ms = 0; ms < 2 * SYNC_MS; ms += 500) {
       client.send(ping);
@@ -39,7 +39,7 @@ for (const [limit, dataBytes] of limits) {
     await bed.stop();
   });
 
-  test(`a client that dies while it is held back by ${Object.keys(limit)} loses its session`, async () => {
+  test(`a client that dies while it is throttled by ${Object.keys(limit)} loses its session`, async () => {
     const { bed } = await heldBack(limit, dataBytes);
     await bed.clock.run(2 * SYNC_MS);
     assert.equal(bed.server.sessions.size, 0);
@@ -58,7 +58,7 @@ test("a session does not expire while its createSession waits for the disk", asy
   await bed.stop();
 });
 
-test("a client that is held back because it does not read its replies loses its session", async () => {
+test("a client that is throttled because it does not read its replies loses its session", async () => {
   const bed = await TestBed.start();
   const client = await bed.client({ timeOut: TIMEOUT_MS });
   await client.call(create("/large", { data: "x".repeat(900_000) }));

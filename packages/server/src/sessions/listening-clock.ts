@@ -9,8 +9,9 @@ export const NEVER_STALLED: ListeningTime = { at: (monotonicMs) => monotonicMs, 
 const MIN_GAP_MS = 10;
 
 /**
- * A clock that stops while a server cannot hear its clients. Session and connection timeouts are measured with it, so
- * that a long transaction, a garbage collection or a suspended process is not mistaken for the silence of a client.
+ * A clock that stops while a server is stalled and cannot read from its clients. Session and connection timeouts are
+ * measured with it, so that a long transaction, a garbage collection or a suspended process is not mistaken for client
+ * inactivity.
  *
  * The owner calls {@link heartbeat} regularly. The clock runs for at most `maxGapMs` after each heartbeat and then
  * waits for the next one:

@@ -168,7 +168,7 @@ test("a closing session gets no replies, which would suggest that it is alive", 
   await bed.stop();
 });
 
-test("many sessions that expire together are all closed, in slices", async () => {
+test("many sessions that expire together are all closed, in batches", async () => {
   const bed = await TestBed.start({ tickTime: 1000, maxClientCnxns: 0 });
   const clients = [];
   for (let i = 0; i < 1000; i++) {

@@ -3,9 +3,9 @@ import { clientKeyOf } from "@vivarium/core/runtime";
 
 /** The memory that a session uses in the tree, the tracker and the expiry queue. */
 const SESSION_BYTES = 512;
-/** Sessions are scarce while they take more than this share of the memory budget's limit. */
+/** The per-address limit applies while sessions use more than this fraction of the memory budget. */
 const SCARCE_SHARE = 1 / 4;
-/** While they are scarce, an address may open this many per period. */
+/** The number of sessions that one address may open per period while the limit applies. */
 const SESSIONS_PER_ADDRESS = 100;
 
 export interface SessionFloodLimitOptions {
@@ -17,12 +17,13 @@ export interface SessionFloodLimitOptions {
 }
 
 /**
- * Bounds the sessions that clients open and abandon. A session cannot be shed, because its client may be connected to
- * another member. So when there are too many, addresses that open many are refused further ones.
+ * Limits the memory used by sessions that clients open and abandon. An existing session cannot be dropped, because its
+ * client may be connected to another member. Instead, while sessions use too much memory, new sessions are rate-limited
+ * per address.
  */
 export class SessionFloodLimit {
   readonly #options: SessionFloodLimitOptions;
-  /** Sessions opened in the current period, by address or IPv6 /64. Counted only while sessions are scarce. */
+  /** Sessions opened in the current period, by address or IPv6 /64. Counted only while the limit applies. */
   readonly #opened = new Map<string, number>();
   #periodEndMs = 0;
 

@@ -11,7 +11,7 @@ const WITHOUT_SECRET = { "session.generateSecret": false };
 
 /** @returns the session with the password that the server has now issued; undefined if it was refused */
 async function resume(bed: TestBed, session: HelloOptions | undefined): Promise<HelloOptions | undefined> {
-  assert.ok(session !== undefined, "the session was lost before");
+  assert.ok(session !== undefined, "the session was already lost in an earlier step");
   const client = await bed.connect();
   return (await client.hello(session))?.sessionId ? client.session : undefined;
 }

@@ -25,11 +25,12 @@ export interface SessionSecretOptions {
 }
 
 /**
- * Owns the generated session secret, in memory and in `version-2/sessionSecret`. A standalone server generates its own.
- * In an ensemble the leader generates it, and every learner stores the leader's before it stores the leader's epoch.
+ * Manages the generated session secret, in memory and in `version-2/sessionSecret`. A standalone server generates the
+ * secret itself. In an ensemble the leader generates it, and each learner stores it before storing the leader's epoch.
  *
- * Invariant: a secret is current only if no server without it has served this data since. Otherwise clients hold
- * computed passwords, and refusing those would end their sessions. A secret that is not current still verifies passwords.
+ * Invariant: a secret is current only if every server that has served this data since the secret was stored had the
+ * secret. Otherwise clients hold computed passwords, and refusing those would end their sessions. A secret that is not
+ * current is still used to verify passwords.
  */
 export class SessionSecret {
   readonly #options: SessionSecretOptions;
@@ -73,8 +74,9 @@ export class SessionSecret {
   }
 
   /**
-   * Takes over the secret of the leader of `epoch`.
-   * @param secret undefined if the leader has none. Nothing is written then: the new epoch makes the stored one stale.
+   * Adopts the secret of the leader of `epoch`.
+   * @param secret undefined if the leader has no secret. Nothing is written then, because the new epoch makes the
+   *   stored secret stale.
    * @returns a promise that must resolve before the epoch is stored, or null if nothing is written
    */
   adopt(secret: string | undefined, epoch: number): Promise<void> | null {
@@ -112,7 +114,10 @@ export class SessionSecret {
     return Math.max(currentEpoch, zxidEpoch(this.#lastZxid));
   }
 
-  /** A standalone server's zxid overflows into the next epoch after 2^32 transactions, so only an election counts there. */
+  /**
+   * Whether an epoch has started since the secret was stored. On a standalone server only elections count, because its
+   * zxid also overflows into the next epoch after 2^32 transactions.
+   */
   async #hasMissedEpoch({ epoch, start }: StoredSessionSecret): Promise<boolean> {
     if (start === undefined) return epoch < (await this.#dataEpoch());
     return epoch < (await readEpochs(this.#options.environment.disk, this.#directory)).currentEpoch;

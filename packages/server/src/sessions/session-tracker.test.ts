@@ -34,7 +34,7 @@ test("a closing session stays known, cannot be revived by a touch, and returns S
   assert.equal(tracker.size, 0);
 });
 
-test("the first owner that is checked gets the session, and any other gets SESSIONMOVED", () => {
+test("the first owner to be checked becomes the session's owner, and other owners get SESSIONMOVED", () => {
   const tracker = make();
   const { id } = tracker.create(4000, 0);
   const [first, second] = [{}, {}];
@@ -59,7 +59,7 @@ test("claiming a session changes its owner, unless it is closing", () => {
   tracker.resume({ ...resumption, id: 0x9999n }, (session) => assert.equal(session, "expired"));
 });
 
-test("many sessions that are due together are returned in slices", () => {
+test("many sessions that are due together are returned in batches", () => {
   const tracker = make();
   for (let i = 0; i < 25; i++) tracker.create(1000, 0);
   const sizes = [tracker.expire(3000, 10), tracker.expire(3000, 10), tracker.expire(3000, 10)].map((s) => s.length);

@@ -5,7 +5,7 @@ export interface Session extends Expiring {
   readonly id: bigint;
   /** Negotiated timeout, in milliseconds. */
   timeoutMs: number;
-  /** The silence after which it expires: its timeout, or more if `failureDetector.sessions` allows that. */
+  /** The idle time after which the session expires: its timeout, or longer if `failureDetector.sessions` extends it. */
   maxSilenceMs: number;
   /** Whether it is a local session, known only to this server. */
   isLocal: boolean;

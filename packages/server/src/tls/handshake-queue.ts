@@ -17,7 +17,7 @@ export class HandshakeQueue {
     this.#clock = clock;
   }
 
-  /** Runs `act` in a later event-loop turn, in FIFO order. */
+  /** Runs a handshake task in a later event-loop turn, in FIFO order. */
   push(act: () => void): void {
     this.#waiting.push(act);
     this.#workSoon();

@@ -43,7 +43,7 @@ export class HostCheck {
     }
     const address = canonical(host);
     if (certificate.checkIP(address) !== undefined) return true;
-    // Apache falls back on the common name, also for an address, if there are no alternative names.
+    // If there are no alternative names, Apache falls back to the common name, even for an IP address.
     const hasNoNames = this.#alternativeNames(DNS_NAME, IP_ADDRESS).length === 0;
     return hasNoNames && certificate.checkHost(address, { wildcards: false }) !== undefined;
   }

@@ -48,7 +48,7 @@ for (const [name, subjects] of Object.entries(anchors)) {
   });
 }
 
-test("every certificate of a PEM trust store is trusted, also next to a key", async () => {
+test("every certificate of a PEM trust store is trusted, even if the file also contains a key", async () => {
   assert.equal((await readTrusted(Buffer.concat([file("server.pem"), file("ca.pem")]), "")).length, 2);
 });
 

@@ -36,7 +36,7 @@ const cases: readonly (readonly [title: string, own: string, other: string, expe
 ];
 
 for (const [title, own, other, expected, more] of cases) {
-  test(`the check before a migration, with ${title}`, async (t) => {
+  test(`checkMemberCertificates with ${title}`, async (t) => {
     const member = await SecurePort.open(settingsWith(other), "peers");
     t.after(() => member.close());
     const settings = {

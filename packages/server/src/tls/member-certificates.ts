@@ -38,7 +38,8 @@ export async function checkMemberCertificates(options: MemberCertificatesOptions
   };
   const checks = config.membership.members.flatMap(({ id, addresses }) =>
     addresses.map(async ({ host, electionPort: port }) => {
-      // With 0.0.0.0 in its own line, the name by which the others know this server is not available here.
+      // If this server's server.N entry has a wildcard address such as 0.0.0.0, the host name that other members use
+      // for it is unknown. Its local addresses are checked instead.
       if (id === config.id) return mismatch(id, own.certificate, isWildcardAddress(host) ? localAddresses() : [host]);
       return fetchCertificate({ host, port, own, timeoutMs }).then(
         (certificate) => mismatch(id, certificate, [host]),

@@ -102,7 +102,7 @@ async function readRevocationLists(path: string): Promise<string[]> {
   return lists;
 }
 
-/** Runs `act`, and converts its errors to a ConfigError for the named setting. */
+/** Runs a step that loads a setting, and converts its errors to a ConfigError for that setting. */
 async function forSetting<T>(
   { prefix, file }: TlsFiles,
   name: string,

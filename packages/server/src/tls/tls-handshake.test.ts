@@ -272,7 +272,7 @@ test("a dialled server must have a trusted certificate for the dialled host, unl
   }
 });
 
-test("NODE_TLS_REJECT_UNAUTHORIZED=0 does not make a server trust the one it dials", async (t) => {
+test("NODE_TLS_REJECT_UNAUTHORIZED=0 does not disable certificate verification on outgoing connections", async (t) => {
   const port = await SecurePort.open(peerSettings, "peers");
   process.env["NODE_TLS_REJECT_UNAUTHORIZED"] = "0";
   t.after(() => {

@@ -15,7 +15,7 @@ const SHARE_OF_TIMEOUT = 1 / 4;
  * Enforces the rateLimit.X rules. A client that is too fast is slowed down, which works with every client library. A
  * request is refused only if it would have to wait too long.
  *
- *   request ─┬─► within its rates soon enough ─► executed; the connection is paused until it is within them
+ *   request ─┬─► wait is short enough ─► executed; the connection is paused for the wait
  *            └─► otherwise ─► THROTTLEDOP, not charged
  *
  * Invariant: a rate limit never expires a session. Pings wait behind requests, so a pause lasts at most a fraction of

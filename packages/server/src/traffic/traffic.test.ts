@@ -32,7 +32,7 @@ async function start(lines = "") {
   const [config, clock, random] = [configOf(lines), new VirtualClock(), new SeededRandom(1)];
   const { logger, records } = collectLogs();
   const network = new MemoryNetwork({ clock });
-  // Its own random stream keeps the samples independent of what else the server draws.
+  // A separate random generator keeps the samples independent of the server's other random numbers.
   const traffic = new Traffic({ config, clock, random: new SeededRandom(1), logger });
   const ports = createEnvironment({
     clock,

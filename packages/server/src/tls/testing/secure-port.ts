@@ -40,7 +40,7 @@ export class SecurePort {
   port = 0;
   #close: () => Promise<void> = async () => {};
 
-  /** `which` selects the port whose handshake is used. */
+  /** Opens the echo server. The second parameter selects the port whose handshake is used. */
   static async open(
     settings: Settings,
     which: Exclude<keyof Handshakes, "close"> = "secureClients",
