@@ -182,7 +182,7 @@ test("a truncated log is backed up to its last complete record, and continued la
     await write(disk, log, complete);
     const next = await backUp(target, { source: disk });
     assert.equal(endOf(next.backup.manifest), server.zxid, `${bytes} bytes`);
-    // Without a transaction nothing shows that the log continues the snapshot.
+    // If the backup has no transaction, nothing proves that the log continues its snapshot, so a new backup is started.
     assert.equal(next.isNew, end === 0);
   }
 });

@@ -106,7 +106,7 @@ export class Backup extends ReadOnlyDisk {
         let bytes = before?.bytes ?? 0;
         if (before !== null) {
           await this.#verify(file, before, hash);
-          // An interrupted run may have left more.
+          // Remove any extra bytes that an interrupted run has left.
           await file.truncate(bytes);
         }
         for await (const chunk of await this.#encrypt(chunks, name, before && file)) {

@@ -340,7 +340,7 @@ for (const writes of [0, 2]) {
     await site.backUp("/after", { status: { committed: truncated.tree.lastProcessedZxid, latest: 0 } });
     await site.assertRestores(truncated);
     const tail = site.restore({ zxid: 0x100000007 });
-    // Only a transaction of the next epoch proves the truncation.
+    // The truncation is proven only once the backup has a transaction of the next epoch.
     if (writes === 0) assert.match((await tail).warnings, /not known to be committed/);
     else await assert.rejects(tail, /0x100000007 was never committed.*--backup/);
     assert.equal((await site.restore({ timeMs: START_MS + 7500 })).zxid, committed);
@@ -392,7 +392,7 @@ test("the archive fails if the log ends before a committed transaction", async (
   await assert.rejects(site.backUp(origin), /log ends at 0x100000005, but the server had reached 0x100000009/);
 });
 
-test("the default restore uses a newer history with later transactions, also if the clock was set back", async () => {
+test("the default restore uses a newer history with later transactions, even if the clock was set back", async () => {
   const site = new Site();
   const old = await site.server("/old", 5, CLUSTER_A);
   old.nowMs += DAY_MS / 2;

@@ -31,9 +31,9 @@ export function latestBackup(backups: readonly Backup[]): Backup | undefined {
 }
 
 /**
- * The most advanced backup of one history. Committed zxids take precedence over names, because the names of backups
- * taken separately come from the clocks of different machines. In the unlabelled history the newest backup is chosen:
- * its backups may never have been compared, so a lower zxid can mean a rollback.
+ * Returns the most advanced backup of one history. Committed zxids take precedence over names, because backups that
+ * were taken separately are named by the clocks of different machines. If the history has no label, the newest backup
+ * is chosen: its backups may never have been compared with each other, so a lower zxid can mean a rollback.
  * @param history newest first, not empty
  */
 function headOf(history: readonly Backup[]): Backup {
@@ -49,8 +49,9 @@ export function isAheadOf({ manifest }: Backup, other: Backup): boolean {
 }
 
 /**
- * The backup that a new run continues or is compared with: the newest of the cluster's history, or else the newest.
- * That backup has no cluster ID if it came from a member that had not yet confirmed the ID.
+ * Returns the backup that a new run continues or is compared with. This is the newest backup in the cluster's history
+ * or, if there is none, the newest in the folder. It may lack a cluster ID if it came from a member that had not yet
+ * confirmed the ID.
  * @param backups newest first
  */
 export function predecessorOf(backups: readonly Backup[], cluster: ClusterId | null): Backup | undefined {
@@ -68,7 +69,8 @@ export function predecessorOf(backups: readonly Backup[], cluster: ClusterId | n
 export function isOtherCluster(manifest: Manifest, cluster: ClusterId | null): boolean {
   if (cluster === null) return false;
   if (manifest.clusterId !== null && manifest.clusterId !== cluster.id) return true;
-  // A restore or a recovery started the origin's history after the backup. Restoring one point twice gives the same ID.
+  // The IDs can be equal for different histories, because restoring the same point twice gives the same ID. So also
+  // check whether a restore or a recovery started the origin's history after the backup ended.
   const { origin } = cluster;
   return origin !== null && origin.baseZxid > 0 && origin.epoch > zxidEpoch(endOf(manifest));
 }

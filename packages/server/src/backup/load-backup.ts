@@ -48,7 +48,7 @@ export async function loadBackup(backup: Backup, through: Zxid, onFile = (_: str
     }
     return { tree, replayed };
   } catch (error) {
-    // The checksums match, so this was already wrong when it was backed up.
+    // The files match their checksums, so the data was already damaged when it was backed up.
     if (error instanceof DamagedDataError) throw new DamageError(`${error.file}: ${error.problem}`, error);
     if (!(error instanceof ProtocolError)) throw error;
     throw new DamageError(`${backup.path} is invalid: ${error.message}`, error);

@@ -22,7 +22,7 @@ export interface StoredSnapshot extends StoredFile {
   readonly zxid: Zxid;
   /** The snapshot is fuzzy: it is consistent only after the log has been replayed through this zxid. */
   readonly wholeFrom: Zxid;
-  /** The earliest time that it can restore: the time of its transaction, if known. */
+  /** The earliest time that can be restored from this snapshot: the time of its last transaction, if known. */
   readonly latestMs: number;
   readonly znodes: number;
 }

@@ -14,7 +14,7 @@ export interface ResolvedRestorePoint {
   readonly backup: Backup;
   /** The last transaction to apply. The backup has it in its log, or it is the zxid of its snapshot. */
   readonly through: Zxid;
-  /** What the operator must know before relying on the result. */
+  /** Warnings to show to the operator, for example that the transaction may not have been committed. */
   readonly warnings: readonly string[];
 }
 
@@ -103,7 +103,10 @@ async function digestOf({ backup, through }: Candidate): Promise<bigint> {
   return (await loadBackup(backup, through)).tree.digest();
 }
 
-/** The newest backup of a history that holds the point. A damaged one is skipped only if another holds it. */
+/**
+ * Finds the newest backup of a history that contains the restore point. A damaged backup is skipped only if another
+ * backup contains the point.
+ */
 async function candidateIn(
   history: readonly Backup[],
   point: RestorePoint,

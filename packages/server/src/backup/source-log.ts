@@ -1,4 +1,4 @@
-/** Reads what a backup needs from its origin, and refuses an origin whose data is incomplete or suspect. */
+/** Reads the status and the log of a backup's origin, and refuses an origin whose data is incomplete or suspect. */
 import { basename, join } from "node:path";
 import { type ClusterId, makeZxid, type Zxid, zxidCounter, zxidEpoch, zxidHex } from "@vivarium/core/protocol";
 import {
@@ -50,7 +50,10 @@ export async function inspectSource(origin: Origin, nowMs: number): Promise<Sour
   };
 }
 
-/** A copy of such data would be incomplete or fail its digest check, and could displace a good backup. */
+/**
+ * Rejects an origin with an unfinished repair or an open digest alarm. A copy of its data would be incomplete or fail
+ * its digest check, and could displace a good backup.
+ */
 async function refuseSuspectData(origin: Origin): Promise<void> {
   await refuseUnfinishedRepair(origin.disk, origin);
   const alarm = await readDigestAlarm(origin.disk, origin.snapshots);
@@ -144,8 +147,8 @@ function reaches(end: Zxid, zxid: Zxid): boolean {
 }
 
 /**
- * Intact records that follow unreadable bytes cannot be backed up. This is acceptable only after a power failure: the
- * server is not running, and its watermark shows an unclean shutdown before those records.
+ * Throws if intact records follow unreadable bytes, because those records cannot be backed up. The exception is a power
+ * failure: the server is not running, and its watermark shows an unclean shutdown before those records.
  */
 async function refuseIntactTail(
   { origin, status }: Source,
@@ -179,6 +182,6 @@ async function committedZxid({ origin, status, currentEpoch }: Source, end: Zxid
   const known = Math.max(makeZxid(zxidEpoch(end), 0), status?.committed ?? 0);
   if (known >= end || status === null) return known;
   const now = (await origin.status?.())?.committed ?? 0;
-  // A later epoch may have truncated what was read.
+  // If the server is now in a later epoch, it may have truncated the records that were read.
   return zxidEpoch(now) === zxidEpoch(end) ? Math.max(known, now) : known;
 }

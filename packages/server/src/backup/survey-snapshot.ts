@@ -28,7 +28,7 @@ export interface OldNode {
 
 /**
  * Reads and verifies a complete snapshot, and collects the values that the manifest needs.
- * @param counts selects the nodes that may be listed in `oldest`
+ * @param isEligible selects the nodes that may be listed in `oldest`
  * @throws ProtocolError or a zlib error if the snapshot is damaged
  */
 export async function surveySnapshot(

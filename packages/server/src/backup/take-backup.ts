@@ -133,11 +133,12 @@ async function continueBackup(
   try {
     const suffix = await readSuffix(source, { after, from, ...(limit === undefined ? {} : { limit }) });
     const { parts, isCurrent } = suffix;
-    // Without a transaction in common, only the very next zxid shows that none was lost in between.
+    // The backup and the origin's log share no transaction, so the log is known to be complete only if it starts at the
+    // very next zxid.
     if (from === null && parts.length > 0 && parts[0]?.first !== after + 1) return "it has no log to continue from";
     if (suffix.mayHideGap) return "the leader has changed, and the log cannot be shown to be complete";
     const logs = await storeLogs(backup, parts, run);
-    // Older manifests claim the time of the run, whether or not the server was up to date.
+    // Older manifests record the time of the run in `checkedMs`, even if the server was not up to date.
     const coveredMs = manifest.committed === null ? (manifest.last?.timeMs ?? 0) : manifest.checkedMs;
     await backup.commit({
       ...manifest,
@@ -153,7 +154,8 @@ async function continueBackup(
       // Normally the gap of a SNAP sync. If the newest snapshot does not cover it, the new backup fails too.
       return error instanceof LogGapError ? error.gap.reason : `${error.file}: ${error.problem}`;
     }
-    // The backup's own last log is damaged. A new backup is better than none until the operator reacts.
+    // The backup's last log file is damaged. Start a new backup, so that writes are protected until the operator
+    // intervenes.
     if (error instanceof DamageError) return error.problem;
     throw error;
   }
@@ -202,7 +204,7 @@ async function writeFullBackup(
   };
   const backup = new Backup(location, empty);
   const { file, stored, survey } = await storeSnapshot(backup, run);
-  // The only snapshot of a new ensemble is empty.
+  // The only snapshot of a new ensemble is empty, so take the oldest nodes from the log in that case.
   const oldest = survey.oldest.length > 0 ? survey.oldest : await firstCreated(origin, file.zxid);
   const landmarks = oldest.map(landmarkOf);
   const begunMs = nowMs();

@@ -145,8 +145,9 @@ async function loadSnapshot(disk: Disk, snapshot: SnapshotFile, zxid: Zxid): Pro
 }
 
 /**
- * The last transaction at a time, by the clocks of the leaders. Infinity gives the latest state, which may be a snapshot.
- * @throws StorageError if the log begins later, or lacks the transactions that may have come just before that time
+ * Returns the last transaction at or before `wallMs`, by the leaders' clocks. Infinity gives the latest state, which
+ * may come from a snapshot.
+ * @throws StorageError if the log begins after that time, or has a gap that may cover it
  */
 export async function zxidAt(files: DataFiles, wallMs: number): Promise<Zxid> {
   const { disk, logs } = files;

@@ -44,7 +44,7 @@ export class DigestReplay implements StateBuilder<DataTree> {
   }
 
   createSink(zxid: Zxid): ReturnType<StateBuilder<DataTree>["createSink"]> {
-    // A snapshot that turned out to be unreadable must leave nothing behind.
+    // Reset the state, because the previous snapshot may have turned out to be unreadable.
     this.#mismatches = new ReplayMismatches();
     this.#snapshotDigest = zxid === 0 ? this.createEmpty().digest() : undefined;
     const loader = new SnapshotLoader(this.#treeOptions, zxid);

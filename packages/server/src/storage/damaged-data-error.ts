@@ -19,10 +19,10 @@ export const DAMAGE_ADVICE =
   "Keep these files: they may hold the only copy of some writes. In an ensemble with a healthy quorum, run `vivarium repair` on this member; otherwise restore a backup into a new directory.";
 
 /**
- * The files could be read, and their content is damaged or incomplete. Any other {@link StorageError} is a problem of
- * I/O, permissions or configuration, and says nothing about the data.
+ * The files could be read, but their content is damaged or incomplete. Any other {@link StorageError} is a problem of
+ * I/O, permissions or configuration, and does not imply damage.
  *
- * Its `name` is "StorageError"; tell the two apart with `instanceof`.
+ * Its `name` is also "StorageError", so use `instanceof` to distinguish the two.
  */
 export class DamagedDataError extends StorageError {
   readonly damage: Damage;

@@ -10,7 +10,7 @@ export interface Epochs {
   readonly currentEpoch: number;
 }
 
-/** A second record of the epochs. The epoch files have no checksum. */
+/** A redundant copy of the epochs, which reveals damage to the epoch files. Those files have no checksum. */
 export interface EpochRecord {
   /** The epochs that the files are known to have reached. */
   readonly epochs: Epochs;

@@ -31,8 +31,8 @@ export function txnMarkOf(entry: Uint8Array): TxnMark {
 }
 
 /**
- * Finds where the history skips `zxid` on its way to a later epoch. The watermark file remembers that even if the log
- * before that epoch was purged or never received.
+ * If the history skips `zxid` on its way to a later epoch, returns the last transaction before that epoch. The
+ * watermark file records it, even if the log before that epoch was purged or never received.
  *
  * @returns null if the watermark file records no such epoch start
  * @throws StorageError on an I/O error

@@ -137,7 +137,7 @@ test("after a purge, a member with a gap recovers from each snapshot that remain
 });
 
 for (const zxid of [makeZxid(1, 5), makeZxid(1, 7), makeZxid(2, 2)]) {
-  test(`appending 0x${zxidHex(zxid)} after 0x100000005 breaks an invariant, also after a restart`, async () => {
+  test(`appending 0x${zxidHex(zxid)} after 0x100000005 breaks an invariant, even after a restart`, async () => {
     const { world } = await afterFirstEpoch();
     world.disk.crash();
     const server = await start(world);

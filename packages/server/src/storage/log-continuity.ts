@@ -72,7 +72,7 @@ export class LogContinuity {
     this.watermark = watermark;
     this.hasForeignEpoch = hasForeignEpoch;
     this.#snapshots = snapshots.toSorted((a, b) => a - b);
-    // Another program may have truncated a received snapshot away.
+    // Apache or an older Vivarium may have deleted a received snapshot when it truncated the log.
     this.replacedAt = (watermark?.replacedAt ?? []).filter((zxid) => !hasForeignEpoch || snapshots.includes(zxid));
     this.#epochStarts = new Map(watermark?.epochStarts.map((start) => [start[0], start]));
   }

@@ -160,6 +160,7 @@ function mayTruncate({ watermark, hasForeignEpoch }: LogContinuity, { intact, of
   if (intact === null) return true;
   // The watermark does not cover records that another program wrote later.
   if (watermark.isClean || hasForeignEpoch) return false;
-  // A group is written only after the one before it is durable, so a later group proves that the damaged one was.
+  // A group is written only after the previous group is durable. So a later group proves that the damaged group was
+  // durable.
   return !watermark.forceSync || intact.to - offset <= MAX_GROUP_BYTES;
 }

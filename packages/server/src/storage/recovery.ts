@@ -96,8 +96,8 @@ export async function checkDataDirectory<State>(options: CheckOptions<State>): P
 }
 
 /**
- * Rebuilds the state, truncates a torn tail and makes all that remains durable.
- * @returns also the watermark that now describes the files
+ * Rebuilds the state, truncates a torn tail and makes the remaining files durable.
+ * @returns the recovered state, and the watermark that now describes the files
  * @throws DamagedDataError, StorageError
  */
 export async function recover<State>(
@@ -242,7 +242,8 @@ async function watermarkAfter<State>(
 function isAbsentFromLog(snapshot: Zxid, scan: LogScan, { epochStarts }: Watermark): boolean {
   // Apache names a snapshot after counter 0 of an epoch, which is never a transaction.
   if (snapshot === makeZxid(zxidEpoch(snapshot), 0)) return !epochStarts.some(([first]) => first === snapshot + 1);
-  // The scan does not read the files before one that starts right after the snapshot. There, the zxids show any gap.
+  // If a log file starts right after the snapshot, the scan skips the earlier files. A gap there would be evident from
+  // the zxids.
   return !scan.hasSeenStart && scan.files[0]?.zxid !== snapshot + 1;
 }
 

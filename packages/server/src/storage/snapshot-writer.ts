@@ -28,7 +28,7 @@ export interface WriteSnapshotOptions {
   onComplete(): void;
 }
 
-/** Periodic syncs keep the final sync short, and also the concurrent syncs of the log. */
+/** Periodic syncs keep the final sync short, and limit the delay to concurrent syncs of the log. */
 const SYNC_EVERY_BYTES = 16 * 1024 * 1024;
 
 /**

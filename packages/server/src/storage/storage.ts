@@ -69,7 +69,7 @@ export class Storage {
   readonly #schedule: SnapshotSchedule;
   readonly #watermark: WatermarkKeeper;
   #log: TxnLogWriter;
-  /** The zxid that the next transaction must follow; -1 while no recovery has established it. */
+  /** The zxid that the next transaction must follow; -1 until recovery has run. */
   #last: Zxid = -1;
   /** The last durable zxid, ignoring what the current log writer has flushed. */
   #durableBase: Zxid = 0;
@@ -132,7 +132,10 @@ export class Storage {
     });
   }
 
-  /** Rebuilds the state from the files; before the first append, and again after `truncate`. @throws DamagedDataError, StorageError */
+  /**
+   * Rebuilds the state from the files. Call it before the first append, and again after `truncate`.
+   * @throws DamagedDataError, StorageError
+   */
   async recover<State>(state: StateBuilder<State>): Promise<Recovered<State>> {
     const { disk, onWarning } = this.#options;
     const { directories } = this;

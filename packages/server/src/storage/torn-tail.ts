@@ -21,9 +21,10 @@ const CHECKSUM_BYTES = 8;
 const CHECKSUM_AT = 4;
 
 /**
+ * Guesses whether an invalid record is a torn write.
  * @param bytes from the start of the invalid record to the end of the file
  * @param fileOffset the offset of `bytes` in the file
- * @returns true if the record may be truncated, false if it is corrupt
+ * @returns true if the record looks torn and can be removed, false if it is corrupt
  */
 export function looksTorn(bytes: Uint8Array, fileOffset: number): boolean {
   if (bytes.length < RECORD_HEADER_BYTES) return true;

@@ -16,7 +16,7 @@ export interface TruncateOptions {
    * throwing.
    */
   mayEmpty?: boolean;
-  /** Awaited before any file is changed. `kept` is the last zxid that will remain, -1 if nothing will. */
+  /** Awaited before any file is changed. `lastKeptZxid` is the last zxid that will remain, -1 if nothing will. */
   beforeChange(kept: Zxid): Promise<void>;
 }
 

@@ -36,17 +36,23 @@ export interface ReadTxnLogOptions {
   through?: Zxid;
   /** The location of a record at or before `after`. Earlier bytes of that file are skipped. */
   from?: { readonly file: string; readonly offset: number };
-  /** Pass it for the log of a server. Without it only the zxids are compared, which misses a gap before an epoch. */
+  /**
+   * Always pass this when reading a server's log. Without it, only the zxids are compared, which misses a gap before
+   * the start of an epoch.
+   */
   continuity?: LogContinuity;
-  /** Called before `next` is visited, if it starts an epoch and nothing shows whether it follows `last`. */
+  /**
+   * Called before `next` is visited, if it starts an epoch and there is no evidence that it directly follows `last`.
+   */
   onUnproven?(boundary: EpochBoundary): void;
   /** Returns false to stop reading. */
   visit(entry: Reader, zxid: Zxid, path: string, offset: number): boolean;
 }
 
 /**
- * @returns the zxid of the last record visited, `after` (or -1) if there was none.
- * @throws LogGapError at a gap, also one between the end of the log and a snapshot up to `through`
+ * Visits the transactions of the log in order.
+ * @returns the zxid of the last record visited; `after` (or -1) if there was none
+ * @throws LogGapError at a gap, including a gap between the end of the log and a snapshot at or before `through`
  * @throws DamagedDataError if a record is corrupt, or the log ends before the watermark
  * @throws StorageError on an I/O error
  */

@@ -128,7 +128,7 @@ export class TxnLogWriter {
     return this.#hasFailed;
   }
 
-  /** Makes everything up to `lastFlushed` durable, also without forceSync. @returns false if that failed */
+  /** Makes everything up to `lastFlushed` durable, even without forceSync. @returns false if that failed */
   async sync(): Promise<boolean> {
     const path = this.#unsyncedPath;
     const zxid = this.#lastFlushed;
@@ -303,7 +303,8 @@ export class TxnLogWriter {
   async #openFile(zxid: Zxid): Promise<DiskFile> {
     this.#retireFile();
     const { disk, directory, forceSync } = this.#options;
-    // Otherwise a power failure could leave a gap before the new file, and recovery would refuse to start.
+    // Sync the previous file first. Otherwise a power failure could leave a gap before the new file, and recovery would
+    // refuse to start.
     if (this.#unsyncedPath !== null) await makeDurable(disk, this.#unsyncedPath);
     const file = await disk.open(logPath(directory, zxid), "create");
     if (!forceSync) this.#unsyncedPath = file.path;

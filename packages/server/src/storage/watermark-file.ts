@@ -34,16 +34,19 @@ export interface Watermark {
   /** The `forceSync` setting of the server: whether it synced each group before writing the next. */
   readonly forceSync: boolean;
   /**
-   * The latest timestamp of any transaction up to `zxid`. A later timestamp at a lower zxid was written by another
-   * program.
+   * The latest timestamp of any transaction up to `zxid`. A transaction with a lower zxid but a later timestamp must
+   * have been written by another program, such as Apache ZooKeeper.
    */
   readonly latestTimeMs: number;
-  /** The values of the epoch files. Higher values mean that another program has taken part in an ensemble since. */
+  /**
+   * The values of the epoch files. If the files hold higher values, another program has since joined an ensemble with
+   * this directory.
+   */
   readonly acceptedEpoch: number;
   readonly currentEpoch: number;
   /**
-   * The values that this server was about to write to the epoch files. Values up to these do not indicate another
-   * program.
+   * The values that this server was about to write to the epoch files. Epochs up to these values were not written by
+   * another program.
    */
   readonly intendedEpochs?: { readonly acceptedEpoch?: number; readonly currentEpoch?: number };
   /** Oldest first. */
@@ -82,8 +85,8 @@ export async function readWatermark(disk: Disk, directories: VersionDirectories)
       continue;
     }
     const { format, split, ...content } = JSON.parse(line) as Watermark & { format: number; split?: boolean };
-    // The copy with the snapshots is ahead if dataLogDir was replaced by an older one. `log repair` lowers only the file
-    // with the logs, and leaves out `split`.
+    // Prefer the copy in dataDir if it is ahead, which happens if dataLogDir was replaced by an older version. The
+    // exception is `log repair`: it lowers only the file in dataLogDir, and marks that by omitting `split`.
     const isPreferred = watermark === null || (isSplit && content.zxid > watermark.zxid);
     if (format === FORMAT && isPreferred) watermark = content;
     isSplit ||= split === true;

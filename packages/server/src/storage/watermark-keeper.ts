@@ -78,8 +78,9 @@ export class WatermarkKeeper {
   }
 
   /**
-   * Resolves once the epoch file may be written, with a watermark that accepts both its old and its new value. Otherwise a
-   * higher epoch would look like the work of another program, and the lower epoch of a repair like damage.
+   * Call before writing an epoch file. Stores a watermark that accepts both the old and the new epoch. Otherwise, after
+   * a crash, a higher epoch would look as if another program had written it, and an epoch lowered by a repair would
+   * look like damage.
    * @throws StorageError
    */
   async epochIntended(name: keyof Epochs, epoch: number): Promise<void> {

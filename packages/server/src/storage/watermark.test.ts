@@ -227,7 +227,7 @@ test("a directory that lost everything but the watermark starts empty only with 
   assert.equal((await start(world)).recovered.lastProcessedZxid, 0);
 });
 
-test("damage below the watermark is refused if a snapshot covers it, but not the transactions after it", async () => {
+test("damage below the watermark is refused if a snapshot covers the damaged records but not the later transactions", async () => {
   for (const change of [zeroSector, flipBit(1100)]) {
     const { world, server } = await written();
     await world.settle(server.storage.takeSnapshot(server.state.source()));

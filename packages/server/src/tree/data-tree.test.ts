@@ -536,7 +536,7 @@ test("a snapshot of a tree that is ahead of its replay records the zxid at which
   const body: TxnBody = { type: OpCode.create, path: "/a", data: null, acl: [], ephemeral: false, parentCVersion: 1 };
   const later = new DataTree(options);
   later.apply({ header, body, digest: null });
-  // The log was lost from zxid 2 on; the snapshot, named 1, has all up to 3.
+  // The snapshot is named after zxid 1 but contains everything up to zxid 3. The log from zxid 2 on was lost.
   const ahead = load(later, { zxid: 3, treeDigest: later.digest() }, 1);
   const walk = ahead.snapshotSource();
   assert.deepEqual(walk.digest(), { zxid: 3, treeDigest: later.digest() });

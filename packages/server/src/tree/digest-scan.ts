@@ -1,4 +1,4 @@
-/** Recomputing the digest from the nodes, for a comparison between members. */
+/** Recomputes the tree digest from the nodes, so that members can compare their trees. */
 import type { NodeId } from "./node-memory.ts";
 import type { NodeParts } from "./node-parts.ts";
 import { NONE, ROOT } from "./node-store.ts";
@@ -63,7 +63,7 @@ export class DigestScan {
     if (this.#markDone(id)) this.#sum.add(this.#parts.digests.recompute(id));
   }
 
-  /** Called by the tree before a node's ACL, and with it its `aversion`, changes. */
+  /** Called by the tree before a node's ACL and `aversion` change. */
   changingAcl(id: NodeId): void {
     this.changing(id);
   }

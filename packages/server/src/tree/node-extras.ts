@@ -12,7 +12,10 @@ const INITIAL_FIELDS = [
   [at.PZXID, at.CZXID],
 ] as const;
 
-/** A node with more data than this always has an extra to cache its checksum, which one multi can need 50,000 times. */
+/**
+ * A node with more data than this always has an extra record that caches its checksum, because a single multi can need
+ * that checksum 50,000 times.
+ */
 export const LARGE_DATA_BYTES = 4096;
 
 /**

@@ -73,7 +73,7 @@ export class NodeStore {
     return this.#digests.ofTree;
   }
 
-  // A node's place in the tree
+  // Path, parent and children
 
   /** The node's path; the root's is "/". */
   path(id: NodeId): string {

@@ -165,7 +165,7 @@ export class PathIndex {
     }
     for (let i = (hole + 2) & mask; slots[i + 1] !== 0; i = (i + 2) & mask) {
       const home = ((slots[i] as number) << 1) & mask;
-      // An entry may fill the hole unless its home slot is after the hole.
+      // An entry may fill the hole unless its ideal slot (the one that its hash selects) is after the hole.
       if (((i - home) & mask) < ((i - hole) & mask)) continue;
       slots[hole] = slots[i] as number;
       slots[hole + 1] = slots[i + 1] as number;

@@ -8,8 +8,8 @@ interface Change {
 }
 
 /**
- * Changes of the roles that are proposed and not yet applied. A write must be authorized by the roles that precede it in
- * the log. With the tree's roles, it could commit after the revocation of the permission that it needs.
+ * Role changes that are proposed but not yet applied. A write must be authorized by the roles that precede it in the
+ * log. If it were checked against the tree's current roles, it could commit after its permission had been revoked.
  */
 export class PendingRoles {
   /** Oldest first. */

@@ -64,7 +64,7 @@ test("unused memory is released, and live values stay in place", () => {
   for (const [pointer, length] of kept) assert.throws(() => slab.free(pointer, length), /freed once/);
 });
 
-test("no more than an eighth and seven bytes of a slot are wasted", () => {
+test("a slot wastes at most an eighth of the value's size plus seven bytes", () => {
   for (const length of [1, 9, 64, 65, 100, 129, 1000, 2049, MAX_SLOT_BYTES]) {
     const slab = new Slab();
     const empty = slab.bytes;

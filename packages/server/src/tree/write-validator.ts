@@ -338,7 +338,7 @@ export class WriteValidator {
 
 /**
  * Builds the hints that save work when the change is applied.
- * @param known the record of the node to start from, in the current tree
+ * @param hintedRecord the record of the node that the hints point to: the changed node, or the parent of a created node
  * @param node the pending state of the changed node
  */
 function hintsOf(known: ChangeRecord, node: ChangeRecord, parentDigest: number): Hints {

@@ -126,8 +126,9 @@ export class Znodes {
     // Hints mean that this server prepared the transaction and verified that the node does not exist.
     const existing = hints === undefined ? nodes.find(this.#path, 0, pathEnd) : NONE;
     if (existing !== NONE) {
-      // Restore creation order: the node may stand in for a later one of the same name, or replay may have moved
-      // siblings after it. Skip this during a walk, which would visit the node twice.
+      // Move the node to the end to restore creation order. The snapshot may hold a later node of the same name, or
+      // replay may have moved its siblings behind it. Skip this during a walk, which would otherwise visit the node
+      // twice.
       if (this.walks.size === 0) this.#changes.moveToEnd(existing);
       this.#replaceAcl(existing, aclId, nodes.aversion(existing));
       this.#childCreated(parent, body.parentCVersion, zxid);

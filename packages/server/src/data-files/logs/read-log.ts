@@ -64,7 +64,7 @@ export function recordOf(entry: Reader, zxid: Zxid, offset: number): LogRecord {
   }
 }
 
-/** Whether data after this end was lost, as opposed to never written. */
+/** Whether the file ends in damage, as opposed to an interrupted write. Data after the damage is lost. */
 export const isDamaged = ({ kind }: LogFileEnd): boolean => kind === "corrupt" || kind === "not a log";
 
 /** Describes how a file ends, without a full stop. */

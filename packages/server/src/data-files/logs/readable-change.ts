@@ -14,7 +14,7 @@ export interface HistoryReader {
  * Authorizes one history entry by the ACL that the node had at the time. The entry holds data, so it needs READ. As in
  * `getACL`, password hashes also need ADMIN.
  *
- * @returns what the reader may see; undefined for nothing, which includes every entry whose ACL is unknown
+ * @returns the part of the entry that the reader may see; undefined if access is denied or the ACL is unknown
  */
 export function readableChange(change: NodeChange, reader: HistoryReader): NodeChange | undefined {
   if (reader.isUnlimited) return change;

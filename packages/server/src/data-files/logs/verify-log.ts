@@ -133,7 +133,7 @@ class DirectoryVerifier {
       if (isDamaged(end)) problems.push(endText(end));
       else problems.push(`${tailText(tail)}; the next log file shows that this was not the end of the log`);
       if (end.kind === "corrupt") problems.push(intactText(tail.intact));
-      // The damage is reported, so it must not show again as a gap before the next file.
+      // Skip past the damage that was just reported, so that it is not reported again as a gap before the next file.
       this.#walk.last = tail.intact?.last ?? this.#walk.last;
     } else {
       if (position !== -1) await this.#checkWhatFollows(position, following, report);
