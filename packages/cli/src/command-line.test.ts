@@ -79,7 +79,7 @@ test("the help of every command has an example and exit codes", () => {
   }
 });
 
-test("values that the definitions repeat to avoid imports match their sources", () => {
+test("constants that are duplicated in definitions/ to avoid imports match the originals", () => {
   assert.deepEqual(
     identityOptions().map((option) => option.name()),
     Object.keys(identityFlags).map((name) => flagName(name)),

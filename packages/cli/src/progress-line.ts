@@ -52,7 +52,10 @@ export class ProgressLine {
     this.#output.printError(`${text}\n`);
   }
 
-  /** Erases the line before other output. If that output leaves its line open, counters pause until the next call. */
+  /**
+   * Erases the progress line before other output. Set `isLineOpen` if that output does not end with a newline; counters
+   * then pause until the next call.
+   */
   clear({ isLineOpen = false } = {}): void {
     if (this.#isDrawn) this.#output.printError(WIPE_LINE);
     this.#isDrawn = false;

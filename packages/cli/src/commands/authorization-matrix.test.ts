@@ -38,7 +38,7 @@ type Caller = (typeof CALLERS)[number];
 
 interface Mode {
   readonly settings: Readonly<Record<string, string | boolean>>;
-  /** The callers that meet the authentication requirement on the client port. Undefined: there is none. */
+  /** The callers that meet the client port's authentication requirement. Undefined if authentication is optional. */
   readonly admits?: readonly Caller[];
 }
 
@@ -68,9 +68,9 @@ const client: Rule = ({ caller, mode }) => mode.admits?.includes(caller) ?? true
 const reader: Rule = (it) => client(it) && ["reader", "owner", "root"].includes(it.caller);
 const owner: Rule = (it) => client(it) && ["owner", "root"].includes(it.caller);
 const authenticated: Rule = (it) => client(it) || it.caller === "root";
-/** For Vivarium's own commands: world:anyone does not count. */
+/** Vivarium-specific commands require the superuser, or a user named in the ACL of /. world:anyone is not enough. */
 const namedAdministrator: Rule = (it) => it.caller === "root" || (owner(it) && !it.isRootOpen);
-/** For Apache's commands, where an open root admits every caller that sends an Authorization header. */
+/** Commands inherited from Apache also allow any caller with an Authorization header if / has the open ACL. */
 const administrator: Rule = (it) =>
   namedAdministrator(it) || (it.isRootOpen && client(it) && it.caller !== "anonymous");
 const unless =
@@ -79,13 +79,13 @@ const unless =
     it.mode.settings[setting] !== false && rule(it);
 const exporting = (rule: Rule) => unless("admin.snapshot.enabled", rule);
 
-/** The nodes of one case. */
+/** The nodes of one test case. */
 interface Fixture {
-  /** An open node. */
+  /** A node with the open ACL. */
   readonly parent: string;
   /** Its protected child, which holds DATA. */
   readonly node: string;
-  /** The session that watches, and owns, the ephemeral child CHILD of `node`. */
+  /** The ID of the session that owns and watches CHILD, an ephemeral child of `node`. */
   readonly victim: string;
 }
 
@@ -102,7 +102,7 @@ interface Expectation {
   readonly status?: number;
   /** The statuses for a refused caller, in addition to 401, 403 and, for a disabled command, 503. */
   readonly refusedStatus?: readonly number[];
-  /** What an allowed request shows. A refused request shows none of it. */
+  /** Strings that the response must contain if the request is allowed, and must not contain if it is refused. */
   readonly reveals?: readonly string[];
   /** Narrows `reveals` to some of the allowed callers. */
   readonly revealsTo?: Rule;
@@ -140,7 +140,7 @@ const ADMIN_COMMANDS: Record<string, Expectation> = {
   set_trace_mask: { rule: authenticated, url: () => "?traceMask=306" },
 
   snapshot: { rule: exporting(administrator), reveals: [DATA, CHILD, HASH] },
-  // After it has authorized the caller, a member of an ensemble declines to be restored.
+  // An ensemble member rejects a restore with status 500, after it has authorized the caller.
   restore: { rule: unless("admin.restore.enabled", administrator), body: () => "snapshot", status: 500 },
   shed_connections: { rule: administrator, body: () => ({ percentage: 0 }) },
 
@@ -196,7 +196,7 @@ const GATEWAY_ROUTES: Record<string, Expectation> = {
     refusedStatus: [200],
   },
   "GET /v1/history/*": {
-    // A caller that the ACL refuses may also get a history without entries.
+    // A caller that the ACL denies may get an empty history instead of an error.
     rule: exporting(reader),
     url: at("/v1/history"),
     reveals: [DATA, HASH],
@@ -404,7 +404,7 @@ interface Entry {
 }
 
 function headersOf({ port }: Entry, caller: Caller): Record<string, string> {
-  // The forged address must not count (CVE-2024-51504).
+  // The server must ignore the forged address (CVE-2024-51504).
   if (caller === "anonymous") return { "x-forwarded-for": TRUSTED_ADDRESS };
   if (caller === "ip") return { authorization: "ip", "x-forwarded-for": TRUSTED_ADDRESS };
   const credentials = `${caller}:secret`;
@@ -484,7 +484,10 @@ const ENTRIES: Entry[] = [
   }),
 ];
 
-/** The default mode runs everything. The other situations run the entries whose expectation they can change. */
+/**
+ * The default mode tests every endpoint. Other modes and root ACLs test only the endpoints whose expected result may
+ * differ from the default.
+ */
 function isRelevant({ rule }: Expectation, mode: Mode, isRootOpen: boolean): boolean {
   const differs = (one: Omit<Situation, "caller">, other: Omit<Situation, "caller">) =>
     CALLERS.some((caller) => rule({ ...one, caller }) !== rule({ ...other, caller }));
@@ -505,7 +508,7 @@ for (const [modeName, mode] of Object.entries(MODES)) {
         for (const isRootOpen of [false, true]) {
           await root.setACL("/", isRootOpen ? OPEN_ACL_UNSAFE : PROTECTED_ACL);
           for (const entry of ENTRIES.filter(({ expectation }) => isRelevant(expectation, mode, isRootOpen))) {
-            // The gateway has no `Authorization: ip`.
+            // The gateway does not support `Authorization: ip`.
             for (const caller of CALLERS.filter((one) => one !== "ip" || entry.port === "admin")) {
               const title = `${role}, ${isRootOpen ? "open" : "protected"} root, ${entry.method} ${entry.path} as ${caller}`;
               const found = await deviationsOf(entry, { caller, mode, isRootOpen }, member, target);

@@ -93,7 +93,7 @@ test("Ctrl-C stops the run, deletes its nodes and prints the results so far", as
     terminal.printError = (text) => {
       printError.call(terminal, text);
       if (!text.startsWith("ephemerals:")) return;
-      // Through npx, one Ctrl-C arrives twice. Only a much later signal counts as a second one.
+      // Under npx, one Ctrl-C delivers two signals. Only a much later signal counts as a second Ctrl-C.
       for (const now of [0, 10, 2000]) {
         terminal.now = now;
         terminal.signal("SIGINT");

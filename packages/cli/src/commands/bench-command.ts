@@ -26,7 +26,7 @@ interface Plan {
 
 /**
  * `vivarium bench`: runs the workloads of `npm run bench` against any ZooKeeper ensemble. All nodes are created under
- * one temporary root, which is deleted at the end, also after an error or Ctrl-C.
+ * one temporary root, which is deleted at the end, even after an error or Ctrl-C.
  */
 export async function benchCommand({ line, terminal }: Invocation): Promise<ExitCode> {
   const { hosts, root, settings, asJson, ...plan } = readPlan(line);

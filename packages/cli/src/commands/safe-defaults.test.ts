@@ -110,7 +110,7 @@ for (const [generates, isPredictable] of [
   });
 }
 
-test("control characters from a client reach no four-letter word, audit log or log tool", async (t) => {
+test("control characters from a client are escaped in four-letter words, the audit log and the log tools", async (t) => {
   const directory = await directoryFor(t);
   const audit = join(directory, "audit.log");
   const { server, at } = await serve(directory, { "audit.enable": "true", "audit.file": audit });
@@ -165,7 +165,7 @@ test("escaping does not change the paths and data in a YAML export", async (t) =
   }
 });
 
-test("credentials in URLs and control characters reach no log line or error message", async () => {
+test("log lines and error messages contain no URL credentials or raw control characters", async () => {
   const url = "http://user:planted@127.0.0.1:1/?key=planted";
   const texts = [await vivarium("top", url), await vivarium("doctor", url), await vivarium("log", HOSTILE.slice(0, 6))];
   for (const format of [textFormat(), jsonFormat]) {

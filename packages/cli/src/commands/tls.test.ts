@@ -57,7 +57,7 @@ test("a certificate is an ACL identity, and the superuser's certificate bypasses
   await assert.rejects(bob.create("/x", "", { acl: [acl("x509", "not-a-dn", "r")] }), { name: "InvalidAclError" });
 });
 
-test("a client certificate authenticates a four-letter word only where its scheme is the required one", async (t) => {
+test("a client certificate authenticates a four-letter word only if x509 is the required scheme", async (t) => {
   const anonymous = { caFile: file("ca.pem"), serverName: "localhost" };
   const bob = { ...anonymous, certFile: file("bob.pem"), keyFile: file("bob.pem") };
   const cases = [

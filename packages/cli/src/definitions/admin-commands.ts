@@ -151,7 +151,10 @@ It rolls back to the old server if the new one does not catch up in time or its 
     .option("--check", "Only run the checks")
     .option("--yes", "Proceed despite warnings")
     .addOptions(
-      repeatableOption("--set <name=value>", "Setting that Apache ZooKeeper gets from its start command"),
+      repeatableOption(
+        "--set <name=value>",
+        "Setting that is not in zoo.cfg, such as a -D option in Apache ZooKeeper's start script",
+      ),
       integerOption("--within <seconds>", "Time allowed for the new server to catch up", 1, 1_000_000).default(600),
       timeoutOption(5000),
       ...identityOptions(),
@@ -240,9 +243,9 @@ function defineBenchCommand(root: LazyCommand, workloads: readonly Workload[]): 
     .command("bench")
     .summary("Measure throughput and latency")
     .description(
-      `Generate load on a Vivarium or Apache ZooKeeper ensemble, and measure throughput and latency.
+      `Generate load on a Vivarium or Apache ZooKeeper ensemble, and measure throughput and latency. All test data is created under one temporary znode, which is deleted at the end, even after Ctrl-C.
 
-All test data is created under one temporary znode, which is deleted at the end, also after Ctrl-C. For many sessions, raise the server's maxClientCnxns (60 per address by default). The load generator uses a lot of CPU, so do not run it next to latency-sensitive services.`,
+For many sessions, raise the server's maxClientCnxns (60 per address by default). The load generator uses a lot of CPU, so do not run it next to latency-sensitive services.`,
     )
     .argument("[hosts]", "Same as --server")
     .addOptions(
@@ -253,11 +256,13 @@ All test data is created under one temporary znode, which is deleted at the end,
       integerOption("--connections <n>", "Number of connections that send requests", 1, 10_000).default(50),
       integerOption("--window <n>", "Requests in flight per connection", 1, 10_000).default(20),
       integerOption("--size <bytes>", "Size of each znode's data", 0, MAX_VALUE_BYTES).default(1024),
-      // The default leaves some of maxClientCnxns for the control sessions.
+      // The default is below maxClientCnxns (60), to leave connections for the control sessions.
       integerOption("--sessions <n>", "Sessions for the watches, sessions, storm and expiry workloads", 1, 1e6).default(
         50,
       ),
-      integerOption("--children <n>", "Size of the largest child list", 10, 1e6).default(10_000),
+      integerOption("--children <n>", "Largest number of child znodes in the children workload", 10, 1e6).default(
+        10_000,
+      ),
       jsonOption(),
     )
     .addHelpText(
@@ -283,7 +288,7 @@ function defineRecoveryCommands(root: LazyCommand): void {
     )
     .argument("<zoo.cfg>", "Configuration file of the stopped member")
     .option("--yes", yes)
-    .option("--undo", "Cancel an unfinished repair and move the member's files back from quarantine")
+    .option("--undo", "Cancel an unfinished repair and restore the member's old files from the quarantine directory")
     .epilog({ examples: ["vivarium repair zoo.cfg --yes"], exitCodes, page: "repair" })
     .handler(async () => (await import("../commands/members/repair-command.ts")).repairCommand);
   root

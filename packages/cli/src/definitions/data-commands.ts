@@ -293,7 +293,7 @@ function defineSnapshotCommand(root: LazyCommand): void {
     .addOptions(pathOption(), jsonLinesOption());
   define(
     "export",
-    "Export znodes for the shell's import, plan and apply",
+    "Export znodes as JSON or YAML for the import, plan and apply commands of vivarium shell",
     "data --path /app > app.json",
     async () => (await handlers()).exportSnapshot,
   )

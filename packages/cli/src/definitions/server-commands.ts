@@ -112,7 +112,12 @@ function defineEnsembleCommand(root: LazyCommand): void {
     .addOptions(
       integerOption("--servers <n>", "Number of voting servers, 1 to 9", 1, 9).default(3),
       integerOption("--observers <n>", "Number of observers", 0, 9).default(0),
-      integerOption("--port <port>", "Client port of the first server; the others count up", 1, 60_000).default(2181),
+      integerOption(
+        "--port <port>",
+        "Client port of the first server; the others use the following ports",
+        1,
+        60_000,
+      ).default(2181),
       dataDir(),
       repeatableOption("--set <name=value>", "Override a zoo.cfg setting on all servers"),
     )
@@ -156,7 +161,10 @@ function defineGatewayCommand(root: LazyCommand): void {
         "Name of this ensemble in the console, or name and gateway URL of another ensemble",
       ),
       repeatableOption("--allow-origin <url>", "Allow cross-origin (CORS) requests from this origin"),
-      new Option("--admin <url>", "Admin server used to close sessions, such as http://zk1:8080/commands"),
+      new Option(
+        "--admin <url>",
+        "Admin server URL, which the console needs to close client sessions, such as http://zk1:8080/commands",
+      ),
       repeatableOption("--set <name=value>", "Set gateway.*, ssl.* (for HTTPS), jute.maxbuffer or memoryLimit"),
       ...identityOptions(),
     )

@@ -35,14 +35,19 @@ export const identityOptions = () =>
 /** For `recover` and `restore`, which both start a new transaction history. */
 export const newHistoryOptions = () => [
   new Option("--keep-sessions", "Keep the old sessions and their ephemeral nodes instead of expiring them"),
-  integerOption("--epoch-increment <n>", "Amount to add to the epoch", 1, MAX_EPOCH).default(1000),
+  integerOption(
+    "--epoch-increment <n>",
+    "Amount to raise the leader epoch by, so that new zxids exceed all that the old ensemble used",
+    1,
+    MAX_EPOCH,
+  ).default(1000),
 ];
 
 /** For commands that run the shell's `apply`. */
 export const sequenceOption = () =>
   integerOption(
     "--max-sequence-steps <n>",
-    "On Apache ZooKeeper, the maximum number of temporary nodes to create to advance one sequence counter",
+    "Limit on the temporary znodes created to restore a parent's counter for sequential znodes; applies only to Apache ZooKeeper, which cannot set the counter directly",
     0,
     2 ** 31,
   );

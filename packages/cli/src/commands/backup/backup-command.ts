@@ -188,7 +188,7 @@ async function list(folder: BackupFolder, terminal: Terminal, progress: Progress
 }
 
 async function purge(folder: BackupFolder, retention: Retention, progress: ProgressLine): Promise<ExitCode> {
-  // Fails for a folder that does not exist, which locking would create.
+  // Check first that the folder exists, because locking would create it.
   await folder.backups(({ message }) => progress.note(message));
   const lock = await folder.lock("vivarium backup purge");
   try {

@@ -11,7 +11,7 @@ import { loadServerConfig } from "../environment/load-server-config.ts";
 import { serverOf } from "./server-status.ts";
 
 /**
- * @param named the option or setting that gave the file, for error messages
+ * @param optionName the option or setting that specified the file, for error messages
  * @throws UsageError, BackupError
  */
 export async function readKey(file: string | undefined, named = "--key-file"): Promise<BackupKey | null> {

@@ -63,7 +63,7 @@ test("a restored subtree continues its sequence numbers, and log undo exports th
   assert.deepEqual(JSON.parse(undone.out)["/"], { data: null, sequence: 10 });
 });
 
-test("a backup covers the present only while its server runs", async (t) => {
+test("a backup counts as up to date only if its server is running", async (t) => {
   const { stop, dataDir, folder } = await start(t);
   const unconfirmed = /covers only the time up to its last transaction/;
   assert.doesNotMatch((await run(backupCommand, dataDir, "--to", folder)).err, unconfirmed);

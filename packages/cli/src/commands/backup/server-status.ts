@@ -29,7 +29,7 @@ export async function serverOf(
       : !config.isDistributed;
   const status = async () => {
     const answered = config === undefined ? null : await queryMembers(config);
-    // A standalone server logs every write before it acknowledges it, so it is enough that it runs.
+    // A standalone server logs every write before acknowledging it, so its files are up to date whenever it is running.
     return answered ?? (isStandalone && (await isRunning()) ? { committed: 0, latest: 0 } : null);
   };
   return { isStandalone, status };

@@ -17,7 +17,7 @@ import type { ProgressLine } from "../../progress-line.ts";
 import type { Terminal } from "../../terminal.ts";
 
 /**
- * @param maxAgeMs the latest backup must have every write that is older than this
+ * @param maxAgeMs the maximum age of the latest backup
  * @throws BackupError if the folder cannot be read or holds no backup
  */
 export async function verifyBackups(

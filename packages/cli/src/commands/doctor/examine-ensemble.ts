@@ -98,9 +98,9 @@ function unreachable(views: readonly ServerView[]): Diagnosis {
 }
 
 /**
- * Servers in `hosts` that the membership does not list, such as the other side of a fork, or an old member after
- * `recover`. One server can have several addresses, so a serving one is an outsider only if its server ID or its cluster
- * ID shows that.
+ * Queries the servers in `hosts` that the membership does not list, such as the other side of a split brain, or an old
+ * member after `recover`. A server can have several addresses, so a serving server counts as a non-member only if its
+ * server ID or cluster ID proves it.
  */
 async function queryNonMembers(
   members: readonly ServerInfo[],

@@ -59,7 +59,7 @@ export async function examineFiles(files: ExaminedFiles): Promise<Diagnosis> {
   return needsRecheck && (await newestLogVersion(files)) !== before ? examineOnce(files) : diagnosis;
 }
 
-/** A text that changes whenever the server writes to its log. Errors are left to the examination to report. */
+/** Returns a string that changes whenever the server writes to its log. Ignores errors, which the checks report. */
 async function newestLogVersion({ logs }: ExaminedFiles): Promise<string> {
   const path = (await listLogs(disk, logs).catch(() => [])).at(-1)?.path;
   const stat = path === undefined ? null : await disk.stat(path).catch(() => null);
@@ -81,7 +81,7 @@ async function examineOnce(files: ExaminedFiles): Promise<Diagnosis> {
     recovered,
     await attempt(() => diskSpace(files)),
   ]);
-  // The check of single files and the recovery may both report the same log.
+  // The per-file check and the recovery check may both report the same log.
   const { findings } = diagnosis;
   const isRepeated = ({ kind, where }: Finding, index: number) =>
     kind === "damaged-log" && findings.slice(0, index).some((other) => other.kind === kind && other.where === where);
@@ -131,7 +131,10 @@ async function findObstacle(files: ExaminedFiles): Promise<Diagnosis> {
   return couldNotCheck(`There is no data in ${snapshots} yet.`);
 }
 
-/** The stored reasons not to trust data that loads without an error: a digest alarm, or a refusal by the cluster. */
+/**
+ * Reports stored markers that make the data untrustworthy even if it loads: a digest alarm, or a rejection by the
+ * cluster.
+ */
 export async function storedIntegrityFindings(snapshots: string, lastZxid: Zxid): Promise<readonly Finding[]> {
   return diagnosisOf([await digestAlarm({ snapshots }), await refusal({ snapshots }, lastZxid)]).findings;
 }
@@ -242,7 +245,7 @@ async function recovery(files: ExaminedFiles): Promise<Diagnosis> {
   return diagnosisOf(parts);
 }
 
-/** A stored refusal applies only as long as the data is unchanged. */
+/** Reports a stored rejection by the cluster. It applies only while the data is unchanged. */
 async function refusal({ snapshots }: Pick<ExaminedFiles, "snapshots">, lastZxid: Zxid): Promise<Diagnosis> {
   const stored = await readRefusal(disk, snapshots);
   if (stored?.lastZxid !== lastZxid || stored.currentEpoch !== (await readEpochs(disk, snapshots)).currentEpoch) {

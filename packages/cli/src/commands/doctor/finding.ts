@@ -21,7 +21,10 @@ export interface Diagnosis {
   readonly findings: readonly Finding[];
   /** Optional checks that were skipped, and how to enable them, as sentences. They do not affect the outcome. */
   readonly notes: readonly string[];
-  /** Why the data could not be checked, as sentences; absent if it could. With any, the outcome is never "healthy". */
+  /**
+   * Why the data could not be checked, as sentences. Absent if all checks ran. If present, the outcome is never
+   * "healthy".
+   */
   readonly unchecked?: readonly string[];
   /**
    * Security weaknesses that are kept for compatibility; absent if there are none. They are shown as warnings, and do not
@@ -49,7 +52,7 @@ function distinct(findings: readonly Finding[]): Finding[] {
   return [...new Map(findings.map((one) => [`${one.kind} ${one.where} ${one.cause}`, one])).values()];
 }
 
-/** A diagnosis that only says why something could not be checked. */
+/** Returns a diagnosis that contains only the reasons why checks could not run. */
 export const couldNotCheck = (...unchecked: string[]): Diagnosis => ({ findings: [], notes: [], unchecked });
 
 /** The advice for a member whose data is wrong. It deletes nothing. */

@@ -52,7 +52,7 @@ function digestAlarm({ name, metrics }: ServerInfo): Finding[] {
   ];
 }
 
-/** Several servers that lead at the same time have separate histories. */
+/** Reports a split brain if several servers lead at the same time. */
 export function severalLeaders(members: readonly MemberState[]): Finding[] {
   const leaders = members.filter(({ leads }) => leads).map(({ server }) => server);
   if (leaders.length < 2) return [];
@@ -68,7 +68,7 @@ export function severalLeaders(members: readonly MemberState[]): Finding[] {
   ];
 }
 
-/** Servers with different cluster IDs have separate histories. */
+/** Reports a split brain if the servers have different cluster IDs. */
 export function differentClusters(servers: readonly ServerInfo[]): Finding[] {
   const known = servers.filter(({ clusterId }) => clusterId !== undefined);
   if (new Set(known.map(({ clusterId }) => clusterId)).size < 2) return [];

@@ -1,4 +1,5 @@
-// The three outcomes of `doctor`, `snapshot verify` and the digests of `log verify`, on the same data directories.
+// Tests that `doctor`, `snapshot verify` and `log verify` report healthy, damaged or "could not check" correctly for
+// the same data directories.
 
 import assert from "node:assert/strict";
 import { cp, mkdir, mkdtemp, readdir, readFile, rm, symlink, truncate, writeFile } from "node:fs/promises";

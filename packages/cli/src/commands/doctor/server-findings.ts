@@ -20,7 +20,7 @@ const MAX_LAG = 1000;
 const ENOUGH_PROPOSALS = 10;
 
 const notServing: Check = each(({ name, view }) => {
-  // A member without a known client port was not queried; `examineEnsemble` reports it as unchecked.
+  // A member without a known client port was not queried; `checkEnsemble` reports it as unchecked.
   if (view.isServing || view.client === null) return undefined;
   const reason = /^Reason: (.*)$/m.exec(view.problem ?? "")?.[1];
   if (reason !== undefined) {

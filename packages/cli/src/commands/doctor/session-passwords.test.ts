@@ -11,11 +11,11 @@ const APACHE = { znode_count: 5 };
 const [DIFFER, PREDICTABLE] = ["session-secrets-differ", "predictable-session-passwords"];
 
 for (const [name, members, kinds] of [
-  ["one secret", [member(0, 1, 7), member(0, 1, 7)], []],
+  ["the same secret on all members", [member(0, 1, 7), member(0, 1, 7)], []],
   ["different secrets", [member(0, 1, 7), member(0, 1, 8)], [DIFFER]],
-  ["a secret beside Apache", [member(0, 1, 7), APACHE], [DIFFER, PREDICTABLE]],
-  ["computed passwords beside Apache", [member(1, 0, 7), APACHE], [PREDICTABLE]],
-  ["a move from computed to both", [member(1, 0, 7), member(1, 1, 7)], [PREDICTABLE]],
+  ["a member with a secret and an Apache member", [member(0, 1, 7), APACHE], [DIFFER, PREDICTABLE]],
+  ["a member with computed passwords and an Apache member", [member(1, 0, 7), APACHE], [PREDICTABLE]],
+  ["a rolling change from session.passwords=computed to both", [member(1, 0, 7), member(1, 1, 7)], [PREDICTABLE]],
 ] as const) {
   test(`the doctor compares session passwords: ${name}`, () => {
     const servers = members.map((one, index) => ({ name: `server ${index}`, metrics: new Map(Object.entries(one)) }));

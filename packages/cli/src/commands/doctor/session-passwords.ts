@@ -24,7 +24,7 @@ export async function hasSessionSecret(snapshots: string, config?: SessionConfig
 /** @param config undefined if only the directory was named */
 export async function examineStoredPasswords(snapshots: string, config?: SessionConfig): Promise<Diagnosis> {
   try {
-    // The examination of the files reports a directory without data.
+    // A directory without data is reported by `examineFiles`.
     if ((await listSnapshots(new NodeDisk(), snapshots)).length === 0) return { findings: [], notes: [] };
     const evidence = await storedEvidence(snapshots, config);
     return { findings: [], notes: [], advisories: evidence === undefined ? [] : [predictable(snapshots, [evidence])] };

@@ -81,7 +81,10 @@ export function evaluateEnvironmentFiles(
   return { environment: Object.fromEntries(variables), files, warnings: printed === "" ? [] : [warning] };
 }
 
-/** The variables that Apache's zkEnv.sh sets before it sources the scripts, if its installation is around `directory`. */
+/**
+ * Returns the variables that Apache's zkEnv.sh sets before it sources the scripts, if `directory` is inside an Apache
+ * installation.
+ */
 function installationVariables(directory: string): Environment {
   const bin = resolve(directory, "../bin");
   return existsSync(resolve(bin, "zkEnv.sh")) ? { ZOOBINDIR: bin, ZOOKEEPER_PREFIX: dirname(bin) } : {};

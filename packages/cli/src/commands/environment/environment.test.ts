@@ -142,7 +142,7 @@ test("zkServer.sh sources the environment files before it chooses zoo.cfg, and s
   for (const script of ['A="unclosed', "exit 0"]) assert.equal(start({ "java.env": script }).status, 2, script);
 });
 
-test("migrate refuses, also with --yes, to lose a security property of the running server", {
+test("migrate refuses to lose a security property of the running server, even with --yes", {
   skip: process.platform !== "linux",
 }, async (t) => {
   const file = configWith(t, { "java.env": "JVMFLAGS='-Dzookeeper.audit.enable=true -Dzookeeper.skipACL=yes'" });

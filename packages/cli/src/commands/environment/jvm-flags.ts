@@ -7,7 +7,7 @@ export type Environment = Readonly<Record<string, string | undefined>>;
 /** zkServer.sh expands its variables unquoted: they are split at white space, and quotes in them are ordinary characters. */
 const splitLikeShell = (text: string): string[] => text.match(/[^ \t\n]+/g) ?? [];
 
-/** In its own variables, the JVM removes quotes and keeps the white space between them. */
+/** The JVM parses its variables itself: it removes quotes and keeps the white space between them. */
 const splitLikeJvm = (text: string): string[] =>
   (text.match(/(?:"[^"]*"|'[^']*'|\S)+/g) ?? []).map((word) => word.replace(/"([^"]*)"|'([^']*)'/g, "$1$2"));
 

@@ -20,9 +20,10 @@ export interface LoadedServerConfig extends ParsedConfig {
 }
 
 /**
- * Reads zoo.cfg together with JVMFLAGS and its relatives, zookeeper-env.sh and java.env. Executes those two scripts.
+ * Reads zoo.cfg together with the JVM option variables (such as JVMFLAGS), zookeeper-env.sh and java.env. Executes
+ * those two scripts.
  *
- * @throws ConfigError, also for a security setting that cannot be honoured
+ * @throws ConfigError if the configuration is invalid, or has a security setting that cannot be honoured
  */
 export async function loadServerConfig(options: {
   readonly file: string | undefined;

@@ -56,7 +56,10 @@ function createEntry(zxid: Zxid, digest: bigint | null): Uint8Array {
   return writer.copy();
 }
 
-/** A member that logged 0x1 to 0x5, received 0x6 to 0xa as a snapshot, and then logged 20 transactions of epoch 1. */
+/**
+ * Creates the data directory of a member that logged 0x1 to 0x5, received 0x6 to 0xa as a snapshot, and then logged 20
+ * transactions of epoch 1.
+ */
 async function member(t: TestContext, logDir?: string): Promise<string> {
   const dataDir = await mkdtemp(join(tmpdir(), "vivarium-log-"));
   t.after(() => rm(dataDir, { recursive: true }));

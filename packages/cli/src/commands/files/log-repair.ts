@@ -86,7 +86,7 @@ async function durableLoss(disk: NodeDisk, file: string, { last }: RewriteResult
   const kept = last ?? -1;
   const durable = continuity.durableBeyond({ zxid: kept, timeMs: 0, isIntact: false });
   if (durable === null) return null;
-  // After a SNAP sync the watermark is at the received snapshot, which this directory need not show.
+  // After a SNAP sync, the watermark points at the received snapshot, which may be in a separate dataDir.
   const hasSnapshots = (await listSnapshots(disk, directory)).length > 0;
   return !hasSnapshots && continuity.replacedAt.includes(durable) ? null : { kept, durable };
 }

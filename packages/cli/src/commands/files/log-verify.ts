@@ -53,7 +53,7 @@ async function* verify(places: readonly string[], line: CommandLine, terminal: T
     files.push(...logs);
     if (directory !== undefined && logs.length > 0) directories.push(directory);
     if (directory === undefined || logs.length > 0) continue;
-    // The dataDir of a server with a separate dataLogDir has no logs to lose.
+    // A server with a separate dataLogDir is expected to have no logs in its dataDir.
     const { isSplit } = await readWatermark(disk, { logs: directory, snapshots: directory });
     const isDataDir = isSplit && (await listSnapshots(disk, directory)).length > 0;
     const findings: LogFindings = isDataDir

@@ -57,7 +57,7 @@ test("purge refuses a running server, and then keeps the newest intact snapshots
   assert.deepEqual(await snapshots(), ["snapshot.3", "snapshot.4", "snapshot.5", "snapshot.6"]);
 });
 
-test("purge deletes nothing from a directory that does not recover", async (t) => {
+test("purge deletes nothing from a directory whose data cannot be loaded", async (t) => {
   const { server, dataDir, snapshots, flipBit } = await startWithSnapshots(t);
   await server.stop();
   await flipBit("log.1", 100);

@@ -53,7 +53,10 @@ export async function purgeCommand({ line, terminal }: Invocation): Promise<Exit
   }
 }
 
-/** If the newest files are bad, the old ones may be the last good copy. @throws BackupError, StorageError */
+/**
+ * Checks that the data loads. If the newest files are damaged, the old ones may be the last good copy.
+ * @throws BackupError, StorageError
+ */
 async function requireRecoverable(disk: Disk, directories: DataDirectories, onWarning: (message: string) => void) {
   const mismatches: Zxid[] = [];
   const treeOptions = {

@@ -40,7 +40,8 @@ export const RETRY_MS = 200;
 const isDown = ({ state }: Pick<ServerView, "state">): boolean => state === "no answer" || state === "not serving";
 
 /**
- * @throws ChangeRefused if the change does not apply, for example because the server is not a member or already is one
+ * @throws ChangeRefusedError if the change does not apply, for example because the server is not a member or already is
+ *   one
  */
 export function changeFor(request: ChangeRequest, { config, members }: EnsembleConfig): Change {
   if (members.length === 0) {
@@ -93,7 +94,10 @@ ${[...settings, "joinExistingCluster=true", ...lines].map((line) => `  ${line}\n
 `;
 }
 
-/** Returns a warning if the change reduces fault tolerance and leaves no failure to spare; otherwise undefined. */
+/**
+ * Returns a warning if the change reduces fault tolerance so that the ensemble could not survive one more failure;
+ * otherwise undefined.
+ */
 export async function riskOf(change: Change, view: QueriedEnsemble): Promise<string | undefined> {
   const members = view.config?.members ?? [];
   const changed = new Set([...change.leaving, ...change.joining.map(({ id }) => id)]);

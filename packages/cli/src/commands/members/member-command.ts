@@ -113,7 +113,8 @@ async function change(
 }
 
 /**
- * Waits for a joining server, which syncs from the leader even before it is a member. @throws ChangeRefused on timeout
+ * Waits for a joining server, which syncs from the leader even before it is a member.
+ * @throws ChangeRefusedError on timeout
  */
 async function untilReady(
   joining: EnsembleMember,

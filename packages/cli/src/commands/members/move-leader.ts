@@ -23,7 +23,7 @@ import { ChangeRefusedError, changeFor, makeChange, type QueriedEnsemble, RETRY_
  *
  * @param to the new leader; undefined picks the follower with the lowest lag, then the lowest latency
  * @returns the ID of the new leader
- * @throws ChangeRefused if there is no leader, or a different server ends up as leader; RequestError
+ * @throws ChangeRefusedError if there is no leader, or a different server ends up as leader; RequestError
  */
 export async function moveLeader(zk: ZooKeeper, view: QueriedEnsemble, to: number | undefined): Promise<number> {
   const { config } = view;
@@ -49,7 +49,10 @@ export async function moveLeader(zk: ZooKeeper, view: QueriedEnsemble, to: numbe
   );
 }
 
-/** Picks the next leader. @throws ChangeRefused if `to` cannot lead, or there is no candidate */
+/**
+ * Picks the next leader.
+ * @throws ChangeRefusedError if `to` cannot lead, or there is no candidate
+ */
 function successorIn(servers: readonly ServerView[], to: number | undefined): number {
   const [best] = servers
     .filter(({ id, state, role }) => state === "follower" && role === Role.participant && (to ?? id) === id)

@@ -30,10 +30,11 @@ interface RepairContext extends Plan {
 }
 
 /**
- * `vivarium repair`: marks a stopped member to quarantine its files and copy the data from the leader.
+ * `vivarium repair`: marks a stopped member so that, at its next start, it quarantines its files and copies the data
+ * from the leader.
  *
- * The command only writes the repair marker. The server moves the files at its next start, so the quarantine belongs to
- * the server's user even if root runs the command.
+ * The command only writes the repair marker. The server moves the files itself, so the quarantine belongs to the
+ * server's user even if root runs the command.
  */
 export async function repairCommand({ line, terminal }: Invocation): Promise<ExitCode> {
   const plan = readPlan(line);

@@ -1,7 +1,8 @@
-// Finds system properties of the running Apache server that the new server would not get. They come from places that
-// only its start command knows: a systemd unit, KAFKA_OPTS, Debian's JAVA_OPTS, another configuration directory.
+// Finds system properties of the running Apache server that the new server would not get. They come from sources that
+// only its start command reads: a systemd unit, KAFKA_OPTS, Debian's JAVA_OPTS, or another configuration directory.
 //
-// They are reported and never copied. A copy would be gone at the next start, and a process can show any command line.
+// They are reported but never copied. A copy would be lost at the next start, and any process can fake its command
+// line.
 
 import { readdir, readFile, realpath, stat } from "node:fs/promises";
 import { isAbsolute, join } from "node:path";
@@ -85,7 +86,10 @@ function hasEffect(name: string): boolean {
   return found.setting.status === "supported" && found.setting.form !== "zoo.cfg";
 }
 
-/** The start `command` of --vivarium gets no --set options, and a service manager does not pass on `environment`. */
+/**
+ * Reports settings that may not reach a server started by the --vivarium `command`. That command does not receive the
+ * --set options, and a service manager does not pass on `environment`.
+ */
 export function blockersFromCommand(
   command: string,
   overrides: readonly Override[],

@@ -14,7 +14,7 @@ test("pipelined reads yield results in input order, even if they complete in rev
   assert.deepEqual(results, [1, 2, 3]);
 });
 
-test("pipelined reads stop at 256 until the consumer takes a result", async () => {
+test("at most 256 pipelined reads start before the consumer takes a result", async () => {
   let started = 0;
   await mapPipelined(Array.from({ length: 1000 }), async () => started++).next();
   assert.equal(started, 256);

@@ -24,8 +24,8 @@ export interface VisitedNode {
 const MAX_READS_IN_FLIGHT = 256;
 
 /**
- * Iterating over fetched names does no I/O. Yield to the event loop after this many, so that Ctrl-C and session pings
- * are handled.
+ * Iterating over fetched names does no I/O. Yield to the event loop after this many names, so that Ctrl-C and session
+ * pings are handled.
  */
 const NAMES_PER_TURN = 5000;
 

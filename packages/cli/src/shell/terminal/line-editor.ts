@@ -156,7 +156,9 @@ export class LineEditor {
     this.#dispatchInput();
   }
 
-  /** Dispatches buffered input in pieces, because a key such as Enter or Ctrl-R changes where the next piece goes. */
+  /**
+   * Dispatches buffered input in segments, because a key such as Enter or Ctrl-R changes where the next segment goes.
+   */
   #dispatchInput(): void {
     while (this.#settle !== undefined && this.#pending !== "") {
       const piece = PIECE.exec(this.#pending)?.[0] ?? this.#pending;

@@ -189,10 +189,11 @@ export async function applyChanges(
   if (parentOf(root) !== "" && total > 0) await zk.ensurePath(parentOf(root), { signal });
   try {
     await applyAll(initial);
-    // After the creates: a container with a raised counter and no children may be deleted at any time.
+    // Raise the counters after the creates, because the server may delete a container that has a raised counter and no
+    // children.
     for await (const _ of mapPipelined(sequences, ({ path, sequence }) => raise(absolutePath(root, path), sequence)))
       done++;
-    // The root of the subtree, and the parents created for it, may have sequence numbers themselves.
+    // The subtree's root and its new ancestors may have sequential names, so raise the counters of their parents too.
     const isNew = planned.some(({ what, path }) => what === "create" && path === "");
     for (let path = root; isNew && path !== ""; path = parentOf(path)) {
       if (impliedSequence(path) > 0) await raise(parentOf(path) || "/", impliedSequence(path));

@@ -124,7 +124,7 @@ test("an invalid file is rejected with the location of the error", async () => {
   }
 });
 
-test("cp, mirror and mv copy complete subtrees, also to files and other ensembles", async () => {
+test("cp, mirror and mv copy complete subtrees, including to files and other ensembles", async () => {
   const other = await TestServer.start();
   const file = join(folder, "copy.yaml");
   const remote = `zk://${other.connectString}/far/app`;

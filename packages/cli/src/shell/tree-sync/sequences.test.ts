@@ -53,7 +53,7 @@ const stepwise = ["world:anyone:cdrw"];
 for (const [at, [title, entries, expected]] of (
   [
     ["a very large counter", { "/": { sequence: 2_000_000_000 } }, 2_000_000_000],
-    ["a server that counts one by one", { "/": { sequence: 1234, acl: stepwise } }, 1234],
+    ["a server that raises the counter by one per create", { "/": { sequence: 1234, acl: stepwise } }, 1234],
     ["a file without counters", { "/e-0000000007": "x" }, 8],
     ["names that are timestamps", { "/1700000000": "x", "/1700123456789": "x" }, 2],
     ["a counter that overrides the names", { "/": { sequence: 0 }, "/0123456789": "x" }, 1],
