@@ -56,7 +56,10 @@ function withDefaults({ kind }, heartbeats) {
   );
 }
 
-/** Measures a detector as used on a connection: a false positive closes it, and the next one starts a new detector. */
+/**
+ * Measures a detector as it is used on connections: a false positive closes the connection, and the next connection
+ * starts with a new detector.
+ */
 function onConnections(choice, heartbeats) {
   let monitor = new LivenessMonitor(choice, TRACE.intervalMs);
   let deadlineMs = Number.POSITIVE_INFINITY;

@@ -105,7 +105,9 @@ function publicApi() {
   );
 }
 
-/** Whether users create instances of this declaration. They do not create errors or classes exported only as types. */
+/**
+ * Whether users create instances of this declaration. False for error classes and for classes exported only as types.
+ */
 function isConstructedByUsers(node, isTypeOnly) {
   return node.type === "ClassDeclaration" && !node.abstract && !isTypeOnly && !node.id.name.endsWith("Error");
 }

@@ -68,7 +68,7 @@ const scenarios = {
     steps: ["s\\d +fault +its disk has only", "IT +log +error", "IT +server +exits", "IT .* serving clients"],
   },
   "The quorum is lost": {
-    // This scenario comes from a simulation phase and needs no fault, so use the least disruptive one.
+    // A simulation phase causes this scenario. No injected fault is needed, so use the least disruptive kind.
     fault: "wallJump",
     steps: [
       "- +phase +all servers except",

@@ -26,7 +26,10 @@ const tarballs = join(root, ".cache", "tarballs");
 /** The test project is outside the checkout, so that it cannot resolve the repository's node_modules. */
 const project = mkdtempSync(join(tmpdir(), "vivarium-packages-"));
 process.on("exit", () => rmSync(project, { recursive: true, force: true }));
-/** The oldest versions that work with `skipLibCheck`, without it, and with CommonJS imports, followed by later ones. */
+/**
+ * Additional TypeScript versions. 5.0 is the oldest that works with `skipLibCheck`, 5.7 the oldest that works without
+ * it, and 5.8 the oldest that can import the packages from CommonJS.
+ */
 const compilers = all ? ["5.0.4", "5.7.3", "5.8.3", "5.9.3", "6.0.3"] : [];
 
 /** Runs npm in a folder and returns its standard output. */

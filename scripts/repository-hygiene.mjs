@@ -32,7 +32,10 @@ function missingFiles(content, path) {
   return [...links.filter((link) => !exists(link)), ...sources.filter((source) => !placesOf(source).some(exists))];
 }
 
-/** Where `module/file.ts` can be: the module is a project (`client`) or a folder in a project's `src` (`zab`). */
+/**
+ * Returns the possible paths of `module/file.ts`. The module is a project (`client`) or a folder in a project's `src`
+ * (`zab`).
+ */
 function placesOf(source) {
   const [module, ...rest] = source.split("/");
   const inProjects = typeScriptProjects.map((folder) =>

@@ -1,6 +1,6 @@
-// Compares the admin servers of Apache and Vivarium. After the same operations, both get every command under each
-// alias, with valid and invalid methods and credentials. Status codes, keys and value types must match, and so must
-// every value that depends only on those operations.
+// Compares the admin servers of Apache and Vivarium. The test runs the same operations on both servers, then requests
+// every command under each alias, with valid and invalid methods and credentials. Status codes, keys and value types
+// must match, and so must every value that depends only on those operations.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

@@ -1,6 +1,7 @@
-// Compares the audit logs of Apache and Vivarium after the same operations. Timestamps and session IDs are ignored. So
-// is the order of a client's identities and of the ephemeral nodes deleted with a session, because Apache keeps both in
-// hash tables.
+// Compares the audit logs of Apache and Vivarium after the same operations. Timestamps and session IDs are ignored.
+// The comparison also ignores the order of a client's identities, and the order in which a session's ephemeral nodes
+// are
+// deleted, because Apache keeps both in hash tables.
 
 import assert from "node:assert/strict";
 import { rmSync } from "node:fs";

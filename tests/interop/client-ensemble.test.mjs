@@ -31,7 +31,7 @@ function readAfterSync(zk) {
 const serversIn = (config) => [...config.matchAll(/^server\.(\d+)=/gm)].map(([, sid]) => Number(sid));
 
 const ensembleTests = {
-  "reconfig takes a server out and back in": async (ensemble) => {
+  "reconfig removes a server and adds it back": async (ensemble) => {
     const zk = await connect(ensemble.connectString, { auth: [{ scheme: "digest", auth: superUser }] });
     const before = await zk.getConfig();
     assert.deepEqual(serversIn(before.config), [1, 2, 3]);
@@ -44,7 +44,7 @@ const ensembleTests = {
     assert.deepEqual(serversIn((await zk.reconfig({ joining })).config).sort(), [1, 2, 3]);
     await zk.close();
   },
-  "a session survives the death of its server, with its ephemeral nodes and watches": async (ensemble) => {
+  "a session keeps its ephemeral nodes and watches when its server is killed": async (ensemble) => {
     const zk = await connect(ensemble.connectString, { sessionTimeoutMs });
     const other = await connect(ensemble.connectString, { sessionTimeoutMs });
     const { id } = zk.session;

@@ -10,14 +10,14 @@ import { cached, interopDir, repoDir } from "./lib/paths.mjs";
 
 /**
  * @typedef {object} Target
- * @property {string} address
- * @property {string} controlPort
- * @property {string} direct
+ * @property {string} address the proxy's `host:port`
+ * @property {string} controlPort the proxy's control port
+ * @property {string} direct the server's `host:port`, which bypasses the proxy
  *
  * @typedef {object} Client
- * @property {string} name what `--only` calls it
+ * @property {string} name the suite name for `--only`
  * @property {string} title
- * @property {() => Promise<void>} prepare fetches and builds; quick when there is nothing to do
+ * @property {() => Promise<void>} prepare fetches and builds the program, unless it is up to date
  * @property {(target: Target) => Promise<{file: string, args: string[], env?: NodeJS.ProcessEnv}>} command
  */
 
@@ -187,8 +187,8 @@ export const clients = [
 ];
 
 /**
- * Programs that use other libraries' recipes on the same paths as Vivarium's, by node format. See
- * recipes/recipes.test.mjs.
+ * Programs that run other libraries' recipes on the same znodes as Vivarium's recipes. The key is the recipes' `format`
+ * option. See recipes/recipes.test.mjs.
  */
 export const recipePartners = {
   curator: {

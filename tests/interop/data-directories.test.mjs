@@ -34,7 +34,9 @@ class SharedDirectory {
     this.logHome = ownLogDir ? join(this.home, "logs") : this.home;
     this.bigDataBytes = bigDataBytes;
     this.underLoad = underLoad;
-    /** The problems that each check found, by title. They are reported afterwards, because a run may be repeated. */
+    /**
+     * The problems that each check found, by title. They are reported only at the end, because the case may be retried.
+     */
     this.results = [];
     this.settings = {
       dataDir: this.home,
@@ -247,7 +249,9 @@ for (const testCase of cases) {
     const order = testCase.startsWithVivarium ? orders.vivarium.toReversed() : orders[kind];
     test(`${testCase.title}: ${order.join(" > ")}`, async (t) => {
       let results = await runCase(testCase, order);
-      // Apache's spurious mismatch can also occur after Vivarium's turn. A real mismatch recurs in a second run.
+      // Apache sometimes logs a spurious digest mismatch, even after Vivarium has written to the directory. Retry once:
+      // a real
+      // mismatch occurs again.
       if (hasOnlyLoggedMismatches(results)) results = await runCase(testCase, order);
       for (const { title, problems } of results) await t.test(title, () => assertNoProblems(problems));
     });

@@ -24,7 +24,7 @@ const deterministicMetrics = [
   ...["created", "deleted", "changed", "children"].flatMap((what) => summary(`node_${what}_watch_count`)),
 ].map((name) => `zk_${name}`);
 
-/** Metrics that only Vivarium has, or Apache from 3.10 on. */
+/** Metrics that Vivarium has and Apache 3.9 does not. Apache 3.10 adds some of them. */
 const vivariumOnlyMetrics = [
   "resident_memory_bytes",
   "memory_limit_bytes",

@@ -15,7 +15,7 @@ const programs = [
   { args: ["zk_dump_tree.py", "--fullpath"], expectedOutput: /^ {4}\/zookeeper\/quota$/m },
 ];
 
-/** Applies the only changes that the programs need. */
+/** Patches a program to use the gateway's URL and to run reliably on Python 2.7. */
 const adapted = (text, base) =>
   text
     .replaceAll("http://localhost:9998", base)

@@ -120,7 +120,7 @@ export class MeasuredCluster {
   }
 
   /**
-   * Sends the rounds in order. A round starts when each connection `i` has received `packets[i]` for the previous one.
+   * Sends the rounds in order. The next round starts once each connection `i` has received `packets[i]` more packets.
    */
   async sendRounds(rounds: readonly Round[], packets: readonly number[]): Promise<void> {
     const wanted = this.#clients.map((client) => client.packets);

@@ -41,7 +41,10 @@ interface PipelinedOptions {
   readonly prepare?: readonly Request[];
 }
 
-/** Creates a workload with `window` requests in flight per connection. `of` builds a request from a unique number. */
+/**
+ * Creates a workload with `window` requests in flight per connection. The callback builds a request from a unique
+ * number.
+ */
 function pipelined(name: string, of: (number: number) => Request, options: PipelinedOptions = {}): Workload {
   const { servers = 1, connections = 50, window = 20, rounds = 1, prepare = nodes(VALUE_BYTES) } = options;
   return {

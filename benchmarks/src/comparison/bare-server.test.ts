@@ -1,4 +1,5 @@
-// The bare server is a valid upper bound only if it really does the work. These tests check that as a client.
+// The bare server is a valid upper bound only if it really serves reads and persists writes. These tests check both
+// through a client connection.
 
 import assert from "node:assert/strict";
 import { test } from "node:test";

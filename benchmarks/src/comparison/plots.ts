@@ -100,7 +100,7 @@ export function drawPlot(plot: Plot, results: Pick<Results, "lines" | "names">):
 
 interface Curve {
   readonly name: string;
-  /** Each is [x, y]. */
+  /** The [x, y] pairs. */
   readonly points: number[][];
   readonly colour: string;
   readonly stroke?: (typeof strokes)[number] | undefined;

@@ -61,7 +61,10 @@ class Recorder {
 
 const asJson = (value) => JSON.stringify(value, (_, each) => (typeof each === "bigint" ? String(each) : each));
 
-/** Formats one line per message. A message names its scene only when the scene changes. */
+/**
+ * Formats one line per message. A message includes `scene`, the title of the current capture step, only when it
+ * changes.
+ */
 function toJson(connections) {
   const texts = connections.map(({ scene, port, dialer, acceptor, messages }) => {
     let last = scene;

@@ -26,7 +26,10 @@ export const superUser = {
   "zookeeper.DigestAuthenticationProvider.superDigest": `root:${createHash("sha1").update("root:pass").digest("base64")}`,
 };
 
-/** Through a separate gateway, node history and closing a session need an identity that the ACL of / names. */
+/**
+ * Adds the user "anna" to the ACL of `/`. A standalone gateway only lets users named in that ACL read node history and
+ * close sessions.
+ */
 export async function configureAdministrators(gateway) {
   const acl = [
     { scheme: "world", id: "anyone", perms: "crwda" },
@@ -170,7 +173,7 @@ export const operatorSteps = {
     await put(gateway, "/small/child", "a: 1");
     await page.setViewportSize({ width: 400, height: 800 });
     await open(page, gateway, "/nodes/small");
-    // Through a separate gateway, the history panel needs an administrator.
+    // A standalone gateway shows the history panel only to administrators.
     await signIn(page, { User: "anna", Password: "pass" });
     await page.getByTitle("Sign out").waitFor();
     await button(page, "Dark theme").click();

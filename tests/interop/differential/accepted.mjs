@@ -87,8 +87,8 @@ function plainText(value) {
 const without = (object, key) => Object.fromEntries(Object.entries(object ?? {}).filter(([each]) => each !== key));
 
 /**
- * Returns the body of a failed multi, starting at the failed operation. Before it, Apache logs the rolled-back
- * operations and Vivarium logs error 0.
+ * Returns the body of a failed multi, starting at the failed operation. The earlier operations differ by design: Apache
+ * logs them although they were rolled back, and Vivarium logs error 0 for each.
  */
 function withoutUndone(body) {
   const input = new In(Buffer.from(body, "hex"));

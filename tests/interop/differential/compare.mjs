@@ -3,7 +3,7 @@
 import { accepted } from "./accepted.mjs";
 
 /**
- * The first place where two plain values differ.
+ * Returns the path and values of the first difference between two plain values.
  * @returns {{at: string, left: any, right: any} | undefined}
  */
 export function firstDifference(left, right, at = "") {
@@ -69,7 +69,7 @@ const short = (value) => {
   return text.length > 60 ? `${text.slice(0, 57)}...` : text;
 };
 
-/** Differences with the same signature are most likely one bug. */
+/** Returns a key for grouping differences. Those with the same key most likely have the same cause. */
 function signature(step, { at, left, right }, piece) {
   const which = piece?.kind === "reply" ? piece.name : (piece?.kind ?? "");
   const place = at.replaceAll(/\d+/g, "n");

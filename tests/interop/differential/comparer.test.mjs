@@ -15,7 +15,7 @@ import { Normalizer } from "./normalize.mjs";
 import { passwordOf } from "./password.mjs";
 import { encodeCall } from "./requests.mjs";
 
-/** Two fake servers that differ in everything that correct servers may differ in. */
+/** Two fake servers with different session IDs, clocks and child order. The comparison must ignore all three. */
 const apache = { firstSession: 0x100_0001_0000_0000n, clockMs: 1_700_000_000_000n, children: ["x", "y"] };
 const ours = { firstSession: 0x100_0777_0000_0000n, clockMs: 1_800_000_000_123n, children: ["y", "x"] };
 
@@ -81,7 +81,7 @@ const injected = {
   "a version": { stat: { version: 2 } },
   "a pzxid": { stat: { pzxid: 7n } },
   "no modification time": { stat: { mtime: 0n } },
-  "one zxid at two times": { stat: { mzxid: 5n } },
+  "two different timestamps for one zxid": { stat: { mzxid: 5n } },
   "an owner": { stat: { ephemeralOwner: ours.firstSession + 2n } },
   "no owner": { stat: { ephemeralOwner: 0n } },
   "an extra child": { children: ["x", "y", "z"] },

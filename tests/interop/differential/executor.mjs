@@ -153,7 +153,9 @@ export class Executor {
     }
     const { sessionId, passwd } = this.#credentials(slot, how);
     const otherConnections = sessionId === 0n ? [] : this.#openConnections(sessionId);
-    // Apache closes the owner's connection even if the new connection has the wrong password, so close it first.
+    // Apache closes a session's existing connection even if the new connection has the wrong password. Close it first,
+    // so
+    // that both servers behave the same.
     for (const other of how.passwd === undefined || how.passwd === "right" ? [] : otherConnections.splice(0)) {
       await other.connection.drop();
       seen.push(...this.#take(other.number));

@@ -54,7 +54,10 @@ async function tree(server, normalizer, role) {
  */
 const digestBytes = 12;
 
-/** Session ids appear only in the header and in the owner of an ephemeral, times only in the header. */
+/**
+ * Reads and normalizes the log records. Session IDs appear only in the header and as the owner of an ephemeral node.
+ * Timestamps appear only in the header.
+ */
 function log(dataDir, normalizer) {
   return readLogs(dataDir).map(({ zxid, clientId, cxid, type, entry, digest }) => {
     const hasDigest = digest !== undefined;

@@ -1,5 +1,5 @@
-// Parses four-letter word responses into what two correct servers agree on: sessions, watches, node and connection
-// counts, settings, and the format of the rest. Times, sizes and rates are dropped.
+// Parses four-letter word responses and keeps the parts that must be equal on both servers: sessions, watches, node and
+// connection counts, settings, and the format of the remaining text. Times, sizes and rates are dropped.
 
 const lines = (text) => text.split("\n").filter((line) => line !== "");
 const sorted = (list) => [...list].sort((a, b) => (a < b ? -1 : 1));

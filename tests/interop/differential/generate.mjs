@@ -118,7 +118,8 @@ function chain(random) {
 }
 
 /**
- * Generates a multi. Half of those that are not a `chain` use a few related paths, so that their operations interact.
+ * Generates a multi. Some come from `chain`. Half of the others use a few related paths, so that their operations
+ * interact.
  */
 function multi(random, options) {
   if (random.chance(0.35)) return { ops: chain(random) };

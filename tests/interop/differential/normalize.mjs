@@ -1,7 +1,9 @@
 // Normalizes the values in which two correct servers may differ:
-// - A session ID becomes its offset from the server's first one. A password becomes whether it matches its session.
-// - A timestamp becomes whether it is set, after a check that each zxid always has the same timestamp.
+// - A session ID is replaced by its offset from the server's first session ID.
+// - A password is replaced by a placeholder if it matches its session.
+// - A timestamp is reduced to "set" or "not set". Each zxid must always have the same timestamp.
 // - Children, ephemeral nodes and whoAmI identities are sorted, because their order is unspecified.
+//
 // Everything else is compared unchanged, including trailing bytes.
 
 import { In } from "../lib/jute.mjs";

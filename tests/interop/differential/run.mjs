@@ -60,9 +60,11 @@ function settingsOf(seed) {
 }
 
 /**
- * Generates the steps of a seed. For a read-only server, bursts are split up and each connection ends with a read.
- * Apache responds to a rejected write ahead of earlier reads there, and does not record it as the connection's last
- * request.
+ * Generates the steps of a seed. For a read-only server, bursts are split into single calls and each connection ends
+ * with
+ * a read. In read-only mode, Apache rejects a write before it responds to earlier reads, and does not record that write
+ * as
+ * the connection's last request.
  */
 function stepsOf(seed, ops) {
   const { role } = settingsOf(seed);

@@ -37,7 +37,7 @@ async function treeOf({ port }) {
   return tree;
 }
 
-/** Digests by zxid, as `hash` lists them. */
+/** Returns the digests that the `hash` command lists, by zxid. */
 async function digestsOf(member) {
   const text = await member.fourLetterWord("hash");
   return new Map(

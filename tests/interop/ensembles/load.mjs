@@ -26,7 +26,7 @@ const programs = {
   ],
 };
 
-/** Fetches and builds what the programs need. */
+/** Fetches and builds the dependencies of the load generators. */
 export async function prepareLoad() {
   for (const { name, prepare } of clients) if (name === "java" || name === "kazoo") await prepare();
 }

@@ -1,5 +1,5 @@
-// Mixed ensembles of Apache and Vivarium servers under load. Each implementation leads in turn, while members are
-// killed, wiped, left behind and made to truncate their logs.
+// Mixed ensembles of Apache and Vivarium servers under load. Each implementation leads in turn. Meanwhile, members are
+// killed, lose their data, fall behind the leader, and truncate their logs.
 
 import { PREVIOUS_APACHE_VERSION } from "../lib/apache.mjs";
 import { until } from "../lib/net.mjs";
@@ -76,7 +76,9 @@ const observers = {
           await scenario.step(`${label} is left behind`, () => scenario.leaveBehind(observer));
           await scenario.step(`${label}'s sessions expire`, () => scenario.expireSession(observer));
         }
-        await scenario.step(`led by ${kind}: sessions move, also to observers`, () => scenario.moveSession());
+        await scenario.step(`led by ${kind}: sessions move between servers, including observers`, () =>
+          scenario.moveSession(),
+        );
       }
     });
   },

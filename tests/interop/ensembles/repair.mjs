@@ -6,7 +6,11 @@ import { join } from "node:path";
 import { sleep, until } from "../lib/net.mjs";
 import { EnsembleScenario } from "./scenario.mjs";
 
-/** How long the remaining Apache server is watched. With a second vote, it would serve within a second or two. */
+/**
+ * How long to check that the remaining Apache server does not serve. If the member under repair voted, the two would
+ * form
+ * a quorum within a second or two.
+ */
 const WITHOUT_QUORUM_MS = 5000;
 
 const markerOf = ({ dataDir }) => join(dataDir, "version-2", "repair");

@@ -1,5 +1,6 @@
-// The cluster ID across versions, under load: a rolling upgrade from the last Vivarium without IDs, and a round trip through
-// Apache. No member may be refused, and the ensemble must end with one confirmed ID.
+// Tests the cluster ID across versions, under load. One test upgrades from the last Vivarium commit without cluster
+// IDs.
+// The other migrates to Apache and back. No member may be rejected, and the ensemble must end with one confirmed ID.
 
 import { execFileSync } from "node:child_process";
 import { existsSync, mkdirSync, readdirSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
@@ -10,7 +11,10 @@ import { EnsembleScenario } from "./scenario.mjs";
 
 const BEFORE_CLUSTER_IDS = "0f07563";
 
-/** Builds that commit from the git history, with this checkout's dependencies. @returns undefined if git does not have it */
+/**
+ * Builds the commit `BEFORE_CLUSTER_IDS` with this checkout's dependencies.
+ * @returns its directory, or undefined if this clone does not have the commit
+ */
 function previousCheckout() {
   const checkout = cached(`vivarium-${BEFORE_CLUSTER_IDS}`);
   const built = join(checkout, "built");
@@ -22,7 +26,7 @@ function previousCheckout() {
     return undefined;
   }
   execFileSync("tar", ["-xf", archive], { cwd: checkout });
-  // Its own packages must resolve to its own sources. Everything else is the repository's.
+  // Resolve `@vivarium/*` to the old commit's sources, and all other packages to this repository's node_modules.
   const modules = join(checkout, "node_modules");
   rmSync(modules, { recursive: true, force: true });
   mkdirSync(join(modules, "@vivarium"), { recursive: true });

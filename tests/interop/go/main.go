@@ -1,4 +1,4 @@
-// go-zookeeper. Arguments: host:port (through the proxy), control port, direct host:port.
+// Tests the go-zookeeper client. Arguments: host:port (through the proxy), control port, direct host:port.
 package main
 
 import (

@@ -64,7 +64,8 @@ export function snapshotDigest(file) {
   const raw = readFileSync(file);
   const bytes = file.endsWith(".gz") ? gunzipIfComplete(raw) : raw;
   const seal = 13;
-  // After the first seal come the digest (20 bytes and a seal) and the last zxid (8 bytes and a seal).
+  // A seal (checksum and end marker) follows the tree. Then come the digest (20 bytes and a seal) and the last zxid
+  // (8 bytes and a seal).
   for (const fromEnd of [8 + seal + 20 + seal, 20 + seal]) {
     if (bytes.length < fromEnd) continue;
     const input = new In(bytes, bytes.length - fromEnd);
@@ -84,8 +85,9 @@ function gunzipIfComplete(raw) {
 }
 
 /**
- * Reads the sessions and nodes of a plain or gzip snapshot. The stored Stats show what the client port hides: the
- * owners of TTL nodes and containers, and the counter for sequential names.
+ * Reads the sessions and nodes of a plain or gzip snapshot. The stored Stats include values that clients cannot see:
+ * the
+ * raw `ephemeralOwner` of TTL nodes and containers, and the counter for sequential names.
  */
 export function readSnapshot(file) {
   const raw = readFileSync(file);

@@ -65,7 +65,7 @@ export async function dumpTree(port, { skip = () => false, readOnly = false } = 
   }
 }
 
-/** Differences of two dumps, one line each; empty when the trees are the same. */
+/** Returns one line for each difference between two dumps. */
 export function compareTrees(expected, actual) {
   const lines = [];
   for (const path of Object.keys(expected)) {

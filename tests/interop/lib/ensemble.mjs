@@ -108,14 +108,14 @@ class Member {
     return this.process.fourLetterWord(name);
   }
 
-  /** "leader", "follower", "observer", or undefined while it does not serve. */
+  /** Returns "leader", "follower" or "observer", or undefined if the member is not serving. */
   async mode() {
     if (!this.isRunning) return undefined;
     const text = await this.fourLetterWord("srvr").catch(() => "");
     return /^Mode: (\w+)/m.exec(text)?.[1];
   }
 
-  /** Last processed zxid by srvr. */
+  /** Returns the last processed zxid, as reported by `srvr`. */
   async zxid() {
     return BigInt(/^Zxid: (0x[0-9a-f]+)/m.exec(await this.fourLetterWord("srvr"))[1]);
   }
@@ -238,7 +238,7 @@ export class Ensemble {
     );
   }
 
-  /** The running members that follow (not the observers). */
+  /** Returns the running followers, excluding observers. */
   async followers() {
     const modes = await Promise.all(this.running.map((member) => member.mode()));
     return this.running.filter((_, at) => modes[at] === "follower");
@@ -261,5 +261,8 @@ export async function startEnsemble(options = {}) {
   return ensemble;
 }
 
-/** Apache's servers only: `startApacheEnsemble({servers: 3, observers: 1})`. @param {EnsembleOptions} [options] */
+/**
+ * Starts an ensemble of Apache servers only, for example `startApacheEnsemble({servers: 3, observers: 1})`.
+ * @param {EnsembleOptions} [options]
+ */
 export const startApacheEnsemble = (options = {}) => startEnsemble({ ...options, kind: () => "apache" });

@@ -53,9 +53,9 @@ export function fourLetterWord(port, word, timeoutMs = 5000) {
 export const sleep = (ms) => new Promise((resolve) => setTimeout(resolve, ms));
 
 /**
- * Polls `probe` until it returns a truthy value. On timeout, rejects with an error that names `what`.
+ * Polls `probe` until it returns a truthy value. On timeout, rejects with an error that includes `description`.
  * @template T
- * @param {string} what
+ * @param {string} description
  * @param {() => T | Promise<T>} probe
  */
 export async function until(what, probe, { timeoutMs = 20_000, everyMs = 40 } = {}) {

@@ -29,7 +29,7 @@ const signature = "BenWasHere";
 
 class Incomplete extends Error {}
 
-/** Fails with Incomplete instead of RangeError where bytes are missing. */
+/** A reader that throws `Incomplete` instead of RangeError when it runs out of bytes. */
 class Window extends In {
   #need(size) {
     if (this.left < size) throw new Incomplete();
@@ -55,7 +55,7 @@ class Window extends In {
 
 const readId = (input) => ({ scheme: input.string(), id: input.string() });
 
-/** One QuorumPacket as `{kind, value}`. */
+/** Reads one QuorumPacket as `{kind, value}`. */
 function readPacket(input) {
   const type = input.int();
   if (packetNames[type] === undefined) throw new Error(`unknown packet type ${type}`);
@@ -65,7 +65,7 @@ function readPacket(input) {
   return { kind: packetNames[type], value: { zxid, dataSize: data === null ? null : data.length, authinfo } };
 }
 
-/** The raw snapshot that follows SNAP, signature included. */
+/** Reads the raw snapshot that follows a SNAP packet, including its signature. */
 function readSnapshot(input) {
   const sessions = Array.from({ length: input.int() }, () => ({ id: input.long(), timeout: input.int() }));
   const acls = Array.from({ length: input.int() }, () => ({

@@ -122,7 +122,7 @@ export class RawClient {
     });
   }
 
-  /** closeSession, then wait for the server to close the socket. */
+  /** Closes the session, then waits for the server to close the socket. */
   async close() {
     clearInterval(this.#pinger);
     await this.call("closeSession").catch(() => {});

@@ -185,7 +185,7 @@ export function decodeResponse(name, body) {
 
 export const readWatcherEvent = (input) => ({ type: input.int(), state: input.int(), path: input.string() });
 
-/** ConnectRequest; `readOnly: undefined` leaves the trailing byte out, as clients before 3.4 do. */
+/** Encodes a ConnectRequest. `readOnly: "absent"` omits the trailing byte, as clients before 3.4 do. */
 export function encodeConnect({ lastZxidSeen = 0n, timeOut = 10_000, sessionId = 0n, passwd, readOnly = false }) {
   const out = new Out()
     .int(0)

@@ -1,7 +1,10 @@
 import { spawn } from "node:child_process";
 import { until } from "./net.mjs";
 
-/** Matches once zkCli is connected. On a slow machine its only prompt appears before that, so the event also counts. */
+/**
+ * Matches once zkCli is connected. On a slow machine, zkCli prints its prompt before it connects and does not print it
+ * again, so the SyncConnected event matches too.
+ */
 export const zkCliConnected = /CONNECTED\) \d+\] $|state:SyncConnected/;
 
 /** Drives an interactive shell: types commands and waits for their output. */

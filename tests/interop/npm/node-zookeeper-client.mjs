@@ -1,4 +1,5 @@
-// node-zookeeper-client, written in JavaScript. Arguments: host:port (through the proxy), control port, direct host:port.
+// Tests node-zookeeper-client, a pure JavaScript client. Arguments: the proxy's host:port, its control port, and the
+// server's host:port.
 
 import assert from "node:assert/strict";
 import { createRequire } from "node:module";

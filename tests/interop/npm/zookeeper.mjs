@@ -1,4 +1,5 @@
-// The npm package `zookeeper`: the C client as a native addon. Arguments as for node-zookeeper-client.mjs.
+// Tests the npm package `zookeeper`, which wraps the C client as a native addon. It takes the same arguments as
+// node-zookeeper-client.mjs.
 
 import assert from "node:assert/strict";
 import { createRequire } from "node:module";

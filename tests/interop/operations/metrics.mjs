@@ -27,8 +27,8 @@ export function metricsOf(page) {
 }
 
 /**
- * Returns the metrics page after a few requests. The client traces them all, which also checks that it sends no trace
- * context to Apache: Apache would close the connection.
+ * Returns the metrics page after a few requests. Tracing is enabled to check that the client sends no trace context to
+ * Apache, which would close the connection.
  */
 async function pageOf(start, dataDir) {
   const port = await freePort();

@@ -1,9 +1,9 @@
 // Tests whether sessions survive an outage. Each client opens 60 sessions with timeouts of 4, 8 and 10 s, and loses its
-// connection for 60% of the timeout. The server keeps running and counting, so the test measures how quickly a client
-// reconnects.
+// connection for 60% of the timeout. The server keeps running, so a session expires unless its client reconnects
+// promptly.
 //
-// Each client program prints "ready" and waits for a line on stdin. It then prints `kept <timeoutMs> <sessions out of
-// 20>`.
+// Each client program prints "ready" and waits for a line on stdin. It then prints `kept <timeoutMs> <count>` for each
+// timeout, where the count is the number of surviving sessions out of 20.
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";

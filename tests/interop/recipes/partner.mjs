@@ -3,7 +3,11 @@ import { createInterface } from "node:readline";
 
 const TIMEOUT_MS = 30_000;
 
-/** Drives a Curator, kazoo or go-zookeeper program that uses recipes on command, over stdin and stdout. */
+/**
+ * Controls a child process that runs Curator, kazoo or go-zookeeper recipes. Commands go to its stdin, and responses
+ * come
+ * from its stdout.
+ */
 export class Partner {
   #child;
   #ended;

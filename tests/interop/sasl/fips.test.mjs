@@ -34,7 +34,10 @@ async function assertClientAdvice({ dir, properties }, more) {
   }
 }
 
-/** The server with the higher ID opens the election connection, so each value of `ours` tests one direction. */
+/**
+ * The server with the higher ID opens the election connection, so the ID of the Vivarium server decides which direction
+ * is tested.
+ */
 async function assertServerAdvice({ dir, properties }, ours) {
   const config = {
     "quorum.auth.enableSasl": true,

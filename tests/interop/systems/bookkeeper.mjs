@@ -130,7 +130,7 @@ class Bookies {
     await deployment.eventually("the bookie's node is deleted", () =>
       this.#available(this.#ports.filter((other) => other !== Number(port))),
     );
-    await deployment.eventually("autorecovery moves all ledgers off it", async () => {
+    await deployment.eventually("autorecovery moves all ledgers off the killed bookie", async () => {
       for (const each of [id, ...this.#ledgers]) assert.doesNotMatch(await call("where", each), new RegExp(`:${port}`));
       await this.#has(id, 2 * ENTRIES);
     });

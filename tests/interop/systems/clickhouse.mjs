@@ -123,7 +123,7 @@ class Replicas {
     const [one, other] = this.#servers;
     const leader = (await query(one, "SELECT is_leader FROM system.replicas")) === "1" ? one : other;
     await this.#deployment.kill(leader.name);
-    await this.#deployment.eventually("the leader is killed: the other server takes over", () =>
+    await this.#deployment.eventually("the second server becomes leader after the leader is killed", () =>
       this.#assertAllReturn("SELECT is_leader, active_replicas FROM system.replicas", 1, 1),
     );
     await work();

@@ -5,8 +5,8 @@ import { freePort, sleep } from "../lib/net.mjs";
 import { ServerProcess } from "../lib/server-process.mjs";
 
 /**
- * The systems' session timeout. With a shorter one, Solr's client gives up permanently during the long outage, even on
- * Apache.
+ * The systems' session timeout. With a shorter one, Solr's client stops reconnecting during the long outage, even
+ * against Apache.
  */
 export const SESSION_MS = 10_000;
 /** Generous, because several JVMs may start at once on two busy cores. */

@@ -122,7 +122,7 @@ class Servers {
   async failover(work) {
     const [master, server] = [await this.assertHealthy(), Number(await this.#call("where", "rows"))];
     await this.#kill(master);
-    await this.#deployment.eventually("the master is killed: the backup takes over", () =>
+    await this.#deployment.eventually("the backup master takes over after the active master is killed", () =>
       this.#assertStatus({ backups: 0, servers: 2 }),
     );
     await this.#deployment.eventually("the new master creates a table", () => this.#call("create", "passing"));

@@ -73,7 +73,9 @@ function usageError(message) {
   process.exit(2);
 }
 
-/** Returns the keys of `known` that an option lists, or all keys if the option is absent. */
+/**
+ * Returns the names in a comma-separated option, or all valid names if the option is absent. Exits on an invalid name.
+ */
 function chosen(option, given, known) {
   const names = given?.split(",") ?? Object.keys(known);
   const wrong = names.find((name) => !Object.hasOwn(known, name));

@@ -148,7 +148,7 @@ class Brokers {
     const controller = async () => (await deployment.zookeeper.json("/kafka/controller")).brokerid;
     const id = await controller();
     await deployment.kill(`broker${id}`);
-    await deployment.eventually("the controller is killed: the other takes over", async () => {
+    await deployment.eventually("the second broker becomes controller after the controller is killed", async () => {
       assert.equal(await controller(), 1 - id);
       await this.#registered(1 - id);
     });

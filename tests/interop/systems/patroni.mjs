@@ -135,7 +135,7 @@ class Databases {
   async features() {
     const deployment = this.#deployment;
     const [primary, replica] = await this.#roles();
-    await deployment.eventually("a setting reaches both", async () => {
+    await deployment.eventually("a setting reaches both nodes", async () => {
       await rest(primary, "config", "PATCH", { postgresql: { parameters: { work_mem: "5MB" } } });
       for (const node of this.#nodes) assert.equal(await sql(node, "SHOW work_mem"), "5MB");
     });
@@ -148,7 +148,9 @@ class Databases {
   async failover(work) {
     const [primary, replica] = await this.#roles();
     await Promise.all([this.#deployment.kill(primary.name), this.#killPostgres(primary)]);
-    await this.#deployment.eventually("the primary is killed: the other takes over", () => rest(replica, "primary"));
+    await this.#deployment.eventually("the replica is promoted after the primary is killed", () =>
+      rest(replica, "primary"),
+    );
     await work();
     this.#start(primary);
   }
@@ -156,7 +158,7 @@ class Databases {
   async end() {
     const [primary, replica] = await this.#roles();
     await this.#deployment.stop(replica.name, primary.name);
-    await this.#deployment.eventually("both stop, and the leader node is deleted", () =>
+    await this.#deployment.eventually("the leader znode is deleted after both nodes stop", () =>
       assert.rejects(this.#roles(), { name: "NoNodeError" }),
     );
   }

@@ -45,7 +45,7 @@ class Stores {
 
   async begin() {
     await this.#deployment.check("two brokers register", () => this.#start(0).then(() => this.#start(1)));
-    await this.#deployment.eventually("one of them leads", () => this.assertHealthy());
+    await this.#deployment.eventually("one broker becomes leader", () => this.assertHealthy());
   }
 
   async assertHealthy() {
@@ -69,7 +69,7 @@ class Stores {
     const [one, other] = this.#brokers;
     for (const value of ["old", "new"]) {
       await one.call("put", "/policy", value);
-      await deployment.eventually(`the other's cache has the ${value} value`, async () =>
+      await deployment.eventually(`the second broker's cache has the ${value} value`, async () =>
         assert.equal(await other.call("cached", "/policy"), value),
       );
     }
@@ -86,7 +86,7 @@ class Stores {
     const leader = (await this.#callAll("role")).indexOf("Leading");
     this.#brokers[leader].kill();
     this.#brokers[leader] = undefined;
-    await this.#deployment.eventually("the leader is killed: the other leads", async () =>
+    await this.#deployment.eventually("the second broker becomes leader after the leading broker is killed", async () =>
       assert.deepEqual(await this.#callAll("role"), ["Leading"]),
     );
     await work();
@@ -94,7 +94,7 @@ class Stores {
   }
 
   end() {
-    return this.#deployment.check("both close, and leave no topic and no leader", async () => {
+    return this.#deployment.check("no topic or leader node remains after both brokers close", async () => {
       await this.#brokers[0].call("delete", "/topics");
       await this.#callAll("close");
       assert.doesNotMatch(String(await this.#deployment.zookeeper.children("/")), /topics|leader/);

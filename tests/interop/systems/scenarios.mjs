@@ -42,7 +42,7 @@ export class Workload {
   }
 
   work() {
-    return this.#deployment.check("it accepts writes and keeps all acknowledged ones", async () => {
+    return this.#deployment.check("the system accepts writes and keeps all acknowledged ones", async () => {
       await this.#write();
       await this.#deployment.retry(`${this.#rounds} rounds to be read`, () =>
         this.#cluster.assertWritten(this.#rounds),
@@ -75,8 +75,9 @@ export class Workload {
   }
 
   /**
-   * Runs `during` for each event and checks that no session was lost. A system recovers from a lost session, but has
-   * downtime.
+   * Runs `during` for each event and checks that no session was lost. A system would recover from a lost session, but
+   * only
+   * after downtime.
    */
   async assertSessionsSurvive(events) {
     const { presence } = this.#cluster;

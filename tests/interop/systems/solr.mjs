@@ -150,7 +150,7 @@ class Cloud {
       /:(\d+)_solr/.exec((await this.#deployment.zookeeper.json("/overseer_elect/leader")).id)[1];
     const port = await overseer();
     await this.#deployment.kill(`node${port}`);
-    await this.#deployment.eventually("the overseer is killed: the other takes over", async () =>
+    await this.#deployment.eventually("the second node becomes overseer after the overseer is killed", async () =>
       assert.notEqual(await overseer(), port),
     );
     await work();
@@ -164,6 +164,6 @@ class Cloud {
       assert.deepEqual(await deployment.zookeeper.children("/collections"), []),
     );
     await deployment.stop(...this.#ports.map((port) => `node${port}`));
-    await deployment.eventually("nodes stop, and none is live", () => this.#live(0));
+    await deployment.eventually("no live node remains after both nodes stop", () => this.#live(0));
   }
 }

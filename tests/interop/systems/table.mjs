@@ -33,7 +33,11 @@ export function tableOf(systems, results) {
   return [head, widths.map((width) => "-".repeat(width)), ...rows].map(line).join("\n");
 }
 
-/** @param {Results} results replace the stored results of the same cells, even if they are failures */
+/**
+ * Stores the results and updates the page. New results replace the stored results of the same cells, even if they are
+ * failures.
+ * @param {Results} results
+ */
 export function writeDocs(systems, results) {
   const [file, page] = [join(interopDir, "systems", "results.json"), join(repoDir, "docs", "powered-by.md")];
   const seen = { ...JSON.parse(readFileSync(file, "utf8")), ...results };

@@ -20,7 +20,7 @@ import type { RunningServer } from "../target.ts";
 
 /** Number of times that each change is measured. */
 const REPETITIONS = 7;
-/** Pause between a client's writes. At full speed, the gaps would measure the disk. */
+/** Pause between a client's writes. Without it, disk latency would dominate the gaps between acknowledgements. */
 const PAUSE_MS = 1;
 const QUIET_MS = 500;
 const RETRY_MS = 5;

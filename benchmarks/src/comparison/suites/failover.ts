@@ -6,12 +6,12 @@ import { halfTheRounds, type RunContext, type Suite } from "../suite.ts";
 import type { Settings } from "../target.ts";
 
 const LOAD = { connections: 30, window: 20, sizeBytes: 1024, readPercent: 50 };
-/** Idle time after the load. Together they are long enough for a detector to warm up. */
+/** Idle time after the load. The load and this pause together give a failure detector enough heartbeats to warm up. */
 const REST_MS = 3000;
 
 /**
- * Margins at which the detectors are comparable. Under bursts of congestion, phi with the `short` margin has no more
- * false positives than a fixed timeout with the `careful` margin. `npm run detectors` checks this.
+ * Margins at which the detectors are comparable. Under bursts of congestion, the phi detector with the `short` margin
+ * has no more false positives than a fixed timeout with the `careful` margin. `npm run detectors` checks this.
  */
 export const FAILOVER_MARGINS_MS = { short: 100, careful: 964 };
 
@@ -66,7 +66,9 @@ async function failoverMs(context: RunContext, title: string, settings: Settings
     process.kill(leader.pid, "SIGSTOP");
     const diedMs = performance.now();
     try {
-      // These writes fail when the followers drop their connections. A client that connected earlier would block too.
+      // Wait until the followers detect the failure and drop their connections, which fails these writes. A new client
+      // that
+      // connected before then would also block.
       await Promise.allSettled(followerSessions.map((session) => createEmptyNode(session, "/meanwhile")));
       await Promise.all(followers.map(({ port }) => untilServing(port, "/after")));
       return performance.now() - diedMs;

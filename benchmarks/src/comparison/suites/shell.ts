@@ -60,8 +60,8 @@ const onCommonServer =
   };
 
 /**
- * Runs programs that should add `more` znodes, and returns their duration in seconds. zk-shell exits with 0 even on
- * failure, so success is checked by counting the znodes.
+ * Runs programs that should change the znode count by `added`, and returns their duration in seconds. zk-shell exits
+ * with 0 even on failure, so success is checked by counting the znodes.
  */
 async function secondsOf(programs: readonly Program[], server: RunningServer, added: number): Promise<number> {
   const before = await nodesOf(server);
