@@ -1,5 +1,6 @@
-// The simulator finds each of these bugs with the options of `npm run sim -- --servers 1,3,5`. The first three are real
-// ones that 100,000 seeds once missed, with their fixes reverted. The others show that restores are checked.
+// The simulator must find each of these injected bugs with the options of `npm run sim -- --servers 1,3,5`. The first
+// three revert fixes for real bugs that an earlier run of 100,000 seeds missed. The others show that restores are
+// checked.
 import assert from "node:assert/strict";
 import { register } from "node:module";
 import { test } from "node:test";

@@ -90,7 +90,7 @@ export interface SeedReport {
   readonly trace: readonly TraceLine[];
 }
 
-/** Long enough for a server to lose its leader, give up on an election, and serve read-only clients. */
+/** Long enough for a server to lose its leader, time out in the election, and start serving read-only clients. */
 const QUORUM_LOSS_MS = 6000;
 const CLEAN_STOP_SHARE = 1 / 3;
 const BACKUP_RETRY_MS = 500;
@@ -115,7 +115,8 @@ const HEAL_MS = 60_000;
  * 4. Cut the power to all servers. Every committed transaction must survive.
  * 5. Check the history, then stop all servers cleanly.
  *
- * After the power failure and after the clean stop, each member is recovered from a copy of its files alone.
+ * After the power failure and after the clean stop, each member is recovered from a copy of its files, without help
+ * from its peers.
  */
 export async function runSeed(options: SeedOptions): Promise<SeedReport> {
   const run = new SeedRun(options);
@@ -137,7 +138,7 @@ class SeedRun {
   readonly #clients: WorkloadClient[] = [];
   readonly #nemesis: Nemesis;
   readonly #backups: Backups | null;
-  /** What the backup folders held after the clients had left. */
+  /** The contents of the backup folders after the clients have stopped. */
   readonly #backupSets: BackupSet[] = [];
   readonly #time: Timeline;
   #stack = "";
@@ -251,13 +252,13 @@ class SeedRun {
     };
   }
 
-  /** A follower gives up its leader after this time at the latest. */
+  /** The longest time that a follower keeps serving after it loses contact with its leader. */
   get #leaderLagMs(): number {
     const { syncLimit, tickTimeMs } = this.#swarm;
     return this.#options.servers === 1 ? 0 : (syncLimit + 1) * tickTimeMs + this.#slowestMs;
   }
 
-  /** The longest time that a sync started before the faults ended may still take, including work that waits for it. */
+  /** The longest time that a slow fsync from the fault phase can still delay work after the faults have ended. */
   get #slowestMs(): number {
     return SLOWEST_MS * this.#swarm.pace;
   }
@@ -456,7 +457,10 @@ class SeedRun {
     this.#checkServers();
   }
 
-  /** Some servers stop cleanly just before: what a clean stop writes must survive the power failure too. */
+  /**
+   * Cuts the power to all servers and checks that they recover. Some servers stop cleanly just before, because the
+   * files written by a clean stop must survive a power failure too.
+   */
   async #powerFailure(): Promise<void> {
     const rng = this.#sim.rng("shutdown");
     await this.#shutDown(this.#servers.filter(() => rng.chance(CLEAN_STOP_SHARE)));
@@ -478,7 +482,9 @@ class SeedRun {
     await this.#time.until("servers stop", HEAL_MS, () => servers.every((server) => server.isDown));
   }
 
-  /** These servers are down, and each had time to log everything that is committed. */
+  /**
+   * Checks each server's files. The servers must be down, and must have had time to log every committed transaction.
+   */
   async #checkFiles({ servers, committedHistory }: Survivors): Promise<void> {
     for (const { name, config, machine, isDamaged } of servers) {
       const member = { name, config, isDamaged, files: machine.disk.contents() };
@@ -488,7 +494,7 @@ class SeedRun {
     this.#time.throwIfViolated();
   }
 
-  /** The first time that all servers are down: the backups must have survived the power failure too. */
+  /** Checks that the backups survived the power failure too. Runs only after the first power failure of all servers. */
   async #checkBackups(): Promise<void> {
     if (this.#backups === null || this.#backupSets.length > 0) return;
     const { clockDrift, faults } = this.#swarm;

@@ -22,7 +22,10 @@ import {
   type Target,
 } from "./attacks.ts";
 
-/** Longer than syncLimit, so the leader both queues for the follower and has to sync it again. */
+/**
+ * Longer than syncLimit, so that the leader first buffers proposals for the paused follower, then drops it and must
+ * sync it again.
+ */
 const FOLLOWER_STALL_MS = 15_000;
 const FOLLOWER_RUN_MS = 5000;
 const FILL_BYTES = 100_000;
@@ -324,7 +327,7 @@ async function metricsOf({ port }: Target, deadlineMs: number): Promise<string> 
   }
 }
 
-/** Deletes old snapshots and logs. Ten minutes write about 20 GB, and autopurge runs at most once an hour. */
+/** Deletes old snapshots and logs. A ten-minute run writes about 20 GB, and autopurge runs at most once an hour. */
 function purge(directory: string): void {
   const files = readdirSync(directory)
     .filter((name) => /^(log|snapshot)\.[0-9a-f]+$/.test(name))

@@ -19,8 +19,8 @@ type Role = "leader" | "follower";
 /**
  * The ensemble crash test. Three real servers run under load. In each round, one is killed with SIGKILL (the leader in
  * half of the rounds) and restarted on the same directory. Each writer moves to another server, whose tree must include
- * all its acknowledged operations. At the end, all servers must have the same tree, and each server's files must
- * recover it in standalone mode.
+ * all its acknowledged operations. At the end, all servers must have the same tree, and a standalone server started on
+ * each data directory must have that tree too.
  *
  * @throws InvariantViolation with the seed, the round and the data directory, which is kept.
  */

@@ -119,8 +119,8 @@ export class EnsembleLoad {
   }
 
   /**
-   * The final check. All servers must serve the acknowledged history. They are then stopped, and each server's files
-   * must recover the same tree in standalone mode.
+   * The final check. All servers must serve the acknowledged history. They are then stopped, and a standalone server
+   * started on each data directory must have the same tree.
    *
    * @returns The number of znodes in the tree.
    * @throws InvariantViolation

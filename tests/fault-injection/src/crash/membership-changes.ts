@@ -43,7 +43,7 @@ const observersOf = ({ membership }: EnsembleState) => membership.members.filter
 const nonMembersOf = ({ membership, servers }: EnsembleState) =>
   servers.filter(({ id }) => !membership.members.some((member) => member.id === id));
 
-/** Returns the servers that can each stop logging without blocking writes. */
+/** Returns the servers that the quorum does not need: writes still commit if any one of them stops logging. */
 export function dispensableIn(state: EnsembleState): ReconfigurableServer[] {
   const voters = votersOf(state).map(({ id }) => id);
   return state.servers.filter(({ id }) => voters.length > 2 || !voters.includes(id));

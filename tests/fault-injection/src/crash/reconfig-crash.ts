@@ -53,8 +53,8 @@ const REJECTIONS: readonly number[] = [ErrorCode.NEWCONFIGNOQUORUM, ErrorCode.RE
  * servers are killed with SIGKILL at a random point. After they restart, all servers must serve clients again and agree
  * on the membership, which must be the new one if the change was acknowledged.
  *
- * An additional client writes at full speed from before each change until the kill. At the end, each server's files
- * must recover the acknowledged history in standalone mode.
+ * An additional client writes at full speed from before each change until the kill. At the end, a standalone server
+ * started on each data directory must have every acknowledged write.
  *
  * @throws InvariantViolation with the seed, the round and the data directory, which is kept.
  */

@@ -50,7 +50,7 @@ export class ReconfigurableEnsemble {
     this.all = all;
   }
 
-  /** Creates the server directories under `home`, without starting any server. */
+  /** Creates the server directories under `directory`, without starting any server. */
   static async create(home: string): Promise<ReconfigurableEnsemble> {
     const all: ReconfigurableServer[] = [];
     const ports = new Set<number>();
@@ -82,7 +82,10 @@ export class ReconfigurableEnsemble {
     return member;
   }
 
-  /** Wipes a server's data and writes a zoo.cfg in which it is one of `others`, or is ready to join them. */
+  /**
+   * Wipes a server's data and writes a new zoo.cfg that lists `currentMembers`. A server that is not among them is
+   * listed as an observer, so that it can join.
+   */
   empty(member: ReconfigurableServer, others: VersionedMembership["members"]): void {
     const { home, dataDir, id, portSets } = member;
     rmSync(home, { recursive: true, force: true });

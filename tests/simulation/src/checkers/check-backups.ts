@@ -38,7 +38,7 @@ export async function checkBackups(check: BackupCheck): Promise<void> {
       fail(`the latest restore point is not 0x${zxidHex(reported)} or later, which was reported as saved`);
     }
     if (backups.length === 0) return;
-    // One past a transaction is the next one, or, at the end of an epoch, a zxid that was never committed.
+    // Test a committed zxid, and the zxid after the last one of an epoch, which was never committed.
     const { zxid } = rng.pick(committedHistory.transactions);
     const endsOfEpochs = committedHistory.transactions.filter(
       (txn) => committedHistory.get(txn.zxid + 1) === undefined,

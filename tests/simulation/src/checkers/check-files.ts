@@ -1,6 +1,7 @@
 /**
  * Recovers a member from a copy of its files, without peers, and compares the result with the committed history. A
- * running server can hide damaged files: it serves from memory, and after a restart the leader sends what it lacks.
+ * running server can hide damaged files: it serves from memory, and after a restart the leader sends it any missing
+ * transactions.
  */
 import { basename } from "node:path";
 import { isDeepStrictEqual } from "node:util";
@@ -47,10 +48,11 @@ export async function checkFiles(member: MemberFiles, committedHistory: Committe
 }
 
 /**
- * Damages one file in a copy of a member's files. Recovery must then refuse, or still produce the whole history.
- * The one exception is damage beyond the watermark, which only an unclean stop leaves: recovery may then end earlier,
- * but not before the watermark.
- * @param rng chooses the file and the damage
+ * Damages one file in a copy of a member's files. Recovery must then either fail with `DamagedDataError` or produce the
+ * complete history. The exception is damage beyond the watermark, which is possible only after an unclean stop: the
+ * recovered history may then end early, but not before the watermark.
+ *
+ * @param rng Chooses the file and the damage.
  */
 export async function checkDamagedFiles(
   member: MemberFiles,
@@ -77,7 +79,11 @@ export async function checkDamagedFiles(
   }
 }
 
-/** Runs the server's own recovery on a copy of the files. @throws what a starting server would, or the first error it logs */
+/**
+ * Runs the server's recovery code on a copy of the files.
+ *
+ * @throws Error if recovery fails or logs an error.
+ */
 async function recoverAlone({ config, files }: MemberFiles): Promise<DataTree> {
   const errors: string[] = [];
   const database = await Database.open({

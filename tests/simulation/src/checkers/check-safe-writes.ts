@@ -4,14 +4,17 @@ import type { CommittedTxn, Effect } from "./committed.ts";
 import type { CommittedHistory } from "./committed-history.ts";
 import { violation } from "./violation.ts";
 
-/** Whether a transaction belongs to a safe write. The other checkers skip these. */
+/**
+ * Whether a transaction belongs to a protected or idempotent write (a "safe write" in messages). The other checkers
+ * skip these.
+ */
 export function isSafeWriteTxn({ effects }: CommittedTxn): boolean {
   return effects.every(({ path }) => path.startsWith(`${SAFE}/`));
 }
 
 /**
- * Checks that each safe write is applied at most once, however often it was retried, and at the path returned to the
- * caller.
+ * Checks that each protected or idempotent write is applied at most once, however often it was retried, and at the path
+ * returned to the caller.
  */
 export function checkSafeWrites({ safeWrites }: History, committedHistory: CommittedHistory): void {
   const done = new Map<string, Effect[]>(safeWrites.map(({ data }) => [data, []]));

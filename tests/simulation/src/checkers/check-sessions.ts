@@ -15,7 +15,8 @@ export interface ExpiryCheck {
   session: SessionRecord;
   committedHistory: CommittedHistory;
   /**
-   * How long a client may keep getting replies without the server that expires sessions knowing of it, in milliseconds.
+   * How long a partitioned follower may keep replying to a client while the leader sees no activity in its session, in
+   * milliseconds.
    */
   leaderLagMs: number;
 }

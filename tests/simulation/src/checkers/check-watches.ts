@@ -115,9 +115,12 @@ function stateRead(stat: Stat, states: readonly State[]): number {
 }
 
 /**
- * Returns the candidate states for a read that found no node, newest first. Such a read has no Stat, so it may be any
- * state without the node between the oldest that the session may see and the newest zxid that it had received. The
- * range is needed because the client processes all replies that arrive together before it resolves any of the calls.
+ * Returns the candidate states for a read that found no node, newest first. Such a read has no Stat to identify its
+ * state. The candidates are all states without the node, from the oldest state that the session may see to the newest
+ * zxid that it had received.
+ *
+ * The range is needed because the client processes all replies that arrive together before it resolves any of the
+ * calls.
  */
 function absences(operation: Operation, states: readonly State[], found: ReadStates): number[] {
   const newest = indexAt(states, operation.seen);

@@ -56,8 +56,9 @@ export class CommittedHistory {
   }
 
   /**
-   * The history that `restore` or `recover` starts from the state at `base`.
-   * @param proposed transactions after the committed ones that the new history takes over
+   * Returns the new history that `vivarium restore` or `vivarium recover` starts from the state at `base`.
+   *
+   * @param proposed Uncommitted transactions that become part of the new history.
    */
   forked({
     base,
@@ -86,7 +87,7 @@ export class CommittedHistory {
     return this.get(zxid) ?? this.#seen.get(zxid)?.txn;
   }
 
-  /** The last committed zxid up to this one. */
+  /** Returns the highest committed zxid that is not greater than `zxid`, or 0 if there is none. */
   last(zxid: Zxid): Zxid {
     const { transactions } = this;
     let at = transactions.length;
@@ -125,7 +126,7 @@ export class CommittedHistory {
     for (const txn of chain.reverse()) this.applied(server, txn, this.lastZxid);
   }
 
-  /** The last transaction after which a tree had this digest, up to a zxid. */
+  /** Returns the last zxid, up to `upTo`, after which the tree had this digest. */
   lastWith(digest: bigint, upTo: Zxid): Zxid {
     const committed = this.last(upTo);
     if (this.get(committed)?.digest === digest) return committed;

@@ -32,7 +32,11 @@ export class MembershipChecker {
     if (version > (this.#last?.version ?? -1)) this.#last = membership;
   }
 
-  /** @param holders ids of the servers that have this transaction */
+  /**
+   * Checks that a quorum of the latest membership has a committed transaction.
+   *
+   * @param holders The ids of the servers that have the transaction.
+   */
   committed(server: string, zxid: Zxid, holders: readonly number[]): void {
     const last = this.#last;
     if (last === null || zxid < last.version || isQuorum(last, holders)) return;

@@ -78,11 +78,11 @@ export class ServerNode {
   #role: string | null = null;
   #reached: Zxid = 0;
   starts = 0;
-  /** A storage fault was injected into its files. It may log errors from then on. */
+  /** True once a storage fault was injected into the server's files. The server may log errors from then on. */
   isDamaged = false;
   /** Called when a start has succeeded. */
   onUp: () => void = () => {};
-  /** Called when it does not start because of its files. Returns whether that is the expected outcome. */
+  /** Called when the server fails to start because of its files. Returns whether the failure is expected. */
   onRefusal: (error: StorageError) => boolean = () => false;
 
   constructor(options: ServerNodeOptions) {
@@ -131,13 +131,21 @@ export class ServerNode {
     return this.#running;
   }
 
-  /** The configuration of its latest start. @throws Error if it has never read one */
+  /**
+   * The configuration used by the latest start.
+   *
+   * @throws Error if the server has never started.
+   */
   get config(): ServerConfig {
     if (this.#config === null) throw new Error(`${this.name} has never started`);
     return this.#config;
   }
 
-  /** As in /zookeeper/config. @throws Error while it is not up */
+  /**
+   * The membership, in the format of /zookeeper/config.
+   *
+   * @throws Error if the server is not up.
+   */
   get membership(): string {
     return this.running.status().ensemble?.membership.text ?? "";
   }
@@ -188,7 +196,7 @@ export class ServerNode {
     this.#options = { ...this.#options, ...checkers };
   }
 
-  /** An operator empties its data directory. It must be down. */
+  /** Empties the data directory. The server must be down. */
   async wipe(): Promise<void> {
     await this.putFiles(new Map());
   }
@@ -223,7 +231,10 @@ export class ServerNode {
     });
   }
 
-  /** Runs an operator's work on this machine. A disk answers only a running process, so one is started if needed. */
+  /**
+   * Runs `act` with access to this machine's disk. The disk responds only to a running process, so one is started if
+   * needed.
+   */
   async withDisk<T>(act: () => Promise<T>): Promise<T> {
     if (this.machine.runs) return act();
     this.machine.boot();
@@ -351,7 +362,8 @@ export class ServerNode {
     const { leaders, isStandalone } = this.#options;
     const { role, epoch = 0 } = fields as { role?: string; epoch?: number };
     if (role === "leader") leaders.established(this.name, epoch);
-    // A leader need not know of later epochs: its followers' last messages may arrive after they have left it.
+    // A leader may lack transactions of later epochs: it can start serving on delayed acknowledgements from followers
+    // that have already moved to a newer leader.
     const knowsUpTo = isStandalone ? Number.POSITIVE_INFINITY : role === "leader" ? makeZxid(epoch + 1, 0) : 0;
     this.#serving = true;
     this.#role = role ?? null;
@@ -366,7 +378,10 @@ export class ServerNode {
     }
   }
 
-  /** Deletes old snapshots and logs, as the autopurge timer does. False: it is not a running ensemble member. */
+  /**
+   * Deletes old snapshots and logs, as the autopurge timer does. Returns false if the server is not a running ensemble
+   * member.
+   */
   purge(): boolean {
     if (!this.isUp || this.#options.isStandalone) return false;
     const { trace } = this.#options.sim;

@@ -2,7 +2,7 @@ import { type Connection, poisonBorrowedChunk } from "@vivarium/core/runtime";
 import type { EventLoop, Process } from "./event-loop.ts";
 import type { Trace } from "./trace.ts";
 
-/** What a connection needs of its network. */
+/** The part of the simulated network that a connection uses. */
 export interface Link {
   readonly loop: EventLoop;
   readonly trace: Trace;

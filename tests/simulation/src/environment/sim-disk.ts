@@ -3,12 +3,15 @@ import type { Process } from "./event-loop.ts";
 import type { MachineHandle } from "./machine-handle.ts";
 import type { Simulation } from "./simulation.ts";
 
-/** A power failure just before or after the disk operation that follows `operationsLeft` others. */
+/**
+ * A scheduled power failure. It lets `operationsLeft` disk operations complete, then occurs just before or just after
+ * the next one.
+ */
 export interface CrashPoint {
   operationsLeft: number;
   after: boolean;
   crash: () => void;
-  /** Only such operations count. Default: all. */
+  /** Selects the operations that count towards `operationsLeft`. Default: all. */
   counts?: (operation: DiskOperation, path: string) => boolean;
 }
 

@@ -13,7 +13,10 @@ export class Timeline {
   readonly #maxEvents: number;
   #violation: Violation | null = null;
 
-  /** @param maxEvents more events than this in the whole run are a violation: the programs are in a loop */
+  /**
+   * @param maxEvents The event limit for the entire run. Exceeding it is a violation, because it indicates an infinite
+   *   loop.
+   */
   constructor(sim: Simulation, maxEvents = Number.POSITIVE_INFINITY) {
     this.#sim = sim;
     this.#maxEvents = maxEvents;
@@ -44,14 +47,17 @@ export class Timeline {
     this.throwIfViolated();
   }
 
-  /** Lets time pass until `done`. Reports a violation if that takes longer than `limitMs`. */
+  /** Advances time until `done` returns true. Reports a violation if that takes longer than `limitMs`. */
   async until(what: string, limitMs: number, done: () => boolean): Promise<void> {
     await this.pass(limitMs, done);
     if (!done()) this.report(violation("the system makes progress", `${what}: not within ${limitMs} ms`));
     this.throwIfViolated();
   }
 
-  /** Lets time pass until an operator's work on a simulated machine is done. Reports a violation if it fails. */
+  /**
+   * Advances time until `work`, an operator's command on a simulated machine, completes. Reports a violation if it
+   * fails.
+   */
   async finish<T>(what: string, work: Promise<T>): Promise<T> {
     let isDone = false;
     work.then(

@@ -1,4 +1,7 @@
-/** Storage faults: what a disk, a file system or an operator can do to a file that was written and synced correctly. */
+/**
+ * Storage faults: ways in which a disk, a file system or an operator can damage a file that was written and synced
+ * correctly.
+ */
 import { basename, dirname } from "node:path";
 import { readWatermark, scanLogFile } from "@vivarium/server/internal/storage";
 import { type Files, offlineDisk } from "../environment/offline-disk.ts";
@@ -6,7 +9,7 @@ import type { Rng } from "../environment/rng.ts";
 
 export interface FileDamage {
   readonly path: string;
-  /** What the file holds afterwards. Null: the file is missing. */
+  /** The file's contents after the damage, or null if the file is deleted. */
   readonly content: Uint8Array | null;
   /** For traces: "bit 3 of byte 17 flipped in log.1". */
   readonly what: string;
@@ -46,7 +49,7 @@ const DATA_FILE = /^\/data\/version-2\/[^/]+(?<!\.tmp)$/;
 const LOG = /\/log\.[0-9a-f]+$/;
 const SNAPSHOT = /\/snapshot\.[0-9a-f]+(\.\w+)?$/;
 
-/** Chooses one file of a data directory and a fault. Null: there is no file of the kind that was chosen. */
+/** Chooses a file of a data directory and a way to damage it. Returns null if there is no file of the chosen kind. */
 export function drawDamage(rng: Rng, files: Files): FileDamage | null {
   const paths = [...files.keys()].filter((path) => DATA_FILE.test(path));
   const logs = logsOf(files);
@@ -71,9 +74,10 @@ export function drawDamage(rng: Rng, files: Files): FileDamage | null {
 }
 
 /**
- * Whether the damage touches a log record beyond the watermark. After an unclean stop, recovery cannot
- * tell such damage from a torn write: the one case in which acknowledged transactions may disappear from a member.
- * @param files before the damage
+ * Whether the damage affects a log record beyond the watermark. After an unclean stop, recovery cannot distinguish such
+ * damage from a torn write. This is the only case in which a member may lose acknowledged transactions.
+ *
+ * @param files The files before the damage.
  */
 export async function isBeyondWatermark({ path, content }: FileDamage, files: Files): Promise<boolean> {
   if (!LOG.test(path)) return false;

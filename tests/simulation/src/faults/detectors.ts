@@ -3,12 +3,15 @@ import { DETECTOR_KINDS, type DetectorChoice, parseDetectorChoice } from "@vivar
 import type { Simulation } from "../environment/simulation.ts";
 import type { SwarmOptions } from "./swarm.ts";
 
-/** No detectors (the default), a random kind for each use, or the same kind everywhere. */
+/**
+ * The failure detectors of a run: none (the default), a random kind for each `failureDetector.*` setting, or the same
+ * kind everywhere.
+ */
 export const DETECTORS = ["none", "random", ...DETECTOR_KINDS] as const;
 export type DetectorsChoice = (typeof DETECTORS)[number];
 
 const USES = ["leader", "learners", "connections", "sessions"];
-/** With "random", the share of uses that get no detector. Servers with and without detectors must interoperate. */
+/** With "random", the share of settings that get no detector. Servers with and without detectors must interoperate. */
 const WITHOUT_SHARE = 1 / 6;
 const TIMERS_MS = 10;
 

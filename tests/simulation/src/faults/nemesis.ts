@@ -28,7 +28,9 @@ const SNAPSHOT_FILE = /snapshot\./;
  * After an internal error, a serving server exits at once. A starting server first waits for pending disk operations.
  */
 const EXITS_WITHIN_MS = 10_000;
-/** Bursts of writes that follow a membership change under load, about one commit apart. */
+/**
+ * The number of write bursts that follow a membership change under load. They are spaced by about one commit latency.
+ */
 const BURSTS = 3;
 const MEMBERSHIP_FILES = /^\/conf/;
 /** Logs, snapshots, epoch files, membership files, and everything but logs and snapshots. */
@@ -278,7 +280,8 @@ export class Nemesis {
     if (injected === null) return;
     const { server, isNewestLog } = injected;
     this.counts.damagedFile = (this.counts.damagedFile ?? 0) + 1;
-    // Most damage stays unnoticed until the next start. A log that grows further could not be put back by the operator.
+    // Most damage is detected only at the next start, so the server is often killed now. It is always killed if its
+    // newest log was damaged: once that log has grown, the operator can no longer restore the original file.
     if (!server.isDown && (isNewestLog || this.#programRng.chance(0.5))) this.#kill(server);
   }
 

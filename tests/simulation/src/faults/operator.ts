@@ -68,7 +68,11 @@ export class Operator {
     this.#machine = new Machine(sim, { name: "operator", address: operatorAddress, clockRate: 1 });
   }
 
-  /** Asks for one change. @param onSent called when the request leaves, which may be after the session is established */
+  /**
+   * Requests one random membership change.
+   *
+   * @param onSent Called when the request is sent, which may have to wait until the session is established.
+   */
   change(onSent: () => void): void {
     const change = this.#rng.pick(CHANGES)(this.#rng, this.#servers);
     this.#sim.trace.add("operator", "fault", `requests ${JSON.stringify(change)}`);

@@ -1,4 +1,7 @@
-/** A server's own stall does not count against sessions. A frozen process stands in for any long step or pause. */
+/**
+ * Sessions must not expire because a server stalled. A frozen process simulates any long pause, such as garbage
+ * collection.
+ */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ping } from "@vivarium/test-support";
@@ -8,7 +11,7 @@ import type { TestClusterOptions } from "../scenarios/topology.ts";
 
 const TIMEOUT_MS = 600;
 const PING_MS = TIMEOUT_MS / 3;
-/** Far longer than a session, and shorter than syncLimit, so that the leader stays the same. */
+/** Much longer than the session timeout, but shorter than syncLimit, so that the leader does not change. */
 const STALL_MS = 5 * TIMEOUT_MS;
 const SETTINGS = ["tickTime=200", "initLimit=25", "syncLimit=25"];
 const LOCAL = ["localSessionsEnabled=true"];
@@ -24,22 +27,22 @@ interface Case {
 
 const cases: readonly Case[] = [
   { who: "a standalone server", options: { servers: 1 }, home: 1, stalled: [1] },
-  { who: "its leader", home: 3, stalled: [3] },
-  { who: "the leader of its follower", home: 1, stalled: [3] },
-  { who: "its follower", home: 1, stalled: [1] },
+  { who: "the leader (client on the leader)", home: 3, stalled: [3] },
+  { who: "the leader (client on a follower)", home: 1, stalled: [3] },
+  { who: "the client's follower", home: 1, stalled: [1] },
   { who: "every member", home: 1, stalled: [1, 2, 3] },
-  { who: "its observer", options: { observers: 1 }, home: 4, stalled: [4] },
+  { who: "the client's observer", options: { observers: 1 }, home: 4, stalled: [4] },
   {
-    who: "its observer behind a follower",
+    who: "the client's observer, which syncs from a follower",
     options: { observers: 1 },
     settings: ["observerMasterPort=2191"],
     home: 4,
     stalled: [4],
   },
-  { who: "the follower that has its local session", settings: LOCAL, home: 1, stalled: [1] },
-  { who: "the leader that has its local session", settings: LOCAL, home: 3, stalled: [3] },
+  { who: "the client's follower (local session)", settings: LOCAL, home: 1, stalled: [1] },
+  { who: "the leader (local session on the leader)", settings: LOCAL, home: 3, stalled: [3] },
   {
-    who: "its follower, with a failure detector for sessions",
+    who: "the client's follower, with a failure detector for sessions",
     settings: ["failureDetector.sessions=phi warmUp=1", "maxSessionTimeout=1000"],
     home: 1,
     stalled: [1],
@@ -116,7 +119,7 @@ for (const settings of [
   ["nio.sessionlessCnxnTimeout=500"],
   ["failureDetector.connections=phi warmUp=1 marginMs=600"],
 ]) {
-  test(`a stall does not count as the silence of a connection: ${settings}`, async () => {
+  test(`a server stall does not count towards a connection's idle timeout: ${settings}`, async () => {
     const given = { options: { servers: 1 }, settings, home: 1, stalled: [1] };
     const { cluster, server, stall } = await open(given);
     const client = await cluster.rawSession(server, null, 2 * TIMEOUT_MS);

@@ -32,7 +32,7 @@ export class StorageFaults {
   /** The damage done to each server that may be affected, oldest first. */
   readonly #injected = new Map<ServerNode, Injected[]>();
 
-  /** @param voters how many of the servers vote; they come first */
+  /** @param voters The number of voters. They are the first entries of `servers`. */
   constructor(sim: Simulation, servers: readonly ServerNode[], voters: number) {
     this.#sim = sim;
     this.#rng = sim.rng("damage");
@@ -69,15 +69,21 @@ export class StorageFaults {
     return { server, isNewestLog: damage.path === logsOf(files)[0] };
   }
 
-  /** A file that is deleted after recovery has listed it is an I/O error. The next start finds it missing. */
+  /**
+   * Whether a start failed because an injected fault deleted a file after recovery had listed it. That causes an I/O
+   * error; the next start detects the missing file.
+   */
   #vanishedWhileRead(server: ServerNode, { file, message }: StorageError): boolean {
     const injected = this.#injected.get(server) ?? [];
     return message.includes("ENOENT") && injected.some(({ path, content }) => path === file && content === null);
   }
 
   /**
-   * The operator puts the last damaged file back. The server must then have all its data: a refusal destroys nothing.
-   * @returns false if the server should have repaired itself. Peers can replace everything but its epoch files.
+   * Handles a server that refuses to start: the operator restores the most recently damaged file. The server must then
+   * have all its data, because a failed start must not destroy anything.
+   *
+   * @returns false if the server should have repaired itself. Everything except its epoch files can be recovered from
+   *   peers.
    */
   #refused(server: ServerNode, { damage }: DamagedDataError): boolean {
     const { disk } = server.machine;

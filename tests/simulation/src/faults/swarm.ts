@@ -19,10 +19,10 @@ export type MembersChoice = (typeof MEMBERS)[number];
 /**
  * What an operator does at the end of a run.
  *
- * - `oldData`: puts an early copy of one server's data directory back.
- * - `mistake`: empties all data directories but one, whose server comes back late with the old data.
+ * - `oldData`: replaces one server's data directory with an earlier copy.
+ * - `mistake`: empties all data directories but one. That server restarts late with the old data.
  * - `restore`: restores all members from a backup.
- * - `recover`: makes one member a cluster of its own.
+ * - `recover`: forces one member to form a new single-server cluster.
  */
 export type Ending = "plain" | "oldData" | "mistake" | "restore" | "recover";
 
@@ -113,16 +113,16 @@ export function drawSwarm(
   };
   const isChanging = members === "mixed" ? sim.rng("members").chance(CHANGING_SHARE) : members === "changing";
   if (isChanging && servers > 1) faults.memberChange = swarm.chaosMs / sim.rng("members").between(2, 8);
-  // No set of servers stays a minority while the voters change.
+  // File damage must be limited to a minority of the voters, which cannot be guaranteed while the voters change.
   if (faults.memberChange !== undefined) delete faults.damagedFile;
-  // An injected error inside the archive would terminate the simulator's real process, as it does a server's.
+  // An error injected into the archiving code is fatal, and would terminate the simulator's own process.
   if (faults.internalError !== undefined) delete faults.backup;
   const ending = drawEnding(sim.rng("mistake"), servers, faults);
   return { ...swarm, faults, ending, localSessions, readers, knobs: drawKnobs(sim.rng("knobs")) };
 }
 
 function drawEnding(rng: Rng, servers: number, faults: SwarmOptions["faults"]): Ending {
-  // Unnoticed damage would change what an operator's action leads to.
+  // Undetected file damage would make the result of an operator's action unpredictable.
   if (faults.damagedFile !== undefined) return "plain";
   // Emptying or replacing data directories would also have to handle the files of a changed membership.
   const isFixed = faults.memberChange === undefined;

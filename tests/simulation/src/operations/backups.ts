@@ -51,7 +51,7 @@ export class Backups {
   /** The server process that the running backup reads from. */
   #reading: Process | null = null;
   #isArchiving = true;
-  /** The end of the last backup that the operator took, and of the archive's last run. */
+  /** The last zxid in the operator's latest backup. `#archived` is the same for the archive. */
   #backedUp: Zxid = -1;
   #archived: Zxid = -1;
 
@@ -92,15 +92,16 @@ export class Backups {
     });
   }
 
-  /** Starts a backup from a random member. False: the member is down, or a backup is still running. */
+  /** Starts a backup from a random member. Returns false if the member is down or a backup is still running. */
   takeOne(): boolean {
     const server = this.#rng.pick(this.#options.servers);
     return this.#take(server, { isLive: this.#rng.chance(0.7), isFull: this.#rng.chance(0.2) });
   }
 
   /**
-   * For the end of a run: starts a backup unless one is running, or the last one has reached the end of the history.
-   * @returns true once the operator's folder and the archive have both reported that they hold the whole history
+   * Called at the end of a run. Starts a backup unless one is running or the latest one is already complete.
+   *
+   * @returns true once both the operator's backups and the archive report that they contain the entire history.
    */
   catchUp(): boolean {
     const { committedHistory, servers } = this.#options;
@@ -161,7 +162,10 @@ export class Backups {
     this.#isArchiving = false;
   }
 
-  /** Copies of both folders, each with the zxid that it was reported to hold. The archiving server must be down. */
+  /**
+   * Returns copies of both backup folders, each with the last zxid that was reported as saved in it. The archiving
+   * server must be down.
+   */
   async read(): Promise<(BackupSet & { readonly reported: Zxid })[]> {
     const { committedHistory } = this.#options;
     const read = async (name: string, disk: Disk, reported: Zxid) => {

@@ -25,7 +25,7 @@ import { ProbeClient } from "./probe-client.ts";
 export interface DisasterOptions {
   readonly sim: Simulation;
   readonly time: Timeline;
-  /** All of them are serving. */
+  /** The servers, which must all be serving. */
   readonly servers: readonly ServerNode[];
   /** The old history. */
   readonly committedHistory: CommittedHistory;
@@ -33,7 +33,7 @@ export interface DisasterOptions {
   readonly quietMs: number;
 }
 
-/** The servers that hold the new history. They serve, and have logged all of it. */
+/** The servers that have the new history. They are serving, and have logged all its transactions. */
 export interface Survivors {
   readonly servers: readonly ServerNode[];
   readonly committedHistory: CommittedHistory;
@@ -43,7 +43,10 @@ const LIMIT_MS = 180_000;
 const WRITES = 5;
 const KEEP_SESSIONS_SHARE = 1 / 4;
 
-/** All data directories are replaced by a backup at a random transaction. One member may be forgotten at first. */
+/**
+ * Restores the data directories from a backup, to a random transaction. Sometimes the operator misses one member, which
+ * restarts with its old data.
+ */
 export async function restoreFromBackup(options: DisasterOptions, sets: readonly BackupSet[]): Promise<Survivors> {
   const { sim, time, servers, committedHistory } = options;
   const rng = sim.rng("disaster");
@@ -77,7 +80,10 @@ export async function restoreFromBackup(options: DisasterOptions, sets: readonly
   return { servers: restored, committedHistory: next };
 }
 
-/** All servers die during writes, and one of them becomes a cluster of its own. Then some of the others come back. */
+/**
+ * Kills all servers during writes, and recovers one of them as a single-server cluster. Some of the others then restart
+ * with their old data.
+ */
 export async function recoverFromOne(options: DisasterOptions): Promise<Survivors> {
   const { sim, time, servers, committedHistory } = options;
   const rng = sim.rng("disaster");
@@ -107,7 +113,7 @@ export async function recoverFromOne(options: DisasterOptions): Promise<Survivor
   const recover = async () => {
     const config = await survivor.readConfig();
     const self = config.membership.members.find(({ id }) => id === survivor.id);
-    // Where the simulator keeps the configuration in memory, the command has no file to rewrite.
+    // If the simulator keeps the configuration in memory, the command has no zoo.cfg to rewrite, so update it here.
     if (config.file === undefined && self !== undefined) {
       survivor.configText = withOnlyServer(survivor.configText, { ...self, role: Role.participant });
     }
@@ -119,7 +125,8 @@ export async function recoverFromOne(options: DisasterOptions): Promise<Survivor
     const what = `${survivor.name} is recovered at 0x${zxidHex(baseZxid)}, but it had 0x${zxidHex(required)}`;
     committedHistory.report(violation("committed transactions survive", what, survivor.name));
   }
-  // No snapshot leads to an exact state, and the command warns of that. There is nothing to compare the result with.
+  // The server has only fuzzy snapshots, so the recovered state is inexact and the command prints a warning. The result
+  // cannot be compared with the model.
   if (isFuzzy) return { servers: [], committedHistory };
   const proposed = [...replayed.values()]
     .filter(({ zxid }) => zxid > committedHistory.lastZxid)
@@ -134,8 +141,10 @@ export async function recoverFromOne(options: DisasterOptions): Promise<Survivor
 }
 
 /**
- * @param old these start too. They are still checked against the old history, so serving anything of the new one is a
- * violation; a quorum of them may continue the old one.
+ * Starts the servers of the new history and checks that they serve it correctly.
+ *
+ * @param staleServers Servers that start with the old data. They are still checked against the old history, so it is a
+ *   violation if they serve any of the new one. A quorum of them may continue the old history.
  */
 async function serveNewHistory(
   { sim, time, quietMs }: DisasterOptions,

@@ -37,7 +37,7 @@ export class ProbeClient {
     write().catch(() => {});
   }
 
-  /** Dies without closing its session. */
+  /** Kills the process without closing its session. */
   kill(): void {
     this.#machine.kill();
   }

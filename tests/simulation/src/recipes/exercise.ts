@@ -2,7 +2,7 @@ import type { ZooKeeper } from "@vivarium/client";
 import type { CommittedHistory } from "../checkers/committed-history.ts";
 import type { Rng } from "../environment/rng.ts";
 
-/** The client that runs an exercise, with its current session. */
+/** The client that runs a recipe test, with its current session. */
 export interface ExerciseContext {
   readonly zk: ZooKeeper;
   /**
@@ -20,10 +20,10 @@ export interface ExerciseContext {
 
 /**
  * Tests one recipe under faults: an operation that clients repeat, and a check of the committed history afterwards. To
- * add a recipe, add an entry to `EXERCISES` in `exercises.ts`.
+ * add a recipe, add an entry to `RECIPE_TESTS`.
  */
 export interface Exercise {
-  /** Nodes that are created before the exercise starts and are never deleted. */
+  /** Nodes that are created before the test starts and are never deleted. */
   readonly setupPaths?: readonly string[];
   /**
    * Uses the recipe once, for at most a few seconds. Request and recipe errors need not be caught. The function must

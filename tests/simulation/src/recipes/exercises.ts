@@ -1,4 +1,4 @@
-/** The exercise for each recipe, by name. */
+/** The test for each recipe, by name. */
 import { barrier, countdownLatch, doubleBarrier } from "./barrier-exercises.ts";
 import { treeCache } from "./cache-exercises.ts";
 import { changes } from "./changes-exercise.ts";

@@ -8,7 +8,7 @@ import { runSeed } from "../run-seed.ts";
 import type { Scenario } from "../scenarios/scenario.ts";
 import type { WorkloadChoice } from "../workload/workload.ts";
 
-/** Changes to the server alter the course of a seed, so mutants run with more seeds than the correct code. */
+/** Any change to the server changes what a seed does, so mutants run with more seeds than the correct code. */
 const SEARCH_SEEDS = 400;
 
 /**

@@ -6,7 +6,7 @@ import type { Exercise, ExerciseContext } from "./exercise.ts";
 
 export interface RecipeClientOptions extends ClientIdentity, WorkloadOptions {
   readonly exercises: readonly Exercise[];
-  /** Called when an exercise ends. */
+  /** Called after each run of a recipe test. */
   readonly onExerciseEnd: (succeeded: boolean) => void;
   readonly note: ExerciseContext["note"];
   readonly fail: ExerciseContext["fail"];
@@ -16,8 +16,8 @@ const OPEN_AGAIN_MS = 200;
 const SYNC_AGAIN_MS = 100;
 
 /**
- * A client machine that runs recipe exercises, up to three at a time. It opens a new session when the current one
- * expires. After `finish`, it completes the running exercises and stops.
+ * A client machine that runs recipe tests, up to three at a time. It opens a new session when the current one expires.
+ * After `finish`, it completes the running tests and stops.
  */
 export class RecipeClient implements WorkloadClient {
   readonly machine: Machine;

@@ -37,7 +37,7 @@ export const transact: Exercise = {
       }
     }
     for (const id of notes) {
-      // Skip the notes of other exercises, which do not start with a client name.
+      // Skip the results of other recipe tests, which do not start with a client name.
       if (!/^c\d/.test(id) || applied.has(id)) continue;
       committedHistory.report(
         violation("no count is lost", `increment ${id} succeeded, but is not in the history`, PATH),

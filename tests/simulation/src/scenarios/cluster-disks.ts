@@ -16,7 +16,7 @@ export class ClusterDisks {
     this.#cluster = cluster;
   }
 
-  /** The power fails just before the next such operation of the disk, or just after it. */
+  /** Cuts the power just before or just after the next disk operation for which `matches` returns true. */
   crashAt(
     server: ServerNode,
     when: "before" | "after",

@@ -83,7 +83,7 @@ export const scenarios: readonly Scenario[] = [
       await cluster.write(s3, "/missed");
       cluster.disks.slow(s1, 500, /currentEpoch/);
       cluster.start(s1);
-      // NEWLEADER has come; its acknowledgement waits for the disk.
+      // The follower has received NEWLEADER, and its acknowledgement is waiting for the slow disk.
       await cluster.pass(100);
       await change(cluster, s2, "");
       assert.ok(!s1.isServing);
@@ -137,8 +137,8 @@ export const scenarios: readonly Scenario[] = [
       await change(cluster, s5, `${lineOf(s1, "observer")},${lineOf(s2, "observer")}`);
       for (const old of [s1, s2, s3]) for (const other of [s4, s5]) cluster.partition(old, other);
       await cluster.write(s4, "/of-two-of-three");
-      // The three were a quorum of the old membership. If they started an epoch, it would override the other side's
-      // writes.
+      // Servers 1 to 3 are a quorum of the old membership. If they started an epoch, it would override the writes of
+      // servers 4 and 5.
       await cluster.pass(20_000);
       cluster.kill(s4, s5);
       await cluster.assertConverges();

@@ -26,7 +26,7 @@ export const scenarios: readonly Scenario[] = [
       assert.equal(cluster.leader, leader, "the others keep their leader");
       assert.ok(cluster.countLogs(s3, "looking for a leader again") > 5, "it keeps retrying");
       assert.equal(await cluster.read(s1, "/since"), "");
-      // The operator follows the advice.
+      // The operator wipes the data directory, as the error message advises.
       cluster.kill(s3);
       await cluster.disks.wipe(s3);
       cluster.start(s3);

@@ -26,7 +26,7 @@ interface Rewritten extends MutantBase, Edit {
 
 /** A source replacement. `from` must occur exactly once in the file, ignoring differences in whitespace. */
 export interface Edit {
-  /** As in "storage/truncation.ts". */
+  /** The path below the package's source folder, such as "storage/truncation.ts". */
   readonly file: string;
   readonly from: string;
   readonly to: string;
@@ -43,8 +43,10 @@ export interface Scenario {
   /** Edits applied both with and without a mutant, for example to lower a limit that would take too long to reach. */
   readonly given?: readonly Edit[];
   /**
-   * @param expected for a mutant, the expected failure; a scenario that runs random seeds searches for it
-   * @throws Error if a guarantee is violated
+   * Runs the scenario.
+   *
+   * @param expected For a mutant, the expected failure. A scenario that runs random seeds searches for it.
+   * @throws Error if a guarantee is violated.
    */
   readonly run: (rules: Rules, expected?: RegExp) => void | Promise<void>;
   readonly mutants: readonly [Mutant, ...Mutant[]];

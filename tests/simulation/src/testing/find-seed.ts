@@ -10,7 +10,7 @@ export interface Search {
   /** How many suitable seeds are tried. */
   readonly limit: number;
   readonly optionsOf: (seed: number) => SeedOptions;
-  /** Skips seeds that lack the faults that the bug needs. */
+  /** Returns false for seeds to skip, because they lack the faults that trigger the bug. */
   readonly suits?: ((swarm: SwarmOptions) => boolean) | undefined;
   readonly run: (options: SeedOptions) => Promise<SeedReport>;
   /** The violation to look for, as "rule: description". Default: any. */
@@ -18,8 +18,8 @@ export interface Search {
 }
 
 /**
- * Finds a seed that exposes an injected bug. Any change to the server or the simulator alters the course of a seed, so
- * the search continues past the recorded seed and prints the new one to record.
+ * Finds a seed that exposes an injected bug. Any change to the server or the simulator changes what a seed does, so the
+ * search continues past the recorded seed and prints the new one to record.
  */
 export async function findSeed(t: TestContext, search: Search): Promise<SeedOptions> {
   const { from, limit, optionsOf, suits = () => true, run, fails = /./ } = search;

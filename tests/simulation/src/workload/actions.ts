@@ -71,7 +71,7 @@ const pipeline: Action = async (actor) => {
   await Promise.all(calls);
 };
 
-/** Pipelines more writes than a small committed log or a small chunk of pooled memory holds. */
+/** Pipelines enough writes to overflow a small in-memory committed log or a small pooled buffer. */
 export const burst: Action = async ({ caller, rng }) => {
   const path = rng.pick(KEYS);
   const value = "x".repeat(rng.pick([0, 200]));

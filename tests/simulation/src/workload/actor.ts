@@ -15,7 +15,8 @@ export interface Actor {
   readonly abandonSession: () => Promise<void>;
   readonly held: (holding: LockInterval) => void;
   /**
-   * How long a follower that has lost its leader keeps replying to clients whose sessions may expire, in milliseconds.
+   * How long a partitioned follower keeps serving, in milliseconds. The leader may expire its clients' sessions
+   * meanwhile.
    */
   readonly leaderLagMs: number;
 }

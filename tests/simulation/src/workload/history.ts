@@ -106,7 +106,7 @@ export interface SubtreeWatch {
   }[];
 }
 
-/** A call that the client retries automatically. See `workload/safe-writes.ts`. */
+/** A protected or idempotent write, which the client retries automatically. */
 export interface SafeWrite {
   readonly index: number;
   readonly kind: "protectedCreate" | "idempotentCreate" | "idempotentSetData";
@@ -126,7 +126,10 @@ export interface SessionRecord {
   connections: number;
   readonly operations: Operation[];
   readonly subtreeWatches: SubtreeWatch[];
-  /** The nodes created by its safe creates, and the nodes passed to its guaranteed deletes. */
+  /**
+   * The nodes created by the session's idempotent creates. `guaranteedDeletes` lists the nodes passed to its guaranteed
+   * deletes.
+   */
   readonly safeNodes: string[];
   readonly guaranteedDeletes: string[];
   /** True once the client has called close. */

@@ -1,6 +1,7 @@
 /**
- * Actions for the client's safe writes, which retry until their outcome is known. Each is identified by its unique
- * data. One call may send several requests, so they are not recorded as Operations. All their nodes are under /safe.
+ * Actions for protected creates, idempotent writes and guaranteed deletes, which the client retries until their outcome
+ * is known. Each write is identified by its unique data. One call may send several requests, so they are not recorded
+ * as Operations. All their nodes are under /safe.
  *
  * A guaranteed delete must have completed by the time of the client's final read.
  */

@@ -22,7 +22,7 @@ export interface WorkloadClient {
   kill(): void;
   prepare(): void;
   finish(): void;
-  /** Sends a burst of writes now, beside its other work. Only clients that make plain calls can. */
+  /** Sends a burst of writes now, in addition to the client's other work. Recipe clients do not implement it. */
   burst?(): void;
   /** Closes the session gracefully. */
   close(): Promise<void>;
@@ -43,7 +43,8 @@ export interface WorkloadOptions {
   /** "10.0.0.1:2181,…" */
   readonly connectString: string;
   /**
-   * How long a follower that has lost its leader keeps replying to clients whose sessions may expire, in milliseconds.
+   * How long a partitioned follower keeps serving, in milliseconds. The leader may expire its clients' sessions
+   * meanwhile.
    */
   readonly leaderLagMs: number;
   /** Called when a client throws an unexpected error. */
@@ -55,7 +56,7 @@ export interface Workload {
   makeClient(place: ClientIdentity): WorkloadClient;
   /** Called when a server expires a session. `isLocal` is true for a local session. */
   expired(sessionId: bigint, how: { readonly isLocal: boolean }): void;
-  /** The paths that finished but still connected clients should have deleted, or null if there are none. */
+  /** Returns the paths of nodes that clients failed to delete before they finished, or null if there are none. */
   leftovers(): string | null;
   /** Checks the history at the end of the run. */
   check(): void;
