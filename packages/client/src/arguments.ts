@@ -1,7 +1,7 @@
 /**
- * Validates call arguments before anything is sent. An invalid request is failed instead of throwing, so that its error
- * reaches the caller in the same way as a server error. Each `…Problem` function returns a message, or undefined if the
- * value is valid.
+ * Validates call arguments before anything is sent. These functions fail an invalid request instead of throwing, so
+ * that the error reaches the caller in the same way as a server error. Each `…Problem` function returns a message, or
+ * undefined if the value is valid.
  */
 import { errorMessage } from "@vivarium/core/base";
 import {
@@ -17,7 +17,7 @@ import type { DataCodec } from "./codec.ts";
 import { requestError } from "./errors.ts";
 import type { Data, Request } from "./request.ts";
 
-// biome-ignore lint/suspicious/noExplicitAny: the overloads tie the codec to its data.
+// biome-ignore lint/suspicious/noExplicitAny: the public overloads check that the codec matches the data type.
 export type MaybeCodec = { codec?: DataCodec<any> };
 
 const MAX_INT = 0x7fffffff;

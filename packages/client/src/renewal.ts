@@ -10,7 +10,10 @@ export interface RenewalOptions {
 }
 
 const RENEW_AT_FRACTION = 0.75;
-/** The minimum limits calls for a nearly expired token or a failing source. The maximum avoids timer overflow. */
+/**
+ * Bounds for the renewal delay. The minimum rate-limits renewals if a token has nearly expired or its source keeps
+ * failing. The maximum avoids timer overflow.
+ */
 const SHORTEST_WAIT_MS = 1_000;
 const LONGEST_WAIT_MS = 24 * 60 * 60 * 1000;
 

@@ -212,7 +212,7 @@ for (const [what, send] of malformedResponses) {
   });
 }
 
-test("a request above maxRequestBytes is rejected without being sent, also in a multi", async () => {
+test("a request above maxRequestBytes, including a multi, is rejected without being sent", async () => {
   const { zk, server, run } = await startHarness({ maxRequestBytes: 1000 });
   const calls = [zk.setData("/a", Buffer.alloc(990)), zk.multi().setData("/a", Buffer.alloc(990)).commit()];
   for (const call of calls) {

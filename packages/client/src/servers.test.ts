@@ -93,7 +93,7 @@ test("a read-only session looks for a server with a quorum and moves there", asy
   assert.equal(writable.connects.at(-1)?.sessionId, 0n);
 });
 
-test("trackConfig: servers of the configuration are used as well", async () => {
+test("trackConfig: the client also uses the servers in the ensemble configuration", async () => {
   let other: ScriptedServer | undefined;
   const bench = await startHarness({
     trackConfig: true,

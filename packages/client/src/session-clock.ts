@@ -5,7 +5,7 @@ const LONGEST_WAIT_MS = 1000;
 const SHORTEST_WAIT_MS = 100;
 /** The time that a healthy server may need for the TCP, TLS and session handshakes. */
 const MIN_ATTEMPT_TIMEOUT_MS = 1000;
-/** Enough for the event loop to read its sockets once. */
+/** The delay before a suspected server is checked again. It lets the event loop read its sockets once. */
 const RECHECK_DELAY_MS = 5;
 
 /**

@@ -164,7 +164,7 @@ for (const { greets, expected } of badServers) {
   });
 }
 
-test("each server of the list is tried before the first back-off", async () => {
+test("every server in the list is tried before the first backoff", async () => {
   const others: ScriptedServer[] = [];
   const bench = await startHarness({
     connectString: "10.0.0.1:2181,10.0.0.2:2181,10.0.0.3:2181",

@@ -6,7 +6,7 @@ import { ErrorCode, MultiRequest, MultiResponse, OpCode, Stat } from "@vivarium/
 import { startHarness } from "./testing/harness.ts";
 import { type ScriptedServer, sampleStat } from "./testing/scripted-server.ts";
 
-/** Serves `nodes` as a tree. Calls `meanwhile` just before handling the first delete. */
+/** Serves `nodes` as a tree. Calls `beforeFirstDelete` just before handling the first delete. */
 function servePaths(server: ScriptedServer, nodes: Set<string>, meanwhile: () => void): void {
   const childrenOf = (path: string): string[] =>
     [...nodes]

@@ -36,7 +36,7 @@ export interface RearmLists {
  * The session's watches by full path. It dispatches each event to the matching watchers.
  *
  * One-shot watches (data, exist, child) are removed by their first event, and persistent watches remain. The server
- * stores watches per connection, so `rearm` lists all of them to be set again after a reconnect.
+ * stores watches per connection, so `listWatches` returns all of them, to be set again after a reconnect.
  *
  * @see ZKWatchManager, DataTree.setWatches
  */

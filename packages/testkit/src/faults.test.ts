@@ -69,7 +69,7 @@ for (const time of ["real", "virtual"] as const) {
     assert.equal(server.node("/n")?.data, "1");
   });
 
-  test(`${time} time: a fault triggers once, on its own operation`, async ({ server }) => {
+  test(`${time} time: a fault triggers once, and only for the given operation`, async ({ server }) => {
     const client = await server.connect(quick);
     server.dropNextReply("delete");
     await client.create("/a");

@@ -17,7 +17,7 @@ async function load<Module>(file: string): Promise<Module> {
   return (await import(new URL(`../../../../examples/${file}.mjs`, import.meta.url).href)) as Module;
 }
 
-/** Wraps a client so that `first` runs before the next call of `method`. */
+/** Wraps a client so that `hook` runs before the next call of `method`. */
 function interrupted(zk: ZooKeeper, method: "delete" | "getChildren", first: () => Promise<unknown>): ZooKeeper {
   let isFirst = true;
   return new Proxy(zk, {

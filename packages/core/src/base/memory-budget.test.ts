@@ -15,7 +15,7 @@ interface Holder {
 const CASES: [title: string, holders: Holder[], shed: number[]][] = [
   ["nothing at the limit", [{ bytes: 60 }, { bytes: 40 }], []],
   ["the largest, not the last to charge", [{ bytes: 20 }, { bytes: 70 }, { bytes: 11 }], [1]],
-  ["the oldest of equals", [{ bytes: 51 }, { bytes: 51 }], [0]],
+  ["the oldest of equally large consumers", [{ bytes: 51 }, { bytes: 51 }], [0]],
   ["as many consumers as necessary", [{ bytes: 30 }, { bytes: 40 }, { bytes: 90, isFixed: true }], [1, 0]],
   ["from the largest owner", [{ bytes: 45 }, { bytes: 20, owner: "a" }, { bytes: 40, owner: "a" }], [2]],
   [
@@ -55,7 +55,7 @@ const CASES: [title: string, holders: Holder[], shed: number[]][] = [
   ],
   ["a protected consumer before a tiny one", [{ bytes: 5 }, { bytes: 99, protectedBytes: 99 }], [1]],
   [
-    "no consumer within the last quarter, however much cannot be shed",
+    "no further consumer once those that can be shed hold at most a quarter of the limit",
     [{ bytes: 5 }, { bytes: 40 }, { bytes: 200, isFixed: true }, { bytes: 20 }],
     [1],
   ],

@@ -8,13 +8,14 @@ export type MemoryKind = (typeof MEMORY_KINDS)[number];
 
 /**
  * Consumers that can be shed keep this share of the limit, however much the others hold. Otherwise a burst of
- * replication would disconnect every client, although idle connections free almost nothing.
+ * replication would disconnect every client, although closing idle connections frees almost nothing.
  */
 const MIN_SHEDDABLE_SHARE = 1 / 4;
 
 /**
- * The weight of an established consumer's bytes when the budget chooses a consumer to shed. An attacker that is shed
- * has to reconnect, so its consumers are new, while a client that reads one large node may briefly be the largest.
+ * The weight of an established consumer's bytes when the budget chooses a consumer to shed. This favours long-lived
+ * clients, which may briefly hold the most while they read a large node. An attacker has to reconnect after being shed,
+ * so its consumers are always new.
  */
 const ESTABLISHED_WEIGHT = 1 / 4;
 
@@ -68,8 +69,9 @@ export interface MemoryAccount {
 }
 
 /**
- * One limit for all buffers that clients and peers can grow. When a charge exceeds it, consumers are shed until the rest
- * fits: the largest consumer of the owner that holds the most. See docs/memory.md.
+ * One limit for all buffers that clients and peers can grow. When a charge exceeds the limit, the budget sheds
+ * consumers (drops their buffers) until the rest fits. It picks the owner that holds the most, and sheds that owner's
+ * largest consumer. See docs/memory.md.
  *
  * @example
  * const account = budget.open({ kind: "gateway", owner: address, shed: () => response.destroy() });
@@ -212,7 +214,8 @@ class Account implements MemoryAccount {
 function chooseVictim(accounts: Iterable<Account>): Account | undefined {
   const sheddable = [...accounts].filter(({ consumer, bytes }) => consumer.shed !== undefined && bytes > 0);
   const unprotected = sheddable.filter(({ consumer, bytes }) => bytes > (consumer.protectedBytes ?? 0));
-  // An attacker that stays within the protection must not get small unprotected consumers shed in its place.
+  // Include protected consumers if the unprotected ones hold very little. Otherwise an attacker that stays below
+  // `protectedBytes` could get small, legitimate consumers shed.
   const candidates = ofLargestOwner(8 * sumOf(unprotected) >= sumOf(sheddable) ? unprotected : sheddable);
   const stalled = candidates.filter(({ consumer }) => consumer.isProgressing?.() !== true);
   // A few idle connections must not be closed in place of a busy one that holds nearly everything.

@@ -52,7 +52,10 @@ export const ClusterId: Codec<ClusterId> = {
 export const TxnMark = record({ zxid: number, checksum: int });
 export type TxnMark = Infer<typeof TxnMark>;
 
-/** The leader's last transaction that is not after a learner's last one. The learner compares its own log there. */
+/**
+ * The leader's latest transaction at or before a learner's last zxid. The learner compares its log with the leader's at
+ * this point.
+ */
 export interface CommonPoint {
   readonly zxid: Zxid;
   /** As in {@link TxnMark}; null if only a snapshot has the transaction. */

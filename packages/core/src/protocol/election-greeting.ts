@@ -1,5 +1,6 @@
 /**
- * The first message on an election connection. The connecting server sends its ID and its election addresses:
+ * The first message on an election connection, called the greeting here and InitialMessage in Apache ZooKeeper. The
+ * connecting server sends its ID and its election addresses:
  *
  *   protocolVersion | serverId | length | addresses
  *

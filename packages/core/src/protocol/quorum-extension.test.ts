@@ -12,7 +12,7 @@ const clusterId = {
 const extension: QuorumExtension = { capabilities: 5, clusterId };
 const NOTHING = new Uint8Array(0);
 
-test("the extension follows the standard data, which reads as before", () => {
+test("the extension follows the standard data and does not affect how that data is decoded", () => {
   const info = { serverid: 3, protocolVersion: 0x10000, configVersion: 9 };
   const data = withExtension(encode(LearnerInfo, info), extension);
   assert.deepEqual(readLearnerInfo(data), info);

@@ -26,7 +26,7 @@ const MIN_LONG = "-9223372036854775808";
 const long = (text: unknown): number => (text === MIN_LONG ? p.NO_VOTE : Number(text));
 
 /**
- * Returns the recorded messages that match `wanted`. Fails if there are none, because the test would then check
+ * Returns the recorded messages that match `predicate`. Fails if there are none, because the test would then check
  * nothing.
  */
 function recorded(wanted: (message: Message, connection: Connection) => boolean): Required<Message>[] {

@@ -8,7 +8,7 @@ const TWO_POW_32 = 0x1_0000_0000;
 /** The largest counter. The leader must start a new epoch before exceeding it. */
 export const MAX_COUNTER = 0xffffffff;
 
-/** The largest epoch whose zxids are exact numbers. No leader can follow the leader of this epoch. */
+/** The largest epoch whose zxids are exact JavaScript numbers. No new leader can be elected after this epoch. */
 export const MAX_EPOCH = 2 ** 21 - 1;
 
 export function makeZxid(epoch: number, counter: number): Zxid {

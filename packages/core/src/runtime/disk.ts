@@ -58,8 +58,10 @@ export interface CreateOptions {
  */
 export interface Disk {
   /**
-   * @param options for `OpenMode.create`. With them, whatever is at `path` is removed instead of emptied, so that neither
-   * a symbolic link nor a leftover file decides who can read the content.
+   * Opens or creates a file.
+   *
+   * @param options only for `OpenMode.create`. If given, an existing entry at `path` is removed instead of truncated,
+   *   so that the new file cannot inherit the permissions of a leftover file or a symbolic link's target.
    */
   open(path: string, mode: OpenMode, options?: CreateOptions): Promise<DiskFile>;
   /** Lists the names in a directory, in no particular order. */

@@ -43,9 +43,12 @@ export class FairPool<Entry> {
   }
 
   /**
-   * Removes an entry to free a slot for a new one from `address`. In order of preference, it removes the oldest idle
-   * entry of the largest client, any idle entry, or the newest entry of the largest client if that client would still
-   * hold as many as `address`.
+   * Removes an entry to free a slot for a new one from `address`. The largest client is the one with the most entries.
+   * In order of preference, this removes:
+   *
+   * 1. the oldest idle entry of the largest client;
+   * 2. any idle entry;
+   * 3. the newest entry of the largest client, if that client has at least two more entries than `address`.
    *
    * @returns the entry, which the caller must close; undefined if the new one has to be refused
    */

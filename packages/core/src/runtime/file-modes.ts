@@ -40,7 +40,7 @@ export async function createExclusively(path: string, { like, isSecret }: Create
   });
   if (model === undefined) return fd;
   const hasGroup = (await changeOwner(fd, model.uid, model.gid)) || (await changeOwner(fd, -1, model.gid));
-  // A different group gets no more than other users had.
+  // If the group could not be preserved, limit the new group to the permissions that all other users had.
   const groupMode = hasGroup ? model.mode & GROUP_BITS : model.mode & ((model.mode & OTHER_BITS) << 3);
   // A file system without modes refuses this. The file then keeps the narrowest mode.
   if (!isSecret) await new Promise((resolve) => fs.fchmod(fd, (model.mode & 0o707) | groupMode, resolve));

@@ -144,7 +144,7 @@ test("close aborts the handshakes in progress without logging", async () => {
 });
 
 for (const fairHandshakeMs of [0, 1000]) {
-  test(`a flood from one address does not keep another out, with ${fairHandshakeMs} ms for a handshake`, async () => {
+  test(`a flood from one address does not lock out another address (fairHandshakeMs=${fairHandshakeMs})`, async () => {
     const { accepted, clock, connect } = await setUp({ maxHandshakes: 3, fairHandshakeMs });
     for (let i = 0; i < 3; i++) await connect("10.0.6.6");
     const client = await connect("10.0.0.9");

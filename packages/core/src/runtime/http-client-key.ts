@@ -1,6 +1,7 @@
 /**
- * The key under which per-client limits count an address. An IPv4 address is its own key, also in its IPv6 form. An IPv6
- * address counts as its /64 network, because one host can choose the last 64 bits freely.
+ * Returns the key that per-client limits use for an address. An IPv4 address is used as is, even if it is given in
+ * IPv4-mapped IPv6 form. An IPv6 address counts as its /64 network, because one host can choose the last 64 bits
+ * freely.
  */
 export function clientKeyOf(address: string): string {
   const plain = address.replace(/%.*$/, "").replace(/^::ffff:(?=\d+\.)/i, "");

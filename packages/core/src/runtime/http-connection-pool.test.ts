@@ -9,13 +9,28 @@ const cases: readonly [title: string, alwaysAdmits: boolean, connections: string
   ["at its limit a client loses its oldest idle connection", false, "a1! a2 a3 a4! a5", "a2"],
   ["at its limit a client with only busy connections is refused", false, "a1! a2! a3! a4! a5", "a5"],
   ["in a full pool the largest client loses an idle connection", false, "b1 a1! a2 a3 c1 d1 e1", "a2"],
-  ["in a full pool the largest client loses a busy one if it has no other", false, "b1 a1! a2! a3! c1 d1 e1", "a1"],
+  [
+    "in a full pool the largest client loses a busy connection if it has no idle one",
+    false,
+    "b1 a1! a2! a3! c1 d1 e1",
+    "a1",
+  ],
   ["among equal clients an idle connection is evicted", false, "a1! b1! c1 d1! e1! f1! g1", "c1"],
   ["among equal clients no busy connection is evicted", false, "a1! b1! c1! d1! e1! f1! g1", "g1"],
-  ["a large client takes nothing from a small one", false, "a1! a2! a3! b1! b2! c1 a4", "a4"],
+  [
+    "a client with many connections cannot evict those of a client with fewer",
+    false,
+    "a1! a2! a3! b1! b2! c1 a4",
+    "a4",
+  ],
   ["a health check is admitted although its address has only busy connections", true, "a1! a2! a3! a4! a5", "a1"],
-  ["a health check that has not sent its request outlives the next connection", true, "a1! a2! a3! a4 a5", "a1"],
-  ["a download outlives idle connections from its address", true, "a1! a2 a3 a4 a5", "a2"],
+  [
+    "a health check that has not sent its request yet is not evicted by the next connection",
+    true,
+    "a1! a2! a3! a4 a5",
+    "a1",
+  ],
+  ["idle connections are evicted before a download from the same address", true, "a1! a2 a3 a4 a5", "a2"],
   ["a health check is admitted to a pool that is full of busy clients", true, "a1! b1! c1! d1! e1! f1! g1", "a1"],
 ];
 

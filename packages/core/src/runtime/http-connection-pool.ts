@@ -8,7 +8,7 @@ export interface ConnectionPoolOptions {
   readonly alwaysAdmits: boolean;
 }
 
-/** The connections of one client, each set in the order in which they entered that state. */
+/** The connections of one client. Each set is ordered by the time at which its connections became idle or busy. */
 interface Client<Connection> {
   readonly key: string;
   readonly idle: Set<Connection>;
@@ -80,8 +80,9 @@ export class ConnectionPool<Connection> {
   }
 
   /**
-   * With `alwaysAdmits`, the victim comes from the larger set. A client that kept all but one connection busy could
-   * otherwise push a health check from its address out of the last slot before the request has arrived.
+   * Chooses which of a client's connections to close. With `alwaysAdmits`, it comes from the larger of the idle and
+   * busy sets. Otherwise an attacker could keep all but one connection busy, and evict a health check from the same
+   * address before its request arrives.
    */
   #victimOf({ idle, busy }: Client<Connection>): Connection | undefined {
     return oldest(this.#options.alwaysAdmits && busy.size > idle.size ? busy : idle);

@@ -44,9 +44,9 @@ export function isKnownHost(
 }
 
 /**
- * DNS rebinding: an attacker points the name of a page at this server, so the browser treats both as one origin.
- * A loopback port refuses every unknown name. Any other port has legitimate names that the server cannot know, which
- * Prometheus and scripts use, so it refuses them only from browsers.
+ * Prevents DNS rebinding, in which an attacker points their own domain at this server so that the browser treats both
+ * as one origin. A loopback port refuses every unknown host name. Other ports refuse unknown names only from browsers,
+ * because Prometheus and scripts may use legitimate names that the server cannot know.
  */
 export function refuseUnknownHost(headers: IncomingHttpHeaders, policy: BrowserPolicy): HttpRefusal | undefined {
   if (!policy.isLoopback && !isFromBrowser(headers)) return undefined;

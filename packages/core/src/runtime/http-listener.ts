@@ -66,8 +66,8 @@ const SAFE_METHODS = new Set(["GET", "HEAD", "OPTIONS"]);
 const underUnknownHost = new WeakSet<IncomingMessage>();
 
 /**
- * Whether a request was let through under a `Host` that is not a known name of this server, because it did not seem to
- * come from a browser. Its address alone should then not authorize anything valuable.
+ * Whether a request has an unknown `Host` and was accepted only because it did not seem to come from a browser. Do not
+ * authorize sensitive operations for such a request by its IP address alone.
  */
 export const hasUnknownHost = (request: IncomingMessage): boolean => underUnknownHost.has(request);
 
@@ -187,7 +187,7 @@ function oneAtATime(listener: RequestListener): RequestListener {
 }
 
 interface PooledConnection {
-  /** The TCP socket, and from the first request on the TLS socket above it, if there is one. */
+  /** The TCP socket. With TLS, the TLS socket replaces it at the first request. */
   socket: Socket;
   /** The response in progress. */
   response: ServerResponse | undefined;

@@ -206,7 +206,7 @@ export class MemoryDisk implements Disk {
   }
 
   /**
-   * Runs `act` asynchronously, unless a fault is injected. The promise never settles if the process is killed first.
+   * Runs `action` asynchronously, unless a fault is injected. The promise never settles if the process is killed first.
    */
   perform<T>(
     operation: DiskOperation,

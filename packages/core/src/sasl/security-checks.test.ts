@@ -59,7 +59,7 @@ for (const [name, fields, isAccepted] of SCRAM_LOGINS) {
 
 const SCRAM_CHALLENGES: [name: string, fields: { nonce?: string; iterations?: number }, isAccepted: boolean][] = [
   ["a correct challenge", {}, true],
-  ["a nonce that does not extend its own", { nonce: "replayed" }, false],
+  ["a nonce that does not start with the client's nonce", { nonce: "replayed" }, false],
   ["an iteration count below the minimum", { iterations: ITERATIONS - 1 }, false],
   ["an iteration count above the maximum", { iterations: MAX_ITERATIONS + 1 }, false],
 ];

@@ -1,4 +1,4 @@
-/** Contract tests for Clock implementations. `pass` advances the clock by the given time. */
+/** Contract tests for Clock implementations. `create` returns a new clock and a function that advances it. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Clock } from "@vivarium/core/runtime";
