@@ -34,7 +34,7 @@ function putFiles(member: Member, files: Files): void {
   for (const [path, content] of files) member.disk.setContent(path, content);
 }
 
-/** The files of a separate single-server cluster with this many znodes. */
+/** Returns the data files of a separate single-server cluster that has `count` znodes. */
 async function filesOfOtherCluster(count: number): Promise<Files> {
   const other = await Ensemble.start({ servers: 1, settings: { standaloneEnabled: false } });
   await write(other, paths("other", count));

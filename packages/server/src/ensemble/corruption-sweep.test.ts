@@ -1,6 +1,7 @@
 /**
- * The corruption sweep for one member of three: every 512-byte block of every file of a small data directory is zeroed, and
- * has one bit flipped, and every file is removed. The member must end up with all acknowledged writes each time.
+ * Corrupts the data directory of one member of a three-server ensemble, one fault at a time: zeroes each 512-byte
+ * block, flips a bit in each block, and removes each file. After every fault, the member must end up with all
+ * acknowledged writes.
  */
 import assert from "node:assert/strict";
 import { basename } from "node:path";

@@ -62,7 +62,7 @@ const victims: readonly [about: string, options: EnsembleOptions, pick: (ensembl
 ];
 
 for (const [about, options, pick] of victims) {
-  test(`${about} with a diverged tree is quarantined, also after a snapshot and a restart`, async (t) => {
+  test(`${about} with a diverged tree is quarantined, and stays quarantined after a snapshot and a restart`, async (t) => {
     const ensemble = await start(t, options);
     const victim = pick(ensemble);
     diverge(victim);
@@ -109,7 +109,7 @@ test("one wrong digest from the leader stops no member, and the alarms close", a
   assert.ok(ensemble.up.every(({ peer }) => peer.status().stats.digestMismatches === 1));
 });
 
-test("without a quorum for either digest both members serve and keep their alarms, until the third is back", async (t) => {
+test("if neither digest has a quorum, both members keep serving with open alarms until the third member returns", async (t) => {
   const ensemble = await start(t);
   const [absent, victim] = ensemble.followers as [Member, Member];
   await absent.kill();
@@ -129,7 +129,7 @@ test("without a quorum for either digest both members serve and keep their alarm
   );
 });
 
-test("three different trees stop no member", async (t) => {
+test("no member is quarantined if all three trees differ", async (t) => {
   const ensemble = await start(t);
   for (const follower of ensemble.followers) diverge(follower, `wrong on ${follower.id}`);
   await write(ensemble, "/b");
@@ -184,7 +184,7 @@ for (const [copier, settings] of [
   ["a follower", { "db.autocreate": false }],
   ["a joining member", { joinExistingCluster: true }],
 ] as const) {
-  test(`a suspect leader's tree, copied by ${copier}, does not outvote the only good member`, async (t) => {
+  test(`a leader's diverged tree and its copy on ${copier} do not outvote the only correct member`, async (t) => {
     const ensemble = await start(t);
     const { leader } = ensemble;
     const [good, copy] = ensemble.followers as [Member, Member];
@@ -237,7 +237,7 @@ test("recover refuses a quarantined member, and the operator's repair ends the q
   assert.deepEqual(states(ensemble), [healthy, healthy, healthy]);
 });
 
-test("a member whose replay crossed a gap that only the digests reveal is quarantined without any peer", async (t) => {
+test("a member quarantines itself, without contacting a peer, if digests reveal a gap in the log during replay", async (t) => {
   const ensemble = await start(t);
   const victim = ensemble.member(1);
   const firstLog = "/data/version-2/log.100000001";

@@ -35,7 +35,10 @@ export interface EnsembleSettings {
   readonly maxNotificationIntervalMs: number;
   /** A learner is synced from the log on disk if the missing entries are smaller than this fraction of the tree. */
   readonly snapshotSizeFactor: number;
-  /** The maximum numbers of concurrent SNAP and DIFF syncs. Observers above a limit are disconnected and retry. */
+  /**
+   * The maximum numbers of concurrent SNAP and DIFF syncs. An observer whose sync would exceed a limit is disconnected
+   * and retries.
+   */
   readonly concurrentSyncs: { readonly snap: number; readonly diff: number };
   /** The largest packet accepted from another server. */
   readonly maxPacketBytes: number;

@@ -1,4 +1,7 @@
-/** One wrong epoch file must not spread, and a legitimately high epoch must not keep members out. */
+/**
+ * A wrong epoch in one member's files must not spread to other members, and a legitimately high epoch must not prevent
+ * members from joining.
+ */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { MAX_EPOCH } from "@vivarium/core/protocol";

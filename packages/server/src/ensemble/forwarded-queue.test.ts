@@ -42,9 +42,9 @@ const cases: readonly {
   now: number[];
   later: number[];
 }[] = [
-  { title: "requests beyond the slice are handled later, in order", now: [1], later: [1, 2, 3, 4, 5] },
+  { title: "requests that exceed the time slice are handled later, in order", now: [1], later: [1, 2, 3, 4, 5] },
   {
-    title: "requests beyond the limit do not wait",
+    title: "requests are handled immediately once the queue exceeds its byte limit",
     limitBytes: 2.5 * REQUEST_BYTES,
     now: [1, 2, 3],
     later: [1, 2, 3, 4, 5],

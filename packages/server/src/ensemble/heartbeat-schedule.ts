@@ -1,5 +1,5 @@
 /**
- * Limits the rate of the heartbeats that a server sends during a long synchronous step. The interval fits twice into a
+ * Limits the rate of the heartbeats that a server sends during a long synchronous step. The interval is half of the
  * failure detector's default margin.
  */
 export class HeartbeatSchedule {

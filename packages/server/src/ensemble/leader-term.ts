@@ -99,8 +99,8 @@ export class LeaderTerm implements Term {
   #containerReaper: ContainerReaper | null = null;
   #nextSync = 1;
   /**
-   * The successor named by the most recently validated reconfig. If that reconfig is proposed, this happens immediately
-   * after validation.
+   * The successor named by the most recently validated reconfig. A reconfig is proposed immediately after its
+   * validation, so `#propose` reads the matching value.
    */
   #namedLeader: number | undefined;
   /** The last zxid assigned to a transaction. */

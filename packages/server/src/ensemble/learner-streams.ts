@@ -52,7 +52,7 @@ export function withCopiedPacket<Input extends { readonly type: string; readonly
  * An incomplete packet up to this size is not checked against the memory limit until the end of the event-loop turn.
  */
 const UNCHECKED_INPUT_BYTES = 4096;
-/** Reading the log on disk for a learner may take initLimit divided by this. */
+/** The timeout for reading the log on disk for a learner is initLimit divided by this number. */
 const LOG_READ_TIMEOUT_DIVISOR = 2;
 
 /**

@@ -59,7 +59,8 @@ export function storeEpoch({ type, epoch }: EpochToStore, options: StoreEpochOpt
   const { peer, work, clusterId, sessionSecret, done } = options;
   const { epochs } = peer.database.storage;
   const isAccepted = type === "storeAcceptedEpoch";
-  // A repair may copy from a leader below acceptedEpoch, and changes currentEpoch only when it finishes.
+  // A member under repair may copy from a leader whose epoch is below its acceptedEpoch. It changes currentEpoch only
+  // when the repair finishes.
   const isRepair = peer.repair !== null;
   const idStored = isAccepted || clusterId === null ? null : peer.identity.storeClusterId(clusterId, epoch);
   const secretStored = isAccepted ? null : peer.sessionSecret.adopt(sessionSecret, epoch);

@@ -1,4 +1,6 @@
-/** Repair from peers: what happens to the files, and that a member under repair is counted in no quorum. */
+/**
+ * Tests repair from peers: how the damaged files are handled, and that a member under repair counts towards no quorum.
+ */
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";
 import { create, reconfig } from "@vivarium/test-support";
@@ -86,7 +88,7 @@ describe("a damaged member keeps its files, copies the data and votes again", ()
   }
 });
 
-test("a write that only the leader and the damaged member had survives the leader's absence", async () => {
+test("a write that only the leader and the damaged member had is not lost while the leader is down", async () => {
   const ensemble = await ensembleWithData({ settings: { "readonlymode.enabled": true } });
   const [leader, damaged, behind] = roles(ensemble);
   await behind.kill();
@@ -139,7 +141,7 @@ test("a member under repair does not help an elected leader to establish its epo
   await ensemble.end();
 });
 
-test("the repair lasts until the proposals that the member may have acknowledged are committed without it", async () => {
+test("the repair does not finish until the other members commit every proposal that the damaged member may have acknowledged", async () => {
   const ensemble = await ensembleWithData({ settings: { syncLimit: 50 } });
   const [leader, damaged, slow] = roles(ensemble);
   const client = await ensemble.client(leader);

@@ -268,7 +268,7 @@ test("a reconfig moves the client port, and existing connections stay open", asy
   await ensemble.end();
 });
 
-test("ports that move again while their new address is in use end up at the address of the last reconfig", async () => {
+test("a listener that is reconfigured again while its new port is in use binds the port of the latest reconfig", async () => {
   const ensemble = await Ensemble.start({ settings: OPEN });
   const [follower] = ensemble.followers as [Member];
   const moveTo = (election: number, client: number) =>
@@ -328,7 +328,7 @@ test("a reconfig is refused if it would lose the quorum or the client is not aut
   await ensemble.end();
 });
 
-test("after five servers crash during a reconfig to three, the three continue, including one that missed the reconfig", async () => {
+test("if all five servers crash during a reconfig to three, those three form an ensemble, even if one missed the reconfig", async () => {
   const ensemble = await Ensemble.start({ servers: 5, settings: OPEN });
   await assertVoters(ensemble, [1, 2, 3, 4, 5]);
   const [one, two, three] = ensemble.members as [Member, Member, Member];

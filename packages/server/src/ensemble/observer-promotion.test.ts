@@ -44,7 +44,7 @@ for (const { ids, roles, settings } of [
   });
 }
 
-test("the promotion is acknowledged only once an observer has it on disk, and survives the old voter", async () => {
+test("a promotion is acknowledged only once an observer has it on disk, and survives the loss of the original voter", async () => {
   const { ensemble, client } = await oneVoterAndTwoObservers();
   const observers = ensemble.members.slice(1);
   for (const { disk } of observers) disk.syncDelayMs = 100;

@@ -38,7 +38,7 @@ test("a leader continues without its follower while the oracle permits it, and t
   await ensemble.end();
 });
 
-test("a follower becomes leader when the leader is lost and the oracle permits it, also after a restart", async () => {
+test("a follower becomes leader when the leader is lost and the oracle permits it, and leads again after a restart", async () => {
   const { ensemble, leader, follower } = await start();
   const client = await ensemble.client(leader);
   await client.call(create("/kept"));

@@ -38,8 +38,8 @@ export interface PeerContext {
   readonly alarms: LogThrottle;
   readonly database: Database;
   /**
-   * At the start of the term, its last zxid is the last zxid in the log, all of which is durable and applied. The last
-   * zxid is -1 if this server has no trusted history.
+   * The recent log entries in memory. At the start of the term, its last zxid equals the last zxid on disk, and every
+   * entry on disk is durable and applied. The last zxid is -1 if this server has no trusted history.
    */
   readonly committedLog: CommittedLog;
   /** Whether a learner may be synced from the log on disk. */

@@ -77,7 +77,8 @@ export class QuorumPeer implements RunningServer {
   readonly #connections: LearnerConnections;
   readonly #backoff: ElectionBackoff;
   /**
-   * The memory account of all replication buffers. They enforce `#limits` themselves, and the budget never sheds them.
+   * The memory account of all replication buffers. The buffers enforce `#limits` themselves, so the memory budget never
+   * closes their connections.
    */
   readonly #buffers: MemoryAccount;
   #servers: ServerFactory | null = null;

@@ -152,7 +152,7 @@ test("a member that starts without a quorum serves its data on disk to read-only
   await ensemble.end();
 });
 
-test("a member that has synced an empty history serves read-only clients, also after a restart", async () => {
+test("a member that has synced an empty history serves read-only clients, even after a restart", async () => {
   const ensemble = await Ensemble.start({ settings: { "readonlymode.enabled": true } });
   const [remaining, ...others] = [...ensemble.followers, ensemble.leader] as [Member, Member, Member];
   assert.equal(remaining.tree.lastProcessedZxid, 0);
@@ -166,7 +166,7 @@ test("a member that has synced an empty history serves read-only clients, also a
   await ensemble.end();
 });
 
-test("a member that has never synced does not serve read-only clients, also after a restart", async () => {
+test("a member that has never synced does not serve read-only clients, even after a restart", async () => {
   const ensemble = new Ensemble({ settings: { "readonlymode.enabled": true } });
   const alone = ensemble.member(1);
   for (let starts = 0; starts < 2; starts++) {

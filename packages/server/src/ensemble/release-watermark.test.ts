@@ -7,12 +7,15 @@ import { Ensemble } from "./testing/ensemble.ts";
 import type { Member, Settings } from "./testing/member.ts";
 
 const SETTINGS = { reconfigEnabled: true, skipACL: "yes" };
-/** Enough writes to exceed the committed log by several chunks of entry memory. */
+/** Enough writes to overflow the in-memory committed log, so that several entry buffers could be reused. */
 const WRITES = 800;
 /** Longer than all the writes take, and shorter than syncLimit. */
 const STALL_MS = 600;
 
-/** Starts three voters and an observer, and a reconfig whose file is slow to write on the member with that role. */
+/**
+ * Starts three voters and an observer. Then sends a reconfig, and delays the write of zoo.cfg.dynamic.next on the
+ * member with `role`.
+ */
 async function stalledReconfig(role: string, settings: Settings = {}) {
   const ensemble = await Ensemble.start({ observers: 1, settings: { ...SETTINGS, ...settings } });
   await ensemble.run(500);

@@ -6,9 +6,9 @@ import { MAX_CATCH_UP_BYTES } from "../zab/index.ts";
 const MAX_BACKLOG_BYTES = 128 << 20;
 
 /**
- * The limits on a member's replication buffers, in bytes. The buffers are charged to the memory budget but never shed
- * by it, because a client must not be able to get a follower disconnected. They enforce these limits instead, and
- * together stay near `replicationMemoryLimit`.
+ * The limits on a member's replication buffers, in bytes. The buffers are charged to the memory budget, but the budget
+ * never closes their connections: a client must not be able to get a follower disconnected. Instead, the buffers
+ * enforce these limits themselves, and together stay near `replicationMemoryLimit`.
  */
 export interface ReplicationLimits {
   /** The committed log in memory, and also the range read from the log on disk for one learner. */

@@ -124,7 +124,7 @@ for (const { readDelayMs, snapshots } of [
     const behind = ensemble.member(1);
     await ensemble.assertConverged();
     await behind.kill();
-    // The committed log holds six of these.
+    // The committed log has space for only six of these writes, so the leader must read its log on disk.
     for (let i = 0; i < 9; i++) assert.equal(await load.client.outcome(setData("/n0", VALUE)), "OK");
     await behind.start();
     // The leader also reads its log to respond to FOLLOWERINFO. That read stays fast, because it takes no virtual time.
@@ -149,7 +149,7 @@ test("a leader whose disk hangs does not block writes forever", async () => {
   await ensemble.end();
 });
 
-test("the follower that the quorum needs is not shed, however long its queue is", async () => {
+test("the leader does not disconnect a follower that the quorum needs, however long its send queue is", async () => {
   const { ensemble, leader, load } = await start({ settings: { replicationMemoryLimit: 4096 } });
   await ensemble.member(1).kill();
   ensemble.network.cut(leader.host, ensemble.member(2).host);
@@ -179,7 +179,7 @@ for (const { when, sendsLearnerInfo } of [
   { when: "as their first packet", sendsLearnerInfo: false },
   { when: "after OBSERVERINFO", sendsLearnerInfo: true },
 ]) {
-  test(`connections to the quorum port that begin a huge packet ${when} are closed`, async () => {
+  test(`connections to the quorum port are closed if they start sending a huge packet ${when}`, async () => {
     const { ensemble, leader } = await start();
     const header = (type: number, length: number): Buffer => {
       const bytes = Buffer.alloc(16);
@@ -206,7 +206,7 @@ for (const { when, sendsLearnerInfo } of [
   });
 }
 
-test("the input buffer that an observer keeps after a large packet counts towards the limit", async () => {
+test("the receive buffer that the leader retains after an observer's large packet counts towards the limit", async () => {
   const { ensemble, leader } = await start();
   let openCount = 0;
   for (let id = 100; id < 110; id++) {

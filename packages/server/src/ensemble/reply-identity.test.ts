@@ -26,10 +26,20 @@ const SLOW_SYNC_MS = 200;
 
 /** Two requests with the same xid. The session moves and sends the second before the first is committed. */
 const cases: readonly { name: string; first: Request; second: Request; answer: string }[] = [
-  { name: "a delete, a setData", first: remove("/gone"), second: setData("/n", "1"), answer: "#1 OK" },
-  { name: "a create, a refused setData", first: create("/x"), second: setData("/n", "1", 7), answer: "#1 BADVERSION" },
-  { name: "a refused create, a delete", first: create("/n"), second: remove("/gone"), answer: "#1 OK" },
-  { name: "two setData", first: setData("/gone", "1"), second: setData("/n", "1", 7), answer: "#1 BADVERSION" },
+  { name: "a delete, then a setData", first: remove("/gone"), second: setData("/n", "1"), answer: "#1 OK" },
+  {
+    name: "a create, then a refused setData",
+    first: create("/x"),
+    second: setData("/n", "1", 7),
+    answer: "#1 BADVERSION",
+  },
+  { name: "a refused create, then a delete", first: create("/n"), second: remove("/gone"), answer: "#1 OK" },
+  {
+    name: "two setData requests",
+    first: setData("/gone", "1"),
+    second: setData("/n", "1", 7),
+    answer: "#1 BADVERSION",
+  },
 ];
 
 for (const { name, first, second, answer } of cases) {

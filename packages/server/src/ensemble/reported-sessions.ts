@@ -41,7 +41,10 @@ export class ReportedSessions {
     this.#options = options;
   }
 
-  /** Records a ping response from the learner. Call this before {@link active} for the sessions in the response. */
+  /**
+   * Records a ping response from the learner. Call this before {@link recordActiveSession} for the sessions in the
+   * response.
+   */
   replied(link: Link, nowMs: number): void {
     this.#learner(link, nowMs).listening.heartbeat(nowMs);
   }

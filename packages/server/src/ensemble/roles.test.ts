@@ -105,7 +105,7 @@ test("a follower accepts a client that last saw the leader before the epoch's fi
   await ensemble.end();
 });
 
-test("/zookeeper/config holds the membership on every server, also after a snapshot from the leader", async () => {
+test("/zookeeper/config holds the membership on every server, including one that received a snapshot from the leader", async () => {
   const ensemble = await Ensemble.start({ observers: 1, settings: { snapshotSizeFactor: -1 } });
   const victim = ensemble.followers[0] as Member;
   await (await ensemble.client(ensemble.leader)).call(create("/n"));

@@ -23,7 +23,10 @@ async function resume(ensemble: Ensemble, member: Member, session: HelloOptions)
   return (await client.hello(session))?.sessionId ? client.session : undefined;
 }
 
-/** Checks that a session of each member moves to each member, and whether computed passwords are accepted. */
+/**
+ * Checks that a session created on any member can be resumed on every member. Also checks whether the members accept a
+ * password computed from the session ID.
+ */
 async function assertPasswords(ensemble: Ensemble, expected: { isPredictable: boolean }): Promise<void> {
   for (const home of ensemble.up) {
     const { session } = await ensemble.client(home);
@@ -35,7 +38,7 @@ async function assertPasswords(ensemble: Ensemble, expected: { isPredictable: bo
   }
 }
 
-/** A rolling restart, during which one client visits every member after every step. */
+/** Performs a rolling restart. After each restart, one client resumes its session on every member. */
 async function rollingRestart(ensemble: Ensemble, settings: Settings, session: HelloOptions): Promise<HelloOptions> {
   let current = session;
   for (const restarted of ensemble.members) {
@@ -96,7 +99,7 @@ test("a member whose disk was replaced receives the secret", async () => {
   await ensemble.end();
 });
 
-test("a secret that has missed an epoch is not imposed on the ensemble when its member leads", async () => {
+test("a new leader does not distribute a stored secret that belongs to an older epoch", async () => {
   const other = await Ensemble.start({ settings: GENERATES });
   const stale = (await other.leader.read(SECRET_FILE)) ?? assert.fail();
   await other.end();

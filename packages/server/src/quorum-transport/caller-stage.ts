@@ -1,7 +1,10 @@
 import type { Clock, LogThrottle } from "@vivarium/core/runtime";
 import { DEFAULT_HANDSHAKE_LIMITS, type Handshake, HandshakeStage, maxOpenFiles } from "@vivarium/core/runtime";
 
-/** Such connections may use this fraction of all file descriptors, but at least `MIN_CALLERS`. */
+/**
+ * Connections that have not sent protocol data yet may use this fraction of all file descriptors, but at least
+ * `MIN_PENDING_CONNECTIONS`.
+ */
 const SHARE_OF_FILES = 1 / 16;
 const MIN_CALLERS = 16;
 

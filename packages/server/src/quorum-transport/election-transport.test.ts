@@ -173,7 +173,7 @@ const dialBacks: [what: string, said: Uint8Array, at: number][] = [
   ["its configured address if the greeting has none, as before 3.5", Uint8Array.of(0, 0, 0, 0, 0, 0, 0, 1), 1],
 ];
 for (const [what, bytes, at] of dialBacks) {
-  test(`a server with a smaller id is dialled back at ${what}`, async () => {
+  test(`a server with a smaller ID is dialled back at ${what}`, async () => {
     const bed = new Bed();
     const ends = await bed.listenRaw(at, ELECTION_PORT);
     await bed.start(2);
@@ -311,7 +311,7 @@ const malformed: [what: string, bytes: Uint8Array | number[], problem: RegExp][]
   ["a negative length", [...long(-65535), ...long(3), ...int(-1)], /server 3 sent -1 bytes/],
   ["a bad port", encodeElectionGreeting({ serverId: 3, addresses: [{ host: "x", port: 70_000 }] }), /"x:70000"/],
   ["no port", [...long(-65536), ...long(3), ...int(4), 0x68, 0x6f, 0x73, 0x74], /"host" as an address/],
-  ["a client's hello", Buffer.from("0000002d0000000000000000", "hex"), /a message of 0 bytes/],
+  ["a client's connect request", Buffer.from("0000002d0000000000000000", "hex"), /a message of 0 bytes/],
   ["an empty message", joined([greeting(3), Uint8Array.from(int(0))]), /a message of 0 bytes/],
   ["a negative message", joined([greeting(3), Uint8Array.from(int(-5))]), /a message of -5 bytes/],
   ["a message too long", joined([greeting(3), Uint8Array.from(int(524_289))]), /a message of 524289 bytes/],
@@ -467,7 +467,7 @@ for (const { kind, firstBytes, maxOpen } of [
   { kind: "never finish their greeting", firstBytes: (id: number) => greeting(id).subarray(0, 4), maxOpen: 100 },
   { kind: "claim IDs outside the membership", firstBytes: (id: number) => greeting(id), maxOpen: 64 },
 ]) {
-  test(`connections that ${kind} keep out neither a member nor a joining server`, async () => {
+  test(`connections that ${kind} do not prevent a member or a joining server from connecting`, async () => {
     const bed = new Bed();
     const { received } = await bed.start(1, { maxConnections: 100 });
     const flood: RawEnd[] = [];

@@ -14,7 +14,7 @@ const KEPT_OUTPUT_BYTES = 2 << 20;
 const CHUNK_BYTES = 1 << 20;
 /**
  * Sent chunks are pooled for reuse up to this total size. The others are freed explicitly, because garbage collection
- * is too late.
+ * would free them too late.
  */
 const POOL_BYTES = 3 << 20;
 
@@ -43,7 +43,10 @@ export class PacketOutput {
    */
   readonly #chunks = new Fifo<Chunk>();
   #chunkBytes = 0;
-  /** The memory of the write that blocked the connection, which reads from it until it drains. */
+  /**
+   * The buffer of the write that caused backpressure. The connection reads from this buffer until it drains, so it must
+   * not be reused before then.
+   */
   #inUse: Uint8Array | null = null;
   #out = new Writer(FIRST_OUTPUT_BYTES, 0, this.#pool);
   #snapshot: RunningSnapshot | null = null;

@@ -23,7 +23,7 @@ function recordEvents(stream: PacketStream): string[] {
   return events;
 }
 
-/** The packets that a raw end has received. */
+/** Returns the type and zxid of each packet that a raw endpoint has received. */
 function received({ chunks }: RawEnd): string[] {
   const reader = new PacketReader(1 << 24);
   const names: string[] = [];

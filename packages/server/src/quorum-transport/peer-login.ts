@@ -234,7 +234,10 @@ class DialledLogin extends AuthExchange {
     this.fail(this.#refused("the peer closed the connection during SASL authentication"));
   }
 
-  /** A refusal before the first challenge cannot be about the password. */
+  /**
+   * Builds the error for a refused login. A DIGEST-MD5 login that is refused before the first challenge has not sent
+   * its password, so the error points to FIPS mode on the peer.
+   */
   #refused(reason: string): SaslError {
     const lacksDigest = this.#login instanceof DigestMd5Client && !this.#hasChallenge;
     return new SaslError(lacksDigest ? `${reason}. ${FIPS_MODE_ADVICE}` : reason);

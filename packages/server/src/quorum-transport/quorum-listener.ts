@@ -19,8 +19,8 @@ export interface QuorumListenerOptions extends PacketStreamLimits {
   /** Each stream's initial read timeout, in milliseconds: initLimit × tickTime. */
   initTimeoutMs: number;
   /**
-   * The maximum number of connections. At the limit, an idle connection or one from the address with the most is
-   * evicted. Default 1000.
+   * The maximum number of connections. At the limit, the listener evicts an idle connection, or a connection from the
+   * address that has the most connections. Default 1000.
    */
   maxConnections?: number;
   /** Must set the stream's callbacks before it returns. */

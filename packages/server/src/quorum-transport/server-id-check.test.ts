@@ -6,7 +6,7 @@ import { type Connection, collectLogs, LogThrottle } from "@vivarium/core/runtim
 import { serverIdCheck } from "./server-id-check.ts";
 import { hostOf, PeerBed } from "./testing/peer-bed.ts";
 
-test("a greeting and an end that arrive during a slow verification are delivered after it, in order", async () => {
+test("a greeting and an end of stream that arrive during a slow verification are delivered afterwards, in order", async () => {
   const bed = new PeerBed();
   const received: (number | "end")[] = [];
   let finish: (problem: null) => void = () => {};

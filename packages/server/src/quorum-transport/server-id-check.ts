@@ -1,6 +1,7 @@
 /**
- * Binds the server ID that a caller claims to its TLS certificate. The ID comes after the TLS handshake, in the election
- * greeting or in the learner's first packet. This step reads it and holds those bytes back until the certificate is verified.
+ * Binds the server ID that a connecting peer claims to its TLS certificate. The ID comes after the TLS handshake, in
+ * the election greeting or in the learner's first packet. This handshake step reads the ID and buffers those bytes
+ * until the certificate is verified.
  */
 import { ProtocolError, type Reader } from "@vivarium/core/jute";
 import { type Member, QuorumPacketType, readElectionGreeting } from "@vivarium/core/protocol";
@@ -15,7 +16,7 @@ import { AuthExchange } from "./auth-exchange.ts";
 
 export interface ServerIdCheckOptions {
   readonly port: keyof typeof ID_READERS;
-  /** This server's own ID, which no caller may claim. */
+  /** This server's own ID, which no connecting peer may claim. */
   readonly ownId: number | undefined;
   /** The active and the proposed members. Read for each connection, because they can change. */
   readonly members: ReadonlyMap<number, Member>;

@@ -11,8 +11,8 @@ export interface LogEntry {
 export const COMMIT_LOG_COUNT = 500;
 
 /**
- * Caps the bytes kept to satisfy `commitLogCount`, regardless of available memory, because a sync queues all of them at
- * once.
+ * The most bytes that the committed log keeps to satisfy `commitLogCount`. The cap does not depend on available memory,
+ * because a sync queues all of these bytes at once.
  */
 export const MAX_CATCH_UP_BYTES = 64 << 20;
 

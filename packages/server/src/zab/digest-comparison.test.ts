@@ -13,16 +13,16 @@ const three = quorums([1, 2, 3]);
 /** Verdicts from the view of server 1, whose digest is 7. `digests` is keyed by server ID. */
 const verdicts: readonly [string, ReturnType<typeof quorums>, digests: Record<number, number>, DigestVerdict][] = [
   ["all agree", three, { 1: 7, 2: 7, 3: 7 }, "confirmed"],
-  ["a quorum agrees with it", three, { 1: 7, 2: 7, 3: 8 }, "confirmed"],
-  ["a quorum agrees against it", three, { 1: 7, 2: 8, 3: 8 }, "outvoted"],
-  ["a quorum agreed before it had reported", three, { 2: 8, 3: 8 }, "outvoted"],
+  ["a quorum agrees with this server", three, { 1: 7, 2: 7, 3: 8 }, "confirmed"],
+  ["a quorum agrees on a different digest", three, { 1: 7, 2: 8, 3: 8 }, "outvoted"],
+  ["a quorum agreed before this server reported", three, { 2: 8, 3: 8 }, "outvoted"],
   ["all differ", three, { 1: 7, 2: 8, 3: 9 }, "disputed"],
   ["one other server differs and the third does not report", three, { 1: 7, 2: 8 }, "disputed"],
   ["only an observer agrees with the differing server", three, { 1: 7, 2: 8, 4: 8 }, "disputed"],
   ["the leader misreports its digest", three, { 1: 8, 2: 8 }, "disputed"],
   ["one member is listed twice", three, { 2: 8 }, "disputed"],
   ["no other server reports", three, { 1: 7 }, "unknown"],
-  ["it is the only voter", quorums([1]), { 1: 7 }, "unknown"],
+  ["this server is the only voter", quorums([1]), { 1: 7 }, "unknown"],
   ["only the old membership has a quorum", quorums([1, 2, 3], [1, 2, 3, 4, 5]), { 1: 7, 2: 8, 3: 8 }, "disputed"],
 ];
 

@@ -1,10 +1,10 @@
 /**
- * Decides whose tree is wrong after a digest mismatch.
+ * Decides which member's tree is wrong after a digest mismatch.
  *
  *   request ─► leader ─ start(zxid) ─► members recompute ─ report ─► leader ─ results ─► each member: digestVerdict
  *
- * The digest in a transaction only triggers a comparison and is never evidence in it. Any two quorums intersect, so at
- * most one digest has a quorum, and the members that stop are never needed for that quorum.
+ * The digest in a transaction only triggers a comparison, and does not count as a report. Any two quorums intersect, so
+ * at most one digest has a quorum. That quorum never needs the members that are quarantined as a result.
  */
 import type { DigestReport, Zxid } from "@vivarium/core/protocol";
 import type { Membership } from "./membership.ts";
@@ -19,7 +19,7 @@ type Quorums = Pick<Membership, "id" | "committed" | "proposed">;
  */
 export type DigestVerdict = "outvoted" | "confirmed" | "disputed" | "unknown";
 
-/** Returns the verdict for this member, which recomputed the digest `own` at the same zxid as `reports`. */
+/** Returns the verdict for this member, which recomputed `localDigest` at the same zxid as `reports`. */
 export function digestVerdict(own: bigint, reports: readonly DigestReport[], membership: Quorums): DigestVerdict {
   // The member trusts its own result over the copy that the leader reports.
   const table = reports.map((report) => (report.serverId === membership.id ? { ...report, digest: own } : report));

@@ -58,7 +58,7 @@ for (const { kind, status, shedAtMs } of [
   });
 }
 
-test("an observer that never catches up and keeps reconnecting makes writers wait for a tenth of the time", () => {
+test("an observer that never catches up and keeps reconnecting blocks writers for only a tenth of the time", () => {
   const control = new FlowControl(OPTIONS);
   const heldSeconds: number[] = [];
   let link = 1;

@@ -1,8 +1,8 @@
 import type { LearnerStatus, Link } from "./link-io.ts";
 
 /**
- * The rate at which non-voting learners regain wait credit, as a fraction of the time in which writers do not wait for
- * them.
+ * Non-voting learners regain wait credit while writers are not waiting for them, at this many milliseconds of credit
+ * per millisecond.
  */
 const CREDIT_REFILL = 0.1;
 

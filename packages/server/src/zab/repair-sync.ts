@@ -22,8 +22,8 @@ export interface RepairSyncOptions {
   /** initLimit plus syncLimit, in milliseconds: the longest that any leader or candidate lasts without a quorum. */
   readonly probationMs: number;
   /**
-   * Whether the member can rule out a later leader that counts on it. It can if its epoch files are intact and not ahead of
-   * this leader, if it is not a voter, or if every other voter follows this leader.
+   * Whether the member can rule out that a later leader counts it towards a quorum. It can if its epoch files are
+   * intact and not ahead of this leader, if it is not a voter, or if every other voter follows this leader.
    */
   isLeaderCurrent(): boolean;
 }

@@ -7,12 +7,13 @@ import type { Proposals } from "./proposals.ts";
 const NEVER = Number.POSITIVE_INFINITY;
 
 /**
- * Chooses the leader that a membership change is committed with. The leader stays if it can, unless the change names
- * another one (`leader=N`). Otherwise it names a successor, so that no election is needed.
+ * Chooses the leader that takes over when a membership change is committed. The current leader stays if it can, unless
+ * the change names another server (`leader=N`). If the leader cannot stay, it designates a successor, so that no
+ * election is needed.
  *
  * Only a follower that has acknowledged the change can be the successor: an open connection proves neither that the
  * follower is alive nor that it has the log. A quorum may be faster than the named follower, so the commit waits up to
- * one tick for it. After that the change is committed as if it named no leader.
+ * one tick for that follower. After that, the change is committed as if it named no leader.
  *
  * @see Leader.getDesignatedLeader
  */
@@ -45,7 +46,8 @@ export class Succession {
     const named = this.#named;
     if (named === undefined) return false;
     if (!this.#lacksOnly(named, nowMs)) {
-      // The quorum can be lost during the wait. No commit follows then, and an expired deadline would stay due.
+      // The quorum can be lost during the wait, and then no commit clears the deadline. Clear it here, or the timer
+      // would fire continuously.
       this.#deadlineMs = NEVER;
       return false;
     }

@@ -24,7 +24,7 @@ export class SmallState implements SnapshotSink {
   readonly nodes: SmallNode[] = [];
   isClosed = false;
 
-  /** With `count` nodes of `dataBytes` bytes each. */
+  /** Creates a state with `count` nodes of `dataBytes` bytes each. */
   static filled(count: number, dataBytes: number): SmallState {
     const state = new SmallState();
     state.session(0x7n, 4000);
