@@ -56,7 +56,7 @@ const bob = { user: "bob", password: "secret" };
 
 test("a hardened server accepts only authenticated TLS clients, and issues unpredictable session passwords", async (t) => {
   const { directory, write, serve } = await begin(t);
-  const [settings = ""] = blocks("A server that believes nobody");
+  const [settings = ""] = blocks("A server that requires authentication");
   await copyFile(testdata("server.p12"), join(directory, "server.p12"));
   await copyFile(testdata("ca.pem"), join(directory, "ca.pem"));
   await write("password", "changeit\n");

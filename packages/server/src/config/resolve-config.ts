@@ -50,7 +50,7 @@ export function resolveConfig(input: ConfigInput): ServerConfig {
     dataLogDir: values.dataLogDir ?? dataDir,
     rateRules: readRateRules(input),
     isMonitored,
-    countsNamespaces: values.countsNamespaces ?? isMonitored,
+    namespaceMetricsEnabled: values.namespaceMetricsEnabled ?? isMonitored,
     x509AuthEnabled: hasX509(input),
     authProviders: readAuthProviders(input),
     clientLogin,

@@ -4,7 +4,7 @@ import type { QuorumLogin, SaslLogin } from "./resolve-sasl.ts";
 import type { ParsedValues } from "./settings.ts";
 
 /** Settings whose type in ServerConfig differs from the type of their parsed text. */
-type ResolvedField = "saslSuperPassword" | "dataDir" | "dataLogDir" | "fourLetterWords" | "countsNamespaces";
+type ResolvedField = "saslSuperPassword" | "dataDir" | "dataLogDir" | "fourLetterWords" | "namespaceMetricsEnabled";
 
 /**
  * A server's validated configuration, with one field per supported setting and all defaults resolved. Sizes are in
@@ -20,7 +20,7 @@ export interface ServerConfig extends Omit<ParsedValues, ResolvedField> {
   readonly rateRules: readonly RateRule[];
   /** Whether the admin server, the Prometheus endpoint or OpenTelemetry export is enabled. */
   readonly isMonitored: boolean;
-  readonly countsNamespaces: boolean;
+  readonly namespaceMetricsEnabled: boolean;
   /** Whether client certificates become `x509` identities. */
   readonly x509AuthEnabled: boolean;
   /** The npm modules that provide additional authentication schemes, in the order of their keys. */

@@ -13,7 +13,7 @@ export const trafficSettings = {
     default: "2000",
     doc: "Maximum time that a rateLimit.X rule delays a request, capped at a quarter of the session timeout. A request that would wait longer fails with THROTTLEDOP. Vivarium only.",
   }),
-  countsNamespaces: optional("metrics.perNamespace", {
+  namespaceMetricsEnabled: optional("metrics.perNamespace", {
     form: "property",
     kind: strictFlag,
     doc: "Enables the metrics read_per_namespace and write_per_namespace. If unset, they are enabled when the admin server, the Prometheus endpoint or otlp.endpoint is. Vivarium only.",

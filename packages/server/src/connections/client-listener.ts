@@ -253,8 +253,8 @@ export class ClientListener implements ConnectionHost {
     for (const connection of [...this.#connections.values()]) connection.abandon();
   }
 
-  needsFlush(outlet: SendBuffer): void {
-    this.#output.push(outlet);
+  needsFlush(sendBuffer: SendBuffer): void {
+    this.#output.push(sendBuffer);
   }
 
   /** Sends pending output, as much as this turn's time budget allows. */

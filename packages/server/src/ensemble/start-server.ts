@@ -73,7 +73,7 @@ export async function startServerWithRules(
   if (!config.useNodeInternals) setNodeInternalsEnabled(false);
   const baseEnvironment = await withTls(config, logger, createEnvironment(environment), environment?.handshakes);
   const needsTrafficMonitoring =
-    config.isMonitored || config.countsNamespaces || config.pathStatsEnabled || config.rateRules.length > 0;
+    config.isMonitored || config.namespaceMetricsEnabled || config.pathStatsEnabled || config.rateRules.length > 0;
   const traffic = needsTrafficMonitoring
     ? new (await import("../traffic/index.ts")).Traffic({ ...baseEnvironment, config, logger })
     : undefined;

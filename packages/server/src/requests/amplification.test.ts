@@ -87,8 +87,8 @@ const attacks: Record<string, (client: Client, bed: TestBed) => Promise<void>> =
   async "a quota with a one-megabyte name in the metrics"(client, bed) {
     const path = `/zookeeper/quota/${"n".repeat(1e6)}`;
     for (const made of [path, `${path}/zookeeper_limits`]) await client.call(create(made));
-    const figures = await bed.fourLetterWord("mntr");
-    assert.ok(figures.length < 1e6 && figures.includes("_others"));
+    const metrics = await bed.fourLetterWord("mntr");
+    assert.ok(metrics.length < 1e6 && metrics.includes("_others"));
   },
   async "extra bytes after a four-letter word whose response is not read"(client, bed) {
     for (let i = 0; i < 20; i++) await client.call(exists(`/${"n".repeat(1e6)}${i}`, true));

@@ -116,10 +116,10 @@ test("CVE-2026-115448: a tree that is deeper than the call stack is written to a
     const client = await bed.client();
     for (let level = 1; level <= depth; level++) client.send(create("/a".repeat(level)));
     assert.equal(await client.outcome(getData("/a".repeat(depth))), "OK");
-    assert.ok(await bed.clock.runUntil(bed.running.facts().takeSnapshot()));
+    assert.ok(await bed.clock.runUntil(bed.running.status().takeSnapshot()));
     await bed.restart();
     assert.equal(await (await bed.client()).outcome(getData("/a".repeat(depth))), "OK");
-    console.log(JSON.stringify(bed.said("error")));
+    console.log(JSON.stringify(bed.logged("error")));
   `;
   const options = ["--stack-size=120", "--input-type=module", "--eval", script];
   const { stdout } = await promisify(execFile)(process.execPath, options, { cwd: new URL(".", import.meta.url) });

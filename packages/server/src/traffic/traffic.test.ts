@@ -89,7 +89,7 @@ for (const [rule, request, wanted] of [
 
 test("an invalid rule is rejected with the expected syntax", () => {
   for (const rule of ["", "0", "fast", "5 below app", "5 below /app/", "5 for bob", "5 deletes"])
-    assert.throws(() => configOf(`rateLimit.r=${rule}`), /Write how many a second/, rule);
+    assert.throws(() => configOf(`rateLimit.r=${rule}`), /Write RATE/, rule);
 });
 
 test("a client that sends one request at a time is slowed down to its rate and never refused", async () => {

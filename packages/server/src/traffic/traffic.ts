@@ -108,7 +108,7 @@ export class Traffic implements TrafficMonitor {
     this.#stats = host.stats;
     if (config.pathStatsEnabled && this.#nextReport === undefined) this.#reportIn(config.pathStatsFirstMs);
     if (config.rateRules.length > 0) this.#rates = new RateLimits(host, this.#options);
-    if (config.countsNamespaces) this.#namespaces = new NamespaceBytes(host.stats, config.maxNamespaces);
+    if (config.namespaceMetricsEnabled) this.#namespaces = new NamespaceBytes(host.stats, config.maxNamespaces);
     return this.#namespaces?.counting(host.read) ?? host.read;
   }
 

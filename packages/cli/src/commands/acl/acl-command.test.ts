@@ -76,7 +76,7 @@ test("acl load applies roles, acl check explains them, and an invalid file chang
   );
   await assert.rejects(
     zk.setData("/app", "x"),
-    (error) => error instanceof NoAuthError && /vivarium acl check USER PATH tells/.test(error.message),
+    (error) => error instanceof NoAuthError && /vivarium acl check USER PATH/.test(error.message),
   );
   await zk.addAuth("digest", "bob:secret");
   await zk.setData("/app/own", "x");

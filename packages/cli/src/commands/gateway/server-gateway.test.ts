@@ -55,7 +55,7 @@ test("a caller's certificate is its identity for ACLs and the audit log", async 
     });
   const operations = [{ op: "create", path: "/bob", acl: [{ scheme: "auth", id: "", perms: "r" }] }];
   assert.equal(await statusFor("bob", { method: "POST", path: "/v1/multi" }, JSON.stringify({ operations })), 200);
-  const reads = ["bob", "elsewhere", null, "stranger"].map((owner) => statusFor(owner, { path: "/v1/nodes/bob" }));
+  const reads = ["bob", "elsewhere", null, "untrusted"].map((owner) => statusFor(owner, { path: "/v1/nodes/bob" }));
   assert.deepEqual(await Promise.all(reads), [200, 401, 401, "closed"]);
   assert.match(log(), /CN=bob,O=Example/);
 });
@@ -165,7 +165,7 @@ for (const [title, settings, headers, isLocal] of addresses) {
 test("where authentication is required, the gateway sends no four-letter word for an anonymous caller", async (t) => {
   const required = { "enforce.auth.enabled": true, "enforce.auth.schemes": "digest" };
   const { port } = await serve(t, { ...required, "4lw.commands.whitelist": "*" });
-  for (const address of ["", "/figures", "/clients"]) {
+  for (const address of ["", "/metrics", "/clients"]) {
     const statusFor = async (headers: Record<string, string>) =>
       (await fetch(`http://127.0.0.1:${port}/v1/ensemble${address}`, { headers })).status;
     assert.deepEqual([await statusFor(basic("anna")), await statusFor({})], [200, 401], address);

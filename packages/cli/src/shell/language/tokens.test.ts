@@ -25,9 +25,9 @@ test("escape sequences are interpreted only in $'…' tokens", () => {
 
 test("an unterminated quote is flagged", () => {
   assert.deepEqual(tokenize("set /a 'one two"), [
-    { text: "set", start: 0, isOpen: false },
-    { text: "/a", start: 4, isOpen: false },
-    { text: "one two", start: 7, isOpen: true },
+    { text: "set", start: 0, isUnterminated: false },
+    { text: "/a", start: 4, isUnterminated: false },
+    { text: "one two", start: 7, isUnterminated: true },
   ]);
 });
 

@@ -109,9 +109,9 @@ test("a damaged log is truncated at the damage, and a record with only a wrong c
   const cut = await rewriteLog({ disk, from: path, to: join(folder, "cut") });
   assert.deepEqual(await linesOf(join(folder, "cut")), allLines.slice(0, 1));
   assert.deepEqual([cut.records, cut.end.kind], [1, "corrupt"]);
-  const repaired = await rewriteLog({ disk, from: path, to: join(folder, "mended"), ignoreChecksums: true });
+  const repaired = await rewriteLog({ disk, from: path, to: join(folder, "repaired"), ignoreChecksums: true });
   assert.deepEqual(repaired.corrected, [0x100000002]);
-  assert.deepEqual(await linesOf(join(folder, "mended")), allLines);
+  assert.deepEqual(await linesOf(join(folder, "repaired")), allLines);
   await assert.rejects(rewriteLog({ disk, from: path, to: join(folder, "cut") }), /it already exists/);
 });
 
