@@ -37,8 +37,8 @@ if (names.length === 0) {
 }
 
 const startMs = performance.now();
-const found = await measureAll({ names });
-const measured = new Map(names.map((name) => [name, found.get(name).metrics]));
+const results = await measureAll({ names });
+const measured = new Map(names.map((name) => [name, results.get(name).metrics]));
 if (values.print) {
   console.log(formatAsCode(measured));
   process.exit(0);
@@ -48,7 +48,7 @@ const checksHeap = Number(process.versions.node.split(".")[0]) === HEAP_MEASURED
 const worse = [];
 const better = [];
 for (const workload of names) {
-  const result = compare({ workload, measured: found.get(workload), budget: budgets.get(workload), checksHeap });
+  const result = compare({ workload, measureWith: results.get(workload), budget: budgets.get(workload), checksHeap });
   worse.push(...result.worse);
   better.push(...result.better);
 }

@@ -12,14 +12,14 @@ const outdir = join(packages, "cli", "bundle");
 const stagingDir = `${outdir}.${process.pid}`;
 
 /** The console's sources. tsc compiles its code, and this script handles its styles and static files. */
-const page = join(packages, "console", "src");
-const pageFiles = ["index.html", "icon.svg"];
+const consoleSources = join(packages, "console", "src");
+const consoleStaticFiles = ["index.html", "icon.svg"];
 
 /** Returns the time of the latest tsc build or change to the console's styles and static files. */
 function builtMs() {
   const infos = readdirSync(packages).map((name) => join(packages, name, "dist", ".tsbuildinfo"));
-  const styles = readdirSync(join(page, "style")).map((name) => join(page, "style", name));
-  const files = [...infos, ...styles, ...pageFiles.map((name) => join(page, name))];
+  const styles = readdirSync(join(consoleSources, "style")).map((name) => join(consoleSources, "style", name));
+  const files = [...infos, ...styles, ...consoleStaticFiles.map((name) => join(consoleSources, name))];
   return Math.max(...files.map((file) => statSync(file, { throwIfNoEntry: false })?.mtimeMs ?? 0));
 }
 
@@ -54,17 +54,17 @@ async function bundle() {
     splitting: true,
     sourcemap: "linked",
   });
-  await bundlePage(build, join(stagingDir, "console"));
+  await bundleConsole(build, join(stagingDir, "console"));
   rmSync(outdir, { recursive: true, force: true });
   renameSync(stagingDir, outdir);
 }
 
 /** Bundles the console for the browser, with precompressed copies for the gateway to serve. */
-async function bundlePage(build, folder) {
+async function bundleConsole(build, folder) {
   await build({
     entryPoints: {
       console: join(packages, "console", "dist", "index.js"),
-      "console-style": join(page, "style", "index.css"),
+      "console-style": join(consoleSources, "style", "index.css"),
     },
     outdir: folder,
     bundle: true,
@@ -75,7 +75,7 @@ async function bundlePage(build, folder) {
     legalComments: "none",
     logLevel: "error",
   });
-  for (const name of pageFiles) copyFileSync(join(page, name), join(folder, name));
+  for (const name of consoleStaticFiles) copyFileSync(join(consoleSources, name), join(folder, name));
   const { brotliCompressSync, gzipSync } = await import("node:zlib");
   for (const name of readdirSync(folder)) {
     const bytes = readFileSync(join(folder, name));

@@ -34,21 +34,21 @@ const { runBackupCrashTest, runCrashTest, runEnsembleCrashTest, runReconfigCrash
 const rounds = Number(values.rounds ?? (values.ensemble || values.backup ? 100 : 200));
 const seed = Number(values.seed);
 const startMs = performance.now();
-const took = () => `in ${((performance.now() - startMs) / 1000).toFixed(0)} s`;
+const formatElapsed = () => `in ${((performance.now() - startMs) / 1000).toFixed(0)} s`;
 const percentile = (numbers, quantile) =>
   [...numbers].sort((a, b) => a - b)[Math.min(numbers.length - 1, Math.floor(numbers.length * quantile))] ?? 0;
 const median = (numbers) => percentile(numbers, 0.5);
 const counts = (counted) =>
   Object.entries(counted)
-    .map(([what, count]) => `${count} ${what}`)
+    .map(([label, count]) => `${count} ${label}`)
     .join(", ");
-const common = ({ rounds, acknowledged, inDoubt, applied }) => [
-  `rounds                 ${rounds} ${took()}`,
+const commonSummary = ({ rounds, acknowledged, inDoubt, applied }) => [
+  `rounds                 ${rounds} ${formatElapsed()}`,
   `acknowledged writes    ${acknowledged}, none lost`,
   `in doubt at a kill     ${inDoubt}, of which ${applied} were applied, each atomically`,
 ];
 const summary = ({ kills, unfinishedSnapshots, recoveryMs, ...report }) => [
-  ...common(report),
+  ...commonSummary(report),
   `kills                  ${counts(kills)}`,
   `unfinished snapshots   ${unfinishedSnapshots} left behind and ignored`,
   `start to first session ${median(recoveryMs).toFixed(0)} ms median, ${Math.max(...recoveryMs).toFixed(0)} ms longest`,
@@ -57,14 +57,14 @@ const summary = ({ kills, unfinishedSnapshots, recoveryMs, ...report }) => [
 const spread = (ms) =>
   `${median(ms).toFixed(0)} ms median, ${percentile(ms, 0.9).toFixed(0)} ms at the 90th percentile, ${Math.max(0, ...ms).toFixed(0)} ms longest`;
 const ensembleSummary = ({ gapsMs, rejoinMs, ...report }) => [
-  ...common(report),
+  ...commonSummary(report),
   `final tree             ${report.znodes} znodes, identical on all members and in each member's files`,
   `leader killed          ${gapsMs.leader.length} times; no writes for ${spread(gapsMs.leader)}`,
   `follower killed        ${gapsMs.follower.length} times; no writes for ${spread(gapsMs.follower)}`,
   `start to first session ${spread(rejoinMs)}`,
 ];
 const reconfigSummary = ({ changes, outcomes, kills, gapsMs, ...report }) => [
-  ...common(report),
+  ...commonSummary(report),
   `final tree             ${report.znodes} znodes, identical on all servers and in each server's files`,
   `writes at full speed   ${report.floodWrites} acknowledged during the changes, none lost`,
   `changes requested      ${counts(changes)}`,
@@ -73,7 +73,7 @@ const reconfigSummary = ({ changes, outcomes, kills, gapsMs, ...report }) => [
 ];
 
 const backupSummary = ({ restored, earlier, interrupted, ...report }) => [
-  ...common(report),
+  ...commonSummary(report),
   `restored               ${restored.archive} archives, ${restored.command} backups taken by vivarium backup`,
   `                       ${earlier} of them to an earlier point in time; all matched the history`,
   `interrupted            ${interrupted} backups were partially written at a kill`,
@@ -85,10 +85,10 @@ const TESTS = {
   ensemble: { title: "three servers", run: runEnsembleCrashTest, summary: ensembleSummary },
   reconfig: { title: "five servers with membership changes", run: runReconfigCrashTest, summary: reconfigSummary },
 };
-const chosen = TESTS[values.backup ? "backup" : values.reconfig ? "reconfig" : values.ensemble ? "ensemble" : "one"];
-console.log(`crash: ${rounds} rounds, seed ${seed}, ${chosen.title}`);
+const selectedTest = TESTS[values.backup ? "backup" : values.reconfig ? "reconfig" : values.ensemble ? "ensemble" : "one"];
+console.log(`crash: ${rounds} rounds, seed ${seed}, ${selectedTest.title}`);
 try {
-  const report = await chosen.run({
+  const report = await selectedTest.run({
     rounds,
     seed,
     secondsPerRound: Number(values["seconds-per-round"]),
@@ -97,7 +97,7 @@ try {
         console.log(`  ${report.rounds} rounds, ${report.acknowledged} acknowledged writes`);
     },
   });
-  console.log(chosen.summary(report).join("\n"));
+  console.log(selectedTest.summary(report).join("\n"));
 } catch (error) {
   console.error(`crash: FAILED\n${error.message}`);
   process.exit(1);

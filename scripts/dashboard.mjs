@@ -100,14 +100,14 @@ function panels() {
   return result;
 }
 
-const variable = (name, query, more = {}) => ({
+const variable = (name, query, overrides = {}) => ({
   name,
   type: "query",
   datasource,
   query: { query, refId: name },
   refresh: 2,
   sort: 1,
-  ...more,
+  ...overrides,
 });
 
 const dashboard = {

@@ -38,7 +38,7 @@ const DETECTORS = [
 const measure = (choice, heartbeats) => qualityOf(createDetector(choice, TRACE.intervalMs), heartbeats);
 
 /** Finds the smallest margin, in steps of 4 ms, that stays within the target false-positive rate. */
-function tuned(choice, heartbeats, evaluate = measure) {
+function tuneMargin(choice, heartbeats, evaluate = measure) {
   let marginMs = 4092;
   for (let stepMs = 2048; stepMs >= 4; stepMs /= 2) {
     const { mistakesPerHour } = evaluate({ ...choice, marginMs: marginMs - stepMs }, heartbeats);
@@ -76,7 +76,7 @@ const cells = ({ detectionMs, mistakesPerHour, availability }) =>
 
 function table(heartbeats) {
   const rows = DETECTORS.map(({ choice }) => {
-    const best = tuned(choice, heartbeats);
+    const best = tuneMargin(choice, heartbeats);
     return `| ${choice.kind} | ${cells(withDefaults(choice, heartbeats))} | ${best.marginMs} | ${cells(best)} |`;
   });
   const metrics = "detection, ms | mistakes an hour | availability";
@@ -110,7 +110,7 @@ const sections = NETWORKS.map(({ name, about, network }) => {
 
 const pairs = NETWORKS.map(({ name, network }) => {
   const heartbeats = trace(network, TRACE);
-  const [fixed, phi] = ["fixed", "phi"].map((kind) => tuned({ kind }, heartbeats, onConnections));
+  const [fixed, phi] = ["fixed", "phi"].map((kind) => tuneMargin({ kind }, heartbeats, onConnections));
   return { name, heartbeats, fixed, phi };
 });
 const pairTable = [
@@ -134,15 +134,15 @@ assert.ok(
   "with FAILOVER_MARGINS_MS, phi must not have more false positives than the fixed timeout",
 );
 const describeRate = (kind, marginMs) => `\`${kind} marginMs=${marginMs}\` ${rateOf(kind, marginMs).toFixed(2)}`;
-const ofConnections = `${pairTable}
+const connectionsSection = `${pairTable}
 
 Mistakes an hour of the bench's settings, with bursts: ${describeRate("phi", short)}, ${describeRate("fixed", careful)}, ${describeRate("fixed", short)}.`;
-console.log(ofConnections);
+console.log(connectionsSection);
 
 const page = join(root, "docs", "failure-detection.md");
 const before = readFileSync(page, "utf8");
 const withSections = replaceBetweenMarks(before, sections.join("\n\n"), "detectors");
-const after = replaceBetweenMarks(withSections, ofConnections, "connections");
+const after = replaceBetweenMarks(withSections, connectionsSection, "connections");
 if (!values.check) writeFileSync(page, after);
 else if (after !== before) {
   console.error("docs/failure-detection.md is out of date. Run npm run detectors.");

@@ -131,10 +131,10 @@ npm(
 for (const version of [undefined, ...compilers]) {
   const compiler = compilerOf(version);
   // Older compilers emit the same program, so running it on one Node.js version is enough.
-  const on = version === undefined ? nodes : [process.execPath];
+  const nodeBinaries = version === undefined ? nodes : [process.execPath];
   const { version: name } = JSON.parse(readFileSync(join(compiler, "package.json"), "utf8"));
   results.push(
-    await step(`first use, TypeScript ${name}`, () => tryFirstUse({ project, compiler, version: name, nodes: on })),
+    await step(`first use, TypeScript ${name}`, () => tryFirstUse({ project, compiler, version: name, nodes: nodeBinaries })),
   );
 }
-process.exit(results.every((good) => good) ? 0 : 1);
+process.exit(results.every((passed) => passed) ? 0 : 1);

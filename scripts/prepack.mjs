@@ -19,7 +19,7 @@ const owners = {
 const ownerOf = (path) => Object.keys(owners).find((name) => owners[name].test(path));
 
 /** Returns the URL of a file in a published package. It does not depend on where the repository is hosted. */
-const onTheWeb = (name, path) => `https://unpkg.com/${name}/${path}`;
+const publishedUrl = (name, path) => `https://unpkg.com/${name}/${path}`;
 
 /** Returns a page with its links rewritten for the named package. */
 function pageIn(name, path) {
@@ -28,7 +28,7 @@ function pageIn(name, path) {
     const target = join(dirname(path), to);
     const owner = existsSync(join(root, target)) ? ownerOf(target) : undefined;
     if (owner === name) return link;
-    return owner === undefined ? text : `[${text}](${onTheWeb(owner, target)}${hash})`;
+    return owner === undefined ? text : `[${text}](${publishedUrl(owner, target)}${hash})`;
   });
 }
 
@@ -43,9 +43,9 @@ function filesUnder(folder) {
 
 function addPages(name, folder) {
   cpSync(join(root, "LICENSE"), join(folder, "LICENSE"));
-  for (const place of ["docs", "examples"]) {
-    rmSync(join(folder, place), { recursive: true, force: true });
-    for (const path of filesUnder(place).filter((each) => ownerOf(each) === name)) {
+  for (const sourceFolder of ["docs", "examples"]) {
+    rmSync(join(folder, sourceFolder), { recursive: true, force: true });
+    for (const path of filesUnder(sourceFolder).filter((candidate) => ownerOf(candidate) === name)) {
       mkdirSync(dirname(join(folder, path)), { recursive: true });
       if (path.endsWith(".md")) writeFileSync(join(folder, path), pageIn(name, path));
       else cpSync(join(root, path), join(folder, path));

@@ -29,14 +29,14 @@ function missingFiles(content, path) {
   const links = [...content.matchAll(/\]\((?!https?:|#)([^)#\s]+)/g)].map(([, link]) => join(dirname(path), link));
   const sources = [...content.matchAll(/`(?!src)([a-z-]+\/(?:[\w-]+\/)*[\w-]+\.ts)`/g)].map(([, source]) => source);
   const exists = (file) => existsSync(join(root, file));
-  return [...links.filter((link) => !exists(link)), ...sources.filter((source) => !placesOf(source).some(exists))];
+  return [...links.filter((link) => !exists(link)), ...sources.filter((source) => !candidatePaths(source).some(exists))];
 }
 
 /**
  * Returns the possible paths of `module/file.ts`. The module is a project (`client`) or a folder in a project's `src`
  * (`zab`).
  */
-function placesOf(source) {
+function candidatePaths(source) {
   const [module, ...rest] = source.split("/");
   const inProjects = typeScriptProjects.map((folder) =>
     basename(folder) === module ? join(folder, "src", ...rest) : join(folder, "src", source),
@@ -132,13 +132,13 @@ function checkoutFiles() {
 export function hygieneProblems() {
   const problems = brokenRules();
   for (const path of checkoutFiles()) {
-    const wanted = rules.filter((rule) => rule.files(path));
-    if (wanted.length === 0) continue;
+    const applicableRules = rules.filter((rule) => rule.files(path));
+    if (applicableRules.length === 0) continue;
     const raw = readFileSync(join(root, path), "utf8");
     // Treat a binary file as empty, so that only rules about its path apply.
     const content = raw.includes("\0") ? "" : raw;
-    for (const { message, find } of wanted)
-      for (const place of find(content, path)) problems.push(`${path}: ${place}\n    ${message}`);
+    for (const { message, find } of applicableRules)
+      for (const location of find(content, path)) problems.push(`${path}: ${location}\n    ${message}`);
   }
   return problems;
 }

@@ -32,8 +32,8 @@ export function run(command, args, options = {}) {
 export function install(folder = root) {
   /** npm's record of the installed packages. */
   const installedLock = join(folder, "node_modules", ".package-lock.json");
-  const wantedMs = statSync(join(folder, "package-lock.json")).mtimeMs;
-  if (existsSync(installedLock) && statSync(installedLock).mtimeMs >= wantedMs) return;
+  const lockFileModifiedMs = statSync(join(folder, "package-lock.json")).mtimeMs;
+  if (existsSync(installedLock) && statSync(installedLock).mtimeMs >= lockFileModifiedMs) return;
   const args = existsSync(join(folder, "node_modules")) ? ["install", "--no-save"] : ["ci"];
   console.error(`Installing packages (npm ${args.join(" ")}) ...`);
   run("npm", [...args, "--no-fund", "--no-audit", "--loglevel=error"], { cwd: folder });

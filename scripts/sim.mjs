@@ -107,13 +107,13 @@ async function runMany() {
       if (nowMs - printedMs < PROGRESS_MS) return;
       printedMs = nowMs;
       const hours = (simulatedMs / 3_600_000).toFixed(1);
-      const passed = ((nowMs - startMs) / 1000).toFixed(0);
-      console.log(`  ${passed} s: ${seeds} of ${count} seeds, ${hours} hours simulated, ${failures.length} violations`);
+      const elapsedSeconds = ((nowMs - startMs) / 1000).toFixed(0);
+      console.log(`  ${elapsedSeconds} s: ${seeds} of ${count} seeds, ${hours} hours simulated, ${failures.length} violations`);
     },
   });
   console.log(describeTally(tally, (performance.now() - startMs) / 1000));
   return tally.failures.length === 0;
 }
 
-const good = count === 1 ? await runOne() : await runMany();
-process.exit(good ? 0 : 1);
+const succeeded = count === 1 ? await runOne() : await runMany();
+process.exit(succeeded ? 0 : 1);

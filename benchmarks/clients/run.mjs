@@ -33,8 +33,8 @@ async function measureAll(server, { rounds, ops }) {
   // The first run only warms up the server. The order of the clients then rotates in each round.
   await measure("vivarium", server.hostPort, ops);
   for (let round = 0; round < rounds; round++) {
-    for (let at = 0; at < names.length; at++) {
-      const name = names[(round + at) % names.length];
+    for (let index = 0; index < names.length; index++) {
+      const name = names[(round + index) % names.length];
       results[name].push(await measure(name, server.hostPort, ops));
       console.log(`  round ${round + 1} ${name}`);
     }
@@ -43,12 +43,12 @@ async function measureAll(server, { rounds, ops }) {
 }
 
 /** Returns each client's medians for one table row. */
-function mediansOf(results, at) {
-  const of = (name, key) => median(results[name].map((rows) => rows[at][key]).filter((number) => number !== null));
+function mediansOf(results, index) {
+  const medianOf = (name, key) => median(results[name].map((rows) => rows[index][key]).filter((number) => number !== null));
   return names.map((name) => ({
-    perSecond: of(name, "perSecond"),
-    cpuUs: of(name, "cpuUs"),
-    bytes: of(name, "bytes"),
+    perSecond: medianOf(name, "perSecond"),
+    cpuUs: medianOf(name, "cpuUs"),
+    bytes: medianOf(name, "bytes"),
   }));
 }
 
@@ -56,15 +56,15 @@ const cell = ({ perSecond, cpuUs, bytes }) =>
   `${Math.round(perSecond)} op/s, ${cpuUs.toFixed(1)} µs, ${bytes === undefined ? "?" : Math.round(bytes)} B`;
 
 /** Lists the metrics of one row in which another client beats @vivarium/client. */
-function findLosses(row, [own, ...others]) {
-  return names.slice(1).flatMap((name, at) => {
-    const { perSecond, cpuUs, bytes } = others[at];
-    const lost = [
-      own.perSecond < perSecond && "calls per second",
-      own.cpuUs > cpuUs && "CPU time",
-      own.bytes > bytes && "bytes",
+function findLosses(row, [vivariumMedians, ...others]) {
+  return names.slice(1).flatMap((name, index) => {
+    const { perSecond, cpuUs, bytes } = others[index];
+    const losses = [
+      vivariumMedians.perSecond < perSecond && "calls per second",
+      vivariumMedians.cpuUs > cpuUs && "CPU time",
+      vivariumMedians.bytes > bytes && "bytes",
     ];
-    return lost.filter(Boolean).map((what) => `${row}: ${name} is ahead in ${what}`);
+    return losses.filter(Boolean).map((metric) => `${row}: ${name} is ahead in ${metric}`);
   });
 }
 
@@ -90,14 +90,14 @@ export async function benchClients({ rounds, ops, serverName, writesDocs }) {
     await server.stop();
     rmSync(dataDir, { recursive: true, force: true });
   }
-  const rows = results.vivarium[0].map(({ row }, at) => ({ row, medians: mediansOf(results, at) }));
+  const rows = results.vivarium[0].map(({ row }, index) => ({ row, medians: mediansOf(results, index) }));
   const lines = rows.map(({ row, medians }) => `| ${row} | ${medians.map(cell).join(" | ")} |`);
   const table = [`| 1 KiB | ${[ownPackage, ...names.slice(1)].join(" | ")} |`, "|--|--|--|--|", ...lines].join("\n");
   const machine = `${cpus().length} × ${cpus()[0]?.model.trim()}, Node.js ${process.versions.node}`;
   const about = `Medians of ${rounds} rounds against ${serverName === "vivarium" ? "Vivarium" : "Apache ZooKeeper 3.9.6"}; ${machine}.`;
   console.log(`\n${table}\n\n${about}`);
-  const lost = rows.flatMap(({ row, medians }) => findLosses(row, medians));
-  console.log(lost.length === 0 ? "@vivarium/client is ahead in every metric." : lost.join("\n"));
+  const losses = rows.flatMap(({ row, medians }) => findLosses(row, medians));
+  console.log(losses.length === 0 ? "@vivarium/client is ahead in every metric." : losses.join("\n"));
   if (writesDocs) {
     const page = join(root, "docs", "client.md");
     const { replaceBetweenMarks } = await import("../dist/comparison/index.js");

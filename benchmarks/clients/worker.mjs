@@ -59,7 +59,7 @@ new PerformanceObserver((list) => {
 /**
  * Measures heap and buffer bytes allocated per operation. Retries until a run completes without a garbage collection.
  */
-async function allocated(run, op) {
+async function measureAllocation(run, op) {
   const count = 500;
   for (let attempt = 0; attempt < 20; attempt++) {
     globalThis.gc();
@@ -94,7 +94,7 @@ for (const { row, run, op, count } of rows) {
     row,
     perSecond: count / seconds,
     cpuUs: (cpu.user + cpu.system) / count,
-    bytes: await allocated(run, op),
+    bytes: await measureAllocation(run, op),
   });
 }
 console.log(JSON.stringify(results));

@@ -61,10 +61,10 @@ async function withBareServer({ dataDir }, work) {
 async function reads({ scale, record }, gateway, bare) {
   await put(gateway, "/read", "x".repeat(SIZE_BYTES));
   for (let second = -2; second < scale.seconds; second++) {
-    const [candidate, best] = [await measureReads(gateway.base), await measureReads(bare.base)];
+    const [candidate, bareRate] = [await measureReads(gateway.base), await measureReads(bare.base)];
     if (second < 0) continue;
     record(opsPerSecond("http.reads", "GETs of 1 KiB through the gateway", candidate));
-    record(opsPerSecond("http.bare", "GETs of a bare Node.js HTTP server", best));
+    record(opsPerSecond("http.bare", "GETs of a bare Node.js HTTP server", bareRate));
   }
 }
 
@@ -78,7 +78,7 @@ async function events({ record }, gateway, { key, title }) {
     if (buffer.latin1Slice(0, length).includes(awaited.text) && --awaited.count === 0)
       notifications.dispatchEvent(new Event("received"));
   };
-  const received = (text, count) => {
+  const waitForText = (text, count) => {
     awaited = { text, count };
     return once(notifications, "received", { signal: AbortSignal.timeout(DEADLINE_MS) });
   };
@@ -90,12 +90,12 @@ async function events({ record }, gateway, { key, title }) {
         reader.on("error", ({ message }) => console.error(`reader ${readers.length}: ${message}; see ulimit -n`)),
       );
       reader.write("GET /v1/events/events HTTP/1.1\r\nHost: localhost\r\n\r\n");
-      await received('"ready"', 1);
+      await waitForText('"ready"', 1);
     }
     for (let nth = 0; nth < CHANGES; nth++) {
       await sleep(100);
       const startMs = performance.now();
-      await Promise.all([received(`change ${nth}`, READERS), put(gateway, "/events", `change ${nth}`)]);
+      await Promise.all([waitForText(`change ${nth}`, READERS), put(gateway, "/events", `change ${nth}`)]);
       record(milliseconds(key, title, performance.now() - startMs));
     }
   } finally {

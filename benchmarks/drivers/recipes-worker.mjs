@@ -17,7 +17,7 @@ const { TreeCache } = await import(
   entryPoint(existsSync(join(checkout, "packages", "caches", "package.json")) ? "caches" : "recipes")
 );
 
-const times = (count, one) => Promise.all(Array.from({ length: count }, one));
+const times = (count, callback) => Promise.all(Array.from({ length: count }, callback));
 
 async function lockAndUnlock() {
   const mutex = new Mutex(await connect(address), "/recipes/lock");
@@ -36,12 +36,12 @@ const steps = {
     const [producer, consumer] = await times(2, async () => {
       return new Queue(await connect(address), "/recipes/queue", { codec: text });
     });
-    let left = 0;
+    let remaining = 0;
     let resolveDone;
-    const work = () => --left === 0 && resolveDone();
+    const work = () => --remaining === 0 && resolveDone();
     void consumer.process(work, { concurrency });
     const step = async () => {
-      left = batch;
+      remaining = batch;
       const done = new Promise((resolve) => {
         resolveDone = resolve;
       });

@@ -49,7 +49,7 @@ export async function benchServers(values) {
 
 async function measure(values) {
   const scale = scaleOf(values);
-  const chosen = selectSuites(values.only);
+  const selectedSuites = selectSuites(values.only);
   const other = values.compare === undefined ? undefined : checkoutOf(values.compare);
   const candidate = vivarium({ stallReader });
   const targets =
@@ -63,7 +63,7 @@ async function measure(values) {
   await runSuites({
     targets,
     common,
-    suites: chosen,
+    suites: selectedSuites,
     scale,
     collector,
     zkload: await buildZkload(cache),
@@ -88,10 +88,10 @@ async function measure(values) {
 }
 
 function scaleOf({ quick, rounds, seconds, znodes }) {
-  const given = Object.entries({ rounds, seconds, znodes }).filter(([, value]) => value !== undefined);
+  const overrides = Object.entries({ rounds, seconds, znodes }).filter(([, value]) => value !== undefined);
   return {
     ...(quick ? scales.quick : scales.full),
-    ...Object.fromEntries(given.map(([name, value]) => [name, Number(value)])),
+    ...Object.fromEntries(overrides.map(([name, value]) => [name, Number(value)])),
   };
 }
 
@@ -165,7 +165,7 @@ const remarks = ({ remarks: list }) => list.map((remark) => `- ${remark}`).join(
 function writeDocs(results) {
   const goals = goalRows(results);
   const reached = goals.filter(({ isReached }) => isReached).length;
-  const drawn = plots.flatMap((plot) => {
+  const imageLinks = plots.flatMap((plot) => {
     const svg = drawPlot(plot, results);
     if (svg === undefined) return [];
     mkdirSync(join(docs, "bench"), { recursive: true });
@@ -174,7 +174,7 @@ function writeDocs(results) {
   });
   const sections = {
     goals: `${table(goals, namesOf(results), { goals: true })}\n\n${reached} of ${goals.length} goals are reached. ${describeRun(results)}`,
-    plots: [...drawn, remarks(results)].join("\n\n").trim(),
+    plots: [...imageLinks, remarks(results)].join("\n\n").trim(),
     others: table(otherRows(results), namesOf(results)),
   };
   const page = join(docs, "performance.md");

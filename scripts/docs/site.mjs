@@ -67,8 +67,8 @@ export async function buildSite(folder) {
   app.converter.on(Converter.EVENT_RESOLVE_BEGIN, ({ project }) => {
     for (const module of project.children) module.name = `@vivarium/${module.name.replace("/dist", "")}`;
     // A protocol record is both a type and a codec with the same name. Only the type is public.
-    for (const each of Object.values(project.reflections))
-      if (each.type?.name === "RecordCodec") project.removeReflection(each);
+    for (const reflection of Object.values(project.reflections))
+      if (reflection.type?.name === "RecordCodec") project.removeReflection(reflection);
   });
   const project = await app.convert();
   if (project === undefined) return ["TypeDoc could not read the declarations: see above"];

@@ -39,7 +39,7 @@ class Command {
 /** Returns a random base port for an ensemble, below the operating system's ephemeral port range. */
 const randomPort = () => 20_000 + Math.floor(Math.random() * 9_000);
 
-async function tryOn(folder, node) {
+async function smokeTest(folder, node) {
   // Remove data from an earlier run, because that ensemble's configuration has fixed ports.
   rmSync(join(folder, "data"), { recursive: true, force: true });
   const server = new Command(folder, node, ["server", "--port", "0", "--data-dir", "data/standalone"]);
@@ -64,7 +64,7 @@ async function tryOn(folder, node) {
  */
 export async function tryCommand(folder, nodes) {
   const problems = [];
-  for (const node of nodes) problems.push(...(await tryOn(folder, node).catch((error) => [error.message])));
+  for (const node of nodes) problems.push(...(await smokeTest(folder, node).catch((error) => [error.message])));
   return problems;
 }
 
@@ -75,11 +75,11 @@ export async function tryCommand(folder, nodes) {
  */
 export async function trySingleFile(folder, nodes) {
   const port = String(randomPort());
-  const place = ["--port", port, "--data-dir", "data/single"];
+  const instanceArgs = ["--port", port, "--data-dir", "data/single"];
   const steps = [
-    [["start", ...place, "--http", "0", "--set", "admin.enableServer=true", "admin.serverPort=0"], /STARTED/],
+    [["start", ...instanceArgs, "--http", "0", "--set", "admin.enableServer=true", "admin.serverPort=0"], /STARTED/],
     [["shell", `127.0.0.1:${port}`, "ls", "/"], /zookeeper/],
-    [["stop", ...place], /STOPPED/],
+    [["stop", ...instanceArgs], /STOPPED/],
   ];
   const problems = [];
   for (const node of nodes) {

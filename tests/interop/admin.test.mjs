@@ -166,25 +166,25 @@ async function withSnapshot(start, path) {
 
 /** Restores each server's snapshot into the other server. Returns the problems found. */
 async function exchangeSnapshots() {
-  const both = [await withSnapshot(startApache, "/apache"), await withSnapshot(startVivarium, "/vivarium")];
+  const servers = [await withSnapshot(startApache, "/apache"), await withSnapshot(startVivarium, "/vivarium")];
   try {
     const problems = [];
-    for (const [to, from] of [both, both.toReversed()]) {
+    for (const [to, from] of [servers, servers.toReversed()]) {
       const headers = { ...superUserHeaders, "content-type": "application/octet-stream" };
       const response = await fetch(`${to.commands}/restore`, { method: "POST", headers, body: from.snapshot });
       const { last_zxid: zxid } = await response.json();
       if (response.status !== 200 || zxid !== 2)
         problems.push(`into ${to.server.name}: ${response.status}, zxid ${zxid}`);
       const client = await RawClient.connect({ port: to.server.port, timeOut: 10_000 });
-      const kept = await client.call("exists", { path: from.path, watch: false });
-      const lost = await client.call("exists", { path: to.path, watch: false });
+      const restoredNode = await client.call("exists", { path: from.path, watch: false });
+      const replacedNode = await client.call("exists", { path: to.path, watch: false });
       client.destroy();
-      if (kept.err !== 0 || lost.err !== -101)
-        problems.push(`${to.server.name}: ${from.path} ${kept.err}, ${to.path} ${lost.err}`);
+      if (restoredNode.err !== 0 || replacedNode.err !== -101)
+        problems.push(`${to.server.name}: ${from.path} ${restoredNode.err}, ${to.path} ${replacedNode.err}`);
     }
     return problems;
   } finally {
-    for (const { server } of both) await server.stop();
+    for (const { server } of servers) await server.stop();
   }
 }
 

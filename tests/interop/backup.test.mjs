@@ -26,14 +26,14 @@ async function writeAll(server, options) {
 }
 
 test("backups move from Apache to Vivarium and back", async (t) => {
-  const home = temporaryDir(t);
+  const directory = temporaryDir(t);
   const check = (name, problems) => t.test(name, () => assertNoProblems(problems));
-  const pathOf = (name) => join(home, name);
+  const pathOf = (name) => join(directory, name);
   const vivarium = async (expected, ...args) => {
     const { code, stdout, stderr } = await run(process.execPath, [program, ...args]);
     const succeeded = code === 0 && expected.test(stdout + stderr);
     await check(
-      `vivarium ${args.slice(0, 2).join(" ")}`.replaceAll(`${home}/`, ""),
+      `vivarium ${args.slice(0, 2).join(" ")}`.replaceAll(`${directory}/`, ""),
       succeeded ? [] : [`${code}: ${stderr}`],
     );
   };

@@ -25,8 +25,8 @@ async function buildPerlModule() {
   await aptSource("zookeeper", dir);
   const archive = readdirSync(dir).find((name) => /\.orig\.tar\.\w+$/.test(name));
   await must("tar", ["xf", archive, "--strip-components=1", "--wildcards", "*/zookeeper-contrib-zkperl"], { cwd: dir });
-  const where = ["--zookeeper-include=/usr/include/zookeeper", "--zookeeper-lib=/usr/lib"];
-  await must("perl", ["Makefile.PL", ...where, "DEFINE=-DTHREADED"], { cwd: perlModule() });
+  const libraryFlags = ["--zookeeper-include=/usr/include/zookeeper", "--zookeeper-lib=/usr/lib"];
+  await must("perl", ["Makefile.PL", ...libraryFlags, "DEFINE=-DTHREADED"], { cwd: perlModule() });
   await must("make", [], { cwd: perlModule() });
 }
 
@@ -40,7 +40,7 @@ const prerequisites = {
   REST: () => needPrograms(["curl", "jq"], ["curl", "jq"]),
 };
 /** These clients take a minute to build, so they run only with `--long` or `--only bindings`. */
-const slow = ["Perl", "Rust"];
+const slowLanguages = ["Perl", "Rust"];
 
 async function runProgram({ heading, commands, expected }, { server, gateway }) {
   const env = {
@@ -60,7 +60,7 @@ async function runProgram({ heading, commands, expected }, { server, gateway }) 
 
 function programsOfPage() {
   const page = read("docs/bindings.md");
-  const codeOf = (text, wanted) => blocksOf(text).find(({ language }) => language === wanted)?.code;
+  const codeOf = (text, expectedLanguage) => blocksOf(text).find(({ language }) => language === expectedLanguage)?.code;
   return sectionsOf(page)
     .map(({ heading, text }) => ({ heading, commands: codeOf(text, "sh"), expected: codeOf(page, "text") }))
     .filter(({ commands }) => commands !== undefined);
@@ -69,7 +69,7 @@ function programsOfPage() {
 for (const kind of against) {
   test(`the programs in docs/bindings.md against ${kind}`, async (t) => {
     cpSync(join(repoDir, "examples", "bindings"), cached("bindings"), { recursive: true, preserveTimestamps: true });
-    const programs = programsOfPage().filter(({ heading }) => includeSlow || !slow.includes(heading));
+    const programs = programsOfPage().filter(({ heading }) => includeSlow || !slowLanguages.includes(heading));
     assert.notEqual(programs.length, 0, "found no program on the page");
     const server = await servers[kind]();
     let gateway;

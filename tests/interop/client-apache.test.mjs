@@ -15,7 +15,7 @@ import { repoDir } from "./lib/paths.mjs";
 const clientDir = join(repoDir, "packages", "client");
 
 const pem = (name) => join(clientDir, "src", "testdata", `${name}.pem`);
-const mutual = { caFile: pem("ca"), certFile: pem("client"), keyFile: pem("client-key") };
+const mutualTls = { caFile: pem("ca"), certFile: pem("client"), keyFile: pem("client-key") };
 
 /** Resolves with the error of a connection attempt that must fail. */
 const connectErrorOf = (connecting) =>
@@ -65,7 +65,7 @@ const testWithTls = (title, action) => test(title, () => withTls(action));
 const testWithReadOnlyMode = (title, action) => test(title, () => withReadOnlyMode(action));
 
 testWithTls("mutual TLS: the certificate is the identity", async ({ secure }) => {
-  const zk = await connect(secure, { tls: mutual });
+  const zk = await connect(secure, { tls: mutualTls });
   await zk.create("/mine", "secret", { acl: [{ perms: 31, id: { scheme: "auth", id: "" } }] });
   assert.deepEqual((await zk.getData("/mine")).data.toString(), "secret");
   assert.deepEqual((await zk.getACL("/mine")).acl, [{ perms: 31, id: { scheme: "x509", id: "CN=client" } }]);
@@ -74,21 +74,21 @@ testWithTls("mutual TLS: the certificate is the identity", async ({ secure }) =>
 
 testWithTls("connecting fails without a client certificate or a trusted CA", async ({ secure }) => {
   const options = { connectTimeoutMs: 1500 };
-  await connectErrorOf(connect(secure, { ...options, tls: { caFile: mutual.caFile } }));
-  const error = await connectErrorOf(connect(secure, { ...options, tls: { ...mutual, caFile: undefined } }));
+  await connectErrorOf(connect(secure, { ...options, tls: { caFile: mutualTls.caFile } }));
+  const error = await connectErrorOf(connect(secure, { ...options, tls: { ...mutualTls, caFile: undefined } }));
   assert.deepEqual(/certificate/.test(error.message), true);
   await connectErrorOf(connect(secure, options));
 });
 
 testWithTls("a session reconnects with renewed certificates", async ({ secure, dir }) => {
-  const files = Object.entries(mutual).map(([option, file]) => [option, file, join(dir, `${option}.pem`)]);
+  const files = Object.entries(mutualTls).map(([option, file]) => [option, file, join(dir, `${option}.pem`)]);
   for (const [, file, copy] of files) copyFileSync(file, copy);
   const tls = Object.fromEntries(files.map(([option, , copy]) => [option, copy]));
   const zk = await connect(secure, { tls, sessionTimeoutMs: 8000 });
   const { id } = zk.session;
   // Delete the old files, so that reconnecting can succeed only by reading their replacements.
   for (const [, , copy] of files) rmSync(copy);
-  const other = await connect(secure, { tls: mutual, session: zk.session });
+  const other = await connect(secure, { tls: mutualTls, session: zk.session });
   await until("the first connection to close", () => zk.state === "suspended");
   await other.exists("/");
   for (const [, file, copy] of files) copyFileSync(file, copy);
@@ -102,14 +102,14 @@ testWithReadOnlyMode("the client reads from a read-only server, then moves to on
   await writer.create("/r", "1");
   await writer.sync("/r");
   await writer.close();
-  const [left, ...others] = ensemble.members;
+  const [survivor, ...others] = ensemble.members;
   await Promise.all(others.map((member) => member.kill()));
   const zk = await connect(ensemble.connectString, { readOnly: true, connectTimeoutMs: 30_000 });
   assert.deepEqual(zk.state, "readOnly");
-  assert.deepEqual(zk.server.endsWith(`:${left.port}`), true);
+  assert.deepEqual(zk.server.endsWith(`:${survivor.port}`), true);
   assert.deepEqual((await zk.getData("/r")).data.toString(), "1");
-  const refused = await zk.setData("/r", "2").catch((error) => error);
-  assert.deepEqual(refused instanceof NotReadOnlyError, true);
+  const writeError = await zk.setData("/r", "2").catch((error) => error);
+  assert.deepEqual(writeError instanceof NotReadOnlyError, true);
   await Promise.all(others.map((member) => member.start()));
   await until("a server with a quorum", () => zk.state === "connected", { timeoutMs: 60_000 });
   await zk.setData("/r", "2");

@@ -18,7 +18,7 @@ const clientDir = join(repoDir, "packages", "client");
 /** Long enough that sessions survive a slow ensemble restart on a busy machine. */
 const sessionTimeoutMs = 60_000;
 
-const until = (what, probe) => poll(what, probe, { timeoutMs: 60_000 });
+const until = (description, probe) => poll(description, probe, { timeoutMs: 60_000 });
 
 const memberOf = (ensemble, zk) => ensemble.members.find(({ port }) => zk.server.endsWith(`:${port}`));
 
@@ -36,7 +36,7 @@ const ensembleTests = {
     const before = await zk.getConfig();
     assert.deepEqual(serversIn(before.config), [1, 2, 3]);
     const [follower] = await ensemble.followers();
-    const line = before.config.split("\n").find((each) => each.startsWith(`server.${follower.sid}=`));
+    const line = before.config.split("\n").find((candidate) => candidate.startsWith(`server.${follower.sid}=`));
     // A joining server's line must include its client address, which zoo.cfg has in separate settings.
     const joining = `${line.split(";")[0]};127.0.0.1:${follower.port}`;
     const without = await zk.reconfig({ leaving: String(follower.sid) });
@@ -67,16 +67,16 @@ const ensembleTests = {
     // An Apache leader responds to a sync from its own clients immediately, possibly before it has applied all
     // commits.
     const leader = await ensemble.leader();
-    const members = ensemble.members.filter((each) => each !== leader || each.kind !== "apache");
+    const members = ensemble.members.filter((candidate) => candidate !== leader || candidate.kind !== "apache");
     const clients = await Promise.all(members.map(({ port }) => connect(`127.0.0.1:${port}`)));
     const [{ port: writersPort }] = await ensemble.followers();
     const writer = await connect(`127.0.0.1:${writersPort}`);
     await writer.create("/s", "0");
     for (let round = 1; round <= 20; round++) {
       await writer.setData("/s", String(round));
-      const seen = await Promise.all(clients.map(readAfterSync));
+      const results = await Promise.all(clients.map(readAfterSync));
       assert.deepEqual(
-        seen.map(({ data }) => data.toString()),
+        results.map(({ data }) => data.toString()),
         clients.map(() => String(round)),
       );
     }
@@ -88,8 +88,8 @@ const ensembleTests = {
     const dead = ensemble.members.filter((member) => member !== memberOf(ensemble, zk));
     await Promise.all(dead.map((member) => member.kill()));
     await until("the connection to be lost", () => zk.state !== "connected");
-    const refused = await zk.create("/q", "", { timeoutMs: 500 }).catch((error) => error);
-    assert.deepEqual([refused instanceof RequestTimeoutError, refused.mayHaveHappened], [true, false]);
+    const createError = await zk.create("/q", "", { timeoutMs: 500 }).catch((error) => error);
+    assert.deepEqual([createError instanceof RequestTimeoutError, createError.mayHaveHappened], [true, false]);
     const waiting = zk.exists("/q", { timeoutMs: 2 * sessionTimeoutMs });
     const [answer] = await Promise.all([waiting, ...dead.map((member) => member.start())]);
     assert.deepEqual(answer, null);

@@ -130,15 +130,15 @@ let npmInstalled;
 /** Installs the npm clients into the cache, outside the workspaces. */
 function installNpm() {
   npmInstalled ??= (async () => {
-    const home = cached("npm");
-    const wanted = join(interopDir, "npm", "package.json");
-    const stamp = join(home, "package.installed");
-    if (contents(stamp) === contents(wanted)) return;
+    const installDir = cached("npm");
+    const manifest = join(interopDir, "npm", "package.json");
+    const stamp = join(installDir, "package.installed");
+    if (contents(stamp) === contents(manifest)) return;
     await needPrograms(["gcc", "g++", "make", "cmake", "python3"], ["build-essential", "cmake", "python3"]);
     console.log("interop: fetching and building the npm clients");
-    cpSync(wanted, join(home, "package.json"));
-    await must("npm", ["install", "--no-audit", "--no-fund"], { cwd: home });
-    writeFileSync(stamp, readFileSync(wanted));
+    cpSync(manifest, join(installDir, "package.json"));
+    await must("npm", ["install", "--no-audit", "--no-fund"], { cwd: installDir });
+    writeFileSync(stamp, readFileSync(manifest));
   })();
   return npmInstalled;
 }

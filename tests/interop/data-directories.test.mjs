@@ -76,11 +76,11 @@ class SharedDirectory {
     const logged = new Map(readLogs(this.logHome).map(({ zxid, digest }) => [zxid, digest]));
     const problems = [];
     for (const file of filesOf(this.home, "snapshot")) {
-      const found = snapshotDigest(file);
-      const expected = found && logged.get(found.zxid);
-      if (expected !== undefined && expected !== found.digest) {
+      const storedDigest = snapshotDigest(file);
+      const expected = storedDigest && logged.get(storedDigest.zxid);
+      if (expected !== undefined && expected !== storedDigest.digest) {
         problems.push(
-          `${basename(file)} has digest ${found.digest} at zxid ${found.zxid}, but the log has ${expected}`,
+          `${basename(file)} has digest ${storedDigest.digest} at zxid ${storedDigest.zxid}, but the log has ${expected}`,
         );
       }
     }
@@ -126,9 +126,9 @@ async function leavePendingState(directory) {
   await client.request("createContainer", { path: `${root}/container`, flags: 4 });
   await client.request("create", { path: `${root}/container/child` });
   await client.request("createTTL", { path: `${root}/ttl`, flags: 5, ttl: 1200n });
-  const brief = await RawClient.connect({ port: directory.server.port, timeOut: 1500 });
-  await brief.request("create", { path: `${root}/brief`, flags: 1 });
-  brief.destroy();
+  const shortSession = await RawClient.connect({ port: directory.server.port, timeOut: 1500 });
+  await shortSession.request("create", { path: `${root}/brief`, flags: 1 });
+  shortSession.destroy();
   client.destroy();
   return { root, sessionId: client.sessionId, passwd: client.passwd };
 }
@@ -157,8 +157,8 @@ async function checkPendingState(directory, { root, sessionId, passwd }) {
     await client.close();
   }
   const after = await RawClient.connect({ port });
-  const left = await after.call("exists", { path: `${root}/resumed` });
-  if (left.err !== -101) problems.push(`${root}/resumed outlived its session`);
+  const existsReply = await after.call("exists", { path: `${root}/resumed` });
+  if (existsReply.err !== -101) problems.push(`${root}/resumed outlived its session`);
   await after.close();
   directory.record(`${directory.turn}: session, TTL, container and expiry carried over`, problems);
 }

@@ -89,10 +89,10 @@ async function nodes(snapshot) {
 async function differences(left, right) {
   const text = await apache("SnapshotComparer", "-l", left, "-r", right, "-b", "0", "-n", "0");
   const actual = await vivariumJson("snapshot", "diff", left, right);
-  const onlyIn = actual.filter((each) => each.left === null || each.right === null);
+  const onlyIn = actual.filter((entry) => entry.left === null || entry.right === null);
   const isBelow = (path, top) => path.startsWith(`${top}/`);
   const counts = ({ path, left: before, right: after }) =>
-    (before ?? after).data || onlyIn.some((each) => isBelow(each.path, path));
+    (before ?? after).data || onlyIn.some((entry) => isBelow(entry.path, path));
   return [
     [...text.matchAll(/^Node (\/\S*) found only in (left|right) tree/gm)].map(([, path, side]) => `${side} ${path}`),
     onlyIn.filter(counts).map(({ path, left: isLeft }) => `${isLeft ? "left" : "right"} ${path}`),
@@ -103,7 +103,7 @@ async function summaries(snapshot) {
   const text = await apache("SnapshotRecursiveSummary", snapshot, "/", "2");
   const actual = await vivariumJson("snapshot", "summary", snapshot, "--depth", "2");
   return [
-    [...text.matchAll(/(\/\S*)\s+\S*\s+children: (\d+)\s+\S*\s+data: (\d+)/g)].map((found) => found.slice(1).join(" ")),
+    [...text.matchAll(/(\/\S*)\s+\S*\s+children: (\d+)\s+\S*\s+data: (\d+)/g)].map((match) => match.slice(1).join(" ")),
     // Apache's tool omits leaf nodes.
     actual.filter(({ nodes }) => nodes > 1).map(({ path, nodes, dataBytes }) => [path, nodes - 1, dataBytes].join(" ")),
   ];
@@ -129,8 +129,8 @@ async function compareOn(t, name) {
       differences: () => differences(snapshots[0], newest),
       summaries: () => summaries(newest),
     };
-    for (const [what, compare] of Object.entries(comparisons)) {
-      await t.test(what, async () => {
+    for (const [title, compare] of Object.entries(comparisons)) {
+      await t.test(title, async () => {
         const [expected, actual] = (await compare()).map((lines) => new Set(lines));
         assert.notEqual(expected.size, 0, "Apache's tool listed nothing");
         assert.deepEqual(actual, expected);

@@ -21,7 +21,7 @@ const deterministicMetrics = [
   ..."num_alive_connections outstanding_requests last_client_response_size".split(" "),
   ..."max_client_response_size min_client_response_size cnt_readlatency cnt_updatelatency".split(" "),
   ..."cnt_propagation_latency connection_request_count response_bytes max_file_descriptor_count".split(" "),
-  ...["created", "deleted", "changed", "children"].flatMap((what) => summary(`node_${what}_watch_count`)),
+  ...["created", "deleted", "changed", "children"].flatMap((eventType) => summary(`node_${eventType}_watch_count`)),
 ].map((name) => `zk_${name}`);
 
 /** Metrics that Vivarium has and Apache 3.9 does not. Apache 3.10 adds some of them. */

@@ -16,7 +16,7 @@ const programs = [
 ];
 
 /** Patches a program to use the gateway's URL and to run reliably on Python 2.7. */
-const adapted = (text, base) =>
+const patchProgram = (text, base) =>
   text
     .replaceAll("http://localhost:9998", base)
     // Python before 2.6 treated {} as an empty body.
@@ -26,14 +26,14 @@ const adapted = (text, base) =>
 
 /** Finds or installs Python 2, which Debian no longer ships. */
 async function python2() {
-  const own = join(cached("rest"), "python2");
-  const ofPyenv = which("pyenv") === undefined ? "" : (await run("pyenv", ["whence", "--path", "python2"])).stdout;
-  const found = ofPyenv.split("\n")[0] || which("python2");
-  if (found !== undefined) return found;
+  const condaPrefix = join(cached("rest"), "python2");
+  const pyenvPaths = which("pyenv") === undefined ? "" : (await run("pyenv", ["whence", "--path", "python2"])).stdout;
+  const installedPython = pyenvPaths.split("\n")[0] || which("python2");
+  if (installedPython !== undefined) return installedPython;
   if (which("micromamba") === undefined)
     throw new Error("Apache's REST clients need python2, or micromamba to fetch it");
-  if (!existsSync(own)) await must("micromamba", ["create", "-y", "-q", "-p", own, "-c", "conda-forge", "python=2.7"]);
-  return join(own, "bin", "python2");
+  if (!existsSync(condaPrefix)) await must("micromamba", ["create", "-y", "-q", "-p", condaPrefix, "-c", "conda-forge", "python=2.7"]);
+  return join(condaPrefix, "bin", "python2");
 }
 
 async function sources() {
@@ -52,8 +52,8 @@ async function sources() {
 /** Runs each program as a subtest against the gateway at `base`, in the directory `cwd`. */
 export async function runRestClients(t, { base, cwd }) {
   const [python, dir] = [await python2(), await sources()];
-  for (const name of readdirSync(dir).filter((each) => each.endsWith(".py"))) {
-    writeFileSync(join(cwd, name), adapted(readFileSync(join(dir, name), "utf8"), base));
+  for (const name of readdirSync(dir).filter((file) => file.endsWith(".py"))) {
+    writeFileSync(join(cwd, name), patchProgram(readFileSync(join(dir, name), "utf8"), base));
   }
   // simplejson became the standard `json` module in Python 2.6.
   writeFileSync(join(cwd, "simplejson.py"), "from json import *\n");

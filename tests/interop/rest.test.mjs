@@ -22,7 +22,7 @@ const examples = [
   ...[
     { curlArgs: ["-d", "data1", ...octets, "/znodes/v1/?op=create&name=cluster1&dataformat=utf8"], status: 201 },
     { curlArgs: ["-d", "data2", ...octets, "/znodes/v1/cluster1?op=create&name=leader&dataformat=utf8"], status: 201 },
-  ].map((one) => ({ ...one, isValid: ({ path, uri }) => path.startsWith("/cluster1") && uri.startsWith("http://") })),
+  ].map((example) => ({ ...example, isValid: ({ path, uri }) => path.startsWith("/cluster1") && uri.startsWith("http://") })),
   { curlArgs: ["/znodes/v1/"], status: 200, isValid: (node) => stat.every((name) => typeof node[name] === "number") },
   {
     curlArgs: ["/znodes/v1/?view=children"],
@@ -67,8 +67,8 @@ const examples = [
 async function testExamples(t, base, file) {
   let session = "";
   for (const { curlArgs, status, isValid } of examples) {
-    const args = curlArgs.map((word) =>
-      word.replace(/^\//, `${base}/`).replace("FILE", file).replace("SESSION", session),
+    const args = curlArgs.map((arg) =>
+      arg.replace(/^\//, `${base}/`).replace("FILE", file).replace("SESSION", session),
     );
     await t.test(`curl ${curlArgs.join(" ")}`, async () => {
       const { stdout } = await must("curl", ["-s", "-w", "\n%{http_code}", ...args]);

@@ -13,18 +13,18 @@ import { workloads } from "./workloads.ts";
 const WORKLOAD = "setData 1 KiB";
 const regressionMain = fileURLToPath(new URL("./testing/regression-main.js", import.meta.url));
 
-async function measured(regression: RegressionName): Promise<Measured> {
-  const found = await measureAll({ names: [WORKLOAD], program: [regressionMain, regression] });
-  return found.get(WORKLOAD) as Measured;
+async function measureWith(regression: RegressionName): Promise<Measured> {
+  const results = await measureAll({ names: [WORKLOAD], program: [regressionMain, regression] });
+  return results.get(WORKLOAD) as Measured;
 }
 
 let baseline: Measured;
 before(async () => {
-  baseline = await measured("none");
+  baseline = await measureWith("none");
 });
 
 async function regressedMetrics(regression: RegressionName): Promise<string[]> {
-  const { worse } = compare({ workload: WORKLOAD, measured: await measured(regression), budget: baseline.metrics });
+  const { worse } = compare({ workload: WORKLOAD, measureWith: await measureWith(regression), budget: baseline.metrics });
   return worse.map(({ metric }) => metric);
 }
 
@@ -39,9 +39,9 @@ const expected: readonly [regression: RegressionName, metrics: string[]][] = [
 
 for (const [regression, metrics] of expected) {
   test(`the regression "${regression}" exceeds the budget for ${metrics.join(" and ")}`, async () => {
-    const found = await regressedMetrics(regression);
+    const results = await regressedMetrics(regression);
     assert.deepEqual(
-      metrics.filter((metric) => found.includes(metric)),
+      metrics.filter((metric) => results.includes(metric)),
       metrics,
     );
   });

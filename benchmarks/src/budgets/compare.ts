@@ -19,7 +19,7 @@ export interface BudgetResult {
 
 export interface CompareOptions {
   readonly workload: string;
-  readonly measured: Measured;
+  readonly measureWith: Measured;
   readonly budget: MetricValues;
   /** Set to false if the heap budget was measured with another V8 version. Default: true. */
   readonly checksHeap?: boolean;
@@ -29,20 +29,20 @@ export interface CompareOptions {
  * Compares a measurement with its budget. Returns the metrics that are over budget, and those that improved enough to
  * lower the budget.
  */
-export function compare({ workload, measured, budget, checksHeap = true }: CompareOptions): BudgetResult {
+export function compare({ workload, measureWith, budget, checksHeap = true }: CompareOptions): BudgetResult {
   const worse: Finding[] = [];
   const better: Finding[] = [];
   for (const { name, about, per, tolerance, slack = 0 } of metrics) {
     if (name === "heap" && !checksHeap) continue;
-    const now = measured.metrics[name];
+    const actual = measureWith.metrics[name];
     const allowed = budget[name];
-    const what = `${workload}: ${name} ${now}, budget ${allowed} (${about} per ${per === 1 ? "request" : `${per} requests`})`;
-    const found = { workload, metric: name, measured: now, budget: allowed };
-    if (now - allowed > Math.max(allowed * tolerance, slack)) {
-      const most = name === "heap" ? measured.allocators.map(({ where, bytes }) => `\n    ${bytes} ${where}`) : [];
-      worse.push({ ...found, text: [what, ...most].join("") });
-    } else if (allowed - now > Math.max(allowed * IMPROVEMENT_THRESHOLD, slack)) {
-      better.push({ ...found, text: `${what}: lower the budget to ${now}` });
+    const summary = `${workload}: ${name} ${actual}, budget ${allowed} (${about} per ${per === 1 ? "request" : `${per} requests`})`;
+    const finding = { workload, metric: name, measured: actual, budget: allowed };
+    if (actual - allowed > Math.max(allowed * tolerance, slack)) {
+      const allocatorLines = name === "heap" ? measureWith.allocators.map(({ where, bytes }) => `\n    ${bytes} ${where}`) : [];
+      worse.push({ ...finding, text: [summary, ...allocatorLines].join("") });
+    } else if (allowed - actual > Math.max(allowed * IMPROVEMENT_THRESHOLD, slack)) {
+      better.push({ ...finding, text: `${summary}: lower the budget to ${actual}` });
     }
   }
   return { worse, better };

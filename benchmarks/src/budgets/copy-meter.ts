@@ -84,9 +84,9 @@ export class CopyMeter {
   #replaceUint8Array(): void {
     const original = globalThis.Uint8Array;
     const construct = (target: typeof Uint8Array, args: unknown[], newTarget: unknown): object => {
-      const made: object = Reflect.construct(target, args, newTarget as typeof Uint8Array);
-      if (isCopied(args[0])) this.#count(sizeOf(made));
-      return made;
+      const array: object = Reflect.construct(target, args, newTarget as typeof Uint8Array);
+      if (isCopied(args[0])) this.#count(sizeOf(array));
+      return array;
     };
     globalThis.Uint8Array = new Proxy(original, { construct });
     this.#restore.push(() => {

@@ -73,18 +73,18 @@ export function countedDisk({ disk, clock, counts }: { disk: Disk; clock: Clock;
 }
 
 function countedFile(file: DiskFile, counts: Counts): DiskFile {
-  const written = (bytes: Uint8Array): void => {
+  const countWrite = (bytes: Uint8Array): void => {
     counts.diskWrites++;
     counts.diskBytes += bytes.length;
   };
   return {
     path: file.path,
     write(bytes, position) {
-      written(bytes);
+      countWrite(bytes);
       return file.write(bytes, position);
     },
     writeDurably(bytes, position) {
-      written(bytes);
+      countWrite(bytes);
       counts.diskSyncs++;
       return file.writeDurably(bytes, position);
     },

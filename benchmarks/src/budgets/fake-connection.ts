@@ -25,7 +25,7 @@ export class FakeConnection implements Connection {
   problem: string | null = null;
   readonly #clock: Clock;
   readonly #counts: Counts;
-  readonly #waiting: Uint8Array[] = [];
+  readonly #queuedChunks: Uint8Array[] = [];
   #paused = false;
 
   constructor({ port, clock, counts }: { port: number; clock: Clock; counts: Counts }) {
@@ -51,7 +51,7 @@ export class FakeConnection implements Connection {
 
   /** Delivers bytes from the client, or queues them while the server has paused reading. */
   feed(chunk: Uint8Array): void {
-    if (this.#paused) this.#waiting.push(chunk);
+    if (this.#paused) this.#queuedChunks.push(chunk);
     else this.onData(chunk);
   }
 
@@ -62,11 +62,11 @@ export class FakeConnection implements Connection {
   resume(): void {
     if (!this.#paused) return;
     this.#paused = false;
-    if (this.#waiting.length > 0) this.#clock.defer(() => this.#deliver());
+    if (this.#queuedChunks.length > 0) this.#clock.defer(() => this.#deliver());
   }
 
   #deliver(): void {
-    for (const chunk of this.#waiting.splice(0)) this.feed(chunk);
+    for (const chunk of this.#queuedChunks.splice(0)) this.feed(chunk);
   }
 
   end(): void {

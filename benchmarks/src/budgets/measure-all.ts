@@ -25,15 +25,15 @@ export async function measureAll({
   names,
   program = [measureMain],
 }: MeasureAllOptions): Promise<Map<string, Measured>> {
-  const found = new Map<string, Measured>();
-  const left = [...names];
+  const results = new Map<string, Measured>();
+  const remainingNames = [...names];
   const worker = async (): Promise<void> => {
-    for (let name = left.shift(); name !== undefined; name = left.shift()) {
-      found.set(name, await measureInChildProcess([...program, name]));
+    for (let name = remainingNames.shift(); name !== undefined; name = remainingNames.shift()) {
+      results.set(name, await measureInChildProcess([...program, name]));
     }
   };
   await Promise.all(Array.from({ length: availableParallelism() }, worker));
-  return found;
+  return results;
 }
 
 const measureMain = fileURLToPath(new URL("./measure-main.js", import.meta.url));

@@ -47,14 +47,14 @@ export async function measure(workload: Workload, regression?: Regression): Prom
 /** Returns a factory. Each call encodes the requests for one measurement and returns a function that sends them. */
 function measurementFactory(cluster: MeasuredCluster, { connections, rounds, packets, sends }: Workload): () => Work {
   const connectionIds = Array.from({ length: connections }, (_, connection) => connection);
-  const wanted = connectionIds.map(packets);
+  const expectedPackets = connectionIds.map(packets);
   let round = 0;
   return () => {
     const chunks = Array.from({ length: rounds }, () => {
       const now = round++;
       return connectionIds.map((connection) => chunkOf(sends(connection, now)));
     });
-    return () => cluster.sendRounds(chunks, wanted);
+    return () => cluster.sendRounds(chunks, expectedPackets);
   };
 }
 
@@ -68,7 +68,7 @@ async function memoryOf(cluster: MeasuredCluster, next: () => Work): Promise<All
     measured.push({ heap: active.heap - idle.heap, buffers: active.buffers - idle.buffers });
   }
   // One buffer often serves many requests, so use the mean instead of the median.
-  const buffers = measured.reduce((sum, one) => sum + one.buffers, 0) / HEAP_MEASUREMENTS;
+  const buffers = measured.reduce((sum, sample) => sum + sample.buffers, 0) / HEAP_MEASUREMENTS;
   return { heap: median(measured.map(({ heap }) => heap)), buffers };
 }
 
@@ -82,10 +82,10 @@ async function countsOf({ counts, copies }: MeasuredCluster, next: () => Work): 
     const before = totals();
     await work();
     const after = totals();
-    measured.push(mapped(countNames, (name) => after[name] - before[name]));
+    measured.push(recordFrom(countNames, (name) => after[name] - before[name]));
   }
   copies.stop();
-  return mapped(countNames, (name) => median(measured.map((one) => one[name])));
+  return recordFrom(countNames, (name) => median(measured.map((sample) => sample[name])));
 }
 
 function inUnits(totals: Readonly<Record<MetricName, number>>, requests: number): MetricValues {
@@ -93,7 +93,7 @@ function inUnits(totals: Readonly<Record<MetricName, number>>, requests: number)
   return Object.fromEntries(values) as MetricValues;
 }
 
-function mapped<K extends string>(names: readonly K[], value: (name: K) => number): Record<K, number> {
+function recordFrom<K extends string>(names: readonly K[], value: (name: K) => number): Record<K, number> {
   return Object.fromEntries(names.map((name) => [name, value(name)])) as Record<K, number>;
 }
 

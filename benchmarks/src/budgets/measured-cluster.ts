@@ -18,7 +18,7 @@ const FIRST_REMOTE_PORT = 40_000;
 export type Round = readonly Uint8Array[];
 
 /** Modifies a server's environment. Tests use it to inject a performance regression. */
-export type Regression = (ports: Partial<ServerEnvironment>) => Partial<ServerEnvironment>;
+export type Regression = (baseEnvironment: Partial<ServerEnvironment>) => Partial<ServerEnvironment>;
 
 export interface MeasuredClusterOptions {
   readonly servers: 1 | 3;
@@ -47,7 +47,7 @@ export class MeasuredCluster {
   static async open({
     servers,
     connections,
-    regression = (ports) => ports,
+    regression = (baseEnvironment) => baseEnvironment,
   }: MeasuredClusterOptions): Promise<MeasuredCluster> {
     const cluster = new MeasuredCluster();
     const starting = hosts(servers).map((host, index) => cluster.#start({ host, index, servers, regression }));
@@ -123,13 +123,13 @@ export class MeasuredCluster {
    * Sends the rounds in order. The next round starts once each connection `i` has received `packets[i]` more packets.
    */
   async sendRounds(rounds: readonly Round[], packets: readonly number[]): Promise<void> {
-    const wanted = this.#clients.map((client) => client.packets);
+    const expectedPackets = this.#clients.map((client) => client.packets);
     let next = 0;
     const done = (): boolean => {
-      if (!this.#hasReceived(wanted)) return false;
+      if (!this.#hasReceived(expectedPackets)) return false;
       const round = rounds[next++];
       if (round === undefined) return true;
-      for (let i = 0; i < round.length; i++) wanted[i] = (wanted[i] as number) + (packets[i] as number);
+      for (let i = 0; i < round.length; i++) expectedPackets[i] = (expectedPackets[i] as number) + (packets[i] as number);
       for (let i = 0; i < round.length; i++) this.#feed(i, round[i] as Uint8Array);
       return false;
     };
@@ -146,15 +146,15 @@ export class MeasuredCluster {
     if (chunk.length > 0) (this.#clients[index] as FakeConnection).feed(chunk);
   }
 
-  async #waitForPackets(wanted: readonly number[]): Promise<void> {
-    await this.loop.run(() => this.#hasReceived(wanted), { waits: true });
+  async #waitForPackets(expectedPackets: readonly number[]): Promise<void> {
+    await this.loop.run(() => this.#hasReceived(expectedPackets), { waits: true });
   }
 
-  #hasReceived(wanted: readonly number[]): boolean {
-    for (let i = 0; i < wanted.length; i++) {
+  #hasReceived(expectedPackets: readonly number[]): boolean {
+    for (let i = 0; i < expectedPackets.length; i++) {
       const client = this.#clients[i] as FakeConnection;
       if (client.problem !== null) throw new Error(`connection ${i}: ${client.problem}`);
-      if (client.packets < (wanted[i] as number)) return false;
+      if (client.packets < (expectedPackets[i] as number)) return false;
     }
     return true;
   }

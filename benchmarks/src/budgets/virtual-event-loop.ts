@@ -8,7 +8,7 @@ const WALL_START_MS = 1_720_000_000_000;
 /** A limit that only a stuck workload reaches. */
 const MAX_TURNS = 1_000_000;
 
-interface Waiting extends Timer {
+interface PendingTimer extends Timer {
   readonly dueMs: number;
   callback: (() => void) | null;
 }
@@ -23,7 +23,7 @@ export class VirtualEventLoop implements Clock {
   #nowMs = TURN_MS;
   #deferred: (() => void)[] = [];
   #running: (() => void)[] = [];
-  #timers: Waiting[] = [];
+  #timers: PendingTimer[] = [];
 
   monotonicMs(): number {
     return this.#nowMs;
@@ -34,7 +34,7 @@ export class VirtualEventLoop implements Clock {
   }
 
   setTimer(delayMs: number, callback: () => void): Timer {
-    const timer: Waiting = {
+    const timer: PendingTimer = {
       dueMs: this.#nowMs + Math.max(0, delayMs),
       callback,
       cancel() {
@@ -102,7 +102,7 @@ export class VirtualEventLoop implements Clock {
   #nextDueMs(): number {
     let dueMs = Number.POSITIVE_INFINITY;
     for (let i = 0; i < this.#timers.length; i++) {
-      const timer = this.#timers[i] as Waiting;
+      const timer = this.#timers[i] as PendingTimer;
       if (timer.callback !== null && timer.dueMs < dueMs) dueMs = timer.dueMs;
     }
     return dueMs;

@@ -45,7 +45,7 @@ interface PipelinedOptions {
  * Creates a workload with `window` requests in flight per connection. The callback builds a request from a unique
  * number.
  */
-function pipelined(name: string, of: (number: number) => Request, options: PipelinedOptions = {}): Workload {
+function pipelined(name: string, buildRequest: (number: number) => Request, options: PipelinedOptions = {}): Workload {
   const { servers = 1, connections = 50, window = 20, rounds = 1, prepare = nodes(VALUE_BYTES) } = options;
   return {
     name,
@@ -57,7 +57,7 @@ function pipelined(name: string, of: (number: number) => Request, options: Pipel
     packets: () => window,
     sends: (connection, round) => {
       const first = (round * connections + connection) * window;
-      return Array.from({ length: window }, (_, index) => of(first + index));
+      return Array.from({ length: window }, (_, index) => buildRequest(first + index));
     },
   };
 }

@@ -3,6 +3,6 @@ import { NodeDisk, NodeNetwork } from "@vivarium/core/runtime";
 import { BareServer } from "./bare-server.ts";
 
 const [port = "0", file = "bare.log", valueBytes = "1024"] = process.argv.slice(2);
-const ports = { network: new NodeNetwork(), disk: new NodeDisk() };
-const server = await BareServer.start({ ...ports, file, port: Number(port), valueBytes: Number(valueBytes) });
+const environment = { network: new NodeNetwork(), disk: new NodeDisk() };
+const server = await BareServer.start({ ...environment, file, port: Number(port), valueBytes: Number(valueBytes) });
 process.on("SIGTERM", () => void server.stop().then(() => process.exit(0)));

@@ -36,9 +36,9 @@ test("a read returns a value of the configured size, and a write is in the file 
     const data = new TextEncoder().encode("this must be in the file");
     await session.call(OpCode.setData, (w) => SetDataRequest.write(w, { path: "/a", data, version: -1 }));
     const file = await disk.open("/log", OpenMode.read);
-    const kept = new Uint8Array(200);
-    await file.read(kept, 0);
-    assert.ok(Buffer.from(kept).includes("this must be in the file"));
+    const fileContents = new Uint8Array(200);
+    await file.read(fileContents, 0);
+    assert.ok(Buffer.from(fileContents).includes("this must be in the file"));
     await closeSessions([session]);
   });
 });

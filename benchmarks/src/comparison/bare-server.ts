@@ -25,7 +25,7 @@ export interface BareServerOptions {
 }
 
 /** Builds a reply template. It is copied for each request, and the xid is filled in. */
-function canned(body: (writer: Writer) => void): Uint8Array {
+function replyTemplate(body: (writer: Writer) => void): Uint8Array {
   const writer = new Writer();
   writer.int(0);
   writer.int(0);
@@ -57,7 +57,7 @@ const WRITES: ReadonlySet<number> = new Set([OpCode.create, OpCode.setData, OpCo
  */
 export class BareServer {
   readonly #replies: Map<number, Uint8Array>;
-  readonly #other = canned(nothing);
+  readonly #defaultReply = replyTemplate(nothing);
   readonly #log: Log;
   readonly #listener: Listener;
 
@@ -74,9 +74,9 @@ export class BareServer {
     this.#log = log;
     this.#listener = listener;
     this.#replies = new Map([
-      [OpCode.getData, canned(value(valueBytes))],
-      [OpCode.setData, canned(stat)],
-      [OpCode.create, canned((writer) => writer.ustring("/bare"))],
+      [OpCode.getData, replyTemplate(value(valueBytes))],
+      [OpCode.setData, replyTemplate(stat)],
+      [OpCode.create, replyTemplate((writer) => writer.ustring("/bare"))],
     ]);
   }
 
@@ -85,7 +85,7 @@ export class BareServer {
   }
 
   accept(connection: Connection): void {
-    new Client(connection, this.#log, (type) => this.#replies.get(type) ?? this.#other);
+    new Client(connection, this.#log, (type) => this.#replies.get(type) ?? this.#defaultReply);
   }
 
   async stop(): Promise<void> {
@@ -110,7 +110,7 @@ class Client {
   #isConnected = false;
   #isFlushPending = false;
   /** Number of requests waiting for a group commit. */
-  waiting = 0;
+  pendingRequests = 0;
 
   constructor(connection: Connection, log: Log, replyTo: (type: number) => Uint8Array) {
     this.#connection = connection;
@@ -148,15 +148,15 @@ class Client {
     const xid = intAt(bytes, start);
     const type = intAt(bytes, start + 4);
     if (WRITES.has(type)) this.#log.append(this, xid, type, bytes.subarray(start - 4, end));
-    else if (this.waiting > 0 && xid !== SpecialXid.ping) this.#log.follow(this, xid, type);
-    else this.answer(xid, type);
+    else if (this.pendingRequests > 0 && xid !== SpecialXid.ping) this.#log.queueReply(this, xid, type);
+    else this.writeReply(xid, type);
     if (type === OpCode.closeSession) {
       this.flush();
       this.#connection.end();
     }
   }
 
-  answer(xid: number, type: number): void {
+  writeReply(xid: number, type: number): void {
     const out = this.#out;
     const start = out.length;
     out.raw(this.#replyTo(type));
@@ -186,12 +186,12 @@ class Group {
   readonly xids: number[] = [];
   readonly types: number[] = [];
 
-  answer(): void {
+  sendReplies(): void {
     const { clients, xids, types } = this;
     for (let at = 0; at < clients.length; at++) {
       const client = clients[at] as Client;
-      client.waiting--;
-      client.answer(xids[at] as number, types[at] as number);
+      client.pendingRequests--;
+      client.writeReply(xids[at] as number, types[at] as number);
     }
     for (const client of new Set(clients)) client.flush();
     this.records.reset();
@@ -214,12 +214,12 @@ class Log {
 
   append(client: Client, xid: number, type: number, record: Uint8Array): void {
     this.#group.records.raw(record);
-    this.follow(client, xid, type);
+    this.queueReply(client, xid, type);
   }
 
   /** Queues a reply behind the writes in the current group. */
-  follow(client: Client, xid: number, type: number): void {
-    client.waiting++;
+  queueReply(client: Client, xid: number, type: number): void {
+    client.pendingRequests++;
     this.#group.clients.push(client);
     this.#group.xids.push(xid);
     this.#group.types.push(type);
@@ -237,7 +237,7 @@ class Log {
       await this.#preallocate(this.#length + length);
       if (length > 0) await this.#file.writeDurably(group.records.written(), this.#length);
       this.#length += length;
-      group.answer();
+      group.sendReplies();
     }
     this.#syncing = null;
   }

@@ -17,13 +17,13 @@ const target = (role: Role): Target => ({
   remove: () => {},
 });
 
-const suite = (name: string, more: Partial<Suite>): Suite => ({
+const suite = (name: string, overrides: Partial<Suite>): Suite => ({
   name,
   about: name,
   roles: ["candidate", "baseline"],
   rounds: allRounds,
   run: async ({ record }: RunContext) => record(opsPerSecond(name, name, 1)),
-  ...more,
+  ...overrides,
 });
 
 /** Runs the suites and returns the order of their runs, and any failures. */
@@ -64,13 +64,13 @@ test("each suite alternates between the targets to which it applies", async () =
 });
 
 test("a failed run is reported and the other runs continue", async () => {
-  const broken = suite("a", {
+  const failingSuite = suite("a", {
     async run({ target: { role }, record }) {
       if (role === "candidate") throw new Error("no disk");
       record(opsPerSecond("a", "a", 1));
     },
   });
-  const { order, failures } = await orderOf(broken, suite("b", { rounds: oneRound }));
+  const { order, failures } = await orderOf(failingSuite, suite("b", { rounds: oneRound }));
   assert.deepEqual(order, ["a 1 baseline", "a 2 baseline", "b 1 candidate", "b 1 baseline"]);
   assert.deepEqual(failures, ["a, round 1, candidate: no disk", "a, round 2, candidate: no disk"]);
 });

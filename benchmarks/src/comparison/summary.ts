@@ -35,11 +35,11 @@ function byRound({ measurements }: Results, role: Role, key: string): Map<number
 /** Returns the ratio of the medians, with the range of the per-round ratios. */
 function ratioOf(candidate: Map<number, number>, baseline: Map<number, number>, per = 1): Spread {
   const median = spread([...candidate.values()]).median / spread([...baseline.values()]).median / per;
-  const single = [...candidate].flatMap(([round, value]) => {
+  const roundRatios = [...candidate].flatMap(([round, value]) => {
     const other = baseline.get(round);
     return other === undefined ? [] : [value / other / per];
   });
-  const { min, max } = spread([...single, median]);
+  const { min, max } = spread([...roundRatios, median]);
   return { median, min, max };
 }
 
@@ -48,7 +48,7 @@ function goalText({ atLeast, atMost, relativeTo, appliesTo }: Goal): string {
   return atLeast === undefined ? `at most ${atMost}${sign}` : `at least ${atLeast}${sign}`;
 }
 
-const reaches = ({ atLeast = Number.NEGATIVE_INFINITY, atMost = Number.POSITIVE_INFINITY }: Goal, value: number) =>
+const meetsGoal = ({ atLeast = Number.NEGATIVE_INFINITY, atMost = Number.POSITIVE_INFINITY }: Goal, value: number) =>
   value >= atLeast && value <= atMost;
 
 function goalRow(results: Results, goal: Goal): Row[] {
@@ -63,7 +63,7 @@ function goalRow(results: Results, goal: Goal): Row[] {
     candidate: spread([...candidateValues.values()]),
     goal: goalText(goal),
   };
-  if (relativeTo === "none") return [{ ...row, isReached: reaches(goal, row.candidate.median) }];
+  if (relativeTo === "none") return [{ ...row, isReached: meetsGoal(goal, row.candidate.median) }];
   const peerValues =
     "role" in relativeTo ? byRound(results, relativeTo.role, key) : byRound(results, "candidate", relativeTo.key);
   if (peerValues.size === 0) return [];
@@ -71,8 +71,8 @@ function goalRow(results: Results, goal: Goal): Row[] {
   const name =
     "role" in relativeTo ? (relativeTo.role === "bare" ? BARE : undefined) : results.metrics[relativeTo.key]?.title;
   const peer = { spread: spread([...peerValues.values()]), ...(name === undefined ? {} : { name }) };
-  const judged = goal.appliesTo === "median" ? row.candidate : ratio;
-  return [{ ...row, peer, ratio, isReached: reaches(goal, judged.median) }];
+  const checkedSpread = goal.appliesTo === "median" ? row.candidate : ratio;
+  return [{ ...row, peer, ratio, isReached: meetsGoal(goal, checkedSpread.median) }];
 }
 
 /** Returns a row that checks the worst value of all metrics whose key starts with the goal's key. */
@@ -82,7 +82,7 @@ function worstRow({ metrics, measurements }: Results, goal: Goal): Row[] {
   if (info === undefined || values.length === 0) return [];
   const candidate = spread(values.map(({ value }) => value));
   const title = goal.key === STALL ? "longest event-loop stall in any run" : info.title;
-  return [{ title, unit: info.unit, candidate, goal: goalText(goal), isReached: reaches(goal, candidate.max) }];
+  return [{ title, unit: info.unit, candidate, goal: goalText(goal), isReached: meetsGoal(goal, candidate.max) }];
 }
 
 /** Returns a row for each goal for which both sides were measured. */

@@ -15,14 +15,14 @@ function parse(...args: string[]) {
   return { result: parseCommandLine(program(), args, terminal), terminal };
 }
 
-function lineOf(...args: string[]): CommandLine {
+function commandLineOf(...args: string[]): CommandLine {
   const { result, terminal } = parse(...args);
   assert.ok(typeof result !== "number", terminal.errors);
   return result.line;
 }
 
 test("options and positional arguments may come in any order", () => {
-  const line = lineOf("server", "--set", "a=1", "zoo.cfg", "--port=5", "--set=b==2", "--config-check", "--", "--port");
+  const line = commandLineOf("server", "--set", "a=1", "zoo.cfg", "--port=5", "--set=b==2", "--config-check", "--", "--port");
   assert.deepEqual(line.operands, ["zoo.cfg", "--port"]);
   assert.equal(line.value("port"), "5");
   assert.deepEqual(line.values("set"), ["a=1", "b==2"]);
@@ -31,25 +31,25 @@ test("options and positional arguments may come in any order", () => {
 });
 
 test("one --set may be followed by several settings", () => {
-  const line = lineOf("server", "--set", "a=1", "b=2", "zoo.cfg", "--port", "5", "c=3", "--set=d=4", "e=5");
+  const line = commandLineOf("server", "--set", "a=1", "b=2", "zoo.cfg", "--port", "5", "c=3", "--set=d=4", "e=5");
   assert.deepEqual(line.values("set"), ["a=1", "b=2", "d=4", "e=5"]);
   assert.deepEqual(line.operands, ["zoo.cfg", "c=3"]);
 });
 
 test("the last value of an option wins, and values may be negative or empty", () => {
-  assert.equal(lineOf("server", "--port", "1", "--port", "-2").value("port"), "-2");
-  assert.equal(lineOf("server", "--port=").value("port"), "");
+  assert.equal(commandLineOf("server", "--port", "1", "--port", "-2").value("port"), "-2");
+  assert.equal(commandLineOf("server", "--port=").value("port"), "");
 });
 
 test("shared options may come before or after a subcommand", () => {
-  assert.equal(lineOf("member", "-s", "a:1", "list").value("server"), "a:1");
-  assert.equal(lineOf("member", "add", "--observer", "4=a:1:2;3", "-s", "a:1").value("server"), "a:1");
-  assert.equal(lineOf("ensemble", "add", "--data-dir", "d").value("data-dir"), "d");
+  assert.equal(commandLineOf("member", "-s", "a:1", "list").value("server"), "a:1");
+  assert.equal(commandLineOf("member", "add", "--observer", "4=a:1:2;3", "-s", "a:1").value("server"), "a:1");
+  assert.equal(commandLineOf("ensemble", "add", "--data-dir", "d").value("data-dir"), "d");
 });
 
 test("commands that connect to an ensemble have the same default server", () => {
   for (const args of [["member", "list"], ["acl", "load", "f"], ["doctor"], ["gateway"], ["bench"]]) {
-    assert.equal(lineOf(...args).value("server"), "127.0.0.1:2181");
+    assert.equal(commandLineOf(...args).value("server"), "127.0.0.1:2181");
   }
 });
 
@@ -84,7 +84,7 @@ test("constants that are duplicated in definitions/ to avoid imports match the o
     identityOptions().map((option) => option.name()),
     Object.keys(identityFlags).map((name) => flagName(name)),
   );
-  assert.equal(lineOf("recover", "zoo.cfg").number("epoch-increment"), DEFAULT_EPOCH_INCREMENT);
-  assert.equal(lineOf("purge", "data", "--keep", `${MIN_SNAP_RETAIN_COUNT}`).number("keep"), MIN_SNAP_RETAIN_COUNT);
+  assert.equal(commandLineOf("recover", "zoo.cfg").number("epoch-increment"), DEFAULT_EPOCH_INCREMENT);
+  assert.equal(commandLineOf("purge", "data", "--keep", `${MIN_SNAP_RETAIN_COUNT}`).number("keep"), MIN_SNAP_RETAIN_COUNT);
   assert.equal(parse("purge", "data", "--keep", `${MIN_SNAP_RETAIN_COUNT - 1}`).result, 2);
 });

@@ -53,11 +53,11 @@ test("the first argument selects the command", async () => {
     [["server", "--help"], 0, "printed", /--data-dir <dir>/],
     [["server", "--help-settings"], 0, "printed", /snapCount {2}\(integer; default 100000\)/],
   ];
-  for (const [args, code, where, text] of cases) {
+  for (const [args, code, stream, text] of cases) {
     const { terminal, done, configs } = command(args);
     assert.equal(await done, code, args.join(" "));
-    assert.match(terminal[where], text);
-    assert.equal(terminal[where === "printed" ? "errors" : "printed"], "");
+    assert.match(terminal[stream], text);
+    assert.equal(terminal[stream === "printed" ? "errors" : "printed"], "");
     assert.equal(configs.length, 0);
   }
 });

@@ -66,8 +66,8 @@ const calls: [string, (zk: Untyped) => unknown, RegExp][] = [
   ],
   ["a path that is not a string in a multi", (zk) => zk.multi().delete(5).commit(), /a path must be a string/],
 ];
-for (const [what, call, expected] of calls) {
-  test(`rejects ${what} without sending anything`, async () => {
+for (const [description, call, expected] of calls) {
+  test(`rejects ${description} without sending anything`, async () => {
     const { zk, server, run } = await startHarness();
     const before = zk.counters.sentBytes;
     await assert.rejects(
@@ -76,9 +76,9 @@ for (const [what, call, expected] of calls) {
     );
     await run(1);
     assert.deepEqual([zk.counters.sentBytes, server.received.length], [before, 0]);
-    const good = zk.exists("/a");
+    const validCall = zk.exists("/a");
     await run(1);
-    assert.ok(await good, "the rejected call broke the connection");
+    assert.ok(await validCall, "the rejected call broke the connection");
   });
 }
 
@@ -88,5 +88,5 @@ const invalidConstructions: [string, () => unknown][] = [
   ["an option from another client library", () => new ZooKeeper("a:1", { sessionTimeout: 5 } as Untyped)],
   ["a chroot that is not a path", () => new ZooKeeper("a:1", { chroot: "x" })],
 ];
-for (const [what, make] of invalidConstructions)
-  test(`the constructor rejects ${what}`, () => assert.throws(make, ClientOptionError));
+for (const [description, construct] of invalidConstructions)
+  test(`the constructor rejects ${description}`, () => assert.throws(construct, ClientOptionError));

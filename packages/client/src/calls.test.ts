@@ -32,8 +32,8 @@ test("many calls share one abort listener and cause no MaxListeners warning", as
   const { zk, server, run } = await startHarness();
   server.responds = false;
   const warnings: Error[] = [];
-  const warned = (warning: Error): number => warnings.push(warning);
-  process.on("warning", warned);
+  const onWarning = (warning: Error): number => warnings.push(warning);
+  process.on("warning", onWarning);
   const controller = new AbortController();
   const listeners = (): number => getEventListeners(controller.signal, "abort").length;
   const calls = Array.from({ length: 20 }, () => zk.exists("/a", { signal: controller.signal }));
@@ -43,7 +43,7 @@ test("many calls share one abort listener and cause no MaxListeners warning", as
   controller.abort();
   for (const call of await Promise.allSettled(calls)) assert.equal(call.status, "rejected");
   assert.equal(listeners(), 0);
-  process.off("warning", warned);
+  process.off("warning", onWarning);
   assert.deepEqual(warnings, []);
 });
 
@@ -51,10 +51,10 @@ test("drained() resolves when all queued calls are aborted or time out", async (
   const prepare = (server: ScriptedServer): void => {
     server.handshake = "hangs";
   };
-  for (const how of ["signal", "deadline"] as const) {
+  for (const cancelledBy of ["signal", "deadline"] as const) {
     const { zk, run } = await startHarness({ prepare });
     const controller = new AbortController();
-    const options = how === "signal" ? { signal: controller.signal } : { timeoutMs: 10 };
+    const options = cancelledBy === "signal" ? { signal: controller.signal } : { timeoutMs: 10 };
     const calls = Promise.allSettled(Array.from({ length: 3 }, () => zk.exists("/a", options)));
     let isDrained = false;
     void zk.drained().then(() => {
@@ -65,7 +65,7 @@ test("drained() resolves when all queued calls are aborted or time out", async (
     controller.abort();
     await run(20);
     await calls;
-    assert.equal(isDrained, true, how);
+    assert.equal(isDrained, true, cancelledBy);
   }
 });
 
@@ -144,16 +144,16 @@ test("sessionEvents buffers events from the time it is called", async () => {
   server.last.close();
   await run(500);
   await Promise.all([zk.close(), run(10)]);
-  const seen: string[] = [];
-  for await (const event of events) seen.push(event.type);
-  assert.deepEqual(seen, ["suspended", "connected", "closed"]);
+  const eventTypes: string[] = [];
+  for await (const event of events) eventTypes.push(event.type);
+  assert.deepEqual(eventTypes, ["suspended", "connected", "closed"]);
 });
 
 test("await using closes the session and removes a watch from the server", async () => {
   const { zk, server, run } = await startHarness();
-  const set = zk.addWatch("/a");
+  const pendingWatch = zk.addWatch("/a");
   await run(1);
-  const watch = await set;
+  const watch = await pendingWatch;
   // What `await using` compiles to; the syntax itself needs Node.js 24.
   await Promise.all([watch[Symbol.asyncDispose](), run(1)]);
   assert.deepEqual([watch.closed, server.ops.at(-1)], [true, "removeWatches"]);
@@ -165,11 +165,11 @@ test("64-bit session ids and zxids keep their precision", async () => {
   const id = 0x8765432112345678n - (1n << 64n);
   const { zk, server, run } = await startHarness({ session: { id, password: new Uint8Array(16) } });
   assert.deepEqual([server.connects[0]?.sessionId, zk.session.id], [id, id]);
-  const far = { ...sampleStat, czxid: 0x1f_ffff_ffff_ffff, mzxid: 0x1_0000_0001, ephemeralOwner: id };
-  server.on("exists", ({ xid }, connection) => connection.reply(xid, 0, (writer) => Stat.write(writer, far)));
+  const largeStat = { ...sampleStat, czxid: 0x1f_ffff_ffff_ffff, mzxid: 0x1_0000_0001, ephemeralOwner: id };
+  server.on("exists", ({ xid }, connection) => connection.reply(xid, 0, (writer) => Stat.write(writer, largeStat)));
   const call = zk.exists("/a");
   await run(1);
-  assert.deepEqual(await call, far);
+  assert.deepEqual(await call, largeStat);
 });
 
 test("getEphemerals under a chroot excludes paths that only share its prefix", async () => {

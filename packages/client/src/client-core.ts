@@ -12,7 +12,7 @@ import type { Settings } from "./options.ts";
 import { type ErrorSource, Request, rejectInCallersStack } from "./request.ts";
 import { ServerList } from "./server-list.ts";
 import type { SessionEvent } from "./session-event.ts";
-import { SignalledCalls } from "./signalled-calls.ts";
+import { AbortListeners } from "./signalled-calls.ts";
 import { beginSpan } from "./spans.ts";
 import type { Watcher } from "./watch-registry.ts";
 
@@ -22,7 +22,7 @@ export class ClientCore {
   readonly driver: Driver;
   readonly #servers: ServerList;
   readonly #listeners = new Set<(event: SessionEvent) => void>();
-  readonly #signalled = new SignalledCalls((requests, signal) =>
+  readonly #abortListeners = new AbortListeners((requests, signal) =>
     this.driver.cancel(requests, (request) => aborted(request, signal)),
   );
   /** The last failure for each server, reported when `connect` times out. */
@@ -60,7 +60,7 @@ export class ClientCore {
     request.watcher = { deliver: () => this.#trackConfig(), lose: () => undefined } satisfies Watcher;
     this.driver.submit(request, Number.POSITIVE_INFINITY);
     request.promise.then(
-      (found) => this.#servers.learn((found as GetDataResult).data?.toString("utf8") ?? ""),
+      (result) => this.#servers.mergeConfig((result as GetDataResult).data?.toString("utf8") ?? ""),
       // Servers before 3.5 have no such node, and others may deny access. The client then uses only the given list.
       () => undefined,
     );
@@ -94,7 +94,7 @@ export class ClientCore {
       request.fail(() => aborted(request, signal));
       return false;
     }
-    this.#signalled.add(request, signal);
+    this.#abortListeners.add(request, signal);
     return true;
   }
 
@@ -185,7 +185,7 @@ export class ClientCore {
           isSettled = true;
           resolve(undefined);
         };
-        const timer = clock.setTimer(timeoutMs, () => reject(() => this.#notConnected(timeoutMs)));
+        const timer = clock.setTimer(timeoutMs, () => reject(() => this.#connectTimeoutError(timeoutMs)));
         cleanups.push(() => timer.cancel());
         cleanups.push(
           this.onSessionEvent((event) => {
@@ -204,13 +204,13 @@ export class ClientCore {
     }
   }
 
-  #notConnected(afterMs: number): Error {
+  #connectTimeoutError(afterMs: number): Error {
     const reasons = [...this.failures].map(([server, error]) => `${server}: ${error.message}`);
-    const trying = this.machine.hosts.hosts.map(formatHost).join(", ");
-    const why = reasons.length === 0 ? `no response from ${trying || "any server"}` : reasons.join("; ");
+    const serverNames = this.machine.hosts.hosts.map(formatHost).join(", ");
+    const explanation = reasons.length === 0 ? `no response from ${serverNames || "any server"}` : reasons.join("; ");
     return requestError(ErrorCode.CONNECTIONLOSS, {
       op: "connect",
-      detail: `no session within ${afterMs} ms (connectTimeoutMs): ${why}`,
+      detail: `no session within ${afterMs} ms (connectTimeoutMs): ${explanation}`,
       cause: new AggregateError(this.failures.values()),
     });
   }

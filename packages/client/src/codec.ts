@@ -116,11 +116,11 @@ export function gzip<T>(codec: DataCodec<T>): DataCodec<T> {
       const data = codec.encode(value);
       return data === null ? null : gzipSync(data);
     },
-    decode: (data, path) => codec.decode(data === null ? null : unzipped(data, path), path),
+    decode: (data, path) => codec.decode(data === null ? null : decompress(data, path), path),
   };
 }
 
-function unzipped(data: Buffer, path: string): Buffer {
+function decompress(data: Buffer, path: string): Buffer {
   try {
     return gunzipSync(data);
   } catch (cause) {

@@ -4,14 +4,14 @@ import { formatHost, parseConnectString } from "./connect-string.ts";
 import { clientHosts, mergeHosts } from "./ensemble-config.ts";
 import { ClientOptionError } from "./errors.ts";
 
-const good: [text: string, hosts: string[], chroot: string][] = [
+const validCases: [text: string, hosts: string[], chroot: string][] = [
   ["localhost", ["localhost:2181"], ""],
   ["a:1,b:2, c", ["a:1", "b:2", "c:2181"], ""],
   ["a:1,b:2/app/x", ["a:1", "b:2"], "/app/x"],
   ["[::1]:99,[fe80::1]/c", ["[::1]:99", "[fe80::1]:2181"], "/c"],
   ["a:1/", ["a:1"], ""],
 ];
-for (const [text, hosts, chroot] of good) {
+for (const [text, hosts, chroot] of validCases) {
   test(`parses ${text}`, () => {
     const target = parseConnectString(text);
     assert.deepEqual([target.hosts.map(formatHost), target.chroot, target.srvName], [hosts, chroot, undefined]);
@@ -26,7 +26,7 @@ test("parses the SRV record name from dns-srv://", () => {
   });
 });
 
-const bad: [text: string, says: RegExp][] = [
+const invalidCases: [text: string, says: RegExp][] = [
   ["", /empty/],
   ["/only-a-chroot", /names no server/],
   ["a:port", /port/],
@@ -41,7 +41,7 @@ const bad: [text: string, says: RegExp][] = [
   ["a:1 b:2/x", /separated by commas; write a:1,b:2/],
   ["a:1/x,b:2/x", /once, at the end; write a:1,b:2\/x/],
 ];
-for (const [text, expected] of bad) {
+for (const [text, expected] of invalidCases) {
   test(`rejects ${JSON.stringify(text)} and suggests a fix`, () => {
     assert.throws(
       () => parseConnectString(text),
@@ -67,7 +67,7 @@ version=100000000`;
 });
 
 test("keeps the user's servers when merging in the ensemble configuration", () => {
-  const own = [{ host: "zk.example.org", port: 2181 }];
-  const merged = mergeHosts(own, [{ host: "10.0.0.1", port: 2181 }, ...own]);
+  const userHosts = [{ host: "zk.example.org", port: 2181 }];
+  const merged = mergeHosts(userHosts, [{ host: "10.0.0.1", port: 2181 }, ...userHosts]);
   assert.deepEqual(merged.map(formatHost), ["zk.example.org:2181", "10.0.0.1:2181"]);
 });

@@ -38,16 +38,16 @@ export function parseConnectString(text: string): ConnectTarget {
   const srv = text.startsWith(SRV_PREFIX);
   const scheme = /^([a-z][a-z0-9+.-]*):\/\//i.exec(text)?.[0];
   if (!srv && scheme !== undefined) {
-    const shown = redactUrl(text);
-    const hosts = shown === text ? text.slice(scheme.length) : "";
-    throw new ClientOptionError(`${shown}: write ${hosts || "host:port"}, without ${scheme}`);
+    const redactedText = redactUrl(text);
+    const hosts = redactedText === text ? text.slice(scheme.length) : "";
+    throw new ClientOptionError(`${redactedText}: write ${hosts || "host:port"}, without ${scheme}`);
   }
   const rest = srv ? text.slice(SRV_PREFIX.length) : text;
   const slash = rest.indexOf("/");
   const servers = slash === -1 ? rest : rest.slice(0, slash);
   const path = slash === -1 ? "/" : rest.slice(slash);
   if (/[,;][^/]*:\d+/.test(path)) {
-    const hosts = rest.split(/[,;]/).map((each) => each.split("/")[0]?.trim());
+    const hosts = rest.split(/[,;]/).map((entry) => entry.split("/")[0]?.trim());
     const chroot = /^[^,;]*/.exec(path)?.[0];
     throw new ClientOptionError(`${text}: the chroot must appear once, at the end; write ${hosts.join(",")}${chroot}`);
   }

@@ -38,12 +38,12 @@ export class Credential {
     this.auth = bytesOf(value);
   }
 
-  accepted(): void {
+  markAccepted(): void {
     this.#resolve?.(undefined);
     this.#resolve = undefined;
   }
 
-  refused(error: () => Error): void {
+  markRejected(error: () => Error): void {
     const resolve = this.#resolve;
     this.#resolve = undefined;
     if (resolve !== undefined) rejectInCallersStack(resolve, error);
@@ -61,33 +61,33 @@ function bytesOf(value: string | Uint8Array): Uint8Array {
  * server closes the connection, and every other server would do the same.
  */
 export class Credentials {
-  readonly #all: Credential[] = [];
+  readonly #credentials: Credential[] = [];
   readonly #pending = new Fifo<Credential>();
 
   get renewable(): Credential[] {
-    return this.#all.filter(({ isRenewable }) => isRenewable);
+    return this.#credentials.filter(({ isRenewable }) => isRenewable);
   }
 
   add(credential: Credential): void {
-    this.#all.push(credential);
+    this.#credentials.push(credential);
   }
 
   /** Stops sending the credential on later connections. A pending response on this connection is still expected. */
   withdraw(credential: Credential): void {
-    const at = this.#all.indexOf(credential);
-    if (at !== -1) this.#all.splice(at, 1);
+    const offset = this.#credentials.indexOf(credential);
+    if (offset !== -1) this.#credentials.splice(offset, 1);
   }
 
   writeAll(writer: Writer): void {
-    for (const credential of this.#all) this.write(writer, credential);
+    for (const credential of this.#credentials) this.write(writer, credential);
   }
 
   write(writer: Writer, credential: Credential): void {
-    const at = writer.claim(12);
+    const offset = writer.claim(12);
     AuthPacket.write(writer, { type: 0, scheme: credential.scheme, auth: credential.auth });
-    writer.setSize(at);
-    writer.setInt(at + 4, SpecialXid.auth);
-    writer.setInt(at + 8, OpCode.auth);
+    writer.setSize(offset);
+    writer.setInt(offset + 4, SpecialXid.auth);
+    writer.setInt(offset + 8, OpCode.auth);
     this.#pending.push(credential);
   }
 
@@ -102,7 +102,7 @@ export class Credentials {
 
   failAll(error: () => Error): void {
     this.#pending.drain();
-    for (const credential of this.#all) credential.refused(error);
+    for (const credential of this.#credentials) credential.markRejected(error);
   }
 }
 

@@ -7,13 +7,13 @@ import { CredentialRenewal } from "./renewal.ts";
 import type { Request } from "./request.ts";
 import type { SessionEvent } from "./session-event.ts";
 import { type MachineDriver, type MachineOptions, SessionMachine } from "./session-machine.ts";
-import { type Guarded, guard, unguard } from "./stall-guard.ts";
+import { type GuardedSession, guard, unguard } from "./stall-guard.ts";
 
 /** A new output buffer is sized from the last write, within these bounds, so that an idle client holds little memory. */
 const MIN_OUTPUT_BYTES = 1024;
 const MAX_OUTPUT_BYTES = 64 * 1024;
 /** An output buffer that grew beyond this size is released after the write. */
-const OUTPUT_KEPT_BYTES = 1024 * 1024;
+const MAX_RETAINED_OUTPUT_BYTES = 1024 * 1024;
 
 /**
  * Performs I/O for the session machine, with one connection and one timer.
@@ -21,7 +21,7 @@ const OUTPUT_KEPT_BYTES = 1024 * 1024;
  * Output is flushed once per event-loop turn, after that turn's promise continuations have run. Many calls made in one
  * turn therefore become a single socket write.
  */
-export class Driver implements MachineDriver, Guarded {
+export class Driver implements MachineDriver, GuardedSession {
   readonly machine: SessionMachine;
   readonly #clock: Clock;
   readonly #network: Pick<Network, "connect">;
@@ -47,14 +47,14 @@ export class Driver implements MachineDriver, Guarded {
     this.#onEvent = onEvent;
     this.#usesStallGuard = settings.stallGuard;
     this.#usesFailureDetector = settings.failureDetector !== undefined;
-    const { maxQueuedRequests: maxQueued, sasl, random, ...others } = settings;
+    const { maxQueuedRequests: maxQueued, sasl, random, ...otherSettings } = settings;
     this.#newLogin = (host) => (sasl === undefined ? undefined : new Login(sasl, { random, host }));
     this.machine = new SessionMachine(
       {
-        ...others,
+        ...otherSettings,
         maxQueued,
         usesSasl: sasl !== undefined,
-        traces: others.tracer !== undefined,
+        traces: otherSettings.tracer !== undefined,
       } satisfies MachineOptions,
       this,
       random,
@@ -109,12 +109,12 @@ export class Driver implements MachineDriver, Guarded {
 
   connect(host: Host): void {
     const attempt = ++this.#attempt;
-    const fresh = this.#renewal.beforeConnecting();
-    if (fresh === undefined) return this.#dial(host);
+    const pendingRenewal = this.#renewal.beforeConnecting();
+    if (pendingRenewal === undefined) return this.#dial(host);
     const ifCurrent = (action: () => void): void => {
       if (attempt === this.#attempt) action();
     };
-    fresh.then(
+    pendingRenewal.then(
       () => ifCurrent(() => this.#dial(host)),
       (error: Error) =>
         ifCurrent(() => {
@@ -269,7 +269,7 @@ export class Driver implements MachineDriver, Guarded {
     counters.flushes++;
     counters.sentBytes += output.length;
     const full = !connection.write(output.written());
-    if (connection.bufferedBytes > 0 || output.bytes.length > OUTPUT_KEPT_BYTES) this.#replaceOutputBuffer();
+    if (connection.bufferedBytes > 0 || output.bytes.length > MAX_RETAINED_OUTPUT_BYTES) this.#replaceOutputBuffer();
     else output.reset();
     this.machine.sent(full && connection.bufferedBytes > 0, nowMs);
     // The write may have made the failure detector's deadline earlier.

@@ -17,23 +17,23 @@ const srvr = (zxid: number, mode: string): string =>
   `Zookeeper version: 3.9.5\nConnections: 1\nZxid: 0x${zxid.toString(16)}\nMode: ${mode}\nNode count: 5\n`;
 
 test("reports each member's role, epoch and lag, and the last contact of an unreachable member", async (t) => {
-  const last = makeZxid(5, 9);
+  const leaderZxid = makeZxid(5, 9);
   const ports = [
-    await startFixedServer(t, srvr(last, "leader")),
-    await startFixedServer(t, srvr(last - 4, "follower")),
+    await startFixedServer(t, srvr(leaderZxid, "leader")),
+    await startFixedServer(t, srvr(leaderZxid - 4, "follower")),
     await startFixedServer(t, srvr(makeZxid(4, 30), "observer")),
     await startFixedServer(t, "This ZooKeeper instance is not currently serving requests\n"),
   ];
-  const lines = ports.map((port, at) => `server.${at + 1}=127.0.0.${at + 1}:1:2;127.0.0.1:${port}`);
+  const lines = ports.map((port, index) => `server.${index + 1}=127.0.0.${index + 1}:1:2;127.0.0.1:${port}`);
   // Nothing listens on port 1, and the last two members have no client address.
   const text = [...lines, "server.5=127.0.0.5:1:2;127.0.0.1:1", "server.6=127.0.0.1:1:2", "server.7=127.0.0.1:1:3"];
   const membership = parseMembership(text.join("\n"));
   assert.ok(!("problem" in membership));
 
   const fromMs = Date.now();
-  const first = await viewMembers(membership.members, { hosts: "127.0.0.1:1" });
+  const firstView = await viewMembers(membership.members, { hosts: "127.0.0.1:1" });
   assert.deepEqual(
-    first.map(({ id, state, isServing, epoch, lag }) => [id, state, isServing, epoch, lag]),
+    firstView.map(({ id, state, isServing, epoch, lag }) => [id, state, isServing, epoch, lag]),
     [
       [1, "leader", true, 5, 0],
       [2, "follower", true, 5, 4],
@@ -45,13 +45,13 @@ test("reports each member's role, epoch and lag, and the last contact of an unre
     ],
   );
   assert.deepEqual(
-    first.map(({ lastContactMs }) => (lastContactMs ?? 0) >= fromMs),
+    firstView.map(({ lastContactMs }) => (lastContactMs ?? 0) >= fromMs),
     [true, true, true, true, false, false, false],
   );
-  const previous = first.map((server) => ({ ...server, lastContactMs: 7 }));
-  const again = await viewMembers(membership.members, { hosts: "127.0.0.1:1", previous });
+  const previous = firstView.map((server) => ({ ...server, lastContactMs: 7 }));
+  const secondView = await viewMembers(membership.members, { hosts: "127.0.0.1:1", previous });
   assert.deepEqual(
-    again.map(({ lastContactMs }) => lastContactMs === 7),
+    secondView.map(({ lastContactMs }) => lastContactMs === 7),
     [false, false, false, false, true, true, true],
   );
 });

@@ -66,7 +66,7 @@ type QueryTarget = Pick<ServerView, "id" | "role" | "client"> & { readonly isTls
 type QueryResult = Pick<ServerView, "state" | "version" | "zxid" | "responseTimeMs" | "problem">;
 
 const DEFAULT_TIMEOUT_MS = 5000;
-const SERVING: readonly string[] = ["leader", "follower", "observer", "standalone"];
+const SERVING_STATES: readonly string[] = ["leader", "follower", "observer", "standalone"];
 
 /**
  * Returns the ensemble's membership and the status of each member. Without a quorum it does not reject: it reports on
@@ -79,13 +79,13 @@ export async function viewEnsemble(zk: ZooKeeper, options: EnsembleViewOptions):
   const { hosts, timeoutMs = DEFAULT_TIMEOUT_MS } = options;
   const config = await zk.getConfig({ timeoutMs }).catch((error: Error) => error);
   const members = config instanceof Error ? [] : config.members;
-  const given = parseConnectString(hosts).hosts.map((host) => ({
+  const seedTargets = parseConnectString(hosts).hosts.map((host) => ({
     id: null,
     role: null,
     client: formatHost(host),
     isTls: true,
   }));
-  const servers = members.length > 0 ? await viewMembers(members, options) : await viewAll(given, options);
+  const servers = members.length > 0 ? await viewMembers(members, options) : await viewAll(seedTargets, options);
   if (!(config instanceof Error)) return { config, servers, problems: problemsOf(servers) };
   return { config: undefined, servers, problems: [`Cannot read the membership without a quorum: ${config.message}.`] };
 }
@@ -102,31 +102,31 @@ export async function viewMembers(
   const { hosts, tls, timeoutMs = DEFAULT_TIMEOUT_MS, previous = [] } = options;
   const known = new Map(previous.map(({ id, client }) => [id, client]));
   const clients = await locateMembers(members, { hosts, tls, timeoutMs, known });
-  const targets = members.map(({ id, role, client }, at) => {
-    return { id, role, client: clients[at] ?? null, isTls: client === undefined };
+  const targets = members.map(({ id, role, client }, index) => {
+    return { id, role, client: clients[index] ?? null, isTls: client === undefined };
   });
   return viewAll(targets, options);
 }
 
 async function viewAll(targets: readonly QueryTarget[], options: EnsembleViewOptions): Promise<ServerView[]> {
   const results = await Promise.all(targets.map((server) => queryServer(server, options)));
-  const last = results.find(({ state }) => state === "leader")?.zxid ?? null;
+  const leaderZxid = results.find(({ state }) => state === "leader")?.zxid ?? null;
   const nowMs = Date.now();
-  return targets.map(({ id, role, client }, at) => {
-    const response = results[at] as QueryResult;
+  return targets.map(({ id, role, client }, index) => {
+    const response = results[index] as QueryResult;
     const { state, zxid } = response;
     const epoch = zxid === null ? null : zxidEpoch(zxid);
-    const isComparable = last !== null && zxid !== null && epoch === zxidEpoch(last);
+    const isComparable = leaderZxid !== null && zxid !== null && epoch === zxidEpoch(leaderZxid);
     const previous = options.previous?.find((server) => server.id === id && server.client === client);
     return {
       id,
       role,
       client,
-      isServing: SERVING.includes(state),
+      isServing: SERVING_STATES.includes(state),
       ...response,
       epoch,
       // The servers are not queried at the same instant, so a follower can appear to be ahead of the leader.
-      lag: isComparable ? Math.max(0, zxidCounter(last) - zxidCounter(zxid)) : null,
+      lag: isComparable ? Math.max(0, zxidCounter(leaderZxid) - zxidCounter(zxid)) : null,
       lastContactMs: response.responseTimeMs === null ? (previous?.lastContactMs ?? null) : nowMs,
     };
   });

@@ -21,7 +21,7 @@ import { operations } from "./operations.ts";
 import type { Request } from "./request.ts";
 import { badArguments, errorForResponse, malformedResponse, tooLarge } from "./request-failures.ts";
 import { RequestQueue, type RequestQueueOptions } from "./request-queue.ts";
-import { rearmChunks, writeRearm } from "./set-watches.ts";
+import { splitWatchLists, writeSetWatches } from "./set-watches.ts";
 import { writeSpan } from "./spans.ts";
 import { nodeEventType } from "./watch-event.ts";
 import { type PersistentWatcher, type Watcher, WatchRegistry } from "./watch-registry.ts";
@@ -83,7 +83,7 @@ export class Exchange {
   #xid = 0;
   #pingSentMs: number | undefined;
   /** The number of setWatches packets awaiting a response. */
-  #rearming = 0;
+  #pendingSetWatches = 0;
   #resumed = true;
   #serverAcceptsTraces = false;
   /** The last zxid of an expired session, kept until the watches are restored on the next session. */
@@ -100,35 +100,35 @@ export class Exchange {
 
   writeConnect(request: Handshake): void {
     const writer = this.output;
-    const at = writer.claim(4);
+    const offset = writer.claim(4);
     const { timeoutMs: timeOut, sessionId, password: passwd } = request;
     ConnectRequest.write(writer, { protocolVersion: 0, lastZxidSeen: this.lastZxid, timeOut, sessionId, passwd });
     writer.bool(request.readOnly);
     if (this.#options.traces) writer.byte(TRACES_BYTE);
-    writer.setSize(at);
+    writer.setSize(offset);
   }
 
   writeLogin(token: Uint8Array): void {
     const writer = this.output;
-    const at = writer.claim(HEADER_BYTES);
+    const offset = writer.claim(HEADER_BYTES);
     SaslToken.write(writer, { token });
-    writer.setSize(at);
-    writer.setInt(at + 4, LOGIN_XID);
-    writer.setInt(at + 8, OpCode.sasl);
+    writer.setSize(offset);
+    writer.setInt(offset + 4, LOGIN_XID);
+    writer.setInt(offset + 8, OpCode.sasl);
   }
 
   /** Starts using a connection. Sends credentials, watches, checks for missed events, and then queued requests. */
   open(nowMs: number, resumed: boolean): void {
     this.credentials.writeAll(this.output);
-    this.#rearm(resumed);
-    this.pump(nowMs);
+    this.#restoreWatches(resumed);
+    this.sendQueued(nowMs);
   }
 
-  #rearm(resumed: boolean): void {
+  #restoreWatches(resumed: boolean): void {
     this.#resumed = resumed;
-    for (const chunk of rearmChunks(this.watches.rearm())) {
-      writeRearm(this.output, chunk, this.#watchZxid ?? this.lastZxid);
-      this.#rearming++;
+    for (const chunk of splitWatchLists(this.watches.listWatches())) {
+      writeSetWatches(this.output, chunk, this.#watchZxid ?? this.lastZxid);
+      this.#pendingSetWatches++;
     }
     this.#watchZxid = undefined;
     if (!resumed) return;
@@ -136,15 +136,15 @@ export class Exchange {
     for (const watcher of this.watches.persistentWatchers()) {
       if (!watcher.recursive && watcher.missedSince !== undefined) checks.push(new GapCheck(watcher));
     }
-    this.queue.waitFirst(checks);
+    this.queue.enqueueFirst(checks);
   }
 
-  lost(server: string, error: Error): void {
+  onConnectionLost(server: string, error: Error): void {
     this.output.reset();
     this.blocked = false;
     this.#frames = new FrameBuffer(this.#options.maxReplyBytes, "maxReplyBytes");
     this.#pingSentMs = undefined;
-    this.#rearming = 0;
+    this.#pendingSetWatches = 0;
     this.credentials.connectionLost();
     for (const watcher of this.watches.persistentWatchers()) watcher.missedSince ??= this.lastZxid;
     const waiting = this.queue.waiting;
@@ -164,7 +164,7 @@ export class Exchange {
   submit(request: Request, open: boolean, nowMs: number): void {
     this.counters.requests++;
     if (open && this.queue.canSendNow && this.#hasCapacity) this.#send(request, nowMs);
-    else this.queue.wait(request);
+    else this.queue.enqueue(request);
   }
 
   get #hasCapacity(): boolean {
@@ -172,7 +172,7 @@ export class Exchange {
   }
 
   /** Sends queued requests until `maxInFlight` or the output limit is reached. */
-  pump(nowMs: number): void {
+  sendQueued(nowMs: number): void {
     while (this.#hasCapacity) {
       const request = this.queue.nextToSend();
       if (request === undefined) return;
@@ -185,7 +185,7 @@ export class Exchange {
     const start = writer.length;
     const xid = this.#xid === MAX_XID ? 1 : this.#xid + 1;
     if (this.#serverAcceptsTraces && request.traceParent !== undefined) writeSpan(writer, xid, request.traceParent);
-    const at = writer.claim(HEADER_BYTES);
+    const offset = writer.claim(HEADER_BYTES);
     try {
       request.operation.encode(writer, request);
     } catch (error) {
@@ -193,7 +193,7 @@ export class Exchange {
       request.fail(() => badArguments(request, errorMessage(error)));
       return;
     }
-    const size = writer.length - at - 4;
+    const size = writer.length - offset - 4;
     if (size > this.#options.maxRequestBytes) {
       writer.truncate(start);
       request.fail(() => tooLarge(request, size, this.#options.maxRequestBytes));
@@ -203,10 +203,10 @@ export class Exchange {
     request.xid = this.#xid;
     request.sentAtMs = nowMs;
     request.requestBytes = size;
-    writer.setSize(at);
-    writer.setInt(at + 4, this.#xid);
-    writer.setInt(at + 8, request.operation.code);
-    this.queue.sent(request);
+    writer.setSize(offset);
+    writer.setInt(offset + 4, this.#xid);
+    writer.setInt(offset + 8, request.operation.code);
+    this.queue.markSent(request);
   }
 
   ping(nowMs: number): void {
@@ -320,10 +320,10 @@ export class Exchange {
     const credential = this.credentials.takePending();
     if (credential === undefined) throw new ProtocolError("unexpected auth response: no auth packet is pending");
     if (err === ErrorCode.OK) {
-      credential.accepted();
+      credential.markAccepted();
       return;
     }
-    credential.refused(() => authFailed(credential.scheme));
+    credential.markRejected(() => authFailed(credential.scheme));
     this.#owner.authRefused(credential);
   }
 
@@ -334,8 +334,8 @@ export class Exchange {
    * compared at all, because the ensemble may be a different one.
    */
   #handleSetWatchesResponse(zxid: Zxid): void {
-    this.#rearming--;
-    if (this.#rearming > 0) return;
+    this.#pendingSetWatches--;
+    if (this.#pendingSetWatches > 0) return;
     for (const watcher of this.watches.persistentWatchers()) {
       const since = watcher.missedSince;
       if (since === undefined || (this.#resumed && !watcher.recursive)) continue;

@@ -20,15 +20,15 @@ test("a round tries every server once, in random order", () => {
 });
 
 /** Returns each server's share of the clients after the server list changes from `before` to `after`. */
-function spread(before: string[], after: string[]): Map<string, number> {
+function clientShares(before: string[], after: string[]): Map<string, number> {
   const counts = new Map(after.map((name) => [name, 0]));
   const total = 12_000;
   for (let client = 0; client < total; client++) {
     const list = new HostList(new SeededRandom(client));
     list.update(hosts(...before));
-    let at = list.next()?.host as string;
-    if (list.update(hosts(...after))) at = list.next()?.host as string;
-    counts.set(at, (counts.get(at) ?? 0) + 1 / total);
+    let currentHost = list.next()?.host as string;
+    if (list.update(hosts(...after))) currentHost = list.next()?.host as string;
+    counts.set(currentHost, (counts.get(currentHost) ?? 0) + 1 / total);
   }
   return counts;
 }
@@ -54,7 +54,7 @@ const changes: [before: string[], after: string[]][] = [
 ];
 for (const [before, after] of changes) {
   test(`from ${before.join()} to ${after.join()}, clients end up evenly spread`, () => {
-    for (const [name, share] of spread(before, after)) {
+    for (const [name, share] of clientShares(before, after)) {
       assert.ok(Math.abs(share - 1 / after.length) < 0.03, `${name} has ${share}`);
     }
   });

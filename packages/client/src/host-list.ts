@@ -73,25 +73,25 @@ export class HostList {
 
   /** Replaces the list. Returns true if a client connected to `current` should move to another server. */
   update(hosts: readonly Host[]): boolean {
-    const old = new Set(this.#hosts.map(formatHost));
+    const oldAddresses = new Set(this.#hosts.map(formatHost));
     const shuffled = this.#shuffle(hosts);
     const current = this.#current === undefined ? undefined : formatHost(this.#current);
-    const stays = current !== undefined && shuffled.some((host) => formatHost(host) === current);
-    const kept = shuffled.filter((host) => old.has(formatHost(host)));
-    const added = shuffled.filter((host) => !old.has(formatHost(host)));
+    const isCurrentKept = current !== undefined && shuffled.some((host) => formatHost(host) === current);
+    const keptHosts = shuffled.filter((host) => oldAddresses.has(formatHost(host)));
+    const addedHosts = shuffled.filter((host) => !oldAddresses.has(formatHost(host)));
     this.#hosts = shuffled;
     this.#next = 0;
     this.#tried = 0;
-    if (current === undefined || old.size === 0) return false;
-    if (stays) {
+    if (current === undefined || oldAddresses.size === 0) return false;
+    if (isCurrentKept) {
       // The list grew. Move to a new server with the probability that equalizes the load.
-      const moves = added.length > 0 && shuffled.length > old.size && this.#chance(1 - old.size / shuffled.length);
-      if (moves) this.#hosts = [...added, ...kept];
-      return moves;
+      const shouldMove = addedHosts.length > 0 && shuffled.length > oldAddresses.size && this.#chance(1 - oldAddresses.size / shuffled.length);
+      if (shouldMove) this.#hosts = [...addedHosts, ...keptHosts];
+      return shouldMove;
     }
-    const left = old.size - kept.length;
-    const toKept = (kept.length * (old.size - shuffled.length)) / (shuffled.length * left);
-    this.#hosts = added.length === 0 || this.#chance(toKept) ? [...kept, ...added] : [...added, ...kept];
+    const removedCount = oldAddresses.size - keptHosts.length;
+    const keptHostProbability = (keptHosts.length * (oldAddresses.size - shuffled.length)) / (shuffled.length * removedCount);
+    this.#hosts = addedHosts.length === 0 || this.#chance(keptHostProbability) ? [...keptHosts, ...addedHosts] : [...addedHosts, ...keptHosts];
     return true;
   }
 

@@ -18,10 +18,10 @@ export type OptionNames<Options> = Readonly<Record<keyof Options, true>>;
 const CALL: OptionNames<CallOptions> = { signal: true, timeoutMs: true };
 const READ: OptionNames<ReadOptions> = { ...CALL, watch: true };
 const VERSION: OptionNames<VersionOptions> = { ...CALL, version: true };
-const SAFE = { idempotent: true, codec: true } as const;
+const WRITE_OPTIONS = { idempotent: true, codec: true } as const;
 const CREATE: OptionNames<CreateOptions> = {
   ...CALL,
-  ...SAFE,
+  ...WRITE_OPTIONS,
   mode: true,
   acl: true,
   ttlMs: true,
@@ -39,7 +39,7 @@ const OPTIONS_BY_OPERATION: Readonly<Record<string, Readonly<Record<string, true
   getData: { ...READ, codec: true },
   getChildren: READ,
   delete: { ...VERSION, idempotent: true, guaranteed: true, ifExists: true } satisfies OptionNames<DeleteOptions>,
-  setData: { ...VERSION, ...SAFE } satisfies OptionNames<SetDataOptions>,
+  setData: { ...VERSION, ...WRITE_OPTIONS } satisfies OptionNames<SetDataOptions>,
   setACL: VERSION,
   "create in a multi": {
     codec: true,
@@ -70,13 +70,13 @@ const SUGGESTIONS: Readonly<Record<string, string>> = {
 /** Returns a message for the first unknown option. `timeout` is the name to suggest for an option called "timeout". */
 export function unknownOptionProblem(
   options: object,
-  known: Readonly<Record<string, true>>,
+  validNames: Readonly<Record<string, true>>,
   timeout: string,
 ): string | undefined {
   for (const name in options) {
-    if (known[name] === true || (options as Record<string, unknown>)[name] === undefined) continue;
-    const suggestion = name === "timeout" ? timeout : (SUGGESTIONS[name] ?? nearestName(name, Object.keys(known)));
-    return `unknown option ${name}; ${suggestion === undefined ? `valid options are ${Object.keys(known).join(", ")}` : `use ${suggestion}`}`;
+    if (validNames[name] === true || (options as Record<string, unknown>)[name] === undefined) continue;
+    const suggestion = name === "timeout" ? timeout : (SUGGESTIONS[name] ?? nearestName(name, Object.keys(validNames)));
+    return `unknown option ${name}; ${suggestion === undefined ? `valid options are ${Object.keys(validNames).join(", ")}` : `use ${suggestion}`}`;
   }
   return undefined;
 }

@@ -23,19 +23,19 @@ export async function locateMembers(
   members: readonly EnsembleMember[],
   options: LocateOptions,
 ): Promise<(string | null)[]> {
-  const named = parseConnectString(options.hosts).hosts;
-  const sharing = (host: string | undefined) => members.filter(({ addresses }) => addresses[0]?.host === host).length;
-  const found = members.map((member) => {
+  const seedHosts = parseConnectString(options.hosts).hosts;
+  const countMembersOnHost = (host: string | undefined) => members.filter(({ addresses }) => addresses[0]?.host === host).length;
+  const clientAddresses = members.map((member) => {
     if (member.client !== undefined) return formatHost(memberClientAddress(member) ?? member.client);
     const known = options.known.get(member.id);
     const host = member.addresses[0]?.host;
-    if (known || host === undefined || named[0] === undefined) return known ?? null;
-    return sharing(host) > 1 ? null : formatHost({ host, port: named[0].port });
+    if (known || host === undefined || seedHosts[0] === undefined) return known ?? null;
+    return countMembersOnHost(host) > 1 ? null : formatHost({ host, port: seedHosts[0].port });
   });
-  if (!found.includes(null)) return found;
-  const unknown = named.map(formatHost).filter((host) => !found.includes(host));
-  const ids = await Promise.all(unknown.map((host) => readServerId(host, options)));
-  return found.map((host, at) => host ?? unknown[ids.indexOf(members[at]?.id)] ?? null);
+  if (!clientAddresses.includes(null)) return clientAddresses;
+  const unmatchedHosts = seedHosts.map(formatHost).filter((host) => !clientAddresses.includes(host));
+  const ids = await Promise.all(unmatchedHosts.map((host) => readServerId(host, options)));
+  return clientAddresses.map((host, index) => host ?? unmatchedHosts[ids.indexOf(members[index]?.id)] ?? null);
 }
 
 const SERVER_ID_SHIFT = 56n;

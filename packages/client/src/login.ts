@@ -56,14 +56,14 @@ export function saslProblem(options: SaslOptions): string | undefined {
 
 /** The SASL exchange on one connection. */
 export class Login {
-  readonly #begin: () => Promise<SaslClient>;
+  readonly #createClient: () => Promise<SaslClient>;
   #client: SaslClient | undefined;
   #isEnded = false;
 
   /** `host` is the server's host name as given in the connect string. */
   constructor(options: SaslOptions, { random, host }: { random: Random; host: string }) {
-    this.#begin = async () => {
-      if (options.mechanism === "GSSAPI") return beginKerberos(options, host);
+    this.#createClient = async () => {
+      if (options.mechanism === "GSSAPI") return createKerberosClient(options, host);
       const { mechanism = "DIGEST-MD5", user, password } = options;
       return new MECHANISMS[mechanism]({ user, password, random, service: SERVICE, host: HOST });
     };
@@ -74,7 +74,7 @@ export class Login {
    * @throws SaslError
    */
   async respond(token: Uint8Array): Promise<Uint8Array | null> {
-    this.#client ??= await this.#begin();
+    this.#client ??= await this.#createClient();
     const client = this.#client;
     if (this.#isEnded) client.dispose?.();
     if (client.isComplete || this.#isEnded) return null;
@@ -91,7 +91,7 @@ export class Login {
   }
 }
 
-async function beginKerberos(options: KerberosLogin, host: string): Promise<SaslClient> {
+async function createKerberosClient(options: KerberosLogin, host: string): Promise<SaslClient> {
   const { user: principal, keyTab, ticketCache, server = `${SERVICE}@${host}` } = options;
   return (await Kerberos.load()).client({ principal, keyTab, ticketCache }, server);
 }

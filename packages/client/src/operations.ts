@@ -103,7 +103,7 @@ export function readData(reader: Reader): Buffer | null {
 
 export function readNames(reader: Reader): string[] {
   const names: string[] = [];
-  for (let left = reader.count(); left > 0; left--) names.push(reader.ustring());
+  for (let remaining = reader.count(); remaining > 0; remaining--) names.push(reader.ustring());
   return names;
 }
 
@@ -116,8 +116,8 @@ export function withoutChroot(path: string, chrootLength: number): string {
 function readEphemerals(reader: Reader, { path, chrootLength }: Request): string[] {
   const paths = readNames(reader);
   if (chrootLength === 0) return paths;
-  const below = `${path.slice(0, chrootLength)}/`;
-  return paths.filter((each) => each.startsWith(below)).map((each) => withoutChroot(each, chrootLength));
+  const chrootPrefix = `${path.slice(0, chrootLength)}/`;
+  return paths.filter((fullPath) => fullPath.startsWith(chrootPrefix)).map((fullPath) => withoutChroot(fullPath, chrootLength));
 }
 
 function readCreated(reader: Reader, request: Request): CreateResult {

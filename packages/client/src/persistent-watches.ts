@@ -28,9 +28,9 @@ export async function setWatch(core: ClientCore, request: Request, options: AddW
   request.watcher = watch;
   watches.addPending(watch);
   try {
-    const set = core.submit(request, options);
-    if (!recursive && !request.settled) learnExistence(core, watch);
-    await set;
+    const response = core.submit(request, options);
+    if (!recursive && !request.settled) recordInitialExistence(core, watch);
+    await response;
   } catch (error) {
     watches.removePending(watch);
     throw error;
@@ -40,10 +40,10 @@ export async function setWatch(core: ClientCore, request: Request, options: AddW
 }
 
 /** Records whether the node exists right after addWatch, so that a later gap check can detect its deletion. */
-function learnExistence(core: ClientCore, watch: PersistentWatch): void {
+function recordInitialExistence(core: ClientCore, watch: PersistentWatch): void {
   const request = new Request(operations.exists, watch.fullPath, 0);
   core.submit(request, undefined).then(
-    (stat) => watch.baseline(stat !== null),
+    (stat) => watch.setInitialExistence(stat !== null),
     () => undefined,
   );
 }

@@ -6,9 +6,9 @@ import { tokenExpiryMs } from "./renewal.ts";
 import { startHarness } from "./testing/harness.ts";
 import type { ScriptedServer } from "./testing/scripted-server.ts";
 
-const part = (value: object) => Buffer.from(JSON.stringify(value)).toString("base64url");
-const tokenUntil = (endMs: number, name = "a") =>
-  `${part({ alg: "RS256" })}.${part({ exp: endMs / 1000, name })}.c2lnbmVk`;
+const encodeJwtPart = (value: object) => Buffer.from(JSON.stringify(value)).toString("base64url");
+const tokenExpiringAt = (endMs: number, name = "a") =>
+  `${encodeJwtPart({ alg: "RS256" })}.${encodeJwtPart({ exp: endMs / 1000, name })}.c2lnbmVk`;
 
 function acceptCredentials(server: ScriptedServer): void {
   server.on("auth", (_, connection) => connection.reply(-4));
@@ -29,9 +29,9 @@ test("a credential function is called before each connection", async () => {
   await run(500);
   await read;
   assert.deepEqual(receivedCredentials(server), ["token 1", "token 2"]);
-  const another = zk.addAuth("token", () => Buffer.from("another"));
+  const secondAuth = zk.addAuth("token", () => Buffer.from("another"));
   await run(1);
-  await another;
+  await secondAuth;
   assert.deepEqual(receivedCredentials(server).at(-1), "another");
 });
 
@@ -41,25 +41,25 @@ test("a failing credential function fails the connection attempt and is called a
     if (isIssuerDown) throw new Error("the issuer is unavailable");
     return "here";
   };
-  const bench = await startHarness({ auth: [{ scheme: "token", auth }], prepare: acceptCredentials });
-  const [event] = bench.events;
+  const harness = await startHarness({ auth: [{ scheme: "token", auth }], prepare: acceptCredentials });
+  const [event] = harness.events;
   assert.ok(event?.type === "connectFailed" && event.error.message === "the issuer is unavailable");
-  assert.equal(bench.server.connects.length, 0);
+  assert.equal(harness.server.connects.length, 0);
   isIssuerDown = false;
-  await bench.run(1000);
-  assert.deepEqual([bench.zk.state, receivedCredentials(bench.server)], ["connected", ["here"]]);
+  await harness.run(1000);
+  assert.deepEqual([harness.zk.state, receivedCredentials(harness.server)], ["connected", ["here"]]);
   await assert.rejects(
-    bench.zk.addAuth("token", () => 5 as unknown as string),
+    harness.zk.addAuth("token", () => 5 as unknown as string),
     /returned number/,
   );
-  assert.equal(bench.zk.state, "connected");
+  assert.equal(harness.zk.state, "connected");
 });
 
 test("a JWT is renewed on the open connection after three quarters of its lifetime", async () => {
-  const bench = await startHarness({ prepare: acceptCredentials });
-  const { clock, server, zk, run } = bench;
+  const harness = await startHarness({ prepare: acceptCredentials });
+  const { clock, server, zk, run } = harness;
   let count = 0;
-  const authenticated = zk.addAuth("token", () => tokenUntil(clock.wallMs() + 60_000, `${++count}`));
+  const authenticated = zk.addAuth("token", () => tokenExpiringAt(clock.wallMs() + 60_000, `${++count}`));
   await run(1);
   await authenticated;
   await run(44_000);
@@ -78,8 +78,8 @@ test("a JWT is renewed on the open connection after three quarters of its lifeti
 
 test("only a JWT with an exp claim has an expiry time", () => {
   const cases: readonly (readonly [string, number])[] = [
-    [tokenUntil(5_000), 5_000],
-    [`${part({})}.${part({ sub: "a" })}.x`, Number.POSITIVE_INFINITY],
+    [tokenExpiringAt(5_000), 5_000],
+    [`${encodeJwtPart({})}.${encodeJwtPart({ sub: "a" })}.x`, Number.POSITIVE_INFINITY],
     ["a.b.c", Number.POSITIVE_INFINITY],
     ["user:password", Number.POSITIVE_INFINITY],
     ["", Number.POSITIVE_INFINITY],

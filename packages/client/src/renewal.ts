@@ -14,8 +14,8 @@ const RENEW_AT_FRACTION = 0.75;
  * Bounds for the renewal delay. The minimum rate-limits renewals if a token has nearly expired or its source keeps
  * failing. The maximum avoids timer overflow.
  */
-const SHORTEST_WAIT_MS = 1_000;
-const LONGEST_WAIT_MS = 24 * 60 * 60 * 1000;
+const MIN_DELAY_MS = 1_000;
+const MAX_DELAY_MS = 24 * 60 * 60 * 1000;
 
 /**
  * Refreshes credentials that are given as functions. It does so before each connection, and on an open connection after
@@ -43,7 +43,7 @@ export class CredentialRenewal {
     const nowMs = clock.wallMs();
     const leftMs = Math.min(...credentials().map(({ auth }) => tokenExpiryMs(auth) - nowMs));
     if (leftMs === Number.POSITIVE_INFINITY) return;
-    const waitMs = Math.min(Math.max(leftMs * RENEW_AT_FRACTION, SHORTEST_WAIT_MS), LONGEST_WAIT_MS);
+    const waitMs = Math.min(Math.max(leftMs * RENEW_AT_FRACTION, MIN_DELAY_MS), MAX_DELAY_MS);
     this.#timer = clock.setTimer(waitMs, () => void this.#renew(), { background: true });
   }
 

@@ -40,10 +40,10 @@ const PERMISSIONS: Readonly<Record<string, string>> = {
 };
 
 function explainForbidden({ op, path }: FailedRequest): string | undefined {
-  const parents = CREATES.includes(op) ? "CREATE" : op === "delete" ? "DELETE" : undefined;
-  const permission = parents ?? PERMISSIONS[op];
+  const parentPermission = CREATES.includes(op) ? "CREATE" : op === "delete" ? "DELETE" : undefined;
+  const permission = parentPermission ?? PERMISSIONS[op];
   if (permission === undefined) return undefined;
-  const node = parents === undefined ? path : parentOf(path);
+  const node = parentPermission === undefined ? path : parentOf(path);
   const remedy = "authenticate with addAuth, or change the ACL with setACL";
   return `it needs ${permission} in the ACL of ${node}; ${remedy}. A role may also deny access: run vivarium acl check USER PATH`;
 }
@@ -54,18 +54,18 @@ export function errorForResponse({ operation, callerPath: path, chroot }: Reques
   return requestError(code, { op, path, detail: explainErrorCode(code, { op, path, chroot }) });
 }
 
-export function explainErrorCode(code: number, refused: FailedRequest): string | undefined {
-  const { op, path, chroot } = refused;
+export function explainErrorCode(code: number, failedRequest: FailedRequest): string | undefined {
+  const { op, path, chroot } = failedRequest;
   if (code === ErrorCode.UNIMPLEMENTED) return REQUIREMENTS[op];
   if (code === ErrorCode.RECONFIGDISABLED) return "reconfigEnabled is not true on the servers";
-  if (code === ErrorCode.NOAUTH) return explainForbidden(refused);
+  if (code === ErrorCode.NOAUTH) return explainForbidden(failedRequest);
   if (code !== ErrorCode.NONODE) return undefined;
-  const missing = CREATES.includes(op) ? parentOf(path) : path;
-  if (missing === "/" && chroot !== "") {
+  const missingPath = CREATES.includes(op) ? parentOf(path) : path;
+  if (missingPath === "/" && chroot !== "") {
     return `the chroot ${chroot} does not exist; create it with ensurePath on a client without a chroot`;
   }
-  if (missing === path) return undefined;
-  return `its parent ${missing} does not exist; makeParents: true creates it`;
+  if (missingPath === path) return undefined;
+  return `its parent ${missingPath} does not exist; makeParents: true creates it`;
 }
 
 /** Creates the error for a request that the client rejected without sending it. */
@@ -75,8 +75,8 @@ export function badArguments(request: Request, detail: string): Error {
 }
 
 export function tooLarge(request: Request, size: number, limit: number): Error {
-  const what = `the request is ${size} bytes, but maxRequestBytes is ${limit}`;
-  return badArguments(request, `${what}; the server closes the connection if a request exceeds its jute.maxbuffer`);
+  const sizeProblem = `the request is ${size} bytes, but maxRequestBytes is ${limit}`;
+  return badArguments(request, `${sizeProblem}; the server closes the connection if a request exceeds its jute.maxbuffer`);
 }
 
 /** Creates the error for a response that cannot be decoded. The outcome of a write is then unknown. */

@@ -21,7 +21,7 @@ export class RequestQueue {
   readonly #options: RequestQueueOptions;
   readonly #waiting = new Fifo<Request>();
   readonly #inFlight = new Fifo<Request>();
-  readonly #drained: (() => void)[] = [];
+  readonly #drainWaiters: (() => void)[] = [];
   /** A lower bound for the deadlines of all requests. */
   #earliestDeadlineMs = Number.POSITIVE_INFINITY;
 
@@ -49,15 +49,15 @@ export class RequestQueue {
   /** Resolves when no request is waiting and fewer than `maxInFlight` are in flight. */
   drained(): Promise<void> {
     if (this.canSendNow) return Promise.resolve();
-    return new Promise((resolve) => this.#drained.push(resolve));
+    return new Promise((resolve) => this.#drainWaiters.push(resolve));
   }
 
   #notifyDrained(): void {
-    for (const resolve of this.#drained.splice(0)) resolve();
+    for (const resolve of this.#drainWaiters.splice(0)) resolve();
   }
 
   /** Queues a request, or fails it if the queue is full. */
-  wait(request: Request): void {
+  enqueue(request: Request): void {
     if (this.#waiting.length >= this.#options.maxQueued) {
       request.fail(() => queueFull(request, this.#options.maxQueued));
       return;
@@ -69,7 +69,7 @@ export class RequestQueue {
   }
 
   /** Queues internal requests ahead of all waiting requests. */
-  waitFirst(requests: Request[]): void {
+  enqueueFirst(requests: Request[]): void {
     this.#waiting.unshiftAll(requests);
     for (const request of requests) this.#noteDeadline(request);
   }
@@ -84,7 +84,7 @@ export class RequestQueue {
     return undefined;
   }
 
-  sent(request: Request): void {
+  markSent(request: Request): void {
     this.#inFlight.push(request);
     this.#noteDeadline(request);
   }
@@ -104,7 +104,7 @@ export class RequestQueue {
   /** Removes and returns the request that the next response belongs to. */
   takeInFlight(): Request | undefined {
     const request = this.#inFlight.shift();
-    if (this.#drained.length > 0 && this.canSendNow) this.#notifyDrained();
+    if (this.#drainWaiters.length > 0 && this.canSendNow) this.#notifyDrained();
     return request;
   }
 
@@ -115,15 +115,15 @@ export class RequestQueue {
   }
 
   /** Fails the requests whose deadline has passed. */
-  sweep(nowMs: number): void {
+  failTimedOut(nowMs: number): void {
     if (nowMs < this.#earliestDeadlineMs) return;
     this.#earliestDeadlineMs = Number.POSITIVE_INFINITY;
-    for (const request of this.#inFlight.toArray()) this.#sweepOne(request, nowMs);
-    for (const request of this.#waiting) this.#sweepOne(request, nowMs);
+    for (const request of this.#inFlight.toArray()) this.#checkDeadline(request, nowMs);
+    for (const request of this.#waiting) this.#checkDeadline(request, nowMs);
     this.dropSettled();
   }
 
-  #sweepOne(request: Request, nowMs: number): void {
+  #checkDeadline(request: Request, nowMs: number): void {
     if (request.settled) return;
     if (nowMs < request.deadlineMs) this.#noteDeadline(request);
     else request.fail(timedOut(request, Math.round(nowMs - request.submittedAtMs)));
@@ -131,24 +131,24 @@ export class RequestQueue {
 
   /** Requeues in-flight reads that have retries left, at the front, and fails all other requests in flight. */
   connectionLost(server: string, cause: Error): void {
-    const again: Request[] = [];
+    const retries: Request[] = [];
     for (const request of this.#inFlight.drain()) {
       if (request.settled) continue;
       if (!request.operation.writes && request.attempts < this.#options.readRetries) {
         request.attempts++;
         request.xid = 0;
-        again.push(request);
+        retries.push(request);
       } else {
         request.fail(connectionLost(request, server, cause));
       }
     }
-    this.#waiting.unshiftAll(again);
+    this.#waiting.unshiftAll(retries);
   }
 
   failAll(error: (request: Request) => Error): void {
-    const all = [...this.#inFlight.drain(), ...this.#waiting.drain()];
+    const requests = [...this.#inFlight.drain(), ...this.#waiting.drain()];
     this.#earliestDeadlineMs = Number.POSITIVE_INFINITY;
-    for (const request of all) {
+    for (const request of requests) {
       if (!request.settled) request.fail(() => error(request));
     }
     this.#notifyDrained();

@@ -25,14 +25,14 @@ test("xids start at 1, and calls made in one event-loop turn are sent in one wri
   const before = zk.counters.flushes;
   const calls = Promise.all(Array.from({ length: 100 }, (_, i) => zk.getData(`/n${i}`)));
   await run(1);
-  const answers = await calls;
+  const responses = await calls;
   assert.deepEqual(
     server.received.map((request) => request.xid),
     Array.from({ length: 100 }, (_, i) => i + 1),
   );
   assert.equal(zk.counters.flushes - before, 1);
   assert.deepEqual(
-    answers.map(({ data }) => data?.toString()),
+    responses.map(({ data }) => data?.toString()),
     Array.from({ length: 100 }, (_, i) => `/n${i}`),
   );
 });
@@ -58,9 +58,9 @@ test("at most maxInFlight requests are in flight, in call order", async () => {
   const calls = Array.from({ length: 8 }, (_, i) => zk.exists(`/${i}`).then(() => order.push(i)));
   const drained = zk.drained().then(() => order.push(-1));
   await run(1);
-  for (let answered = 0; answered < 8; answered++) {
-    assert.equal(server.received.length, Math.min(8, answered + 3));
-    server.last.reply(server.received[answered]?.xid ?? 0, 0, statBody);
+  for (let responseCount = 0; responseCount < 8; responseCount++) {
+    assert.equal(server.received.length, Math.min(8, responseCount + 3));
+    server.last.reply(server.received[responseCount]?.xid ?? 0, 0, statBody);
     await run(1);
   }
   await Promise.all([...calls, drained]);
@@ -111,17 +111,17 @@ test("an aborted or timed-out request stays in flight until its response arrives
   server.responds = false;
   const controller = new AbortController();
   const aborted = zk.setData("/a", "", { signal: controller.signal });
-  const late = zk.setData("/b", "", { timeoutMs: 100 });
-  const good = zk.exists("/c");
+  const shortTimeoutCall = zk.setData("/b", "", { timeoutMs: 100 });
+  const unaffectedCall = zk.exists("/c");
   await run(1);
   controller.abort();
   await assert.rejects(aborted, (error) => error instanceof AbortError && error.mayHaveHappened);
-  const timedOut = assert.rejects(late, (error) => error instanceof RequestTimeoutError && error.mayHaveHappened);
+  const timedOut = assert.rejects(shortTimeoutCall, (error) => error instanceof RequestTimeoutError && error.mayHaveHappened);
   await run(200);
   await timedOut;
   for (const { xid } of server.received) server.last.reply(xid, 0, statBody);
   await run(1);
-  assert.deepEqual(await good, sampleStat);
+  assert.deepEqual(await unaffectedCall, sampleStat);
   assert.equal(server.connects.length, 1);
 });
 
@@ -143,7 +143,7 @@ test("after a connection loss, reads are resent in order and writes fail with ma
   const read = zk.getData("/r");
   const write = zk.setData("/w", "");
   const last = zk.getData("/l");
-  const failed = assert.rejects(write, (error) => {
+  const rejection = assert.rejects(write, (error) => {
     assert.ok(error instanceof ConnectionLossError && error.mayHaveHappened);
     assert.match(error.message, /10\.0\.0\.1:2181/);
     return true;
@@ -152,7 +152,7 @@ test("after a connection loss, reads are resent in order and writes fail with ma
   server.responds = true;
   server.last.close();
   await run(500);
-  await failed;
+  await rejection;
   assert.deepEqual([(await read).data?.toString(), (await last).data?.toString()], ["/r", "/l"]);
   assert.deepEqual(server.ops, ["getData", "setData", "getData", "getData", "getData"]);
   assert.equal(zk.counters.resent, 2);
@@ -194,10 +194,10 @@ const malformedResponses: [
 ][] = [
   ["a response with the wrong xid", (connection, xid) => connection.reply(xid + 1, 0, statBody)],
   ["a truncated record", (connection, xid) => connection.reply(xid, 0, (writer) => writer.int(1))],
-  ["a negative length", (connection) => connection.raw(Buffer.from([255, 255, 255, 255]))],
+  ["a negative length", (connection) => connection.writeRaw(Buffer.from([255, 255, 255, 255]))],
 ];
-for (const [what, send] of malformedResponses) {
-  test(`${what} closes the connection, and the event names the server`, async () => {
+for (const [description, send] of malformedResponses) {
+  test(`${description} closes the connection, and the event names the server`, async () => {
     const { zk, server, run, events } = await startHarness({ readRetries: 0 });
     server.on("exists", ({ xid }, connection) => send(connection, xid));
     const call = assert.rejects(
@@ -278,8 +278,8 @@ test("credentials are sent first on every connection", async () => {
 test("a rejected credential terminates the client", async () => {
   const { zk, server, run, eventTypes } = await startHarness();
   server.on("auth", (_, connection) => connection.reply(-4, -115));
-  const refused = assert.rejects(zk.addAuth("bogus", "x"), /rejected the scheme "bogus"/);
+  const rejection = assert.rejects(zk.addAuth("bogus", "x"), /rejected the scheme "bogus"/);
   await run(1);
-  await refused;
+  await rejection;
   assert.deepEqual([zk.state, eventTypes().at(-1)], ["authFailed", "authFailed"]);
 });

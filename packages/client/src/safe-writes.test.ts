@@ -4,12 +4,12 @@ import { Reader } from "@vivarium/core/jute";
 import { Stat as StatCodec } from "@vivarium/core/protocol";
 import { CreateMode, RequestTimeoutError, SessionExpiredError } from "./index.ts";
 import { type Harness, startHarness } from "./testing/harness.ts";
-import { type Received, sampleStat } from "./testing/scripted-server.ts";
+import { type ReceivedRequest, sampleStat } from "./testing/scripted-server.ts";
 
-const pathOf = ({ body }: Received): string => new Reader(body).ustring();
+const pathOf = ({ body }: ReceivedRequest): string => new Reader(body).ustring();
 
 /** Simulates a lagging follower: created nodes are not listed until the client calls sync. */
-function behindUntilSync({ server }: Harness): void {
+function simulateLaggingFollower({ server }: Harness): void {
   let isBehind = true;
   server.on("sync", ({ xid }, connection) => {
     isBehind = false;
@@ -18,7 +18,7 @@ function behindUntilSync({ server }: Harness): void {
     connection.reply(xid, 0, (writer) => writer.ustring("/"));
   });
   server.on("getChildren2", ({ xid }, connection) => {
-    const created = server.received.filter(({ op }) => op === "create2").map((each) => pathOf(each).slice(1));
+    const created = server.received.filter(({ op }) => op === "create2").map((request) => pathOf(request).slice(1));
     const names = isBehind ? [] : created;
     connection.reply(xid, 0, (writer) => {
       writer.int(names.length);
@@ -29,9 +29,9 @@ function behindUntilSync({ server }: Harness): void {
 }
 
 test("a protected create whose response was lost syncs, finds its node and does not create another", async () => {
-  const bench = await startHarness();
-  const { zk, server, run } = bench;
-  behindUntilSync(bench);
+  const harness = await startHarness();
+  const { zk, server, run } = harness;
+  simulateLaggingFollower(harness);
   server.on("create2", (_, connection) => connection.close());
   const created = zk.create("/lock-", null, { mode: CreateMode.PERSISTENT_SEQUENTIAL, protected: true });
   await run(1000);
@@ -40,15 +40,15 @@ test("a protected create whose response was lost syncs, finds its node and does 
 });
 
 test("the node of a failed protected create is deleted in the background", async () => {
-  const bench = await startHarness();
-  const { zk, server, run } = bench;
-  behindUntilSync(bench);
+  const harness = await startHarness();
+  const { zk, server, run } = harness;
+  simulateLaggingFollower(harness);
   server.on("create2", () => undefined);
-  const failed = assert.rejects(zk.create("/a", null, { protected: true, timeoutMs: 500 }), RequestTimeoutError);
+  const rejection = assert.rejects(zk.create("/a", null, { protected: true, timeoutMs: 500 }), RequestTimeoutError);
   await run(1000);
-  await failed;
+  await rejection;
   assert.deepEqual(server.ops, ["create2", "sync", "getChildren2", "exists", "delete"]);
-  assert.equal(pathOf(server.received.at(-1) as Received), pathOf(server.received[0] as Received));
+  assert.equal(pathOf(server.received.at(-1) as ReceivedRequest), pathOf(server.received[0] as ReceivedRequest));
 });
 
 for (const renewSession of [true, false]) {
@@ -59,12 +59,12 @@ for (const renewSession of [true, false]) {
     });
     server.on("delete", (_, connection) => {
       server.handshake = "expires";
-      server.on("delete", ({ xid }, later) => later.reply(xid));
+      server.on("delete", ({ xid }, nextConnection) => nextConnection.reply(xid));
       connection.close();
     });
-    const failed = assert.rejects(zk.delete("/a", { guaranteed: true }), SessionExpiredError);
+    const rejection = assert.rejects(zk.delete("/a", { guaranteed: true }), SessionExpiredError);
     await run(2000);
-    await failed;
+    await rejection;
     assert.equal(server.ops.filter((op) => op === "delete").length, renewSession ? 2 : 1);
   });
 }

@@ -25,20 +25,20 @@ import {
 import type { CreateResult, GetChildrenResult, GetDataResult } from "./operations.ts";
 import type { Data } from "./request.ts";
 
-export interface Call {
+export interface CallLimits {
   signal?: AbortSignal;
   timeoutMs?: number;
 }
 
 /** The client operations that safe writes need. */
-export interface WriteTarget<Options extends Call> {
+export interface WriteTarget<Options extends CallLimits> {
   create(path: string, data: Data, options: Options): Promise<CreateResult>;
-  setData(path: string, data: Data, options: Call & { version?: number }): Promise<Stat>;
-  delete(path: string, options: Call & { version?: number }): Promise<void>;
-  getData(path: string, options: Call): Promise<GetDataResult>;
-  getChildren(path: string, options: Call): Promise<GetChildrenResult>;
-  exists(path: string, options: Call): Promise<Stat | null>;
-  sync(path: string, options: Call): Promise<void>;
+  setData(path: string, data: Data, options: CallLimits & { version?: number }): Promise<Stat>;
+  delete(path: string, options: CallLimits & { version?: number }): Promise<void>;
+  getData(path: string, options: CallLimits): Promise<GetDataResult>;
+  getChildren(path: string, options: CallLimits): Promise<GetChildrenResult>;
+  exists(path: string, options: CallLimits): Promise<Stat | null>;
+  sync(path: string, options: CallLimits): Promise<void>;
   sessionId(): bigint;
   /** Whether the client is closing or has terminated, so that every call fails immediately. */
   isTerminated(): boolean;
@@ -50,13 +50,13 @@ export interface WriteTarget<Options extends Call> {
 /** Retries `attempt` on connection loss until the call's deadline. */
 async function retryUntilDeadline<T>(
   now: () => number,
-  call: Call,
-  attempt: (call: Call, isRetry: boolean) => Promise<T>,
+  call: CallLimits,
+  attempt: (call: CallLimits, isRetry: boolean) => Promise<T>,
 ): Promise<T> {
   const untilMs = call.timeoutMs === undefined ? Number.POSITIVE_INFINITY : now() + call.timeoutMs;
   let isInDoubt = false;
   for (let isRetry = false; ; isRetry = true) {
-    const limits: Call = call.signal === undefined ? {} : { signal: call.signal };
+    const limits: CallLimits = call.signal === undefined ? {} : { signal: call.signal };
     if (call.timeoutMs !== undefined) limits.timeoutMs = Math.max(1, untilMs - now());
     try {
       return await attempt(limits, isRetry);
@@ -69,7 +69,7 @@ async function retryUntilDeadline<T>(
   }
 }
 
-export async function protectedCreate<Options extends Call>(
+export async function protectedCreate<Options extends CallLimits>(
   zk: WriteTarget<Options>,
   path: string,
   data: Data,
@@ -83,12 +83,12 @@ export async function protectedCreate<Options extends Call>(
   let session = zk.sessionId();
   try {
     return await retryUntilDeadline(zk.nowMs, options, async (limits, isRetry) => {
-      const found = isRetry ? await findMarked(zk, parent, marker, limits) : undefined;
-      if (found !== undefined) {
-        const { ephemeralOwner } = found.stat;
-        if (ephemeralOwner === 0n || ephemeralOwner === zk.sessionId()) return found;
+      const existingNode = isRetry ? await findMarked(zk, parent, marker, limits) : undefined;
+      if (existingNode !== undefined) {
+        const { ephemeralOwner } = existingNode.stat;
+        if (ephemeralOwner === 0n || ephemeralOwner === zk.sessionId()) return existingNode;
         // The node belongs to the previous session and would be deleted with it.
-        await zk.delete(found.path, limits).catch(ignoreMissing);
+        await zk.delete(existingNode.path, limits).catch(ignoreMissing);
       }
       if (session !== zk.sessionId()) {
         session = zk.sessionId();
@@ -103,11 +103,11 @@ export async function protectedCreate<Options extends Call>(
 }
 
 /** Finds the child whose name starts with `marker`, after syncing with the leader. */
-async function findMarked<Options extends Call>(
+async function findMarked<Options extends CallLimits>(
   zk: WriteTarget<Options>,
   parent: string,
   marker: string,
-  limits: Call,
+  limits: CallLimits,
 ): Promise<CreateResult | undefined> {
   await zk.sync(parent, limits);
   const { children } = await zk.getChildren(parent, limits);
@@ -118,17 +118,17 @@ async function findMarked<Options extends Call>(
   return stat === null ? undefined : { path, stat };
 }
 
-async function deleteMarked<Options extends Call>(
+async function deleteMarked<Options extends CallLimits>(
   zk: WriteTarget<Options>,
   parent: string,
   marker: string,
-  limits: Call,
+  limits: CallLimits,
 ): Promise<void> {
-  const found = await findMarked(zk, parent, marker, limits);
-  if (found !== undefined) await zk.delete(found.path, limits);
+  const markedNode = await findMarked(zk, parent, marker, limits);
+  if (markedNode !== undefined) await zk.delete(markedNode.path, limits);
 }
 
-export function idempotentCreate<Options extends Call>(
+export function idempotentCreate<Options extends CallLimits>(
   zk: WriteTarget<Options>,
   path: string,
   data: Data,
@@ -139,37 +139,37 @@ export function idempotentCreate<Options extends Call>(
       return await zk.create(path, data, { ...options, ...limits });
     } catch (error) {
       if (!isRetry || !(error instanceof NodeExistsError)) throw error;
-      const found = await zk.getData(path, limits);
-      const isOwnNode = found.stat.ephemeralOwner === 0n || found.stat.ephemeralOwner === zk.sessionId();
-      if (!isOwnNode || found.stat.version !== 0 || !sameData(found.data, data)) throw error;
-      return { path, stat: found.stat };
+      const existingNode = await zk.getData(path, limits);
+      const isOwnNode = existingNode.stat.ephemeralOwner === 0n || existingNode.stat.ephemeralOwner === zk.sessionId();
+      if (!isOwnNode || existingNode.stat.version !== 0 || !sameData(existingNode.data, data)) throw error;
+      return { path, stat: existingNode.stat };
     }
   });
 }
 
-export function idempotentSetData<Options extends Call>(
+export function idempotentSetData<Options extends CallLimits>(
   zk: WriteTarget<Options>,
   path: string,
   data: Data,
-  options: Call & { version?: number },
+  options: CallLimits & { version?: number },
 ): Promise<Stat> {
   return retryUntilDeadline(zk.nowMs, options, async (limits, isRetry) => {
     try {
       return await zk.setData(path, data, { ...options, ...limits });
     } catch (error) {
       if (!isRetry || options.version === undefined || !(error instanceof BadVersionError)) throw error;
-      const found = await zk.getData(path, limits);
+      const currentNode = await zk.getData(path, limits);
       const next = (options.version + 1) | 0;
-      if (found.stat.version !== next || !sameData(found.data, data)) throw error;
-      return found.stat;
+      if (currentNode.stat.version !== next || !sameData(currentNode.data, data)) throw error;
+      return currentNode.stat;
     }
   });
 }
 
-export function idempotentDelete<Options extends Call>(
+export function idempotentDelete<Options extends CallLimits>(
   zk: WriteTarget<Options>,
   path: string,
-  options: Call & { version?: number },
+  options: CallLimits & { version?: number },
 ): Promise<void> {
   return retryUntilDeadline(zk.nowMs, options, async (limits, isRetry) => {
     try {
@@ -180,19 +180,19 @@ export function idempotentDelete<Options extends Call>(
   });
 }
 
-export async function guaranteedDelete<Options extends Call>(
+export async function guaranteedDelete<Options extends CallLimits>(
   zk: WriteTarget<Options>,
   path: string,
-  options: Call & { version?: number },
+  options: CallLimits & { version?: number },
 ): Promise<void> {
   try {
     await idempotentDelete(zk, path, options);
   } catch (error) {
     const { version } = options;
-    const given = version === undefined ? {} : { version };
+    const versionOption = version === undefined ? {} : { version };
     const isRefused = error instanceof BadVersionError || error instanceof NotEmptyError;
     if (!isRefused && isUncertain(zk, error))
-      void retryInBackground(zk, (limits) => zk.delete(path, { ...given, ...limits }));
+      void retryInBackground(zk, (limits) => zk.delete(path, { ...versionOption, ...limits }));
     throw error;
   }
 }
@@ -200,9 +200,9 @@ export async function guaranteedDelete<Options extends Call>(
 const NO_DEADLINE = { timeoutMs: Number.POSITIVE_INFINITY };
 
 /** Retries `attempt` until a response arrives. This is not a busy loop, because calls wait for a connection. */
-async function retryInBackground<Options extends Call>(
+async function retryInBackground<Options extends CallLimits>(
   zk: WriteTarget<Options>,
-  attempt: (limits: Call) => Promise<void>,
+  attempt: (limits: CallLimits) => Promise<void>,
 ): Promise<void> {
   for (;;) {
     try {
@@ -216,7 +216,7 @@ async function retryInBackground<Options extends Call>(
 }
 
 /** Whether the error leaves the outcome of the write unknown. */
-function isUncertain<Options extends Call>(zk: WriteTarget<Options>, error: unknown): boolean {
+function isUncertain<Options extends CallLimits>(zk: WriteTarget<Options>, error: unknown): boolean {
   if (!(error instanceof RequestError) || zk.isTerminated()) return false;
   const isLost = error instanceof ConnectionLossError || error instanceof RequestTimeoutError;
   return isLost || error instanceof SessionExpiredError || error.mayHaveHappened;
@@ -226,7 +226,7 @@ function ignoreMissing(error: unknown): void {
   if (!(error instanceof NoNodeError)) throw error;
 }
 
-function sameData(found: Buffer | null, given: Data): boolean {
-  if (found === null || given === null) return found === given;
-  return found.equals(Buffer.from(given as string));
+function sameData(actualData: Buffer | null, expectedData: Data): boolean {
+  if (actualData === null || expectedData === null) return actualData === expectedData;
+  return actualData.equals(Buffer.from(expectedData as string));
 }

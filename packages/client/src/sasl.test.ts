@@ -11,7 +11,7 @@ import { startHarness } from "./testing/harness.ts";
 import type { ScriptedServer, ServerConnection } from "./testing/scripted-server.ts";
 
 const random = new SeededRandom(5);
-const servers = (password: string) => {
+const saslServerFactories = (password: string) => {
   const accounts = new Accounts([["bob", password]], random);
   return {
     "DIGEST-MD5": () => new DigestMd5Server({ accounts, random, service: "zookeeper", host: "zk-sasl-md5" }),
@@ -20,11 +20,11 @@ const servers = (password: string) => {
 };
 
 /** Enables SASL on the server. Returns a live list of the authenticated users, in order. */
-function enableSasl(server: ScriptedServer, begin: () => SaslServer): string[] {
+function enableSasl(server: ScriptedServer, createSaslServer: () => SaslServer): string[] {
   const users: string[] = [];
   const logins = new Map<ServerConnection, SaslServer>();
   server.on("sasl", ({ xid, body }, connection) => {
-    const login = logins.get(connection) ?? begin();
+    const login = logins.get(connection) ?? createSaslServer();
     logins.set(connection, login);
     const { token } = SaslToken.read(new Reader(body));
     try {
@@ -45,7 +45,7 @@ for (const mechanism of ["DIGEST-MD5", "SCRAM-SHA-256"] as const) {
   test(`${mechanism}: authenticates each connection before sending queued requests`, async () => {
     let users: string[] = [];
     const prepare = (server: ScriptedServer): void => {
-      users = enableSasl(server, servers("secret")[mechanism]);
+      users = enableSasl(server, saslServerFactories("secret")[mechanism]);
     };
     const { server, zk, run, events } = await startHarness({
       sasl,
@@ -65,7 +65,7 @@ for (const mechanism of ["DIGEST-MD5", "SCRAM-SHA-256"] as const) {
   });
 
   test(`${mechanism}: a rejected password terminates the client`, async () => {
-    const prepare = (server: ScriptedServer): void => void enableSasl(server, servers("other")[mechanism]);
+    const prepare = (server: ScriptedServer): void => void enableSasl(server, saslServerFactories("other")[mechanism]);
     const { zk, run, eventTypes } = await startHarness({ sasl, prepare });
     await run(10_000);
     assert.deepEqual(eventTypes(), ["authFailed"]);
@@ -75,24 +75,24 @@ for (const mechanism of ["DIGEST-MD5", "SCRAM-SHA-256"] as const) {
 
 test("the connection attempt fails if the server has no SASL support or does not respond", async () => {
   const sasl = { user: "bob", password: "secret" };
-  const hasNoSasl = (server: ScriptedServer): void =>
+  const disableSasl = (server: ScriptedServer): void =>
     server.on("sasl", ({ xid }, connection) => {
       connection.reply(xid, ErrorCode.OK, (writer) => SaslToken.write(writer, { token: null }));
     });
-  const none = await startHarness({ sasl, prepare: hasNoSasl });
-  await none.run(1000);
-  const [first] = none.events;
+  const withoutSasl = await startHarness({ sasl, prepare: disableSasl });
+  await withoutSasl.run(1000);
+  const [first] = withoutSasl.events;
   assert.equal(first?.type, "connectFailed");
   assert.match(first.error.message, /SASL: the server did not send a DIGEST-MD5 challenge/);
-  enableSasl(none.server, servers("secret")["DIGEST-MD5"]);
-  await none.run(10_000);
-  assert.equal(none.zk.state, "connected", "the client connects once the server supports SASL");
+  enableSasl(withoutSasl.server, saslServerFactories("secret")["DIGEST-MD5"]);
+  await withoutSasl.run(10_000);
+  assert.equal(withoutSasl.zk.state, "connected", "the client connects once the server supports SASL");
 
-  const silent = await startHarness({ sasl, hostTimeoutMs: 1000, prepare: (server) => server.on("sasl", () => {}) });
-  await silent.run(1100);
-  const [late] = silent.events;
-  assert.equal(late?.type, "connectFailed");
-  assert.match(late.error.message, /not logged in within 1000 ms/);
+  const unresponsive = await startHarness({ sasl, hostTimeoutMs: 1000, prepare: (server) => server.on("sasl", () => {}) });
+  await unresponsive.run(1100);
+  const [timeoutEvent] = unresponsive.events;
+  assert.equal(timeoutEvent?.type, "connectFailed");
+  assert.match(timeoutEvent.error.message, /not logged in within 1000 ms/);
 });
 
 test("invalid SASL options are rejected before anything is sent", () => {
@@ -105,18 +105,18 @@ test("invalid SASL options are rejected before anything is sent", () => {
     [{ user: "bob" }, /password must be a string/],
   ];
   for (const [options, expected] of cases) {
-    const make = () => new ZooKeeper("a:1", { sasl: options as SaslOptions });
-    assert.throws(make, (error) => error instanceof ClientOptionError && expected.test(error.message));
+    const construct = () => new ZooKeeper("a:1", { sasl: options as SaslOptions });
+    assert.throws(construct, (error) => error instanceof ClientOptionError && expected.test(error.message));
   }
 });
 
 test("a rejection before the first challenge mentions Apache's FIPS mode, but a wrong password does not", async () => {
-  const refusesAtOnce = (err: number) => (server: ScriptedServer) =>
+  const rejectFirstToken = (err: number) => (server: ScriptedServer) =>
     server.on("sasl", ({ xid }, connection) => connection.reply(xid, err));
   const cases: [prepare: (server: ScriptedServer) => void, namesFipsMode: boolean][] = [
-    [refusesAtOnce(ErrorCode.AUTHFAILED), true],
-    [refusesAtOnce(ErrorCode.SESSIONCLOSEDREQUIRESASLAUTH), true],
-    [(server) => void enableSasl(server, servers("other")["DIGEST-MD5"]), false],
+    [rejectFirstToken(ErrorCode.AUTHFAILED), true],
+    [rejectFirstToken(ErrorCode.SESSIONCLOSEDREQUIRESASLAUTH), true],
+    [(server) => void enableSasl(server, saslServerFactories("other")["DIGEST-MD5"]), false],
   ];
   for (const [prepare, namesFipsMode] of cases) {
     const { zk, run } = await startHarness({ sasl: { user: "bob", password: "secret" }, prepare });

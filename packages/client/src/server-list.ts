@@ -26,8 +26,8 @@ const SRV_RETRY_MS = 1000;
 export class ServerList {
   readonly #options: ServerListOptions;
   #seeds: Host[];
-  #configured: Host[] = [];
-  #used: Host[] = [];
+  #configuredHosts: Host[] = [];
+  #currentHosts: Host[] = [];
   #resolving = false;
   #retry: Timer | undefined;
   #stopped = false;
@@ -38,7 +38,7 @@ export class ServerList {
   }
 
   start(): void {
-    if (this.#options.target.srvName === undefined) this.#use();
+    if (this.#options.target.srvName === undefined) this.#publishHosts();
     else void this.#resolve();
   }
 
@@ -50,14 +50,14 @@ export class ServerList {
   /** Replaces the user's list and discards the servers learned from the ensemble configuration. */
   replace(hosts: Host[]): void {
     this.#seeds = hosts;
-    this.#configured = [];
-    this.#use();
+    this.#configuredHosts = [];
+    this.#publishHosts();
   }
 
   /** Adds the servers listed in the text of /zookeeper/config. */
-  learn(config: string): void {
-    this.#configured = clientHosts(config);
-    this.#use();
+  mergeConfig(config: string): void {
+    this.#configuredHosts = clientHosts(config);
+    this.#publishHosts();
   }
 
   onSessionEvent(event: SessionEvent): void {
@@ -65,10 +65,10 @@ export class ServerList {
     if (this.#options.target.srvName !== undefined && isRoundComplete) void this.#resolve();
   }
 
-  #use(): void {
-    const hosts = mergeHosts(this.#seeds, this.#configured);
-    if (this.#stopped || hosts.length === 0 || sameHosts(hosts, this.#used)) return;
-    this.#used = hosts;
+  #publishHosts(): void {
+    const hosts = mergeHosts(this.#seeds, this.#configuredHosts);
+    if (this.#stopped || hosts.length === 0 || sameHosts(hosts, this.#currentHosts)) return;
+    this.#currentHosts = hosts;
     this.#options.use(hosts);
   }
 
@@ -80,7 +80,7 @@ export class ServerList {
       const records = await (this.#options.resolveSrv ?? resolveSrv)(name);
       if (records.length === 0) throw new Error("the SRV record lists no server");
       this.#seeds = records.map((record) => ({ host: record.name.replace(/\.$/, ""), port: record.port }));
-      this.#use();
+      this.#publishHosts();
     } catch (error) {
       this.#resolveFailed(name, toError(error));
     } finally {
@@ -92,7 +92,7 @@ export class ServerList {
     if (this.#stopped) return;
     this.#options.failed(`dns-srv://${name}`, error, SRV_RETRY_MS);
     // If an earlier lookup found servers, the next failed round triggers the retry.
-    if (this.#used.length > 0) return;
+    if (this.#currentHosts.length > 0) return;
     this.#retry = this.#options.clock.setTimer(SRV_RETRY_MS, () => void this.#resolve());
   }
 }

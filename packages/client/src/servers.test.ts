@@ -10,7 +10,7 @@ test("dns-srv: resolves the record at startup and after each failed round", asyn
   let records = [{ name: "10.0.0.9.", port: 2181 }];
   let lookups = 0;
   let second: ScriptedServer | undefined;
-  const bench = await startHarness({
+  const harness = await startHarness({
     connectString: "dns-srv://zk.example.org/app",
     resolveSrv: (name) => {
       assert.equal(name, "zk.example.org");
@@ -21,36 +21,36 @@ test("dns-srv: resolves the record at startup and after each failed round", asyn
       second = await ScriptedServer.start({ network, address: "10.0.0.2" });
     },
   });
-  await bench.run(50);
-  assert.notEqual(bench.zk.state, "connected");
+  await harness.run(50);
+  assert.notEqual(harness.zk.state, "connected");
   records = [{ name: "10.0.0.2", port: 2181 }];
-  await bench.run(2000);
-  assert.equal(bench.zk.state, "connected");
+  await harness.run(2000);
+  assert.equal(harness.zk.state, "connected");
   assert.ok(lookups >= 2 && lookups < 20);
   assert.equal(second?.connects.length, 1);
-  assert.equal(bench.zk.chrootPath, "/app");
+  assert.equal(harness.zk.chrootPath, "/app");
 });
 
 test("dns-srv: reports a failed lookup and retries it", async () => {
   let fails = true;
-  const bench = await startHarness({
+  const harness = await startHarness({
     connectString: "dns-srv://zk.example.org",
     resolveSrv: () =>
       fails ? Promise.reject(new Error("ENOTFOUND")) : Promise.resolve([{ name: "10.0.0.1", port: 2181 }]),
   });
-  const [event] = bench.events;
+  const [event] = harness.events;
   assert.ok(event?.type === "connectFailed" && event.server === "dns-srv://zk.example.org");
   fails = false;
-  await bench.run(1500);
-  assert.equal(bench.zk.state, "connected");
+  await harness.run(1500);
+  assert.equal(harness.zk.state, "connected");
 });
 
 test("each attempt connects by host name, so that DNS is resolved again", async () => {
   const lookups: string[] = [];
-  const bench = await startHarness();
-  const host = bench.network.host("10.0.1.2");
+  const harness = await startHarness();
+  const host = harness.network.host("10.0.1.2");
   const zk = new ZooKeeper("zk.example.org:2181,[::1]:2182", {
-    clock: bench.clock,
+    clock: harness.clock,
     random: new SeededRandom(1),
     network: {
       connect: ({ host: name, port }) => {
@@ -59,46 +59,46 @@ test("each attempt connects by host name, so that DNS is resolved again", async 
       },
     },
   });
-  await bench.run(2000);
-  await Promise.all([zk.close(), bench.run(1)]);
+  await harness.run(2000);
+  await Promise.all([zk.close(), harness.run(1)]);
   assert.ok(lookups.length >= 4, lookups.join());
   assert.deepEqual([...new Set(lookups)].sort(), ["::1 2182", "zk.example.org 2181"]);
 });
 
 test("a read-only session looks for a server with a quorum and moves there", async () => {
-  let other: ScriptedServer | undefined;
-  const bench = await startHarness({
+  let otherServer: ScriptedServer | undefined;
+  const harness = await startHarness({
     connectString: "10.0.0.1:2181,10.0.0.2:2181",
     readOnly: true,
     prepare: async (server, network) => {
       server.readOnly = true;
-      other = await ScriptedServer.start({ network, address: "10.0.0.2" });
-      other.readOnly = true;
+      otherServer = await ScriptedServer.start({ network, address: "10.0.0.2" });
+      otherServer.readOnly = true;
     },
   });
-  await bench.run(50);
-  assert.equal(bench.zk.state, "readOnly");
-  const writable = bench.zk.server.startsWith("10.0.0.1") ? other : bench.server;
+  await harness.run(50);
+  assert.equal(harness.zk.state, "readOnly");
+  const writable = harness.zk.server.startsWith("10.0.0.1") ? otherServer : harness.server;
   assert.ok(writable !== undefined);
   writable.isro = "ro";
-  await bench.run(500);
-  assert.equal(bench.zk.state, "readOnly");
+  await harness.run(500);
+  assert.equal(harness.zk.state, "readOnly");
   writable.readOnly = false;
   writable.isro = "rw";
-  await bench.run(2000);
-  assert.equal(bench.zk.state, "connected");
-  const connected = bench.events.at(-1);
+  await harness.run(2000);
+  assert.equal(harness.zk.state, "connected");
+  const connected = harness.events.at(-1);
   // Other servers do not know a session created by a read-only server.
   assert.ok(connected?.type === "connected" && !connected.resumed);
   assert.equal(writable.connects.at(-1)?.sessionId, 0n);
 });
 
 test("trackConfig: the client also uses the servers in the ensemble configuration", async () => {
-  let other: ScriptedServer | undefined;
-  const bench = await startHarness({
+  let otherServer: ScriptedServer | undefined;
+  const harness = await startHarness({
     trackConfig: true,
     prepare: async (server, network) => {
-      other = await ScriptedServer.start({ network, address: "10.0.0.2" });
+      otherServer = await ScriptedServer.start({ network, address: "10.0.0.2" });
       server.on("getData", ({ xid }, connection) => {
         connection.reply(xid, 0, (writer) => {
           writer.buffer(Buffer.from("server.2=10.0.0.2:2888:3888:participant;0.0.0.0:2181\nversion=0"));
@@ -107,30 +107,30 @@ test("trackConfig: the client also uses the servers in the ensemble configuratio
       });
     },
   });
-  await bench.run(50);
-  await bench.server.stop();
-  bench.server.last.close();
-  await bench.run(2000);
-  assert.equal(bench.zk.state, "connected");
-  assert.equal(bench.zk.server, "10.0.0.2:2181");
-  assert.equal(other?.connects.length, 1);
+  await harness.run(50);
+  await harness.server.stop();
+  harness.server.last.close();
+  await harness.run(2000);
+  assert.equal(harness.zk.state, "connected");
+  assert.equal(harness.zk.server, "10.0.0.2:2181");
+  assert.equal(otherServer?.connects.length, 1);
 });
 
 test("updateServerList moves the client when its server is removed", async () => {
-  const bench = await startHarness({
+  const harness = await startHarness({
     prepare: async (_, network) => {
       await ScriptedServer.start({ network, address: "10.0.0.2" });
     },
   });
-  bench.zk.updateServerList("10.0.0.2:2181");
-  await bench.run(500);
-  assert.deepEqual([bench.zk.state, bench.zk.server], ["connected", "10.0.0.2:2181"]);
-  assert.equal(bench.events.filter((event) => event.type === "serversChanged").length, 1);
+  harness.zk.updateServerList("10.0.0.2:2181");
+  await harness.run(500);
+  assert.deepEqual([harness.zk.state, harness.zk.server], ["connected", "10.0.0.2:2181"]);
+  assert.equal(harness.events.filter((event) => event.type === "serversChanged").length, 1);
 });
 
 test("members are parsed from the configuration, and a malformed configuration is an error", async () => {
   let text = "server.2=b:1:2:observer;10.0.0.2:2181\nserver.1=a:1:2:participant\nversion=100000003";
-  const bench = await startHarness({
+  const harness = await startHarness({
     prepare: async (server) => {
       for (const op of ["getData", "reconfig"]) {
         server.on(op, ({ xid }, connection) => {
@@ -142,10 +142,10 @@ test("members are parsed from the configuration, and a malformed configuration i
       }
     },
   });
-  const members = bench.zk.members();
-  const changed = bench.zk.reconfig({ joining: "server.2=b:1:2;3", leaving: "3", leader: 2, fromConfig: 0x100000002 });
-  await bench.run(50);
-  assert.match(Buffer.from(bench.server.received.at(-1)?.body ?? []).toString(), /server\.2=b:1:2;3,leader=2/);
+  const members = harness.zk.members();
+  const reconfigResult = harness.zk.reconfig({ joining: "server.2=b:1:2;3", leaving: "3", leader: 2, fromConfig: 0x100000002 });
+  await harness.run(50);
+  assert.match(Buffer.from(harness.server.received.at(-1)?.body ?? []).toString(), /server\.2=b:1:2;3,leader=2/);
   assert.deepEqual(
     (await members).map(({ id, role, client }) => [id, role, client?.port]),
     [
@@ -153,10 +153,10 @@ test("members are parsed from the configuration, and a malformed configuration i
       [2, "observer", 2181],
     ],
   );
-  const { version, config } = await changed;
+  const { version, config } = await reconfigResult;
   assert.deepEqual([version, config], [0x100000003, text]);
   text = "server.1=malformed";
-  const failed = assert.rejects(bench.zk.members(), /DATAINCONSISTENCY/);
-  await bench.run(50);
+  const failed = assert.rejects(harness.zk.members(), /DATAINCONSISTENCY/);
+  await harness.run(50);
   await failed;
 });

@@ -1,8 +1,8 @@
 import { type DetectorChoice, LivenessMonitor } from "@vivarium/core/failure-detector";
 
 /** Bounds for the backoff while a session can be resumed. Apache's client also waits for up to a second. */
-const LONGEST_WAIT_MS = 1000;
-const SHORTEST_WAIT_MS = 100;
+const MAX_BACKOFF_MS = 1000;
+const MIN_BACKOFF_MS = 100;
 /** The time that a healthy server may need for the TCP, TLS and session handshakes. */
 const MIN_ATTEMPT_TIMEOUT_MS = 1000;
 /** The delay before a suspected server is checked again. It lets the event loop read its sockets once. */
@@ -42,7 +42,7 @@ export class SessionClock {
   }
 
   /** Records a successful handshake. `sentMs` is when the connect request was sent. */
-  granted(timeoutMs: number, sentMs: number, nowMs: number): void {
+  recordHandshake(timeoutMs: number, sentMs: number, nowMs: number): void {
     this.#timeoutMs = timeoutMs;
     this.#monitor = this.#detector && new LivenessMonitor(this.#detector, timeoutMs / 3);
     this.#acknowledgedMs = sentMs;
@@ -50,23 +50,23 @@ export class SessionClock {
     this.#receivedMs = nowMs;
   }
 
-  sent(nowMs: number): void {
+  recordSend(nowMs: number): void {
     this.#monitor?.recordPing(nowMs);
     this.#sentMs = nowMs;
   }
 
-  received(nowMs: number): void {
+  recordReceive(nowMs: number): void {
     this.#monitor?.recordResponse(nowMs);
     this.#receivedMs = nowMs;
   }
 
   /** Records that more responses are outstanding after the ones just received. */
-  stillWaiting(nowMs: number): void {
+  recordPendingResponses(nowMs: number): void {
     this.#monitor?.recordPing(nowMs);
   }
 
   /** Records a response to a packet that was sent at `sentMs`. */
-  acknowledged(sentMs: number): void {
+  recordAck(sentMs: number): void {
     if (sentMs > this.#acknowledgedMs) this.#acknowledgedMs = sentMs;
   }
 
@@ -85,11 +85,11 @@ export class SessionClock {
    * the last attempt happens shortly before expiry. After that, the session survives only if all servers were down,
    * because restarted servers reset every session's timeout.
    */
-  longestWaitMs(nowMs: number): number {
-    if (this.#timeoutMs === 0) return LONGEST_WAIT_MS;
+  maxBackoffMs(nowMs: number): number {
+    if (this.#timeoutMs === 0) return MAX_BACKOFF_MS;
     const leftMs = this.safeUntilMs - nowMs;
-    const partMs = leftMs > 0 ? Math.max(leftMs / 4, SHORTEST_WAIT_MS) : this.#timeoutMs / 8;
-    return Math.min(LONGEST_WAIT_MS, partMs);
+    const partMs = leftMs > 0 ? Math.max(leftMs / 4, MIN_BACKOFF_MS) : this.#timeoutMs / 8;
+    return Math.min(MAX_BACKOFF_MS, partMs);
   }
 
   /** Returns the timeout for one attempt: the session's remaining time divided among the `hosts` untried servers. */
@@ -104,20 +104,20 @@ export class SessionClock {
 
   /** When `checkUnresponsive` must next be called. */
   get unresponsiveAtMs(): number {
-    const latestMs = this.#receivedMs + this.#longestSilenceMs;
+    const latestMs = this.#receivedMs + this.#readTimeoutMs;
     if (this.#monitor === undefined) return latestMs;
     return Math.min(latestMs, Math.max(this.#monitor.deadlineMs, this.#recheckAtMs));
   }
 
-  get #longestSilenceMs(): number {
+  get #readTimeoutMs(): number {
     return (this.#timeoutMs * 2) / 3;
   }
 
   /** Returns the reason to fail over now, or undefined if the server still counts as responsive. */
   checkUnresponsive(nowMs: number): string | undefined {
     if (nowMs < this.unresponsiveAtMs) return undefined;
-    if (this.#monitor === undefined || nowMs >= this.#receivedMs + this.#longestSilenceMs) {
-      return `no response from the server for ${Math.round(this.#longestSilenceMs)} ms`;
+    if (this.#monitor === undefined || nowMs >= this.#receivedMs + this.#readTimeoutMs) {
+      return `no response from the server for ${Math.round(this.#readTimeoutMs)} ms`;
     }
     if (this.#recheckAtMs > this.#monitor.deadlineMs) return "failureDetector suspects that the server has failed";
     // Check once more. After the event loop was blocked, timers run before sockets are read, so a response may be

@@ -186,10 +186,10 @@ export class SessionMachine implements ExchangeOwner {
   /** Sets or replaces the servers; the first call starts the machine. */
   useHosts(hosts: readonly Host[], nowMs: number): void {
     if (this.#phase === "terminated") return;
-    const moves = this.hosts.update(hosts);
+    const shouldMove = this.hosts.update(hosts);
     if (this.#phase === "idle") this.#connectNext(nowMs);
     else this.#driver.event({ type: "serversChanged", servers: hosts.map(formatHost) });
-    if (moves && this.#phase === "open") this.#drop(new Error("the list of servers changed"), nowMs);
+    if (shouldMove && this.#phase === "open") this.#drop(new Error("the list of servers changed"), nowMs);
   }
 
   /** Called when the transport has connected. */
@@ -207,12 +207,12 @@ export class SessionMachine implements ExchangeOwner {
 
   received(chunk: Uint8Array, nowMs: number): void {
     this.#checkClock(nowMs);
-    this.#clock.received(nowMs);
+    this.#clock.recordReceive(nowMs);
     this.#exchange.append(chunk);
     try {
       if (this.#phase === "handshake") {
         const response = this.#exchange.readConnect();
-        if (response !== undefined) this.#granted(response, nowMs);
+        if (response !== undefined) this.#handleConnectResponse(response, nowMs);
       } else if (this.#phase === "login") {
         const response = this.#exchange.readLogin();
         if (response !== undefined) this.#handleLoginResponse(response);
@@ -223,21 +223,21 @@ export class SessionMachine implements ExchangeOwner {
       return;
     }
     if (this.#phase !== "open") return;
-    this.#confirm(nowMs);
-    if (this.#exchange.queue.inFlight > 0 && this.output.length === 0) this.#clock.stillWaiting(nowMs);
-    if (this.#exchange.queue.waiting > 0) this.#exchange.pump(nowMs);
+    this.#confirmSessionAlive(nowMs);
+    if (this.#exchange.queue.inFlight > 0 && this.output.length === 0) this.#clock.recordPendingResponses(nowMs);
+    if (this.#exchange.queue.waiting > 0) this.#exchange.sendQueued(nowMs);
   }
 
   /** Called just before `output` is flushed, so that after a process pause `maybeExpired` is emitted first. */
   sending(nowMs: number): void {
     this.#checkClock(nowMs);
-    this.#clock.sent(nowMs);
+    this.#clock.recordSend(nowMs);
   }
 
   /** Called after `output` was flushed. If `full`, requests stay queued until `drained` (backpressure). */
   sent(full: boolean, nowMs: number): void {
     this.#exchange.blocked = full;
-    if (!full && this.#phase === "open" && this.#exchange.queue.waiting > 0) this.#exchange.pump(nowMs);
+    if (!full && this.#phase === "open" && this.#exchange.queue.waiting > 0) this.#exchange.sendQueued(nowMs);
   }
 
   drained(nowMs: number): void {
@@ -247,7 +247,7 @@ export class SessionMachine implements ExchangeOwner {
   /** Called when the connection closed or could not be opened. */
   dropped(error: Error | null, nowMs: number): void {
     this.#checkClock(nowMs);
-    if (this.#phase === "handshake") this.#drop(new Error(this.#noSession(), { cause: error }), nowMs);
+    if (this.#phase === "handshake") this.#drop(new Error(this.#handshakeClosedMessage(), { cause: error }), nowMs);
     else if (this.#phase === "login") this.#drop(new Error(CLOSED_AT_LOGIN, { cause: error }), nowMs);
     else this.#drop(error ?? new Error("the server closed the connection"), nowMs);
   }
@@ -272,12 +272,12 @@ export class SessionMachine implements ExchangeOwner {
   }
 
   tick(nowMs: number): void {
-    const late = nowMs - this.#wakeAtMs;
-    if (this.#phase === "open" && late > this.#clock.stallMs) this.#stalled(late, nowMs);
+    const lateMs = nowMs - this.#wakeAtMs;
+    if (this.#phase === "open" && lateMs > this.#clock.stallMs) this.#handleStall(lateMs, nowMs);
     this.#checkClock(nowMs);
     if (this.#phase === "open") this.#tickOpen(nowMs);
-    else if (nowMs >= this.#phaseEndsMs) this.#phaseEnded(nowMs);
-    this.#exchange.queue.sweep(nowMs);
+    else if (nowMs >= this.#phaseEndsMs) this.#handlePhaseTimeout(nowMs);
+    this.#exchange.queue.failTimedOut(nowMs);
   }
 
   // --- inputs from the client
@@ -291,7 +291,7 @@ export class SessionMachine implements ExchangeOwner {
 
   addAuth(credential: Credential): void {
     if (this.rejectsCalls) {
-      credential.refused(() => this.terminatedError({ op: "addAuth" }));
+      credential.markRejected(() => this.terminatedError({ op: "addAuth" }));
       return;
     }
     this.#exchange.credentials.add(credential);
@@ -306,7 +306,7 @@ export class SessionMachine implements ExchangeOwner {
   /** Cancels a pending `addAuth`. The server may already have accepted the credential on this connection. */
   withdrawAuth(credential: Credential, error: () => Error): void {
     this.#exchange.credentials.withdraw(credential);
-    credential.refused(error);
+    credential.markRejected(error);
   }
 
   /** Fails requests early. Responses to those in flight are still read and then discarded. */
@@ -348,9 +348,9 @@ export class SessionMachine implements ExchangeOwner {
     this.#driver.connect(host, this.#attemptTimeoutMs);
   }
 
-  #granted(response: Handshake, nowMs: number): void {
+  #handleConnectResponse(response: Handshake, nowMs: number): void {
     if (response.timeoutMs <= 0) {
-      this.#expired("server", nowMs);
+      this.#handleExpiry("server", nowMs);
       return;
     }
     this.#resumed = this.#isResumable && this.#sessionId === response.sessionId;
@@ -358,7 +358,7 @@ export class SessionMachine implements ExchangeOwner {
     this.#password = response.password;
     this.#readOnly = response.readOnly;
     if (!response.readOnly) this.#isResumable = true;
-    this.#clock.granted(response.timeoutMs, this.#connectSentMs, nowMs);
+    this.#clock.recordHandshake(response.timeoutMs, this.#connectSentMs, nowMs);
     if (!this.#options.usesSasl) return this.#open(nowMs);
     this.#hasChallenge = false;
     this.#phase = "login";
@@ -409,14 +409,14 @@ export class SessionMachine implements ExchangeOwner {
     if (phase === "terminated" || phase === "idle" || phase === "waiting") return;
     this.#phase = "waiting";
     this.#driver.disconnect();
-    this.#exchange.lost(this.server, error);
+    this.#exchange.onConnectionLost(this.server, error);
     if (this.#closing) {
       this.#finish("closed");
       return;
     }
     if (phase === "open" && nowMs - this.#openedMs >= STABLE_CONNECTION_MS) this.#backoff.reset();
     const unstable = phase === "open" && nowMs - this.#openedMs < STABLE_CONNECTION_MS;
-    const longestMs = this.#isResumable ? this.#clock.longestWaitMs(nowMs) : undefined;
+    const longestMs = this.#isResumable ? this.#clock.maxBackoffMs(nowMs) : undefined;
     const retryInMs = this.hosts.isRoundComplete || unstable ? this.#backoff.nextMs(longestMs) : 0;
     this.#phaseEndsMs = nowMs + retryInMs;
     this.#emitDropped(phase === "open", error, nowMs, retryInMs);
@@ -435,7 +435,7 @@ export class SessionMachine implements ExchangeOwner {
     this.#driver.event({ type: "suspended", sessionId: this.#sessionId, server, error, remainingMs });
   }
 
-  #noSession(): string {
+  #handshakeClosedMessage(): string {
     const zxid = zxidHex(this.#exchange.lastZxid);
     return `the server closed the connection before granting a session: it may have no quorum, have too many connections (maxClientCnxns), reject the client certificate, or be behind zxid 0x${zxid}, which this session has seen`;
   }
@@ -449,14 +449,14 @@ export class SessionMachine implements ExchangeOwner {
     if (nowMs >= this.#probeAtMs) this.#probe(nowMs);
   }
 
-  #phaseEnded(nowMs: number): void {
+  #handlePhaseTimeout(nowMs: number): void {
     if (this.#phase === "waiting") {
       this.#connectNext(nowMs);
     } else {
-      const what = TIMEOUT_MESSAGES[this.#phase as keyof typeof TIMEOUT_MESSAGES];
+      const problem = TIMEOUT_MESSAGES[this.#phase as keyof typeof TIMEOUT_MESSAGES];
       const isFullTimeout = this.#attemptTimeoutMs === this.#options.hostTimeoutMs;
       const limit = isFullTimeout ? "hostTimeoutMs" : "this server's share of the remaining session time";
-      this.#drop(new Error(`${what} within ${this.#attemptTimeoutMs} ms (${limit})`), nowMs);
+      this.#drop(new Error(`${problem} within ${this.#attemptTimeoutMs} ms (${limit})`), nowMs);
     }
   }
 
@@ -464,10 +464,10 @@ export class SessionMachine implements ExchangeOwner {
    * Handles a process pause. Responses may be waiting unread in the socket, so the server is not treated as
    * unresponsive.
    */
-  #stalled(lateMs: number, nowMs: number): void {
-    this.#clock.received(nowMs);
+  #handleStall(lateMs: number, nowMs: number): void {
+    this.#clock.recordReceive(nowMs);
     this.#exchange.ping(nowMs);
-    this.#clock.sent(nowMs);
+    this.#clock.recordSend(nowMs);
     this.#driver.event({ type: "stalled", lateMs });
   }
 
@@ -494,21 +494,21 @@ export class SessionMachine implements ExchangeOwner {
       const lateMs = nowMs - this.#clock.safeUntilMs;
       this.#driver.event({ type: "maybeExpired", sessionId: this.#sessionId, lateMs });
     }
-    if (nowMs >= this.#clock.giveUpAtMs && !this.#isServerConnected) this.#expired("client", nowMs);
+    if (nowMs >= this.#clock.giveUpAtMs && !this.#isServerConnected) this.#handleExpiry("client", nowMs);
   }
 
   acknowledged(sentMs: number): void {
-    this.#clock.acknowledged(sentMs);
+    this.#clock.recordAck(sentMs);
   }
 
   /** Returns to the connected state if a response shows that the session survived after all. */
-  #confirm(nowMs: number): void {
+  #confirmSessionAlive(nowMs: number): void {
     if (this.#state === "maybeExpired" && nowMs < this.#clock.safeUntilMs) this.#emitConnected(true);
   }
 
   // --- termination
 
-  #expired(by: "server" | "client", nowMs: number): void {
+  #handleExpiry(by: "server" | "client", nowMs: number): void {
     const sessionId = this.#sessionId;
     this.#state = "expired";
     const renews = this.#options.renewSession;
@@ -524,7 +524,7 @@ export class SessionMachine implements ExchangeOwner {
     this.#exchange.sessionEnded();
     this.#state = "connecting";
     if (this.#phase !== "waiting") this.#driver.disconnect();
-    this.#exchange.lost(this.server, new Error("the session expired"));
+    this.#exchange.onConnectionLost(this.server, new Error("the session expired"));
     this.#phase = "waiting";
     this.#driver.event({ type: "expired", sessionId, by });
     if (this.#phase === "waiting") this.#connectNext(nowMs);

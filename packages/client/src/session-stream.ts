@@ -22,7 +22,7 @@ export function sessionEvents(
   };
   signal?.addEventListener("abort", onAbort, { once: true });
 
-  async function* steps(): AsyncGenerator<SessionEvent, void, undefined> {
+  async function* generateEvents(): AsyncGenerator<SessionEvent, void, undefined> {
     try {
       while (signal?.aborted !== true) {
         const event = queue.shift();
@@ -41,5 +41,5 @@ export function sessionEvents(
       signal?.removeEventListener("abort", onAbort);
     }
   }
-  return steps();
+  return generateEvents();
 }

@@ -94,15 +94,15 @@ test("a renewed session starts with zxid 0, because the ensemble may be behind t
   const { server, run, events, zk } = await startHarness({ renewSession: true });
   server.zxid = 7;
   await Promise.all([zk.exists("/"), run(1)]);
-  let greeted = 0;
+  let eventCount = 0;
   zk.onSessionEvent((event) => {
     if (event.type === "expired") server.handshake = "grants";
-    greeted++;
+    eventCount++;
   });
   server.handshake = "expires";
   server.last.close();
   await run(1000);
-  assert.ok(greeted > 0);
+  assert.ok(eventCount > 0);
   assert.deepEqual(
     server.connects.map(({ sessionId, lastZxidSeen }) => [sessionId, lastZxidSeen]),
     [
@@ -123,9 +123,9 @@ test("a server that restarted without data rejects the client until the session 
   server.last.close();
   await run(20_000);
   assert.equal(zk.state, "connected");
-  const refused = events.filter((event) => event.type === "connectFailed");
-  assert.ok(refused.length > 2 && refused.length < 30, `${refused.length} attempts`);
-  for (const event of refused) assert.match(event.error.message, /behind zxid 0x7/);
+  const connectFailures = events.filter((event) => event.type === "connectFailed");
+  assert.ok(connectFailures.length > 2 && connectFailures.length < 30, `${connectFailures.length} attempts`);
+  for (const event of connectFailures) assert.match(event.error.message, /behind zxid 0x7/);
   assert.ok(events.some((event) => event.type === "expired" && event.by === "client"));
   assert.deepEqual([last(events)?.type, server.connects.at(-1)?.lastZxidSeen], ["connected", 0]);
 });
@@ -146,55 +146,55 @@ const badServers = [
 ] as const;
 for (const { greets, expected } of badServers) {
   test(`a bad handshake (${greets}) is reported and retried with backoff`, async () => {
-    const bench = await startHarness({
+    const harness = await startHarness({
       prepare: (server) => {
         server.handshake = greets;
       },
     });
-    await bench.run(60_000);
-    assert.ok(bench.server.connects.length > 4 && bench.server.connects.length < 40, `${bench.server.connects.length}`);
-    for (const event of bench.events) {
+    await harness.run(60_000);
+    assert.ok(harness.server.connects.length > 4 && harness.server.connects.length < 40, `${harness.server.connects.length}`);
+    for (const event of harness.events) {
       assert.ok(event.type === "connectFailed" && expected.test(event.error.message), JSON.stringify(event));
       assert.equal(event.type === "connectFailed" && event.server, "10.0.0.1:2181");
       assert.ok(event.type === "connectFailed" && event.retryInMs > 0);
     }
-    bench.server.handshake = "grants";
-    await bench.run(12_000);
-    assert.equal(bench.zk.state, "connected");
+    harness.server.handshake = "grants";
+    await harness.run(12_000);
+    assert.equal(harness.zk.state, "connected");
   });
 }
 
 test("every server in the list is tried before the first backoff", async () => {
-  const others: ScriptedServer[] = [];
-  const bench = await startHarness({
+  const otherServers: ScriptedServer[] = [];
+  const harness = await startHarness({
     connectString: "10.0.0.1:2181,10.0.0.2:2181,10.0.0.3:2181",
     prepare: async (server, network) => {
       server.handshake = "closes";
-      for (const address of ["10.0.0.2", "10.0.0.3"]) others.push(await ScriptedServer.start({ network, address }));
-      for (const other of others) other.handshake = "closes";
+      for (const address of ["10.0.0.2", "10.0.0.3"]) otherServers.push(await ScriptedServer.start({ network, address }));
+      for (const other of otherServers) other.handshake = "closes";
     },
   });
-  await bench.run(0);
+  await harness.run(0);
   assert.deepEqual(
-    [bench.server, ...others].map((server) => server.connects.length),
+    [harness.server, ...otherServers].map((server) => server.connects.length),
     [1, 1, 1],
   );
-  const waits = bench.events.map((event) => (event.type === "connectFailed" ? event.retryInMs > 0 : undefined));
+  const waits = harness.events.map((event) => (event.type === "connectFailed" ? event.retryInMs > 0 : undefined));
   assert.deepEqual(waits, [false, false, true]);
 });
 
 for (const timeoutMs of [4000, 10_000, 30_000]) {
   test(`a ${timeoutMs} ms session is resumed with few attempts when its server returns shortly before expiry`, async () => {
     for (let seed = 1; seed <= 20; seed++) {
-      const bench = await startHarness({ random: new SeededRandom(seed), timeoutMs });
-      bench.server.handshake = "closes";
-      bench.server.last.close();
-      await bench.run(timeoutMs * 0.92);
-      assert.ok(bench.server.connects.length < 70, `${bench.server.connects.length} attempts`);
-      bench.server.handshake = "grants";
-      await bench.run(timeoutMs * 0.08);
+      const harness = await startHarness({ random: new SeededRandom(seed), timeoutMs });
+      harness.server.handshake = "closes";
+      harness.server.last.close();
+      await harness.run(timeoutMs * 0.92);
+      assert.ok(harness.server.connects.length < 70, `${harness.server.connects.length} attempts`);
+      harness.server.handshake = "grants";
+      await harness.run(timeoutMs * 0.08);
       assert.deepEqual(
-        bench.eventTypes().filter((type) => type !== "connectFailed"),
+        harness.eventTypes().filter((type) => type !== "connectFailed"),
         ["connected", "suspended", "connected"],
         `seed ${seed}`,
       );
@@ -203,28 +203,28 @@ for (const timeoutMs of [4000, 10_000, 30_000]) {
 }
 
 test("each unresponsive server uses only its share of the remaining session time", async () => {
-  const others: ScriptedServer[] = [];
-  const bench = await startHarness({
+  const otherServers: ScriptedServer[] = [];
+  const harness = await startHarness({
     connectString: "10.0.0.1:2181,10.0.0.2:2181,10.0.0.3:2181,10.0.0.4:2181,10.0.0.5:2181",
     timeoutMs: 20_000,
     sessionTimeoutMs: 20_000,
     prepare: async (_, network) => {
       for (const address of ["10.0.0.2", "10.0.0.3", "10.0.0.4", "10.0.0.5"]) {
-        others.push(await ScriptedServer.start({ network, address, timeoutMs: 20_000 }));
+        otherServers.push(await ScriptedServer.start({ network, address, timeoutMs: 20_000 }));
       }
     },
   });
-  const all = [bench.server, ...others];
-  const first = all.find((server) => server.connects.length > 0);
+  const allServers = [harness.server, ...otherServers];
+  const first = allServers.find((server) => server.connects.length > 0);
   // The current server stops responding. Of the others, only the one tried last responds.
-  for (const server of all) server.handshake = "hangs";
+  for (const server of allServers) server.handshake = "hangs";
   if (first !== undefined) first.respondsToPings = false;
-  const tried = (): number => all.filter((server) => server.connects.length > 0).length;
-  while (tried() < 4) await bench.run(50);
-  for (const server of all) if (server.connects.length === 0) server.handshake = "grants";
-  await bench.run(5000);
+  const countTriedServers = (): number => allServers.filter((server) => server.connects.length > 0).length;
+  while (countTriedServers() < 4) await harness.run(50);
+  for (const server of allServers) if (server.connects.length === 0) server.handshake = "grants";
+  await harness.run(5000);
   assert.deepEqual(
-    bench.eventTypes().filter((type) => type !== "connectFailed"),
+    harness.eventTypes().filter((type) => type !== "connectFailed"),
     ["connected", "suspended", "connected"],
   );
 });
@@ -253,15 +253,15 @@ test("giveUpAfterMs delays or disables client-side expiry", async () => {
     [20_000, 20_100, "expired"],
     [Number.POSITIVE_INFINITY, 600_000, "maybeExpired"],
   ] as const) {
-    const bench = await startHarness(giveUpAfterMs === undefined ? {} : { giveUpAfterMs });
-    bench.server.handshake = "closes";
-    bench.server.last.close();
-    await bench.run(atMs);
-    assert.equal(bench.zk.state, state, `${giveUpAfterMs} after ${atMs} ms`);
+    const harness = await startHarness(giveUpAfterMs === undefined ? {} : { giveUpAfterMs });
+    harness.server.handshake = "closes";
+    harness.server.last.close();
+    await harness.run(atMs);
+    assert.equal(harness.zk.state, state, `${giveUpAfterMs} after ${atMs} ms`);
     if (giveUpAfterMs !== Number.POSITIVE_INFINITY) continue;
-    bench.server.handshake = "grants";
-    await bench.run(1001);
-    assert.equal(bench.zk.state, "connected");
+    harness.server.handshake = "grants";
+    await harness.run(1001);
+    assert.equal(harness.zk.state, "connected");
   }
 });
 
@@ -337,9 +337,9 @@ test("connected() times out with a reason for each server, and the client keeps 
   assert.match(error.message, /no session within 3000 ms .*10\.0\.0\.1:2181: the server closed/);
   assert.match(error.stack ?? "", /async caller/);
   server.handshake = "grants";
-  const again = zk.connected({ timeoutMs: 10_000 });
+  const secondWait = zk.connected({ timeoutMs: 10_000 });
   await run(10_000);
-  assert.equal(await again, zk);
+  assert.equal(await secondWait, zk);
   assert.equal(zk.state, "connected");
   await Promise.all([zk.close(), run(1)]);
   await assert.rejects(zk.connected(), ClosedError);

@@ -10,7 +10,7 @@ interface Calls {
  * Cancels requests when their AbortSignal is aborted, using one listener per signal. Adding a listener scans the
  * existing ones, so one listener per request would take quadratic time.
  */
-export class SignalledCalls {
+export class AbortListeners {
   readonly #calls = new Map<AbortSignal, Calls>();
   readonly #cancel: (requests: Iterable<Request>, signal: AbortSignal) => void;
 

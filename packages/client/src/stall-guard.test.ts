@@ -5,7 +5,7 @@ import { connect } from "./index.ts";
 import { ScriptedServer } from "./testing/scripted-server.ts";
 
 /** Blocks the process for 400 ms of real time with a 300 ms session. Returns the order in which callbacks then run. */
-async function blocked(stallGuard: boolean): Promise<string[]> {
+async function callbackOrderAfterPause(stallGuard: boolean): Promise<string[]> {
   const clock = new NodeClock();
   const network = new MemoryNetwork({ clock });
   await ScriptedServer.start({ network, timeoutMs: 300 });
@@ -25,13 +25,13 @@ async function blocked(stallGuard: boolean): Promise<string[]> {
 }
 
 test("stallGuard emits maybeExpired before continuations, immediates and timers after a process pause", async () => {
-  const order = await blocked(true);
+  const order = await callbackOrderAfterPause(true);
   assert.equal(order[0], "maybeExpired", order.join());
-  for (const each of ["continuation", "immediate", "timer"]) assert.ok(order.includes(each), order.join());
+  for (const callbackName of ["continuation", "immediate", "timer"]) assert.ok(order.includes(callbackName), order.join());
 });
 
 test("without stallGuard, continuations run first", async () => {
-  assert.equal((await blocked(false))[0], "continuation");
+  assert.equal((await callbackOrderAfterPause(false))[0], "continuation");
 });
 
 test("reading the state after a process pause returns maybeExpired immediately", async () => {

@@ -7,7 +7,7 @@
  */
 import { createHook } from "node:async_hooks";
 
-export interface Guarded {
+export interface GuardedSession {
   /**
    * The monotonic time at which `checkExpiry` must be called, or Infinity. It only increases between calls to `guard`.
    */
@@ -15,7 +15,7 @@ export interface Guarded {
   checkExpiry(): void;
 }
 
-const guarded = new Set<Guarded>();
+const guardedSessions = new Set<GuardedSession>();
 /** No guarded session needs a check before this time. */
 let earliestMs = Number.POSITIVE_INFINITY;
 
@@ -27,18 +27,18 @@ const hook = createHook({
 
 function checkAll(): void {
   const nowMs = performance.now();
-  for (const each of [...guarded]) if (nowMs >= each.expiryCheckAtMs()) each.checkExpiry();
+  for (const session of [...guardedSessions]) if (nowMs >= session.expiryCheckAtMs()) session.checkExpiry();
   earliestMs = Number.POSITIVE_INFINITY;
-  for (const each of guarded) earliestMs = Math.min(earliestMs, each.expiryCheckAtMs());
+  for (const session of guardedSessions) earliestMs = Math.min(earliestMs, session.expiryCheckAtMs());
 }
 
 /** Starts guarding a session. Call it again whenever `expiryCheckAtMs` may have decreased. */
-export function guard(each: Guarded): void {
-  if (guarded.size === 0) hook.enable();
-  guarded.add(each);
-  earliestMs = Math.min(earliestMs, each.expiryCheckAtMs());
+export function guard(session: GuardedSession): void {
+  if (guardedSessions.size === 0) hook.enable();
+  guardedSessions.add(session);
+  earliestMs = Math.min(earliestMs, session.expiryCheckAtMs());
 }
 
-export function unguard(each: Guarded): void {
-  if (guarded.delete(each) && guarded.size === 0) hook.disable();
+export function unguard(session: GuardedSession): void {
+  if (guardedSessions.delete(session) && guardedSessions.size === 0) hook.disable();
 }

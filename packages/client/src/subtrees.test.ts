@@ -7,18 +7,18 @@ import { startHarness } from "./testing/harness.ts";
 import { type ScriptedServer, sampleStat } from "./testing/scripted-server.ts";
 
 /** Serves `nodes` as a tree. Calls `beforeFirstDelete` just before handling the first delete. */
-function servePaths(server: ScriptedServer, nodes: Set<string>, meanwhile: () => void): void {
+function servePaths(server: ScriptedServer, nodes: Set<string>, beforeFirstDelete: () => void): void {
   const childrenOf = (path: string): string[] =>
     [...nodes]
-      .filter((each) => each.slice(0, each.lastIndexOf("/")) === path)
-      .map((each) => each.slice(path.length + 1));
-  const deleteErrorCode = (path: string, gone: ReadonlySet<string> = new Set()): number => {
-    if (!nodes.has(path) || gone.has(path)) return ErrorCode.NONODE;
-    return childrenOf(path).every((name) => gone.has(`${path}/${name}`)) ? ErrorCode.OK : ErrorCode.NOTEMPTY;
+      .filter((nodePath) => nodePath.slice(0, nodePath.lastIndexOf("/")) === path)
+      .map((nodePath) => nodePath.slice(path.length + 1));
+  const deleteErrorCode = (path: string, deletedPaths: ReadonlySet<string> = new Set()): number => {
+    if (!nodes.has(path) || deletedPaths.has(path)) return ErrorCode.NONODE;
+    return childrenOf(path).every((name) => deletedPaths.has(`${path}/${name}`)) ? ErrorCode.OK : ErrorCode.NOTEMPTY;
   };
   let hasBegun = false;
-  const begin = (): void => {
-    if (!hasBegun) meanwhile();
+  const runHookOnce = (): void => {
+    if (!hasBegun) beforeFirstDelete();
     hasBegun = true;
   };
   server.on("getChildren2", ({ xid, body }, connection) => {
@@ -31,22 +31,22 @@ function servePaths(server: ScriptedServer, nodes: Set<string>, meanwhile: () =>
     });
   });
   server.on("delete", ({ xid, body }, connection) => {
-    begin();
+    runHookOnce();
     const path = new Reader(body).ustring();
     const err = deleteErrorCode(path);
     if (err === ErrorCode.OK) nodes.delete(path);
     connection.reply(xid, err);
   });
   server.on("multi", ({ xid, body }, connection) => {
-    begin();
-    const gone = new Set<string>();
+    runHookOnce();
+    const deletedPaths = new Set<string>();
     const errors = MultiRequest.read(new Reader(body)).map(({ path }) => {
-      const err = deleteErrorCode(path, gone);
-      if (err === ErrorCode.OK) gone.add(path);
+      const err = deleteErrorCode(path, deletedPaths);
+      if (err === ErrorCode.OK) deletedPaths.add(path);
       return err;
     });
     const isRefused = errors.some((err) => err !== ErrorCode.OK);
-    if (!isRefused) for (const path of gone) nodes.delete(path);
+    if (!isRefused) for (const path of deletedPaths) nodes.delete(path);
     const results = errors.map((err) => (isRefused ? { type: OpCode.error, err } : { type: OpCode.delete }));
     connection.reply(xid, 0, (writer) =>
       MultiResponse.write(writer, results as Parameters<typeof MultiResponse.write>[1]),
@@ -54,7 +54,7 @@ function servePaths(server: ScriptedServer, nodes: Set<string>, meanwhile: () =>
   });
 }
 
-const leaves = Array.from({ length: 2000 }, (_, at) => `/a/leaf-${at}`);
+const leaves = Array.from({ length: 2000 }, (_, index) => `/a/leaf-${index}`);
 
 test("deletes a large subtree with few requests", async () => {
   const { zk, server, run } = await startHarness();
@@ -69,7 +69,7 @@ test("deletes a large subtree with few requests", async () => {
 
 test("deletes nested subtrees from the bottom up", async () => {
   const { zk, server, run } = await startHarness();
-  const parents = Array.from({ length: 100 }, (_, at) => `/a/${at}`);
+  const parents = Array.from({ length: 100 }, (_, index) => `/a/${index}`);
   const nodes = new Set(["/a", ...parents, ...parents.flatMap((path) => [`${path}/x`, `${path}/y`, `${path}/y/z`])]);
   servePaths(server, nodes, () => undefined);
   const deleted = zk.deleteSubtree("/a");

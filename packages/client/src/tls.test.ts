@@ -32,14 +32,14 @@ async function startTlsServer(): Promise<{
       sockets.add(socket);
       clients.push(String(socket.getPeerCertificate().subject?.CN));
       const frames = new FrameBuffer(1 << 20);
-      let greeted = false;
+      let hasSession = false;
       socket.on("error", () => undefined);
       socket.on("data", (chunk) => {
         frames.append(chunk);
         while (frames.next()) {
           const reader = new Reader(frames.bytes, frames.start, frames.end);
           const writer = new Writer();
-          if (greeted) {
+          if (hasSession) {
             writer.int(16);
             writer.int(reader.int());
             writer.number(1);
@@ -52,7 +52,7 @@ async function startTlsServer(): Promise<{
             writer.buffer(new Uint8Array(16));
             writer.bool(false);
           }
-          greeted = true;
+          hasSession = true;
           socket.write(writer.copy());
         }
       });
@@ -72,14 +72,14 @@ async function startTlsServer(): Promise<{
 test("mutual TLS authenticates both sides", async () => {
   const server = await startTlsServer();
   try {
-    const mutual = { caFile: pem("ca"), certFile: pem("client"), keyFile: pem("client-key") };
-    const zk = await connect(`localhost:${server.port}`, { tls: mutual });
+    const mutualTls = { caFile: pem("ca"), certFile: pem("client"), keyFile: pem("client-key") };
+    const zk = await connect(`localhost:${server.port}`, { tls: mutualTls });
     await zk.sync();
     assert.deepEqual(server.clients, ["client"]);
     await zk.close();
-    const untrusting = connect(`localhost:${server.port}`, { tls: {}, connectTimeoutMs: 300 });
+    const connectWithoutCa = connect(`localhost:${server.port}`, { tls: {}, connectTimeoutMs: 300 });
     await assert.rejects(
-      untrusting,
+      connectWithoutCa,
       (error) => error instanceof ConnectionLossError && /certificate/.test(error.message),
     );
   } finally {
@@ -107,11 +107,11 @@ test("renewed certificate files are used from the next attempt on", async () => 
     assert.match(failures[0] ?? "", /TLS files cannot be read/);
     // The next connection must use the file's current contents.
     copyFileSync(pem("client"), caFile);
-    const refused = new Promise<Error>((resolve) => {
+    const connectFailure = new Promise<Error>((resolve) => {
       zk.onSessionEvent((event) => event.type === "connectFailed" && resolve(event.error));
     });
     server.disconnect();
-    assert.match((await refused).message, /certificate/);
+    assert.match((await connectFailure).message, /certificate/);
     await zk.sync();
     await zk.close();
   } finally {

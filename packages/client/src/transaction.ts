@@ -63,20 +63,20 @@ export class Transaction<Results extends readonly unknown[] = []> {
   ): Transaction<[...Results, CreateResult]>;
   create(path: string, data: unknown = null, options: MultiCreateOptions & MaybeCodec = {}): unknown {
     const { mode = CreateMode.PERSISTENT, acl = this.#host.defaultAcl, ttlMs, codec } = options;
-    const full = this.#host.resolve("create", path, isSequential(mode));
+    const fullPath = this.#host.resolve("create", path, isSequential(mode));
     throwIfInvalid("create", path, callOptionsProblem("create in a multi", options));
     throwIfInvalid("create", path, createProblem({ mode, acl, ttlMs }));
-    const common = { path: full, data: bytesOf(encodeOrThrow("create", path, data, codec)), acl, flags: mode };
-    if (isTtl(mode)) this.#ops.push({ type: OpCode.createTTL, ...common, ttl: BigInt(ttlMs ?? 0) });
-    else this.#ops.push({ type: mode === CreateMode.CONTAINER ? OpCode.createContainer : OpCode.create2, ...common });
+    const commonFields = { path: fullPath, data: bytesOf(encodeOrThrow("create", path, data, codec)), acl, flags: mode };
+    if (isTtl(mode)) this.#ops.push({ type: OpCode.createTTL, ...commonFields, ttl: BigInt(ttlMs ?? 0) });
+    else this.#ops.push({ type: mode === CreateMode.CONTAINER ? OpCode.createContainer : OpCode.create2, ...commonFields });
     return this;
   }
 
   /** Adds a delete. The node must have no children, and must match `version` if one is given. */
   delete(path: string, { version = -1 }: { version?: number } = {}): Transaction<[...Results, undefined]> {
-    const full = this.#host.resolve("delete", path, false);
+    const fullPath = this.#host.resolve("delete", path, false);
     throwIfInvalid("delete", path, versionProblem(version));
-    this.#ops.push({ type: OpCode.delete, path: full, version });
+    this.#ops.push({ type: OpCode.delete, path: fullPath, version });
     return this as unknown as Transaction<[...Results, undefined]>;
   }
 
@@ -90,12 +90,12 @@ export class Transaction<Results extends readonly unknown[] = []> {
   ): Transaction<[...Results, Stat]>;
   setData(path: string, data: unknown, options: { version?: number } & MaybeCodec = {}): unknown {
     const { version = -1, codec } = options;
-    const full = this.#host.resolve("setData", path, false);
+    const fullPath = this.#host.resolve("setData", path, false);
     throwIfInvalid("setData", path, callOptionsProblem("setData in a multi", options));
     throwIfInvalid("setData", path, versionProblem(version));
     this.#ops.push({
       type: OpCode.setData,
-      path: full,
+      path: fullPath,
       data: bytesOf(encodeOrThrow("setData", path, data, codec)),
       version,
     });
@@ -104,9 +104,9 @@ export class Transaction<Results extends readonly unknown[] = []> {
 
   /** Adds a check, which fails the transaction if the node is missing or does not match `version`. */
   check(path: string, { version = -1 }: { version?: number } = {}): Transaction<[...Results, undefined]> {
-    const full = this.#host.resolve("check", path, false);
+    const fullPath = this.#host.resolve("check", path, false);
     throwIfInvalid("check", path, versionProblem(version));
-    this.#ops.push({ type: OpCode.check, path: full, version });
+    this.#ops.push({ type: OpCode.check, path: fullPath, version });
     return this as unknown as Transaction<[...Results, undefined]>;
   }
 
@@ -123,9 +123,9 @@ export class Transaction<Results extends readonly unknown[] = []> {
     }
     this.#committed = true;
     const results = await this.#host.send(true, this.#ops, options);
-    const failed = results.findIndex((result) => isFailedOperation(result));
-    if (failed !== -1)
-      throw operationError(results[failed] as MultiResult, this.#ops[failed] as MultiOp, failed, this.#host);
+    const failedIndex = results.findIndex((result) => isFailedOperation(result));
+    if (failedIndex !== -1)
+      throw operationError(results[failedIndex] as MultiResult, this.#ops[failedIndex] as MultiOp, failedIndex, this.#host);
     return results.map((result) => outcomeOf(result, this.#host)) as unknown as Results;
   }
 }
@@ -215,8 +215,8 @@ function operationError(result: MultiResult, op: MultiOp, index: number, host: T
   const code = result.type === OpCode.error ? result.err : ErrorCode.SYSTEMERROR;
   const path = withoutChroot(op.path, host.chroot.length);
   const name = OP_NAMES[op.type] ?? "multi";
-  const why = explainErrorCode(code, { op: name, path, chroot: host.chroot });
-  const detail = `operation ${index} of a multi${why === undefined ? "" : `: ${why}`}`;
+  const explanation = explainErrorCode(code, { op: name, path, chroot: host.chroot });
+  const detail = `operation ${index} of a multi${explanation === undefined ? "" : `: ${explanation}`}`;
   return requestError(code, { op: name, path, index, detail });
 }
 

@@ -17,11 +17,11 @@ export interface HelperTarget {
 
 /** Returns a function that gives the options for each step: the helper's signal and its remaining timeout. */
 function limitsOf(zk: HelperTarget, { signal, timeoutMs }: CallOptions): () => CallOptions {
-  const common = signal === undefined ? {} : { signal };
-  if (timeoutMs === undefined) return () => common;
+  const signalOption = signal === undefined ? {} : { signal };
+  if (timeoutMs === undefined) return () => signalOption;
   const untilMs = zk.nowMs() + timeoutMs;
   // Use at least 1 ms, so that an expired deadline is reported as a timeout and not as an invalid argument.
-  return () => ({ ...common, timeoutMs: Math.max(1, untilMs - zk.nowMs()) });
+  return () => ({ ...signalOption, timeoutMs: Math.max(1, untilMs - zk.nowMs()) });
 }
 
 /** Options for `ensurePath`. */
@@ -37,16 +37,16 @@ export function ensurePath(zk: HelperTarget, path: string, options: EnsurePathOp
   const limits = limitsOf(zk, options);
   const { timeoutMs: _, ...rest } = options;
   if (path === "/") return Promise.resolve();
-  const ensure = async (each: string): Promise<void> => {
+  const ensure = async (nodePath: string): Promise<void> => {
     try {
-      await zk.create(each, null, { ...rest, ...limits() });
+      await zk.create(nodePath, null, { ...rest, ...limits() });
     } catch (error) {
       if (error instanceof NodeExistsError) return;
-      const parent = each.slice(0, each.lastIndexOf("/"));
+      const parent = nodePath.slice(0, nodePath.lastIndexOf("/"));
       // If the parent is the root, the chroot itself is missing and cannot be created from here.
       if (!(error instanceof NoNodeError) || parent === "") throw error;
       await ensure(parent);
-      await ensure(each);
+      await ensure(nodePath);
     }
   };
   return ensure(path);
@@ -97,12 +97,12 @@ async function setIfExists(
 }
 
 /** The number of concurrent calls. Far below the default `maxQueuedRequests`. */
-const BATCH = 5000;
+const MAX_CONCURRENT_CALLS = 5000;
 
 async function inBatches<T, R>(items: readonly T[], call: (item: T) => Promise<R>): Promise<PromiseSettledResult<R>[]> {
   const outcomes: PromiseSettledResult<R>[] = [];
-  for (let at = 0; at < items.length; at += BATCH) {
-    outcomes.push(...(await Promise.allSettled(items.slice(at, at + BATCH).map(call))));
+  for (let start = 0; start < items.length; start += MAX_CONCURRENT_CALLS) {
+    outcomes.push(...(await Promise.allSettled(items.slice(start, start + MAX_CONCURRENT_CALLS).map(call))));
   }
   return outcomes;
 }
@@ -110,12 +110,12 @@ async function inBatches<T, R>(items: readonly T[], call: (item: T) => Promise<R
 /** Returns `path` and all its descendants in breadth-first order. */
 export async function listSubtree(zk: HelperTarget, path: string, options: CallOptions = {}): Promise<string[]> {
   const limits = limitsOf(zk, options);
-  const found = [path];
+  const paths = [path];
   for (let level = [path]; level.length > 0; ) {
     level = await childrenOfAll(zk, level, limits);
-    for (const path of level) found.push(path);
+    for (const path of level) paths.push(path);
   }
-  return found;
+  return paths;
 }
 
 async function childrenOfAll(
@@ -157,12 +157,12 @@ export function deleteSubtree(zk: DeletingTarget, path: string, options: CallOpt
 }
 
 async function deleteSubtrees(zk: DeletingTarget, paths: readonly string[], limits: () => CallOptions): Promise<void> {
-  for (let at = 0; at < paths.length; at += BATCH) {
-    const some = paths.slice(at, at + BATCH);
-    let left = some.length < MIN_SIBLINGS_FOR_BATCH ? some : await deleteLeaves(zk, some, limits);
-    while (left.length > 0) {
-      await deleteSubtrees(zk, await childrenOfAll(zk, left, limits), limits);
-      left = await deleteEach(zk, left, limits);
+  for (let start = 0; start < paths.length; start += MAX_CONCURRENT_CALLS) {
+    const batchPaths = paths.slice(start, start + MAX_CONCURRENT_CALLS);
+    let remainingPaths = batchPaths.length < MIN_SIBLINGS_FOR_BATCH ? batchPaths : await deleteLeaves(zk, batchPaths, limits);
+    while (remainingPaths.length > 0) {
+      await deleteSubtrees(zk, await childrenOfAll(zk, remainingPaths, limits), limits);
+      remainingPaths = await deleteEach(zk, remainingPaths, limits);
     }
   }
 }

@@ -16,36 +16,36 @@ import {
 } from "./index.ts";
 
 type Equal<A, B> = (<T>() => T extends A ? 1 : 2) extends <T>() => T extends B ? 1 : 2 ? true : false;
-const same = <A, B>(_: Equal<A, B>): void => undefined;
+const assertSameType = <A, B>(_: Equal<A, B>): void => undefined;
 
-async function results(zk: ZooKeeper): Promise<void> {
+async function checkResultTypes(zk: ZooKeeper): Promise<void> {
   const multi = await zk.multi().create("/a").check("/b").setData("/c", "").delete("/d").commit();
-  same<typeof multi, [CreateResult, undefined, Stat, undefined]>(true);
+  assertSameType<typeof multi, [CreateResult, undefined, Stat, undefined]>(true);
   // @ts-expect-error: there are four results
   multi[4];
 
   const reads = await zk.multiRead().getChildren("/a").commit();
-  same<typeof reads, [ReadResult<string[]>]>(true);
+  assertSameType<typeof reads, [ReadResult<string[]>]>(true);
   // @ts-expect-error: the result may be rejected
   reads[0].value;
 
   const plain = await zk.getData("/a");
-  same<typeof plain.data, Buffer | null>(true);
+  assertSameType<typeof plain.data, Buffer | null>(true);
   const typed = await zk.getData("/a", { codec: json<{ port: number }>() });
-  same<typeof typed.data, { port: number }>(true);
-  same<typeof typed.stat, Stat>(true);
-  const found = await zk.exists("/a");
-  same<typeof found, Stat | null>(true);
+  assertSameType<typeof typed.data, { port: number }>(true);
+  assertSameType<typeof typed.stat, Stat>(true);
+  const statOrNull = await zk.exists("/a");
+  assertSameType<typeof statOrNull, Stat | null>(true);
 }
 
-async function more(zk: ZooKeeper): Promise<void> {
+async function checkInferredTypes(zk: ZooKeeper): Promise<void> {
   const conditional = zk.multi().check("/a").create("/b", "", { mode: CreateMode.EPHEMERAL });
-  same<Awaited<ReturnType<typeof conditional.commit>>, [undefined, CreateResult]>(true);
-  same<Awaited<ReturnType<ReturnType<ZooKeeper["multi"]>["commit"]>>, []>(true);
+  assertSameType<Awaited<ReturnType<typeof conditional.commit>>, [undefined, CreateResult]>(true);
+  assertSameType<Awaited<ReturnType<ReturnType<ZooKeeper["multi"]>["commit"]>>, []>(true);
   const mixed = await zk.multiRead().getData("/a").getChildren("/b").commit();
-  same<typeof mixed, [ReadResult<GetDataResult>, ReadResult<string[]>]>(true);
+  assertSameType<typeof mixed, [ReadResult<GetDataResult>, ReadResult<string[]>]>(true);
   const [decoded] = await zk.multiRead().getData("/a", { codec: json<{ port: number }>() }).commit();
-  if (decoded.status === "fulfilled") same<typeof decoded.value, { data: { port: number }; stat: Stat }>(true);
+  if (decoded.status === "fulfilled") assertSameType<typeof decoded.value, { data: { port: number }; stat: Stat }>(true);
   zk.multi().create("/a", 5, { codec: json<number>() }).setData("/a", 6, { codec: json<number>() });
   // @ts-expect-error: wrong type for the codec
   zk.multi().create("/a", "5", { codec: json<number>() });
@@ -55,28 +55,28 @@ async function more(zk: ZooKeeper): Promise<void> {
   // @ts-expect-error: a Stat has no such field
   stat.path;
   const validated = await zk.getData("/a", { codec: schema(port) });
-  same<typeof validated.data, { port: number }>(true);
+  assertSameType<typeof validated.data, { port: number }>(true);
   const packed = await zk.getData("/a", { codec: gzip(text) });
-  same<typeof packed.data, string>(true);
+  assertSameType<typeof packed.data, string>(true);
   const watch = await zk.addWatch("/a", { recursive: true });
   for await (const event of watch) {
-    same<typeof event, WatchEvent>(true);
+    assertSameType<typeof event, WatchEvent>(true);
     // @ts-expect-error: not a watch event type
     event.type === "moved";
     // @ts-expect-error: only a gap has a reason
     event.reason;
-    if (event.type === "gap") same<typeof event.reason, "reconnected" | "newSession" | "overflow">(true);
+    if (event.type === "gap") assertSameType<typeof event.reason, "reconnected" | "newSession" | "overflow">(true);
   }
   for await (const event of zk.sessionEvents()) {
     // @ts-expect-error: only some events have this field
     event.remainingMs;
-    if (event.type === "suspended") same<typeof event.remainingMs, number>(true);
+    if (event.type === "suspended") assertSameType<typeof event.remainingMs, number>(true);
   }
 }
 
 declare const port: StandardSchema<unknown, { port: number }>;
 
-function refused(zk: ZooKeeper): void {
+function checkRejectedArguments(zk: ZooKeeper): void {
   // @ts-expect-error: a path is a string
   void zk.getData(5);
   // @ts-expect-error: data without a codec is bytes or text
@@ -121,5 +121,5 @@ function refused(zk: ZooKeeper): void {
 }
 
 test("wrong results, paths and options do not compile", () => {
-  void [results, more, refused];
+  void [checkResultTypes, checkInferredTypes, checkRejectedArguments];
 });

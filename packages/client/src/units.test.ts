@@ -8,24 +8,24 @@ import { ClientOptionError } from "./errors.ts";
 import { CodecError, gzip, json, type StandardSchema, schema, text } from "./index.ts";
 import { resolveSettings } from "./options.ts";
 import { SessionClock } from "./session-clock.ts";
-import { rearmChunks, writeRearm } from "./set-watches.ts";
+import { splitWatchLists, writeSetWatches } from "./set-watches.ts";
 
 test("setWatches is split into chunks below the size limit that contain every path once, in order", () => {
   const paths = fc.array(fc.string({ minLength: 1, maxLength: 30 }), { maxLength: 40 });
   const lists = fc.record({ data: paths, exist: paths, child: paths, persistent: paths, recursive: paths });
   fc.assert(
-    fc.property(lists, (all) => {
-      const chunks = rearmChunks(all, 100);
+    fc.property(lists, (watchLists) => {
+      const chunks = splitWatchLists(watchLists, 100);
       for (const kind of ["data", "exist", "child", "persistent", "recursive"] as const) {
         assert.deepEqual(
           chunks.flatMap((chunk) => chunk[kind]),
-          all[kind],
+          watchLists[kind],
         );
       }
       for (const chunk of chunks) {
         const count = Object.values(chunk).flat().length;
         const writer = new Writer();
-        writeRearm(writer, { ...chunk, persistent: [...chunk.persistent] }, 7);
+        writeSetWatches(writer, { ...chunk, persistent: [...chunk.persistent] }, 7);
         assert.ok(count === 1 || writer.length <= 100 + 12 + 8 + 20, `${writer.length} bytes`);
       }
     }),
@@ -35,7 +35,7 @@ test("setWatches is split into chunks below the size limit that contain every pa
 test("a setWatches2 packet is framed and round-trips", () => {
   const writer = new Writer();
   const lists = { data: ["/d"], exist: [], child: ["/c"], persistent: ["/p"], recursive: [] };
-  writeRearm(writer, lists, 9);
+  writeSetWatches(writer, lists, 9);
   const reader = new Reader(writer.copy());
   assert.deepEqual([reader.int(), reader.int(), reader.int()], [writer.length - 4, -8, 105]);
   assert.deepEqual(SetWatches2.read(reader).persistentWatches, ["/p"]);
@@ -43,12 +43,12 @@ test("a setWatches2 packet is framed and round-trips", () => {
 
 test("the session is valid until the send time of the last acknowledged packet plus the timeout", () => {
   const clock = new SessionClock();
-  clock.granted(6000, 100, 150);
+  clock.recordHandshake(6000, 100, 150);
   assert.deepEqual([clock.safeUntilMs, clock.pingAtMs, clock.unresponsiveAtMs], [6100, 2150, 4150]);
-  clock.sent(1000);
+  clock.recordSend(1000);
   assert.equal(clock.safeUntilMs, 6100, "an unacknowledged packet must not extend the session");
-  clock.acknowledged(1000);
-  clock.acknowledged(500);
+  clock.recordAck(1000);
+  clock.recordAck(500);
   assert.deepEqual([clock.safeUntilMs, clock.giveUpAtMs], [7000, 9000]);
 });
 
@@ -65,11 +65,11 @@ test("codecs: text, JSON, a schema", async () => {
   assert.deepEqual(json().decode(Buffer.from('{"a":1}'), "/a"), { a: 1 });
   assert.throws(() => json().decode(Buffer.from("{"), "/a"), CodecError);
   assert.throws(() => json().decode(null, "/a"), CodecError);
-  const packed = gzip(text);
-  const bytes = packed.encode("a".repeat(1000));
+  const gzipCodec = gzip(text);
+  const bytes = gzipCodec.encode("a".repeat(1000));
   assert.ok(Buffer.isBuffer(bytes) && bytes.length < 100);
-  assert.equal(packed.decode(bytes, "/a"), "a".repeat(1000));
-  assert.throws(() => packed.decode(Buffer.from("plain"), "/a"), CodecError);
+  assert.equal(gzipCodec.decode(bytes, "/a"), "a".repeat(1000));
+  assert.throws(() => gzipCodec.decode(Buffer.from("plain"), "/a"), CodecError);
   const port: StandardSchema<unknown, { port: number }> = {
     "~standard": {
       version: 1,

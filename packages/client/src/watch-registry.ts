@@ -24,7 +24,7 @@ export interface PersistentWatcher extends Watcher {
 type Table<W> = Map<string, Set<W>>;
 
 /** The lists of a setWatches request. */
-export interface RearmLists {
+export interface WatchLists {
   data: string[];
   exist: string[];
   child: string[];
@@ -123,11 +123,11 @@ export class WatchRegistry {
   dispatch(type: NodeEvent["type"], path: string, zxid: number | null): void {
     const recipients = new Set<Watcher>();
     if (type === "childrenChanged") {
-      take(this.#child, path, recipients);
+      moveWatchers(this.#child, path, recipients);
     } else {
-      take(this.#data, path, recipients);
-      take(this.#exist, path, recipients);
-      if (type === "deleted") take(this.#child, path, recipients);
+      moveWatchers(this.#data, path, recipients);
+      moveWatchers(this.#exist, path, recipients);
+      if (type === "deleted") moveWatchers(this.#child, path, recipients);
     }
     for (const watcher of this.#persistent.get(path) ?? []) recipients.add(watcher);
     if (type !== "childrenChanged" && this.#recursive.size > 0) this.#addRecursive(path, recipients);
@@ -142,7 +142,7 @@ export class WatchRegistry {
     }
   }
 
-  rearm(): RearmLists {
+  listWatches(): WatchLists {
     return {
       data: [...this.#data.keys()],
       exist: [...this.#exist.keys()],
@@ -184,10 +184,10 @@ function remove<W>(table: Table<W>, path: string, watcher: W): boolean {
   return true;
 }
 
-function take(table: Table<Watcher>, path: string, into: Set<Watcher>): void {
+function moveWatchers(table: Table<Watcher>, path: string, recipients: Set<Watcher>): void {
   const watchers = table.get(path);
   if (watchers === undefined) return;
-  for (const watcher of watchers) into.add(watcher);
+  for (const watcher of watchers) recipients.add(watcher);
   table.delete(path);
 }
 

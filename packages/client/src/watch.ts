@@ -167,7 +167,7 @@ export class PersistentWatch implements Watch, PersistentWatcher {
   }
 
   /** Records whether the node existed right after the watch was set. */
-  baseline(exists: boolean): void {
+  setInitialExistence(exists: boolean): void {
     this.#exists ??= exists;
   }
 

@@ -4,12 +4,12 @@ import { Reader } from "@vivarium/core/jute";
 import { EventType, SetWatches, SetWatches2, Stat } from "@vivarium/core/protocol";
 import { type LostEvent, SessionExpiredError, type WatchEvent } from "./index.ts";
 import { startHarness } from "./testing/harness.ts";
-import { type Received, sampleStat } from "./testing/scripted-server.ts";
+import { type ReceivedRequest, sampleStat } from "./testing/scripted-server.ts";
 import { PersistentWatch } from "./watch.ts";
 
 const { NodeCreated, NodeDeleted, NodeDataChanged, NodeChildrenChanged } = EventType;
-const brief = (event: WatchEvent | LostEvent): string => `${event.type} ${event.path}`;
-const last = (received: Received[]): Received => received.at(-1) as Received;
+const formatEvent = (event: WatchEvent | LostEvent): string => `${event.type} ${event.path}`;
+const last = (received: ReceivedRequest[]): ReceivedRequest => received.at(-1) as ReceivedRequest;
 
 test("listeners and iterators receive an event before a later response in the same chunk", async () => {
   const { zk, server, run } = await startHarness();
@@ -50,13 +50,13 @@ test("a listener set several times on one path is called once", async () => {
 test("unwatch removes only the given listener", async () => {
   const { zk, server, run } = await startHarness();
   const delivered: string[] = [];
-  const leaving = (): void => void delivered.push("leaving");
-  const staying = (): void => void delivered.push("staying");
-  const reads = Promise.all([zk.getData("/a", { watch: leaving }), zk.getData("/a", { watch: staying })]);
+  const removedListener = (): void => void delivered.push("leaving");
+  const keptListener = (): void => void delivered.push("staying");
+  const reads = Promise.all([zk.getData("/a", { watch: removedListener }), zk.getData("/a", { watch: keptListener })]);
   await run(1);
   await reads;
-  zk.unwatch("/a", leaving);
-  zk.unwatch("/b", staying);
+  zk.unwatch("/a", removedListener);
+  zk.unwatch("/b", keptListener);
   zk.unwatch("/a", () => undefined);
   server.last.notify(NodeDataChanged, "/a");
   await run(1);
@@ -75,7 +75,7 @@ for (const [event, expected] of watchesByEvent) {
     const delivered: string[] = [];
     const listener = (name: string) => () => void delivered.push(name);
     server.on("exists", ({ xid }, connection) => connection.reply(xid, -101));
-    const set = Promise.all([
+    const watchesSet = Promise.all([
       zk.getData("/a/b", { watch: listener("data") }),
       zk.exists("/a/b", { watch: listener("exist") }),
       zk.getChildren("/a/b", { watch: listener("child") }),
@@ -85,7 +85,7 @@ for (const [event, expected] of watchesByEvent) {
       zk.addWatch("/a", { listener: listener("parent") }),
     ]);
     await run(1);
-    await set;
+    await watchesSet;
     server.last.notify(event, "/a/b");
     await run(1);
     assert.deepEqual(delivered.sort(), [...expected].sort());
@@ -97,9 +97,9 @@ test("all watches are restored on the next connection with the last seen zxid", 
   server.zxid = 41;
   server.on("exists", ({ xid }, connection) => connection.reply(xid, -101));
   const watch = (): void => undefined;
-  const set = Promise.all([zk.getData("/d", { watch }), zk.exists("/e", { watch }), zk.getChildren("/c", { watch })]);
+  const watchesSet = Promise.all([zk.getData("/d", { watch }), zk.exists("/e", { watch }), zk.getChildren("/c", { watch })]);
   await run(1);
-  await set;
+  await watchesSet;
   server.received.length = 0;
   server.last.close();
   await run(500);
@@ -117,9 +117,9 @@ test("all watches are restored on the next connection with the last seen zxid", 
 test("persistent watches are restored with setWatches2 and checked for missed events before any call is sent", async () => {
   const { zk, server, run } = await startHarness();
   server.zxid = 41;
-  const set = Promise.all([zk.addWatch("/p"), zk.addWatch("/r", { recursive: true })]);
+  const watchesSet = Promise.all([zk.addWatch("/p"), zk.addWatch("/r", { recursive: true })]);
   await run(1);
-  const [plain, recursive] = await set;
+  const [plain, recursive] = await watchesSet;
   server.received.length = 0;
   server.zxid = 50;
   server.on("exists", ({ xid }, connection) => {
@@ -136,24 +136,24 @@ test("persistent watches are restored with setWatches2 and checked for missed ev
   assert.deepEqual((await recursive.next()).value, { type: "gap", path: "/r", zxid: 41, reason: "reconnected" });
 });
 
-const S = { ...sampleStat, czxid: 10, mzxid: 10, pzxid: 10 };
+const BASE_STAT = { ...sampleStat, czxid: 10, mzxid: 10, pzxid: 10 };
 const gaps: { name: string; existed: boolean | undefined; stat: Stat | null; delivered: string[] }[] = [
-  { name: "nothing happened", existed: true, stat: S, delivered: [] },
-  { name: "data changed", existed: true, stat: { ...S, mzxid: 21 }, delivered: ["dataChanged /a"] },
-  { name: "children changed", existed: true, stat: { ...S, pzxid: 21 }, delivered: ["childrenChanged /a"] },
+  { name: "nothing happened", existed: true, stat: BASE_STAT, delivered: [] },
+  { name: "data changed", existed: true, stat: { ...BASE_STAT, mzxid: 21 }, delivered: ["dataChanged /a"] },
+  { name: "children changed", existed: true, stat: { ...BASE_STAT, pzxid: 21 }, delivered: ["childrenChanged /a"] },
   {
     name: "both changed",
     existed: true,
-    stat: { ...S, mzxid: 21, pzxid: 22 },
+    stat: { ...BASE_STAT, mzxid: 21, pzxid: 22 },
     delivered: ["dataChanged /a", "childrenChanged /a"],
   },
   { name: "deleted", existed: true, stat: null, delivered: ["deleted /a"] },
-  { name: "created", existed: false, stat: { ...S, czxid: 21, mzxid: 21, pzxid: 21 }, delivered: ["created /a"] },
+  { name: "created", existed: false, stat: { ...BASE_STAT, czxid: 21, mzxid: 21, pzxid: 21 }, delivered: ["created /a"] },
   { name: "still missing", existed: false, stat: null, delivered: [] },
   {
     name: "replaced",
     existed: true,
-    stat: { ...S, czxid: 21, mzxid: 21, pzxid: 21 },
+    stat: { ...BASE_STAT, czxid: 21, mzxid: 21, pzxid: 21 },
     delivered: ["deleted /a", "created /a"],
   },
   { name: "missing, and its earlier state is unknown", existed: undefined, stat: null, delivered: ["gap /a"] },
@@ -161,8 +161,8 @@ const gaps: { name: string; existed: boolean | undefined; stat: Stat | null; del
 for (const { name, existed, stat, delivered } of gaps) {
   test(`gap check: ${name}`, () => {
     const events: string[] = [];
-    const watch = newWatch({ listener: (event) => events.push(brief(event)) });
-    if (existed !== undefined) watch.baseline(existed);
+    const watch = newWatch({ listener: (event) => events.push(formatEvent(event)) });
+    if (existed !== undefined) watch.setInitialExistence(existed);
     watch.reconcile(stat, 20);
     assert.deepEqual(events, delivered);
     events.length = 0;
@@ -196,16 +196,16 @@ test("a slow consumer receives one gap instead of the buffered events", async ()
 
 test("the server's watch is removed only when the last watch on the path closes", async () => {
   const { zk, server, run } = await startHarness();
-  const set = Promise.all([zk.addWatch("/a"), zk.addWatch("/a")]);
+  const watchesSet = Promise.all([zk.addWatch("/a"), zk.addWatch("/a")]);
   await run(1);
-  const [first, second] = await set;
+  const [first, second] = await watchesSet;
   const closed = first.return();
   await run(1);
   await closed;
   assert.ok(!server.ops.includes("removeWatches"));
-  const alsoClosed = second.close();
+  const secondClosed = second.close();
   await run(1);
-  await alsoClosed;
+  await secondClosed;
   assert.equal(last(server.received).op, "removeWatches");
 });
 
@@ -217,9 +217,9 @@ test("removal falls back to the type any on servers that reject persistent watch
     types.push(type);
     connection.reply(xid, type > 3 ? -5 : 0);
   });
-  const setting = zk.addWatch("/a");
+  const pendingWatch = zk.addWatch("/a");
   await run(1);
-  const closed = (await setting).close();
+  const closed = (await pendingWatch).close();
   await run(1);
   await closed;
   assert.deepEqual(types, [4, 3]);
@@ -231,16 +231,16 @@ test("every watch is notified when the session expires", async () => {
   const listener = (event: WatchEvent | LostEvent): void => {
     delivered.push(event.type === "lost" ? `lost ${event.path} ${event.reason}` : event.type);
   };
-  const set = Promise.all([
+  const watchesSet = Promise.all([
     zk.getData("/a", { watch: listener }),
     zk.addWatch("/b", { listener }),
     zk.addWatch("/c", { recursive: true }),
   ]);
   await run(1);
-  const [, , iterated] = await set;
+  const [, , iterableWatch] = await watchesSet;
   server.handshake = "expires";
   server.last.close();
-  const next = assert.rejects(iterated.next(), SessionExpiredError);
+  const next = assert.rejects(iterableWatch.next(), SessionExpiredError);
   await run(500);
   await next;
   assert.deepEqual(delivered, ["lost /a expired", "lost /b expired"]);
@@ -268,12 +268,12 @@ test("event paths are relative to the chroot", async () => {
   const { zk, server, run } = await startHarness({ connectString: "10.0.0.1:2181/app" });
   const events: string[] = [];
   const view = zk.chroot("/x");
-  const set = Promise.all([
-    view.getData("/a", { watch: (event) => events.push(brief(event)) }),
-    zk.addWatch("/", { recursive: true, listener: (event) => events.push(brief(event)) }),
+  const watchesSet = Promise.all([
+    view.getData("/a", { watch: (event) => events.push(formatEvent(event)) }),
+    zk.addWatch("/", { recursive: true, listener: (event) => events.push(formatEvent(event)) }),
   ]);
   await run(1);
-  await set;
+  await watchesSet;
   server.last.notify(NodeDataChanged, "/app/x/a");
   await run(1);
   assert.deepEqual(events, ["dataChanged /a", "dataChanged /x/a"]);

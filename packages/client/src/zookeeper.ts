@@ -92,7 +92,7 @@ export class ZooKeeper implements AsyncDisposable {
   readonly #core: ClientCore;
   /** The chroot path, or "" for none. */
   readonly #chroot: string;
-  readonly #oneShots = new WeakMap<WatchListener, OneShotWatch>();
+  readonly #oneShotWatches = new WeakMap<WatchListener, OneShotWatch>();
 
   /**
    * Starts connecting and returns immediately. Calls are queued until the session is established.
@@ -148,7 +148,7 @@ export class ZooKeeper implements AsyncDisposable {
   }
 
   async #createWithFallbacks(path: string, data: unknown, options: CreateOptions & MaybeCodec): Promise<CreateResult> {
-    const { makeParents: _, orSet = false, codec, ...others } = options;
+    const { makeParents: _, orSet = false, codec, ...otherOptions } = options;
     const sequential = isSequential(options.mode ?? CreateMode.PERSISTENT);
     const hasGeneratedName = sequential || options.protected === true;
     const problem =
@@ -159,8 +159,8 @@ export class ZooKeeper implements AsyncDisposable {
     if (problem !== undefined) throw requestError(ErrorCode.BADARGUMENTS, { op: "create", path, detail: problem });
     const bytes = encodeOrThrow("create", path, data, codec);
     const fallbacks = { ...options, ...this.#deadline(options) };
-    return createWithFallbacks(this.#safeTarget(), { path, data: bytes }, fallbacks, (limits) =>
-      this.create(path, bytes, { ...others, ...limits }),
+    return createWithFallbacks(this.#basicOperations(), { path, data: bytes }, fallbacks, (limits) =>
+      this.create(path, bytes, { ...otherOptions, ...limits }),
     );
   }
 
@@ -170,16 +170,16 @@ export class ZooKeeper implements AsyncDisposable {
       pathArgumentProblem(path, sequential) ??
       (sequential && options.protected !== true ? "a sequential create is not idempotent; use `protected`" : undefined);
     if (problem !== undefined) throw requestError(ErrorCode.BADARGUMENTS, { op: "create", path, detail: problem });
-    const { protected: isProtected = false, idempotent: _, codec, ...others } = options;
+    const { protected: isProtected = false, idempotent: _, codec, ...otherOptions } = options;
     const create = isProtected ? protectedCreate : idempotentCreate;
-    return create(this.#safeTarget(), path, encodeOrThrow("create", path, data, codec), {
-      ...others,
+    return create(this.#basicOperations(), path, encodeOrThrow("create", path, data, codec), {
+      ...otherOptions,
       ...this.#deadline(options),
     });
   }
 
   /** Returns the basic operations that safe writes and tree helpers build on. */
-  #safeTarget(): WriteTarget<CreateOptions> {
+  #basicOperations(): WriteTarget<CreateOptions> {
     return {
       create: (path, data, options) => this.create(path, data, options),
       setData: (path, data, options) => this.setData(path, data, options),
@@ -206,9 +206,9 @@ export class ZooKeeper implements AsyncDisposable {
   delete(path: string, options?: DeleteOptions): Promise<void> {
     if (options?.ifExists === true) return this.#deleteIfExists(path, options);
     if (options?.guaranteed === true || options?.idempotent === true) {
-      const { guaranteed = false, idempotent: _, ...others } = options;
+      const { guaranteed = false, idempotent: _, ...otherOptions } = options;
       const remove = guaranteed ? guaranteedDelete : idempotentDelete;
-      return remove(this.#safeTarget(), path, { ...others, ...this.#deadline(options) });
+      return remove(this.#basicOperations(), path, { ...otherOptions, ...this.#deadline(options) });
     }
     const request = this.#request(operations.delete, path);
     setRequestVersion(request, options?.version);
@@ -269,9 +269,9 @@ export class ZooKeeper implements AsyncDisposable {
   }
 
   async #setDataSafely(path: string, data: unknown, options: SetDataOptions & MaybeCodec): Promise<Stat> {
-    const { idempotent: _, codec, ...others } = options;
-    const limits = { ...others, ...this.#deadline(options) };
-    return idempotentSetData(this.#safeTarget(), path, encodeOrThrow("setData", path, data, codec), limits);
+    const { idempotent: _, codec, ...otherOptions } = options;
+    const limits = { ...otherOptions, ...this.#deadline(options) };
+    return idempotentSetData(this.#basicOperations(), path, encodeOrThrow("setData", path, data, codec), limits);
   }
 
   /**
@@ -328,12 +328,12 @@ export class ZooKeeper implements AsyncDisposable {
    * @throws {@link NoAuthError}, or {@link NoNodeError} if the chroot does not exist.
    */
   ensurePath(path: string, options?: EnsurePathOptions): Promise<void> {
-    return ensurePath(this.#safeTarget(), path, options);
+    return ensurePath(this.#basicOperations(), path, options);
   }
 
   /** Returns `path` and all its descendants, parents first. Not atomic. The timeout covers the entire traversal. */
   listSubtree(path: string, options?: CallOptions): Promise<string[]> {
-    return listSubtree(this.#safeTarget(), path, options);
+    return listSubtree(this.#basicOperations(), path, options);
   }
 
   /**
@@ -342,10 +342,10 @@ export class ZooKeeper implements AsyncDisposable {
   deleteSubtree(path: string, options?: CallOptions): Promise<void> {
     const deleteAtomically = (paths: readonly string[], limits: CallOptions): Promise<unknown> => {
       const transaction = this.multi();
-      for (const each of paths) transaction.delete(each);
+      for (const nodePath of paths) transaction.delete(nodePath);
       return transaction.commit(limits);
     };
-    return deleteSubtree({ ...this.#safeTarget(), deleteAtomically }, path, options);
+    return deleteSubtree({ ...this.#basicOperations(), deleteAtomically }, path, options);
   }
 
   // --- transactions
@@ -409,7 +409,7 @@ export class ZooKeeper implements AsyncDisposable {
 
   /** Removes one `watch` listener locally. The server keeps its watch until the next event. */
   unwatch(path: string, listener: WatchListener): void {
-    const watcher = this.#oneShots.get(listener);
+    const watcher = this.#oneShotWatches.get(listener);
     if (watcher !== undefined) this.#core.machine.exchange.watches.removeOneShot(this.#fullPath(path), watcher);
   }
 
@@ -462,8 +462,8 @@ export class ZooKeeper implements AsyncDisposable {
     }
     if (leader !== undefined && !Number.isSafeInteger(leader))
       failWithBadArguments(request, "leader must be the id of a server");
-    const all = leader === undefined ? joining : `${joining === "" ? "" : `${joining},`}leader=${leader}`;
-    request.detail = { joining: all, leaving, newMembers, fromConfig } satisfies ReconfigDetail;
+    const joiningWithLeader = leader === undefined ? joining : `${joining === "" ? "" : `${joining},`}leader=${leader}`;
+    request.detail = { joining: joiningWithLeader, leaving, newMembers, fromConfig } satisfies ReconfigDetail;
     return ensembleConfig("reconfig", (await this.#core.submit(request, options)) as GetDataResult);
   }
 
@@ -607,10 +607,10 @@ export class ZooKeeper implements AsyncDisposable {
       failWithBadArguments(request, problem);
       return;
     }
-    let watcher = this.#oneShots.get(listener);
+    let watcher = this.#oneShotWatches.get(listener);
     if (watcher === undefined) {
       watcher = new OneShotWatch(listener, this.#chroot.length);
-      this.#oneShots.set(listener, watcher);
+      this.#oneShotWatches.set(listener, watcher);
     }
     request.watch = true;
     request.watcher = watcher;
@@ -640,8 +640,8 @@ export async function connect(
   connectString: string,
   options: ClientOptions & { signal?: AbortSignal } = {},
 ): Promise<ZooKeeper> {
-  const { signal, ...others } = options;
-  const zk = new ZooKeeper(connectString, others);
+  const { signal, ...otherOptions } = options;
+  const zk = new ZooKeeper(connectString, otherOptions);
   try {
     return await zk.connected(signal === undefined ? {} : { signal });
   } catch (error) {

@@ -16,7 +16,7 @@ import { SelectionBar } from "./tree/selection-bar.tsx";
 import { TreeView } from "./tree/tree-view.tsx";
 import { WatchPage } from "./watch/watch-page.tsx";
 
-const names: Readonly<Record<View, string>> = {
+const viewLabels: Readonly<Record<View, string>> = {
   nodes: "Nodes",
   search: "Search",
   watch: "Watch",
@@ -26,7 +26,7 @@ const names: Readonly<Record<View, string>> = {
 };
 
 /** Views that show the tree in a sidebar. The other views cover the entire ensemble. */
-const WITH_TREE: ReadonlySet<View> = new Set(["nodes", "search", "watch", "locks"]);
+const VIEWS_WITH_TREE: ReadonlySet<View> = new Set(["nodes", "search", "watch", "locks"]);
 
 /** The application shell: navigation, the signed-in user, a connection warning and the current view. */
 export function App() {
@@ -40,8 +40,8 @@ export function App() {
           {outageText}. The data shown may be stale. Reconnecting automatically.
         </p>
       )}
-      <div class={WITH_TREE.has(view) ? "body" : "body wide"}>
-        {WITH_TREE.has(view) && (
+      <div class={VIEWS_WITH_TREE.has(view) ? "body" : "body wide"}>
+        {VIEWS_WITH_TREE.has(view) && (
           <aside>
             <TreeView />
             <SelectionBar />
@@ -73,14 +73,14 @@ function Header() {
       </a>
       <EnsembleSelector />
       <nav aria-label="Views">
-        {VIEWS.map((each, nth) => (
+        {VIEWS.map((linkedView, index) => (
           <a
-            key={each}
-            aria-keyshortcuts={String(nth + 1)}
-            href={linkTo({ view: each, path })}
-            aria-current={each === view ? "page" : undefined}
+            key={linkedView}
+            aria-keyshortcuts={String(index + 1)}
+            href={linkTo({ view: linkedView, path })}
+            aria-current={linkedView === view ? "page" : undefined}
           >
-            {names[each]}
+            {viewLabels[linkedView]}
           </a>
         ))}
       </nav>
@@ -125,16 +125,16 @@ function Header() {
 /** Shows the name of this ensemble, such as production or staging, and links to the other configured ensembles. */
 function EnsembleSelector() {
   const { ensembles } = signInStatus.value;
-  const here = ensembles.find(({ url }) => url === null)?.name ?? "";
+  const currentName = ensembles.find(({ url }) => url === null)?.name ?? "";
   if (ensembles.every(({ url }) => url === null))
-    return here === "" ? null : <strong class="ensemble-name">{here}</strong>;
-  const go = ({ currentTarget }: { currentTarget: HTMLSelectElement }) => {
+    return currentName === "" ? null : <strong class="ensemble-name">{currentName}</strong>;
+  const switchEnsemble = ({ currentTarget }: { currentTarget: HTMLSelectElement }) => {
     const url = ensembles.find(({ name }) => name === currentTarget.value)?.url;
     if (typeof url === "string") location.href = `${url}/console/${location.hash}`;
   };
   return (
-    <select class="ensemble-name" aria-label="Ensemble" value={here} onChange={go}>
-      {here === "" && <option value="">{location.host}</option>}
+    <select class="ensemble-name" aria-label="Ensemble" value={currentName} onChange={switchEnsemble}>
+      {currentName === "" && <option value="">{location.host}</option>}
       {ensembles.map(({ name }) => (
         <option key={name}>{name}</option>
       ))}

@@ -64,9 +64,9 @@ interface PooledAccount {
  * users at the same address.
  */
 const EVICTION: EvictionPolicy<PooledAccount> = {
-  idle: (known) => known.find(({ account }) => account.activeRequests === 0 && !account.feeds.hasReaders),
-  surplus: (known) => known.findLast(({ account }) => account.feeds.hasReaders) ?? known.at(-1),
-  own: (known) => known.findLast(({ account }) => account.feeds.hasReaders),
+  idle: (existing) => existing.find(({ account }) => account.activeRequests === 0 && !account.feeds.hasReaders),
+  surplus: (existing) => existing.findLast(({ account }) => account.feeds.hasReaders) ?? existing.at(-1),
+  own: (existing) => existing.findLast(({ account }) => account.feeds.hasReaders),
 };
 
 /**
@@ -81,7 +81,7 @@ export class Accounts {
    */
   readonly #anonymous = new Map<string, Account>();
   /** The pooled accounts, keyed by a hash of the credentials and origin. */
-  readonly #known = new Map<string, PooledAccount>();
+  readonly #accountsByKey = new Map<string, PooledAccount>();
   readonly #pool: FairPool<PooledAccount>;
 
   constructor(options: AccountsOptions) {
@@ -102,23 +102,23 @@ export class Accounts {
     const key = createHash("sha256")
       .update(JSON.stringify([identity, origin]))
       .digest("base64");
-    const known = this.#known.get(key);
-    if (known !== undefined && !known.account.needsReplacement) {
-      this.#pool.touch(known);
-      return known.account;
+    const existing = this.#accountsByKey.get(key);
+    if (existing !== undefined && !existing.account.needsReplacement) {
+      this.#pool.touch(existing);
+      return existing.account;
     }
     const client = clientKeyOf(caller.address);
-    if (known !== undefined) this.#pool.delete(known);
+    if (existing !== undefined) this.#pool.delete(existing);
     if (this.#pool.isFull) this.#evictFor(client);
-    const added = { key, account: this.#connect(identity, origin) };
-    this.#known.set(key, added);
-    this.#pool.add(client, added);
-    return added.account;
+    const newEntry = { key, account: this.#connect(identity, origin) };
+    this.#accountsByKey.set(key, newEntry);
+    this.#pool.add(client, newEntry);
+    return newEntry.account;
   }
 
   #anonymousAt(address: string): Account {
-    const known = this.#anonymous.get(address);
-    if (known !== undefined && !known.needsReplacement) return known;
+    const existing = this.#anonymous.get(address);
+    if (existing !== undefined && !existing.needsReplacement) return existing;
     const account = this.#connect(undefined, { address, security: undefined });
     this.#anonymous.set(address, account);
     return account;
@@ -154,7 +154,7 @@ export class Accounts {
         headers: { "retry-after": "5" },
       });
     }
-    this.#known.delete(victim.key);
+    this.#accountsByKey.delete(victim.key);
     void victim.account.zk.close();
   }
 
@@ -169,9 +169,9 @@ export class Accounts {
   }
 
   async close(): Promise<void> {
-    const all = [...this.#anonymous.values(), ...[...this.#known.values()].map(({ account }) => account)];
-    this.#known.clear();
-    await Promise.all(all.map(({ zk }) => zk.close()));
+    const accounts = [...this.#anonymous.values(), ...[...this.#accountsByKey.values()].map(({ account }) => account)];
+    this.#accountsByKey.clear();
+    await Promise.all(accounts.map(({ zk }) => zk.close()));
   }
 }
 

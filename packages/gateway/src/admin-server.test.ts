@@ -7,13 +7,13 @@ import { AdminServer } from "./admin-server.ts";
 
 test("a separate gateway forwards its caller's credentials to the admin port, and nothing for an anonymous caller", async (t) => {
   const received: (string | undefined)[] = [];
-  const port = createServer(({ headers }, response) => {
+  const adminServer = createServer(({ headers }, response) => {
     received.push(headers.authorization);
     response.setHeader("connection", "close").end('{"error":null}');
   }).listen(0, "127.0.0.1");
-  t.after(() => port.close());
-  await once(port, "listening");
-  const admin = new AdminServer(`http://127.0.0.1:${(port.address() as AddressInfo).port}/commands`);
+  t.after(() => adminServer.close());
+  await once(adminServer, "listening");
+  const admin = new AdminServer(`http://127.0.0.1:${(adminServer.address() as AddressInfo).port}/commands`);
   const caller = { address: "127.0.0.1", security: undefined };
   const closeSession = (authorization: string | undefined) =>
     admin.run({ method: "POST", command: "close_session", query: {}, authorization, caller });

@@ -3,58 +3,58 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
-import { type Bed, errorOf, openBed } from "./testing/bed.ts";
+import { type GatewayFixture, errorOf, startGateway } from "./testing/bed.ts";
 
-async function openBedWithConsole(t: TestContext, isWritable: boolean): Promise<Bed> {
+async function startGatewayWithConsole(t: TestContext, isWritable: boolean): Promise<GatewayFixture> {
   const folder = mkdtempSync(join(tmpdir(), "console-"));
   t.after(() => rmSync(folder, { recursive: true, force: true }));
   writeFileSync(join(folder, "index.html"), "<p>page</p>");
-  return openBed(t, { console: { folder, isWritable } });
+  return startGateway(t, { console: { folder, isWritable } });
 }
 
-const sameOriginHeaders = ({ gateway }: Bed) => ({ origin: `http://127.0.0.1:${gateway.port}` });
+const sameOriginHeaders = ({ gateway }: GatewayFixture) => ({ origin: `http://127.0.0.1:${gateway.port}` });
 
 test("the console is served with a strict Content Security Policy, and path traversal fails", async (t) => {
-  const bed = await openBedWithConsole(t, true);
-  const page = await bed.send("GET", "/");
+  const fixture = await startGatewayWithConsole(t, true);
+  const page = await fixture.send("GET", "/");
   assert.equal(await page.text(), "<p>page</p>");
   assert.match(page.headers.get("content-security-policy") ?? "", /default-src 'none'; script-src 'self';/);
-  assert.equal((await bed.send("GET", "/console/../package.json")).status, 404);
-  assert.equal((await bed.send("GET", "/console/%2e%2e%2fpackage.json")).status, 404);
+  assert.equal((await fixture.send("GET", "/console/../package.json")).status, 404);
+  assert.equal((await fixture.send("GET", "/console/%2e%2e%2fpackage.json")).status, 404);
 });
 
 test("a read-only console cannot write, but other HTTP clients can", async (t) => {
-  const bed = await openBedWithConsole(t, false);
-  const headers = sameOriginHeaders(bed);
-  assert.deepEqual(await errorOf(await bed.send("PUT", "/v1/nodes/a", { headers, body: "1" })), {
+  const fixture = await startGatewayWithConsole(t, false);
+  const headers = sameOriginHeaders(fixture);
+  assert.deepEqual(await errorOf(await fixture.send("PUT", "/v1/nodes/a", { headers, body: "1" })), {
     status: 403,
     code: "READONLY",
     type: "application/problem+json",
   });
-  assert.equal((await bed.send("PUT", "/v1/nodes/a", { body: "1" })).status, 201);
-  assert.equal((await bed.send("DELETE", "/znodes/v1/a", { headers })).status, 403);
-  const signedIn = await bed.send("POST", "/v1/sign-in", { headers, body: '{"user":"u","password":"p"}' });
+  assert.equal((await fixture.send("PUT", "/v1/nodes/a", { body: "1" })).status, 201);
+  assert.equal((await fixture.send("DELETE", "/znodes/v1/a", { headers })).status, 403);
+  const signedIn = await fixture.send("POST", "/v1/sign-in", { headers, body: '{"user":"u","password":"p"}' });
   assert.equal(signedIn.status, 204);
-  const events = await bed.send("POST", "/v1/events", { headers, body: '{"paths":["/a"]}' });
+  const events = await fixture.send("POST", "/v1/events", { headers, body: '{"paths":["/a"]}' });
   assert.equal(events.status, 200);
   await events.body?.cancel();
 });
 
 test("a signed-in user has the permissions of that identity until signing out", async (t) => {
-  const bed = await openBedWithConsole(t, true);
-  const headers = sameOriginHeaders(bed);
+  const fixture = await startGatewayWithConsole(t, true);
+  const headers = sameOriginHeaders(fixture);
   const owner = { authorization: `Basic ${btoa("anna:secret")}` };
-  await bed.send("PUT", "/v1/nodes/own", { headers: owner, body: "mine" });
+  await fixture.send("PUT", "/v1/nodes/own", { headers: owner, body: "mine" });
   const acl = JSON.stringify({ acl: [{ scheme: "auth", id: "", perms: "rwcda" }] });
-  assert.equal((await bed.send("PUT", "/v1/acl/own", { headers: owner, body: acl })).status, 204);
+  assert.equal((await fixture.send("PUT", "/v1/acl/own", { headers: owner, body: acl })).status, 204);
 
   const body = JSON.stringify({ user: "anna", password: "secret" });
-  const signedIn = await bed.send("POST", "/v1/sign-in", { headers, body });
+  const signedIn = await fixture.send("POST", "/v1/sign-in", { headers, body });
   const setCookie = signedIn.headers.get("set-cookie") ?? "";
   assert.match(setCookie, /^vivarium-\d+=\S{40,}; Max-Age=\d+; Path=\/; HttpOnly; SameSite=Strict$/);
   const cookie = setCookie.replace(/;.*/, "");
   const signInStatus = async () =>
-    (await (await bed.send("GET", "/v1/sign-in", { headers: { cookie } })).json()) as object;
+    (await (await fixture.send("GET", "/v1/sign-in", { headers: { cookie } })).json()) as object;
   assert.deepEqual(await signInStatus(), {
     user: "anna",
     certificate: null,
@@ -62,9 +62,9 @@ test("a signed-in user has the permissions of that identity until signing out", 
     isWritable: true,
     ensembles: [],
   });
-  assert.equal(await (await bed.send("GET", "/v1/nodes/own", { headers: { cookie } })).text(), "mine");
+  assert.equal(await (await fixture.send("GET", "/v1/nodes/own", { headers: { cookie } })).text(), "mine");
 
-  await bed.send("DELETE", "/v1/sign-in", { headers: { ...headers, cookie } });
+  await fixture.send("DELETE", "/v1/sign-in", { headers: { ...headers, cookie } });
   assert.deepEqual(await signInStatus(), {
     user: null,
     certificate: null,
@@ -72,14 +72,14 @@ test("a signed-in user has the permissions of that identity until signing out", 
     isWritable: true,
     ensembles: [],
   });
-  assert.equal((await bed.send("GET", "/v1/nodes/own", { headers: { cookie } })).status, 401);
+  assert.equal((await fixture.send("GET", "/v1/nodes/own", { headers: { cookie } })).status, 401);
 });
 
 test("the console serves the smallest accepted encoding, and only hashed files are immutable", async (t) => {
   const folder = mkdtempSync(join(tmpdir(), "console-"));
   t.after(() => rmSync(folder, { recursive: true, force: true }));
   for (const name of ["a.js", "a.js.gz", "a.js.br", "b-ABCD1234.js"]) writeFileSync(join(folder, name), "");
-  const bed = await openBed(t, { console: { folder, isWritable: false } });
+  const fixture = await startGateway(t, { console: { folder, isWritable: false } });
   const cases = [
     ["a.js", "gzip, br", "br", "no-cache"],
     ["a.js", "gzip", "gzip", "no-cache"],
@@ -87,7 +87,7 @@ test("the console serves the smallest accepted encoding, and only hashed files a
     ["b-ABCD1234.js", "gzip, br", null, "public, max-age=31536000, immutable"],
   ] as const;
   for (const [name, accepted, encoding, caching] of cases) {
-    const { headers } = await bed.send("HEAD", `/console/${name}`, { headers: { "accept-encoding": accepted } });
+    const { headers } = await fixture.send("HEAD", `/console/${name}`, { headers: { "accept-encoding": accepted } });
     assert.deepEqual([headers.get("content-encoding"), headers.get("cache-control")], [encoding, caching]);
   }
 });

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { type IncomingMessage, request } from "node:http";
 import { connect } from "node:net";
 import { test } from "node:test";
-import { openBed } from "./testing/bed.ts";
+import { startGateway } from "./testing/bed.ts";
 
 const invalidRequests: [method: string, address: string, status: number, body?: string][] = [
   ["GET", "/nothing", 404],
@@ -26,7 +26,7 @@ const invalidRequests: [method: string, address: string, status: number, body?: 
 ];
 
 test("an invalid request gets an error status with a message, and is not logged as an internal error", async (t) => {
-  const { send, loggedErrors } = await openBed(t, { maxBodyBytes: 1000 });
+  const { send, loggedErrors } = await startGateway(t, { maxBodyBytes: 1000 });
   for (const [method, address, status, body] of invalidRequests) {
     const response = await send(method, address, body === undefined ? {} : { body });
     const problem = (await response.json()) as { status: number; detail: string };
@@ -37,7 +37,7 @@ test("an invalid request gets an error status with a message, and is not logged 
 });
 
 test("a chunked body is accepted up to the size limit, and so is a PUT without a body", async (t) => {
-  const { send, gateway } = await openBed(t, { maxBodyBytes: 1000 });
+  const { send, gateway } = await startGateway(t, { maxBodyBytes: 1000 });
   const statusOf = (path: string, chunks: readonly string[], headers: Record<string, string>) =>
     new Promise((resolve, reject) => {
       const outgoing = request({ port: gateway.port, host: "127.0.0.1", path, method: "PUT", headers }, (response) =>
@@ -58,7 +58,7 @@ test("a chunked body is accepted up to the size limit, and so is a PUT without a
 });
 
 test("CSRF and DNS rebinding requests are rejected", async (t) => {
-  const { send, gateway } = await openBed(t, { allowedOrigins: ["https://console.example.com"] });
+  const { send, gateway } = await startGateway(t, { allowedOrigins: ["https://console.example.com"] });
   const host = `127.0.0.1:${gateway.port}`;
   const statusWith = (headers: Record<string, string>, method = "PUT") =>
     new Promise((resolve, reject) => {
@@ -77,7 +77,7 @@ test("CSRF and DNS rebinding requests are rejected", async (t) => {
 });
 
 test("node data is served so that browsers cannot render it as HTML", async (t) => {
-  const { send } = await openBed(t);
+  const { send } = await startGateway(t);
   await send("PUT", "/v1/nodes/a", { body: "<script>alert(1)</script>" });
   const { headers } = await send("GET", "/v1/nodes/a", { headers: { accept: "text/html" } });
   assert.equal(headers.get("content-type"), "application/octet-stream");
@@ -87,7 +87,7 @@ test("node data is served so that browsers cannot render it as HTML", async (t) 
 });
 
 test("requests fail with 503 or 504 while no server is reachable", async (t) => {
-  const { send, server } = await openBed(t, { client: { requestTimeoutMs: 100 } });
+  const { send, server } = await startGateway(t, { client: { requestTimeoutMs: 100 } });
   await server.kill();
   assert.ok([503, 504].includes((await send("GET", "/v1/nodes/")).status));
   await server.restart();
@@ -103,7 +103,7 @@ test("a browser may use an unknown name only over HTTPS through a trusted proxy"
     [[], overHttps, 421],
   ] as const;
   for (const [trustedProxies, sent, status] of cases) {
-    const { gateway } = await openBed(t, { host: "0.0.0.0", trustedProxies });
+    const { gateway } = await startGateway(t, { host: "0.0.0.0", trustedProxies });
     const headers = { host: "zk.example.com", "user-agent": "Mozilla/5.0", ...sent };
     const response = await new Promise<IncomingMessage>((resolve, reject) => {
       request({ port: gateway.port, host: "127.0.0.1", path: "/v1/nodes/", headers }, resolve)

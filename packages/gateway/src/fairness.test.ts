@@ -9,7 +9,7 @@ import { BufferPool } from "./http/buffer-pool.ts";
 import type { GatewayOptions } from "./index.ts";
 import { Sessions } from "./sessions.ts";
 import { SignIns } from "./sign-ins.ts";
-import { openBed } from "./testing/bed.ts";
+import { startGateway } from "./testing/bed.ts";
 import { WalkLimiter } from "./walk-limiter.ts";
 
 const ATTACKER = "192.0.2.66";
@@ -17,7 +17,7 @@ const USER = "192.0.2.1";
 const basic = (user: string) => ({ authorization: `Basic ${btoa(`${user}:pass`)}` });
 
 async function behindProxy(t: TestContext, options: Partial<GatewayOptions>) {
-  const { send } = await openBed(t, { trustedProxies: ["127.0.0.1"], ...options });
+  const { send } = await startGateway(t, { trustedProxies: ["127.0.0.1"], ...options });
   return (from: string, method: string, address: string, headers = {}, body?: string) =>
     send(method, address, { headers: { "x-forwarded-for": from, ...headers }, ...(body && { body }) });
 }

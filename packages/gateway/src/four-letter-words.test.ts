@@ -8,8 +8,8 @@ test("cons output is parsed, and connections without a session are skipped", () 
  /127.0.0.1:35688[0](queued=0,recved=1,sent=0)
 
 `;
-  const [one, two, ...others] = parseConnections(output);
-  assert.deepEqual(one, {
+  const [first, second, ...others] = parseConnections(output);
+  assert.deepEqual(first, {
     session: "0x1a2a97e6e8a0001",
     address: "127.0.0.1:35658",
     timeoutMs: 10_000,
@@ -20,7 +20,7 @@ test("cons output is parsed, and connections without a session are skipped", () 
     avgLatencyMs: 1,
     maxLatencyMs: 3,
   });
-  assert.equal(two?.address, "0:0:0:0:0:0:0:1:35660");
+  assert.equal(second?.address, "0:0:0:0:0:0:0:1:35660");
   assert.deepEqual(others, []);
 });
 

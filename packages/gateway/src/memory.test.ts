@@ -7,7 +7,7 @@ import { MemoryBudget } from "@vivarium/core/runtime";
 import { TestServer } from "@vivarium/testkit";
 import { type FeedLimits, FeedPool, Feeds } from "./events/feeds.ts";
 import { SignIns } from "./sign-ins.ts";
-import { openBed } from "./testing/bed.ts";
+import { startGateway } from "./testing/bed.ts";
 
 const MIB = 1 << 20;
 
@@ -45,27 +45,27 @@ for (const [title, maxJournalBytes, limitBytes] of [
 test("a feed whose pending events exhaust the budget ends", async (t) => {
   const { server, zk, join } = await feedsOf(t, { maxJournalBytes: MIB, budget: new MemoryBudget(100_000) });
   const feed = await join("/");
-  const all = zk.multi();
-  for (let nth = 0; nth < 20; nth++) all.create(`/${"x".repeat(5000)}${nth}`, null);
-  await server.advanceUntil(all.commit());
+  const transaction = zk.multi();
+  for (let nth = 0; nth < 20; nth++) transaction.create(`/${"x".repeat(5000)}${nth}`, null);
+  await server.advanceUntil(transaction.commit());
   await server.advance(100);
   assert.equal(feed.isClosed, true);
 });
 
 test("a stream that its client does not read is shed when the budget is exhausted", async (t) => {
   const budget = new MemoryBudget(300_000);
-  const { gateway, server } = await openBed(t, { budget });
+  const { gateway, server } = await startGateway(t, { budget });
   const zk = await server.connect();
-  const slow = connect(gateway.port, "127.0.0.1").on("error", () => {});
-  t.after(() => slow.destroy());
-  slow.write("GET /v1/events/ HTTP/1.1\r\nHost: localhost\r\n\r\n");
-  await once(slow, "readable");
+  const slowSocket = connect(gateway.port, "127.0.0.1").on("error", () => {});
+  t.after(() => slowSocket.destroy());
+  slowSocket.write("GET /v1/events/ HTTP/1.1\r\nHost: localhost\r\n\r\n");
+  await once(slowSocket, "readable");
   // Each event takes 360 KB as JSON, and the kernel's buffers take a few of them.
   for (let count = 0; count < 200 && budget.shedCountOf("gateway") === 0; count++) {
     await zk.setData("/", Buffer.alloc(60_000));
   }
   assert.equal(budget.shedCountOf("gateway"), 1);
-  await once(slow.resume(), "close");
+  await once(slowSocket.resume(), "close");
 });
 
 const DEEP = `/deep${`/${"x".repeat(1000)}`.repeat(20)}`;
@@ -78,7 +78,7 @@ const requests: [title: string, method: string, address: string, body?: string][
 for (const [title, method, address, body] of requests) {
   test(`${title} that exceeds the budget loses its connection, and other requests are served`, async (t) => {
     const budget = new MemoryBudget(100_000);
-    const { send, server, loggedErrors } = await openBed(t, { budget });
+    const { send, server, loggedErrors } = await startGateway(t, { budget });
     await server.seed({ "/large/a": "x".repeat(200_000), [DEEP]: "" });
     await assert.rejects(send(method, address, body === undefined ? {} : { body }));
     assert.deepEqual([(await send("GET", "/v1/nodes/")).status, budget.usedBytes, loggedErrors()], [200, 0, []]);

@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { digestAcl, worldAcl } from "@vivarium/client";
-import { errorOf, openBed } from "./testing/bed.ts";
+import { errorOf, startGateway } from "./testing/bed.ts";
 
 const PROBLEM = "application/problem+json";
 
 test("a node is created, read, updated and deleted, and its data is preserved byte for byte", async (t) => {
-  const { send, server } = await openBed(t);
+  const { send, server } = await startGateway(t);
   const bytes = new Uint8Array(256).map((_, index) => index);
   const created = await send("PUT", "/v1/nodes/a/%E2%82%AC%2Fb%20c?parents=true", { body: bytes });
   assert.deepEqual([created.status, created.headers.get("location")], [201, "/v1/nodes/a/%E2%82%AC/b%20c"]);
@@ -31,14 +31,14 @@ test("a node is created, read, updated and deleted, and its data is preserved by
 });
 
 test("If-Match rejects a write after the node was changed or recreated", async (t) => {
-  const { send } = await openBed(t);
+  const { send } = await startGateway(t);
   const first = (await send("PUT", "/v1/nodes/a", { body: "1" })).headers.get("etag") ?? "";
   const write = (etag: string, body: string) => send("PUT", "/v1/nodes/a", { body, headers: { "if-match": etag } });
   const second = await write(first, "2");
   assert.equal(second.status, 204);
-  const late = await write(first, "3");
-  assert.equal(late.headers.get("etag"), second.headers.get("etag"), "the error has the current ETag");
-  assert.deepEqual(await errorOf(late), { status: 412, code: "BADVERSION", type: PROBLEM });
+  const staleWrite = await write(first, "3");
+  assert.equal(staleWrite.headers.get("etag"), second.headers.get("etag"), "the error has the current ETag");
+  assert.deepEqual(await errorOf(staleWrite), { status: 412, code: "BADVERSION", type: PROBLEM });
 
   assert.equal((await send("DELETE", "/v1/nodes/a", { headers: { "if-match": first } })).status, 412);
   assert.equal((await send("DELETE", "/v1/nodes/a")).status, 204);
@@ -48,18 +48,18 @@ test("If-Match rejects a write after the node was changed or recreated", async (
 });
 
 test("If-None-Match makes a write create-only and a read conditional", async (t) => {
-  const { send } = await openBed(t);
+  const { send } = await startGateway(t);
   const headers = { "if-none-match": "*" };
   const created = await send("PUT", "/v1/nodes/a", { body: "1", headers });
   assert.equal(created.status, 201);
   assert.equal((await send("PUT", "/v1/nodes/a", { body: "2", headers })).status, 412);
   const etag = created.headers.get("etag") ?? "";
-  const again = await send("GET", "/v1/nodes/a", { headers: { "if-none-match": etag } });
-  assert.deepEqual([again.status, await again.text()], [304, ""]);
+  const conditionalRead = await send("GET", "/v1/nodes/a", { headers: { "if-none-match": etag } });
+  assert.deepEqual([conditionalRead.status, await conditionalRead.text()], [304, ""]);
 });
 
 test("POST creates a sequential child", async (t) => {
-  const { send } = await openBed(t);
+  const { send } = await startGateway(t);
   const post = async () => (await send("POST", "/v1/nodes/queue?prefix=item-&parents=true")).headers.get("location");
   assert.deepEqual(
     [await post(), await post()],
@@ -68,37 +68,37 @@ test("POST creates a sequential child", async (t) => {
 });
 
 test("a recursive listing is paginated and returns each name once", async (t) => {
-  const { send, server } = await openBed(t);
+  const { send, server } = await startGateway(t);
   await server.seed({ "/a": "", "/a/b": "1", "/a/b/c": "2", "/a/d": "3", "/a!": "", "/e": "" });
   type Page = { children: { name: string; text?: string }[]; next?: string };
-  const seen: string[] = [];
+  const listedEntries: string[] = [];
   let next: string | undefined = "";
   while (next !== undefined) {
     const address = `/v1/children/?recursive=true&limit=2&include=data&after=${encodeURIComponent(next)}`;
     const page = (await (await send("GET", address)).json()) as Page;
-    for (const { name, text } of page.children) if (!name.startsWith("zookeeper")) seen.push(`${name}=${text}`);
+    for (const { name, text } of page.children) if (!name.startsWith("zookeeper")) listedEntries.push(`${name}=${text}`);
     next = page.next;
   }
-  assert.deepEqual(seen, ["a=", "a/b=1", "a/b/c=2", "a/d=3", "a!=", "e="]);
+  assert.deepEqual(listedEntries, ["a=", "a/b=1", "a/b/c=2", "a/d=3", "a!=", "e="]);
 });
 
 test("a page ends early when its data is large, and the next page continues after it", async (t) => {
-  const { send, server } = await openBed(t);
+  const { send, server } = await startGateway(t);
   const names = Array.from({ length: 40 }, (_, index) => `n${String(index).padStart(2, "0")}`);
   await server.seed(Object.fromEntries(names.map((name) => [`/a/${name}`, "x".repeat(100_000)])));
-  const seen: string[] = [];
+  const listedEntries: string[] = [];
   let pages = 0;
   for (let next: string | undefined = ""; next !== undefined; pages++) {
     const response = await send("GET", `/v1/children/a?include=data&after=${next}`);
     const page = (await response.json()) as { children: { name: string }[]; next?: string };
-    seen.push(...page.children.map(({ name }) => name));
+    listedEntries.push(...page.children.map(({ name }) => name));
     next = page.next;
   }
-  assert.deepEqual([seen, pages], [names, 3]);
+  assert.deepEqual([listedEntries, pages], [names, 3]);
 });
 
 test("a multi is atomic, and a failure identifies the operation", async (t) => {
-  const { send, server } = await openBed(t);
+  const { send, server } = await startGateway(t);
   const multi = (operations: object[]) => send("POST", "/v1/multi", { body: JSON.stringify({ operations }) });
   const create = { op: "create", path: "/a", text: "1" };
   const good = await multi([
@@ -125,22 +125,22 @@ test("a multi is atomic, and a failure identifies the operation", async (t) => {
 });
 
 test("ACLs are checked against the request's Basic credentials", async (t) => {
-  const { send, server } = await openBed(t);
+  const { send, server } = await startGateway(t);
   const zk = await server.connect();
   await zk.create("/secret", "x", { acl: [digestAcl("ann", "pw"), worldAcl("c")] });
   const as = (user: string) => ({ headers: { authorization: `Basic ${Buffer.from(user).toString("base64")}` } });
   const anonymous = await send("GET", "/v1/nodes/secret");
   assert.match(anonymous.headers.get("www-authenticate") ?? "", /^Basic/);
   assert.equal(anonymous.status, 401);
-  const refused = await send("GET", "/v1/nodes/secret", as("ann:wrong"));
-  assert.equal(refused.status, 403);
-  assert.match(JSON.stringify(await refused.json()), /needs READ in the ACL of \/secret.*vivarium acl check/);
+  const deniedResponse = await send("GET", "/v1/nodes/secret", as("ann:wrong"));
+  assert.equal(deniedResponse.status, 403);
+  assert.match(JSON.stringify(await deniedResponse.json()), /needs READ in the ACL of \/secret.*vivarium acl check/);
   assert.equal(await (await send("GET", "/v1/nodes/secret", as("ann:pw"))).text(), "x");
   assert.equal((await send("GET", "/v1/nodes/", { headers: { authorization: "Bearer x" } })).status, 401);
 });
 
 test("an ACL is read and replaced, with its own ETag", async (t) => {
-  const { send } = await openBed(t);
+  const { send } = await startGateway(t);
   await send("PUT", "/v1/nodes/a");
   const read = await send("GET", "/v1/acl/a");
   assert.deepEqual(await read.json(), { acl: [{ scheme: "world", id: "anyone", perms: "rwcda" }] });
@@ -152,24 +152,24 @@ test("an ACL is read and replaced, with its own ETag", async (t) => {
 });
 
 test("updating a node needs no permission on its parent", async (t) => {
-  const { send } = await openBed(t);
+  const { send } = await startGateway(t);
   await send("PUT", "/v1/nodes/a/b?parents=true");
   await send("PUT", "/v1/acl/a", { body: '{"acl":[{"scheme":"world","id":"anyone","perms":"r"}]}' });
   assert.equal((await send("PUT", "/v1/nodes/a/b", { body: "new" })).status, 204);
 });
 
 test("a recursive delete of the root deletes nothing", async (t) => {
-  const { send } = await openBed(t);
+  const { send } = await startGateway(t);
   await send("PUT", "/v1/nodes/a");
   assert.equal((await send("DELETE", "/v1/nodes/?recursive=true")).status, 400);
   assert.equal((await send("GET", "/v1/nodes/a")).status, 200);
 });
 
 test("a failed multi has a result code for each operation", async (t) => {
-  const { send } = await openBed(t);
+  const { send } = await startGateway(t);
   const operations = ["/a", "/none/b", "/c"].map((path) => ({ op: "create", path }));
-  const refused = await send("POST", "/v1/multi", { body: JSON.stringify({ operations }) });
-  const { results } = (await refused.json()) as { results: { code: string }[] };
+  const deniedResponse = await send("POST", "/v1/multi", { body: JSON.stringify({ operations }) });
+  const { results } = (await deniedResponse.json()) as { results: { code: string }[] };
   assert.deepEqual(
     results.map(({ code }) => code),
     ["OK", "NONODE", "RUNTIMEINCONSISTENCY"],
@@ -177,19 +177,19 @@ test("a failed multi has a result code for each operation", async (t) => {
 });
 
 test("a multi creates a sequential node and returns its path", async (t) => {
-  const bed = await openBed(t);
+  const fixture = await startGateway(t);
   const operations = [
     { op: "create", path: "/q" },
     { op: "create", path: "/q/n-", sequential: true },
   ];
-  const response = await bed.send("POST", "/v1/multi", { body: JSON.stringify({ operations }) });
+  const response = await fixture.send("POST", "/v1/multi", { body: JSON.stringify({ operations }) });
   const { results } = (await response.json()) as { results: { path: string }[] };
   assert.equal(results[1]?.path, "/q/n-0000000000");
 });
 
 test("weak ETags and lists match, and an unusable precondition never becomes an unconditional write", async (t) => {
-  const bed = await openBed(t);
-  const etag = (await bed.send("PUT", "/v1/nodes/a", { body: "1" })).headers.get("etag") ?? "";
+  const fixture = await startGateway(t);
+  const etag = (await fixture.send("PUT", "/v1/nodes/a", { body: "1" })).headers.get("etag") ?? "";
   const cases: [method: string, url: string, headers: Record<string, string>, status: number][] = [
     ["GET", "/v1/nodes/a", { "if-none-match": `"0.0", W/${etag}` }, 304],
     ["PUT", "/v1/nodes/a", { "if-match": "garbage" }, 412],
@@ -199,6 +199,6 @@ test("weak ETags and lists match, and an unusable precondition never becomes an 
     ["PUT", "/v1/nodes/a", { "if-match": `W/${etag}` }, 204],
   ];
   for (const [method, url, headers, status] of cases) {
-    assert.equal((await bed.send(method, url, { headers })).status, status, `${method} ${JSON.stringify(headers)}`);
+    assert.equal((await fixture.send(method, url, { headers })).status, status, `${method} ${JSON.stringify(headers)}`);
   }
 });

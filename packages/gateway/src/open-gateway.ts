@@ -100,7 +100,7 @@ const MAX_SPARE_DESCRIPTORS = Number.POSITIVE_INFINITY;
  * stays below the servers' default `maxClientCnxns` of 60.
  */
 const SESSIONS_OVER_TCP = 16;
-const SHARED_IDENTITY =
+const SHARED_IDENTITY_WARNING =
   "gateway: the gateway has its own credentials, so every HTTP caller has the permissions of that identity. Grant it only what anonymous callers may do, or run the gateway in the server's process";
 
 /** Longer than the idle timeout of common proxies, which could otherwise send a request on a closing connection. */
@@ -134,7 +134,7 @@ export async function openGateway(options: GatewayOptions): Promise<Gateway> {
     maxSessionsPerClient: options.maxSessionsPerClient ?? defaultSessionsPerClient,
   });
   if (client.sasl !== undefined || client.tls?.cert !== undefined || (client.auth ?? []).length > 0) {
-    logger.warn(SHARED_IDENTITY);
+    logger.warn(SHARED_IDENTITY_WARNING);
   }
   const accounts = new Accounts({
     connectString,

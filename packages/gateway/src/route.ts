@@ -130,9 +130,9 @@ export const consistency = z
  */
 export function readWithConsistency<T>(
   { zk, path }: { zk: ZooKeeper; path: string },
-  wanted: "local" | "sync",
+  level: "local" | "sync",
   read: () => Promise<T>,
 ): Promise<T> {
-  if (wanted === "local") return read();
+  if (level === "local") return read();
   return Promise.all([zk.sync(path), read()]).then(([, result]) => result);
 }

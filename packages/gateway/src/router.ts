@@ -157,12 +157,12 @@ function bodyOf(schema: z.ZodType | "bytes", bytes: Buffer): unknown {
 /** The maximum number of validation errors in one response. */
 const MAX_ISSUES = 10;
 
-function validate(schema: z.ZodType | undefined, value: unknown, what: string): unknown {
+function validate(schema: z.ZodType | undefined, value: unknown, subject: string): unknown {
   const result = schema?.safeParse(value);
   if (result === undefined || result.success) return result?.data;
   const issues = result.error.issues.slice(0, MAX_ISSUES).map(({ path, message }) => ({ at: path.join("."), message }));
   const sentences = issues.map(({ at, message }) => (at === "" ? message : `${at}: ${message}`));
-  throw new Problem(400, `${what} is invalid. ${sentences.join("; ")}`, { members: { issues } });
+  throw new Problem(400, `${subject} is invalid. ${sentences.join("; ")}`, { members: { issues } });
 }
 
 function noRouteProblem(c: RequestContext): Problem {

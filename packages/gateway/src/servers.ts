@@ -54,7 +54,7 @@ const DISCONNECTED = {
 /**
  * Returns the ephemeral nodes by session from the dump with the most sessions, because a lagging server may know fewer.
  */
-function ownedIn(dumps: readonly Dump[]): ReadonlyMap<string, readonly string[]> {
+function ephemeralsBySession(dumps: readonly Dump[]): ReadonlyMap<string, readonly string[]> {
   const sized = dumps.map(({ ephemerals }) => ephemerals).sort((a, b) => b.size - a.size);
   return sized[0] ?? new Map();
 }
@@ -97,7 +97,7 @@ export class Servers {
   /** The addresses in the connect string. The TLS options apply only to these. */
   readonly #configuredHosts: ReadonlySet<string>;
   readonly #chroot: string;
-  #before: readonly ServerView[] = [];
+  #previousServers: readonly ServerView[] = [];
 
   constructor(options: ServersOptions) {
     this.#options = options;
@@ -130,12 +130,12 @@ export class Servers {
     return this.#cached(cache, "view", async () => {
       const { connectString: hosts, tls } = this.#options;
       const [view, refusal] = await Promise.all([
-        viewEnsemble(zk, { hosts, tls, timeoutMs: TIMEOUT_MS, previous: this.#before }),
+        viewEnsemble(zk, { hosts, tls, timeoutMs: TIMEOUT_MS, previous: this.#previousServers }),
         sessionErrorOf(zk),
       ]);
       // Return the view despite other failures: it matters most when there is no quorum.
       if (refusal?.status === 401) throw refusal;
-      this.#before = view.servers;
+      this.#previousServers = view.servers;
       return view;
     });
   }
@@ -152,19 +152,19 @@ export class Servers {
     return this.#cached(this.#commandCache, word, async () => {
       const results = new Map<ServerView, T>();
       const problems: string[] = [];
-      const refusing: (string | null)[] = [];
+      const refusingServers: (string | null)[] = [];
       const queryServer = async (server: ServerView) => {
         try {
           const response = await this.#sendFourLetterWord(server, word);
-          if (isRefusal(response)) refusing.push(server.client);
+          if (isRefusal(response)) refusingServers.push(server.client);
           else results.set(server, read(response));
         } catch (error) {
           problems.push(`${(error as Error).message}.`);
         }
       };
       await Promise.all(servers.filter(({ isServing }) => isServing).map(queryServer));
-      if (refusing.length > 0) {
-        problems.push(`${refusing.sort().join(", ")}: add ${word} to 4lw.commands.whitelist to see more here.`);
+      if (refusingServers.length > 0) {
+        problems.push(`${refusingServers.sort().join(", ")}: add ${word} to 4lw.commands.whitelist to see more here.`);
       }
       return { results, problems };
     });
@@ -189,7 +189,7 @@ export class Servers {
       this.#queryAll(zk, "dump", parseDump),
     ]);
     const clients = new Map<string, Client>();
-    const ephemeralsOf = ownedIn([...dumps.results.values()]);
+    const ephemeralsOf = ephemeralsBySession([...dumps.results.values()]);
     for (const session of [...dumps.results.values()].flatMap(({ sessions }) => sessions)) {
       clients.set(session, {
         ...DISCONNECTED,

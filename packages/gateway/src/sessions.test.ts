@@ -1,53 +1,53 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { collectLogs } from "@vivarium/core/runtime";
-import { type Bed, errorOf, openBed } from "./testing/bed.ts";
+import { type GatewayFixture, errorOf, startGateway } from "./testing/bed.ts";
 
-async function openSession({ send }: Bed, timeoutMs = 30_000): Promise<string> {
+async function openSession({ send }: GatewayFixture, timeoutMs = 30_000): Promise<string> {
   const response = await send("POST", "/v1/sessions", { body: JSON.stringify({ timeoutMs }) });
   assert.equal(response.status, 201);
   return ((await response.json()) as { id: string }).id;
 }
 
 test("an ephemeral node exists as long as its session", async (t) => {
-  const bed = await openBed(t);
-  const id = await openSession(bed);
+  const fixture = await startGateway(t);
+  const id = await openSession(fixture);
   const headers = { "zookeeper-session": id };
   assert.equal(
-    (await bed.send("PUT", "/v1/nodes/me?kind=ephemeral")).status,
+    (await fixture.send("PUT", "/v1/nodes/me?kind=ephemeral")).status,
     422,
     "the shared session must not own ephemeral nodes",
   );
-  assert.equal((await bed.send("PUT", "/v1/nodes/me?kind=ephemeral", { headers })).status, 201);
-  assert.equal((await bed.send("PUT", `/v1/sessions/${id}`)).status, 204);
-  assert.equal((await bed.send("GET", "/v1/nodes/me")).status, 200);
-  assert.equal((await bed.send("DELETE", `/v1/sessions/${id}`)).status, 204);
-  assert.equal((await bed.send("GET", "/v1/nodes/me?consistency=sync")).status, 404);
-  const late = await errorOf(await bed.send("PUT", "/v1/nodes/me?kind=ephemeral", { headers }));
-  assert.deepEqual([late.status, late.code], [410, "SESSIONEXPIRED"]);
+  assert.equal((await fixture.send("PUT", "/v1/nodes/me?kind=ephemeral", { headers })).status, 201);
+  assert.equal((await fixture.send("PUT", `/v1/sessions/${id}`)).status, 204);
+  assert.equal((await fixture.send("GET", "/v1/nodes/me")).status, 200);
+  assert.equal((await fixture.send("DELETE", `/v1/sessions/${id}`)).status, 204);
+  assert.equal((await fixture.send("GET", "/v1/nodes/me?consistency=sync")).status, 404);
+  const errorAfterClose = await errorOf(await fixture.send("PUT", "/v1/nodes/me?kind=ephemeral", { headers }));
+  assert.deepEqual([errorAfterClose.status, errorAfterClose.code], [410, "SESSIONEXPIRED"]);
 });
 
 test("sessions beyond the limit are rejected, and an expired session frees its slot", async (t) => {
-  const bed = await openBed(t, { maxSessions: 1 });
-  const id = await openSession(bed);
-  const again = await bed.send("POST", "/v1/sessions", { body: "{}" });
-  assert.equal(again.status, 503);
-  const owner = `zookeeper-session`;
-  await bed.send("PUT", "/v1/nodes/me?kind=ephemeral", { headers: { [owner]: id } });
-  const session = bed.server.node("/me")?.stat.ephemeralOwner ?? 0n;
-  await bed.server.expireSession(session);
+  const fixture = await startGateway(t, { maxSessions: 1 });
+  const id = await openSession(fixture);
+  const secondOpen = await fixture.send("POST", "/v1/sessions", { body: "{}" });
+  assert.equal(secondOpen.status, 503);
+  const sessionHeader = `zookeeper-session`;
+  await fixture.send("PUT", "/v1/nodes/me?kind=ephemeral", { headers: { [sessionHeader]: id } });
+  const session = fixture.server.node("/me")?.stat.ephemeralOwner ?? 0n;
+  await fixture.server.expireSession(session);
   let status = 200;
   for (let tries = 0; status !== 410 && tries < 1000; tries++) {
-    status = (await bed.send("GET", "/v1/nodes/", { headers: { [owner]: id } })).status;
+    status = (await fixture.send("GET", "/v1/nodes/", { headers: { [sessionHeader]: id } })).status;
   }
   assert.equal(status, 410);
-  await openSession(bed);
+  await openSession(fixture);
 });
 
 test("a gateway with its own credentials warns that all callers share that identity", async (t) => {
   for (const auth of [[], [{ scheme: "digest", auth: "gateway:pass" }]]) {
     const { logger, records } = collectLogs();
-    await openBed(t, { logger, client: { auth } });
+    await startGateway(t, { logger, client: { auth } });
     assert.equal(records.filter(({ message }) => message.includes("every HTTP caller has")).length, auth.length);
   }
 });

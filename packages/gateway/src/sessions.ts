@@ -49,7 +49,7 @@ export function sessionExpired(): Problem {
 export class Sessions {
   readonly #maxPerClient: number;
   readonly #pool: FairPool<SessionEntry>;
-  readonly #held = new Map<string, SessionEntry>();
+  readonly #sessionsById = new Map<string, SessionEntry>();
 
   constructor({ maxSessions, maxSessionsPerClient }: SessionLimits) {
     this.#maxPerClient = maxSessionsPerClient;
@@ -70,7 +70,7 @@ export class Sessions {
       isUsed: false,
       timer: this.#scheduleExpiry(id, account, timeoutMs),
     };
-    this.#held.set(id, session);
+    this.#sessionsById.set(id, session);
     this.#pool.add(client, session);
     try {
       await account.zk.connected();
@@ -87,13 +87,13 @@ export class Sessions {
 
   /** A session that has been used is never evicted: it may hold locks. */
   #makeSpaceFor(client: string): void {
-    const own = this.#pool.entriesOf(client);
-    const isAtClientLimit = own.length >= this.#maxPerClient;
+    const clientSessions = this.#pool.entriesOf(client);
+    const isAtClientLimit = clientSessions.length >= this.#maxPerClient;
     if (!isAtClientLimit && !this.#pool.isFull) return;
-    const victim = isAtClientLimit ? firstIdle(own) : this.#pool.evictFor(client, { idle: firstIdle });
+    const victim = isAtClientLimit ? firstIdle(clientSessions) : this.#pool.evictFor(client, { idle: firstIdle });
     if (victim !== undefined) return void this.close(victim.id);
     const detail = isAtClientLimit
-      ? `Your address has ${own.length} sessions open (gateway.maxSessionsPerClient). Close one, or raise the limit.`
+      ? `Your address has ${clientSessions.length} sessions open (gateway.maxSessionsPerClient). Close one, or raise the limit.`
       : "Too many sessions are open (gateway.maxSessions). Try again later.";
     throw new Problem(503, detail, { headers: { "retry-after": "10" } });
   }
@@ -111,7 +111,7 @@ export class Sessions {
 
   /** Returns undefined if the session is unknown, expired or closed. */
   find(id: string): HeldSession | undefined {
-    const session = this.#held.get(id);
+    const session = this.#sessionsById.get(id);
     if (session === undefined) return undefined;
     const { state } = session.account.zk;
     if (state !== "expired" && state !== "closed" && state !== "authFailed") return session;
@@ -130,9 +130,9 @@ export class Sessions {
 
   /** Closes a session. Its ephemeral nodes have been deleted when this resolves. Returns false if it did not exist. */
   async close(id: string): Promise<boolean> {
-    const session = this.#held.get(id);
+    const session = this.#sessionsById.get(id);
     if (session === undefined) return false;
-    this.#held.delete(id);
+    this.#sessionsById.delete(id);
     this.#pool.delete(session);
     session.timer.cancel();
     await session.account.zk.close();
@@ -140,6 +140,6 @@ export class Sessions {
   }
 
   async closeAll(): Promise<void> {
-    await Promise.all([...this.#held.keys()].map((id) => this.close(id)));
+    await Promise.all([...this.#sessionsById.keys()].map((id) => this.close(id)));
   }
 }

@@ -30,7 +30,7 @@ export class SignIns {
   readonly #now: () => number;
   readonly #budget: MemoryBudget;
   /** The sign-ins, keyed by the secret in their cookie. */
-  readonly #known = new Map<string, SignIn>();
+  readonly #signInsBySecret = new Map<string, SignIn>();
   /** Cookies are not isolated by port, so the name includes the port to separate gateways on one host. */
   #cookie = "vivarium";
 
@@ -53,9 +53,9 @@ export class SignIns {
     const secret = randomBytes(32).toString("base64url");
     const account = this.#budget.open({ kind: "gateway", owner: client, shed: () => this.#forget(signIn) });
     const signIn: SignIn = { secret, user, authorization, account, usedMs: this.#now(), isUsed: false };
-    this.#known.set(secret, signIn);
+    this.#signInsBySecret.set(secret, signIn);
     this.#pool.add(client, signIn);
-    if (!account.charge(SIGN_IN_BYTES + 2 * user.length + authorization.length)) throw tooMany();
+    if (!account.charge(SIGN_IN_BYTES + 2 * user.length + authorization.length)) throw tooManySignIns();
     return this.#cookieOf(secret, IDLE_MS / 1000, isSecure);
   }
 
@@ -75,12 +75,12 @@ export class SignIns {
       surplus: (signIns) => expendable(signIns) ?? signIns[0],
       own: expendable,
     });
-    if (victim === undefined) throw tooMany();
+    if (victim === undefined) throw tooManySignIns();
     this.#forget(victim);
   }
 
   #forget(signIn: SignIn): void {
-    this.#known.delete(signIn.secret);
+    this.#signInsBySecret.delete(signIn.secret);
     this.#pool.delete(signIn);
     signIn.account.close();
   }
@@ -89,7 +89,7 @@ export class SignIns {
   find(cookies: string | undefined): Pick<SignIn, "user" | "authorization"> | undefined {
     if (cookies === undefined) return undefined;
     const secret = this.#secretIn(cookies);
-    const signIn = this.#known.get(secret);
+    const signIn = this.#signInsBySecret.get(secret);
     if (signIn === undefined) return undefined;
     const nowMs = this.#now();
     if (nowMs - signIn.usedMs > IDLE_MS) {
@@ -104,7 +104,7 @@ export class SignIns {
 
   /** Signs out. Returns the `Set-Cookie` value that deletes the cookie. */
   close(cookies: string | undefined): string {
-    const signIn = this.#known.get(this.#secretIn(cookies));
+    const signIn = this.#signInsBySecret.get(this.#secretIn(cookies));
     if (signIn !== undefined) this.#forget(signIn);
     return this.#cookieOf("", 0, false);
   }
@@ -118,7 +118,7 @@ export class SignIns {
   }
 }
 
-function tooMany(): Problem {
+function tooManySignIns(): Problem {
   const detail = "Too many users are signed in (ten times gateway.maxIdentities). Try again later.";
   return new Problem(503, detail, { headers: { "retry-after": "60" } });
 }

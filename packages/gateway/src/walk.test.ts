@@ -7,9 +7,9 @@ test("paging through a large directory includes nodes created between pages, at 
   const server = await TestServer.start();
   t.after(() => server.stop());
   const zk = await server.connect();
-  const all = zk.multi().create("/big", null);
-  for (let nth = 1000; nth < 6000; nth++) all.create(`/big/${nth}`, null);
-  await all.commit();
+  const transaction = zk.multi().create("/big", null);
+  for (let nth = 1000; nth < 6000; nth++) transaction.create(`/big/${nth}`, null);
+  await transaction.commit();
   const page = (...after: string[]) => namesBelow(zk, "/big", { after, recursive: true, limit: 2, hold: () => {} });
   assert.deepEqual(await page(), { names: ["1000", "1001"], isAll: false });
   await zk.create("/big/1001/a");

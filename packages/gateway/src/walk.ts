@@ -5,7 +5,7 @@ import { NoAuthError, NoNodeError, UnimplementedError, type ZooKeeper } from "@v
 import type { Timer } from "@vivarium/core/runtime";
 import { childOf } from "./node-url.ts";
 
-export interface Walk {
+export interface WalkOptions {
   /** The cursor: the path segments of the last name on the previous page. */
   readonly after: readonly string[];
   readonly recursive: boolean;
@@ -42,10 +42,10 @@ export function bytesOfNames(names: readonly string[]): number {
 /**
  * Lists names depth-first in sorted order, so that a page can resume after the previous one despite concurrent changes.
  */
-export async function namesBelow(zk: ZooKeeper, top: string, walk: Walk): Promise<{ names: string[]; isAll: boolean }> {
+export async function namesBelow(zk: ZooKeeper, top: string, walk: WalkOptions): Promise<{ names: string[]; isAll: boolean }> {
   const { recursive, limit, hold } = walk;
   const names: string[] = [];
-  const visit = async (prefix: string, children: readonly string[], [from = "", ...further]: readonly string[]) => {
+  const visit = async (prefix: string, children: readonly string[], [from = "", ...remainingCursor]: readonly string[]) => {
     const path = prefix === "" ? top : childOf(top, prefix.slice(0, -1));
     const descends = recursive && !(await areLeaves(zk, path, children.length));
     if (descends) hold(bytesOfNames(children));
@@ -60,7 +60,7 @@ export async function namesBelow(zk: ZooKeeper, top: string, walk: Walk): Promis
           if (names.push(prefix + name) > limit) return;
         }
         const below = lists[nth];
-        if (below?.length) await visit(`${prefix}${name}/`, below, name === from ? further : []);
+        if (below?.length) await visit(`${prefix}${name}/`, below, name === from ? remainingCursor : []);
       }
     }
   };
@@ -90,9 +90,9 @@ export async function areLeaves(zk: ZooKeeper, path: string, count: number): Pro
 }
 
 export async function sortedChildren(zk: ZooKeeper, path: string): Promise<readonly string[]> {
-  const known = cached?.zk === zk ? cached : undefined;
+  const cacheEntry = cached?.zk === zk ? cached : undefined;
   // Reading the data needs the same permission as listing, on every server.
-  if (known?.path === path && known.pzxid === (await zk.getData(path)).stat.pzxid) return known.names;
+  if (cacheEntry?.path === path && cacheEntry.pzxid === (await zk.getData(path)).stat.pzxid) return cacheEntry.names;
   const { children, stat } = await zk.getChildren(path);
   const names = children.sort();
   if (names.length < LARGE_LIST_SIZE) return names;

@@ -28,12 +28,12 @@ async function useQueue(queue: Pick<recipes.Queue<string>, "take">, put: Promise
 }
 
 /** Runs a long-running recipe until it invokes its callback for the first time. */
-async function once(run: (callback: () => void, options: { signal: AbortSignal }) => Promise<void>): Promise<void> {
+async function runUntilFirstCallback(run: (callback: () => void, options: { signal: AbortSignal }) => Promise<void>): Promise<void> {
   const controller = new AbortController();
   await run(() => controller.abort(), controller);
 }
 
-const uses: Readonly<Record<string, (zk: ZooKeeper) => Promise<unknown>>> = {
+const recipeScenarios: Readonly<Record<string, (zk: ZooKeeper) => Promise<unknown>>> = {
   Mutex: (zk) => new recipes.Mutex(zk, PATH).run((lock) => lock.guard((tx) => tx.check("/")), WAIT),
   ReadWriteLock: async (zk) => {
     const lock = new recipes.ReadWriteLock(zk, PATH);
@@ -43,7 +43,7 @@ const uses: Readonly<Record<string, (zk: ZooKeeper) => Promise<unknown>>> = {
   Semaphore: (zk) => new recipes.Semaphore(zk, PATH, { limit: 1 }).run(() => undefined, WAIT),
   inspectLocks: (zk) => recipes.inspectLocks(zk, [PATH]),
   LeaderLatch: (zk) => useAndClose(new recipes.LeaderLatch(zk, PATH), (latch) => latch.waitForLeadership(WAIT)),
-  LeaderSelector: (zk) => once((callback, options) => new recipes.LeaderSelector(zk, PATH).run(callback, options)),
+  LeaderSelector: (zk) => runUntilFirstCallback((callback, options) => new recipes.LeaderSelector(zk, PATH).run(callback, options)),
   Barrier: async (zk) => {
     const barrier = new recipes.Barrier(zk, `${PATH}/barrier`);
     await barrier.set();
@@ -68,7 +68,7 @@ const uses: Readonly<Record<string, (zk: ZooKeeper) => Promise<unknown>>> = {
   },
   RateLimiter: (zk) => new recipes.RateLimiter(zk, PATH, { limit: 1 }).acquire(1, WAIT),
   ClusterJob: (zk) =>
-    once((callback, options) => new recipes.ClusterJob(zk, PATH, { everyMs: 50 }).run(callback, options)),
+    runUntilFirstCallback((callback, options) => new recipes.ClusterJob(zk, PATH, { everyMs: 50 }).run(callback, options)),
   TwoPhaseCommit: async (zk) => {
     const commit = new recipes.TwoPhaseCommit(zk, `${PATH}/commit`);
     await Promise.all([commit.propose(["a"], null, WAIT), commit.proposal(WAIT).then(() => commit.vote("a", WAIT))]);
@@ -90,7 +90,7 @@ const uses: Readonly<Record<string, (zk: ZooKeeper) => Promise<unknown>>> = {
     }),
   Group: async (zk) => useAndClose(await new recipes.Group(zk, PATH).join("a", "", WAIT), async () => undefined),
   SetPartitioner: (zk) =>
-    once((callback, options) => new recipes.SetPartitioner(zk, PATH, ["a"]).run(callback, options)),
+    runUntilFirstCallback((callback, options) => new recipes.SetPartitioner(zk, PATH, ["a"]).run(callback, options)),
   PersistentNode: (zk) =>
     useAndClose(new recipes.PersistentNode(zk, `${PATH}/node`), async (node) => {
       await node.ready(WAIT);
@@ -107,7 +107,7 @@ const uses: Readonly<Record<string, (zk: ZooKeeper) => Promise<unknown>>> = {
       WAIT,
     ),
   changes: async (zk) => {
-    for await (const { type } of recipes.changes(zk, PATH, { since: 0 })) if (type === "caughtUp") break;
+    for await (const { type } of recipes.changes(zk, PATH, { since: 0 })) if (type === "waitForCatchUp") break;
   },
 };
 
@@ -115,13 +115,13 @@ const PERMISSIONS = { CREATE: "rwda", DELETE: "rwca", READ: "wcda", WRITE: "rcda
 /** Upper bound on the requests before a recipe fails. A retry loop without a delay would send thousands. */
 const MAX_REQUESTS = 60;
 
-for (const [name, use] of Object.entries(uses)) {
-  for (const [missing, others] of Object.entries(PERMISSIONS)) {
+for (const [name, use] of Object.entries(recipeScenarios)) {
+  for (const [missing, grantedPermissions] of Object.entries(PERMISSIONS)) {
     recipeTest(
       `${name} without ${missing}`,
       async ({ server, zk, connect, advance }) => {
         await zk.create(PATH, null, { makeParents: true });
-        await zk.setACL(PATH, [worldAcl(others)]);
+        await zk.setACL(PATH, [worldAcl(grantedPermissions)]);
         const user = await connect();
         const before = user.counters.requests;
         const error = await server.advanceUntil(use(user)).then(

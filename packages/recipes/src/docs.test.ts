@@ -25,8 +25,8 @@ for (const page of pages) {
         const body = code.replaceAll(/^import .*$/gm, "");
         const names = { ...client, ...recipes, connect, zk: await server.connect() };
         // Do not inject names that the example declares itself.
-        const given = Object.keys(names).filter((name) => !new RegExp(`^const ${name}\\b`, "m").test(body));
-        await new AsyncFunction(`{ ${given.join(", ")} }`, body)(names);
+        const injectedNames = Object.keys(names).filter((name) => !new RegExp(`^const ${name}\\b`, "m").test(body));
+        await new AsyncFunction(`{ ${injectedNames.join(", ")} }`, body)(names);
       }
     } finally {
       await server.stop();
@@ -37,7 +37,7 @@ for (const page of pages) {
 test("every supported feature in the comparison table links to an existing test", () => {
   const rows = readFileSync(new URL("recipes.md", docs), "utf8")
     .split("\n")
-    .filter((queue) => queue.includes(" | yes"));
+    .filter((line) => line.includes(" | yes"));
   assert.ok(rows.length > 15);
   for (const row of rows) {
     const [, path = "", title = ""] = /\]\((\S+) "([^"]+)"\)/.exec(row) ?? [];

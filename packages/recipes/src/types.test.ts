@@ -7,7 +7,7 @@ import type { Stat } from "@vivarium/client";
 import type { LeaderLatch, LockHandle, MultiLock, Mutex } from "./index.ts";
 
 /** Never called. */
-export async function wrongUsesDoNotCompile(mutex: Mutex, all: MultiLock, latch: LeaderLatch): Promise<void> {
+export async function wrongUsesDoNotCompile(mutex: Mutex, multiLock: MultiLock, latch: LeaderLatch): Promise<void> {
   const lock: LockHandle = await mutex.acquire();
   const [created, stat] = await lock.guard((tx) => tx.create("/a", "1").setData("/b", "2"));
   const path: string = created.path;
@@ -19,7 +19,7 @@ export async function wrongUsesDoNotCompile(mutex: Mutex, all: MultiLock, latch:
   // @ts-expect-error only a recipe can create a handle
   const forged: LockHandle = { path, token: changed.czxid };
   // @ts-expect-error `within` does not accept the handle of a MultiLock
-  await mutex.acquire({ within: await all.acquire() });
+  await mutex.acquire({ within: await multiLock.acquire() });
   // @ts-expect-error leadership may be null
   latch.leadership.token;
   void forged;

@@ -27,12 +27,12 @@ export function callAsCallerOf<Args extends unknown[], Result>(
 }
 
 /** Returns the call site in the running script. The test reporter applies any source map. */
-function callerOf(entry: (...given: never[]) => unknown): NodeJS.CallSite | undefined {
+function callerOf(entry: (...args: never[]) => unknown): NodeJS.CallSite | undefined {
   const { prepareStackTrace, stackTraceLimit } = Error;
-  let found: NodeJS.CallSite | undefined;
+  let callSite: NodeJS.CallSite | undefined;
   Error.stackTraceLimit = 1;
   Error.prepareStackTrace = (_, [site]) => {
-    found = site;
+    callSite = site;
     return "";
   };
   const holder: { stack?: string } = {};
@@ -41,5 +41,5 @@ function callerOf(entry: (...given: never[]) => unknown): NodeJS.CallSite | unde
   void holder.stack;
   Error.prepareStackTrace = prepareStackTrace;
   Error.stackTraceLimit = stackTraceLimit;
-  return found;
+  return callSite;
 }

@@ -13,30 +13,30 @@ const settings = { extendedTypesEnabled: true };
 const checkLeaks = false;
 
 const realTest = serverTest({ shared: true, settings, checkLeaks });
-for (const each of [...dataCases, ...sessionCases, ...exampleCases]) {
-  realTest(`real time: ${each.name}`, ({ server }) => runCase(each, server.connectString));
+for (const contractCase of [...dataCases, ...sessionCases, ...exampleCases]) {
+  realTest(`real time: ${contractCase.name}`, ({ server }) => runCase(contractCase, server.connectString));
 }
 
 /** Cases that cannot run in virtual time. */
-const realOnly = [
+const realTimeOnly = [
   // This case blocks the process, which does not advance a virtual clock.
   "after a pause longer than the session timeout, maybeExpired is emitted before any queued callback",
   // This case sends a four-letter word over a real socket.
   "sync, getConfig, srvr and getChildren with many children work",
 ];
-const virtualCases = [...dataCases, ...sessionCases].filter(({ name }) => !realOnly.includes(name));
+const virtualCases = [...dataCases, ...sessionCases].filter(({ name }) => !realTimeOnly.includes(name));
 const virtualTest = serverTest({ time: "virtual", settings, checkLeaks });
-for (const each of virtualCases) {
-  virtualTest(`virtual time: ${each.name}`, async ({ server }, context) => {
+for (const contractCase of virtualCases) {
+  virtualTest(`virtual time: ${contractCase.name}`, async ({ server }, context) => {
     const { clock } = server.clientOptions;
     // Run the case's own timeouts on the virtual clock.
     context.mock.method(globalThis, "setTimeout", (action: () => void, ms = 0) => clock.setTimer(ms, action));
-    await server.advanceUntil(runVirtually(each, server));
+    await server.advanceUntil(runCaseInVirtualTime(contractCase, server));
   });
 }
 
 /** The equivalent of the contract's `runCase` for virtual time. */
-async function runVirtually(each: ContractCase, server: TestServer): Promise<void> {
+async function runCaseInVirtualTime(contractCase: ContractCase, server: TestServer): Promise<void> {
   const { network } = server.clientOptions;
   const chroot = await server.chroot();
   const clients: ZooKeeper[] = [];
@@ -47,7 +47,7 @@ async function runVirtually(each: ContractCase, server: TestServer): Promise<voi
     return client;
   };
   try {
-    await each.run({
+    await contractCase.run({
       server: server.connectString,
       connectString: server.connectString + chroot,
       zk: await open(server.connectString),
@@ -67,5 +67,5 @@ async function runVirtually(each: ContractCase, server: TestServer): Promise<voi
 test("the contract has cases", () => {
   assert.ok(dataCases.length > 10 && virtualCases.length > 25 && exampleCases.length > 3);
   const names = [...dataCases, ...sessionCases].map(({ name }) => name);
-  for (const name of realOnly) assert.ok(names.includes(name), name);
+  for (const name of realTimeOnly) assert.ok(names.includes(name), name);
 });

@@ -27,8 +27,8 @@ export class FaultNetwork implements Network {
   #listener: Listener | null = null;
   #bypass: MemoryNetwork;
   /** Pending faults, oldest first. Each lists opcodes, and drops the next packet that matches one of them. */
-  readonly #lostReplies: (readonly number[])[] = [];
-  readonly #lostRequests: (readonly number[])[] = [];
+  readonly #repliesToDrop: (readonly number[])[] = [];
+  readonly #requestsToDrop: (readonly number[])[] = [];
   #paused = false;
   /** The delay added to everything that the server sends. */
   delayMs = 0;
@@ -50,21 +50,21 @@ export class FaultNetwork implements Network {
   }
 
   dropNextReply(types: readonly number[]): void {
-    this.#lostReplies.push(types);
+    this.#repliesToDrop.push(types);
   }
 
   dropNextRequest(types: readonly number[]): void {
-    this.#lostRequests.push(types);
+    this.#requestsToDrop.push(types);
   }
 
   /** Whether to drop this request. A match consumes the fault. */
   shouldDropRequest(type: number): boolean {
-    return takeFault(this.#lostRequests, type);
+    return takeFault(this.#requestsToDrop, type);
   }
 
   /** Whether to drop the reply to this request. A match consumes the fault. */
   shouldDropReply(type: number): boolean {
-    return takeFault(this.#lostReplies, type);
+    return takeFault(this.#repliesToDrop, type);
   }
 
   /** A network that reaches the server without any faults. */
@@ -95,14 +95,14 @@ export class FaultNetwork implements Network {
   clearFaults(): void {
     this.#paused = false;
     this.delayMs = 0;
-    this.#lostReplies.length = 0;
-    this.#lostRequests.length = 0;
+    this.#repliesToDrop.length = 0;
+    this.#requestsToDrop.length = 0;
     for (const connection of [...this.#connections]) connection.flush();
   }
 
   /** Simulates a crash: closes the listener and all connections without notifying the server. */
-  async sever(): Promise<void> {
-    for (const connection of [...this.#connections]) connection.sever();
+  async crash(): Promise<void> {
+    for (const connection of [...this.#connections]) connection.closeSilently();
     this.#paused = false;
     this.#bypass = new MemoryNetwork({ clock: this.clock });
     await this.#listener?.close();

@@ -23,33 +23,33 @@ function sessionEvent(client: ZooKeeper, type: SessionEvent["type"]): Promise<vo
   });
 }
 
-const uncertain = (error: unknown): boolean => error instanceof ConnectionLossError && error.mayHaveHappened;
+const isUncertainWrite = (error: unknown): boolean => error instanceof ConnectionLossError && error.mayHaveHappened;
 
 for (const time of ["real", "virtual"] as const) {
   const test = serverTest({ time });
   /** Awaits a promise, advancing the clock if time is virtual. */
-  const during = <T>(server: { advanceUntil<T>(promise: Promise<T>): Promise<T> }, promise: Promise<T>): Promise<T> =>
+  const settle = <T>(server: { advanceUntil<T>(promise: Promise<T>): Promise<T> }, promise: Promise<T>): Promise<T> =>
     time === "virtual" ? server.advanceUntil(promise) : promise;
-  const quick: ClientOptions = { backoff: { firstMs: 1, maxMs: 5 } };
+  const fastReconnect: ClientOptions = { backoff: { firstMs: 1, maxMs: 5 } };
 
   test(`${time} time: dropNextReply applies the write and fails the call`, async ({ server }) => {
-    const client = await server.connect(quick);
+    const client = await server.connect(fastReconnect);
     server.dropNextReply("create");
-    await assert.rejects(client.create("/ghost"), uncertain);
+    await assert.rejects(client.create("/ghost"), isUncertainWrite);
     assert.deepEqual(server.dump(), { "/ghost": null });
-    await during(server, client.create("/next"));
+    await settle(server, client.create("/next"));
   });
 
   test(`${time} time: dropNextRequest fails the call without applying the write`, async ({ server }) => {
-    const client = await server.connect(quick);
+    const client = await server.connect(fastReconnect);
     server.dropNextRequest("create");
-    await assert.rejects(client.create("/lost"), uncertain);
-    await during(server, client.create("/next"));
+    await assert.rejects(client.create("/lost"), isUncertainWrite);
+    await settle(server, client.create("/next"));
     assert.deepEqual(server.dump(), { "/next": null });
   });
 
   test(`${time} time: a fault does not affect earlier requests in the same packet`, async ({ server }) => {
-    const client = await server.connect(quick);
+    const client = await server.connect(fastReconnect);
     await client.create("/n");
     server.dropNextReply("setData");
     const outcomes = await Promise.allSettled([
@@ -63,24 +63,24 @@ for (const time of ["real", "virtual"] as const) {
     );
     assert.deepEqual(server.dump(), { "/after": null, "/before": null, "/n": "1" });
     server.dropNextRequest("setData");
-    const later = [client.create("/x"), client.setData("/n", "2"), client.create("/y")];
-    await during(server, Promise.allSettled(later));
+    const laterCalls = [client.create("/x"), client.setData("/n", "2"), client.create("/y")];
+    await settle(server, Promise.allSettled(laterCalls));
     assert.deepEqual(Object.keys(server.dump()).includes("/y"), false);
     assert.equal(server.node("/n")?.data, "1");
   });
 
   test(`${time} time: a fault triggers once, and only for the given operation`, async ({ server }) => {
-    const client = await server.connect(quick);
+    const client = await server.connect(fastReconnect);
     server.dropNextReply("delete");
     await client.create("/a");
     await client.create("/b");
-    await assert.rejects(client.delete("/a"), uncertain);
-    await during(server, client.delete("/b"));
+    await assert.rejects(client.delete("/a"), isUncertainWrite);
+    await settle(server, client.delete("/b"));
   });
 
   test(`${time} time: the client reconnects when the connect reply is dropped`, async ({ server }) => {
     server.dropNextReply("connect");
-    const client = await during(server, server.connect(quick));
+    const client = await settle(server, server.connect(fastReconnect));
     assert.equal(client.counters.connectAttempts, 2);
     // The session from the dropped reply is orphaned.
     const [orphan, ...others] = server.leaks().sessions;
@@ -89,73 +89,73 @@ for (const time of ["real", "virtual"] as const) {
   });
 
   test(`${time} time: a disconnected client resumes its session`, async ({ server }) => {
-    const client = await server.connect(quick);
+    const client = await server.connect(fastReconnect);
     await client.create("/e", null, { mode: CreateMode.EPHEMERAL });
     for (const target of [client, client.session.id, undefined]) {
       const suspended = sessionEvent(client, "suspended");
       const { id } = client.session;
       server.disconnect(target);
-      await during(server, suspended);
-      await during(server, client.exists("/"));
+      await settle(server, suspended);
+      await settle(server, client.exists("/"));
       assert.equal(client.session.id, id);
     }
     assert.equal(server.node("/e")?.stat.ephemeralOwner, client.session.id);
   });
 
   test(`${time} time: expireSession deletes ephemeral nodes and the client sees the expiry`, async ({ server }) => {
-    const client = await server.connect(quick);
+    const client = await server.connect(fastReconnect);
     await client.create("/e", null, { mode: CreateMode.EPHEMERAL });
     const expired = sessionEvent(client, "expired");
     await server.expireSession(client);
     assert.deepEqual(server.dump(), {});
-    await during(server, expired);
+    await settle(server, expired);
     await assert.rejects(client.exists("/"), SessionExpiredError);
   });
 
   test(`${time} time: a paused server responds only after resume`, async ({ server, client }) => {
     server.pause();
-    const late = client.create("/late");
-    await assert.rejects(during(server, client.create("/x", null, { timeoutMs: 40 })), RequestTimeoutError);
+    const pendingCreate = client.create("/late");
+    await assert.rejects(settle(server, client.create("/x", null, { timeoutMs: 40 })), RequestTimeoutError);
     await server.seed({ seeded: "past the pause" });
     server.resume();
-    await late;
+    await pendingCreate;
     assert.deepEqual(Object.keys(server.dump()), ["/late", "/seeded", "/x"]);
   });
 
   test(`${time} time: a client that connects during a pause is served after resume`, async ({ server }) => {
     server.pause();
-    const connecting = server.connect(quick);
-    await assert.rejects(during(server, server.connect({ connectTimeoutMs: 30 })), ConnectionLossError);
+    const connecting = server.connect(fastReconnect);
+    await assert.rejects(settle(server, server.connect({ connectTimeoutMs: 30 })), ConnectionLossError);
     server.resume();
-    await during(server, connecting);
+    await settle(server, connecting);
     // The client that timed out had already requested a session.
     for (const id of server.leaks().sessions) await server.expireSession(id);
   });
 
   test(`${time} time: delayed replies stay in order after the delay is removed`, async ({ server, client }) => {
-    const seen: string[] = [];
-    const call = (name: string): Promise<unknown> => client.create(`/${name}`).then(() => seen.push(name));
+    const completionOrder: string[] = [];
+    const call = (name: string): Promise<unknown> => client.create(`/${name}`).then(() => completionOrder.push(name));
     const startMs = server.clientOptions.clock.monotonicMs();
     server.delay(50);
     const first = call("first");
-    await during(server, new Promise<void>((resolve) => whenNodeExists("/first", resolve)));
+    await settle(server, new Promise<void>((resolve) => whenNodeExists("/first", resolve)));
     server.delay(0);
     const second = call("second");
-    await during(server, Promise.all([first, second]));
-    assert.deepEqual(seen, ["first", "second"]);
+    await settle(server, Promise.all([first, second]));
+    assert.deepEqual(completionOrder, ["first", "second"]);
     const tookMs = server.clientOptions.clock.monotonicMs() - startMs;
     assert.ok(tookMs >= 49 && (time === "real" || tookMs < 51), `took ${tookMs} ms`);
 
-    function whenNodeExists(path: string, then: () => void): void {
-      if (server.node(path) !== undefined) then();
-      else setImmediate(() => whenNodeExists(path, then));
+    function whenNodeExists(path: string, callback: () => void): void {
+      if (server.node(path) !== undefined) callback();
+      else setImmediate(() => whenNodeExists(path, callback));
     }
   });
 
   test(`${time} time: delayed data is delivered before the server closes the connection`, async ({ server }) => {
     const client = await server.connect();
     server.delay(20);
-    await during(server, client.close());
+    await settle(server, client.close());
     assert.deepEqual(server.sessions.length, 1);
   });
 
@@ -190,23 +190,23 @@ test("large delayed replies arrive intact", async ({ server, client }) => {
   for (const reply of replies) assert.ok(reply.data?.equals(data));
 });
 
-for (const [what, before, lost] of [
+for (const [description, earlierBytes, droppedBytes] of [
   ["that arrives in several chunks is dropped entirely", 0, 900_000],
   ["that follows a multi-chunk request is dropped", 900_000, 5],
 ] as const) {
-  test(`a request ${what}, and earlier requests are not`, async ({ server }) => {
+  test(`a request ${description}, and earlier requests are not`, async ({ server }) => {
     const client = await server.connect({ backoff: { firstMs: 1 } });
     await client.create("/n", "old");
     server.dropNextRequest("setData");
     const calls = [
-      client.create("/before", new Uint8Array(before)),
-      client.setData("/n", new Uint8Array(lost)),
+      client.create("/before", new Uint8Array(earlierBytes)),
+      client.setData("/n", new Uint8Array(droppedBytes)),
       client.create("/after"),
     ];
     await Promise.allSettled(calls);
     await client.create("/next");
     assert.deepEqual(server.node("/")?.children, ["before", "n", "next", "zookeeper"]);
-    assert.equal(server.node("/before")?.stat.dataLength, before);
+    assert.equal(server.node("/before")?.stat.dataLength, earlierBytes);
     assert.equal(server.node("/n")?.data, "old");
   });
 }

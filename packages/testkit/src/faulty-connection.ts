@@ -34,9 +34,9 @@ export class FaultyConnection implements Connection {
   /** "new" until the ConnectRequest and "establishing" until its response. "foreign" is any other protocol. */
   #state: "new" | "establishing" | "open" | "foreign" = "new";
   /** True once a request or reply was dropped. The connection is closing and discards all further data. */
-  #isCut = false;
+  #isDropping = false;
   #pausedByServer = false;
-  #held = false;
+  #isHeld = false;
   /** Bytes written by the server that a fault is still delaying. */
   #waitingBytes = 0;
   #needsDrain = false;
@@ -54,11 +54,11 @@ export class FaultyConnection implements Connection {
     this.#inbound = new Gate(faults.clock);
     this.#outbound = new Gate(faults.clock);
     socket.onConnect = () => this.onConnect();
-    socket.onData = (chunk) => this.#inbound.enqueue(() => this.#received(chunk));
+    socket.onData = (chunk) => this.#inbound.enqueue(() => this.#onClientData(chunk));
     socket.onDrain = () => this.#inbound.enqueue(() => this.onDrain());
     socket.onEnd = () => this.#inbound.enqueue(() => this.onEnd());
     socket.onClose = (error) => {
-      this.#forget();
+      this.#detach();
       this.onClose(error);
     };
   }
@@ -83,7 +83,7 @@ export class FaultyConnection implements Connection {
 
   /** While held, data in both directions is queued in order. */
   hold(held: boolean): void {
-    this.#held = held;
+    this.#isHeld = held;
     if (held) {
       this.#socket.pause();
       this.#inbound.close();
@@ -97,22 +97,22 @@ export class FaultyConnection implements Connection {
 
   /** Delivers all queued data immediately. */
   flush(): void {
-    if (this.#held) this.hold(false);
+    if (this.#isHeld) this.hold(false);
     this.#outbound.flush();
     this.#inbound.flush();
   }
 
   /** Closes the connection without notifying the server, which has crashed. */
-  sever(): void {
+  closeSilently(): void {
     this.onData = noop;
     this.onDrain = noop;
     this.onEnd = noop;
     this.onClose = noop;
-    this.#forget();
+    this.#detach();
     this.#socket.destroy();
   }
 
-  #forget(): void {
+  #detach(): void {
     this.#inbound.clear();
     this.#outbound.clear();
     this.onRemoved();
@@ -120,24 +120,24 @@ export class FaultyConnection implements Connection {
 
   // --- from the client
 
-  #received(chunk: Uint8Array): void {
-    if (this.#isCut) return;
-    const passing = this.#state === "foreign" ? chunk.length : this.#scanRequests(chunk);
-    if (passing > 0) this.onData(chunk.subarray(0, passing));
-    if (this.#isCut) this.#socket.destroy();
+  #onClientData(chunk: Uint8Array): void {
+    if (this.#isDropping) return;
+    const forwardBytes = this.#state === "foreign" ? chunk.length : this.#scanRequests(chunk);
+    if (forwardBytes > 0) this.onData(chunk.subarray(0, forwardBytes));
+    if (this.#isDropping) this.#socket.destroy();
   }
 
   /** Returns how many bytes of the chunk to forward: all of them, or those before a request that must be dropped. */
   #scanRequests(chunk: Uint8Array): number {
-    let seen = -this.#requests.pending;
+    let frameOffset = -this.#requests.pending;
     this.#requests.append(chunk);
     try {
       while (this.#requests.next()) {
         if (this.#faults.shouldDropRequest(this.#noteRequest())) {
-          this.#isCut = true;
-          return seen;
+          this.#isDropping = true;
+          return frameOffset;
         }
-        seen += this.#requests.end - this.#requests.start + 4;
+        frameOffset += this.#requests.end - this.#requests.start + 4;
       }
     } catch (error) {
       if (!(error instanceof ProtocolError)) throw error;
@@ -169,13 +169,13 @@ export class FaultyConnection implements Connection {
     // Copy the bytes, because the server may reuse its buffer after this call returns.
     const copy = bytes.slice();
     this.#waitingBytes += copy.length;
-    this.#outbound.enqueue(() => this.#sendLate(copy), delayMs);
+    this.#outbound.enqueue(() => this.#sendDelayed(copy), delayMs);
     if (this.bufferedBytes < HIGH_WATER_BYTES) return true;
     this.#needsDrain = true;
     return false;
   }
 
-  #sendLate(bytes: Uint8Array): void {
+  #sendDelayed(bytes: Uint8Array): void {
     this.#waitingBytes -= bytes.length;
     const socketIsFree = this.#send(bytes);
     if (!this.#needsDrain || this.#waitingBytes > 0) return;
@@ -185,17 +185,17 @@ export class FaultyConnection implements Connection {
   }
 
   #send(bytes: Uint8Array): boolean {
-    if (this.#isCut) return true;
-    const passing = this.#beforeLostReply(bytes);
-    if (passing === bytes.length) return this.#socket.write(bytes);
-    this.#isCut = true;
-    if (passing > 0) this.#socket.write(bytes.slice(0, passing));
+    if (this.#isDropping) return true;
+    const forwardBytes = this.#bytesBeforeDroppedReply(bytes);
+    if (forwardBytes === bytes.length) return this.#socket.write(bytes);
+    this.#isDropping = true;
+    if (forwardBytes > 0) this.#socket.write(bytes.slice(0, forwardBytes));
     this.#socket.end();
     return true;
   }
 
   /** Returns how many bytes precede a reply that must be dropped. The server always writes complete packets. */
-  #beforeLostReply(bytes: Uint8Array): number {
+  #bytesBeforeDroppedReply(bytes: Uint8Array): number {
     if (this.#state === "new" || this.#state === "foreign") return bytes.length;
     const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
     for (let at = 0; at + 8 <= bytes.length; at += 4 + view.getInt32(at)) {
@@ -227,7 +227,7 @@ export class FaultyConnection implements Connection {
 
   resume(): void {
     this.#pausedByServer = false;
-    if (!this.#held) this.#socket.resume();
+    if (!this.#isHeld) this.#socket.resume();
   }
 
   startTls(start: StartTls): void {
@@ -242,7 +242,7 @@ export class FaultyConnection implements Connection {
 
   destroy(reason?: Error): void {
     // A frozen process cannot close a socket.
-    if (this.#held) this.#outbound.enqueue(() => this.#socket.destroy(reason));
+    if (this.#isHeld) this.#outbound.enqueue(() => this.#socket.destroy(reason));
     else this.#socket.destroy(reason);
   }
 }

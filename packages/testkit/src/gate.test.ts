@@ -4,7 +4,7 @@ import { VirtualClock } from "@vivarium/core/runtime";
 import fc from "fast-check";
 import { Gate } from "./gate.ts";
 
-function gateWith(): {
+function createGate(): {
   clock: VirtualClock;
   gate: Gate;
   done: string[];
@@ -19,7 +19,7 @@ function gateWith(): {
 }
 
 test("an open gate runs actions immediately, but never ahead of a delayed action", () => {
-  const { clock, done, pass } = gateWith();
+  const { clock, done, pass } = createGate();
   pass("a");
   pass("b", 10);
   pass("c");
@@ -29,7 +29,7 @@ test("an open gate runs actions immediately, but never ahead of a delayed action
 });
 
 test("a closed gate runs nothing until it opens", () => {
-  const { clock, gate, done, pass } = gateWith();
+  const { clock, gate, done, pass } = createGate();
   gate.close();
   pass("a");
   pass("b", 50);
@@ -44,7 +44,7 @@ test("a closed gate runs nothing until it opens", () => {
 });
 
 test("flush runs queued actions now, and clear discards them", () => {
-  const { clock, gate, done, pass } = gateWith();
+  const { clock, gate, done, pass } = createGate();
   pass("a", 1000);
   gate.close();
   pass("b");
@@ -70,17 +70,17 @@ test("actions run once, in order, and never early", () => {
       const gate = new Gate(clock);
       const done: number[] = [];
       let queued = 0;
-      for (const each of steps) {
-        if (each === "shut") gate.close();
-        else if (each === "open") gate.open();
-        else if ("advance" in each) clock.advance(each.advance);
+      for (const gateStep of steps) {
+        if (gateStep === "shut") gate.close();
+        else if (gateStep === "open") gate.open();
+        else if ("advance" in gateStep) clock.advance(gateStep.advance);
         else {
           const number = queued++;
-          const earliestMs = clock.monotonicMs() + each.pass;
+          const earliestMs = clock.monotonicMs() + gateStep.pass;
           gate.enqueue(() => {
             assert.ok(clock.monotonicMs() >= earliestMs);
             done.push(number);
-          }, each.pass);
+          }, gateStep.pass);
         }
       }
       gate.open();

@@ -1,6 +1,6 @@
 import type { Clock, Timer } from "@vivarium/core/runtime";
 
-interface Waiting {
+interface QueuedAction {
   readonly atMs: number;
   readonly action: () => void;
 }
@@ -11,7 +11,7 @@ interface Waiting {
  */
 export class Gate {
   readonly #clock: Clock;
-  #waiting: Waiting[] = [];
+  #waiting: QueuedAction[] = [];
   #isClosed = false;
   #timer: Timer | null = null;
 

@@ -6,7 +6,7 @@ import { test } from "node:test";
 const entryPoint = new URL("./index.js", import.meta.url).href;
 
 /** Runs `body` repeatedly in a child process without a test runner, and returns the resources that remain. */
-function leftAfter(body: string): { resources: string[]; handles: number; growthBytes: number } {
+function measureLeaks(body: string): { resources: string[]; handles: number; growthBytes: number } {
   const script = `
     import { TestServer } from ${JSON.stringify(entryPoint)};
     const turn = () => new Promise((done) => setImmediate(done));
@@ -51,7 +51,7 @@ const GROWTH_LIMIT_BYTES = 2_000_000;
 
 for (const [name, body] of scenarios) {
   test(`100 servers ${name} leave no handle open and little memory`, () => {
-    const { resources, handles, growthBytes } = leftAfter(body);
+    const { resources, handles, growthBytes } = measureLeaks(body);
     assert.deepEqual(resources, []);
     assert.equal(handles, 0);
     assert.ok(growthBytes < GROWTH_LIMIT_BYTES, `${growthBytes} bytes more after 100 servers`);

@@ -8,8 +8,8 @@ import { serverTest } from "./jest.ts";
 
 test("each test gets a server and a client, and fails if it leaks", async (t) => {
   assert.throws(() => serverTest(), /Jest globals not found/);
-  const added: (() => Promise<void>)[] = [];
-  const add = (_name: string, run: () => Promise<void>) => void added.push(run);
+  const registeredTests: (() => Promise<void>)[] = [];
+  const add = (_name: string, run: () => Promise<void>) => void registeredTests.push(run);
   const afterAll: (() => Promise<void>)[] = [];
   const globals = {
     test: Object.assign(add, { only: add, skip: add }),
@@ -29,9 +29,9 @@ test("each test gets a server and a client, and fails if it leaks", async (t) =>
     server.dropNextReply("connect");
     await server.connect({ backoff: { firstMs: 1 } });
   });
-  const [creates, leaves] = added;
-  await creates?.();
-  await assert.rejects(async () => leaves?.(), /left behind on the test server: 1 session/);
+  const [createTest, leakingTest] = registeredTests;
+  await createTest?.();
+  await assert.rejects(async () => leakingTest?.(), /left behind on the test server: 1 session/);
   for (const callback of afterAll) await callback();
 });
 

@@ -42,9 +42,9 @@ export function serverTest(options: ServerTestOptions = {}): ServerTest {
   const { test, afterAll } = globalThis as unknown as JestGlobals;
   if (test === undefined) throw new Error("Jest globals not found: use this serverTest only in files that Jest runs.");
   const withFixtures = fixturesFor(options, afterAll);
-  const adding =
+  const wrapTest =
     (add: AddTest): AddServerTest =>
     (name, run, timeoutMs) =>
       add(name, () => withFixtures(run), timeoutMs);
-  return Object.assign(adding(test), { only: adding(test.only), skip: adding(test.skip) });
+  return Object.assign(wrapTest(test), { only: wrapTest(test.only), skip: wrapTest(test.skip) });
 }

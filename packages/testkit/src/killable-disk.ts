@@ -6,7 +6,7 @@ import type { CreateOptions, Disk, DiskFile, DiskLock, FileInfo, OpenMode } from
  */
 export class KillableDisk implements Disk {
   readonly #disk: Disk;
-  readonly #open = new Set<{ close(): Promise<void> }>();
+  readonly #openResources = new Set<{ close(): Promise<void> }>();
   readonly #inFlight = new Set<Promise<unknown>>();
   #isKilled = false;
 
@@ -17,8 +17,8 @@ export class KillableDisk implements Disk {
   async kill(): Promise<void> {
     this.#isKilled = true;
     await Promise.allSettled([...this.#inFlight]);
-    await Promise.allSettled([...this.#open].map((each) => each.close()));
-    this.#open.clear();
+    await Promise.allSettled([...this.#openResources].map((resource) => resource.close()));
+    this.#openResources.clear();
   }
 
   #track<T>(work: () => Promise<T>): Promise<T> {
@@ -40,7 +40,7 @@ export class KillableDisk implements Disk {
   open(path: string, mode: OpenMode, options?: CreateOptions): Promise<DiskFile> {
     return this.#track(async () => {
       const file = await this.#disk.open(path, mode, options);
-      this.#open.add(file);
+      this.#openResources.add(file);
       return {
         path,
         write: (bytes, position) => this.#track(() => file.write(bytes, position)),
@@ -55,18 +55,18 @@ export class KillableDisk implements Disk {
   }
 
   #close(file: DiskFile): Promise<void> {
-    this.#open.delete(file);
+    this.#openResources.delete(file);
     return this.#track(() => file.close());
   }
 
   lock(directory: string, holder: string): Promise<DiskLock> {
     return this.#track(async () => {
       const lock = await this.#disk.lock(directory, holder);
-      const held = { close: () => lock.release() };
-      this.#open.add(held);
+      const lockResource = { close: () => lock.release() };
+      this.#openResources.add(lockResource);
       return {
         release: () => {
-          this.#open.delete(held);
+          this.#openResources.delete(lockResource);
           return this.#track(() => lock.release());
         },
       };

@@ -7,32 +7,32 @@ for (const time of ["real", "virtual"] as const) {
   const test = serverTest({ time, checkLeaks: false });
 
   test(`${time} time: a client that cleans up leaks nothing`, async ({ server, client }) => {
-    const own = await connect(server.connectString, server.clientOptions);
-    await own.create("/e", null, { mode: CreateMode.EPHEMERAL });
-    const watch = await own.addWatch("/e");
-    await own.getData("/e", { watch: () => {} });
+    const unmanagedClient = await connect(server.connectString, server.clientOptions);
+    await unmanagedClient.create("/e", null, { mode: CreateMode.EPHEMERAL });
+    const watch = await unmanagedClient.addWatch("/e");
+    await unmanagedClient.getData("/e", { watch: () => {} });
     await client.exists("/");
     await watch.close();
-    await own.close();
+    await unmanagedClient.close();
     await server.assertNoLeaks();
     assert.deepEqual(server.leaks(), { sessions: [], ephemerals: [], watches: [], sockets: [] });
   });
 
   test(`${time} time: every leak is reported`, async ({ server }) => {
-    const own = await connect(server.connectString, server.clientOptions);
-    await own.create("/a");
-    await own.create("/a/e", null, { mode: CreateMode.EPHEMERAL });
-    await own.getData("/a", { watch: () => {} });
-    await own.getChildren("/a", { watch: () => {} });
-    await own.addWatch("/z", { listener: () => {} });
+    const unmanagedClient = await connect(server.connectString, server.clientOptions);
+    await unmanagedClient.create("/a");
+    await unmanagedClient.create("/a/e", null, { mode: CreateMode.EPHEMERAL });
+    await unmanagedClient.getData("/a", { watch: () => {} });
+    await unmanagedClient.getChildren("/a", { watch: () => {} });
+    await unmanagedClient.addWatch("/z", { listener: () => {} });
     const { sessions, ephemerals, watches, sockets } = server.leaks();
-    assert.deepEqual([sessions, ephemerals, watches], [[own.session.id], ["/a/e"], ["/a", "/z"]]);
+    assert.deepEqual([sessions, ephemerals, watches], [[unmanagedClient.session.id], ["/a/e"], ["/a", "/z"]]);
     assert.match(sockets.join(), /^127\.0\.0\.1:\d+$/);
-    const id = own.session.id.toString(16);
+    const id = unmanagedClient.session.id.toString(16);
     await assert.rejects(server.assertNoLeaks(), {
       message: `left behind on the test server: 1 session (0x${id}); 1 ephemeral node (/a/e); 2 watches (/a, /z); 1 socket (${sockets[0]})`,
     });
-    await own.close();
+    await unmanagedClient.close();
     await server.assertNoLeaks();
   });
 
@@ -49,10 +49,10 @@ for (const time of ["real", "virtual"] as const) {
 
   test(`${time} time: a dead client's session is a leak until it expires`, async ({ server }) => {
     const { clock, random } = server.clientOptions;
-    const own = await connect(server.connectString, server.clientOptions);
-    const { id } = own.session;
+    const unmanagedClient = await connect(server.connectString, server.clientOptions);
+    const { id } = unmanagedClient.session;
     server.dropNextRequest("close");
-    await own.close();
+    await unmanagedClient.close();
     assert.deepEqual([clock, random], [server.clientOptions.clock, server.clientOptions.random]);
     assert.deepEqual(server.leaks().sessions, [id]);
     await server.expireSession(id);

@@ -37,14 +37,14 @@ export function describeLeaks({ sessions, ephemerals, watches, sockets }: Leaks)
     ["watch", watches],
     ["socket", sockets],
   ] as const;
-  const found = kinds.filter(([, names]) => names.length > 0).map(([kind, names]) => count(kind, names));
-  return found.length === 0 ? undefined : `left behind on the test server: ${found.join("; ")}`;
+  const descriptions = kinds.filter(([, names]) => names.length > 0).map(([kind, names]) => describeKind(kind, names));
+  return descriptions.length === 0 ? undefined : `left behind on the test server: ${descriptions.join("; ")}`;
 }
 
 const MAX_NAMED = 10;
 
-function count(kind: string, names: readonly string[]): string {
+function describeKind(kind: string, names: readonly string[]): string {
   const plural = names.length === 1 ? kind : kind.endsWith("ch") ? `${kind}es` : `${kind}s`;
-  const more = names.length > MAX_NAMED ? ", ..." : "";
-  return `${names.length} ${plural} (${names.slice(0, MAX_NAMED).join(", ")}${more})`;
+  const ellipsis = names.length > MAX_NAMED ? ", ..." : "";
+  return `${names.length} ${plural} (${names.slice(0, MAX_NAMED).join(", ")}${ellipsis})`;
 }

@@ -7,25 +7,25 @@ import { after, test } from "node:test";
 import { type ClientOptions, CreateMode } from "@vivarium/client";
 import { TestServer, type TestServerOptions } from "./index.ts";
 
-const scratch = mkdtempSync(join(tmpdir(), "vivarium-testkit-life-"));
-after(() => rmSync(scratch, { recursive: true }));
+const tempDirectory = mkdtempSync(join(tmpdir(), "vivarium-testkit-life-"));
+after(() => rmSync(tempDirectory, { recursive: true }));
 
-const quick: ClientOptions = { backoff: { firstMs: 1, maxMs: 5 } };
+const fastReconnect: ClientOptions = { backoff: { firstMs: 1, maxMs: 5 } };
 const storageKinds: [name: string, options: () => TestServerOptions][] = [
   ["in memory", () => ({})],
-  ["in a directory", () => ({ dataDir: mkdtempSync(join(scratch, "data-")) })],
+  ["in a directory", () => ({ dataDir: mkdtempSync(join(tempDirectory, "data-")) })],
 ];
 
 for (const [name, options] of storageKinds) {
-  for (const end of ["restart", "kill"] as const) {
-    test(`${name}: data, sessions and ephemeral nodes survive a ${end}`, async () => {
+  for (const stopMethod of ["restart", "kill"] as const) {
+    test(`${name}: data, sessions and ephemeral nodes survive a ${stopMethod}`, async () => {
       const server = await TestServer.start(options());
-      const client = await server.connect(quick);
+      const client = await server.connect(fastReconnect);
       await client.create("/a", "1");
       await client.create("/e", null, { mode: CreateMode.EPHEMERAL });
       const { id } = client.session;
       const before = server.connectString;
-      if (end === "kill") await server.kill();
+      if (stopMethod === "kill") await server.kill();
       await server.restart();
       assert.equal(server.connectString, before);
       assert.deepEqual(server.dump(), { "/a": "1", "/e": null });
@@ -38,17 +38,17 @@ for (const [name, options] of storageKinds) {
 
   test(`${name}: every acknowledged write survives a crash during writes`, async () => {
     const server = await TestServer.start(options());
-    const client = await server.connect(quick);
+    const client = await server.connect(fastReconnect);
     await client.create("/n", "0");
     let acknowledged = 0;
     let stop = false;
     const writing = (async () => {
       for (let i = 1; !stop; i++) {
-        const kept = await client.setData("/n", String(i), { timeoutMs: 5000 }).then(
+        const isAcknowledged = await client.setData("/n", String(i), { timeoutMs: 5000 }).then(
           () => true,
           () => false,
         );
-        if (kept) acknowledged = i;
+        if (isAcknowledged) acknowledged = i;
       }
     })();
     for (let crash = 0; crash < 5; crash++) {
@@ -68,11 +68,11 @@ for (const [name, options] of storageKinds) {
   });
 
   test(`${name}: the data directory is unlocked after a kill`, async () => {
-    const chosen = options();
-    const server = await TestServer.start(chosen);
+    const serverOptions = options();
+    const server = await TestServer.start(serverOptions);
     await server.seed({ a: "1" });
     await server.kill();
-    const successor = chosen.dataDir === undefined ? server : await TestServer.start(chosen);
+    const successor = serverOptions.dataDir === undefined ? server : await TestServer.start(serverOptions);
     if (successor === server) await server.restart();
     assert.deepEqual(successor.dump(), { "/a": "1" });
     await successor.stop();
@@ -97,7 +97,7 @@ test("a killed server throws on use and can be restarted", async () => {
 });
 
 test("a server that fails reports the cause", async () => {
-  const dataDir = mkdtempSync(join(scratch, "gone-"));
+  const dataDir = mkdtempSync(join(tempDirectory, "gone-"));
   const server = await TestServer.start({ dataDir, settings: { preAllocSize: 0, snapCount: 2 } });
   const client = await server.connect();
   rmSync(dataDir, { recursive: true });
@@ -142,10 +142,10 @@ function compile(body: string): ((TestServers: typeof TestServer) => Promise<Tes
   }
 }
 
-const scoped = compile("let kept; { await using zk = await TestServer.start(); kept = zk; } return kept;");
+const runWithAwaitUsing = compile("let kept; { await using zk = await TestServer.start(); kept = zk; } return kept;");
 
 test("await using stops the server", {
-  skip: scoped === undefined && "this Node.js has no `await using`",
+  skip: runWithAwaitUsing === undefined && "this Node.js has no `await using`",
 }, async () => {
-  assert.equal((await scoped?.(TestServer))?.isUp, false);
+  assert.equal((await runWithAwaitUsing?.(TestServer))?.isUp, false);
 });

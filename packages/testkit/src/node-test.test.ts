@@ -8,12 +8,12 @@ import { after, test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { serverTest } from "./node-test.ts";
 
-const own = serverTest();
+const dedicatedTest = serverTest();
 const shared = serverTest({ shared: true });
-const seen: unknown[] = [];
+const seenServers: unknown[] = [];
 
 for (const round of [1, 2]) {
-  own(`a dedicated server starts empty, round ${round}`, async ({ server, client, chroot, connectString }) => {
+  dedicatedTest(`a dedicated server starts empty, round ${round}`, async ({ server, client, chroot, connectString }) => {
     assert.deepEqual([server.dump(), chroot, connectString], [{}, "/", server.connectString]);
     await client.create("/a");
   });
@@ -25,19 +25,19 @@ for (const round of [1, 2]) {
     assert.match(context.name, /round/);
     await client.create("/a");
     assert.deepEqual(server.dump(chroot), { "/a": null });
-    if (seen.length > 0) assert.equal(server, seen[0]);
-    seen.push(server);
+    if (seenServers.length > 0) assert.equal(server, seenServers[0]);
+    seenServers.push(server);
     if (round === 1) await server.kill();
   });
 }
 
-const scratch = mkdtempSync(join(tmpdir(), "vivarium-fixtures-"));
-after(() => rmSync(scratch, { recursive: true }));
+const tempDirectory = mkdtempSync(join(tmpdir(), "vivarium-fixtures-"));
+after(() => rmSync(tempDirectory, { recursive: true }));
 const entryPoint = new URL("./node-test.js", import.meta.url).href;
 
 /** Runs a test file in a child process and returns the runner's exit code and output. */
 async function runTestFile(name: string, body: string): Promise<{ code: number | null; output: string }> {
-  const file = join(scratch, `${name}.mjs`);
+  const file = join(tempDirectory, `${name}.mjs`);
   writeFileSync(file, `import { serverTest } from ${JSON.stringify(entryPoint)};\n${body}`);
   // Remove NODE_TEST_CONTEXT, so that the child does not treat itself as part of this test run.
   const { NODE_TEST_CONTEXT: _, ...env } = process.env;
@@ -64,7 +64,7 @@ test("a leaking test fails, and a failing test reports its own error", async () 
   assert.equal(code, 1);
   assert.match(output, /^not ok 1 - leaves\n(.*\n)*?.*left behind on the test server: 1 session \(0x/m);
   assert.match(output, /^not ok 2 - fails\n(.*\n)*?.*its own failure/m);
-  const locations = [...output.matchAll(/^ {2}location: '.*failing\.mjs:(\d+:\d+)'$/gm)].map(([, place]) => place);
+  const locations = [...output.matchAll(/^ {2}location: '.*failing\.mjs:(\d+:\d+)'$/gm)].map(([, lineAndColumn]) => lineAndColumn);
   assert.deepEqual(locations, ["5:6", "6:6"], output);
   assert.match(output, /^ok 3 - may leave/m);
   assert.match(output, /^ok 4 - is skipped # SKIP/m);

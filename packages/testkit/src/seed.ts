@@ -10,27 +10,27 @@ export type SeedTree = { [nameOrPath: string]: string | Uint8Array | null | Seed
 
 /** Returns the data by full path, parents first. Null means that the node only has to exist. */
 export function flatten(tree: SeedTree): Map<string, string | Uint8Array | null> {
-  const found = new Map<string, string | Uint8Array | null>();
-  const add = (value: SeedTree[string], at: string): void => {
+  const dataByPath = new Map<string, string | Uint8Array | null>();
+  const add = (value: SeedTree[string], parentPath: string): void => {
     if (isLeaf(value)) {
-      found.set(at, value);
+      dataByPath.set(parentPath, value);
       return;
     }
-    const own = value[""] ?? null;
-    if (!isLeaf(own)) throw new Error(`the data of ${at || "/"}, given under "", must be text, bytes or null`);
-    if (at !== "") found.set(at, own);
-    for (const [key, below] of Object.entries(value)) {
+    const nodeData = value[""] ?? null;
+    if (!isLeaf(nodeData)) throw new Error(`the data of ${parentPath || "/"}, given under "", must be text, bytes or null`);
+    if (parentPath !== "") dataByPath.set(parentPath, nodeData);
+    for (const [key, childValue] of Object.entries(value)) {
       if (key === "") continue;
-      let path = at;
+      let path = parentPath;
       for (const name of key.split("/").filter((part) => part !== "")) {
-        if (path !== "" && !found.has(path)) found.set(path, null);
+        if (path !== "" && !dataByPath.has(path)) dataByPath.set(path, null);
         path = `${path}/${name}`;
       }
-      add(below, path);
+      add(childValue, path);
     }
   };
   add(tree, "");
-  return found;
+  return dataByPath;
 }
 
 function isLeaf(value: SeedTree[string]): value is string | Uint8Array | null {
@@ -39,8 +39,8 @@ function isLeaf(value: SeedTree[string]): value is string | Uint8Array | null {
 
 /** Creates missing nodes and updates existing ones, unless their data is null. The requests are pipelined. */
 export async function seedNodes(client: ZooKeeper, tree: SeedTree): Promise<void> {
-  const all = [...flatten(tree)].map(([path, data]) => put(client, path, data));
-  await Promise.all(all);
+  const writes = [...flatten(tree)].map(([path, data]) => put(client, path, data));
+  await Promise.all(writes);
 }
 
 async function put(client: ZooKeeper, path: string, data: string | Uint8Array | null): Promise<void> {

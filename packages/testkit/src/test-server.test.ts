@@ -9,8 +9,8 @@ import { ConfigError } from "@vivarium/server/internal/config";
 import { TestServer, type TestServerOptions } from "./index.ts";
 import { serverTest } from "./node-test.ts";
 
-const scratch = mkdtempSync(join(tmpdir(), "vivarium-testkit-"));
-after(() => rmSync(scratch, { recursive: true }));
+const tempDirectory = mkdtempSync(join(tmpdir(), "vivarium-testkit-"));
+after(() => rmSync(tempDirectory, { recursive: true }));
 
 for (const time of ["real", "virtual"] as const) {
   const test = serverTest({ time });
@@ -55,10 +55,10 @@ for (const time of ["real", "virtual"] as const) {
 
   test(`${time} time: seed accepts the output of dump`, async ({ server }) => {
     await server.seed({ a: { b: { c: "1" }, d: Uint8Array.of(200) } });
-    const other = await TestServer.start({ time });
-    await other.seed(server.dump());
-    assert.deepEqual(other.dump(), server.dump());
-    await other.stop();
+    const otherServer = await TestServer.start({ time });
+    await otherServer.seed(server.dump());
+    assert.deepEqual(otherServer.dump(), server.dump());
+    await otherServer.stop();
   });
 
   test(`${time} time: node returns the data, Stat, ACL and children`, async ({ server, client }) => {
@@ -73,13 +73,13 @@ for (const time of ["real", "virtual"] as const) {
   });
 
   test(`${time} time: chroots are isolated from each other`, async ({ server }) => {
-    const [here, there] = [await server.chroot(), await server.chroot()];
-    assert.notEqual(here, there);
-    assert.match(here, /^\/test-1-[0-9a-f]{8}$/);
-    const client = await server.connect({ chroot: here });
+    const [firstChroot, secondChroot] = [await server.chroot(), await server.chroot()];
+    assert.notEqual(firstChroot, secondChroot);
+    assert.match(firstChroot, /^\/test-1-[0-9a-f]{8}$/);
+    const client = await server.connect({ chroot: firstChroot });
     await client.create("/a", "1");
-    assert.deepEqual(server.dump(here), { "/a": "1" });
-    assert.deepEqual(server.dump(there), {});
+    assert.deepEqual(server.dump(firstChroot), { "/a": "1" });
+    assert.deepEqual(server.dump(secondChroot), {});
   });
 
   test(`${time} time: a test can create its own client`, async ({ server }) => {
@@ -107,7 +107,7 @@ test("settings reach the server", async () => {
 });
 
 test("data in dataDir survives a stop", async () => {
-  const options: TestServerOptions = { dataDir: join(scratch, "data") };
+  const options: TestServerOptions = { dataDir: join(tempDirectory, "data") };
   const first = await TestServer.start(options);
   await first.seed({ a: "kept" });
   await first.stop();
@@ -120,10 +120,10 @@ const invalidOptions: [why: string, options: TestServerOptions, error: RegExp][]
   ["a misspelt setting", { settings: { tickTim: 1 } }, /settings\["tickTim"\]: .*tickTime/],
   ["an invalid value", { settings: { tickTime: "soon" } }, /settings\["tickTime"\]: "soon" cannot be used/],
   ["a setting that the test server manages", { settings: { clientPort: 1 } }, /settings\["clientPort"\].*options/],
-  ["virtual time on a real disk", { time: "virtual", dataDir: scratch }, /remove dataDir/],
+  ["virtual time on a real disk", { time: "virtual", dataDir: tempDirectory }, /remove dataDir/],
 ];
-for (const [why, options, error] of invalidOptions) {
-  test(`start rejects ${why}`, async () => {
+for (const [description, options, error] of invalidOptions) {
+  test(`start rejects ${description}`, async () => {
     await assert.rejects(TestServer.start(options), error);
   });
 }
@@ -152,8 +152,8 @@ test("advance requires virtual time", async () => {
 
 test("with TLS and SASL users, each server has its own certificate, and faults and restarts still work", async (t) => {
   const server = await TestServer.start({ tls: true, users: { bob: "secret" } });
-  const other = await TestServer.start({ tls: true });
-  t.after(() => Promise.all([server.stop(), other.stop()]));
+  const otherServer = await TestServer.start({ tls: true });
+  t.after(() => Promise.all([server.stop(), otherServer.stop()]));
   await server.seed({ a: "1" });
   const client = await server.connect({ sasl: { user: "bob", password: "secret" } });
   assert.equal((await client.whoAmI()).at(-1)?.user, "bob");
@@ -162,6 +162,6 @@ test("with TLS and SASL users, each server has its own certificate, and faults a
   await server.restart();
   assert.equal((await client.getData("/a")).data?.toString(), "2");
   await (await connect(server.connectString, { tls: server.tls })).close();
-  await assert.rejects(server.connect({ tls: other.tls, connectTimeoutMs: 300 }), ConnectionLossError);
+  await assert.rejects(server.connect({ tls: otherServer.tls, connectTimeoutMs: 300 }), ConnectionLossError);
   await assert.rejects(TestServer.start({ tls: true, time: "virtual" }), /remove tls/);
 });

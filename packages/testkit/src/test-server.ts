@@ -243,8 +243,8 @@ export class TestServer implements AsyncDisposable {
   #idOf(session: SessionRef): bigint {
     const id = typeof session === "bigint" ? session : session.session.id;
     if (this.#server.sessions.get(id) !== undefined) return id;
-    const known = this.sessions.map(formatSessionId).join(", ") || "none";
-    throw new Error(`there is no session ${formatSessionId(id)} on the test server; open sessions: ${known}`);
+    const openSessions = this.sessions.map(formatSessionId).join(", ") || "none";
+    throw new Error(`there is no session ${formatSessionId(id)} on the test server; open sessions: ${openSessions}`);
   }
 
   // --- faults
@@ -308,7 +308,7 @@ export class TestServer implements AsyncDisposable {
     this.#run = null;
     clock.kill();
     if (disk instanceof MemoryDisk) disk.crash();
-    await this.#faults.sever();
+    await this.#faults.crash();
     if (disk instanceof KillableDisk) await disk.kill();
   }
 
@@ -329,8 +329,8 @@ export class TestServer implements AsyncDisposable {
     if (!this.isUp) return;
     // A client that closes while disconnected leaves its session open until it expires.
     const open = new Set(this.sessions);
-    const left = clients.map((client) => client.session.id).filter((id) => open.has(id));
-    await Promise.all(left.map((id) => this.expireSession(id)));
+    const orphanedIds = clients.map((client) => client.session.id).filter((id) => open.has(id));
+    await Promise.all(orphanedIds.map((id) => this.expireSession(id)));
   }
 
   /** Closes the clients from `connect` and stops the server, releasing all resources. */

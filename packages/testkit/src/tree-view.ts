@@ -24,18 +24,18 @@ const utf8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
 /** Returns all descendants of `under` by relative path, parents first. */
 export function dumpTree(tree: Tree, under: string): TreeDump {
-  const found: TreeDump = {};
+  const dump: TreeDump = {};
   const visit = (node: number, path: string): void => {
     for (const child of children(tree, node)) {
       const childPath = `${path}/${child.name}`;
       // Skip ZooKeeper's system nodes.
       if (under === "/" && childPath === "/zookeeper") continue;
-      found[childPath] = decodeIfUtf8(tree.nodes.data(child.node));
+      dump[childPath] = decodeIfUtf8(tree.nodes.data(child.node));
       visit(child.node, childPath);
     }
   };
   visit(requireNode(tree, under), "");
-  return found;
+  return dump;
 }
 
 export function findNode(tree: Tree, path: string): TestNode | undefined {
@@ -56,11 +56,11 @@ function requireNode(tree: Tree, path: string): number {
 }
 
 function children(tree: Tree, parent: number): { name: string; node: number }[] {
-  const found: { name: string; node: number }[] = [];
+  const entries: { name: string; node: number }[] = [];
   for (let node = tree.nodes.firstChild(parent); node !== NONE; node = tree.nodes.nextSibling(node)) {
-    found.push({ name: tree.nodes.name(node), node });
+    entries.push({ name: tree.nodes.name(node), node });
   }
-  return found.sort((a, b) => (a.name < b.name ? -1 : 1));
+  return entries.sort((a, b) => (a.name < b.name ? -1 : 1));
 }
 
 function decodeIfUtf8(data: Uint8Array | null): string | Uint8Array | null {

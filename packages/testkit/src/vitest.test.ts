@@ -8,7 +8,7 @@ import { connect, type ZooKeeper } from "@vivarium/client";
 import type { TestServer } from "./index.ts";
 import { serverFixtures, type VitestFixtures } from "./vitest.ts";
 
-interface Given {
+interface TestFixtures {
   server: TestServer;
   chroot: string;
   client: ZooKeeper;
@@ -16,7 +16,7 @@ interface Given {
 }
 
 /** Sets up the fixtures in dependency order, runs the test, and tears them down in reverse order. */
-async function runTest(fixtures: VitestFixtures, run: (given: Given) => Promise<void>): Promise<void> {
+async function runTest(fixtures: VitestFixtures, run: (values: TestFixtures) => Promise<void>): Promise<void> {
   const { server: serverFixture, chroot: chrootFixture, client: clientFixture, connectString: textFixture } = fixtures;
   await serverFixture[0]({}, (server) =>
     chrootFixture({ server }, (chroot) =>
@@ -29,28 +29,28 @@ async function runTest(fixtures: VitestFixtures, run: (given: Given) => Promise<
 
 for (const shared of [false, true]) {
   test(`a test gets a server, a client and a connect string; shared: ${shared}`, async () => {
-    let used: TestServer | undefined;
+    let usedServer: TestServer | undefined;
     await runTest(serverFixtures({ shared }), async ({ server, chroot, client, connectString }) => {
-      used = server;
+      usedServer = server;
       assert.equal(chroot === "/", !shared);
       await client.create("/a", "1");
       assert.deepEqual(server.dump(chroot), { "/a": "1" });
-      const own = await connect(connectString);
-      assert.equal((await own.getData("/a")).data?.toString(), "1");
-      await own.close();
+      const unmanagedClient = await connect(connectString);
+      assert.equal((await unmanagedClient.getData("/a")).data?.toString(), "1");
+      await unmanagedClient.close();
     });
-    assert.equal(used?.isUp, false);
+    assert.equal(usedServer?.isUp, false);
   });
 
   test(`a leak fails the test, and the server still stops; shared: ${shared}`, async () => {
-    let used: TestServer | undefined;
+    let usedServer: TestServer | undefined;
     const running = runTest(serverFixtures({ shared }), async ({ server }) => {
-      used = server;
+      usedServer = server;
       server.dropNextReply("connect");
       await server.connect({ backoff: { firstMs: 1 } });
     });
     await assert.rejects(running, /left behind on the test server: 1 session/);
-    assert.equal(used?.isUp, false);
+    assert.equal(usedServer?.isUp, false);
     await runTest(serverFixtures({ shared, checkLeaks: false }), async ({ server }) => {
       server.dropNextReply("connect");
       await server.connect({ backoff: { firstMs: 1 } });
@@ -60,8 +60,8 @@ for (const shared of [false, true]) {
 
 test("vitest can parse each fixture's dependencies from its source", () => {
   const { server, chroot, client, connectString } = serverFixtures();
-  const needs = (fixture: unknown): string | undefined => /^async \((\{.*?\}), use\)/.exec(String(fixture))?.[1];
-  assert.deepEqual([server[0], chroot, client, connectString].map(needs), [
+  const dependenciesOf = (fixture: unknown): string | undefined => /^async \((\{.*?\}), use\)/.exec(String(fixture))?.[1];
+  assert.deepEqual([server[0], chroot, client, connectString].map(dependenciesOf), [
     "{}",
     "{ server }",
     "{ server, chroot }",

@@ -17,16 +17,16 @@
  * @property {Rule[]} [rules]
  */
 
-const SERVES = /serving clients/;
-const LISTENS = /gateway: listening|http:\/\/127/;
+const SERVER_READY = /serving clients/;
+const GATEWAY_READY = /gateway: listening|http:\/\/127/;
 const npm = 'npm --prefix "$CHECKOUT"';
 const explicitOptions = '--port 2181 --http 9998 --set admin.serverPort=8080 --data-dir "$PWD/data"';
 
 /** @type {Rule[]} */
 export const commonRules = [
-  { when: /^npm start$/, as: `${npm} start -- ${explicitOptions}`, isolated: true, until: LISTENS },
-  { when: /^(npx )?vivarium server.*/, as: "$& --port 2181", isolated: true, until: SERVES },
-  { when: /^(npx )?vivarium gateway.*/, as: "$& --port 0", until: LISTENS },
+  { when: /^npm start$/, as: `${npm} start -- ${explicitOptions}`, isolated: true, until: GATEWAY_READY },
+  { when: /^(npx )?vivarium server.*/, as: "$& --port 2181", isolated: true, until: SERVER_READY },
+  { when: /^(npx )?vivarium gateway.*/, as: "$& --port 0", until: GATEWAY_READY },
   { when: /^npm (run sim .*--count) \d+/, as: `${npm} $1 2` },
   { when: /^npm(?= run sim )/, as: npm },
   {

@@ -16,7 +16,7 @@ test("examples/first-use.mjs runs against a new server", { timeout: 30_000 }, as
   const dataDir = mkdtempSync(join(tmpdir(), "vivarium-first-use-"));
   const server = new ServerProcess({ dataDir, port: await freePort() });
   try {
-    await server.serving();
+    await server.waitUntilServing();
     const { stdout } = await promisify(execFile)(process.execPath, [example, `127.0.0.1:${server.port}`]);
     assert.equal(stdout, 'read "hello", version 0\ndataChanged /app/greeting\n');
   } finally {

@@ -7,13 +7,13 @@ const [address, controlPort] = process.argv.slice(2);
 const checks = new Checks(Number(controlPort));
 const shell = new Shell("/usr/lib/zookeeper/bin/cli_mt", [address]);
 
-const typed = (name, pairs) =>
+const checkCommands = (name, pairs) =>
   checks.check(name, async () => {
     for (const [command, expected] of pairs) await shell.type(command, expected);
   });
 
 await checks.check("connect", () => shell.printed(/Got a new session id/));
-await typed("create, get, set, ls", [
+await checkCommands("create, get, set, ls", [
   ["create /cli_mt", /rc = 0.*name = \/cli_mt/s],
   ["create /cli_mt", /rc = -110/],
   ["create +e /cli_mt/eph", /rc = 0/],
@@ -25,7 +25,7 @@ await typed("create, get, set, ls", [
   ["get /none", /rc = -101/],
   ["sync /cli_mt", /rc = 0/],
 ]);
-await typed("watches", [
+await checkCommands("watches", [
   ["wexists /cli_mt/watched", /rc = -101|Error -101/],
   ["create /cli_mt/watched", /CREATED_EVENT state = CONNECTED_STATE for path \/cli_mt\/watched/],
   ["wexists /cli_mt/watched", /(?:)/],

@@ -10,7 +10,7 @@ const libraries = ["libssl-dev", "libsasl2-dev", "libsasl2-modules", "libsasl2-m
 const program = () => join(cached("c"), "secure");
 
 /** Replaces CMake's configure step: every feature that it probes for exists on Linux. */
-const configured = (template) => template.replace(/^#cmakedefine (\w+)/gm, "#define $1");
+const enableAllFeatures = (template) => template.replace(/^#cmakedefine (\w+)/gm, "#define $1");
 
 export async function prepareSecureC() {
   const source = join(interopDir, "c", "secure.c");
@@ -30,7 +30,7 @@ export async function prepareSecureC() {
   const jute = join(dir, "zookeeper-jute", "src", "main", "resources", "zookeeper.jute");
   const compiler = ["-cp", await javaClasspath(), "org.apache.jute.compiler.generated.Rcc", "-l", "c", jute];
   await must("java", compiler, { cwd: generated });
-  writeFileSync(join(generated, "config.h"), configured(readFileSync(join(client, "cmake_config.h.in"), "utf8")));
+  writeFileSync(join(generated, "config.h"), enableAllFeatures(readFileSync(join(client, "cmake_config.h.in"), "utf8")));
   const names =
     "zookeeper recordio zk_log zk_hashtable addrvec mt_adaptor zk_sasl hashtable/hashtable hashtable/hashtable_itr";
   const sources = [...names.split(" ").map((name) => `src/${name}.c`), "generated/zookeeper.jute.c"];
@@ -43,8 +43,8 @@ export async function prepareSecureC() {
     "-Igenerated",
     "-Isrc",
   ];
-  const linked = ["-lssl", "-lcrypto", "-lsasl2", "-lpthread", "-lm"];
-  await must("gcc", ["-O1", "-w", ...flags, "-o", program(), source, ...sources, ...linked], { cwd: client });
+  const linkerFlags = ["-lssl", "-lcrypto", "-lsasl2", "-lpthread", "-lm"];
+  await must("gcc", ["-O1", "-w", ...flags, "-o", program(), source, ...sources, ...linkerFlags], { cwd: client });
 }
 
 /**

@@ -70,29 +70,29 @@ async function saveFixture({ name, about, server, sessions, settings, tools = fa
   const zxid = /Zxid: (0x[0-9a-f]+)/.exec(await server.fourLetterWord("srvr"))[1];
   const hash = (await server.fourLetterWord("hash")).trim().split("\n").filter(Boolean);
   await server.kill();
-  const home = join(target, name);
-  rmSync(home, { recursive: true, force: true });
-  mkdirSync(home, { recursive: true });
-  cpSync(join(server.dataDir, "version-2"), join(home, "version-2"), { recursive: true });
-  for (const file of drop) rmSync(join(home, "version-2", file));
+  const fixtureDir = join(target, name);
+  rmSync(fixtureDir, { recursive: true, force: true });
+  mkdirSync(fixtureDir, { recursive: true });
+  cpSync(join(server.dataDir, "version-2"), join(fixtureDir, "version-2"), { recursive: true });
+  for (const file of drop) rmSync(join(fixtureDir, "version-2", file));
   const expected = {
     about,
     settings,
     lastProcessedZxid: String(BigInt(zxid)),
     sessions: sessions.map(({ sessionId, timeOut }) => ({ sessionId: hex(sessionId), timeoutMs: timeOut })),
     hash,
-    logs: filesOf(home, "log").map(logSummary),
-    snapshots: filesOf(home, "snapshot").map(snapshotSummary),
+    logs: filesOf(fixtureDir, "log").map(logSummary),
+    snapshots: filesOf(fixtureDir, "snapshot").map(snapshotSummary),
     tree,
   };
-  writeFileSync(join(home, "expected.json"), compactJson(expected));
-  if (tools) writeFileSync(join(home, "apache-tools.txt"), await toolOutput(home));
+  writeFileSync(join(fixtureDir, "expected.json"), compactJson(expected));
+  if (tools) writeFileSync(join(fixtureDir, "apache-tools.txt"), await toolOutput(fixtureDir));
   console.log(`${name}: ${Object.keys(tree).length} nodes, zxid ${zxid}`);
-  return home;
+  return fixtureDir;
 }
 
 /** Replaces large node data with its hash. */
-function shortened(node) {
+function hashLargeData(node) {
   if (node.data === null || node.data.length <= 2048) return node;
   const bytes = Buffer.from(node.data, "hex");
   return { ...node, data: { sha256: createHash("sha256").update(bytes).digest("hex"), sizeBytes: bytes.length } };
@@ -105,7 +105,7 @@ function compactJson({ logs, tree, ...rest }) {
     ({ name, txns }) => `{"name":"${name}","txns":[\n${txns.map((t) => JSON.stringify(t)).join(",\n")}\n]}`,
   );
   const treeLines = Object.entries(tree).map(
-    ([path, node]) => `${JSON.stringify(path)}:${JSON.stringify(shortened(node))}`,
+    ([path, node]) => `${JSON.stringify(path)}:${JSON.stringify(hashLargeData(node))}`,
   );
   return `${head},\n "logs": [${logLines.join(",\n")}],\n "tree": {\n${treeLines.join(",\n")}\n}}\n`;
 }
@@ -119,7 +119,7 @@ async function standalone() {
 }
 
 /** Restarts a server on a copy of the standalone fixture, so that its snapshot contains the complete tree. */
-async function reopened({ name, about, from, sessions, more, tools = false, drop = [] }) {
+async function captureAfterRestart({ name, about, from, sessions, more, tools = false, drop = [] }) {
   const dataDir = emptyDir();
   cpSync(join(from, "version-2"), join(dataDir, "version-2"), { recursive: true });
   const settings = { ...properties, ...more };
@@ -127,7 +127,7 @@ async function reopened({ name, about, from, sessions, more, tools = false, drop
   await saveFixture({ name, about, server, sessions, settings, tools, drop });
 }
 
-async function fresh({ name, about, more, everything, drop }) {
+async function captureFromEmpty({ name, about, more, everything, drop }) {
   const settings = { ...properties, ...more };
   const dataDir = emptyDir();
   const first = await startApache({ dataDir, properties: settings });
@@ -137,7 +137,7 @@ async function fresh({ name, about, more, everything, drop }) {
   await saveFixture({ name, about, server, sessions, settings, drop });
 }
 
-async function rolled() {
+async function captureRolledLogs() {
   const settings = { ...properties, "zookeeper.snapCount": 16, "zookeeper.preAllocSize": 4 };
   const server = await startApache({ dataDir: emptyDir(), properties: settings });
   const { sessions } = await writeEverything(server, { withDeletions: false });
@@ -165,7 +165,7 @@ async function ensemble() {
 }
 
 const { home, sessions } = await standalone();
-const reopen = (name, about, more, rest = {}) => reopened({ name, about, from: home, sessions, more, ...rest });
+const reopen = (name, about, more, rest = {}) => captureAfterRestart({ name, about, from: home, sessions, more, ...rest });
 await reopen("snapshot-none", "the whole tree in a plain snapshot, digest and zxid sections", {}, { tools: true });
 const compression = "zookeeper.snapshot.compression.method";
 await reopen(
@@ -179,7 +179,7 @@ await reopen("snapshot-no-zxid-section", "digest section only", {
 });
 const big = { bigDataBytes: 70_000 };
 const snappy = { [compression]: "snappy" };
-await fresh({
+await captureFromEmpty({
   name: "snapshot-snappy",
   about: "a snappy snapshot of several blocks",
   more: snappy,
@@ -187,8 +187,8 @@ await fresh({
   drop: ["log.1", "snapshot.0.snappy"],
 });
 const noDigest = { "zookeeper.digest.enabled": "false" };
-await fresh({ name: "no-digest", about: "digests switched off: none in logs and snapshots", more: noDigest });
-await fresh({
+await captureFromEmpty({ name: "no-digest", about: "digests switched off: none in logs and snapshots", more: noDigest });
+await captureFromEmpty({
   name: "no-digest-no-close-paths",
   about: "as before 3.6: no digests, closeSession without paths, snapshots that end with the first seal",
   more: {
@@ -197,5 +197,5 @@ await fresh({
     "zookeeper.serializeLastProcessedZxid.enabled": "false",
   },
 });
-await rolled();
+await captureRolledLogs();
 await ensemble();

@@ -12,7 +12,7 @@ import { startApacheEnsemble } from "./recorded-release.mjs";
 const target = join(repoDir, "packages", "server", "src", "service", "testdata", "apache-3.9.5-metrics.txt");
 
 /** Sends requests that create the per-namespace and quota metrics. */
-async function work(port) {
+async function sendRequests(port) {
   const client = await RawClient.connect({ port, timeOut: 10_000 });
   await client.call("create", { path: "/a", data: "x" });
   await client.call("create", { path: "/zookeeper/quota/a", data: "" });
@@ -34,19 +34,19 @@ const ensemble = await startApacheEnsemble({
   properties: { "zookeeper.enforceQuota": true },
   start: false,
 });
-const found = new Set();
+const allMetrics = new Set();
 try {
   await Promise.all(
     ensemble.members.map((member, at) => member.start({ config: { "metricsProvider.httpPort": ports[at] } })),
   );
-  for (const { port } of ensemble.members) await work(port).catch(() => {});
+  for (const { port } of ensemble.members) await sendRequests(port).catch(() => {});
   for (const port of ports) {
     const page = await (await fetch(`http://127.0.0.1:${port}/metrics`)).text();
-    for (const metric of metricsOf(page)) found.add(metric);
+    for (const metric of metricsOf(page)) allMetrics.add(metric);
   }
 } finally {
   await ensemble.stop();
 }
-const widest = [...found].filter((one) => ![...found].some((other) => other !== one && other.startsWith(`${one} `)));
-writeFileSync(target, `${widest.sort().join("\n")}\n`);
-console.log(`${widest.length} metrics in ${target}`);
+const mostCompleteLines = [...allMetrics].filter((metricLine) => ![...allMetrics].some((other) => other !== metricLine && other.startsWith(`${metricLine} `)));
+writeFileSync(target, `${mostCompleteLines.sort().join("\n")}\n`);
+console.log(`${mostCompleteLines.length} metrics in ${target}`);

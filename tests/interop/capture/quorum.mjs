@@ -59,7 +59,7 @@ class Recorder {
   }
 }
 
-const asJson = (value) => JSON.stringify(value, (_, each) => (typeof each === "bigint" ? String(each) : each));
+const asJson = (value) => JSON.stringify(value, (_, item) => (typeof item === "bigint" ? String(item) : item));
 
 /**
  * Formats one line per message. A message includes `scene`, the title of the current capture step, only when it
@@ -128,7 +128,7 @@ async function writes(ensemble, recorder) {
   await atLeader.close();
 }
 
-async function leftBehind(ensemble, recorder) {
+async function captureDiffAndSnap(ensemble, recorder) {
   const [follower, other] = await ensemble.followers();
   recorder.scene("DIFF: a follower was away");
   await follower.kill();
@@ -154,7 +154,7 @@ async function leftBehind(ensemble, recorder) {
 }
 
 /** The leader logs proposals that never reach a follower, and is then killed. */
-async function truncated(ensemble, recorder, links) {
+async function captureTruncation(ensemble, recorder, links) {
   const leader = await ensemble.leader();
   const others = ensemble.members.filter((member) => member !== leader);
   recorder.scene("the leader dies");
@@ -192,8 +192,8 @@ async function mainEnsemble(recorder) {
     recorder.scene("the first election");
     await ensemble.start();
     await writes(ensemble, recorder);
-    await leftBehind(ensemble, recorder);
-    await truncated(ensemble, recorder, links);
+    await captureDiffAndSnap(ensemble, recorder);
+    await captureTruncation(ensemble, recorder, links);
   } catch (error) {
     for (const { sid, process } of ensemble.members) console.error(`server ${sid}\n${process?.output.slice(-3000)}`);
     throw error;
@@ -204,7 +204,7 @@ async function mainEnsemble(recorder) {
 }
 
 /** Records two voters and an observer with multiAddress enabled. The observer is removed and added again. */
-async function reconfigured(recorder) {
+async function captureReconfig(recorder) {
   const links = await Links.start({ sids: [1, 2, 3], onChunk: recorder.onChunk });
   const properties = { ...superProperties, "zookeeper.multiAddress.reachabilityCheckEnabled": false };
   const config = { reconfigEnabled: true, "multiAddress.enabled": true };
@@ -229,7 +229,7 @@ async function reconfigured(recorder) {
 
 const recorder = new Recorder();
 await mainEnsemble(recorder);
-await reconfigured(recorder);
+await captureReconfig(recorder);
 // Connection attempts to a killed server reach only the proxy, and are left out.
 const isUnanswered = ({ messages }) => messages.every(({ from }) => from === messages[0].from);
 const text = toJson(recorder.connections.filter((connection) => !isUnanswered(connection)));

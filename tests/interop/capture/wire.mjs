@@ -19,19 +19,19 @@ const entries = [];
 let label = "";
 
 /** Converts a value for JSON: buffers become `hex:...` and bigints become decimal strings. */
-function plain(value) {
+function toJsonValue(value) {
   if (typeof value === "bigint") return String(value);
   if (Buffer.isBuffer(value)) return `hex:${value.toString("hex")}`;
-  if (Array.isArray(value)) return value.map(plain);
+  if (Array.isArray(value)) return value.map(toJsonValue);
   if (value === null || typeof value !== "object") return value;
   const skip = new Set(["payload", "port", "onFrame", "keepArrivals"]);
   return Object.fromEntries(
-    Object.entries(value).flatMap(([key, each]) => (skip.has(key) ? [] : [[key, plain(each)]])),
+    Object.entries(value).flatMap(([key, item]) => (skip.has(key) ? [] : [[key, toJsonValue(item)]])),
   );
 }
 
 function onFrame(direction, op, payload, value) {
-  entries.push({ name: label, direction, op, hex: payload.toString("hex"), value: plain(value) });
+  entries.push({ name: label, direction, op, hex: payload.toString("hex"), value: toJsonValue(value) });
 }
 
 /** Runs an action and labels the frames that it produces with `name`. */

@@ -24,9 +24,9 @@ import { steps } from "./steps.mjs";
 
 /** Returns helpers that start resources for one test. Each adds its cleanup function to `cleanups`. */
 function fixturesOf({ hostPort, dataDir }, cleanups) {
-  const withCleanup = (thing) => {
-    cleanups.unshift(() => thing.stop());
-    return thing;
+  const withCleanup = (resource) => {
+    cleanups.unshift(() => resource.stop());
+    return resource;
   };
   return {
     after: (cleanup) => cleanups.unshift(cleanup),
@@ -42,13 +42,13 @@ function fixturesOf({ hostPort, dataDir }, cleanups) {
   };
 }
 
-async function runStep(name, action, { browser, ...given }) {
+async function runStep(name, action, { browser, ...context }) {
   const page = await browser.newPage({ viewport: { width: 1280, height: 800 } });
   page.setDefaultTimeout(45_000);
   const [pageErrors, cleanups] = [[], []];
   page.on("pageerror", (error) => pageErrors.push(error.message));
   try {
-    await action({ page, ...given, ...fixturesOf(given.server, cleanups) });
+    await action({ page, ...context, ...fixturesOf(context.server, cleanups) });
     assert.deepEqual(pageErrors, [], `uncaught errors in the page: ${pageErrors}`);
   } finally {
     if (verbose) {

@@ -31,7 +31,7 @@ export const dataSteps = {
   async "each data format is validated, saved and remembered"({ page, gateway }) {
     await put(gateway, "/forms", "x");
     await open(page, gateway, "/nodes/forms");
-    for (const [form, wrong, message, right, saved = right] of [
+    for (const [form, invalidText, message, validText, saved = validText] of [
       ["JSON", "{", /JSON/, "[1]"],
       ["YAML", "a: 1\na: 2", /unique/, "a: 1"],
       ["XML", "<a></b>", /line 1/, "<a/>"],
@@ -40,10 +40,10 @@ export const dataSteps = {
     ]) {
       await page.getByLabel("Format").selectOption(form);
       await edit(page);
-      await type(page, wrong);
+      await type(page, invalidText);
       await region(page, "Data").getByRole("status").getByText(message).waitFor();
       assert.ok(await button(page, "Save").isDisabled());
-      await type(page, right);
+      await type(page, validText);
       await button(page, "Save").click();
       await region(page, "Data").getByText(`${saved.length} B`).waitFor();
       assert.equal(await read(gateway, "/forms"), saved);
@@ -149,8 +149,8 @@ export const dataSteps = {
   }) {
     await put(gateway, "/outage", "old");
     const toServer = await proxyTo(server.port);
-    const own = await startGateway({ hostPort: `127.0.0.1:${toServer.port}` }, "--console", "write");
-    const toGateway = await proxyTo(Number(new URL(own.base).port));
+    const proxiedGateway = await startGateway({ hostPort: `127.0.0.1:${toServer.port}` }, "--console", "write");
+    const toGateway = await proxyTo(Number(new URL(proxiedGateway.base).port));
     await open(page, { base: `http://localhost:${toGateway.port}` }, "/nodes/outage");
     await edit(page);
     await type(page, "mine");

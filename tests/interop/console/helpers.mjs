@@ -6,7 +6,7 @@ export const read = async (gateway, path) => {
   const response = await fetch(`${gateway.base}/v1/nodes${path}`);
   return response.ok ? response.text() : response.status;
 };
-export const open = (page, gateway, place = "/nodes/") => page.goto(`${gateway.base}/console/#${place}`);
+export const open = (page, gateway, route = "/nodes/") => page.goto(`${gateway.base}/console/#${route}`);
 export const row = (page, name) => page.getByRole("treeitem").filter({ has: page.getByText(name, { exact: true }) });
 export const button = (page, name) => page.getByRole("button", { name, exact: true });
 

@@ -108,9 +108,9 @@ export const operatorSteps = {
   }) {
     await put(gateway, "/forged");
     const site = await otherSite();
-    const allowing = await startGateway({}, "--allow-origin", site);
+    const corsGateway = await startGateway({}, "--allow-origin", site);
     await page.goto(site);
-    const sent = (...fetchArgs) =>
+    const fetchFromPage = (...fetchArgs) =>
       page.evaluate(
         ([address, init]) =>
           fetch(address, init).then(
@@ -119,10 +119,10 @@ export const operatorSteps = {
           ),
         fetchArgs,
       );
-    assert.equal(await sent(`${gateway.base}/v1/nodes/forged`), "refused");
-    await sent(`${gateway.base}/znodes/v1/forged?name=a`, { method: "POST", mode: "no-cors", credentials: "include" });
+    assert.equal(await fetchFromPage(`${gateway.base}/v1/nodes/forged`), "refused");
+    await fetchFromPage(`${gateway.base}/znodes/v1/forged?name=a`, { method: "POST", mode: "no-cors", credentials: "include" });
     assert.equal(await read(gateway, "/forged/a"), 404);
-    assert.equal(await sent(`${allowing.base}/v1/nodes/forged/a`, { method: "PUT", headers: basicAuth("anna") }), 201);
+    assert.equal(await fetchFromPage(`${corsGateway.base}/v1/nodes/forged/a`, { method: "PUT", headers: basicAuth("anna") }), 201);
   },
 
   async "members can be removed, added and made leader, and the ensemble can be switched"({
@@ -147,21 +147,21 @@ export const operatorSteps = {
       "/ensemble/",
     );
     await signIn(page, { User: "root", Password: "pass" });
-    const [one, other] = await ensemble.followers();
+    const [firstFollower, secondFollower] = await ensemble.followers();
     const card = ({ sid }) => region(page, `Server ${sid}`);
-    await card(one)
+    await card(firstFollower)
       .getByText(/Lag\s*\d/)
       .waitFor();
-    await button(card(one), "Remove").click();
+    await button(card(firstFollower), "Remove").click();
     await confirm(page, "Remove");
-    await page.getByText(`Server ${one.sid} has left.`).waitFor();
+    await page.getByText(`Server ${firstFollower.sid} has left.`).waitFor();
     await button(page, "Add a server").click();
-    await page.getByLabel("Server specification").fill(ensemble.lineOf(one));
+    await page.getByLabel("Server specification").fill(ensemble.lineOf(firstFollower));
     await confirm(page, "Add");
-    await page.getByText(`Server ${one.sid} has joined.`).waitFor();
-    await button(card(other), "Make leader").click();
+    await page.getByText(`Server ${firstFollower.sid} has joined.`).waitFor();
+    await button(card(secondFollower), "Make leader").click();
     await confirm(page, "Transfer leadership");
-    await card(other).getByText("leader").waitFor();
+    await card(secondFollower).getByText("leader").waitFor();
     await page.getByLabel("Metric", { exact: true }).fill("znode_count");
     await page.getByRole("cell", { name: "zk_znode_count" }).waitFor();
     await assertAccessible(page, axe, "three servers");

@@ -187,11 +187,11 @@ export const steps = {
   },
 
   async "node names and data are rendered as text, never as HTML"({ page, gateway }) {
-    const evil = "<img src=x onerror=alert(1)>";
-    await put(gateway, `/evil/${encodeURIComponent(evil)}`, `${evil}<script>alert(2)</script>`);
+    const injectedHtml = "<img src=x onerror=alert(1)>";
+    await put(gateway, `/evil/${encodeURIComponent(injectedHtml)}`, `${injectedHtml}<script>alert(2)</script>`);
     page.on("dialog", () => assert.fail("an injected script ran"));
-    await open(page, gateway, `/nodes/evil/${encodeURIComponent(evil)}`);
-    await row(page, evil).waitFor();
+    await open(page, gateway, `/nodes/evil/${encodeURIComponent(injectedHtml)}`);
+    await row(page, injectedHtml).waitFor();
     await page.getByRole("region", { name: "Data" }).getByText("alert(2)").waitFor();
     assert.equal(await page.locator("img").count(), 0);
   },
@@ -239,8 +239,8 @@ export const steps = {
     await open(page, gateway, "/nodes/keys");
     await row(page, "keys").waitFor();
     await page.getByRole("tree").focus();
-    const here = page.getByRole("navigation", { name: "Path" });
-    for (const shown of [row(page, "a"), here.getByText("a"), row(page, "b"), page.getByText("found")]) {
+    const breadcrumbs = page.getByRole("navigation", { name: "Path" });
+    for (const shown of [row(page, "a"), breadcrumbs.getByText("a"), row(page, "b"), page.getByText("found")]) {
       await page.keyboard.press("ArrowRight");
       await shown.waitFor();
     }
@@ -248,20 +248,20 @@ export const steps = {
 
   async "axe finds no accessibility violations"({ page, gateway, axe }) {
     await put(gateway, "/config/app.json", '{"a":1}');
-    const places = ["/nodes/config/app.json", "/search/", "/locks/", "/clients/", "/ensemble/"];
+    const routes = ["/nodes/config/app.json", "/search/", "/locks/", "/clients/", "/ensemble/"];
     for (const [width, scheme, shown] of [
-      [1280, "light", places],
-      [1280, "dark", places.slice(0, 1)],
-      [400, "light", places.slice(0, 1)],
+      [1280, "light", routes],
+      [1280, "dark", routes.slice(0, 1)],
+      [400, "light", routes.slice(0, 1)],
     ]) {
       await page.setViewportSize({ width, height: 800 });
       await page.emulateMedia({ colorScheme: scheme });
-      for (const place of shown) {
-        await open(page, gateway, place);
+      for (const route of shown) {
+        await open(page, gateway, route);
         await page.reload();
-        const readySelector = { "/clients/": "td", "/ensemble/": "canvas" }[place] ?? ".row";
+        const readySelector = { "/clients/": "td", "/ensemble/": "canvas" }[route] ?? ".row";
         await page.locator(readySelector).first().waitFor();
-        await assertAccessible(page, axe, `${place} at ${width} pixels, ${scheme}`);
+        await assertAccessible(page, axe, `${route} at ${width} pixels, ${scheme}`);
       }
     }
   },

@@ -28,7 +28,7 @@ export const accepted = [
       kind === "final" &&
       name === "log" &&
       apache.type === 14 &&
-      withoutUndone(apache.body) === withoutUndone(ours.body),
+      withoutRolledBack(apache.body) === withoutRolledBack(ours.body),
   },
   {
     name: "idle-watchers",
@@ -81,16 +81,16 @@ function plainText(value) {
   }
   if (Array.isArray(value)) return value.map(plainText);
   if (value === null || typeof value !== "object") return value;
-  return Object.fromEntries(Object.entries(value).map(([key, each]) => [key, plainText(each)]));
+  return Object.fromEntries(Object.entries(value).map(([key, entry]) => [key, plainText(entry)]));
 }
 
-const without = (object, key) => Object.fromEntries(Object.entries(object ?? {}).filter(([each]) => each !== key));
+const without = (object, key) => Object.fromEntries(Object.entries(object ?? {}).filter(([entry]) => entry !== key));
 
 /**
  * Returns the body of a failed multi, starting at the failed operation. The earlier operations differ by design: Apache
  * logs them although they were rolled back, and Vivarium logs error 0 for each.
  */
-function withoutUndone(body) {
+function withoutRolledBack(body) {
   const input = new In(Buffer.from(body, "hex"));
   const parts = Array.from({ length: input.int() }, () => `${input.int()} ${input.buffer().toString("hex")}`);
   const failedAt = parts.findIndex((part) => part.startsWith("-1 ") && part !== "-1 00000000");
@@ -108,11 +108,11 @@ const letters = (text) => [...text].sort().join("");
  */
 function sortedAcls(value, key) {
   if (Array.isArray(value)) {
-    const items = value.map((each) => sortedAcls(each));
-    const several = items.filter((each) => each?.scheme === "digest").length > 1;
-    return key === "acl" && several ? items.map((each) => JSON.stringify(each)).sort() : items;
+    const items = value.map((entry) => sortedAcls(entry));
+    const hasMultipleDigests = items.filter((entry) => entry?.scheme === "digest").length > 1;
+    return key === "acl" && hasMultipleDigests ? items.map((entry) => JSON.stringify(entry)).sort() : items;
   }
   if (key === "body" && typeof value === "string") return letters(value);
   if (value === null || typeof value !== "object") return value;
-  return Object.fromEntries(Object.entries(value).map(([name, each]) => [name, sortedAcls(each, name)]));
+  return Object.fromEntries(Object.entries(value).map(([name, entry]) => [name, sortedAcls(entry, name)]));
 }

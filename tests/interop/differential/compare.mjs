@@ -45,8 +45,8 @@ export class Comparer {
       const row = this.#rows.find(({ matches }) => matches(step, a, b));
       if (row !== undefined) this.counts.set(row.name, this.counts.get(row.name) + 1);
       else {
-        const place = [at, difference.at].filter((part) => part !== "").join(".");
-        return { ...difference, at: place, signature: signature(step, { ...difference, at: place }, a ?? b) };
+        const fieldPath = [at, difference.at].filter((part) => part !== "").join(".");
+        return { ...difference, at: fieldPath, signature: signature(step, { ...difference, at: fieldPath }, a ?? b) };
       }
     }
     return undefined;
@@ -70,8 +70,8 @@ const short = (value) => {
 };
 
 /** Returns a key for grouping differences. Those with the same key most likely have the same cause. */
-function signature(step, { at, left, right }, piece) {
-  const which = piece?.kind === "reply" ? piece.name : (piece?.kind ?? "");
-  const place = at.replaceAll(/\d+/g, "n");
-  return `${stepName(step)}: ${which} ${place}: ${short(left)} / ${short(right)}`;
+function signature(step, { at, left, right }, item) {
+  const itemName = item?.kind === "reply" ? item.name : (item?.kind ?? "");
+  const fieldPath = at.replaceAll(/\d+/g, "n");
+  return `${stepName(step)}: ${itemName} ${fieldPath}: ${short(left)} / ${short(right)}`;
 }

@@ -39,7 +39,7 @@ const event = (zxid, type, path) => ({
   payload: new Out().int(-1).long(zxid).int(0).int(type).int(3).string(path).bytes(),
 });
 
-const connected = ({ firstSession }, change = {}) => {
+const connectResponse = ({ firstSession }, change = {}) => {
   const answer = { timeOut: 60_000, sessionId: firstSession, passwd: passwordOf(firstSession), ...change };
   const out = new Out().int(0).int(answer.timeOut).long(answer.sessionId).buffer(answer.passwd).bool(false);
   return { kind: "connect", payload: out.bytes() };
@@ -49,7 +49,7 @@ const connected = ({ firstSession }, change = {}) => {
 function messages(server, change = {}) {
   const children = change.children ?? server.children;
   return [
-    connected(server, change.connect),
+    connectResponse(server, change.connect),
     ...(change.events ?? [event(8n, 3, "/a"), event(9n, 4, "/")]),
     reply("getData", 1, change.zxid ?? 9n, 0, new Out().buffer(Buffer.from("abc")).raw(stat(server, change.stat))),
     reply(
@@ -64,7 +64,7 @@ function messages(server, change = {}) {
   ];
 }
 
-function seen(server, change) {
+function normalizedMessages(server, change) {
   const normalizer = new Normalizer();
   return messages(server, change).map((message) => normalizer.message(message));
 }
@@ -72,7 +72,7 @@ function seen(server, change) {
 const compare = (left, right) => new Comparer({ rows: [] }).compare({ kind: "call", name: "getData" }, left, right);
 
 test("times, session IDs and the order of children are not differences", () => {
-  assert.equal(compare(seen(apache), seen(ours)), undefined);
+  assert.equal(compare(normalizedMessages(apache), normalizedMessages(ours)), undefined);
 });
 
 const injected = {
@@ -97,9 +97,9 @@ const injected = {
   "a session timeout": { connect: { timeOut: 59_999 } },
   "a password of another session": { connect: { passwd: passwordOf(1n) } },
 };
-for (const [what, change] of Object.entries(injected)) {
-  test(`${what} is a difference`, () => {
-    const difference = compare(seen(apache), seen(ours, change));
+for (const [description, change] of Object.entries(injected)) {
+  test(`${description} is a difference`, () => {
+    const difference = compare(normalizedMessages(apache), normalizedMessages(ours, change));
     assert.ok(difference?.signature, JSON.stringify(difference));
   });
 }
@@ -174,7 +174,7 @@ test("a long run contains every client operation and every kind of step", () => 
 test("wchp output is parsed independently of its order", () => {
   const [left, right] = [apache, ours].map((server) => {
     const normalizer = new Normalizer();
-    normalizer.message(connected(server));
+    normalizer.message(connectResponse(server));
     const ids = [0n, 1n].map((n) => `0x${(server.firstSession + n).toString(16)}`);
     const ordered = server === apache ? ids : ids.toReversed();
     return readers.wchp(`/a\n${ordered.map((id) => `\t${id}\n`).join("")}\n\t${ids[1]}\n\n`, normalizer);

@@ -91,7 +91,7 @@ export class Connection {
   #wait(isDone, timeoutMs = TIMEOUT_MS) {
     return new Promise((resolve) => {
       let timer;
-      const look = () => {
+      const checkDone = () => {
         if (!this.closed && !isDone()) return;
         clearTimeout(timer);
         this.#wake = () => {};
@@ -103,8 +103,8 @@ export class Connection {
         this.#wake = () => {};
         resolve();
       }, timeoutMs);
-      this.#wake = look;
-      look();
+      this.#wake = checkDone;
+      checkDone();
     });
   }
 
@@ -140,7 +140,7 @@ export class Connection {
       this.#messages.push({ kind: "event", payload });
       return;
     }
-    const at = this.#pending.findIndex((each) => each.xid === xid);
+    const at = this.#pending.findIndex((request) => request.xid === xid);
     if (at === -1) {
       this.#messages.push({ kind: "stray", payload });
       return;

@@ -197,8 +197,8 @@ export class Executor {
     const unknown = this.normalizer.unknownSession();
     const of = session === "own" ? slot : session === "unknown" ? undefined : this.#slot(session.of);
     const sessionId = of?.sessionId ?? unknown;
-    const right = of?.passwd ?? passwordOf(unknown);
-    if (passwd === "right") return { sessionId, passwd: right };
+    const correctPassword = of?.passwd ?? passwordOf(unknown);
+    if (passwd === "right") return { sessionId, passwd: correctPassword };
     return { sessionId, passwd: passwd === null ? null : Buffer.from(passwd.hex, "hex") };
   }
 
@@ -226,20 +226,20 @@ export class Executor {
 
   /** Lets a session with an ephemeral node expire, while another session waits for the node's deletion. */
   async #expire(slot, { path }) {
-    const dying = new Slot();
+    const expiringSlot = new Slot();
     const number = "dying";
-    this.#slots.set(number, dying);
-    const seen = await this.#connect(dying, number, { timeOut: 1 });
-    await this.#calls(dying, [{ name: "create", fields: { path, flags: 1 } }], false);
+    this.#slots.set(number, expiringSlot);
+    const seen = await this.#connect(expiringSlot, number, { timeOut: 1 });
+    await this.#calls(expiringSlot, [{ name: "create", fields: { path, flags: 1 } }], false);
     await this.#calls(slot, [{ name: "exists", fields: { path, watch: true } }], false);
     seen.push(...this.#take(number));
     const [created] = seen.filter(({ kind }) => kind === "reply");
     if (created?.err === 0) {
       const deleted = await slot.connection.event((payload) => payload.readInt32BE(16) === 2 && payload.includes(path));
       if (deleted) this.#unorderedZxids.add(String(deleted.readBigInt64BE(4)));
-      await dying.connection.ended();
+      await expiringSlot.connection.ended();
       await this.#allEvents(slot);
-    } else await dying.connection.drop();
+    } else await expiringSlot.connection.drop();
     this.#slots.delete(number);
   }
 }

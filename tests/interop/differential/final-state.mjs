@@ -75,4 +75,4 @@ function log(dataDir, normalizer) {
 
 /** Returns the paths that a closeSession deletes, sorted because their order is unspecified. */
 const closedPaths = (body) =>
-  body.length === 0 ? [] : new In(body).vector((each) => each.string()).sort((a, b) => (a < b ? -1 : 1));
+  body.length === 0 ? [] : new In(body).vector((reader) => reader.string()).sort((a, b) => (a < b ? -1 : 1));

@@ -49,7 +49,7 @@ function dump(text, normalizer) {
     line
       .replace(/^\t.*/, "\t...")
       .replace(/^(0x)?[0-9a-f]+:$/, "0x:")
-      .replace(/\d+ expire at .*/, dated)
+      .replace(/\d+ expire at .*/, maskExpiryTime)
       .replaceAll(/\(\d+\)/g, "(n)"),
   );
   return {
@@ -60,7 +60,7 @@ function dump(text, normalizer) {
   };
 }
 
-const dated = (line) =>
+const maskExpiryTime = (line) =>
   /^\d+ expire at \w{3} \w{3} \d\d \d\d:\d\d:\d\d \w+ \d{4}:$/.test(line) ? "n expire at a time" : line;
 const hexIds = (text, normalizer) => [...text.matchAll(/0x[0-9a-f]+/g)].map(([id]) => normalizer.session(BigInt(id)));
 const idOf = (text, normalizer) => normalizer.session(BigInt(text.replace(":", "")));

@@ -123,11 +123,11 @@ function chain(random) {
  */
 function multi(random, options) {
   if (random.chance(0.35)) return { ops: chain(random) };
-  const near = random.chance(0.5) ? values.path(random, options) : undefined;
+  const basePath = random.chance(0.5) ? values.path(random, options) : undefined;
   const ops = random.list(random.int(0, 6), () => {
     const { op, make } = random.weighted(subOperations);
     const fields = subFields(make(random, options));
-    if (near !== undefined && random.chance(0.8)) fields.path = random.pick([near, near, `${near}/x`, `${near}/x/y`]);
+    if (basePath !== undefined && random.chance(0.8)) fields.path = random.pick([basePath, basePath, `${basePath}/x`, `${basePath}/x/y`]);
     return { op, ...fields };
   });
   if (random.chance(0.02)) return { ops, unfinished: true };
@@ -222,14 +222,14 @@ const oneCall = (random, slot) => [{ kind: "call", slot, ...call(random) }];
 function burst(random, slot) {
   const calls = random.list(random.int(2, 12), () => call(random, { quota: false }));
   const last = calls.length - 1;
-  const deterministic = calls.map((each, i) =>
-    each.name === "setACL" && i < last ? { name: "getACL", fields: { path: each.fields.path } } : each,
+  const deterministic = calls.map((request, i) =>
+    request.name === "setACL" && i < last ? { name: "getACL", fields: { path: request.fields.path } } : request,
   );
   return [{ kind: "burst", slot, calls: deterministic }];
 }
 
 /** Generates a request that is truncated, has trailing bytes or is partly overwritten. */
-function damaged(random, slot) {
+function malformedRequest(random, slot) {
   const step = { kind: "call", slot, mayClose: true, ...call(random) };
   const other = call(random);
   return [
@@ -300,16 +300,16 @@ const timeOut = (random) => (random.chance(0.3) ? random.pick([60_001, 100_000, 
 /** Connects with a new or resumed session, takes over another connection's session, or is rejected and retries. */
 function connect(random, slot) {
   const base = { kind: "connect", slot, ...renewal(random), timeOut: timeOut(random) };
-  const wrong = random.pick([null, { hex: "" }, { hex: "00".repeat(16) }, { hex: "01".repeat(16) }, { hex: "0102" }]);
-  const own = { ...base, session: "own" };
+  const wrongPassword = random.pick([null, { hex: "" }, { hex: "00".repeat(16) }, { hex: "01".repeat(16) }, { hex: "0102" }]);
+  const resumeStep = { ...base, session: "own" };
   return random.weighted([
     [3, [{ ...base, session: "new" }]],
-    [6, [own]],
+    [6, [resumeStep]],
     [3, [{ ...base, session: { of: random.int(0, slots - 1) } }]],
-    [1, [{ ...base, session: "unknown", passwd: random.chance(0.5) ? "right" : wrong }]],
-    [2, [{ ...own, passwd: wrong }, own]],
-    [1, [{ ...own, zxid: "ahead" }, own]],
-    [1, [{ kind: "call", slot, name: "closeSession" }, own]],
+    [1, [{ ...base, session: "unknown", passwd: random.chance(0.5) ? "right" : wrongPassword }]],
+    [2, [{ ...resumeStep, passwd: wrongPassword }, resumeStep]],
+    [1, [{ ...resumeStep, zxid: "ahead" }, resumeStep]],
+    [1, [{ kind: "call", slot, name: "closeSession" }, resumeStep]],
   ]);
 }
 
@@ -346,7 +346,7 @@ function quota(random, slot) {
 }
 
 /** Sets, checks and removes a watch, then checks it again. Another request may come in between. */
-function watched(random, slot) {
+function watchLifecycle(random, slot) {
   const path = watchedPath(random, noNull);
   const [name, fields, type] = random.pick([
     ["addWatch", { mode: 0 }, 4],
@@ -368,9 +368,9 @@ function watched(random, slot) {
 
 const operations = [
   [100, oneCall],
-  [2, watched],
+  [2, watchLifecycle],
   [9, burst],
-  [7, damaged],
+  [7, malformedRequest],
   [0.7, unknown],
   [5, auth],
   [0.7, badAuth],

@@ -61,9 +61,9 @@ export class Normalizer {
     const [key, value] = [String(zxid), String(time)];
     // An ensemble member writes /zookeeper/config without a transaction when it starts serving.
     if (key === "0" && value !== "0") return "at the start";
-    const known = this.#timeOfZxid.get(key);
-    if (known === undefined) this.#timeOfZxid.set(key, value);
-    else if (known !== value) return `${value}, but zxid ${key} was at ${known}`;
+    const knownTime = this.#timeOfZxid.get(key);
+    if (knownTime === undefined) this.#timeOfZxid.set(key, value);
+    else if (knownTime !== value) return `${value}, but zxid ${key} was at ${knownTime}`;
     return value === "0" ? "never" : "then";
   }
 
@@ -75,12 +75,12 @@ export class Normalizer {
       return isText ? value.toString().replaceAll(quorumPorts, "$1:any") : `bytes ${value.toString("hex")}`;
     }
     if (Array.isArray(value)) {
-      const items = value.map((each) => this.value(each));
+      const items = value.map((item) => this.value(item));
       return unordered.has(key) ? items.sort(byText) : items;
     }
     if (value === null || typeof value !== "object") return value;
     return Object.fromEntries(
-      Object.entries(value).map(([name, each]) => [name, name === "stat" ? this.stat(each) : this.value(each, name)]),
+      Object.entries(value).map(([name, item]) => [name, name === "stat" ? this.stat(item) : this.value(item, name)]),
     );
   }
 

@@ -14,12 +14,12 @@ class RawStringWriter extends Out {
 
 /** Replaces the placeholders with their values. */
 function revive(value, lastZxid) {
-  if (Array.isArray(value)) return value.map((each) => revive(each, lastZxid));
+  if (Array.isArray(value)) return value.map((item) => revive(item, lastZxid));
   if (value === null || typeof value !== "object") return value;
   if (typeof value.hex === "string") return Buffer.from(value.hex, "hex");
   if (typeof value.repeat === "string") return Buffer.from(value.repeat.repeat(value.times));
   if (typeof value.zxidBack === "number") return lastZxid - BigInt(value.zxidBack);
-  return Object.fromEntries(Object.entries(value).map(([key, each]) => [key, revive(each, lastZxid)]));
+  return Object.fromEntries(Object.entries(value).map(([key, item]) => [key, revive(item, lastZxid)]));
 }
 
 const codeOf = (name) => (typeof name === "number" ? name : opCodes[name]);

@@ -70,10 +70,10 @@ function stepsOf(seed, ops) {
   const { role } = settingsOf(seed);
   const steps = generate({ seed, ops, isReadable: role !== undefined });
   if (role !== "reader") return [...initialWrite, ...steps];
-  const alone = steps.flatMap((step) =>
+  const singleCalls = steps.flatMap((step) =>
     step.kind === "burst" ? step.calls.map((call) => ({ kind: "call", slot: step.slot, ...call })) : step,
   );
-  return [...alone, ...lastReads];
+  return [...singleCalls, ...lastReads];
 }
 
 /**
@@ -110,17 +110,17 @@ const scenarioWorkloads = () =>
 const comparer = new Comparer();
 const differences = new Map();
 
-async function failed(workload, difference) {
+async function reportDifference(workload, difference) {
   console.log(describe({ workload, names, difference }));
   differences.set(difference.signature, (differences.get(difference.signature) ?? 0) + 1);
   if (!values.shrink) return;
   const log = (line) => console.log(`  shrink: ${line}`);
-  const small = await shrink({ ...workload, names, difference, log });
+  const minimized = await shrink({ ...workload, names, difference, log });
   const file = join(cached("differential"), `${workload.name.replaceAll(/\W+/g, "-")}.json`);
-  writeFileSync(file, `[\n${small.steps.map((step) => JSON.stringify(step)).join(",\n")}\n]\n`);
+  writeFileSync(file, `[\n${minimized.steps.map((step) => JSON.stringify(step)).join(",\n")}\n]\n`);
   const replayArgs = `--steps ${file}`;
   console.log(
-    describe({ workload: { ...workload, ...small, replayArgs }, names, context: small.steps.length, ...small }),
+    describe({ workload: { ...workload, ...minimized, replayArgs }, names, context: minimized.steps.length, ...minimized }),
   );
 }
 
@@ -146,7 +146,7 @@ for (const [i, workload] of list.entries()) {
     for (let left = workload.retries ?? 0; left > 0 && result.difference; left--) result = await retry(workload);
     operations += result.operations;
     if (values.verbose) console.log(`${workload.name}: ${result.operations} operations`);
-    if (result.difference) await failed(workload, result.difference);
+    if (result.difference) await reportDifference(workload, result.difference);
   } finally {
     await pair.remove();
   }

@@ -34,11 +34,11 @@ async function ensembleConfig(members) {
 }
 
 /** A small data directory that is created once and copied for both servers. */
-let known;
+let seedDataDir;
 
 async function knownData() {
-  known ??= makeKnownData();
-  return known;
+  seedDataDir ??= makeKnownData();
+  return seedDataDir;
 }
 
 async function makeKnownData() {

@@ -11,11 +11,11 @@ import { compareServers, startPair } from "./comparison.mjs";
 export async function shrink({ steps, names, settings, difference, maxRuns = 60, log = () => {} }) {
   let best = { steps: steps.slice(0, difference.index + 1), difference };
   let next = startPair(names, settings);
-  let left = maxRuns;
+  let remainingRuns = maxRuns;
   const fails = async (candidate) => {
     const pair = await next;
-    left--;
-    next = left > 0 ? startPair(names, settings) : undefined;
+    remainingRuns--;
+    next = remainingRuns > 0 ? startPair(names, settings) : undefined;
     try {
       const result = await compareServers({ steps: candidate, pair });
       return result.difference && similar(result.difference, difference) ? result.difference : undefined;
@@ -25,14 +25,14 @@ export async function shrink({ steps, names, settings, difference, maxRuns = 60,
   };
   for (
     let size = Math.ceil(best.steps.length / 2);
-    size >= 1 && left > 0;
+    size >= 1 && remainingRuns > 0;
     size = size === 1 ? 0 : Math.ceil(size / 2)
   ) {
-    for (let end = best.steps.length - 1; end > 0 && left > 0; end -= size) {
+    for (let end = best.steps.length - 1; end > 0 && remainingRuns > 0; end -= size) {
       const candidate = best.steps.toSpliced(Math.max(0, end - size), Math.min(size, end));
-      const found = await fails(candidate);
-      if (found === undefined) continue;
-      best = { steps: candidate.slice(0, found.index + 1), difference: found };
+      const candidateDifference = await fails(candidate);
+      if (candidateDifference === undefined) continue;
+      best = { steps: candidate.slice(0, candidateDifference.index + 1), difference: candidateDifference };
       end = Math.min(end, best.steps.length);
       log(`${best.steps.length} steps still differ`);
     }

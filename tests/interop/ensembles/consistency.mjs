@@ -10,7 +10,7 @@ const DIGEST_INTERVAL = 128;
 const configPath = "/zookeeper/config";
 
 /** Resolves when all members have caught up with the server at `port`. */
-async function caughtUp(members, port) {
+async function waitForCatchUp(members, port) {
   const client = await RawClient.connect({ port, timeOut: 10_000 });
   // Servers record a digest every 128 zxids, so this many writes make every member record a new one.
   const writes = Array.from({ length: DIGEST_INTERVAL + 1 }, () =>
@@ -105,7 +105,7 @@ async function mismatches(members) {
 export async function compareMembers(ensemble) {
   const { members } = ensemble;
   const leader = await ensemble.leader();
-  const since = await caughtUp(members, leader.port);
+  const since = await waitForCatchUp(members, leader.port);
   const sessions = await compareSessions(members);
   const trees = [];
   for (const member of members) trees.push(await treeOf(member));

@@ -12,8 +12,8 @@ export async function fillTree(port, znodes) {
     for (let i = 0; i < CHILDREN && paths.length < znodes; i++) paths.push(`/tree/d${folder}/n${i}`);
   }
   for (let at = 0; at < paths.length; at += WINDOW) {
-    const some = paths.slice(at, at + WINDOW);
-    await Promise.all(some.map((path) => client.request("create", { path, data: "x".repeat(100) })));
+    const batch = paths.slice(at, at + WINDOW);
+    await Promise.all(batch.map((path) => client.request("create", { path, data: "x".repeat(100) })));
   }
   await client.close();
 }

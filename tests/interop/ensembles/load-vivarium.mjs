@@ -17,7 +17,7 @@ function listen(zk, name) {
 }
 
 /** Retries a call after a connection loss. Any other error is a failure. */
-async function retried(action) {
+async function withRetry(action) {
   for (;;) {
     try {
       return await action();
@@ -49,24 +49,24 @@ createInterface({ input: process.stdin }).on("line", (command) => {
   if (command === "end") ended = true;
 });
 
-async function iterate(i, seen) {
-  if (i % 5 === 0) await retried(() => writer.create(`${root}/n-${i}`, String(i)).catch(ignoreNodeExists));
-  await retried(() => writer.setData(`${root}/last`, String(i)));
+async function iterate(i, lastReadValue) {
+  if (i % 5 === 0) await withRetry(() => writer.create(`${root}/n-${i}`, String(i)).catch(ignoreNodeExists));
+  await withRetry(() => writer.setData(`${root}/last`, String(i)));
   print(`ack ${i}`);
-  const plain = Number((await retried(() => reader.getData(`${root}/last`))).data.toString());
-  if (plain < seen) print(`stale ${plain} read after ${seen}`);
-  await retried(() => reader.sync(`${root}/last`));
-  const fresh = Number((await retried(() => reader.getData(`${root}/last`))).data.toString());
-  if (fresh < i) print(`unsynced ${reader.server.split(":").at(-1)} ${fresh} read after sync when ${i} was written`);
-  return fresh;
+  const unsyncedValue = Number((await withRetry(() => reader.getData(`${root}/last`))).data.toString());
+  if (unsyncedValue < lastReadValue) print(`stale ${unsyncedValue} read after ${lastReadValue}`);
+  await withRetry(() => reader.sync(`${root}/last`));
+  const syncedValue = Number((await withRetry(() => reader.getData(`${root}/last`))).data.toString());
+  if (syncedValue < i) print(`unsynced ${reader.server.split(":").at(-1)} ${syncedValue} read after sync when ${i} was written`);
+  return syncedValue;
 }
 
 try {
-  for (let i = 1, seen = 0; !ended; ) {
+  for (let i = 1, lastReadValue = 0; !ended; ) {
     if (paused) {
       print(`paused ${i - 1}`);
       while (paused && !ended) await sleep(20);
-    } else seen = await iterate(i++, seen);
+    } else lastReadValue = await iterate(i++, lastReadValue);
     await sleep(15);
   }
   await Promise.all([writer.close(), reader.close()]);

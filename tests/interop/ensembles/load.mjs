@@ -56,10 +56,10 @@ class LoadGenerator {
       stderr = (stderr + text).slice(-2000);
     });
     createInterface({ input: child.stdout }).on("line", (line) => this.#onLine(line));
-    const killed = () => child.kill("SIGKILL");
-    process.once("exit", killed);
+    const killChild = () => child.kill("SIGKILL");
+    process.once("exit", killChild);
     child.on("close", (code) => {
-      process.off("exit", killed);
+      process.off("exit", killChild);
       if (!this.hasEnded) this.failures.push(`exited with ${code}: ${stderr.trim().split("\n").slice(-3).join(" | ")}`);
       this.hasEnded = true;
     });
@@ -77,8 +77,8 @@ class LoadGenerator {
     else if (command === "stale" || command === "fail") this.failures.push(rest.join(" "));
   }
 
-  async #onStaleRead(port, what) {
-    if (!(await this.#unsynced(port))) this.failures.push(`${what}, at port ${port}`);
+  async #onStaleRead(port, description) {
+    if (!(await this.#unsynced(port))) this.failures.push(`${description}, at port ${port}`);
   }
 
   #acknowledged(i) {
@@ -137,8 +137,8 @@ export class Load {
    */
   static async start(servers, mayBeUnsynced, names = Object.keys(programs)) {
     const load = new Load();
-    for (const [name, given = servers] of names.map((each) => [each].flat())) {
-      const [file, args] = await programs[name]([given, `/load/${name}`]);
+    for (const [name, connectString = servers] of names.map((entry) => [entry].flat())) {
+      const [file, args] = await programs[name]([connectString, `/load/${name}`]);
       load.programs.push(
         new LoadGenerator(name, spawn(file, args, { stdio: ["pipe", "pipe", "pipe"] }), mayBeUnsynced),
       );
@@ -172,8 +172,8 @@ export class Load {
 
   /** Resolves when each generator has had `writes` more writes acknowledged. */
   async progress({ writes = 3, timeoutMs = 30_000 } = {}) {
-    const wanted = this.programs.map(({ acked }) => acked + writes);
-    const hasProgressed = () => this.programs.every(({ acked, hasEnded }, at) => hasEnded || acked >= wanted[at]);
+    const targetAcks = this.programs.map(({ acked }) => acked + writes);
+    const hasProgressed = () => this.programs.every(({ acked, hasEnded }, at) => hasEnded || acked >= targetAcks[at]);
     const counts = () => this.programs.map(({ name, acked }) => `${name} ${acked}`).join(", ");
     await until("writes of all clients", hasProgressed, { timeoutMs }).catch((error) => {
       throw new Error(`${error.message}: ${counts()}; ${this.failures.join("; ")}`);

@@ -7,38 +7,38 @@ import { oracle } from "./oracle.mjs";
 import { repair } from "./repair.mjs";
 import { EnsembleScenario } from "./scenario.mjs";
 
-const title = (what) => `mixed: ${what}`;
+const title = (description) => `mixed: ${description}`;
 const other = (kind) => (kind === "apache" ? "vivarium" : "apache");
 
 /** The steps to run while one implementation leads. */
 async function underLeader(scenario, kind, { long }) {
-  const led = `led by ${kind}`;
-  await scenario.step(`${led}: a follower is killed and restarted`, async () =>
+  const titlePrefix = `led by ${kind}`;
+  await scenario.step(`${titlePrefix}: a follower is killed and restarted`, async () =>
     scenario.killAndRestart(await scenario.follower(other(kind))),
   );
-  await scenario.step(`${led}: sessions move`, () => scenario.moveSession());
-  await scenario.step(`${led}: a wiped follower rejoins`, async () =>
+  await scenario.step(`${titlePrefix}: sessions move`, () => scenario.moveSession());
+  await scenario.step(`${titlePrefix}: a wiped follower rejoins`, async () =>
     scenario.wipeAndRestart(await scenario.follower(other(kind))),
   );
-  await scenario.step(`${led}: a follower is left behind`, async () =>
+  await scenario.step(`${titlePrefix}: a follower is left behind`, async () =>
     scenario.leaveBehind(await scenario.follower(other(kind))),
   );
-  await scenario.step(`${led}: sessions expire`, async () =>
+  await scenario.step(`${titlePrefix}: sessions expire`, async () =>
     scenario.expireSession(await scenario.follower(other(kind))),
   );
   if (!long) return;
-  await scenario.step(`${led}: a follower of the same kind is wiped`, async () =>
+  await scenario.step(`${titlePrefix}: a follower of the same kind is wiped`, async () =>
     scenario.wipeAndRestart(await scenario.follower(kind)),
   );
-  await scenario.step(`${led}: a follower of the same kind is left far behind`, async () =>
+  await scenario.step(`${titlePrefix}: a follower of the same kind is left far behind`, async () =>
     scenario.leaveBehind(await scenario.follower(kind), 5000),
   );
 }
 
 /** Runs the steps under the initial leader, then under a leader of the other implementation. */
-function threeServers(what, kinds, version) {
+function threeServers(description, kinds, version) {
   return {
-    title: title(what),
+    title: title(description),
     async run(options) {
       const scenario = new EnsembleScenario({ kinds, version, ...options });
       return scenario.run(async () => {

@@ -10,7 +10,7 @@ const sids = [1, 2, 3];
 /** A silent peer is detected within one second, and an unreachable new leader is abandoned within four. */
 const config = { tickTime: 250, syncLimit: 4, initLimit: 16, clientPortAddress: "0.0.0.0" };
 
-const both = (action) => (net, leader, others) => Promise.all(others.map((other) => action(net, leader, other)));
+const forEachFollower = (action) => (net, leader, others) => Promise.all(others.map((other) => action(net, leader, other)));
 const isolated = {
   cut: (net, { sid }) => net.isolate(sid),
   heal: (net, { sid }) => net.reconnect(sid),
@@ -27,22 +27,22 @@ const cases = [
     title: "packets from the leader are dropped",
     leader: "vivarium",
     loses: "leader",
-    cut: both((net, leader, other) => net.block(leader.sid, other.sid)),
-    heal: both((net, leader, other) => net.unblock(leader.sid, other.sid)),
+    cut: forEachFollower((net, leader, other) => net.block(leader.sid, other.sid)),
+    heal: forEachFollower((net, leader, other) => net.unblock(leader.sid, other.sid)),
   },
   {
     title: "packets to the leader are dropped",
     leader: "apache",
     loses: "leader",
-    cut: both((net, leader, other) => net.block(other.sid, leader.sid)),
-    heal: both((net, leader, other) => net.unblock(other.sid, leader.sid)),
+    cut: forEachFollower((net, leader, other) => net.block(other.sid, leader.sid)),
+    heal: forEachFollower((net, leader, other) => net.unblock(other.sid, leader.sid)),
   },
   {
     title: "packets to the leader are dropped",
     leader: "vivarium",
     loses: "leader",
-    cut: both((net, leader, other) => net.block(other.sid, leader.sid)),
-    heal: both((net, leader, other) => net.unblock(other.sid, leader.sid)),
+    cut: forEachFollower((net, leader, other) => net.block(other.sid, leader.sid)),
+    heal: forEachFollower((net, leader, other) => net.unblock(other.sid, leader.sid)),
   },
   {
     title: "a follower is isolated",
@@ -84,12 +84,12 @@ async function cutAndHeal(scenario, net, { loses, cut, heal }) {
 /** A wiped follower synchronizes with the leader over a slow link. */
 async function slowLink(scenario, net) {
   const follower = await scenario.follower("vivarium");
-  const how = await net.slowDown(follower.sid).catch((error) => {
+  const slowdown = await net.slowDown(follower.sid).catch((error) => {
     console.log(`skipped the slow link, which this kernel does not support: ${error.message}`);
   });
-  if (how === undefined) return;
+  if (slowdown === undefined) return;
   await scenario.step(
-    `led by ${(await scenario.ensemble.leader()).kind}: a follower has a slow link (${how})`,
+    `led by ${(await scenario.ensemble.leader()).kind}: a follower has a slow link (${slowdown})`,
     async () => {
       await scenario.load.progress();
       await scenario.wipeAndRestart(follower);
@@ -98,13 +98,13 @@ async function slowLink(scenario, net) {
   );
 }
 
-async function perform(options, net) {
+async function runPartitions(options, net) {
   const scenario = new EnsembleScenario({ kinds, config, namespaces: net, ...options });
   return scenario.run(async () => {
     await scenario.begin([1, 2]);
-    for (const one of cases) {
-      await scenario.lead(one.leader);
-      await scenario.step(`led by ${one.leader}: ${one.title}`, () => cutAndHeal(scenario, net, one));
+    for (const testCase of cases) {
+      await scenario.lead(testCase.leader);
+      await scenario.step(`led by ${testCase.leader}: ${testCase.title}`, () => cutAndHeal(scenario, net, testCase));
     }
     await slowLink(scenario, net);
   });
@@ -117,7 +117,7 @@ export const partitions = {
     if (problem !== undefined) return options.t.skip(problem);
     const net = await Namespaces.create(sids);
     try {
-      return await perform(options, net);
+      return await runPartitions(options, net);
     } finally {
       net.remove();
     }

@@ -17,7 +17,7 @@ const markerOf = ({ dataDir }) => join(dataDir, "version-2", "repair");
 
 function corruptSnapshots({ dataDir }) {
   const directory = join(dataDir, "version-2");
-  for (const name of readdirSync(directory).filter((each) => each.startsWith("snapshot."))) {
+  for (const name of readdirSync(directory).filter((entry) => entry.startsWith("snapshot."))) {
     const content = readFileSync(join(directory, name));
     content[content.length >> 1] ^= 0x40;
     writeFileSync(join(directory, name), content);
@@ -28,8 +28,8 @@ async function expectRepaired(scenario, member, quarantines) {
   await member.serving();
   if ((await scenario.ensemble.leader()).kind !== "apache") throw new Error("expected an Apache leader");
   if (existsSync(markerOf(member))) throw new Error("the member serves, but its repair marker still exists");
-  const found = readdirSync(join(member.dataDir, "quarantine")).length;
-  if (found !== quarantines) throw new Error(`expected ${quarantines} quarantine directories, found ${found}`);
+  const quarantineCount = readdirSync(join(member.dataDir, "quarantine")).length;
+  if (quarantineCount !== quarantines) throw new Error(`expected ${quarantines} quarantine directories, found ${quarantineCount}`);
 }
 
 const underLoad = {
@@ -72,17 +72,17 @@ const withoutQuorum = {
           async () => {
             const leader = await scenario.ensemble.leader();
             const follower = await scenario.follower("apache");
-            const [gone, left] = absent === "leader" ? [leader, follower] : [follower, leader];
+            const [stoppedMember, survivor] = absent === "leader" ? [leader, follower] : [follower, leader];
             await member.kill();
-            await gone.kill();
+            await stoppedMember.kill();
             corruptSnapshots(member);
             await scenario.start(member, { wait: false });
             await until("the repair to begin", () => existsSync(markerOf(member)));
-            await until("the Apache server to lose its quorum", async () => (await left.mode()) === undefined);
+            await until("the Apache server to lose its quorum", async () => (await survivor.mode()) === undefined);
             await sleep(WITHOUT_QUORUM_MS);
-            if ((await left.mode()) !== undefined) throw new Error("the remaining Apache server serves");
+            if ((await survivor.mode()) !== undefined) throw new Error("the remaining Apache server serves");
             if (!existsSync(markerOf(member))) throw new Error("the repair finished without a quorum");
-            await scenario.start(gone);
+            await scenario.start(stoppedMember);
             await expectRepaired(scenario, member, absent === "leader" ? 1 : 2);
           },
         );

@@ -224,9 +224,9 @@ export class EnsembleScenario {
     for (const member of others) await this.start(member, { wait: false });
     await Promise.all(others.map((member) => member.serving()));
     await this.start(leader);
-    const left = await this.#childrenEverywhere(`/tail-${leader.sid}`);
+    const remainingChildren = await this.#childrenEverywhere(`/tail-${leader.sid}`);
     this.load.resume();
-    if (left.some((names) => names.length > 0)) throw new Error(`uncommitted writes survived: ${left.join(" / ")}`);
+    if (remainingChildren.some((names) => names.length > 0)) throw new Error(`uncommitted writes survived: ${remainingChildren.join(" / ")}`);
   }
 
   async #childrenEverywhere(path) {
@@ -269,12 +269,12 @@ export class EnsembleScenario {
     await this.waitUntilDeleted(path, "the session's timeout");
   }
 
-  async waitUntilDeleted(path, why) {
+  async waitUntilDeleted(path, cause) {
     for (const { port, sid } of this.ensemble.running) {
       const client = await RawClient.connect({ port, timeOut: 10_000 });
       client.keepAlive(1000);
       const isGone = async () => (await client.call("exists", { path })).err === -101;
-      await until(`${path} to be deleted on member ${sid} after ${why}`, isGone, { timeoutMs: 10_000 });
+      await until(`${path} to be deleted on member ${sid} after ${cause}`, isGone, { timeoutMs: 10_000 });
       await client.close();
     }
   }
@@ -286,15 +286,15 @@ export class EnsembleScenario {
     await this.load.pause();
     await Promise.all(this.ensemble.members.map((member) => member.serving()));
     const { tree, problems } = await compareMembers(this.ensemble);
-    for (const [what, lines] of Object.entries(problems)) await this.check(`the same ${what} on all members`, lines);
+    for (const [category, lines] of Object.entries(problems)) await this.check(`the same ${category} on all members`, lines);
     await this.check("no acknowledged write is lost", this.#lost(tree));
     await this.load.end();
     const owners = this.load.programs.map(({ root }) => `${root}/alive`);
-    const outlived = [];
+    const leftoverNodes = [];
     for (const path of owners) {
-      await this.waitUntilDeleted(path, "the client exited").catch((error) => outlived.push(error.message));
+      await this.waitUntilDeleted(path, "the client exited").catch((error) => leftoverNodes.push(error.message));
     }
-    await this.check("ephemeral nodes are deleted with their sessions", outlived);
+    await this.check("ephemeral nodes are deleted with their sessions", leftoverNodes);
     await this.check("the clients saw no stale reads and no failures", this.load.failures);
     await this.check("no server exited unexpectedly", this.#unexpectedExits);
   }

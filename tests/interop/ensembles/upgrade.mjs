@@ -33,7 +33,7 @@ function previousCheckout() {
   for (const name of readdirSync(join(checkout, "packages"))) {
     symlinkSync(join(checkout, "packages", name), join(modules, "@vivarium", name));
   }
-  for (const name of readdirSync(join(repoDir, "node_modules")).filter((one) => !/^(@vivarium|\.)/.test(one))) {
+  for (const name of readdirSync(join(repoDir, "node_modules")).filter((entry) => !/^(@vivarium|\.)/.test(entry))) {
     symlinkSync(join(repoDir, "node_modules", name), join(modules, name));
   }
   const compiler = join(repoDir, "node_modules", "typescript", "bin", "tsc");
@@ -52,7 +52,7 @@ function confirmedId({ ensemble }) {
 }
 
 /** Restarts the members one at a time, the leader last or first. `prepare` runs while a member is stopped. */
-async function roll(scenario, { to, kind, leaderFirst = false, prepare = () => {} }) {
+async function rollingRestart(scenario, { to, kind, leaderFirst = false, prepare = () => {} }) {
   const leader = await scenario.ensemble.leader();
   const followers = scenario.ensemble.members.filter((member) => member !== leader);
   for (const member of leaderFirst ? [leader, ...followers] : [...followers, leader]) {
@@ -71,16 +71,16 @@ export const rollingUpgrade = {
     if (checkout === undefined) {
       return options.t.skip(`commit ${BEFORE_CLUSTER_IDS} is not in this clone`);
     }
-    const old = new Set([1, 2, 3]);
-    const vivarium = (sid) => (old.has(sid) ? { checkout } : {});
+    const oldVersionIds = new Set([1, 2, 3]);
+    const vivarium = (sid) => (oldVersionIds.has(sid) ? { checkout } : {});
     const scenario = new EnsembleScenario({ kinds: ["vivarium", "vivarium", "vivarium"], vivarium, ...options });
     return scenario.run(async () => {
       await scenario.begin([1, 2, 3]);
-      await roll(scenario, { to: "the new version", kind: "vivarium", prepare: ({ sid }) => old.delete(sid) });
+      await rollingRestart(scenario, { to: "the new version", kind: "vivarium", prepare: ({ sid }) => oldVersionIds.delete(sid) });
       await scenario.step("the ensemble acquires one ID", () => confirmedId(scenario));
-      await roll(scenario, { to: "the old version", kind: "vivarium", prepare: ({ sid }) => old.add(sid) });
-      const prepare = ({ sid }) => old.delete(sid);
-      await roll(scenario, { to: "the new version again", kind: "vivarium", leaderFirst: true, prepare });
+      await rollingRestart(scenario, { to: "the old version", kind: "vivarium", prepare: ({ sid }) => oldVersionIds.add(sid) });
+      const prepare = ({ sid }) => oldVersionIds.delete(sid);
+      await rollingRestart(scenario, { to: "the new version again", kind: "vivarium", leaderFirst: true, prepare });
       await scenario.step("the ensemble has one ID again", () => confirmedId(scenario));
     });
   },
@@ -93,11 +93,11 @@ export const roundTrip = {
     return scenario.run(async () => {
       await scenario.begin([1, 2, 3]);
       const before = await confirmedId(scenario);
-      await roll(scenario, { to: "Apache", kind: "apache" });
+      await rollingRestart(scenario, { to: "Apache", kind: "apache" });
       await scenario.step("an Apache member is wiped", async () =>
         scenario.wipeAndRestart(await scenario.follower("apache")),
       );
-      await roll(scenario, { to: "Vivarium", kind: "vivarium" });
+      await rollingRestart(scenario, { to: "Vivarium", kind: "vivarium" });
       const after = await confirmedId(scenario);
       await scenario.check(
         "the cluster ID is unchanged",

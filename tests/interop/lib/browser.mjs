@@ -18,20 +18,20 @@ const quietFlags = [
 /** Returns the browser, and the source code of axe-core as `axe`. */
 export async function openBrowser() {
   await needPrograms(["chromium"], ["chromium", "fonts-dejavu"]);
-  const home = cached("console");
-  const wanted = join(interopDir, "console", "package.json");
-  const have = join(home, "package.json");
-  const load = createRequire(have);
+  const installDir = cached("console");
+  const sourceManifest = join(interopDir, "console", "package.json");
+  const installedManifest = join(installDir, "package.json");
+  const load = createRequire(installedManifest);
   const isInstalled = () => {
     try {
-      return readFileSync(have, "utf8") === readFileSync(wanted, "utf8") && load.resolve("playwright-core") !== "";
+      return readFileSync(installedManifest, "utf8") === readFileSync(sourceManifest, "utf8") && load.resolve("playwright-core") !== "";
     } catch {
       return false;
     }
   };
   if (!isInstalled()) {
-    copyFileSync(wanted, have);
-    await must("npm", ["install", "--no-audit", "--no-fund"], { cwd: home });
+    copyFileSync(sourceManifest, installedManifest);
+    await must("npm", ["install", "--no-audit", "--no-fund"], { cwd: installDir });
   }
   const browser = await load("playwright-core").chromium.launch({
     executablePath: which("chromium"),

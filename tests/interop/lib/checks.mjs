@@ -16,17 +16,17 @@ export class Checks {
 
   async check(name, action, { timeoutMs = 30_000 } = {}) {
     this.#total++;
-    const late = sleep(timeoutMs).then(() => {
+    const timeout = sleep(timeoutMs).then(() => {
       throw new Error(`timed out after ${timeoutMs} ms`);
     });
     try {
-      await Promise.race([action(), late]);
+      await Promise.race([action(), timeout]);
       this.#passed++;
       console.log(`ok ${name}`);
     } catch (error) {
       console.log(`FAIL ${name} ${String(error?.message ?? error).replaceAll("\n", " ")}`);
     }
-    late.catch(() => {});
+    timeout.catch(() => {});
   }
 
   /** Prints the summary and exits. */

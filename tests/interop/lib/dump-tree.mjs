@@ -54,8 +54,8 @@ export async function dumpTree(port, { skip = () => false, readOnly = false } = 
     for (let level = ["/"]; level.length > 0; ) {
       const next = [];
       for (let at = 0; at < level.length; at += WINDOW) {
-        const found = await Promise.all(level.slice(at, at + WINDOW).map(visit));
-        for (const children of found) for (const child of children) next.push(child);
+        const childLists = await Promise.all(level.slice(at, at + WINDOW).map(visit));
+        for (const children of childLists) for (const child of children) next.push(child);
       }
       level = next;
     }
@@ -74,12 +74,12 @@ export function compareTrees(expected, actual) {
       continue;
     }
     for (const field of ["data", "acl", "children"]) {
-      const [want, have] = [JSON.stringify(expected[path][field]), JSON.stringify(actual[path][field])];
-      if (want !== have) lines.push(`${path}: ${field} is ${have}, expected ${want}`);
+      const [expectedValue, actualValue] = [JSON.stringify(expected[path][field]), JSON.stringify(actual[path][field])];
+      if (expectedValue !== actualValue) lines.push(`${path}: ${field} is ${actualValue}, expected ${expectedValue}`);
     }
-    for (const [field, want] of Object.entries(expected[path].stat)) {
-      const have = actual[path].stat[field];
-      if (want !== have) lines.push(`${path}: ${field} is ${have}, expected ${want}`);
+    for (const [field, expectedValue] of Object.entries(expected[path].stat)) {
+      const actualValue = actual[path].stat[field];
+      if (expectedValue !== actualValue) lines.push(`${path}: ${field} is ${actualValue}, expected ${expectedValue}`);
     }
   }
   for (const path of Object.keys(actual)) if (expected[path] === undefined) lines.push(`${path}: should not exist`);

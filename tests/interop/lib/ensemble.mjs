@@ -183,13 +183,13 @@ export class Ensemble {
   }
 
   /** Returns the `server.N` lines. They are the same for all members, except that a joiner also lists itself. */
-  serverLines(own) {
+  serverLines(ownSid) {
     const { links, namespaces, joiners = 0 } = this.#options;
     const network = links ?? namespaces;
-    const known = this.members.length - joiners;
+    const initialMemberCount = this.members.length - joiners;
     return Object.fromEntries(
       this.members
-        .filter(({ sid }) => sid <= known || sid === own)
+        .filter(({ sid }) => sid <= initialMemberCount || sid === ownSid)
         .map(({ sid, isObserver }) => {
           const address =
             network === undefined

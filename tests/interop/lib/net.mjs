@@ -58,17 +58,17 @@ export const sleep = (ms) => new Promise((resolve) => setTimeout(resolve, ms));
  * @param {string} description
  * @param {() => T | Promise<T>} probe
  */
-export async function until(what, probe, { timeoutMs = 20_000, everyMs = 40 } = {}) {
+export async function until(description, probe, { timeoutMs = 20_000, everyMs = 40 } = {}) {
   const deadline = Date.now() + timeoutMs;
-  let last;
+  let lastError;
   while (Date.now() < deadline) {
     try {
       const value = await probe();
       if (value) return value;
     } catch (error) {
-      last = error;
+      lastError = error;
     }
     await sleep(everyMs);
   }
-  throw new Error(`waited ${timeoutMs} ms for ${what}${last ? ` (${last.message})` : ""}`);
+  throw new Error(`waited ${timeoutMs} ms for ${description}${lastError ? ` (${lastError.message})` : ""}`);
 }

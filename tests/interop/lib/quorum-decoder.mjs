@@ -30,7 +30,7 @@ const signature = "BenWasHere";
 class Incomplete extends Error {}
 
 /** A reader that throws `Incomplete` instead of RangeError when it runs out of bytes. */
-class Window extends In {
+class PartialReader extends In {
   #need(size) {
     if (this.left < size) throw new Incomplete();
   }
@@ -89,7 +89,7 @@ function readInitialMessage(input) {
 }
 
 function readNotification(input) {
-  const body = new Window(input.take(input.int()));
+  const body = new PartialReader(input.take(input.int()));
   const value = {
     state: states[body.int()],
     leader: body.long(),
@@ -123,7 +123,7 @@ export class DirectionDecoder {
     this.#bytes = Buffer.concat([this.#bytes, chunk]);
     const messages = [];
     for (;;) {
-      const input = new Window(this.#bytes);
+      const input = new PartialReader(this.#bytes);
       if (input.left === 0) return messages;
       try {
         const message = this.#next(input);

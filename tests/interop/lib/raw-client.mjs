@@ -176,7 +176,7 @@ export class RawClient {
       this.#event({ zxid, ...readWatcherEvent(header) }, payload);
       return;
     }
-    const at = this.#pending.findIndex((each) => each.xid === xid);
+    const at = this.#pending.findIndex((request) => request.xid === xid);
     if (at === -1) {
       this.onFrame("response", `unmatched xid ${xid}`, payload, { xid, zxid, err });
       return;

@@ -155,7 +155,7 @@ export const responses = {
   getEphemerals: (input) => ({ ephemerals: input.vector(readString) }),
   getAllChildrenNumber: (input) => ({ totalNumber: input.int() }),
   addWatch: (input) => ({ err: input.int() }),
-  whoAmI: (input) => ({ clientInfo: input.vector((each) => ({ authScheme: each.string(), user: each.string() })) }),
+  whoAmI: (input) => ({ clientInfo: input.vector((reader) => ({ authScheme: reader.string(), user: reader.string() })) }),
   closeSession: readNothing,
 };
 

@@ -39,15 +39,15 @@ function filesOf({ dataDir }) {
 
 /** Waits until all running members have these voters, the same configuration and the same files. */
 async function waitForVoters(ensemble, voters) {
-  let seen = "";
+  let lastState = "";
   const hasConverged = async () => {
     const configs = await Promise.all(ensemble.running.map(configOf));
     const all = configs.map((text, at) => `${text}\n${filesOf(ensemble.running[at])}`);
-    seen = all.join("\n---\n");
+    lastState = all.join("\n---\n");
     return new Set(all).size === 1 && votersIn(configs[0]).join() === voters.join();
   };
   await until(`voters ${voters}`, hasConverged, { timeoutMs: 60_000 }).catch((error) => {
-    throw new Error(`${error.message}:\n${seen}`);
+    throw new Error(`${error.message}:\n${lastState}`);
   });
 }
 
@@ -68,9 +68,9 @@ export async function grow({ t, kinds, verbose = false, long = false }) {
     config,
     properties: superProperties,
   });
-  const [one, two, three, four, five, six] = ensemble.members;
+  const [server1, server2, server3, server4, server5, server6] = ensemble.members;
   // A reconfig needs the client address in the server's line.
-  one.config = { "server.1": ensemble.lineOf(one).replace(/^.*?=/, "") };
+  server1.config = { "server.1": ensemble.lineOf(server1).replace(/^.*?=/, "") };
   let load;
   const stepUnderLoad = (title, action) =>
     step(t, title, async () => {
@@ -79,7 +79,7 @@ export async function grow({ t, kinds, verbose = false, long = false }) {
       if (verbose) console.log(`${title}: longest time without a write: ${load.takeGaps()}`);
       assertNoProblems(load.failures);
     });
-  const changed = async (tool, by, change, voters) => {
+  const reconfigure = async (tool, by, change, voters) => {
     await tools[tool](by.port, change).catch((error) => {
       // When the leader changes, Apache closes all client connections, so the response can be lost.
       if (!/Connection.?Loss/i.test(error.message)) throw error;
@@ -94,36 +94,36 @@ export async function grow({ t, kinds, verbose = false, long = false }) {
     assertNoProblems(lines);
     load.resume();
   };
-  const started = async (...members) => {
+  const startMembers = async (...members) => {
     for (const member of members) await member.start({ wait: false });
     await Promise.all(members.map((member) => member.serving({ timeoutMs: 60_000 })));
   };
   const line = (member, role) => ensemble.lineOf(member, role);
   let voters = [1, 2, 3, 4, 5];
   try {
-    await one.start();
+    await server1.start();
     load = await Load.start(
       ensemble.connectString,
-      async (port) => kinds[ensemble.members.findIndex((each) => each.port === port)] === "apache",
+      async (port) => kinds[ensemble.members.findIndex((candidate) => candidate.port === port)] === "apache",
       // The Java client gets only the first server, which is later removed. It must find the others through Curator's
       // EnsembleTracker.
-      ["vivarium", "kazoo", ["java", `127.0.0.1:${one.port}`]],
+      ["vivarium", "kazoo", ["java", `127.0.0.1:${server1.port}`]],
     );
     const steps = {
       "zkCli grows the ensemble from one to two": async () => {
-        await started(two, three);
-        await changed("zkCli", one, { joining: [line(two)] }, [1, 2]);
+        await startMembers(server2, server3);
+        await reconfigure("zkCli", server1, { joining: [line(server2)] }, [1, 2]);
       },
-      "kazoo grows it to three": () => changed("kazoo", two, { joining: [line(three)] }, [1, 2, 3]),
+      "kazoo grows it to three": () => reconfigure("kazoo", server2, { joining: [line(server3)] }, [1, 2, 3]),
       "@vivarium/client grows it to five": async () => {
-        await started(four, five);
-        await changed("vivarium", three, { joining: [line(four), line(five)] }, [1, 2, 3, 4, 5]);
+        await startMembers(server4, server5);
+        await reconfigure("vivarium", server3, { joining: [line(server4), line(server5)] }, [1, 2, 3, 4, 5]);
         await assertConsistent();
       },
       "the leader becomes an observer and stops leading": async () => {
         const leader = await ensemble.leader();
         voters = voters.filter((sid) => sid !== leader.sid);
-        await changed("vivarium", leader, { joining: [line(leader, "observer")] }, voters);
+        await reconfigure("vivarium", leader, { joining: [line(leader, "observer")] }, voters);
         if ((await ensemble.leader()) === leader) throw new Error("an observer leads");
       },
       [moveLeaderStep]: async () => {
@@ -140,17 +140,17 @@ export async function grow({ t, kinds, verbose = false, long = false }) {
         await waitForVoters(ensemble, voters);
       },
       "zkCli replaces the original members": async () => {
-        await started(six);
-        await changed("zkCli", six, { members: [four, five, six].map((member) => line(member)) }, [4, 5, 6]);
-        for (const member of [one, two, three]) await member.stop();
+        await startMembers(server6);
+        await reconfigure("zkCli", server6, { members: [server4, server5, server6].map((member) => line(member)) }, [4, 5, 6]);
+        for (const member of [server1, server2, server3]) await member.stop();
         await assertConsistent();
       },
       "kazoo shrinks the ensemble to one": async () => {
-        await changed("kazoo", four, { leaving: [4, 5] }, [6]);
-        for (const member of [four, five]) await member.stop();
+        await reconfigure("kazoo", server4, { leaving: [4, 5] }, [6]);
+        for (const member of [server4, server5]) await member.stop();
       },
       "the last server restarts from its configuration files": async () => {
-        await six.restart();
+        await server6.restart();
         await waitForVoters(ensemble, [6]);
       },
     };

@@ -63,7 +63,7 @@ async function errorCodesOf(kind, { servers, standaloneEnabled }) {
   const start = () => startEnsemble({ servers, kind: () => kind, config, properties: superProperties });
   // Retry once: two Apache servers can deadlock if both assign a version to their initial membership at the same time.
   const ensemble = await start().catch(start);
-  const seen = new Map();
+  const errorCodes = new Map();
   try {
     const { port } = await ensemble.leader();
     for (const [user, list] of [
@@ -75,7 +75,7 @@ async function errorCodesOf(kind, { servers, standaloneEnabled }) {
         const client = await until("a session", () => RawClient.connect({ port, timeOut: 10_000 }));
         if (user) await client.request("auth", { scheme: "digest", auth: user });
         const reply = await client.call("reconfig", request).catch(() => ({ err: "a closed connection" }));
-        seen.set(`${user ? "super" : "anonymous"} ${text(request)}`, reply.err);
+        errorCodes.set(`${user ? "super" : "anonymous"} ${text(request)}`, reply.err);
         await client.close();
       }
     }
@@ -83,7 +83,7 @@ async function errorCodesOf(kind, { servers, standaloneEnabled }) {
     await ensemble.kill();
     rmSync(ensemble.dir, { recursive: true, force: true });
   }
-  return seen;
+  return errorCodes;
 }
 
 export async function compareRejections(t) {

@@ -29,8 +29,8 @@ async function assertFailsWith(code, promise) {
   assert.deepEqual(error?.getCode?.(), code);
 }
 
-function connect(to, more = {}) {
-  const client = zookeeper.createClient(to, { ...options, ...more });
+function connect(to, overrides = {}) {
+  const client = zookeeper.createClient(to, { ...options, ...overrides });
   client.states = new AsyncQueue();
   client.on("state", client.states.put);
   client.connect();
@@ -161,16 +161,16 @@ await checks.check("close removes ephemerals", async () => {
   assert.deepEqual((await events.next()).type, Event.NODE_DELETED);
 });
 await checks.check("expired session", async () => {
-  const brief = await connect(address, { sessionTimeout: 1000 });
+  const shortSession = await connect(address, { sessionTimeout: 1000 });
   const watcher = await connect(direct);
-  await call(brief, "create", `${root}/expiring`, CreateMode.EPHEMERAL);
+  await call(shortSession, "create", `${root}/expiring`, CreateMode.EPHEMERAL);
   await checks.proxy("down");
   await until("the ephemeral's removal", async () => {
     const [stat] = await call(watcher, "exists", `${root}/expiring`);
     return stat === null;
   });
   await checks.proxy("up");
-  await awaitState(brief, State.EXPIRED);
+  await awaitState(shortSession, State.EXPIRED);
   watcher.close();
 });
 zk.close();

@@ -14,8 +14,8 @@ const root = "/node-zookeeper";
 const checks = new Checks(Number(controlPort));
 const { constants } = ZooKeeper;
 
-function connect(to, more = {}) {
-  const config = { connect: to, timeout: 8000, debug_level: 0, host_order_deterministic: false, ...more };
+function connect(to, overrides = {}) {
+  const config = { connect: to, timeout: 8000, debug_level: 0, host_order_deterministic: false, ...overrides };
   const client = new ZooKeeper(config);
   client.connections = new AsyncQueue();
   client.closings = new AsyncQueue();
@@ -103,7 +103,7 @@ await checks.check("ACLs", async () => {
   await zk.set_acl(`${root}/readable`, 0, [{ perm: constants.ZOO_PERM_READ, scheme: "world", auth: "anyone" }]);
   await assertFailsWith(constants.ZNOAUTH, zk.set(`${root}/readable`, "x", -1));
   const acl = (await zk.get_acl(`${root}/readable`)).flat();
-  assert.deepEqual(acl.find((each) => each.scheme !== undefined)?.scheme, "world");
+  assert.deepEqual(acl.find((entry) => entry.scheme !== undefined)?.scheme, "world");
 });
 await checks.check("reconnect with the same session", async () => {
   const id = zk.client_id;
@@ -121,9 +121,9 @@ await checks.check("reconnect with the same session", async () => {
   assert.deepEqual(await events.next(), constants.ZOO_CREATED_EVENT);
 });
 await checks.check("expired session", async () => {
-  const brief = await connect(address, { timeout: 1000 });
+  const shortSession = await connect(address, { timeout: 1000 });
   const watcher = await connect(direct);
-  await create(brief, `${root}/expiring`, "", constants.ZOO_EPHEMERAL);
+  await create(shortSession, `${root}/expiring`, "", constants.ZOO_EPHEMERAL);
   await checks.proxy("down");
   await until("the ephemeral's removal", () =>
     watcher.exists(`${root}/expiring`, false).then(
@@ -132,7 +132,7 @@ await checks.check("expired session", async () => {
     ),
   );
   await checks.proxy("up");
-  await brief.closings.next();
+  await shortSession.closings.next();
   await watcher.close();
 });
 await zk.close();

@@ -62,14 +62,14 @@ async function pageOf(start, dataDir) {
 }
 
 export async function compareWithApache(dir) {
-  const [theirs, ours] = [
+  const [apachePage, vivariumPage] = [
     await pageOf(startApache, join(dir, "theirs")),
     await pageOf(startVivarium, join(dir, "ours")),
   ];
   const unsupported = unsupportedMetrics.flatMap(({ names }) => names);
-  const [expected, exported] = [metricsOf(theirs), metricsOf(ours)];
+  const [expected, exported] = [metricsOf(apachePage), metricsOf(vivariumPage)];
   assert.ok(expected.length > 100, "expected Apache to export more than 100 metrics");
-  const isExported = (metric) => exported.some((one) => one === metric || one.startsWith(`${metric} `));
+  const isExported = (metric) => exported.some((candidate) => candidate === metric || candidate.startsWith(`${metric} `));
   assert.deepEqual(
     expected.filter((metric) => !isExported(metric) && !unsupported.includes(metric.split(" ")[0])),
     [],
@@ -78,14 +78,14 @@ export async function compareWithApache(dir) {
     [...page.matchAll(/^(\w+_per_namespace_(?:sum|count))\{key="a",?\} (\d+)/gm)]
       .map(([, ...parts]) => parts.join(" "))
       .sort();
-  assert.equal(sums(ours).length, 4);
-  assert.deepEqual(sums(ours), sums(theirs));
+  assert.equal(sums(vivariumPage).length, 4);
+  assert.deepEqual(sums(vivariumPage), sums(apachePage));
 }
 
 /**
  * Fetches Apache's monitoring script and Nagios checks from Debian's source package, and ports the script to Python 3.
  */
-async function contrib() {
+async function fetchMonitoringScripts() {
   const dir = cached("monitoring");
   const script = join(dir, "check.py");
   await needPrograms(["python3", "xz"], ["python3", "xz-utils"]);
@@ -108,7 +108,7 @@ async function contrib() {
 }
 
 export async function checkZooKeeper(dataDir) {
-  const { script, checks } = await contrib();
+  const { script, checks } = await fetchMonitoringScripts();
   assert.ok(checks.length > 5);
   const server = await startVivarium({ dataDir, config: { "4lw.commands.whitelist": "mntr,stat", forceSync: "no" } });
   const runScript = async (...args) => {

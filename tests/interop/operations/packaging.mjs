@@ -26,14 +26,14 @@ export async function entrypoint(dir) {
   for (const [at, port] of ports.entries())
     lines.push(`server.${at + 1}=127.0.0.1:${await freePort()}:${await freePort()};${port}`);
   const members = ["1", "2"].map((id) => {
-    const home = join(dir, id);
-    mkdirSync(home);
+    const memberDir = join(dir, id);
+    mkdirSync(memberDir);
     const env = {
       PATH: `${dir}:${process.env.PATH}`,
-      ZOO_CONF_DIR: home,
-      ZOO_DATA_DIR: home,
-      ZOO_DATA_LOG_DIR: join(home, "log"),
-      ZOO_LOG_DIR: home,
+      ZOO_CONF_DIR: memberDir,
+      ZOO_DATA_DIR: memberDir,
+      ZOO_DATA_LOG_DIR: join(memberDir, "log"),
+      ZOO_LOG_DIR: memberDir,
       ZOO_MY_ID: id,
       ZOO_SERVERS: lines.join(" "),
       ZOO_TICK_TIME: "2500",
@@ -68,12 +68,12 @@ async function chartTools() {
 export async function chart(dir) {
   const { helm, validate } = await chartTools();
   await must(helm, ["lint", "--strict", join(deploy, "helm")]);
-  for (const [servers, more] of [
+  for (const [servers, helmArgs] of [
     [3, []],
     [5, ["--set", "servers=5,secretName=keys,storage.className=fast"]],
   ]) {
-    const { stdout } = await must(helm, ["template", "zk", join(deploy, "helm"), ...more]);
-    const again = await must(helm, ["template", "zk", join(deploy, "helm"), "--is-upgrade", ...more]);
+    const { stdout } = await must(helm, ["template", "zk", join(deploy, "helm"), ...helmArgs]);
+    const again = await must(helm, ["template", "zk", join(deploy, "helm"), "--is-upgrade", ...helmArgs]);
     assert.equal(again.stdout, stdout, "rendering must be repeatable");
     assert.match(stdout, /^ {4}session\.generateSecret=true$/m);
     writeFileSync(join(dir, "all.yaml"), stdout);

@@ -97,12 +97,12 @@ async function runAgainst(kind) {
   const running = [];
   try {
     for (const program of Object.values(programs)) running.push(await ClientProgram.start(program, server));
-    await Promise.all(running.map((each) => each.loseServers()));
+    await Promise.all(running.map((clientProgram) => clientProgram.loseServers()));
     // Wait until every session that has not reconnected has expired.
     await sleep(Math.max(...TIMEOUTS_MS) * (1 - OUTAGE_FRACTION) + 1000);
-    return await Promise.all(running.map((each) => each.countSessions()));
+    return await Promise.all(running.map((clientProgram) => clientProgram.countSessions()));
   } finally {
-    for (const each of running) each.stop();
+    for (const clientProgram of running) clientProgram.stop();
     await server.stop();
     rmSync(server.dataDir, { recursive: true, force: true });
   }
@@ -117,8 +117,8 @@ for (const kind of against) {
     // The other clients' results are reported only for comparison.
     for (const [at, title] of Object.keys(programs).entries())
       t.diagnostic(`${title}: ${results[at].map(summary).join(", ")}`);
-    const [ours] = results;
-    for (const { timeoutMs, kept } of ours)
+    const [vivariumResults] = results;
+    for (const { timeoutMs, kept } of vivariumResults)
       await t.test(`session timeout ${timeoutMs} ms`, () => assert.equal(kept, SESSIONS));
   });
 }

@@ -16,7 +16,7 @@ const sessions = await Promise.all(
 console.log("ready");
 await once(lines, "line");
 for (const [, timeoutMs] of groups) {
-  const group = sessions.filter((each) => each.timeoutMs === timeoutMs);
+  const group = sessions.filter((session) => session.timeoutMs === timeoutMs);
   const outcomes = await Promise.allSettled(group.map(({ zk }) => zk.exists("/", { timeoutMs: 3000 })));
   const kept = group.filter(({ zk, id }, at) => outcomes[at].status === "fulfilled" && zk.session.id === id);
   console.log(`kept ${timeoutMs} ${kept.length}`);

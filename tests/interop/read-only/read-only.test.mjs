@@ -59,12 +59,12 @@ async function testReaders(t, kind) {
   const ensemble = await startEnsemble({ kind: () => kind, config, properties: { "readonlymode.enabled": true } });
   const readers = [];
   try {
-    const [left, ...others] = ensemble.members;
-    const writer = await RawClient.connect({ port: left.port, timeOut: 10_000 });
+    const [survivor, ...others] = ensemble.members;
+    const writer = await RawClient.connect({ port: survivor.port, timeOut: 10_000 });
     await writer.request("create", { path: "/r", data: Buffer.from("known") });
     await writer.close();
     await Promise.all(others.map((member) => member.kill()));
-    await until("read-only mode", async () => (await left.fourLetterWord("isro")) === "ro", WAIT_OPTIONS);
+    await until("read-only mode", async () => (await survivor.fourLetterWord("isro")) === "ro", WAIT_OPTIONS);
     for (const [title, program] of Object.entries(programs))
       readers.push(new Reader(title, await program(), ensemble.connectString));
     const expectFromAll = async (line) => {

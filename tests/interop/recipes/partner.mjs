@@ -38,12 +38,12 @@ export class Partner {
 
   async #next(expected) {
     let timer;
-    const late = new Promise((_, reject) => {
-      const why = () => new Error(`no ${expected} in ${TIMEOUT_MS} ms: ${this.#errors.slice(-600)}`);
-      timer = setTimeout(() => reject(why()), TIMEOUT_MS);
+    const timeout = new Promise((_, reject) => {
+      const timeoutError = () => new Error(`no ${expected} in ${TIMEOUT_MS} ms: ${this.#errors.slice(-600)}`);
+      timer = setTimeout(() => reject(timeoutError()), TIMEOUT_MS);
     });
     const line =
-      this.#lines.shift() ?? (await Promise.race([new Promise((resolve) => this.#waiting.push(resolve)), late]));
+      this.#lines.shift() ?? (await Promise.race([new Promise((resolve) => this.#waiting.push(resolve)), timeout]));
     clearTimeout(timer);
     return line;
   }

@@ -14,9 +14,9 @@ import { passValues } from "./values.mjs";
 /** How long the second contender is observed, to confirm that it is blocked. */
 const WAIT_MS = 300;
 
-const handle = async (taking) => {
-  const held = await taking;
-  return () => held.release();
+const toReleaseFunction = async (acquisition) => {
+  const lock = await acquisition;
+  return () => lock.release();
 };
 
 /**
@@ -25,11 +25,11 @@ const handle = async (taking) => {
  */
 function vivariumRecipes({ Barrier, LeaderLatch, LeaderSelector, Mutex, ReadWriteLock, Semaphore }) {
   return {
-    mutex: (zk, path, format) => handle(new Mutex(zk, path, { format }).acquire()),
-    read: (zk, path, format) => handle(new ReadWriteLock(zk, path, { format }).read.acquire()),
-    write: (zk, path, format) => handle(new ReadWriteLock(zk, path, { format }).write.acquire()),
-    semaphore: (zk, path) => handle(new Semaphore(zk, path, { limit: 1 }).acquire()),
-    selector: (zk, path, format) => handle(new LeaderSelector(zk, path, { format }).campaign()),
+    mutex: (zk, path, format) => toReleaseFunction(new Mutex(zk, path, { format }).acquire()),
+    read: (zk, path, format) => toReleaseFunction(new ReadWriteLock(zk, path, { format }).read.acquire()),
+    write: (zk, path, format) => toReleaseFunction(new ReadWriteLock(zk, path, { format }).write.acquire()),
+    semaphore: (zk, path) => toReleaseFunction(new Semaphore(zk, path, { limit: 1 }).acquire()),
+    selector: (zk, path, format) => toReleaseFunction(new LeaderSelector(zk, path, { format }).campaign()),
     latch: async (zk, path) => {
       const latch = new LeaderLatch(zk, path);
       await latch.waitForLeadership();
@@ -98,35 +98,35 @@ async function assertMutuallyVisible(recipe, { format, partner, zk }) {
   const discovery = new recipes.ServiceDiscovery(zk, path);
   const isMember = recipe === "member";
   const payload = { zone: "ours" };
-  const own = await (isMember ? group.join("ours") : discovery.register({ name: "api", id: "ours", port: 1, payload }));
+  const registration = await (isMember ? group.join("ours") : discovery.register({ name: "api", id: "ours", port: 1, payload }));
   await partner.take(recipe, path);
   const cache = isMember ? group : discovery.service("api");
   await cache.ready({ timeoutMs: 10_000 });
   for (let left = 100; left > 0 && cache.names.length < 2; left--) await sleep(100);
   // Identify services by their payload, which checks that it is decoded too.
-  const seen = isMember ? [...cache.members.keys()] : cache.instances.map(({ payload: { zone } }) => zone);
+  const seenByVivarium = isMember ? [...cache.members.keys()] : cache.instances.map(({ payload: { zone } }) => zone);
   const seenByPartner = await partner.see(recipe, path);
-  await Promise.all([partner.release(), own.close(), cache.close()]);
-  for (const names of [seen, seenByPartner]) {
+  await Promise.all([partner.release(), registration.close(), cache.close()]);
+  for (const names of [seenByVivarium, seenByPartner]) {
     if (names.sort().join(" ") !== "ours theirs")
-      throw new Error(`Vivarium sees ${seen}, the partner sees ${seenByPartner}`);
+      throw new Error(`Vivarium sees ${seenByVivarium}, the partner sees ${seenByPartner}`);
   }
 }
 
 async function testExclusion(t, { format, partner, zk }) {
   const take = vivariumRecipes(recipes);
-  for (const [own, theirs] of exclusivePairs[format]) {
-    const path = `/${format}/${own}-${theirs}`;
-    const acquireOurs = () => take[own](zk, path, format);
-    const acquireTheirs = async () => {
-      await partner.take(theirs, path);
+  for (const [vivariumRecipe, partnerRecipe] of exclusivePairs[format]) {
+    const path = `/${format}/${vivariumRecipe}-${partnerRecipe}`;
+    const acquireInVivarium = () => take[vivariumRecipe](zk, path, format);
+    const acquireInPartner = async () => {
+      await partner.take(partnerRecipe, path);
       return () => partner.release();
     };
     // "passage" waits at a barrier. It cannot go first, because it does not block until the barrier is set.
-    const title = `${own} and ${format}'s ${theirs}`;
-    if (own !== "passage") await step(t, `${title}, Vivarium first`, () => assertExclusion(acquireOurs, acquireTheirs));
-    if (theirs !== "passage")
-      await step(t, `${title}, ${format} first`, () => assertExclusion(acquireTheirs, acquireOurs));
+    const title = `${vivariumRecipe} and ${format}'s ${partnerRecipe}`;
+    if (vivariumRecipe !== "passage") await step(t, `${title}, Vivarium first`, () => assertExclusion(acquireInVivarium, acquireInPartner));
+    if (partnerRecipe !== "passage")
+      await step(t, `${title}, ${format} first`, () => assertExclusion(acquireInPartner, acquireInVivarium));
   }
 }
 

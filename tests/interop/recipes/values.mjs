@@ -45,13 +45,13 @@ const supported = {
 export async function passValues(t, { format, partner, zk, recipes, codec }) {
   for (const name of supported[format]) {
     const path = `/${format}-values/${name}`;
-    const own = vivariumRecipes[name]({ zk, path, options: { format, codec }, recipes });
+    const recipe = vivariumRecipes[name]({ zk, path, options: { format, codec }, recipes });
     const isCounter = name === "long" || name === "count";
     await step(t, `${name} values pass to and from ${format}`, async () => {
-      await own.put("5");
+      await recipe.put("5");
       assert.equal(await partner.get(name, path), "5");
       await partner.put(name, path, "3");
-      assert.equal(await own.get(), isCounter ? "8" : "3");
+      assert.equal(await recipe.get(), isCounter ? "8" : "3");
     });
   }
 }

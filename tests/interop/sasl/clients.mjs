@@ -119,8 +119,8 @@ const vivarium = {
   supports: () => true,
   async owner({ address, path }, login) {
     const sasl = login !== undefined && "keyTab" in login ? { ...login, mechanism: "GSSAPI" } : login;
-    const by = login?.token === undefined ? { sasl } : { auth: [{ scheme: "token", auth: login.token }] };
-    const options = { connectTimeoutMs: 5000, ...(login === undefined ? {} : by) };
+    const authOptions = login?.token === undefined ? { sasl } : { auth: [{ scheme: "token", auth: login.token }] };
+    const options = { connectTimeoutMs: 5000, ...(login === undefined ? {} : authOptions) };
     try {
       const zk = await connect(address.replace("127.0.0.1", "localhost"), options);
       try {

@@ -17,13 +17,13 @@ const jaas = `Server { ${digestModule} user_bob="secret"; };
 QuorumServer { ${digestModule} user_zk="secret"; };
 QuorumLearner { ${digestModule} username="zk" password="secret"; };`;
 
-async function assertClientAdvice({ dir, properties }, more) {
+async function assertClientAdvice({ dir, properties }, extraProperties) {
   const server = await startApache({
     dataDir: mkdtempSync(join(dir, "data-")),
     properties: {
       ...properties,
       "zookeeper.authProvider.1": "org.apache.zookeeper.server.auth.SASLAuthenticationProvider",
-      ...more,
+      ...extraProperties,
     },
   });
   try {
@@ -38,18 +38,18 @@ async function assertClientAdvice({ dir, properties }, more) {
  * The server with the higher ID opens the election connection, so the ID of the Vivarium server decides which direction
  * is tested.
  */
-async function assertServerAdvice({ dir, properties }, ours) {
+async function assertServerAdvice({ dir, properties }, vivariumSid) {
   const config = {
     "quorum.auth.enableSasl": true,
     "quorum.auth.learnerRequireSasl": true,
     "quorum.auth.serverRequireSasl": true,
   };
-  const kind = (sid) => (sid === ours ? "vivarium" : "apache");
-  const home = mkdtempSync(join(dir, "ensemble-"));
-  const ensemble = await startEnsemble({ servers: 2, kind, config, properties, dir: home, start: false });
+  const kind = (sid) => (sid === vivariumSid ? "vivarium" : "apache");
+  const ensembleDir = mkdtempSync(join(dir, "ensemble-"));
+  const ensemble = await startEnsemble({ servers: 2, kind, config, properties, dir: ensembleDir, start: false });
   try {
     for (const member of ensemble.members) await member.start({ wait: false });
-    const { process } = ensemble.member(ours);
+    const { process } = ensemble.member(vivariumSid);
     await until("the advice in Vivarium's log", () => ADVICE.test(process.output), { timeoutMs: 60_000 }).catch(
       (error) => {
         throw new Error(`${error.message}: ${process.output.slice(-1500)}`);

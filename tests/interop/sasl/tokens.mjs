@@ -12,7 +12,7 @@ const claims = (expiresInS) => ({
   exp: Math.floor(Date.now() / 1000) + expiresInS,
 });
 
-function issued(privateKey, body) {
+function signToken(privateKey, body) {
   const text = `${base64({ alg: "ES256", kid: "interop" })}.${base64(body)}`;
   const signature = sign("sha256", Buffer.from(text), { key: privateKey, dsaEncoding: "ieee-p1363" });
   return `${text}.${signature.toString("base64url")}`;
@@ -28,8 +28,8 @@ export function makeTokens(file) {
   writeFileSync(file, JSON.stringify({ keys: [key] }));
   return {
     settings: { "token.jwks": file, "token.issuer": "https://id.example.com", "token.audience": "zookeeper" },
-    good: issued(privateKey, claims(3600)),
-    expired: issued(privateKey, claims(-3600)),
-    forged: issued(newKeys().privateKey, claims(3600)),
+    good: signToken(privateKey, claims(3600)),
+    expired: signToken(privateKey, claims(-3600)),
+    forged: signToken(newKeys().privateKey, claims(3600)),
   };
 }

@@ -26,7 +26,7 @@ async function zkCli(address) {
   return { file: "java", args: args.map((arg) => arg.replace(/[^:]*jline[^:]*:?/g, "")) };
 }
 
-const ours = (address) => ({
+const vivariumShell = (address) => ({
   file: process.execPath,
   args: [join(repoDir, "packages", "cli", "bin", "vivarium.js"), "shell", address],
 });
@@ -75,15 +75,15 @@ function withoutIds(text) {
 }
 
 /** The outputs must be equal, unless the list of commands gives a reason why they differ. */
-function assertAsListed(own, theirs, reason) {
-  if (reason === undefined) assert.deepEqual(own, theirs);
-  else assert.notDeepEqual(own, theirs, `the output is equal, but is listed as different: ${reason}`);
+function assertAsListed(vivariumOutput, referenceOutput, reason) {
+  if (reason === undefined) assert.deepEqual(vivariumOutput, referenceOutput);
+  else assert.notDeepEqual(vivariumOutput, referenceOutput, `the output is equal, but is listed as different: ${reason}`);
 }
 
 for (const kind of against) {
   test(`vivarium shell prints the same as zkCli against ${kind}`, async (t) => {
     const theirs = await type(zkCli, kind);
-    const own = await type(ours, kind);
+    const own = await type(vivariumShell, kind);
     for (const [at, [line, reason]] of lines.entries()) {
       await t.test(line, () => assertAsListed(own.outputs[at], theirs.outputs[at], reason));
     }

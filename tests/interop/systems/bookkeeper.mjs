@@ -66,12 +66,12 @@ class Bookies {
     this.#deployment.start(`bookie${port}`, jvm.command(this.#deployment, mainArgs));
   }
 
-  async #available(ports) {
+  async #assertAvailable(ports) {
     const expected = [...ports.map((port) => `127.0.0.1:${port}`).sort(), "readonly"];
     assert.deepEqual(await this.#deployment.zookeeper.children(this.presence), expected);
   }
 
-  async #has(id, entries) {
+  async #assertEntryCount(id, entries) {
     assert.equal(Number(await this.#call("read", id)), entries);
   }
 
@@ -84,7 +84,7 @@ class Bookies {
   }
 
   assertHealthy() {
-    return this.#available(this.#ports);
+    return this.#assertAvailable(this.#ports);
   }
 
   async #openLedger() {
@@ -99,13 +99,13 @@ class Bookies {
   }
 
   async assertWritten() {
-    for (const id of this.#ledgers) await this.#has(id, ENTRIES);
+    for (const id of this.#ledgers) await this.#assertEntryCount(id, ENTRIES);
   }
 
   async features() {
     const id = await this.#openLedger();
     await this.#deployment.check("a reader fences the writer off", async () => {
-      await this.#has(id, ENTRIES);
+      await this.#assertEntryCount(id, ENTRIES);
       await assert.rejects(this.#call("add", 1), /LedgerFenced/);
     });
     await this.#call("delete", id);
@@ -128,11 +128,11 @@ class Bookies {
       call("add", ENTRIES).then(() => call("close")),
     );
     await deployment.eventually("the bookie's node is deleted", () =>
-      this.#available(this.#ports.filter((other) => other !== Number(port))),
+      this.#assertAvailable(this.#ports.filter((other) => other !== Number(port))),
     );
     await deployment.eventually("autorecovery moves all ledgers off the killed bookie", async () => {
-      for (const each of [id, ...this.#ledgers]) assert.doesNotMatch(await call("where", each), new RegExp(`:${port}`));
-      await this.#has(id, 2 * ENTRIES);
+      for (const ledgerId of [id, ...this.#ledgers]) assert.doesNotMatch(await call("where", ledgerId), new RegExp(`:${port}`));
+      await this.#assertEntryCount(id, 2 * ENTRIES);
     });
     await deployment.check("autorecovery was elected auditor", async () =>
       assert.match(await call("auditor"), /^127\.0\.0\.1:/),
@@ -145,7 +145,7 @@ class Bookies {
   async end() {
     const deployment = this.#deployment;
     await deployment.stop(...this.#ports.map((port) => `bookie${port}`));
-    await deployment.eventually("the bookies stop, and their nodes are deleted", () => this.#available([]));
+    await deployment.eventually("the bookies stop, and their nodes are deleted", () => this.#assertAvailable([]));
     await deployment.check("the cluster is removed", async () => {
       await this.#call("nuke");
       assert.deepEqual(await deployment.zookeeper.children("/"), ["zookeeper"]);

@@ -102,26 +102,26 @@ class Replicas {
 
   async features() {
     const deployment = this.#deployment;
-    const [one, other] = this.#servers;
-    const counted = (rows) => () => this.#assertAllReturn("SELECT count() FROM t WHERE part = 1", rows);
-    for (const k of [1, 2, 3]) await query(one, `INSERT INTO t VALUES (1, ${k})`);
+    const [firstServer, secondServer] = this.#servers;
+    const assertRowCount = (rows) => () => this.#assertAllReturn("SELECT count() FROM t WHERE part = 1", rows);
+    for (const k of [1, 2, 3]) await query(firstServer, `INSERT INTO t VALUES (1, ${k})`);
     await deployment.eventually("parts are merged on both", async () => {
-      await query(one, "OPTIMIZE TABLE t PARTITION 1 FINAL");
+      await query(firstServer, "OPTIMIZE TABLE t PARTITION 1 FINAL");
       await this.#assertAllReturn("SELECT count() FROM system.parts WHERE partition = '1' AND active", 1);
     });
-    await query(one, "INSERT INTO t VALUES (1, 4)", "insert_quorum=2");
-    await deployment.check("a quorum insert is immediately visible on both", counted(4));
-    await query(other, "ALTER TABLE t ADD COLUMN seven UInt8 DEFAULT 7");
+    await query(firstServer, "INSERT INTO t VALUES (1, 4)", "insert_quorum=2");
+    await deployment.check("a quorum insert is immediately visible on both", assertRowCount(4));
+    await query(secondServer, "ALTER TABLE t ADD COLUMN seven UInt8 DEFAULT 7");
     await deployment.eventually("a column is added on both", () =>
       this.#assertAllReturn("SELECT min(seven) FROM t", 7),
     );
-    await query(one, "ALTER TABLE t DROP PARTITION 1");
-    await deployment.eventually("a partition is dropped on both", counted(0));
+    await query(firstServer, "ALTER TABLE t DROP PARTITION 1");
+    await deployment.eventually("a partition is dropped on both", assertRowCount(0));
   }
 
   async failover(work) {
-    const [one, other] = this.#servers;
-    const leader = (await query(one, "SELECT is_leader FROM system.replicas")) === "1" ? one : other;
+    const [firstServer, secondServer] = this.#servers;
+    const leader = (await query(firstServer, "SELECT is_leader FROM system.replicas")) === "1" ? firstServer : secondServer;
     await this.#deployment.kill(leader.name);
     await this.#deployment.eventually("the second server becomes leader after the leader is killed", () =>
       this.#assertAllReturn("SELECT is_leader, active_replicas FROM system.replicas", 1, 1),

@@ -54,14 +54,14 @@ export class Deployment {
    * Retries `action` until it succeeds, logging each error to tries.log. Gives up on timeout or when a process has
    * crashed.
    */
-  async retry(what, action) {
+  async retry(description, action) {
     for (const deadline = Date.now() + TIMEOUT_MS; ; await sleep(RETRY_MS)) {
       try {
         return await action();
       } catch (cause) {
         appendFileSync(join(this.dir, "tries.log"), `${new Date().toISOString()} ${cause.message}\n`);
-        const why = this.#failure ?? (Date.now() > deadline ? `waited ${TIMEOUT_MS} ms for ${what}` : undefined);
-        if (why !== undefined) throw new Error(`${why} (${cause.message})`, { cause });
+        const reason = this.#failure ?? (Date.now() > deadline ? `waited ${TIMEOUT_MS} ms for ${description}` : undefined);
+        if (reason !== undefined) throw new Error(`${reason} (${cause.message})`, { cause });
       }
     }
   }
@@ -108,7 +108,7 @@ export class Deployment {
 
   /** Kills all processes and writes their output to the directory. */
   async end() {
-    const killed = Promise.all([...this.#processes, this.zookeeper].map((each) => each.kill()));
+    const killed = Promise.all([...this.#processes, this.zookeeper].map((server) => server.kill()));
     for (const cleanup of this.#cleanups) {
       process.off("exit", cleanup);
       cleanup();

@@ -6,14 +6,14 @@ import { freePorts, SESSION_MS } from "./deployment.mjs";
 import { Jvm } from "./jvm.mjs";
 
 const version = "2.6.3";
-const opened =
+const openedPackages =
   "java.lang java.lang.reflect java.io java.net java.nio java.util java.util.concurrent sun.nio.ch jdk.internal.ref jdk.internal.misc";
 const jvm = new Jvm({
   program: "Tables",
   artifacts: [`org.apache.hbase:hbase-server:${version}`],
   // Hadoop's Netty is too old for TLS in the ZooKeeper client.
   without: ["netty-all"],
-  flags: opened.split(" ").map((name) => `--add-opens=java.base/${name}=ALL-UNNAMED`),
+  flags: openedPackages.split(" ").map((name) => `--add-opens=java.base/${name}=ALL-UNNAMED`),
 });
 const ROWS = 200;
 

@@ -76,36 +76,36 @@ function usageError(message) {
 /**
  * Returns the names in a comma-separated option, or all valid names if the option is absent. Exits on an invalid name.
  */
-function chosen(option, given, known) {
-  const names = given?.split(",") ?? Object.keys(known);
-  const wrong = names.find((name) => !Object.hasOwn(known, name));
-  if (wrong !== undefined)
-    usageError(`--${option} ${wrong}: with --systems, choose from ${Object.keys(known).join(", ")}.`);
+function parseNames(option, optionValue, choices) {
+  const names = optionValue?.split(",") ?? Object.keys(choices);
+  const invalidName = names.find((name) => !Object.hasOwn(choices, name));
+  if (invalidName !== undefined)
+    usageError(`--${option} ${invalidName}: with --systems, choose from ${Object.keys(choices).join(", ")}.`);
   return names;
 }
 
 /** @returns whether all passed */
 export async function runSystems(options) {
-  const list = chosen("only", options.only, systems).map((name) => systems[name]);
-  const [side] = chosen("against", options.against, sides);
+  const list = parseNames("only", options.only, systems).map((name) => systems[name]);
+  const [side] = parseNames("against", options.against, sides);
   const [on, selectedScenarios] = [
-    chosen("on", options.on ?? sides[side], columns),
-    chosen("scenarios", options.scenarios, scenarios),
+    parseNames("on", options.on ?? sides[side], columns),
+    parseNames("scenarios", options.scenarios, scenarios),
   ];
   const runsOf = ({ runs }) =>
     Object.entries(runs).filter(([scenario, at]) => selectedScenarios.includes(scenario) && on.includes(at));
-  const needed = setups.filter((setup) => runsOf(setup).length > 0);
-  if (needed.length === 0) usageError(`${selectedScenarios} does not run on ${on}: use --on three.`);
+  const selectedSetups = setups.filter((setup) => runsOf(setup).length > 0);
+  if (selectedSetups.length === 0) usageError(`${selectedScenarios} does not run on ${on}: use --on three.`);
   // Exit normally on Ctrl-C, so that the exit handlers kill all child processes.
   for (const signal of ["SIGINT", "SIGTERM"]) process.once(signal, () => process.exit(1));
   for (const system of list) await system.prepare();
   if (options.prepare) return true;
   const results = {};
   for (const system of list) {
-    for (const setup of needed) {
-      const seen = await runSetup(system, setup, runsOf(setup), options);
-      Object.assign(results, seen);
-      if (options["write-docs"]) writeDocs(Object.values(systems), seen);
+    for (const setup of selectedSetups) {
+      const setupResults = await runSetup(system, setup, runsOf(setup), options);
+      Object.assign(results, setupResults);
+      if (options["write-docs"]) writeDocs(Object.values(systems), setupResults);
     }
   }
   console.log(`\n${tableOf(list, results)}`);

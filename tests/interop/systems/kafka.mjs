@@ -56,8 +56,8 @@ const secureSettings = {
 class Brokers {
   presence = "/kafka/brokers/ids";
   #deployment;
-  #open;
-  #withLogin;
+  #plaintextAddresses;
+  #saslAddresses;
   #connectString;
   #call;
   #partitions = 4;
@@ -65,10 +65,10 @@ class Brokers {
   constructor(deployment, ports) {
     const addresses = ports.map((port) => `127.0.0.1:${port}`);
     this.#deployment = deployment;
-    this.#open = addresses.slice(0, 2);
-    this.#withLogin = addresses.slice(2);
+    this.#plaintextAddresses = addresses.slice(0, 2);
+    this.#saslAddresses = addresses.slice(2);
     this.#connectString = `${deployment.zookeeper.addresses}/kafka`;
-    this.#call = jvm.client(deployment, [this.#open.join(), this.#withLogin.join(), this.#connectString]).call;
+    this.#call = jvm.client(deployment, [this.#plaintextAddresses.join(), this.#saslAddresses.join(), this.#connectString]).call;
   }
 
   #start(id) {
@@ -78,30 +78,30 @@ class Brokers {
       ...(deployment.isSecure && secureSettings),
       "broker.id": id,
       "zookeeper.connect": this.#connectString,
-      listeners: `PLAINTEXT://${this.#open[id]},SASL_PLAINTEXT://${this.#withLogin[id]}`,
+      listeners: `PLAINTEXT://${this.#plaintextAddresses[id]},SASL_PLAINTEXT://${this.#saslAddresses[id]}`,
       "log.dirs": join(deployment.dir, `data${id}`),
     });
     deployment.start(`broker${id}`, jvm.command(deployment, ["kafka.Kafka", file]));
   }
 
-  async #registered(...ids) {
+  async #assertRegistered(...ids) {
     assert.deepEqual(await this.#deployment.zookeeper.children(this.presence), ids.map(String));
   }
 
-  async #inSync(partitions) {
+  async #assertInSync(partitions) {
     assert.equal(Number(await this.#call("inSync")), partitions);
   }
 
   async begin() {
     for (const id of [0, 1]) this.#start(id);
-    await this.#deployment.eventually("two brokers are registered", () => this.#registered(0, 1));
+    await this.#deployment.eventually("two brokers are registered", () => this.#assertRegistered(0, 1));
     await this.#deployment.eventually("a topic is created", () => this.#call("create", this.#partitions));
     await this.#deployment.eventually("its replicas are in sync", () => this.assertHealthy());
   }
 
   async assertHealthy() {
-    await this.#registered(0, 1);
-    await this.#inSync(this.#partitions);
+    await this.#assertRegistered(0, 1);
+    await this.#assertInSync(this.#partitions);
   }
 
   async write(round) {
@@ -118,7 +118,7 @@ class Brokers {
 
   async features() {
     const [deployment, call] = [this.#deployment, this.#call];
-    const refused = (password, why) => () => assert.rejects(call("produceAsAlice", password), why);
+    const expectRejection = (password, errorPattern) => () => assert.rejects(call("produceAsAlice", password), errorPattern);
     this.#partitions = 6;
     await call("grow", this.#partitions);
     await deployment.eventually("partitions are added", () => this.assertHealthy());
@@ -130,15 +130,15 @@ class Brokers {
     await call("configureDirectly", "users", "alice", "SCRAM-SHA-256=[password=right]");
     await deployment.eventually(
       "a user written to ZooKeeper authenticates but is not authorized",
-      refused("right", /TopicAuthorization/),
+      expectRejection("right", /TopicAuthorization/),
     );
-    await deployment.check("a wrong password is refused", refused("wrong", /SaslAuthentication/));
+    await deployment.check("a wrong password is refused", expectRejection("wrong", /SaslAuthentication/));
     await call("allow");
     await deployment.eventually("an ACL lets the user write", () => call("produceAsAlice", "right"));
     await call("forbid");
-    await deployment.eventually("without the ACL the user is rejected again", refused("right", /TopicAuthorization/));
+    await deployment.eventually("without the ACL the user is rejected again", expectRejection("right", /TopicAuthorization/));
     await call("reassign", 1);
-    await deployment.eventually("a partition is reassigned", () => this.#inSync(this.#partitions - 1));
+    await deployment.eventually("a partition is reassigned", () => this.#assertInSync(this.#partitions - 1));
     await call("reassign", 2);
     await deployment.eventually("the partition is reassigned back", () => this.assertHealthy());
   }
@@ -150,7 +150,7 @@ class Brokers {
     await deployment.kill(`broker${id}`);
     await deployment.eventually("the second broker becomes controller after the controller is killed", async () => {
       assert.equal(await controller(), 1 - id);
-      await this.#registered(1 - id);
+      await this.#assertRegistered(1 - id);
     });
     await work();
     this.#start(id);
@@ -168,7 +168,7 @@ class Brokers {
       assert.deepEqual(await deployment.zookeeper.children("/kafka/admin/delete_topics"), []);
     });
     await deployment.check("the brokers stop, and their nodes are deleted immediately", () =>
-      deployment.stop("broker1", "broker0").then(() => this.#registered()),
+      deployment.stop("broker1", "broker0").then(() => this.#assertRegistered()),
     );
   }
 }

@@ -40,7 +40,7 @@ function tlsSettings(deployment) {
 }
 
 function settingsOf(deployment, { name, http, port }) {
-  const at = (own) => ({ listen: `127.0.0.1:${own}`, connect_address: `127.0.0.1:${own}` });
+  const at = (listenPort) => ({ listen: `127.0.0.1:${listenPort}`, connect_address: `127.0.0.1:${listenPort}` });
   const postgresql = { use_pg_rewind: true, parameters: { shared_buffers: "16MB" } };
   return {
     scope: "shop",

@@ -66,17 +66,17 @@ class Stores {
 
   async features() {
     const deployment = this.#deployment;
-    const [one, other] = this.#brokers;
+    const [firstBroker, secondBroker] = this.#brokers;
     for (const value of ["old", "new"]) {
-      await one.call("put", "/policy", value);
+      await firstBroker.call("put", "/policy", value);
       await deployment.eventually(`the second broker's cache has the ${value} value`, async () =>
-        assert.equal(await other.call("cached", "/policy"), value),
+        assert.equal(await secondBroker.call("cached", "/policy"), value),
       );
     }
     await deployment.check("an old version is refused", () =>
-      assert.rejects(one.call("putAtVersion", "/policy", 0), /BadVersion/),
+      assert.rejects(firstBroker.call("putAtVersion", "/policy", 0), /BadVersion/),
     );
-    await deployment.check("a lock has one owner", () => assert.rejects(other.call("lock", "/brokers/0"), /LockBusy/));
+    await deployment.check("a lock has one owner", () => assert.rejects(secondBroker.call("lock", "/brokers/0"), /LockBusy/));
     await deployment.check("a counter returns unique numbers", async () =>
       assert.notEqual(...(await this.#callAll("count"))),
     );

@@ -55,13 +55,13 @@ class Cloud {
 
   #start(port) {
     const deployment = this.#deployment;
-    const home = dirname(deployment.file(`node${port}/solr.xml`, solrXml(deployment, port)));
+    const solrHome = dirname(deployment.file(`node${port}/solr.xml`, solrXml(deployment, port)));
     const properties = {
       zkHost: deployment.zookeeper.addresses.join(),
       "solr.install.dir": deployment.dir,
       "solr.authorization.superuser": LOGIN.user,
     };
-    deployment.start(`node${port}`, jvm.command(deployment, ["SolrNode", home, port], properties));
+    deployment.start(`node${port}`, jvm.command(deployment, ["SolrNode", solrHome, port], properties));
   }
 
   get #running() {
@@ -83,11 +83,11 @@ class Cloud {
     return this.#call(`admin/collections?${new URLSearchParams({ action, ...parameters })}`, options);
   }
 
-  async #found(name, port) {
+  async #countDocuments(name, port) {
     return (await this.#call(`${name}/select?q=*:*&rows=0`, { port })).response.numFound;
   }
 
-  async #live(count) {
+  async #assertLiveNodes(count) {
     assert.equal((await this.#deployment.zookeeper.children(this.presence)).length, count);
   }
 
@@ -105,7 +105,7 @@ class Cloud {
   }
 
   async assertHealthy() {
-    await this.#live(2);
+    await this.#assertLiveNodes(2);
     for (const port of this.#ports) {
       const { cluster } = await this.#admin("CLUSTERSTATUS", {}, { port });
       for (const { health, shards } of Object.values(cluster.collections)) {
@@ -122,7 +122,7 @@ class Cloud {
   }
 
   async assertWritten(rounds) {
-    for (const port of this.#running) assert.equal(await this.#found("books", port), rounds * DOCUMENTS);
+    for (const port of this.#running) assert.equal(await this.#countDocuments("books", port), rounds * DOCUMENTS);
     const { round } = await this.#deployment.zookeeper.json("/collections/books/collectionprops.json");
     assert.equal(Number(round), rounds - 1);
   }
@@ -130,7 +130,7 @@ class Cloud {
   async features() {
     await this.#admin("CREATEALIAS", { name: "shelf", collections: "books" });
     await this.#deployment.eventually("an alias works on the other node", async () =>
-      assert.equal(await this.#found("shelf", this.#ports[1]), await this.#found("books")),
+      assert.equal(await this.#countDocuments("shelf", this.#ports[1]), await this.#countDocuments("books")),
     );
     await this.#admin("DELETEALIAS", { name: "shelf" });
     await this.#deployment.check("the overseer responds through its queue", async () =>
@@ -164,6 +164,6 @@ class Cloud {
       assert.deepEqual(await deployment.zookeeper.children("/collections"), []),
     );
     await deployment.stop(...this.#ports.map((port) => `node${port}`));
-    await deployment.eventually("no live node remains after both nodes stop", () => this.#live(0));
+    await deployment.eventually("no live node remains after both nodes stop", () => this.#assertLiveNodes(0));
   }
 }

@@ -40,7 +40,7 @@ export function tableOf(systems, results) {
  */
 export function writeDocs(systems, results) {
   const [file, page] = [join(interopDir, "systems", "results.json"), join(repoDir, "docs", "powered-by.md")];
-  const seen = { ...JSON.parse(readFileSync(file, "utf8")), ...results };
-  writeFileSync(file, `${JSON.stringify(seen, null, 2)}\n`);
-  writeFileSync(page, replaceBetweenMarks(readFileSync(page, "utf8"), tableOf(systems, seen), "systems"));
+  const mergedResults = { ...JSON.parse(readFileSync(file, "utf8")), ...results };
+  writeFileSync(file, `${JSON.stringify(mergedResults, null, 2)}\n`);
+  writeFileSync(page, replaceBetweenMarks(readFileSync(page, "utf8"), tableOf(systems, mergedResults), "systems"));
 }

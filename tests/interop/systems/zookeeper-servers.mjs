@@ -33,7 +33,7 @@ export class ZooKeeperServers {
     zookeeper.#security = security;
     for (const member of ensemble.members) {
       // A reconfig needs the client address in each server's line.
-      const lines = [...zookeeper.#members, member].map((each) => ensemble.lineOf(each).split("="));
+      const lines = [...zookeeper.#members, member].map((listedMember) => ensemble.lineOf(listedMember).split("="));
       if (canChange) member.config = Object.fromEntries(lines);
       if (security?.tls) member.config = { secureClientPort: await freePort() };
     }
@@ -46,7 +46,7 @@ export class ZooKeeperServers {
 
   async #start(members, options) {
     for (const member of members) await member.start({ wait: false, ...options });
-    const allServe = async () => (await Promise.all(this.#ensemble.running.map((one) => one.mode()))).every(Boolean);
+    const allServe = async () => (await Promise.all(this.#ensemble.running.map((server) => server.mode()))).every(Boolean);
     await until("all servers to serve", allServe, WAIT_OPTIONS);
     this.assertAlive();
   }
@@ -110,7 +110,7 @@ export class ZooKeeperServers {
   /** Restarts each server as `kind` on the same data directory, the leader last. */
   async migrateTo(kind) {
     const leader = await this.#leader();
-    for (const member of [...this.#members.filter((one) => one !== leader), leader]) {
+    for (const member of [...this.#members.filter((server) => server !== leader), leader]) {
       await member.stop();
       await this.#start([member], { kind });
       assert.equal(/vivarium/.test(await member.fourLetterWord("srvr")), kind === "vivarium");

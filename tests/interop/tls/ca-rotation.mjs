@@ -23,8 +23,8 @@ function replace(file, ...sources) {
 
 /** Connects with the client certificate in `file`, and returns the issuer of the server's certificate. */
 async function issuerAt(port, file) {
-  const own = { key: readFileSync(file), cert: readFileSync(file) };
-  const socket = connect({ host: "127.0.0.1", port, ...own, rejectUnauthorized: false });
+  const clientCredentials = { key: readFileSync(file), cert: readFileSync(file) };
+  const socket = connect({ host: "127.0.0.1", port, ...clientCredentials, rejectUnauthorized: false });
   socket.setTimeout(10_000, () => socket.destroy(new Error(`no handshake at port ${port}`)));
   try {
     await once(socket, "secureConnect");
@@ -59,8 +59,8 @@ async function rotate(scenario, { keys, trusted, old, renewed, securePorts }) {
   const { ensemble } = scenario;
   const [before, after] = [await old.issue("client"), await renewed.issue("client")];
   const electionPorts = Object.values(ensemble.serverLines()).map((line) => Number(line.split(":")[2]));
-  const waitOnAllPorts = async (what, ports, condition) => {
-    for (const port of ports) await until(`${what} at port ${port}`, () => condition(port), { everyMs: 300 });
+  const waitOnAllPorts = async (description, ports, condition) => {
+    for (const port of ports) await until(`${description} at port ${port}`, () => condition(port), { everyMs: 300 });
   };
   const expectOutcome = (expected, certificate) =>
     waitOnAllPorts(

@@ -65,8 +65,8 @@ const c = {
 const vivarium = {
   title: "@vivarium/client",
   async owner({ address, path }, certificate) {
-    const own = certificate === undefined ? {} : { certFile: certificate.pem, keyFile: certificate.pem };
-    const tls = { caFile: testdata("ca.pem"), ...own };
+    const clientCredentials = certificate === undefined ? {} : { certFile: certificate.pem, keyFile: certificate.pem };
+    const tls = { caFile: testdata("ca.pem"), ...clientCredentials };
     const zk = await connect(address, { tls, connectTimeoutMs: 5000 }).catch(() => undefined);
     if (zk === undefined) return "refused";
     try {

@@ -67,8 +67,8 @@ export async function runProbes(t, start) {
     const probes = await probesOf(authority, responder.url);
     // Apache opens the secure port after the plaintext port.
     await until("the secure port", async () => (await probe(port, probes[0])) === "served", { everyMs: 500 });
-    for (const each of probes) {
-      await t.test(each.title, async () => assert.equal(await probe(port, each), each.expected));
+    for (const testCase of probes) {
+      await t.test(testCase.title, async () => assert.equal(await probe(port, testCase), testCase.expected));
     }
   } finally {
     await server?.stop();

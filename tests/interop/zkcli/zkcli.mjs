@@ -11,13 +11,13 @@ const shell = new Shell("java", await javaArgs("org.apache.zookeeper.ZooKeeperMa
 const prompt = /CONNECTED\) \d+\] $/;
 
 /** A check that types `[command, expected output]` pairs. */
-const typed = (name, pairs) =>
+const checkCommands = (name, pairs) =>
   checks.check(name, async () => {
     for (const [command, expected] of pairs) await shell.type(command, expected);
   });
 
 await checks.check("connect", () => shell.printed(zkCliConnected, { timeoutMs: 20_000 }));
-await typed("create", [
+await checkCommands("create", [
   ["deleteall /zkcli", prompt],
   ["create /zkcli root", /Created \/zkcli$/m],
   ["create -s /zkcli/s-", /Created \/zkcli\/s-0000000000/],
@@ -28,21 +28,21 @@ await typed("create", [
   ["create /zkcli root", /Node already exists: \/zkcli/],
   ["create /none/where", /Node does not exist/],
 ]);
-await typed("get, set, stat", [
+await checkCommands("get, set, stat", [
   ["get -s /zkcli", /root.*dataLength = 4.*numChildren = 5/s],
   ["set -s -v 0 /zkcli two", /dataVersion = 1/],
   ["set -v 0 /zkcli three", /version No is not valid/],
   ["stat /zkcli", /mtime = (?!Thu Jan 01).*dataVersion = 1/s],
   ["get /none", /Node does not exist: \/none/],
 ]);
-await typed("ls", [
+await checkCommands("ls", [
   ["ls /zkcli", /\[container, e-0000000002, eph, s-0000000000(, ttl)?\]/],
   ["ls -R /zookeeper", /\/zookeeper\/config.*\/zookeeper\/quota/s],
   ["ls -s /zkcli", /cversion = \d/],
   ["getAllChildrenNumber /zkcli", /\b[45]\b/],
   ["getEphemerals", /\/zkcli\/e(ph|-)/],
 ]);
-await typed("watches", [
+await checkCommands("watches", [
   ["get -w /zkcli", /two/],
   ["set /zkcli x", /NodeDataChanged path:\/zkcli/],
   ["ls -w /zkcli", prompt],
@@ -53,13 +53,13 @@ await typed("watches", [
   ["removewatches /zkcli", /PersistentWatchRemoved/],
   ["removewatches /zkcli", /No such watcher/],
 ]);
-await typed("quota", [
+await checkCommands("quota", [
   ["setquota -n 10 /zkcli", prompt],
   ["listquota /zkcli", /count=10,bytes=-1.*Output stat for \/zkcli count=\d+,bytes=\d+/s],
   ["delquota /zkcli", prompt],
   ["listquota /zkcli", /quota for \/zkcli does not exist/],
 ]);
-await typed("ACLs", [
+await checkCommands("ACLs", [
   ["getAcl /zkcli", /'world,'anyone\s+: cdrwa/],
   ["addauth digest frank:secret", prompt],
   ["whoami", /(?=.*digest: frank)(?=.*ip: )/s],
@@ -68,7 +68,7 @@ await typed("ACLs", [
   ["create /zkcli/open data world:anyone:r", /Created/],
   ["set /zkcli/open x", /Insufficient permission/],
 ]);
-await typed("sync, config, version", [
+await checkCommands("sync, config, version", [
   ["sync /zkcli", /Sync is OK/],
   ["config", prompt],
   ["reconfig -remove 1", /Reconfig is disabled/i],
@@ -81,7 +81,7 @@ await checks.check("reconnect with the same session", async () => {
   await shell.type("stat /zkcli/eph", /ephemeralOwner = 0x[1-9a-f]/);
   await shell.type("ls /zkcli", /eph/);
 });
-await typed("deleteall", [
+await checkCommands("deleteall", [
   ["deleteall /zkcli", prompt],
   ["ls /zkcli", /Node does not exist/],
 ]);

@@ -15,7 +15,7 @@ interface Bug {
   readonly edits: readonly Edit[];
   readonly from: number;
   readonly fails: RegExp;
-  readonly suits?: (swarm: SwarmOptions) => boolean;
+  readonly isSuitable?: (swarm: SwarmOptions) => boolean;
 }
 
 const bugs: readonly Bug[] = [
@@ -31,7 +31,7 @@ const bugs: readonly Bug[] = [
     ],
     from: 53,
     fails: /recovers from its files alone|starts from its own files|logs no error|do not throw/,
-    suits: ({ faults, knobs }) =>
+    isSuitable: ({ faults, knobs }) =>
       faults.memberChange !== undefined &&
       knobs.commitLogCount !== undefined &&
       knobs.sizes.entryChunkBytes !== undefined,
@@ -59,7 +59,7 @@ const bugs: readonly Bug[] = [
     ],
     from: 22,
     fails: /snapshot\./,
-    suits: ({ servers }) => servers > 1,
+    isSuitable: ({ servers }) => servers > 1,
   },
   {
     title: "a restore to a zxid continues to the end of the backup",
@@ -72,24 +72,24 @@ const bugs: readonly Bug[] = [
     ],
     from: 3,
     fails: /a restore gives the committed state/,
-    suits: ({ faults }) => faults.backup !== undefined,
+    isSuitable: ({ faults }) => faults.backup !== undefined,
   },
   {
     title: "recover keeps the sessions of the old history",
     edits: [{ file: "ensemble/recover-member.ts", from: "salt: random.", to: "keepSessions: true, salt: random." }],
     from: 2,
     fails: /a new history expires the old sessions/,
-    suits: ({ ending }) => ending === "recover",
+    isSuitable: ({ ending }) => ending === "recover",
   },
 ];
 
 register("./testing/mutant-hooks.js", import.meta.url, { data: bugs.map(({ edits }) => edits) });
 
-for (const [number, { title, from, fails, suits }] of bugs.entries()) {
+for (const [number, { title, from, fails, isSuitable }] of bugs.entries()) {
   test(`the simulator detects that ${title}`, async (t) => {
     const mutant = (await import(`./run-seed.js?mutant=${number}`)) as { runSeed: typeof runSeed };
     const optionsOf = (seed: number) => ({ seed, servers: [1, 3, 5][seed % 3] as number });
-    const options = await findSeed(t, { from, limit: 500, optionsOf, suits, run: mutant.runSeed, fails });
+    const options = await findSeed(t, { from, limit: 500, optionsOf, isSuitable, run: mutant.runSeed, fails });
     const fixed = await runSeed(options);
     assert.equal(fixed.violation, null, failureReport(fixed));
   });

@@ -2,7 +2,7 @@ import { formatLine, type TraceLine } from "./environment/trace.ts";
 import type { SeedReport } from "./run-seed.ts";
 
 /** Kinds of trace line that are relevant to every violation. */
-const ALWAYS: readonly string[] = ["seed", "fault", "phase", "server", "crash", "check"];
+const ALWAYS_RELEVANT_KINDS: readonly string[] = ["seed", "fault", "phase", "server", "crash", "check"];
 const LONGEST_LINE = 200;
 
 export interface FailureReportOptions {
@@ -14,12 +14,12 @@ export interface FailureReportOptions {
 export function failureReport(report: SeedReport, { limit = 40 }: FailureReportOptions = {}): string {
   const { violation, seed, servers, trace, stack } = report;
   if (violation === null) return "";
-  const lines = trace.filter((line) => isRelevant(line, violation.about)).map((line) => truncate(formatLine(line)));
-  const left = lines.length - limit;
-  const shown = left > 0 ? [`… ${left} earlier lines`, ...lines.slice(left)] : lines;
+  const lines = trace.filter((line) => isRelevant(line, violation.subjects)).map((line) => truncate(formatLine(line)));
+  const omittedCount = lines.length - limit;
+  const shown = omittedCount > 0 ? [`… ${omittedCount} earlier lines`, ...lines.slice(omittedCount)] : lines;
   return [
     `seed ${seed}, ${servers} servers: ${violation.rule}`,
-    `  ${violation.what}`,
+    `  ${violation.description}`,
     ...(stack === "" ? [] : [stack]),
     "",
     ...shown.map((line) => `  ${line}`),
@@ -31,16 +31,16 @@ export function failureReport(report: SeedReport, { limit = 40 }: FailureReportO
 export type Replay = Pick<SeedReport, "seed" | "servers" | "runSize" | "workload" | "members" | "detectors" | "fault">;
 
 export function replayCommand({ seed, servers, runSize, workload, members, detectors, fault }: Replay): string {
-  const work = workload === "calls" ? "" : ` --workload ${workload}`;
-  const more = members === "mixed" ? work : `${work} --members ${members}`;
-  const drawn = detectors === "none" ? "" : ` --detectors ${detectors}`;
-  const only = fault === undefined ? "" : ` --fault ${fault}`;
-  return `npm run sim -- --seed ${seed} --servers ${servers} --run-size ${runSize}${more}${drawn}${only} --trace`;
+  const workloadFlag = workload === "calls" ? "" : ` --workload ${workload}`;
+  const workloadAndMemberFlags = members === "mixed" ? workloadFlag : `${workloadFlag} --members ${members}`;
+  const detectorsFlag = detectors === "none" ? "" : ` --detectors ${detectors}`;
+  const faultFlag = fault === undefined ? "" : ` --fault ${fault}`;
+  return `npm run sim -- --seed ${seed} --servers ${servers} --run-size ${runSize}${workloadAndMemberFlags}${detectorsFlag}${faultFlag} --trace`;
 }
 
-function isRelevant({ kind, who, what }: TraceLine, about: readonly string[]): boolean {
-  if (ALWAYS.includes(kind) || about.includes(kind)) return true;
-  return about.some((word) => who === word || what.includes(word));
+function isRelevant({ kind, source, message }: TraceLine, about: readonly string[]): boolean {
+  if (ALWAYS_RELEVANT_KINDS.includes(kind) || about.includes(kind)) return true;
+  return about.some((subject) => source === subject || message.includes(subject));
 }
 
 function truncate(line: string): string {

@@ -6,7 +6,7 @@ export interface RegressionSeed {
   readonly servers: number;
   readonly runSize: RunSizeChoice;
   readonly members?: MembersChoice;
-  readonly found: string;
+  readonly bug: string;
 }
 
 export const REGRESSION_SEEDS: readonly RegressionSeed[] = [
@@ -14,80 +14,80 @@ export const REGRESSION_SEEDS: readonly RegressionSeed[] = [
     seed: 145,
     servers: 1,
     runSize: "long",
-    found: "storage relied on a record that a failed sync had discarded, and lost it at the next power failure",
+    bug: "storage relied on a record that a failed sync had discarded, and lost it at the next power failure",
   },
   {
     seed: 1091,
     servers: 1,
     runSize: "long",
-    found: "the server replied to reads and pings of a closing session, so its client kept relying on it",
+    bug: "the server replied to reads and pings of a closing session, so its client kept relying on it",
   },
   {
     seed: 1112,
     servers: 1,
     runSize: "long",
-    found: "the server replied to a closing session whose createSession took longer to log than the session timeout",
+    bug: "the server replied to a closing session whose createSession took longer to log than the session timeout",
   },
   {
     seed: 218,
     servers: 1,
     runSize: "long",
-    found: "the checker expected an event for a node that was created and deleted while the session was disconnected",
+    bug: "the checker expected an event for a node that was created and deleted while the session was disconnected",
   },
   {
     seed: 1177,
     servers: 1,
     runSize: "long",
-    found: "the simulated network did not copy a Buffer that the client reuses, so requests changed in flight",
+    bug: "the simulated network did not copy a Buffer that the client reuses, so requests changed in flight",
   },
   {
     seed: 6,
     servers: 3,
     runSize: "long",
-    found: "a server would not start after a sync was interrupted between writing its transactions and its epoch",
+    bug: "a server would not start after a sync was interrupted between writing its transactions and its epoch",
   },
   {
     seed: 11,
     servers: 3,
     runSize: "long",
-    found: "concurrent writes of an epoch file from two terms removed each other's temporary file",
+    bug: "concurrent writes of an epoch file from two terms removed each other's temporary file",
   },
   {
     seed: 2104,
     servers: 3,
     runSize: "long",
-    found: "an empty currentEpoch.tmp, left by a full disk, kept a server from starting",
+    bug: "an empty currentEpoch.tmp, left by a full disk, kept a server from starting",
   },
   {
     seed: 1056,
     servers: 3,
     runSize: "long",
-    found: "the checker did not know transactions that a server had received only in a snapshot",
+    bug: "the checker did not know transactions that a server had received only in a snapshot",
   },
   {
     seed: 5013,
     servers: 1,
     runSize: "long",
-    found: "the checker did not wait for a slow sync that had started before the faults ended",
+    bug: "the checker did not wait for a slow sync that had started before the faults ended",
   },
   {
     seed: 1018079,
     servers: 5,
     runSize: "short",
-    found:
+    bug:
       "the checker did not allow for a leader that receives its followers' last messages after the next epoch has started",
   },
   {
     seed: 1056265,
     servers: 3,
     runSize: "mixed",
-    found: "a snapshot included a digest although its tree, loaded from a fuzzy snapshot, was still ahead of the log",
+    bug: "a snapshot included a digest although its tree, loaded from a fuzzy snapshot, was still ahead of the log",
   },
   {
     seed: 5030,
     servers: 3,
     runSize: "mixed",
-    found:
+    bug:
       "the checker compared a duplicate session's replies with the new history after the data directories were emptied",
   },
   {
@@ -95,7 +95,7 @@ export const REGRESSION_SEEDS: readonly RegressionSeed[] = [
     servers: 3,
     runSize: "mixed",
     members: "changing",
-    found:
+    bug:
       "servers whose disks were full during a reconfiguration restarted with the old membership, and excluded the third server",
   },
   {
@@ -103,33 +103,33 @@ export const REGRESSION_SEEDS: readonly RegressionSeed[] = [
     servers: 5,
     runSize: "short",
     members: "changing",
-    found:
+    bug:
       "a joining server that was proposed with different ports was elected repeatedly, but no server could reach it",
   },
   {
     seed: 395,
     servers: 5,
     runSize: "mixed",
-    found: "an observer switched between the election rounds of partitioned voters, and their notifications multiplied",
+    bug: "an observer switched between the election rounds of partitioned voters, and their notifications multiplied",
   },
   {
     seed: 128,
     servers: 5,
     runSize: "mixed",
-    found: "recover started a new history from a fuzzy snapshot that was ahead of the log",
+    bug: "recover started a new history from a fuzzy snapshot that was ahead of the log",
   },
   {
     seed: 157,
     servers: 3,
     runSize: "mixed",
-    found:
+    bug:
       "after a power failure during an election, a lost log file was mistaken for a truncation by Apache ZooKeeper",
   },
   {
     seed: 227,
     servers: 5,
     runSize: "mixed",
-    found:
+    bug:
       "the watermark missed the start of an epoch after a crash, so recovery later replayed across a lost log tail",
   },
 ];

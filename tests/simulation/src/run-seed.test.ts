@@ -32,8 +32,8 @@ test("the fault option injects only that kind of fault, and appears in the repla
   assert.match(replayCommand(report), / --fault kill /);
 });
 
-for (const { found, ...options } of REGRESSION_SEEDS) {
-  test(`seed ${options.seed} with ${options.servers} servers, which found: ${found}`, () => assertPasses(options));
+for (const { bug, ...options } of REGRESSION_SEEDS) {
+  test(`seed ${options.seed} with ${options.servers} servers, which found: ${bug}`, () => assertPasses(options));
 }
 
 test("detects a server that acknowledges writes before they are durable", async () => {

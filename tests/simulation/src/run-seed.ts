@@ -4,7 +4,7 @@ import type { Rules } from "@vivarium/server/internal/ensemble";
 import { checkBackups } from "./checkers/check-backups.ts";
 import { checkDuplicateSessions } from "./checkers/check-duplicate-sessions.ts";
 import { checkDamagedFiles, checkFiles } from "./checkers/check-files.ts";
-import { checkNoLocalLeft, checkNothingLeft } from "./checkers/check-sessions.ts";
+import { checkNoLocalSessionsRemain, checkNoSessionsRemain } from "./checkers/check-sessions.ts";
 import { checkTree } from "./checkers/check-tree.ts";
 import type { CommittedTxn } from "./checkers/committed.ts";
 import { CommittedHistory } from "./checkers/committed-history.ts";
@@ -33,7 +33,7 @@ import {
   type MembersChoice,
   type RunSizeChoice,
   type SwarmOptions,
-  withOnly,
+  withSingleFault,
 } from "./faults/swarm.ts";
 import { type BackupSet, Backups } from "./operations/backups.ts";
 import { recoverFromOne, restoreFromBackup, type Survivors } from "./operations/disaster-recovery.ts";
@@ -130,7 +130,7 @@ class SeedRun {
   readonly #sim: Simulation;
   /** The committed history of the current ensemble. */
   #committedHistory = this.#newCommittedHistory();
-  readonly #memberships = new MembershipChecker((found) => this.#time.report(found));
+  readonly #memberships = new MembershipChecker((newViolation) => this.#timeline.report(newViolation));
   #workload: Workload;
   readonly #swarm: SwarmOptions;
   readonly #detectors: Detectors;
@@ -140,7 +140,7 @@ class SeedRun {
   readonly #backups: Backups | null;
   /** The contents of the backup folders after the clients have stopped. */
   readonly #backupSets: BackupSet[] = [];
-  readonly #time: Timeline;
+  readonly #timeline: Timeline;
   #stack = "";
 
   constructor(options: SeedOptions) {
@@ -161,15 +161,15 @@ class SeedRun {
     this.#config = config;
     this.#rules = rules;
     this.#sim = new Simulation(seed, print);
-    this.#time = new Timeline(this.#sim, MAX_EVENTS);
+    this.#timeline = new Timeline(this.#sim, MAX_EVENTS);
     const swarm = drawSwarm(this.#sim, { servers, runSize, forcedFaults, members });
-    this.#swarm = fault === undefined ? swarm : withOnly(fault, swarm);
+    this.#swarm = fault === undefined ? swarm : withSingleFault(fault, swarm);
     this.#detectors = new Detectors(this.#sim, detectors, this.#swarm);
     this.#sim.loop.onError = (error, owner) => {
       if (error instanceof ViolationError) throw error;
-      this.#threw(error, owner?.name ?? "the simulator");
+      this.#onUncaughtError(error, owner?.name ?? "the simulator");
     };
-    const leaders = new LeaderChecker((found) => this.#time.report(found));
+    const leaders = new LeaderChecker((newViolation) => this.#timeline.report(newViolation));
     for (let id = 1; id <= servers + this.#swarm.observers; id++) this.#servers.push(this.#makeServer(id, leaders));
     this.#workload = this.#makeWorkload(workload);
     for (let number = 1; number <= this.#swarm.clients; number++) {
@@ -195,8 +195,8 @@ class SeedRun {
 
   #newCommittedHistory(): CommittedHistory {
     return new CommittedHistory(
-      (found) => this.#time.report(found),
-      (txn, server) => this.#committed(txn, server),
+      (newViolation) => this.#timeline.report(newViolation),
+      (txn, server) => this.#onCommit(txn, server),
     );
   }
 
@@ -229,8 +229,8 @@ class SeedRun {
       commitLogCount: this.#swarm.knobs.commitLogCount,
       ...(this.#rules === undefined ? {} : { rules: this.#rules }),
       isStandalone: this.#options.servers === 1,
-      onLocalExpiry: (sessionId) => this.#workload.expired(sessionId, { isLocal: true }),
-      onMembership: (text) => this.#memberships.activated(`s${id}`, text),
+      onLocalExpiry: (sessionId) => this.#workload.onSessionExpired(sessionId, { isLocal: true }),
+      onMembership: (text) => this.#memberships.recordActivation(`s${id}`, text),
       restartMs: () => crash.ms(100 * this.#swarm.pace, 3000 * this.#swarm.pace),
     });
   }
@@ -248,7 +248,7 @@ class SeedRun {
       detectors: this.#detectors,
       connectString: this.#servers.map(({ id }) => `${serverAddress(id)}:${CLIENT_PORT}`).join(","),
       leaderLagMs: this.#leaderLagMs,
-      threw: (error, who) => this.#threw(error, who),
+      onUncaughtError: (error, source) => this.#onUncaughtError(error, source),
     };
   }
 
@@ -270,20 +270,20 @@ class SeedRun {
 
   // --- Events during the run
 
-  #threw(error: unknown, who: string): void {
-    const what = errorMessage(error);
-    this.#time.report(violation("programs do not throw", `${who}: ${what}`, who));
+  #onUncaughtError(error: unknown, source: string): void {
+    const message = errorMessage(error);
+    this.#timeline.report(violation("programs do not throw", `${source}: ${message}`, source));
     if (error instanceof Error && error.stack !== undefined) this.#stack = error.stack;
   }
 
-  #committed(txn: CommittedTxn, server: string): void {
+  #onCommit(txn: CommittedTxn, server: string): void {
     const { zxid, sessionId, type, effects } = txn;
     const done = effects.map(({ kind, path }) => `${kind} ${path}`).join(", ");
     const session = BigInt.asUintN(64, sessionId).toString(16);
     this.#sim.trace.add(server, "commit", `0x${zxid.toString(16)} type ${type} of 0x${session} ${done}`.trimEnd());
-    const holders = this.#servers.filter(({ reached }) => reached >= zxid).map(({ id }) => id);
-    this.#memberships.committed(server, zxid, holders);
-    if (type === OpCode.closeSession && txn.cxid === 0) this.#workload.expired(sessionId, { isLocal: false });
+    const holders = this.#servers.filter(({ highestZxid }) => highestZxid >= zxid).map(({ id }) => id);
+    this.#memberships.checkCommit(server, zxid, holders);
+    if (type === OpCode.closeSession && txn.cxid === 0) this.#workload.onSessionExpired(sessionId, { isLocal: false });
   }
 
   // --- Phases
@@ -294,7 +294,7 @@ class SeedRun {
     for (const line of describeSwarm(this.#swarm)) trace.add("-", "seed", line);
     setInternalSizes(this.#swarm.knobs.sizes);
     try {
-      await this.#phases();
+      await this.#runPhases();
     } catch (error) {
       if (!(error instanceof ViolationError)) throw error;
     } finally {
@@ -303,39 +303,39 @@ class SeedRun {
     return this.#summary();
   }
 
-  async #phases(): Promise<void> {
+  async #runPhases(): Promise<void> {
     const { trace } = this.#sim;
     this.#nemesis.resetEnvironment();
     for (const server of this.#servers) server.start();
     this.#clients[0]?.prepare();
     this.#clients[0]?.start();
-    await this.#time.until("the first client prepares the tree", PREPARE_MS, () => this.#clients[0]?.prepared === true);
-    const early = this.#swarm.ending === "oldData" ? await this.#copyOneDataDirectory() : null;
+    await this.#timeline.until("the first client prepares the tree", PREPARE_MS, () => this.#clients[0]?.prepared === true);
+    const oldDataCopy = this.#swarm.ending === "oldData" ? await this.#copyOneDataDirectory() : null;
     for (const client of this.#clients.slice(1)) client.start();
     trace.add("-", "phase", `chaos for ${this.#swarm.chaosMs} ms`);
     this.#nemesis.begin();
-    await this.#time.pass(this.#swarm.chaosMs);
+    await this.#timeline.advance(this.#swarm.chaosMs);
     trace.add("-", "phase", "healing");
     this.#nemesis.end();
     if (this.#swarm.readers > 0) await this.#loseQuorum();
     for (const client of this.#clients) client.finish();
     const healMs = this.#options.servers === 1 ? HEAL_MS : ELECTION_MS + HEAL_MS;
-    await this.#time.until("every server serves", healMs, () => this.#servers.every((server) => server.isServing));
-    await this.#time.until("every client gets its replies", HEAL_MS, () =>
+    await this.#timeline.until("every server serves", healMs, () => this.#servers.every((server) => server.isServing));
+    await this.#timeline.until("every client gets its replies", HEAL_MS, () =>
       this.#clients.every((client) => client.finished),
     );
     await this.#stopClientsAndCheck();
-    if (early !== null) await this.#restore(early);
+    if (oldDataCopy !== null) await this.#restoreOldDataDirectory(oldDataCopy);
     if (this.#swarm.ending === "mistake") await this.#wipeAllButOne();
-    const survivors = await this.#disaster();
+    const survivors = await this.#runDisasterRecovery();
     await this.#shutDown(survivors.servers);
     await this.#checkFiles(survivors);
   }
 
-  async #disaster(): Promise<Survivors> {
+  async #runDisasterRecovery(): Promise<Survivors> {
     const options = {
       sim: this.#sim,
-      time: this.#time,
+      time: this.#timeline,
       servers: this.#servers,
       committedHistory: this.#committedHistory,
       quietMs: this.#quietMs,
@@ -346,30 +346,30 @@ class SeedRun {
 
   /** Leaves one member without a quorum long enough for it to serve read-only clients. */
   async #loseQuorum(): Promise<void> {
-    const left = this.#sim.rng("modes").pick(this.#servers);
-    await this.#time.until("every server serves", ELECTION_MS, () => this.#servers.every((server) => server.isServing));
-    this.#sim.trace.add("-", "phase", `all servers except ${left.name} are killed`);
-    const others = this.#servers.filter((server) => server !== left);
+    const remainingServer = this.#sim.rng("modes").pick(this.#servers);
+    await this.#timeline.until("every server serves", ELECTION_MS, () => this.#servers.every((server) => server.isServing));
+    this.#sim.trace.add("-", "phase", `all servers except ${remainingServer.name} are killed`);
+    const others = this.#servers.filter((server) => server !== remainingServer);
     for (const server of others) server.kill();
-    await this.#time.pass(QUORUM_LOSS_MS);
+    await this.#timeline.advance(QUORUM_LOSS_MS);
     for (const server of others) server.start();
   }
 
   async #stopClientsAndCheck(): Promise<void> {
     await this.#awaitCleanup();
-    await this.#leave();
+    await this.#stopClients();
     await this.#finishBackups();
     await this.#powerFailure();
     this.#workload.check();
     checkDuplicateSessions(this.#nemesis.duplicates.splice(0), this.#committedHistory);
-    this.#time.throwIfViolated();
+    this.#timeline.throwIfViolated();
   }
 
   async #copyOneDataDirectory(): Promise<{ server: ServerNode; files: DataFiles }> {
     const server = this.#sim.rng("restore").pick(this.#servers);
     return {
       server,
-      files: await this.#time.finish(`the operator copies the files of ${server.name}`, server.files()),
+      files: await this.#timeline.waitFor(`the operator copies the files of ${server.name}`, server.files()),
     };
   }
 
@@ -377,13 +377,13 @@ class SeedRun {
    * An operator restores an early copy of one data directory. The other servers are synced and must bring that server
    * up to date.
    */
-  async #restore({ server, files }: { server: ServerNode; files: DataFiles }): Promise<void> {
+  async #restoreOldDataDirectory({ server, files }: { server: ServerNode; files: DataFiles }): Promise<void> {
     this.#sim.trace.add("-", "phase", `${server.name} is reset to an early copy of its data directory`);
     server.kill();
-    await this.#time.finish(`the operator replaces the files of ${server.name}`, server.putFiles(files));
+    await this.#timeline.waitFor(`the operator replaces the files of ${server.name}`, server.putFiles(files));
     server.start();
-    await this.#time.until("every server serves", HEAL_MS, () => this.#servers.every((server) => server.isServing));
-    await this.#time.pass(this.#slowestMs);
+    await this.#timeline.until("every server serves", HEAL_MS, () => this.#servers.every((server) => server.isServing));
+    await this.#timeline.advance(this.#slowestMs);
     await this.#powerFailure();
   }
 
@@ -393,67 +393,67 @@ class SeedRun {
    */
   async #wipeAllButOne(): Promise<void> {
     const rng = this.#sim.rng("mistake");
-    const late = rng.pick(this.#servers.slice(0, this.#options.servers));
-    const others = this.#servers.filter((server) => server !== late);
+    const lateServer = rng.pick(this.#servers.slice(0, this.#options.servers));
+    const others = this.#servers.filter((server) => server !== lateServer);
     this.#sim.trace.add(
       "-",
       "phase",
-      `all data directories are emptied except that of ${late.name}, which starts late`,
+      `all data directories are emptied except that of ${lateServer.name}, which starts late`,
     );
     this.#committedHistory = this.#newCommittedHistory();
     this.#workload = this.#makeWorkload(this.#options.workload);
-    const leaders = new LeaderChecker((found) => this.#time.report(found));
+    const leaders = new LeaderChecker((newViolation) => this.#timeline.report(newViolation));
     for (const server of this.#servers) {
       server.kill();
       server.checkers = { committedHistory: this.#committedHistory, leaders };
     }
     for (const server of others)
-      await this.#time.finish(`the operator empties the data directory of ${server.name}`, server.wipe());
+      await this.#timeline.waitFor(`the operator empties the data directory of ${server.name}`, server.wipe());
     for (const server of others) server.start();
     const client = this.#makeClient(this.#clients.length + 1);
     this.#clients.splice(0, this.#clients.length, client);
     client.prepare();
     client.start();
-    await this.#time.until("a client prepares the new tree", PREPARE_MS, () => client.prepared);
-    late.start();
+    await this.#timeline.until("a client prepares the new tree", PREPARE_MS, () => client.prepared);
+    lateServer.start();
     for (const server of this.#servers) server.allowErrors();
-    await this.#time.pass(rng.between(1000, 5000));
-    if (late.isServing)
-      this.#time.report(
-        violation("a server with a different history does not serve", `${late.name} serves`, late.name),
+    await this.#timeline.advance(rng.between(1000, 5000));
+    if (lateServer.isServing)
+      this.#timeline.report(
+        violation("a server with a different history does not serve", `${lateServer.name} serves`, lateServer.name),
       );
-    late.kill();
-    await this.#time.finish(`the operator empties the data directory of ${late.name}`, late.wipe());
-    late.start();
+    lateServer.kill();
+    await this.#timeline.waitFor(`the operator empties the data directory of ${lateServer.name}`, lateServer.wipe());
+    lateServer.start();
     client.finish();
-    await this.#time.until("every server serves", HEAL_MS, () => this.#servers.every((server) => server.isServing));
-    await this.#time.until("the client gets its replies", HEAL_MS, () => client.finished);
+    await this.#timeline.until("every server serves", HEAL_MS, () => this.#servers.every((server) => server.isServing));
+    await this.#timeline.until("the client gets its replies", HEAL_MS, () => client.finished);
     await this.#stopClientsAndCheck();
   }
 
   async #awaitCleanup(): Promise<void> {
-    const left = (): string | null => this.#workload.leftovers();
-    if (left() === null) return;
-    await this.#time.pass(HEAL_MS, () => left() === null);
-    const paths = left();
+    const leakedPaths = (): string | null => this.#workload.leakedPaths();
+    if (leakedPaths() === null) return;
+    await this.#timeline.advance(HEAL_MS, () => leakedPaths() === null);
+    const paths = leakedPaths();
     if (paths !== null)
-      this.#time.report(violation("recipes leave nothing behind", `${paths} stay`, ...paths.split(" ")));
-    this.#time.throwIfViolated();
+      this.#timeline.report(violation("recipes leave nothing behind", `${paths} stay`, ...paths.split(" ")));
+    this.#timeline.throwIfViolated();
   }
 
   /** Half of the clients close their sessions and the others are killed. No session may remain afterwards. */
-  async #leave(): Promise<void> {
+  async #stopClients(): Promise<void> {
     const { trace } = this.#sim;
     trace.add("-", "phase", "clients leave");
     for (const [at, client] of this.#clients.entries()) {
       if (at % 2 === 0) client.kill();
-      else client.close().catch((error) => this.#threw(error, client.name));
+      else client.close().catch((error) => this.#onUncaughtError(error, client.name));
     }
-    await this.#time.pass(this.#quietMs);
-    checkNothingLeft(this.#committedHistory);
+    await this.#timeline.advance(this.#quietMs);
+    checkNoSessionsRemain(this.#committedHistory);
     for (const { name, running } of this.#servers)
-      checkNoLocalLeft(name, running.server.sessions.local, this.#committedHistory);
-    this.#time.throwIfViolated();
+      checkNoLocalSessionsRemain(name, running.server.sessions.local, this.#committedHistory);
+    this.#timeline.throwIfViolated();
     this.#checkServers();
   }
 
@@ -469,7 +469,7 @@ class SeedRun {
     await this.#checkFiles({ servers: this.#servers, committedHistory: this.#committedHistory });
     await this.#checkBackups();
     for (const server of this.#servers) server.start();
-    await this.#time.until("every server serves again", HEAL_MS, () =>
+    await this.#timeline.until("every server serves again", HEAL_MS, () =>
       this.#servers.every((server) => server.isServing),
     );
     this.#checkServers();
@@ -479,7 +479,7 @@ class SeedRun {
     if (servers.length === 0) return;
     this.#sim.trace.add("-", "phase", `${servers.map(({ name }) => name).join(", ")} stop cleanly`);
     for (const server of servers) server.shutDown();
-    await this.#time.until("servers stop", HEAL_MS, () => servers.every((server) => server.isDown));
+    await this.#timeline.until("servers stop", HEAL_MS, () => servers.every((server) => server.isDown));
   }
 
   /**
@@ -491,7 +491,7 @@ class SeedRun {
       await checkFiles(member, committedHistory);
       await checkDamagedFiles(member, committedHistory, this.#sim.rng("damage"));
     }
-    this.#time.throwIfViolated();
+    this.#timeline.throwIfViolated();
   }
 
   /** Checks that the backups survived the power failure too. Runs only after the first power failure of all servers. */
@@ -509,29 +509,29 @@ class SeedRun {
       });
       this.#backupSets.push(set);
     }
-    this.#time.throwIfViolated();
+    this.#timeline.throwIfViolated();
   }
 
   async #finishBackups(): Promise<void> {
     const backups = this.#backups;
     if (backups === null || this.#backupSets.length > 0) return;
     for (let waitedMs = 0; !backups.catchUp() && waitedMs < HEAL_MS; waitedMs += BACKUP_RETRY_MS) {
-      await this.#time.pass(BACKUP_RETRY_MS);
+      await this.#timeline.advance(BACKUP_RETRY_MS);
     }
-    await this.#time.until("the backups and the archive reach the end of the history", 0, () => backups.catchUp());
+    await this.#timeline.until("the backups and the archive reach the end of the history", 0, () => backups.catchUp());
     backups.stop();
   }
 
   #checkServers(): void {
     for (const { name, running, membership } of this.#servers) {
       checkTree(name, running.server.tree, this.#committedHistory);
-      this.#memberships.settled(name, membership);
+      this.#memberships.checkFinalMembership(name, membership);
       const { digestAlarm } = running.status();
       if (digestAlarm !== "closed") {
-        this.#time.report(violation("equal zxid, equal digest", `the digest alarm of ${name} is ${digestAlarm}`, name));
+        this.#timeline.report(violation("equal zxid, equal digest", `the digest alarm of ${name} is ${digestAlarm}`, name));
       }
     }
-    this.#time.throwIfViolated();
+    this.#timeline.throwIfViolated();
   }
 
   #summary(): SeedReport {
@@ -539,7 +539,7 @@ class SeedRun {
     return {
       ...this.#options,
       observers: this.#swarm.observers,
-      violation: this.#time.violation,
+      violation: this.#timeline.violation,
       stack: this.#stack,
       hash: trace.hash,
       simulatedMs: loop.elapsedMs,

@@ -33,12 +33,12 @@ export interface Event {
 
 export type Packet = Reply | Event;
 
-export interface Greeting extends ConnectResponse {
+export interface HandshakeResponse extends ConnectResponse {
   /** The optional read-only flag after the ConnectResponse record. */
   readonly readOnly: boolean | undefined;
 }
 
-export interface HelloOptions extends Partial<ConnectRequest> {
+export interface HandshakeOptions extends Partial<ConnectRequest> {
   /** null omits the flag, as ZooKeeper 3.3 and older clients do. */
   readonly readOnly?: boolean | null;
 }
@@ -53,7 +53,7 @@ export class RawClient {
   readonly packets: Packet[] = [];
   /** If set, receives the packets instead of `packets`. Long-running tests use it to avoid retaining them. */
   onPacket: ((packet: Packet) => void) | undefined;
-  greeting: Greeting | undefined;
+  connectResponse: HandshakeResponse | undefined;
   /** Whether the server has closed the connection. */
   isClosed = false;
   readonly #frames = new FrameBuffer(MAX_FRAME_BYTES);
@@ -84,13 +84,13 @@ export class RawClient {
   }
 
   /** Sends a ConnectRequest. Returns the response, or undefined if the server closed the connection instead. */
-  async hello(options: HelloOptions = {}): Promise<Greeting | undefined> {
-    this.sendHello(options);
+  async handshake(options: HandshakeOptions = {}): Promise<HandshakeResponse | undefined> {
+    this.sendConnectRequest(options);
     await this.#settle();
-    return this.greeting;
+    return this.connectResponse;
   }
 
-  sendHello({ readOnly = false, ...fields }: HelloOptions = {}): void {
+  sendConnectRequest({ readOnly = false, ...fields }: HandshakeOptions = {}): void {
     const writer = new Writer();
     ConnectRequest.write(writer, {
       protocolVersion: 0,
@@ -154,15 +154,15 @@ export class RawClient {
 
   /** The credentials for resuming the session. */
   get session(): { sessionId: bigint; passwd: Uint8Array | null } {
-    assert.ok(this.greeting, "no session was granted");
-    return { sessionId: this.greeting.sessionId, passwd: this.greeting.passwd };
+    assert.ok(this.connectResponse, "no session was granted");
+    return { sessionId: this.connectResponse.sessionId, passwd: this.connectResponse.passwd };
   }
 
   #receive(chunk: Uint8Array): void {
     if (this.onPacket === undefined) this.#chunks.push(chunk);
     if (this.#isText) return;
     this.#frames.append(chunk);
-    while (this.#frames.next()) this.#packet(this.#frames.bytes.slice(this.#frames.start, this.#frames.end));
+    while (this.#frames.next()) this.#handleFrame(this.#frames.bytes.slice(this.#frames.start, this.#frames.end));
   }
 
   /**
@@ -174,11 +174,11 @@ export class RawClient {
     return first !== undefined && first[0] !== 0;
   }
 
-  #packet(payload: Uint8Array): void {
+  #handleFrame(payload: Uint8Array): void {
     const reader = new Reader(payload);
-    if (this.greeting === undefined) {
-      const answer = ConnectResponse.read(reader);
-      this.greeting = { ...answer, readOnly: reader.remaining > 0 ? reader.bool() : undefined };
+    if (this.connectResponse === undefined) {
+      const response = ConnectResponse.read(reader);
+      this.connectResponse = { ...response, readOnly: reader.remaining > 0 ? reader.bool() : undefined };
       return;
     }
     const packet = readPacket(reader, payload);

@@ -35,7 +35,7 @@ export interface CreateOptions {
   readonly acl?: ACL[];
 }
 
-function of<T>(type: number, codec: Codec<T>, body: T): Request {
+function encodeRequest<T>(type: number, codec: Codec<T>, body: T): Request {
   return { type, record: encode(codec, body) };
 }
 
@@ -49,37 +49,37 @@ export function createBody(path: string, options: CreateOptions = {}): CreateReq
 }
 
 export const create = (path: string, options?: CreateOptions) =>
-  of(OpCode.create, CreateRequest, createBody(path, options));
+  encodeRequest(OpCode.create, CreateRequest, createBody(path, options));
 
 export const createContainer = (path: string) =>
-  of(OpCode.createContainer, CreateRequest, createBody(path, { mode: CreateMode.CONTAINER }));
+  encodeRequest(OpCode.createContainer, CreateRequest, createBody(path, { mode: CreateMode.CONTAINER }));
 
 export const createTTL = (path: string, ttlMs: number) =>
-  of(OpCode.createTTL, CreateTTLRequest, {
+  encodeRequest(OpCode.createTTL, CreateTTLRequest, {
     ...createBody(path, { mode: CreateMode.PERSISTENT_WITH_TTL }),
     ttl: BigInt(ttlMs),
   });
 
-export const remove = (path: string) => of(OpCode.delete, DeleteRequest, { path, version: -1 });
-export const exists = (path: string, watch = false) => of(OpCode.exists, WatchedPathRequest, { path, watch });
-export const getData = (path: string, watch = false) => of(OpCode.getData, WatchedPathRequest, { path, watch });
-export const getChildren = (path: string, watch = false) => of(OpCode.getChildren, WatchedPathRequest, { path, watch });
+export const remove = (path: string) => encodeRequest(OpCode.delete, DeleteRequest, { path, version: -1 });
+export const exists = (path: string, watch = false) => encodeRequest(OpCode.exists, WatchedPathRequest, { path, watch });
+export const getData = (path: string, watch = false) => encodeRequest(OpCode.getData, WatchedPathRequest, { path, watch });
+export const getChildren = (path: string, watch = false) => encodeRequest(OpCode.getChildren, WatchedPathRequest, { path, watch });
 export const setData = (path: string, data: string | Uint8Array, version = -1) =>
-  of(OpCode.setData, SetDataRequest, { path, data: bytesOf(data), version });
-export const setACL = (path: string, acl: ACL[]) => of(OpCode.setACL, SetACLRequest, { path, acl, version: -1 });
-export const check = (path: string) => of(OpCode.check, CheckVersionRequest, { path, version: -1 });
-export const deleteContainer = (path: string) => of(OpCode.deleteContainer, PathRequest, { path });
-export const sync = (path: string) => of(OpCode.sync, PathRequest, { path });
-export const addWatch = (path: string, mode: number) => of(OpCode.addWatch, AddWatchRequest, { path, mode });
+  encodeRequest(OpCode.setData, SetDataRequest, { path, data: bytesOf(data), version });
+export const setACL = (path: string, acl: ACL[]) => encodeRequest(OpCode.setACL, SetACLRequest, { path, acl, version: -1 });
+export const check = (path: string) => encodeRequest(OpCode.check, CheckVersionRequest, { path, version: -1 });
+export const deleteContainer = (path: string) => encodeRequest(OpCode.deleteContainer, PathRequest, { path });
+export const sync = (path: string) => encodeRequest(OpCode.sync, PathRequest, { path });
+export const addWatch = (path: string, mode: number) => encodeRequest(OpCode.addWatch, AddWatchRequest, { path, mode });
 /** Sets an exists watch on each path. */
 export const watchAll = (paths: string[]): Request => ({
-  ...of(OpCode.setWatches, SetWatches, { relativeZxid: 0, dataWatches: [], existWatches: paths, childWatches: [] }),
+  ...encodeRequest(OpCode.setWatches, SetWatches, { relativeZxid: 0, dataWatches: [], existWatches: paths, childWatches: [] }),
   xid: SpecialXid.setWatches,
 });
 
 /** Builds a reconfig request. See ReconfigRequest. */
 export const reconfig = (request: Partial<ReconfigRequest>) =>
-  of(OpCode.reconfig, ReconfigRequest, {
+  encodeRequest(OpCode.reconfig, ReconfigRequest, {
     joiningServers: null,
     leavingServers: null,
     newMembers: null,
@@ -87,12 +87,12 @@ export const reconfig = (request: Partial<ReconfigRequest>) =>
     ...request,
   });
 
-export const multi = (...ops: MultiOp[]) => of(OpCode.multi, MultiRequest, ops);
+export const multi = (...ops: MultiOp[]) => encodeRequest(OpCode.multi, MultiRequest, ops);
 export const closeSession = raw(OpCode.closeSession);
 export const ping: Request = { ...raw(OpCode.ping), xid: SpecialXid.ping };
 
 export const auth = (scheme: string, data: string): Request => ({
-  ...of(OpCode.auth, AuthPacket, { type: 0, scheme, auth: bytesOf(data) }),
+  ...encodeRequest(OpCode.auth, AuthPacket, { type: 0, scheme, auth: bytesOf(data) }),
   xid: SpecialXid.auth,
 });
 

@@ -2,14 +2,14 @@
  * Tracks how a server stops. `error` is undefined while it runs, "none" after a clean stop, and otherwise the failure.
  */
 export function trackStop(server: { stopped: Promise<void> }): { error?: unknown } {
-  const end: { error?: unknown } = {};
+  const status: { error?: unknown } = {};
   server.stopped.then(
     () => {
-      end.error = "none";
+      status.error = "none";
     },
     (error: unknown) => {
-      end.error = error;
+      status.error = error;
     },
   );
-  return end;
+  return status;
 }

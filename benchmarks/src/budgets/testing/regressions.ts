@@ -5,21 +5,21 @@ const noop = (): void => {};
 
 /** Adds work to every transaction that the server applies. */
 const forEachWrite =
-  (act: (ports: Parameters<Regression>[0]) => () => void): Regression =>
-  (ports) => ({ ...ports, onApplied: act(ports) });
+  (act: (environment: Parameters<Regression>[0]) => () => void): Regression =>
+  (environment) => ({ ...environment, onApplied: act(environment) });
 
 /** Keeps the latest closure reachable, so that V8 cannot optimize the allocation away. */
-let kept: () => unknown = noop;
+let retainedClosure: () => unknown = noop;
 
 /** Small performance regressions that the budget check must detect. */
 export const regressions = {
-  none: (ports) => ports,
-  "copies its input": (ports) => ({ ...ports, network: copying(ports.network) }),
+  none: (environment) => environment,
+  "copies its input": (environment) => ({ ...environment, network: withInputCopies(environment.network) }),
   "a closure per write": forEachWrite(() => {
     let count = 0;
     return () => {
       const number = count++;
-      kept = () => number + Number(kept === noop);
+      retainedClosure = () => number + Number(retainedClosure === noop);
     };
   }),
   "a deferred callback per write": forEachWrite(
@@ -32,9 +32,9 @@ export const regressions = {
       () =>
         clock?.setTimer(1000, noop).cancel(),
   ),
-  "syncs twice": (ports) => {
-    const { disk } = ports;
-    if (disk === undefined) return ports;
+  "syncs twice": (environment) => {
+    const { disk } = environment;
+    if (disk === undefined) return environment;
     const open: typeof disk.open = async (path, mode) => {
       const file = await disk.open(path, mode);
       const writeDurably: typeof file.writeDurably = async (bytes, position) => {
@@ -43,15 +43,15 @@ export const regressions = {
       };
       return { ...file, writeDurably };
     };
-    return { ...ports, disk: { ...disk, open } };
+    return { ...environment, disk: { ...disk, open } };
   },
 } satisfies Record<string, Regression>;
 
 export type RegressionName = keyof typeof regressions;
 
-function copying(network: Network | undefined): Network {
+function withInputCopies(network: Network | undefined): Network {
   if (network === undefined) throw new Error("the environment has no network to wrap");
-  const worse = (connection: Connection): void => {
+  const addInputCopy = (connection: Connection): void => {
     const { onData } = connection;
     connection.onData = (chunk) => onData(chunk.slice());
   };
@@ -60,7 +60,7 @@ function copying(network: Network | undefined): Network {
     listen: (options, onConnection) =>
       network.listen(options, (connection) => {
         onConnection(connection);
-        worse(connection);
+        addInputCopy(connection);
       }),
   };
 }

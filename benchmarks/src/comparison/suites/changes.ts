@@ -62,7 +62,7 @@ class Writers {
           await session.call(OpCode.setData, (writer) =>
             SetDataRequest.write(writer, { path: "/", data, version: -1 }),
           );
-          this.#acknowledged();
+          this.#recordAck();
           await wait(PAUSE_MS);
         }
         await session.close();
@@ -72,7 +72,7 @@ class Writers {
     }
   }
 
-  #acknowledged(): void {
+  #recordAck(): void {
     const nowMs = performance.now();
     this.#gapMs = Math.max(this.#gapMs, nowMs - this.#lastMs);
     this.#lastMs = nowMs;
@@ -103,10 +103,10 @@ class Members {
       WatchedPathRequest.write(writer, { path: "/zookeeper/config", watch: false });
     });
     const text = Buffer.from(GetDataResponse.read(reader).data ?? []).toString();
-    const found = text.matchAll(/^server\.(\d+)=([^;\s]*participant)/gm);
+    const matches = text.matchAll(/^server\.(\d+)=([^;\s]*participant)/gm);
     const portOf = (id: string) => this.#servers[Number(id) - 1]?.port;
     return new Map(
-      Array.from(found, ([, id = "", line]) => [Number(id), `server.${id}=${line};${HOST}:${portOf(id)}`]),
+      Array.from(matches, ([, id = "", line]) => [Number(id), `server.${id}=${line};${HOST}:${portOf(id)}`]),
     );
   }
 
@@ -181,15 +181,15 @@ export const changes: Suite = {
         const all = await members.voters();
         const leader = await members.leader();
         const other = (leader % servers.length) + 1;
-        const votes = async (id: number) => (await members.voters()).has(id);
+        const isVoter = async (id: number) => (await members.voters()).has(id);
         await measure("remove", "a server leaves", () =>
-          members.change({ leaving: `${other}` }, async () => !(await votes(other))),
+          members.change({ leaving: `${other}` }, async () => !(await isVoter(other))),
         );
         await measure("add", "a server joins", () =>
-          members.change({ joining: all.get(other) ?? "" }, () => votes(other)),
+          members.change({ joining: all.get(other) ?? "" }, () => isVoter(other)),
         );
         await measure("handOver", "leadership transfer", () => transferLeadership(members, leader, other));
-        if (!(await votes(leader))) await members.change({ joining: all.get(leader) ?? "" }, () => votes(leader));
+        if (!(await isVoter(leader))) await members.change({ joining: all.get(leader) ?? "" }, () => isVoter(leader));
       }
     } finally {
       await writers.stop();

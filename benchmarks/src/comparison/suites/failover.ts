@@ -7,7 +7,7 @@ import type { Settings } from "../target.ts";
 
 const LOAD = { connections: 30, window: 20, sizeBytes: 1024, readPercent: 50 };
 /** Idle time after the load. The load and this pause together give a failure detector enough heartbeats to warm up. */
-const REST_MS = 3000;
+const IDLE_MS = 3000;
 
 /**
  * Margins at which the detectors are comparable. Under bursts of congestion, the phi detector with the `short` margin
@@ -15,7 +15,7 @@ const REST_MS = 3000;
  */
 export const FAILOVER_MARGINS_MS = { short: 100, careful: 964 };
 
-function detecting(kind: string, marginMs: number): { title: string; settings: Settings } {
+function detectorConfig(kind: string, marginMs: number): { title: string; settings: Settings } {
   const title = `${kind} marginMs=${marginMs}`;
   return { title, settings: { syncLimit: 5, "failureDetector.leader": `${title} warmUp=3` } };
 }
@@ -23,9 +23,9 @@ function detecting(kind: string, marginMs: number): { title: string; settings: S
 const CONFIGURATIONS = [
   { key: "usual", title: "syncLimit=5", settings: { syncLimit: 5 } },
   { key: "shortest", title: "syncLimit=1", settings: { syncLimit: 1 } },
-  { key: "phi", ...detecting("phi", FAILOVER_MARGINS_MS.short) },
-  { key: "careful", ...detecting("fixed", FAILOVER_MARGINS_MS.careful) },
-  { key: "hasty", ...detecting("fixed", FAILOVER_MARGINS_MS.short) },
+  { key: "phi", ...detectorConfig("phi", FAILOVER_MARGINS_MS.short) },
+  { key: "careful", ...detectorConfig("fixed", FAILOVER_MARGINS_MS.careful) },
+  { key: "hasty", ...detectorConfig("fixed", FAILOVER_MARGINS_MS.short) },
 ];
 
 /**
@@ -58,7 +58,7 @@ async function failoverMs(context: RunContext, title: string, settings: Settings
     const followers = ensemble.servers.filter((server) => server !== leader);
     for (const address of hostsOf(...followers)) followerSessions.push(await LoadSession.open(network, address));
     await loadServers(context, title, ensemble.servers, LOAD);
-    await wait(REST_MS);
+    await wait(IDLE_MS);
     // A follower that suspects its leader disconnects its clients, so these writes would fail.
     await Promise.all(followerSessions.map((session) => createEmptyNode(session, "/before"))).catch((cause) => {
       throw new Error(`false positive with ${title}: a healthy leader was declared dead`, { cause });

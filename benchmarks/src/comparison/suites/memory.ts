@@ -14,7 +14,7 @@ import type { RunningServer } from "../target.ts";
 import { recordStall } from "../with-server.ts";
 
 const ZNODE_BYTES = 100;
-const FOLDER = 1000;
+const ZNODES_PER_GROUP = 1000;
 const ROOT = "/fill";
 /** Number of points in the plot. */
 const SAMPLES = 20;
@@ -25,8 +25,8 @@ const LOAD = { connections: 50, window: 20, sizeBytes: ZNODE_BYTES };
  */
 export function filledPath(index: number): string {
   if (index === 0) return ROOT;
-  const folder = `${ROOT}/d${Math.floor((index - 1) / FOLDER)}`;
-  const at = (index - 1) % FOLDER;
+  const folder = `${ROOT}/d${Math.floor((index - 1) / ZNODES_PER_GROUP)}`;
+  const at = (index - 1) % ZNODES_PER_GROUP;
   return at === 0 ? folder : `${folder}/n${at}`;
 }
 
@@ -115,18 +115,18 @@ async function measureHotSet(context: RunContext, server: RunningServer, key: st
 async function measureScatteredReads(context: RunContext, server: RunningServer, size: string): Promise<void> {
   const { znodes, seconds: duration } = context.scale;
   for (const [key, count] of [
-    ["small", FOLDER],
+    ["small", ZNODES_PER_GROUP],
     ["large", znodes],
   ] as const) {
-    const among = `reads among ${key === "small" ? "1,000" : size.split(" ")[0]} of ${size}`;
+    const title = `reads among ${key === "small" ? "1,000" : size.split(" ")[0]} of ${size}`;
     const traffic = readsAndWritesAmong(count, filledPath, { readPercent: 100, sizeBytes: ZNODE_BYTES });
     const { connections, window } = LOAD;
-    const { perSecond } = await driveServer(context, among, server, {
+    const { perSecond } = await driveServer(context, title, server, {
       traffic,
       connections,
       window,
       seconds: duration,
     });
-    context.record(opsPerSecond(`scattered.${key}`, among, perSecond));
+    context.record(opsPerSecond(`scattered.${key}`, title, perSecond));
   }
 }

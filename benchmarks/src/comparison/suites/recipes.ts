@@ -12,15 +12,15 @@ import { halfTheRounds, type Suite } from "../suite.ts";
 import type { RecipeTask } from "../target.ts";
 import { filledPath } from "./memory.ts";
 
-const CACHED = 100_000;
+const CACHED_ZNODES = 100_000;
 /** Number of concurrent waiters, consumers or increments. */
 const CONCURRENCY = 50;
 /** Number of queue items added at once. */
 const BATCH = 1000;
 
-type Speed = readonly [task: RecipeTask, title: string];
+type ThroughputBenchmark = readonly [task: RecipeTask, title: string];
 
-const speeds: readonly Speed[] = [
+const throughputBenchmarks: readonly ThroughputBenchmark[] = [
   ["lock", "sequential lock acquire and release"],
   ["passedLock", `a lock passed among ${CONCURRENCY} waiters`],
   ["queue", `queue items added and processed, ${CONCURRENCY} at a time`],
@@ -46,17 +46,17 @@ export const recipes: Suite = {
     };
     try {
       await untilServing(server.port);
-      for (const [task, title] of speeds) {
+      for (const [task, title] of throughputBenchmarks) {
         record(opsPerSecond(`recipes.${task}`, withCuratorPrefix(title), (await run(task))["perSecond"] ?? Number.NaN));
       }
       await withSessions(network, hostsOf(server), { count: 1 }, async ([session]) => {
-        if (session !== undefined) await createMany(session, CACHED, filledPath, { data: fillerData(100) });
+        if (session !== undefined) await createMany(session, CACHED_ZNODES, filledPath, { data: fillerData(100) });
       });
       const cache = await run("cache");
       const results: BenchmarkResult[] = [
         seconds(
           "recipes.cache",
-          withCuratorPrefix(`initial load of a cache with ${CACHED} znodes`),
+          withCuratorPrefix(`initial load of a cache with ${CACHED_ZNODES} znodes`),
           cache["seconds"] ?? Number.NaN,
         ),
         megabytes(

@@ -38,7 +38,7 @@ function fill(server: RunningServer, count: number): Promise<void> {
   });
 }
 
-function nodesOf(server: RunningServer): Promise<number> {
+function countZnodes(server: RunningServer): Promise<number> {
   return withSessions(network, hostsOf(server), { count: 1 }, async ([session]) => {
     const reader = await session?.call(OpCode.getAllChildrenNumber, (writer) =>
       PathRequest.write(writer, { path: "/" }),
@@ -47,7 +47,7 @@ function nodesOf(server: RunningServer): Promise<number> {
   });
 }
 
-const onCommonServer =
+const onSharedServer =
   (work: (context: RunContext, server: RunningServer) => Promise<void>) => async (context: RunContext) => {
     const server = await context.common.start();
     try {
@@ -64,10 +64,10 @@ const onCommonServer =
  * with 0 even on failure, so success is checked by counting the znodes.
  */
 async function secondsOf(programs: readonly Program[], server: RunningServer, added: number): Promise<number> {
-  const before = await nodesOf(server);
+  const before = await countZnodes(server);
   let tookMs = 0;
   for (const program of programs) tookMs += await timeOf(program);
-  if ((await nodesOf(server)) !== before + added)
+  if ((await countZnodes(server)) !== before + added)
     throw new Error("the shell did not create or delete the expected number of znodes");
   return tookMs / 1000;
 }
@@ -77,7 +77,7 @@ const zkCliSuite: Suite = {
   about: "vivarium shell compared with zkCli: one get, and deleteall",
   roles: ["candidate", "baseline"],
   rounds: halfTheRounds,
-  run: onCommonServer(async ({ target, scale: { children }, record }, server) => {
+  run: onSharedServer(async ({ target, scale: { children }, record }, server) => {
     const shell = await target.shell(`${HOST}:${server.port}`);
     await fill(server, children);
     for (let repetition = 0; repetition < REPETITIONS; repetition++) {
@@ -93,7 +93,7 @@ const zkShellSuite: Suite = {
   about: "vivarium shell's export and import compared with zk-shell's mirror (takes minutes)",
   roles: ["candidate", "baseline"],
   rounds: oneRound,
-  run: onCommonServer(async ({ target, scale: { children }, record }, server) => {
+  run: onSharedServer(async ({ target, scale: { children }, record }, server) => {
     const shell = await target.shell(`${HOST}:${server.port}`);
     await fill(server, children);
     const copy = shell.copy({ from: TOP, to: "/copy", file: join(server.dataDir, "tree.json") });
@@ -107,7 +107,7 @@ const terminalSuite: Suite = {
   about: "vivarium shell in a terminal: startup time, and memory and progress output of tree and find on a large tree",
   roles: ["candidate"],
   rounds: oneRound,
-  run: onCommonServer(async ({ target, scale, record, setStatus }, server) => {
+  run: onSharedServer(async ({ target, scale, record, setStatus }, server) => {
     const shell = await target.shell(`${HOST}:${server.port}`);
     for (let repetition = 0; repetition < REPETITIONS; repetition++) {
       const bare = await runInTerminal([process.execPath, "-p", '"> "']);
@@ -123,13 +123,13 @@ const terminalSuite: Suite = {
         ["tree", TOP],
         ["find", TOP, "n"],
       ]) {
-        const [key, what] = [`shell.${args[0]}.${size}`, `${args[0]} of ${count.toLocaleString("en-US")} znodes`];
-        setStatus(what);
-        const seen = await runInTerminal(shell.command(...args), { dropsOutput: true });
-        record(megabytes(key, `shell: memory of ${what}`, seen.peakMegabytes));
+        const [key, description] = [`shell.${args[0]}.${size}`, `${args[0]} of ${count.toLocaleString("en-US")} znodes`];
+        setStatus(description);
+        const timings = await runInTerminal(shell.command(...args), { dropsOutput: true });
+        record(megabytes(key, `shell: memory of ${description}`, timings.peakMegabytes));
         if (size === "small") continue;
-        record(seconds(`${key}.time`, `shell: ${what}`, seen.tookMs / 1000));
-        record(milliseconds(`${key}.silence`, `shell: ${what}, longest time without progress`, seen.silenceMs));
+        record(seconds(`${key}.time`, `shell: ${description}`, timings.tookMs / 1000));
+        record(milliseconds(`${key}.silence`, `shell: ${description}, longest time without progress`, timings.silenceMs));
       }
     }
   }),

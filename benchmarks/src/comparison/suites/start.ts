@@ -12,19 +12,19 @@ export const start: Suite = {
   roles: ["candidate", "baseline"],
   rounds: allRounds,
   async run({ target, record, setStatus }) {
-    const took: number[] = [];
+    const durations: number[] = [];
     for (let repetition = 0; repetition < REPETITIONS; repetition++) {
       setStatus("starting");
       const startMs = performance.now();
       const server = await target.start();
       try {
         await untilServing(server.port, "/first");
-        took.push((performance.now() - startMs) / 1000);
+        durations.push((performance.now() - startMs) / 1000);
       } finally {
         await server.stop();
         target.remove(server.dataDir);
       }
     }
-    record(seconds("start", "start of an empty server to its first create", spread(took).median));
+    record(seconds("start", "start of an empty server to its first create", spread(durations).median));
   },
 };

@@ -68,12 +68,12 @@ async function connections({ record, setStatus }: RunContext, server: SecureServ
   await withSessions(secure, hosts, { count: WARM_UP }, async () => {});
   const before = residentMegabytes(server.pid);
   const startMs = performance.now();
-  const held = await openSessions(secure, hosts, CONNECTIONS);
+  const sessions = await openSessions(secure, hosts, CONNECTIONS);
   record(opsPerSecond("tls.opened", `TLS: opening ${name}`, (CONNECTIONS * 1000) / (performance.now() - startMs)));
   await settle();
-  const each = ((residentMegabytes(server.pid) - before) * 1024) / CONNECTIONS;
-  record(kilobytes("tls.memory", `TLS: memory of each of ${name}`, each));
-  await closeSessions(held);
+  const kilobytesPerConnection = ((residentMegabytes(server.pid) - before) * 1024) / CONNECTIONS;
+  record(kilobytes("tls.memory", `TLS: memory of each of ${name}`, kilobytesPerConnection));
+  await closeSessions(sessions);
 }
 
 async function requests(context: RunContext, server: SecureServer): Promise<void> {
@@ -90,10 +90,10 @@ async function requests(context: RunContext, server: SecureServer): Promise<void
  * down the load generator.
  */
 function secureNetwork(): Network {
-  const own = readFileSync(pipelined.certificate);
-  const options = { secureContext: createSecureContext({ key: own, cert: own, ca: [] }), rejectUnauthorized: false };
+  const clientPem = readFileSync(pipelined.certificate);
+  const options = { secureContext: createSecureContext({ key: clientPem, cert: clientPem, ca: [] }), rejectUnauthorized: false };
   return {
-    listen: (...given) => network.listen(...given),
+    listen: (...args) => network.listen(...args),
     connect({ host, port }) {
       const connection = network.connect({ host, port });
       startTls(connection, {

@@ -39,21 +39,21 @@ type Caller = (typeof CALLERS)[number];
 interface Mode {
   readonly settings: Readonly<Record<string, string | boolean>>;
   /** The callers that meet the client port's authentication requirement. Undefined if authentication is optional. */
-  readonly admits?: readonly Caller[];
+  readonly admittedCallers?: readonly Caller[];
 }
 
 const MODES: Record<string, Mode> = {
   "optional authentication": { settings: {} },
   "an enforced scheme": {
     settings: { "enforce.auth.enabled": true, "enforce.auth.schemes": "digest" },
-    admits: ["wrong", "reader", "owner", "root"],
+    admittedCallers: ["wrong", "reader", "owner", "root"],
   },
   // HTTP cannot carry a SASL login.
-  "required SASL": { settings: { sessionRequireClientSASLAuth: true }, admits: [] },
+  "required SASL": { settings: { sessionRequireClientSASLAuth: true }, admittedCallers: [] },
   "snapshots disabled": { settings: { "admin.snapshot.enabled": false, "admin.restore.enabled": false } },
 };
 
-interface Situation {
+interface AccessContext {
   readonly caller: Caller;
   readonly mode: Mode;
   /** Whether / has the default ACL, world:anyone, instead of PROTECTED_ACL. */
@@ -61,23 +61,23 @@ interface Situation {
 }
 
 /** Decides whether a request is allowed. */
-type Rule = (situation: Situation) => boolean;
+type Rule = (situation: AccessContext) => boolean;
 
 const everyone: Rule = () => true;
-const client: Rule = ({ caller, mode }) => mode.admits?.includes(caller) ?? true;
-const reader: Rule = (it) => client(it) && ["reader", "owner", "root"].includes(it.caller);
-const owner: Rule = (it) => client(it) && ["owner", "root"].includes(it.caller);
-const authenticated: Rule = (it) => client(it) || it.caller === "root";
+const client: Rule = ({ caller, mode }) => mode.admittedCallers?.includes(caller) ?? true;
+const reader: Rule = (situation) => client(situation) && ["reader", "owner", "root"].includes(situation.caller);
+const owner: Rule = (situation) => client(situation) && ["owner", "root"].includes(situation.caller);
+const authenticated: Rule = (situation) => client(situation) || situation.caller === "root";
 /** Vivarium-specific commands require the superuser, or a user named in the ACL of /. world:anyone is not enough. */
-const namedAdministrator: Rule = (it) => it.caller === "root" || (owner(it) && !it.isRootOpen);
+const namedAdministrator: Rule = (situation) => situation.caller === "root" || (owner(situation) && !situation.isRootOpen);
 /** Commands inherited from Apache also allow any caller with an Authorization header if / has the open ACL. */
-const administrator: Rule = (it) =>
-  namedAdministrator(it) || (it.isRootOpen && client(it) && it.caller !== "anonymous");
-const unless =
+const administrator: Rule = (situation) =>
+  namedAdministrator(situation) || (situation.isRootOpen && client(situation) && situation.caller !== "anonymous");
+const unlessDisabled =
   (setting: string, rule: Rule): Rule =>
-  (it) =>
-    it.mode.settings[setting] !== false && rule(it);
-const exporting = (rule: Rule) => unless("admin.snapshot.enabled", rule);
+  (situation) =>
+    situation.mode.settings[setting] !== false && rule(situation);
+const ifSnapshotsEnabled = (rule: Rule) => unlessDisabled("admin.snapshot.enabled", rule);
 
 /** The nodes of one test case. */
 interface Fixture {
@@ -139,46 +139,46 @@ const ADMIN_COMMANDS: Record<string, Expectation> = {
   observer_connection_stat_reset: { rule: authenticated },
   set_trace_mask: { rule: authenticated, url: () => "?traceMask=306" },
 
-  snapshot: { rule: exporting(administrator), reveals: [DATA, CHILD, HASH] },
+  snapshot: { rule: ifSnapshotsEnabled(administrator), reveals: [DATA, CHILD, HASH] },
   // An ensemble member rejects a restore with status 500, after it has authorized the caller.
-  restore: { rule: unless("admin.restore.enabled", administrator), body: () => "snapshot", status: 500 },
+  restore: { rule: unlessDisabled("admin.restore.enabled", administrator), body: () => "snapshot", status: 500 },
   shed_connections: { rule: administrator, body: () => ({ percentage: 0 }) },
 
-  files: { rule: exporting(namedAdministrator) },
-  history: { rule: exporting(namedAdministrator), url: ({ node }) => `?path=${node}`, reveals: [DATA, HASH] },
+  files: { rule: ifSnapshotsEnabled(namedAdministrator) },
+  history: { rule: ifSnapshotsEnabled(namedAdministrator), url: ({ node }) => `?path=${node}`, reveals: [DATA, HASH] },
   top: { rule: namedAdministrator, url: () => "?seconds=0.001" },
   close_session: { rule: namedAdministrator, url: ({ victim }) => `?id=${victim}`, changesState: true },
   // Only an observer has a learner master.
   learner_master: { rule: namedAdministrator, url: () => "?id=1", status: 409 },
 };
 
-const at =
+const nodeUrl =
   (address: string, rest = "") =>
   ({ node }: Fixture) =>
     `${address}${node}${rest}`;
-const change = (status: number, url: NonNullable<Expectation["url"]>): Expectation => ({
+const writeExpectation = (status: number, url: NonNullable<Expectation["url"]>): Expectation => ({
   rule: owner,
   url,
   status,
   changesState: true,
 });
 /** The gateway lists sessions with four-letter words, which the server refuses if it requires authentication. */
-const whereWordsAreOpen: Rule = ({ mode }) => mode.admits === undefined;
+const ifFourLetterWordsAllowed: Rule = ({ mode }) => mode.admittedCallers === undefined;
 const EVENT = "an event of the protected node";
 
 const GATEWAY_ROUTES: Record<string, Expectation> = {
-  "GET /v1/nodes/*": { rule: reader, url: at("/v1/nodes"), reveals: [DATA] },
-  "PUT /v1/nodes/*": change(204, at("/v1/nodes")),
-  "POST /v1/nodes/*": change(201, at("/v1/nodes")),
-  "DELETE /v1/nodes/*": change(204, at("/v1/nodes", `/${CHILD}`)),
-  "GET /v1/children/*": { rule: reader, url: at("/v1/children"), reveals: [CHILD] },
-  "GET /v1/acl/*": { rule: reader, url: at("/v1/acl"), reveals: [HASH] },
+  "GET /v1/nodes/*": { rule: reader, url: nodeUrl("/v1/nodes"), reveals: [DATA] },
+  "PUT /v1/nodes/*": writeExpectation(204, nodeUrl("/v1/nodes")),
+  "POST /v1/nodes/*": writeExpectation(201, nodeUrl("/v1/nodes")),
+  "DELETE /v1/nodes/*": writeExpectation(204, nodeUrl("/v1/nodes", `/${CHILD}`)),
+  "GET /v1/children/*": { rule: reader, url: nodeUrl("/v1/children"), reveals: [CHILD] },
+  "GET /v1/acl/*": { rule: reader, url: nodeUrl("/v1/acl"), reveals: [HASH] },
   "PUT /v1/acl/*": {
-    ...change(204, at("/v1/acl")),
+    ...writeExpectation(204, nodeUrl("/v1/acl")),
     body: () => ({ acl: [{ scheme: "world", id: "anyone", perms: "r" }] }),
   },
   "POST /v1/multi": {
-    ...change(200, () => "/v1/multi"),
+    ...writeExpectation(200, () => "/v1/multi"),
     body: ({ node }) => ({ operations: [{ op: "set", path: node, text: "new" }] }),
   },
   "GET /v1/events/*": {
@@ -197,8 +197,8 @@ const GATEWAY_ROUTES: Record<string, Expectation> = {
   },
   "GET /v1/history/*": {
     // A caller that the ACL denies may get an empty history instead of an error.
-    rule: exporting(reader),
-    url: at("/v1/history"),
+    rule: ifSnapshotsEnabled(reader),
+    url: nodeUrl("/v1/history"),
     reveals: [DATA, HASH],
     refusedStatus: [200],
   },
@@ -218,16 +218,16 @@ const GATEWAY_ROUTES: Record<string, Expectation> = {
     status: 204,
     refusedStatus: [410],
   },
-  "GET /v1/locks/*": { rule: reader, url: at("/v1/locks", "/lock") },
-  "POST /v1/locks/*": { ...change(200, at("/v1/locks", "/lock")), inSession: true, refusedStatus: [410] },
+  "GET /v1/locks/*": { rule: reader, url: nodeUrl("/v1/locks", "/lock") },
+  "POST /v1/locks/*": { ...writeExpectation(200, nodeUrl("/v1/locks", "/lock")), inSession: true, refusedStatus: [410] },
   // No caller can release a lock that its session does not hold.
-  "DELETE /v1/locks/*": { rule: client, inSession: true, url: at("/v1/locks"), status: 409, refusedStatus: [410] },
+  "DELETE /v1/locks/*": { rule: client, inSession: true, url: nodeUrl("/v1/locks"), status: 409, refusedStatus: [410] },
 
   "GET /v1/ensemble": { rule: client },
   "GET /v1/ensemble/metrics": { rule: client },
-  "GET /v1/ensemble/clients": { rule: whereWordsAreOpen, refusedStatus: [200] },
+  "GET /v1/ensemble/clients": { rule: ifFourLetterWordsAllowed, refusedStatus: [200] },
   "GET /v1/ensemble/clients/:session": {
-    rule: whereWordsAreOpen,
+    rule: ifFourLetterWordsAllowed,
     url: ({ victim }) => `/v1/ensemble/clients/${victim}`,
     reveals: [CHILD],
     revealsTo: reader,
@@ -240,7 +240,7 @@ const GATEWAY_ROUTES: Record<string, Expectation> = {
     changesState: true,
   },
   // Removing a server that is not a member writes a new version of the same configuration.
-  "POST /v1/ensemble/members": { ...change(200, () => "/v1/ensemble/members"), body: () => ({ leaving: [9] }) },
+  "POST /v1/ensemble/members": { ...writeExpectation(200, () => "/v1/ensemble/members"), body: () => ({ leaving: [9] }) },
 
   // A sign-in only stores credentials. The server checks them with each request.
   "GET /v1/sign-in": PUBLIC,
@@ -250,10 +250,10 @@ const GATEWAY_ROUTES: Record<string, Expectation> = {
   "GET /": { rule: everyone, status: 302 },
   "GET /console/*": { rule: everyone, url: () => "/console/" },
 
-  "GET /znodes/v1/*": { rule: reader, url: at("/znodes/v1", "?dataformat=utf8"), reveals: [DATA] },
-  "PUT /znodes/v1/*": change(200, at("/znodes/v1")),
-  "POST /znodes/v1/*": change(201, at("/znodes/v1", "?name=new")),
-  "DELETE /znodes/v1/*": change(204, at("/znodes/v1", `/${CHILD}`)),
+  "GET /znodes/v1/*": { rule: reader, url: nodeUrl("/znodes/v1", "?dataformat=utf8"), reveals: [DATA] },
+  "PUT /znodes/v1/*": writeExpectation(200, nodeUrl("/znodes/v1")),
+  "POST /znodes/v1/*": writeExpectation(201, nodeUrl("/znodes/v1", "?name=new")),
+  "DELETE /znodes/v1/*": writeExpectation(204, nodeUrl("/znodes/v1", `/${CHILD}`)),
   "POST /sessions/v1/*": { rule: client, url: () => "/sessions/v1/?op=create", status: 201 },
   "PUT /sessions/v1/:id": { rule: client, inSession: true, url: (_, id) => `/sessions/v1/${id}`, refusedStatus: [404] },
   "DELETE /sessions/v1/:id": { rule: everyone, inSession: true, url: (_, id) => `/sessions/v1/${id}`, status: 204 },
@@ -278,9 +278,9 @@ async function startEnsemble(t: TestContext, mode: Mode): Promise<Record<string,
   await writeFile(join(directory, "jaas.conf"), text);
   const servers = await Promise.all(
     ids.map(async (id) => {
-      const home = join(directory, String(id));
+      const dataDir = join(directory, String(id));
       const settings = {
-        dataDir: home,
+        dataDir: dataDir,
         "java.security.auth.login.config": join(directory, "jaas.conf"),
         tickTime: 2000,
         initLimit: 30,
@@ -300,9 +300,9 @@ async function startEnsemble(t: TestContext, mode: Mode): Promise<Record<string,
         ...Object.fromEntries(lines),
         ...mode.settings,
       };
-      const file = join(home, "zoo.cfg");
-      await mkdir(home);
-      await writeFile(join(home, "myid"), String(id));
+      const file = join(dataDir, "zoo.cfg");
+      await mkdir(dataDir);
+      await writeFile(join(dataDir, "myid"), String(id));
       await writeFile(
         file,
         Object.entries(settings)
@@ -320,8 +320,8 @@ async function startEnsemble(t: TestContext, mode: Mode): Promise<Record<string,
   const members: Record<string, Member> = {};
   for (const { address, adminPort, httpPort } of servers) {
     await (await connectAsRoot(address.port)).close();
-    const answer = await fetch(`http://127.0.0.1:${adminPort}/commands/leader`);
-    const { is_leader: isLeader } = (await answer.json()) as { is_leader: boolean };
+    const response = await fetch(`http://127.0.0.1:${adminPort}/commands/leader`);
+    const { is_leader: isLeader } = (await response.json()) as { is_leader: boolean };
     members[isLeader ? "leader" : "follower"] = { clientPort: address.port, adminPort, httpPort };
   }
   assert.deepEqual(Object.keys(members).sort(), ["follower", "leader"]);
@@ -334,7 +334,7 @@ function connectAsRoot(port: number): Promise<ZooKeeper> {
 }
 
 /** The protected nodes on one member. They are replaced whenever a request has changed them. */
-class Target {
+class ProtectedNodes {
   readonly #root: ZooKeeper;
   readonly #port: number;
   readonly #victims: ZooKeeper[] = [];
@@ -412,7 +412,7 @@ function headersOf({ port }: Entry, caller: Caller): Record<string, string> {
 }
 
 /** Makes one request, and returns how its outcome differs from the expectation. */
-async function deviationsOf(entry: Entry, situation: Situation, member: Member, target: Target): Promise<string[]> {
+async function deviationsOf(entry: Entry, situation: AccessContext, member: Member, target: ProtectedNodes): Promise<string[]> {
   const { port, method, path, expectation } = entry;
   const fixture = await target.fixture();
   const origin = `http://127.0.0.1:${port === "admin" ? member.adminPort : member.httpPort}`;
@@ -475,8 +475,8 @@ const ENTRIES: Entry[] = [
     const expectation = ADMIN_COMMANDS[names[0]];
     if (expectation === undefined) return [];
     // An alias of a restricted command must be restricted too.
-    const tried = expectation === PUBLIC ? [names[0]] : names;
-    return tried.map((name) => ({ port: "admin" as const, method, path: `/commands/${name}`, expectation }));
+    const testedNames = expectation === PUBLIC ? [names[0]] : names;
+    return testedNames.map((name) => ({ port: "admin" as const, method, path: `/commands/${name}`, expectation }));
   }),
   ...Object.entries(GATEWAY_ROUTES).map(([endpoint, expectation]) => {
     const [method = "", path = ""] = endpoint.split(" ");
@@ -489,12 +489,12 @@ const ENTRIES: Entry[] = [
  * differ from the default.
  */
 function isRelevant({ rule }: Expectation, mode: Mode, isRootOpen: boolean): boolean {
-  const differs = (one: Omit<Situation, "caller">, other: Omit<Situation, "caller">) =>
+  const differs = (one: Omit<AccessContext, "caller">, other: Omit<AccessContext, "caller">) =>
     CALLERS.some((caller) => rule({ ...one, caller }) !== rule({ ...other, caller }));
-  const plain = { settings: {} };
-  if (isRootOpen && !differs({ mode: plain, isRootOpen }, { mode: plain, isRootOpen: false })) return false;
-  const isPlain = Object.keys(mode.settings).length === 0;
-  return isPlain || mode.admits !== undefined || differs({ mode, isRootOpen }, { mode: plain, isRootOpen });
+  const defaultMode = { settings: {} };
+  if (isRootOpen && !differs({ mode: defaultMode, isRootOpen }, { mode: defaultMode, isRootOpen: false })) return false;
+  const isDefaultMode = Object.keys(mode.settings).length === 0;
+  return isDefaultMode || mode.admittedCallers !== undefined || differs({ mode, isRootOpen }, { mode: defaultMode, isRootOpen });
 }
 
 for (const [modeName, mode] of Object.entries(MODES)) {
@@ -502,7 +502,7 @@ for (const [modeName, mode] of Object.entries(MODES)) {
     const deviations: string[] = [];
     for (const [role, member] of Object.entries(await startEnsemble(t, mode))) {
       const root = await connectAsRoot(member.clientPort);
-      const target = new Target(root, member.clientPort);
+      const target = new ProtectedNodes(root, member.clientPort);
       try {
         await root.setACL(CONFIG_PATH, [...PROTECTED_ACL, acl("world", "anyone", "r")]);
         for (const isRootOpen of [false, true]) {
@@ -511,8 +511,8 @@ for (const [modeName, mode] of Object.entries(MODES)) {
             // The gateway does not support `Authorization: ip`.
             for (const caller of CALLERS.filter((one) => one !== "ip" || entry.port === "admin")) {
               const title = `${role}, ${isRootOpen ? "open" : "protected"} root, ${entry.method} ${entry.path} as ${caller}`;
-              const found = await deviationsOf(entry, { caller, mode, isRootOpen }, member, target);
-              deviations.push(...found.map((deviation) => `${title}: ${deviation}`));
+              const entryDeviations = await deviationsOf(entry, { caller, mode, isRootOpen }, member, target);
+              deviations.push(...entryDeviations.map((deviation) => `${title}: ${deviation}`));
             }
           }
         }

@@ -11,7 +11,7 @@ import { startLiveServer } from "../testing/live-server.ts";
 
 const benchCommand = cliCommand("bench");
 
-const small = ["--seconds", "0.1", "--connections", "3", "--window", "5", "--sessions", "8", "--children", "100"];
+const smallRunArgs = ["--seconds", "0.1", "--connections", "3", "--window", "5", "--sessions", "8", "--children", "100"];
 
 /**
  * Two workloads wait for sessions to expire. With a shorter timeout, the others would lose sessions on a busy machine.
@@ -37,7 +37,7 @@ async function childrenOf(hostPort: string, path: string): Promise<string[]> {
   return children.sort();
 }
 
-interface Printed {
+interface JsonReport {
   readonly hosts: unknown;
   readonly settings: Record<string, number>;
   readonly results: { key: string; value: number; unit: string }[];
@@ -46,15 +46,15 @@ interface Printed {
 test("every workload reports results and deletes its nodes", async () => {
   await withServer(async (hostPort) => {
     const terminal = new FakeTerminal();
-    assert.equal(await benchCommand({ args: [hostPort, "--json", ...small], terminal }), 0, terminal.errors);
-    const { settings, results } = JSON.parse(terminal.printed) as Printed;
+    assert.equal(await benchCommand({ args: [hostPort, "--json", ...smallRunArgs], terminal }), 0, terminal.errors);
+    const { settings, results } = JSON.parse(terminal.printed) as JsonReport;
     assert.equal(settings["sessions"], 8);
     for (const { name } of workloads) {
-      const own = results.filter(({ key }) => key === name || key.startsWith(`${name}.`));
+      const workloadResults = results.filter(({ key }) => key === name || key.startsWith(`${name}.`));
       // Zero is valid: 0.1 seconds can be too short to send a megabyte, and a fan-out can finish before a ping.
-      for (const { key, value } of own) assert.ok(value >= 0 && Number.isFinite(value), `${key} is ${value}`);
+      for (const { key, value } of workloadResults) assert.ok(value >= 0 && Number.isFinite(value), `${key} is ${value}`);
       assert.ok(
-        own.some(({ value }) => value > 0),
+        workloadResults.some(({ value }) => value > 0),
         `results of ${name}`,
       );
     }
@@ -74,7 +74,7 @@ test("the selected workloads run under the chroot, and the results are printed a
     await client.create("/team");
     await client.close();
     const terminal = new FakeTerminal();
-    const args = [`${hostPort}/team`, "--only", "multi,mixed", "--read-percent", "0", ...small];
+    const args = [`${hostPort}/team`, "--only", "multi,mixed", "--read-percent", "0", ...smallRunArgs];
     assert.equal(await benchCommand({ args, terminal }), 0, terminal.errors);
     const lines = terminal.printed.trimEnd().split("\n");
     assert.match(lines[0] ?? "", /^multis of 10 setData +[\d,]+ +ops\/s$/);
@@ -99,7 +99,7 @@ test("Ctrl-C stops the run, deletes its nodes and prints the results so far", as
         terminal.signal("SIGINT");
       }
     };
-    const args = [hostPort, "--only", "multi,ephemerals,storm", ...small, "--seconds", "0.5"];
+    const args = [hostPort, "--only", "multi,ephemerals,storm", ...smallRunArgs, "--seconds", "0.5"];
     assert.equal(await benchCommand({ args, terminal }), 1);
     assert.match(terminal.printed, /^multis of 10 setData/);
     assert.match(terminal.errors, /stopping and deleting \/vivarium-bench-\w+/);
@@ -116,7 +116,7 @@ test("on a TTY, progress is shown on a single line", async () => {
     const terminal = new FakeTerminal();
     terminal.isInteractive = true;
     assert.equal(
-      await benchCommand({ args: [hostPort, "--only", "reads", ...small, "--seconds", "0.5"], terminal }),
+      await benchCommand({ args: [hostPort, "--only", "reads", ...smallRunArgs, "--seconds", "0.5"], terminal }),
       0,
     );
     assert.match(terminal.errors.replaceAll("\x1b", "<esc>"), /\r<esc>\[K█+░+ \d+ % {2}reads: reads/);
@@ -131,10 +131,10 @@ test("a server that stops or is unreachable is reported", async () => {
       FakeTerminal.prototype.printError.call(terminal, text);
       void server.stop();
     };
-    assert.equal(await benchCommand({ args: [hostPort, "--only", "writes", ...small, "--seconds", "5"], terminal }), 1);
+    assert.equal(await benchCommand({ args: [hostPort, "--only", "writes", ...smallRunArgs, "--seconds", "5"], terminal }), 1);
     assert.match(terminal.errors, /could not delete \/vivarium-bench-\w+; remove it manually/);
     const late = new FakeTerminal();
-    assert.equal(await benchCommand({ args: [hostPort, ...small], terminal: late }), 1);
+    assert.equal(await benchCommand({ args: [hostPort, ...smallRunArgs], terminal: late }), 1);
     assert.match(late.errors, /could not open a session with any server \(127\.0\.0\.1:\d+: /);
   });
 });

@@ -52,9 +52,9 @@ export async function benchCommand({ line, terminal }: Invocation): Promise<Exit
       settings,
       signal: stop.signal,
       workloads: plan.workloads,
-      onProgress: ({ name }, doing, share) => progress.step(`${name}: ${doing}`, share),
-      onWarning: (remark) => void notes.add(remark),
-      onResults: (_, found) => void results.push(...found),
+      onProgress: ({ name }, activity, fraction) => progress.step(`${name}: ${activity}`, fraction),
+      onWarning: (warning) => void notes.add(warning),
+      onResults: (_, workloadResults) => void results.push(...workloadResults),
     });
   } catch (error) {
     failure = error;
@@ -77,7 +77,7 @@ function readPlan(line: CommandLine): Plan {
     hosts,
     // The root is unique, so that several benchmarks can run at once.
     root: `${chroot}/vivarium-bench-${globalThis.crypto.randomUUID().slice(0, 8)}`,
-    workloads: chosen(line.value("only")),
+    workloads: selectWorkloads(line.value("only")),
     settings: {
       seconds: line.number("seconds"),
       readPercent: line.number("read-percent"),
@@ -108,12 +108,12 @@ function targetOf(connectString: string): { hosts: readonly Address[]; chroot: s
   }
 }
 
-function chosen(only: string | undefined): readonly Workload[] {
+function selectWorkloads(only: string | undefined): readonly Workload[] {
   if (only === undefined) return workloads;
   return only.split(",").map((name) => {
-    const workload = workloads.find((one) => one.name === name);
+    const workload = workloads.find((candidate) => candidate.name === name);
     if (workload !== undefined) return workload;
-    const names = workloads.map((one) => one.name).join(", ");
+    const names = workloads.map((candidate) => candidate.name).join(", ");
     throw new UsageError(`unknown workload ${name}. The workloads are: ${names}.`);
   });
 }

@@ -45,10 +45,10 @@ test("the server queries in docs/troubleshooting.md work", async (t) => {
   const cwd = await folderWithData(t);
   const server = await startLiveServer({ "4lw.commands.whitelist": "*" });
   t.after(() => server.stop());
-  const here = `127.0.0.1:${server.address.port}`;
+  const address = `127.0.0.1:${server.address.port}`;
   const commands = (await blocksOf("troubleshooting", "sh"))
     .join("")
-    .replace(/(zk\d:2181,?)+/g, here)
+    .replace(/(zk\d:2181,?)+/g, address)
     .trim()
     .split("\n");
   assert.ok(commands.length > 2);

@@ -17,24 +17,24 @@ const mountProblem =
       : "no private mount namespace here (unshare --mount is refused); run as root to test this";
 
 /** Writes until the server exits, and returns the number of acknowledged writes. */
-async function fill(client: ZooKeeper, gone: Promise<unknown>): Promise<number> {
+async function fill(client: ZooKeeper, exited: Promise<unknown>): Promise<number> {
   const data = new Uint8Array(10_000);
   for (let count = 0; count < 10_000; count++) {
     const created = client.create(`/n${count}`, data).then(() => true);
     created.catch(() => {});
-    if ((await Promise.race([created.catch(() => false), gone])) !== true) return count;
+    if ((await Promise.race([created.catch(() => false), exited])) !== true) return count;
   }
   throw new Error("the disk never filled up");
 }
 
-async function assertFilledUp(script: ServerScript, place: RegExp): Promise<number> {
+async function assertFilledUp(script: ServerScript, expectedError: RegExp): Promise<number> {
   const client = await script.client();
   const exit = script.printed(/exit ([0-9]+)\n/);
   const acknowledged = await fill(client, exit);
   // The server has exited, so closing the session may fail.
   void client.close().catch(() => {});
   assert.equal(await exit, "10", script.err);
-  assert.match(script.err, place);
+  assert.match(script.err, expectedError);
   assert.doesNotMatch(script.err, /\n {4}at /, "no stack");
   assert.ok(acknowledged > 3, `${acknowledged} writes fitted`);
   return acknowledged;
@@ -96,7 +96,7 @@ test("a data directory that became read-only between runs exits with code 3 and 
   assert.equal(await script.printed(/exit ([0-9]+)\n/), "0", script.err);
   assert.equal(await script.printed(/exit ([0-9]+)\n/), "3", script.err);
   assert.ok(script.err.includes(dataDir));
-  const again = await script.client();
-  assert.ok((await again.exists("/kept")) !== null);
-  await again.close();
+  const newClient = await script.client();
+  assert.ok((await newClient.exists("/kept")) !== null);
+  await newClient.close();
 });

@@ -26,13 +26,13 @@ test("the output is a JAAS entry with which the user can authenticate", async ()
 });
 
 test("a missing user or password is reported", async () => {
-  for (const [args, line, wanted] of [
+  for (const [args, line, expected] of [
     [[], "secret", /missing required argument 'user'/],
     [["bob", "eve"], "secret", /too many arguments/],
     [["bob"], "", /no password/],
   ] as const) {
     const terminal = new FakeTerminal();
     assert.equal(await hashPasswordCommand({ args, terminal, input: Readable.from([line]) }), 2);
-    assert.match(terminal.errors, wanted);
+    assert.match(terminal.errors, expected);
   }
 });

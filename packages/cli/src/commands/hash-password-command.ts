@@ -27,8 +27,8 @@ export async function hashPasswordCommand({ line, terminal, input = process.stdi
 
 /** Reads one line without echoing it. */
 async function firstLine(input: NonNullable<Invocation["input"]>): Promise<string> {
-  const nowhere = new Writable({ write: (_chunk, _encoding, done) => done() });
-  const lines = createInterface({ input, output: nowhere, terminal: input.isTTY === true });
+  const nullOutput = new Writable({ write: (_chunk, _encoding, done) => done() });
+  const lines = createInterface({ input, output: nullOutput, terminal: input.isTTY === true });
   for await (const line of lines) {
     lines.close();
     return line;

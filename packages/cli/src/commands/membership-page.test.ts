@@ -21,32 +21,32 @@ const bin = fileURLToPath(new URL("../../bin/vivarium.js", import.meta.url));
 
 /** zk1, zk2 and so on are mapped to loopback addresses, so that all can use the ports in the page. */
 const network = `127.${randomInt(1, 255)}.${randomInt(1, 255)}`;
-const here = (lines: string): string =>
+const withLocalAddresses = (lines: string): string =>
   lines.replace(/(=zk(\d):\S*?);2181/g, `$1;${network}.$2:2181`).replace(/\bzk(\d)\b/g, `${network}.$1`);
 
 function blocks(language: string, heading: string): string[] {
-  const section = page.split(/^## /m).find((one) => one.startsWith(heading)) ?? "";
-  const found = section.matchAll(new RegExp(`^\`\`\`${language}\n(.*?)^\`\`\``, "gms"));
-  return [...found].map(([, lines = ""]) => here(lines));
+  const section = page.split(/^## /m).find((candidate) => candidate.startsWith(heading)) ?? "";
+  const matches = section.matchAll(new RegExp(`^\`\`\`${language}\n(.*?)^\`\`\``, "gms"));
+  return [...matches].map(([, lines = ""]) => withLocalAddresses(lines));
 }
 
 /** Runs the command blocks under a heading. @param codes the expected exit code of each block */
 async function run(heading: string, codes = [0], cwd = "."): Promise<void> {
   const vivarium = `vivarium() { "${process.execPath}" "${bin}" "$@"; }`;
-  const ended: number[] = [];
-  for (const each of blocks("sh", heading)) {
-    const done = promisify(execFile)("sh", ["-ec", `${vivarium}\n${each}`], { cwd });
-    ended.push(
+  const exitCodes: number[] = [];
+  for (const block of blocks("sh", heading)) {
+    const done = promisify(execFile)("sh", ["-ec", `${vivarium}\n${block}`], { cwd });
+    exitCodes.push(
       await done.then(
         () => 0,
         (error) => {
-          if (codes[ended.length] !== error.code) throw error;
+          if (codes[exitCodes.length] !== error.code) throw error;
           return error.code;
         },
       ),
     );
   }
-  assert.deepEqual(ended, codes, heading);
+  assert.deepEqual(exitCodes, codes, heading);
 }
 
 async function modeOf(host: string): Promise<string | undefined> {
@@ -63,15 +63,15 @@ test("the commands in docs/membership.md work", { skip: process.platform !== "li
   const common = first.replace(/^server.*\n/gm, "");
   const running = new Map<number, RunningServer>();
   const start = async (id: number, members: string): Promise<void> => {
-    const data = join(home(id), "data");
+    const data = join(serverDirectory(id), "data");
     await mkdir(data, { recursive: true });
     await writeFile(join(data, "myid"), String(id));
-    await writeFile(join(home(id), "zoo.cfg"), (common + members).replace("/var/lib/zookeeper", data));
+    await writeFile(join(serverDirectory(id), "zoo.cfg"), (common + members).replace("/var/lib/zookeeper", data));
     await restart(id);
   };
-  const home = (id: number) => join(directory, String(id));
+  const serverDirectory = (id: number) => join(directory, String(id));
   const restart = async (id: number): Promise<void> => {
-    const { config } = await loadConfig({ file: join(home(id), "zoo.cfg") });
+    const { config } = await loadConfig({ file: join(serverDirectory(id), "zoo.cfg") });
     const server = await startServer({ config, logger: silentLogger });
     running.set(id, server);
     t.after(() => server.stop());
@@ -91,13 +91,13 @@ test("the commands in docs/membership.md work", { skip: process.platform !== "li
   const [joining = ""] = blocks("ini", "Growing");
   await start(1, first.replace(/^(?!server).*\n/gm, ""));
   await start(2, joining);
-  await start(3, joining.replace(/^server\.2.*$/m, here("server.3=zk3:2888:3888:observer;2181")));
+  await start(3, joining.replace(/^server\.2.*$/m, withLocalAddresses("server.3=zk3:2888:3888:observer;2181")));
   await run("Growing");
   assert.equal(await voters(3), "1,2,3");
 
   // This client is given one server, and tracks membership changes.
-  const program = await connect(`${network}.1:2181`, { trackConfig: true });
-  t.after(() => program.close());
+  const client = await connect(`${network}.1:2181`, { trackConfig: true });
+  t.after(() => client.close());
 
   assert.equal(await leader(), 1);
   await run("Moving the leader");
@@ -107,7 +107,7 @@ test("the commands in docs/membership.md work", { skip: process.platform !== "li
 
   await start(
     4,
-    here(
+    withLocalAddresses(
       "joinExistingCluster=true\nserver.2=zk2:2888:3888;2181\nserver.3=zk3:2888:3888;2181\nserver.4=zk4:2888:3888:observer;2181\n",
     ),
   );
@@ -115,12 +115,12 @@ test("the commands in docs/membership.md work", { skip: process.platform !== "li
   assert.equal(await voters(4), "2,3,4");
   await running.get(1)?.stop();
   assert.deepEqual(
-    (await program.members()).map(({ id }) => id),
+    (await client.members()).map(({ id }) => id),
     [2, 3, 4],
   );
 
   await Promise.all([...running.values()].map((server) => server.stop()));
-  await run("When the quorum is lost for good", [1, 0], home(4));
+  await run("When the quorum is lost for good", [1, 0], serverDirectory(4));
   await restart(4);
   assert.equal(await voters(4), "4");
 });

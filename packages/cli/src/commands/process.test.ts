@@ -26,12 +26,12 @@ class CommandProcess {
 
   /** Waits for the first match in standard output. Rejects if the process exits without one. */
   async printed(pattern: RegExp): Promise<RegExpExecArray> {
-    let over = false;
-    void this.ended.then(() => (over = true));
+    let hasExited = false;
+    void this.ended.then(() => (hasExited = true));
     for (;;) {
       const match = pattern.exec(this.out);
       if (match !== null) return match;
-      if (over) throw new Error(`exited without printing ${pattern}: ${this.err}`);
+      if (hasExited) throw new Error(`exited without printing ${pattern}: ${this.err}`);
       await Promise.race([this.ended, new Promise((resolve) => this.child.stdout?.once("data", resolve))]);
     }
   }
@@ -55,11 +55,11 @@ async function startedServer(
 
 function fourLetterWord(port: number, word: string): Promise<string> {
   return new Promise((resolve, reject) => {
-    let answer = "";
+    let response = "";
     const socket = connect({ port, host: "127.0.0.1" }, () => socket.write(word));
-    socket.on("data", (chunk) => (answer += chunk.toString()));
+    socket.on("data", (chunk) => (response += chunk.toString()));
     socket.on("error", reject);
-    socket.on("close", () => resolve(answer));
+    socket.on("close", () => resolve(response));
   });
 }
 
@@ -79,13 +79,13 @@ test("through the gateway an anonymous caller reads node history, and only an ad
   const args = ["--data-dir", await temporaryDirectory(t), ...settings.flatMap((setting) => ["--set", setting])];
   const { server } = await startedServer(t, args);
   const [, gateway] = await server.printed(/console +(\S+)\/\n/);
-  const ask = (method: string, address: string, more: RequestInit = {}) =>
-    fetch(`${gateway}${address}`, { method, ...more });
-  const { id } = (await (await ask("POST", "/v1/sessions", { body: "{}" })).json()) as { id: string };
-  await ask("PUT", "/v1/nodes/stuck?kind=ephemeral", { headers: { "zookeeper-session": id } });
-  const answer = await ask("GET", "/v1/ensemble/clients?search=/stuck");
-  const { clients } = (await answer.json()) as { clients: { session: string }[] };
-  const history = (await (await ask("GET", "/v1/history/stuck")).json()) as {
+  const sendRequest = (method: string, address: string, init: RequestInit = {}) =>
+    fetch(`${gateway}${address}`, { method, ...init });
+  const { id } = (await (await sendRequest("POST", "/v1/sessions", { body: "{}" })).json()) as { id: string };
+  await sendRequest("PUT", "/v1/nodes/stuck?kind=ephemeral", { headers: { "zookeeper-session": id } });
+  const response = await sendRequest("GET", "/v1/ensemble/clients?search=/stuck");
+  const { clients } = (await response.json()) as { clients: { session: string }[] };
+  const history = (await (await sendRequest("GET", "/v1/history/stuck")).json()) as {
     changes: { what: string; session: string }[];
   };
   assert.deepEqual(
@@ -93,12 +93,12 @@ test("through the gateway an anonymous caller reads node history, and only an ad
     [["created", clients[0]?.session]],
   );
   const address = `/v1/ensemble/clients/${clients[0]?.session}`;
-  const as = (credentials: string) => ({ headers: { authorization: `Basic ${btoa(credentials)}` } });
-  assert.equal((await ask("DELETE", address)).status, 401);
-  assert.equal((await ask("DELETE", address, as("made:up"))).status, 403);
-  assert.equal((await ask("DELETE", address, as("super:test"))).status, 204);
-  assert.equal((await ask("GET", "/v1/nodes/stuck")).status, 404);
-  assert.equal((await ask("DELETE", address, as("super:test"))).status, 404);
+  const withCredentials = (credentials: string) => ({ headers: { authorization: `Basic ${btoa(credentials)}` } });
+  assert.equal((await sendRequest("DELETE", address)).status, 401);
+  assert.equal((await sendRequest("DELETE", address, withCredentials("made:up"))).status, 403);
+  assert.equal((await sendRequest("DELETE", address, withCredentials("super:test"))).status, 204);
+  assert.equal((await sendRequest("GET", "/v1/nodes/stuck")).status, 404);
+  assert.equal((await sendRequest("DELETE", address, withCredentials("super:test"))).status, 404);
 });
 
 test("a second server exits with code 3 on the same data directory, and with code 1 on the same port", async (t) => {
@@ -149,10 +149,10 @@ test("a configuration file is read, and JSON logging writes only JSON to both st
 });
 
 /** A random first port for an ensemble, below the ephemeral port range. */
-const somePort = (): number => 20_000 + Math.floor(Math.random() * 9_000);
+const randomPort = (): number => 20_000 + Math.floor(Math.random() * 9_000);
 
 test("an ensemble prints its ports, PIDs and readiness, and its servers do not outlive it", async (t) => {
-  const port = somePort();
+  const port = randomPort();
   const args = ["ensemble", "--port", String(port), "--data-dir", await temporaryDirectory(t)];
   const ensemble = new CommandProcess(args);
   t.after(() => ensemble.child.kill("SIGKILL"));
@@ -161,14 +161,14 @@ test("an ensemble prints its ports, PIDs and readiness, and its servers do not o
     Number(match[1]),
   );
   assert.deepEqual(servers, [port, port + 1, port + 2]);
-  const modes = await Promise.all(servers.map((each) => fourLetterWord(each, "srvr")));
+  const modes = await Promise.all(servers.map((serverPort) => fourLetterWord(serverPort, "srvr")));
   assert.equal(modes.filter((text) => text.includes("Mode: leader")).length, 1);
   assert.equal(ensemble.err, "", "no warnings");
 
   ensemble.child.kill("SIGKILL");
-  for (const each of servers) {
+  for (const serverPort of servers) {
     const isGone = () =>
-      fourLetterWord(each, "srvr").then(
+      fourLetterWord(serverPort, "srvr").then(
         () => false,
         ({ code }) => code === "ECONNREFUSED",
       );
@@ -177,7 +177,7 @@ test("an ensemble prints its ports, PIDs and readiness, and its servers do not o
 });
 
 test("if a server cannot start, the ensemble exits with that server's message and exit code", async (t) => {
-  const port = somePort();
+  const port = randomPort();
   const other = createServer().listen(port + 1, "127.0.0.1");
   t.after(() => other.close());
   const ensemble = new CommandProcess(["ensemble", "--port", String(port), "--data-dir", await temporaryDirectory(t)]);

@@ -12,9 +12,9 @@ if (process.platform === "linux" && process.version.localeCompare("v22.12", "en"
     const clientPort = first.address.port;
     const second = await startLiveServer({ ...settings, tickTime: 2000, clientPort });
     t.after(() => second.stop());
-    const answers = new Set<string>();
-    for (let i = 0; i < 50; i++) answers.add(await fourLetterWord(`127.0.0.1:${clientPort}`, "conf"));
-    assert.deepEqual([...answers].map((text) => /tickTime=(\d+)/.exec(text)?.[1]).sort(), ["1000", "2000"]);
+    const responses = new Set<string>();
+    for (let i = 0; i < 50; i++) responses.add(await fourLetterWord(`127.0.0.1:${clientPort}`, "conf"));
+    assert.deepEqual([...responses].map((text) => /tickTime=(\d+)/.exec(text)?.[1]).sort(), ["1000", "2000"]);
     await assert.rejects(startLiveServer({ clientPort }), /in use/);
   });
 } else {

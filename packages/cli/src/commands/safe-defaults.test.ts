@@ -31,7 +31,7 @@ async function serve(dataDir: string, settings: Record<string, string> = {}) {
   const all = { dataDir, clientPort: "0", clientPortAddress: "127.0.0.1", preAllocSize: "0", ...settings };
   const overrides = Object.entries({ ...all, "4lw.commands.whitelist": "*" }).map(([name, value]) => ({ name, value }));
   const server = await startServer({ config: parseConfig({ overrides }).config, logger: silentLogger });
-  return { server, at: `127.0.0.1:${server.address.port}` };
+  return { server, address: `127.0.0.1:${server.address.port}` };
 }
 
 async function vivarium(...args: string[]): Promise<string> {
@@ -51,17 +51,17 @@ test("other users cannot read data, audit log, backups or restored data", {
     string,
     string,
   ];
-  const { server, at } = await serve(data, { "audit.enable": "true", "audit.file": join(data, "audit.log") });
-  const zk = await connect(at);
+  const { server, address } = await serve(data, { "audit.enable": "true", "audit.file": join(data, "audit.log") });
+  const zk = await connect(address);
   await zk.create("/a", "private");
   await zk.close();
   await server.stop();
   await vivarium("backup", data, "--to", backups);
   await vivarium("restore", backups, "--to", restored);
 
-  const again = await serve(restored);
-  const status = again.server.status().sessionPasswords;
-  await again.server.stop();
+  const restoredServer = await serve(restored);
+  const status = restoredServer.server.status().sessionPasswords;
+  await restoredServer.server.stop();
   assert.equal(status?.acceptsComputed, false, "a restored server generates a new secret");
   const names = await readdir(directory, { recursive: true });
   assert.ok(names.includes("data/audit.log") && names.some((name) => /^restored.*snapshot/.test(name)));
@@ -91,15 +91,15 @@ for (const [generates, isPredictable] of [
 ] as const) {
   test(`doctor and migrate --back with session.generateSecret=${generates}`, async (t) => {
     const directory = await directoryFor(t);
-    const { server, at } = await serve(directory, { "session.generateSecret": generates });
+    const { server, address } = await serve(directory, { "session.generateSecret": generates });
     t.after(() => server.stop());
     const file = join(directory, "zoo.cfg");
     await writeFile(file, `dataDir=${directory}\nclientPort=${server.address.port}\n`);
-    for (const place of [at, directory, file]) {
+    for (const target of [address, directory, file]) {
       assert.equal(
-        (await vivarium("doctor", place)).includes("WARNING predictable-session-passwords"),
+        (await vivarium("doctor", target)).includes("WARNING predictable-session-passwords"),
         isPredictable,
-        place,
+        target,
       );
     }
     assert.equal(
@@ -113,15 +113,15 @@ for (const [generates, isPredictable] of [
 test("control characters from a client are escaped in four-letter words, the audit log and the log tools", async (t) => {
   const directory = await directoryFor(t);
   const audit = join(directory, "audit.log");
-  const { server, at } = await serve(directory, { "audit.enable": "true", "audit.file": audit });
+  const { server, address } = await serve(directory, { "audit.enable": "true", "audit.file": audit });
   const path = "/a\u202e";
-  const zk = await connect(at);
+  const zk = await connect(address);
   const acl = [...OPEN_ACL_UNSAFE, { perms: 1, id: { scheme: "digest", id: `${HOSTILE}:hash` } }];
   await zk.create(path, HOSTILE, { mode: CreateMode.EPHEMERAL });
   await zk.setACL(path, acl);
   await zk.exists(path, { watch: () => {} });
   const outputs = new Map<string, string>();
-  for (const word of ["wchc", "wchp", "dump"] as const) outputs.set(word, await fourLetterWord(at, word));
+  for (const word of ["wchc", "wchp", "dump"] as const) outputs.set(word, await fourLetterWord(address, word));
   const snapshot = (await server.status().takeSnapshot())?.path ?? assert.fail();
   await server.stop();
   await zk.close();
@@ -143,8 +143,8 @@ test("control characters from a client are escaped in four-letter words, the aud
 
 test("escaping does not change the paths and data in a YAML export", async (t) => {
   const directory = await directoryFor(t);
-  const { server, at } = await serve(directory);
-  const zk = await connect(at);
+  const { server, address } = await serve(directory);
+  const zk = await connect(address);
   t.after(async () => {
     await zk.close();
     await server.stop();
@@ -158,7 +158,7 @@ test("escaping does not change the paths and data in a YAML export", async (t) =
   const file = join(directory, "tree.yaml");
   await writeFile(file, text);
   const [input, output] = [new PassThrough().end(), new PassThrough().resume()];
-  const args = ["--server", at, "--yes", "apply", file, "--under", "/to"];
+  const args = ["--server", address, "--yes", "apply", file, "--under", "/to"];
   assert.equal(await runShell({ args: args, input, output, errors: output, onStopSignal: () => () => {} }), 0);
   for (const [name, data] of Object.entries(nodes)) {
     assert.equal(String((await zk.getData(`/to/${name}`)).data), data);

@@ -53,7 +53,7 @@ async function freePort(): Promise<number> {
   return typeof address === "object" && address !== null ? address.port : 0;
 }
 
-async function begin(t: TestContext) {
+async function setUp(t: TestContext) {
   const directory = await mkdtemp(join(tmpdir(), "vivarium-secrets-"));
   t.after(() => rm(directory, { recursive: true, force: true }));
   const write = async (name: string, text: string) => {
@@ -76,21 +76,21 @@ async function begin(t: TestContext) {
 }
 
 /** Asserts that the text contains no secret, whether plain, in base64 or in hex. */
-function assertNoSecrets(text: string, ...more: string[]): void {
-  for (const secret of [...secrets, ...more]) {
+function assertNoSecrets(text: string, ...extraSecrets: string[]): void {
+  for (const secret of [...secrets, ...extraSecrets]) {
     for (const form of [
       secret,
       Buffer.from(secret).toString("base64").replace(/=+$/, ""),
       Buffer.from(secret).toString("hex"),
     ]) {
-      const at = text.indexOf(form);
-      assert.equal(at, -1, `${secret}: ${text.slice(Math.max(0, at - 200), at + 100)}`);
+      const index = text.indexOf(form);
+      assert.equal(index, -1, `${secret}: ${text.slice(Math.max(0, index - 200), index + 100)}`);
     }
   }
 }
 
 test("a running server does not leak secrets in any response or log", { timeout: 120_000 }, async (t) => {
-  const { directory, write, serve } = await begin(t);
+  const { directory, write, serve } = await setUp(t);
   const adminPort = await freePort();
   await write("mine.mjs", plugIn);
   const { child, output, ended } = await serve(
@@ -178,7 +178,7 @@ test("a running server does not leak secrets in any response or log", { timeout:
 });
 
 test("a startup error explains the problem without revealing the secret", { timeout: 60_000 }, async (t) => {
-  const { write, serve } = await begin(t);
+  const { write, serve } = await setUp(t);
   const store = [`ssl.keyStore.location=${stores}server.jks`, "secureClientPort=0"];
   const cases: readonly (readonly [lines: string[], why: RegExp])[] = [
     [[...store, "ssl.keyStore.password=planted-store"], /server\.jks/],
@@ -189,10 +189,10 @@ test("a startup error explains the problem without revealing the secret", { time
     [[`session.secretFile=${await write("short", "planted-session")}`], /fewer than 32 characters/],
     [["clientPort=planted", "DigestAuthenticationProvider.superDigest=planted-super"], /clientPort: "planted" cannot/],
   ];
-  for (const [lines, why] of cases) {
+  for (const [lines, expectedError] of cases) {
     const { output, ended } = await serve(...lines);
     assert.deepEqual(await ended, [2, null], output.text);
-    assert.match(output.text, why);
+    assert.match(output.text, expectedError);
     assertNoSecrets(output.text);
   }
 });

@@ -30,12 +30,12 @@ const testdata = (name: string) => fileURLToPath(new URL(`../../../server/src/tl
 
 /** Returns the indented code blocks of a section. */
 function blocks(heading: string): string[] {
-  const section = page.split(/^## /m).find((one) => one.startsWith(heading)) ?? "";
+  const section = page.split(/^## /m).find((candidate) => candidate.startsWith(heading)) ?? "";
   return [...section.matchAll(/(?:^ {4}.*\n(?:\n(?= {4}))?)+/gm)].map(([block]) => block.replace(/^ {4}/gm, ""));
 }
 
 /** Creates a directory that stands in for /etc/zookeeper, with helpers to write files and start servers in it. */
-async function begin(t: TestContext) {
+async function setUp(t: TestContext) {
   const directory = await mkdtemp(join(tmpdir(), "vivarium-security-"));
   t.after(() => rm(directory, { recursive: true }));
   const write = (name: string, text: string) =>
@@ -46,7 +46,7 @@ async function begin(t: TestContext) {
     assert.deepEqual(warnings, []);
     const server = await startServer({ config, logger: silentLogger });
     t.after(() => server.stop());
-    return { server, at: `127.0.0.1:${server.address.port}` };
+    return { server, address: `127.0.0.1:${server.address.port}` };
   };
   return { directory, write, serve };
 }
@@ -55,7 +55,7 @@ const PORT = "clientPort=0\n";
 const bob = { user: "bob", password: "secret" };
 
 test("a hardened server accepts only authenticated TLS clients, and issues unpredictable session passwords", async (t) => {
-  const { directory, write, serve } = await begin(t);
+  const { directory, write, serve } = await setUp(t);
   const [settings = ""] = blocks("A server that requires authentication");
   await copyFile(testdata("server.p12"), join(directory, "server.p12"));
   await copyFile(testdata("ca.pem"), join(directory, "ca.pem"));
@@ -63,26 +63,26 @@ test("a hardened server accepts only authenticated TLS clients, and issues unpre
   await write("session-secret", "0123456789abcdef".repeat(4));
   await write("jaas.conf", blocks("Users with passwords (SASL)")[0] ?? "");
   const { server } = await serve(settings.replace("Port=2281", "Port=0").replace("clientPortAddress=127.0.0.1\n", ""));
-  const at = `localhost:${server.secureAddress?.port}`;
+  const address = `localhost:${server.secureAddress?.port}`;
   const tls = { caFile: testdata("ca.pem") };
-  const zk = await connect(at, { tls, sasl: bob });
+  const zk = await connect(address, { tls, sasl: bob });
   await zk.create("/his", "", { acl: CREATOR_ALL_ACL });
   const { id, password } = zk.session;
   assert.notEqual(Buffer.compare(password, sessionPassword(id)), 0);
   await zk.close();
-  const unauthenticated = await connect(at, { tls });
+  const unauthenticated = await connect(address, { tls });
   await assert.rejects(unauthenticated.exists("/"), SessionClosedRequireSaslAuthError);
   await unauthenticated.close();
-  await assert.rejects(connect(at, { connectTimeoutMs: 500 }), "without TLS");
+  await assert.rejects(connect(address, { connectTimeoutMs: 500 }), "without TLS");
 });
 
 test("digest: the documented hashes match their passwords, and the superuser bypasses ACLs", async (t) => {
-  const { serve } = await begin(t);
+  const { serve } = await setUp(t);
   const [, settings = ""] = blocks("Users with passwords in ACLs");
   assert.ok(page.includes(`digest:${digestId("alice", "secret")}`));
-  const { at } = await serve(PORT + settings);
+  const { address } = await serve(PORT + settings);
   const [alice, root, other] = await Promise.all(
-    ["alice:secret", "super:admin", "alice:guess"].map((auth) => connect(at, { auth: [{ scheme: "digest", auth }] })),
+    ["alice:secret", "super:admin", "alice:guess"].map((auth) => connect(address, { auth: [{ scheme: "digest", auth }] })),
   );
   assert.ok(alice && root && other);
   await alice.create("/hers", "data", { acl: CREATOR_ALL_ACL });
@@ -92,28 +92,28 @@ test("digest: the documented hashes match their passwords, and the superuser byp
 });
 
 test("SASL: both mechanisms authenticate users, and other clients are rejected", async (t) => {
-  const { write, serve } = await begin(t);
+  const { write, serve } = await setUp(t);
   const [jaas = "", settings = ""] = blocks("Users with passwords (SASL)");
   await write("jaas.conf", jaas);
-  const { at } = await serve(PORT + settings);
+  const { address } = await serve(PORT + settings);
   for (const sasl of [
     bob,
     { ...bob, mechanism: "SCRAM-SHA-256" },
     { user: "eve", password: "hidden", mechanism: "SCRAM-SHA-256" },
   ] as const) {
-    const zk = await connect(at, { sasl });
+    const zk = await connect(address, { sasl });
     const users = (await zk.whoAmI()).map(({ authScheme, user }) => `${authScheme}:${user}`);
     assert.ok(users.includes(`sasl:${sasl.user}`), users.join());
     await zk.close();
   }
-  await assert.rejects(connect(at, { sasl: { user: "eve", password: "hidden" } }), AuthFailedError);
-  const unauthenticated = await connect(at);
+  await assert.rejects(connect(address, { sasl: { user: "eve", password: "hidden" } }), AuthFailedError);
+  const unauthenticated = await connect(address);
   await assert.rejects(unauthenticated.exists("/"), SessionClosedRequireSaslAuthError);
   await unauthenticated.close();
 });
 
 test("Kerberos: the documented JAAS section is parsed, and a missing keytab or library is reported", async (t) => {
-  const { write, serve } = await begin(t);
+  const { write, serve } = await setUp(t);
   await write("jaas.conf", blocks("Kerberos")[0] ?? "");
   const start = serve(`${PORT}java.security.auth.login.config=/etc/zookeeper/jaas.conf`);
   await assert.rejects(
@@ -123,35 +123,35 @@ test("Kerberos: the documented JAAS section is parsed, and a missing keytab or l
 });
 
 test("bearer tokens: the documented settings accept a valid token and reject a forged one", async (t) => {
-  const { write, serve } = await begin(t);
+  const { write, serve } = await setUp(t);
   const [settings = ""] = blocks("Bearer tokens");
   const { publicKey, privateKey } = generateKeyPairSync("rsa", { modulusLength: 2048 });
   await write("jwks.json", JSON.stringify({ keys: [publicKey.export({ format: "jwk" })] }));
-  const { at } = await serve(PORT + settings);
-  const part = (value: object) => Buffer.from(JSON.stringify(value)).toString("base64url");
+  const { address } = await serve(PORT + settings);
+  const encodePart = (value: object) => Buffer.from(JSON.stringify(value)).toString("base64url");
   const claims = { iss: "https://id.example.com", aud: "zookeeper", sub: "alice", exp: Date.now() / 1000 + 60 };
-  const signed = `${part({ alg: "RS256" })}.${part(claims)}`;
+  const signed = `${encodePart({ alg: "RS256" })}.${encodePart(claims)}`;
   const token = `${signed}.${sign("sha256", Buffer.from(signed), privateKey).toString("base64url")}`;
-  const zk = await connect(at, { auth: [{ scheme: "token", auth: async () => token }] });
+  const zk = await connect(address, { auth: [{ scheme: "token", auth: async () => token }] });
   assert.ok((await zk.whoAmI()).some(({ authScheme, user }) => authScheme === "token" && user === "alice"));
   await zk.close();
-  const forger = await connect(at, { auth: [{ scheme: "token", auth: `${signed}.AAAA` }] });
+  const forger = await connect(address, { auth: [{ scheme: "token", auth: `${signed}.AAAA` }] });
   await assert.rejects(forger.exists("/"), AuthFailedError);
 });
 
 test("roles: the documented file loads, and acl check prints the documented output", async (t) => {
-  const { directory, write, serve } = await begin(t);
+  const { directory, write, serve } = await setUp(t);
   const [roles = "", explained = ""] = blocks("Roles");
   await write("roles.json", roles);
   await write("super.txt", "super:admin");
-  const { at } = await serve(`${PORT}DigestAuthenticationProvider.superDigest=${digestId("super", "admin")}`);
-  const zk = await connect(at);
+  const { address } = await serve(`${PORT}DigestAuthenticationProvider.superDigest=${digestId("super", "admin")}`);
+  const zk = await connect(address);
   await zk.create("/apps/web/config", "", { makeParents: true });
   await zk.close();
   const [command, ...table] = explained.split("\n");
   const terminal = new FakeTerminal();
   for (const args of [`load ${directory}/roles.json`, String(command).replace("$ vivarium acl ", "")]) {
-    const all = `${args} --server ${at} --auth-file ${directory}/super.txt`.split(" ");
+    const all = `${args} --server ${address} --auth-file ${directory}/super.txt`.split(" ");
     assert.equal(await aclCommand({ args: all, terminal }), 0);
   }
   assert.ok(terminal.printed.endsWith(table.join("\n")), terminal.printed);
@@ -160,7 +160,7 @@ test("roles: the documented file loads, and acl check prints the documented outp
 test("quorum authentication: three servers authenticate each other and commit a write", {
   timeout: 60_000,
 }, async (t) => {
-  const { directory, write, serve } = await begin(t);
+  const { directory, write, serve } = await setUp(t);
   const [jaas = "", settings = ""] = blocks("Between servers");
   await write("jaas.conf", jaas);
   const ports = await freePorts(9);
@@ -180,23 +180,23 @@ test("quorum authentication: three servers authenticate each other and commit a 
 });
 
 test("audit log: a change is logged in the documented format", async (t) => {
-  const { directory, serve } = await begin(t);
+  const { directory, serve } = await setUp(t);
   const [settings = "", line = ""] = blocks("Who changed what");
-  const { server, at } = await serve(PORT + settings.replace("/var/log/zookeeper", directory));
-  const zk = await connect(at, { auth: [{ scheme: "digest", auth: "bob:secret" }] });
+  const { server, address } = await serve(PORT + settings.replace("/var/log/zookeeper", directory));
+  const zk = await connect(address, { auth: [{ scheme: "digest", auth: "bob:secret" }] });
   await zk.create("/a", "");
   await zk.close();
   await server.stop();
-  const form = (text: string) => text.trim().replace(/^\S+ \S+|0x[0-9a-f]+/g, "");
-  const output = (await readFile(join(directory, "audit.log"), "utf8")).split("\n").map(form);
-  assert.ok(output.includes(form(line)), output.join("\n"));
+  const normalize = (text: string) => text.trim().replace(/^\S+ \S+|0x[0-9a-f]+/g, "");
+  const output = (await readFile(join(directory, "audit.log"), "utf8")).split("\n").map(normalize);
+  assert.ok(output.includes(normalize(line)), output.join("\n"));
 });
 
 test("custom schemes: the documented provider module is loaded and receives its settings", async (t) => {
-  const { write, serve } = await begin(t);
+  const { write, serve } = await setUp(t);
   await write("shared.mjs", blocks("Schemes of your own")[0] ?? "");
-  const { at } = await serve(`${PORT}authProvider.1=/etc/zookeeper/shared.mjs\nshared.secret=between us`);
-  const zk = await connect(at, { auth: [{ scheme: "shared", auth: "between us" }] });
+  const { address } = await serve(`${PORT}authProvider.1=/etc/zookeeper/shared.mjs\nshared.secret=between us`);
+  const zk = await connect(address, { auth: [{ scheme: "shared", auth: "between us" }] });
   await zk.create("/ours", "", { acl: [{ perms: 31, id: { scheme: "shared", id: "friend" } }] });
   assert.equal((await zk.getData("/ours")).data?.length, 0);
   await zk.close();

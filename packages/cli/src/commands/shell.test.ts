@@ -11,8 +11,8 @@ import { startLiveServer } from "../testing/live-server.ts";
 import { MemberProcesses } from "../testing/member-processes.ts";
 import { noPseudoTerminal, PseudoTerminal } from "../testing/pseudo-terminal.ts";
 
-const near = (path: string): string => fileURLToPath(new URL(path, import.meta.url));
-const bin = near("../../bin/vivarium.js");
+const resolvePath = (path: string): string => fileURLToPath(new URL(path, import.meta.url));
+const bin = resolvePath("../../bin/vivarium.js");
 
 /** Runs a shell script and returns its output. Rejects if a line fails. */
 async function script(args: readonly string[], lines: readonly string[], env = process.env): Promise<string> {
@@ -32,9 +32,9 @@ test("the shell on a pseudo-terminal", { skip: noPseudoTerminal }, async (t) => 
   t.after(() => server.stop());
   const environment = { XDG_STATE_HOME: await folderOf(t) };
   const openTerminal = (): PseudoTerminal => {
-    const one = new PseudoTerminal([process.execPath, bin, "shell", `127.0.0.1:${server.address.port}`], environment);
-    t.after(() => one.close());
-    return one;
+    const pseudoTerminal = new PseudoTerminal([process.execPath, bin, "shell", `127.0.0.1:${server.address.port}`], environment);
+    t.after(() => pseudoTerminal.close());
+    return pseudoTerminal;
   };
   const terminal = openTerminal();
   await terminal.type("", /\d \/> $/);
@@ -83,12 +83,12 @@ test("the shell on a pseudo-terminal", { skip: noPseudoTerminal }, async (t) => 
 });
 
 test("commands that open additional connections work over TLS", async (t) => {
-  const [ca = "", own = "", bob = ""] = ["ca", "server", "bob"].map((name) =>
-    near(`../../../server/src/tls/testdata/${name}.pem`),
+  const [ca = "", serverPem = "", bob = ""] = ["ca", "server", "bob"].map((name) =>
+    resolvePath(`../../../server/src/tls/testdata/${name}.pem`),
   );
   const server = await startLiveServer({
     secureClientPort: 0,
-    "ssl.keyStore.location": own,
+    "ssl.keyStore.location": serverPem,
     "ssl.trustStore.location": ca,
   });
   t.after(() => server.stop());
@@ -112,11 +112,11 @@ test("--tunnel connects through ssh -W", async (t) => {
 });
 
 test("reconfig changes the members, in zk-shell's form and in zkCli's", async (t) => {
-  const all = await MemberProcesses.prepare(t, [1, 2, 3], ["reconfigEnabled=true", "skipACL=yes"]);
-  for (const id of [1, 2]) await all.configure(id, { 1: "participant", 2: "participant" });
-  await Promise.all([1, 2].map((id) => all.start(id)));
-  const add = `reconfig add server.3=${all.line(3, "observer")}`;
-  const out = await script([all.hosts(1, 2)], [add, "reconfig remove 3", add, "reconfig -remove 3"]);
+  const servers = await MemberProcesses.prepare(t, [1, 2, 3], ["reconfigEnabled=true", "skipACL=yes"]);
+  for (const id of [1, 2]) await servers.configure(id, { 1: "participant", 2: "participant" });
+  await Promise.all([1, 2].map((id) => servers.start(id)));
+  const add = `reconfig add server.3=${servers.line(3, "observer")}`;
+  const out = await script([servers.hosts(1, 2)], [add, "reconfig remove 3", add, "reconfig -remove 3"]);
   assert.equal(out.match(/(?<=^server\.)\d|^Committed/gm)?.join(" "), "1 2 3 1 2 1 2 3 Committed 1 2");
-  await assert.rejects(script([all.hosts(1, 2)], [`${add} 7`]), /version/i);
+  await assert.rejects(script([servers.hosts(1, 2)], [`${add} 7`]), /version/i);
 });

@@ -19,7 +19,7 @@ async function settingsOf(t: TestContext, heading: string): Promise<{ directory:
   t.after(() => rm(directory, { recursive: true }));
   for (const name of ["server.p12", "ca.pem"]) await copyFile(testdata(name), join(directory, name));
   await writeFile(join(directory, "password"), "changeit\n");
-  const section = page.split(/^## /m).find((one) => one.startsWith(heading)) ?? "";
+  const section = page.split(/^## /m).find((candidate) => candidate.startsWith(heading)) ?? "";
   const [, block = ""] = /^```\n(.*?)^```/ms.exec(section) ?? [];
   assert.match(block, /keyStore\.location/);
   return { directory, settings: block.replaceAll("/etc/zookeeper", directory) };
@@ -28,8 +28,8 @@ async function settingsOf(t: TestContext, heading: string): Promise<{ directory:
 test("the documented settings for client TLS work", async (t) => {
   const { directory, settings } = await settingsOf(t, "TLS for clients");
   const file = join(directory, "zoo.cfg");
-  const own = settings.replace(/^(clientPort|secureClientPort)=.*/gm, "$1=0");
-  await writeFile(file, `dataDir=${join(directory, "data")}\n${own}`);
+  const localSettings = settings.replace(/^(clientPort|secureClientPort)=.*/gm, "$1=0");
+  await writeFile(file, `dataDir=${join(directory, "data")}\n${localSettings}`);
   const server = await startServer({ config: (await loadConfig({ file })).config, logger: collectLogs().logger });
   t.after(() => server.stop());
   const tls = { caFile: testdata("ca.pem"), certFile: testdata("bob.pem"), keyFile: testdata("bob.pem") };

@@ -22,8 +22,8 @@ const settings = {
   "ssl.trustStore.password": "changeit",
 };
 
-async function serve(t: TestContext, own: Record<string, string | number> = {}): Promise<RunningServer> {
-  const server = await startLiveServer({ ...settings, ...own });
+async function serve(t: TestContext, extraSettings: Record<string, string | number> = {}): Promise<RunningServer> {
+  const server = await startLiveServer({ ...settings, ...extraSettings });
   t.after(() => server.stop());
   return server;
 }
@@ -101,13 +101,13 @@ test("many small and large values survive a round trip over TLS", async (t) => {
 
 /** Captures a TLS ClientHello message. */
 async function clientHello(): Promise<Buffer> {
-  const trap = createServer().listen(0, "127.0.0.1");
-  await once(trap, "listening");
-  const client = connectTls({ port: (trap.address() as AddressInfo).port }).on("error", () => {});
-  const [socket] = (await once(trap, "connection")) as [Socket];
+  const captureServer = createServer().listen(0, "127.0.0.1");
+  await once(captureServer, "listening");
+  const client = connectTls({ port: (captureServer.address() as AddressInfo).port }).on("error", () => {});
+  const [socket] = (await once(captureServer, "connection")) as [Socket];
   const [hello] = (await once(socket, "data")) as [Buffer];
   client.destroy();
-  trap.close();
+  captureServer.close();
   return hello;
 }
 
@@ -116,11 +116,11 @@ test("unfinished handshakes do not lock out other clients", async (t) => {
     "netty.server.outstandingHandshake.limit": 20,
     maxClientCnxns: 0,
   });
-  const half = (await clientHello()).subarray(0, 40);
+  const partialHello = (await clientHello()).subarray(0, 40);
   const idleSockets = Array.from({ length: 200 }, (_, i) => {
     const socket = connectPlainly(server.secureAddress?.port ?? 0, "127.0.0.1").on("error", () => {});
     t.after(() => socket.destroy());
-    if (i % 2 === 0) socket.write(half);
+    if (i % 2 === 0) socket.write(partialHello);
     return socket;
   });
   await Promise.all(idleSockets.map((socket) => Promise.race([once(socket, "connect"), once(socket, "close")])));
@@ -133,9 +133,9 @@ test("a trusted certificate that maps to no identity gets no session", async (t)
     "ssl.x509.clientCertIdType": "SAN",
     "ssl.x509.clientCertIdSanMatchRegex": "spiffe://nowhere/.*",
   });
-  const [ca, own] = await Promise.all([readFile(file("ca.pem")), readFile(file("bob.pem"))]);
+  const [ca, pem] = await Promise.all([readFile(file("ca.pem")), readFile(file("bob.pem"))]);
   const port = server.secureAddress?.port ?? 0;
-  const socket = connectTls({ host: "127.0.0.1", port, servername: "localhost", ca, cert: own, key: own });
+  const socket = connectTls({ host: "127.0.0.1", port, servername: "localhost", ca, cert: pem, key: pem });
   t.after(() => socket.destroy());
   await once(socket, "secureConnect");
   // A ConnectRequest for a new session: a length prefix followed by zeros.

@@ -38,16 +38,16 @@ function readPlan(line: CommandLine) {
   const [url = ""] = line.operands;
   if (!/^https?:/.test(url) || !URL.canParse(url))
     throw new UsageError("expected the URL of an admin server, such as http://zk1:8080.");
-  const given = PARAMETERS.flatMap((name) => line.values(name).map((value) => [name, value]));
+  const parameters = PARAMETERS.flatMap((name) => line.values(name).map((value) => [name, value]));
   const auth = readAuth(line.value("auth-file"));
   const server = new AdminServer(url, auth === undefined ? null : `digest ${auth}`);
-  return { server, query: new URLSearchParams(Object.fromEntries(given)), asJson: line.has("json") };
+  return { server, query: new URLSearchParams(Object.fromEntries(parameters)), asJson: line.has("json") };
 }
 
-function table(of: string, rows: Rows, seconds: number): string {
+function table(nameColumn: string, rows: Rows, seconds: number): string {
   const cells = rows.map(({ name, reads, writes, bytes }) => [
     ...[reads, writes, bytes].map((count) => Math.ceil(count / seconds)),
     name.split(" ").map(pathText).join(" "),
   ]);
-  return tableText(["reads/s", "writes/s", "bytes/s", of], cells);
+  return tableText(["reads/s", "writes/s", "bytes/s", nameColumn], cells);
 }

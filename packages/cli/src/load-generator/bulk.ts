@@ -24,7 +24,7 @@ interface BulkRequests {
   /** Error codes that count as success. */
   readonly accepts?: readonly number[];
   readonly onProgress?: (done: number) => void;
-  readonly bytesEach?: number;
+  readonly bytesPerRequest?: number;
 }
 
 /**
@@ -33,8 +33,8 @@ interface BulkRequests {
  * @throws ServerError for the first failed request, after all requests in flight have completed
  */
 function sendPipelined(session: LoadSession, bulk: BulkRequests): Promise<void> {
-  const { count, type, write, accepts = [], onProgress = () => {}, bytesEach = 0 } = bulk;
-  const window = Math.max(1, Math.min(WINDOW, Math.floor(WINDOW_BYTES / (bytesEach + 1))));
+  const { count, type, write, accepts = [], onProgress = () => {}, bytesPerRequest = 0 } = bulk;
+  const window = Math.max(1, Math.min(WINDOW, Math.floor(WINDOW_BYTES / (bytesPerRequest + 1))));
   let total = count;
   let sent = 0;
   let completed = 0;
@@ -88,7 +88,7 @@ export function createMany(
     type: OpCode.create,
     write: (writer, index) => CreateRequest.write(writer, createValue(pathOf(index), data, flags)),
     accepts: [ErrorCode.NODEEXISTS],
-    bytesEach: data.length,
+    bytesPerRequest: data.length,
     ...(onProgress === undefined ? {} : { onProgress }),
   });
 }

@@ -24,7 +24,7 @@ test("an out-of-order reply closes the connection", async () => {
   );
   const session = await LoadSession.open(network, address);
   await assert.rejects(session.call(OpCode.sync), /expected a reply with xid 1, got xid 2/);
-  assert.match(session.lost?.message ?? "", /got xid 2/);
+  assert.match(session.connectionError?.message ?? "", /got xid 2/);
 });
 
 test("opening an expired session fails", async () => {

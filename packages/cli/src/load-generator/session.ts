@@ -50,7 +50,7 @@ type OnReply = (err: number, reader: Reader) => void;
 export class LoadSession {
   readonly address: Address;
   /** The reason why the connection ended, or undefined while it is open. */
-  lost: Error | undefined;
+  connectionError: Error | undefined;
   onReply: OnReply;
   onBatch: () => void = () => {};
   /** Called for each watch event, with the reader positioned at the WatcherEvent. */
@@ -152,9 +152,9 @@ export class LoadSession {
     this.#connection.onData = (chunk) => {
       this.#arrivedMs = performance.now();
       this.#frames.append(chunk);
-      while (this.lost === undefined && this.#frames.next()) this.#receive();
+      while (this.connectionError === undefined && this.#frames.next()) this.#receive();
       this.#frames.keep();
-      if (this.lost === undefined) this.onBatch();
+      if (this.connectionError === undefined) this.onBatch();
     };
   }
 
@@ -175,13 +175,13 @@ export class LoadSession {
   }
 
   #handleConnectionLoss(error: Error): void {
-    if (this.lost !== undefined) return;
-    this.lost = new Error(`lost the connection to ${this.address.host}:${this.address.port}: ${error.message}`);
+    if (this.connectionError !== undefined) return;
+    this.connectionError = new Error(`lost the connection to ${this.address.host}:${this.address.port}: ${error.message}`);
     clearInterval(this.#pings);
     this.#connection.destroy();
     if (this.#closing !== undefined) return this.#closing();
-    for (const { reject } of this.#calls.splice(0)) reject(this.lost);
-    this.onLost(this.lost);
+    for (const { reject } of this.#calls.splice(0)) reject(this.connectionError);
+    this.onLost(this.connectionError);
   }
 
   /** Starts a request. Write its body to `writer`, then call `finish`. */
@@ -233,7 +233,7 @@ export class LoadSession {
    */
   call(type: number, write: (writer: Writer) => void = () => {}, operation = `op ${type}`): Promise<Reader> {
     const reply = new Promise<Reader>((resolve, reject) => {
-      if (this.lost !== undefined) return reject(this.lost);
+      if (this.connectionError !== undefined) return reject(this.connectionError);
       this.#calls.push({ resolve, reject, operation });
       this.begin(type);
       write(this.writer);
@@ -254,7 +254,7 @@ export class LoadSession {
   /** Closes the session, which deletes its ephemeral nodes. */
   close(): Promise<void> {
     return new Promise((resolve) => {
-      if (this.lost !== undefined) return resolve();
+      if (this.connectionError !== undefined) return resolve();
       this.#closing = resolve;
       this.begin(OpCode.closeSession);
       this.finish();
@@ -264,11 +264,11 @@ export class LoadSession {
 
   /** Closes the connection without closing the session. The server expires the session after its timeout. */
   drop(): void {
-    this.lost ??= new Error("the connection was dropped");
+    this.connectionError ??= new Error("the connection was dropped");
     clearInterval(this.#pings);
     this.#connection.onClose = () => {};
     this.#connection.destroy();
-    for (const { reject } of this.#calls.splice(0)) reject(this.lost);
+    for (const { reject } of this.#calls.splice(0)) reject(this.connectionError);
   }
 }
 

@@ -87,25 +87,25 @@ export function readInvocation(args: readonly string[], commands: readonly Comma
   // Options can also appear between the hosts and the command.
   const second = isHosts ? readInput(invocation, rest, resolver).values : first;
   const has = (name: string): boolean => first[name] === true || second[name] === true;
-  const given = <T>(name: string): T | undefined => (second[name] ?? first[name]) as T | undefined;
+  const optionValue = <T>(name: string): T | undefined => (second[name] ?? first[name]) as T | undefined;
   const timeoutMs =
-    given<number>("timeout") ?? (Math.ceil((given<number>("connectTimeout") ?? 0) * 1000) || DEFAULT_TIMEOUT_MS);
+    optionValue<number>("timeout") ?? (Math.ceil((optionValue<number>("connectTimeout") ?? 0) * 1000) || DEFAULT_TIMEOUT_MS);
   return {
-    hosts: given<string>("server") ?? (isHosts ? hosts : DEFAULT_HOSTS),
-    command: [...tokenize(given("runOnce") ?? "").map(({ text }) => text), ...(second["hosts"] as string[])],
+    hosts: optionValue<string>("server") ?? (isHosts ? hosts : DEFAULT_HOSTS),
+    command: [...tokenize(optionValue("runOnce") ?? "").map(({ text }) => text), ...(second["hosts"] as string[])],
     isScript: has("runFromStdin"),
-    tunnel: given("tunnel"),
+    tunnel: optionValue("tunnel"),
     client: { sessionTimeoutMs: timeoutMs, requestTimeoutMs: timeoutMs, readOnly: has("anyServer") || has("readonly") },
     identity: {
       tls: has("tls"),
-      ca: given("ca"),
-      cert: given("cert"),
-      key: given("key"),
-      tokenFile: given("tokenFile"),
-      user: given("user"),
-      passwordFile: given("passwordFile"),
-      mechanism: given("mechanism"),
-      clientConfiguration: given("clientConfiguration"),
+      ca: optionValue("ca"),
+      cert: optionValue("cert"),
+      key: optionValue("key"),
+      tokenFile: optionValue("tokenFile"),
+      user: optionValue("user"),
+      passwordFile: optionValue("passwordFile"),
+      mechanism: optionValue("mechanism"),
+      clientConfiguration: optionValue("clientConfiguration"),
     },
     json: has("json"),
     yes: has("yes"),

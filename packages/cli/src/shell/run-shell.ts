@@ -25,9 +25,9 @@ const INVALID_INVOCATION = 2;
 export async function runShell(options: RunShellOptions): Promise<number> {
   const { args, input, output, errors } = options;
   try {
-    const read = readInvocation(args, commands);
-    const identity = await clientIdentity(read.identity, options.environment);
-    const invocation = { ...read, hosts: await resolveHosts(read, options), client: { ...read.client, ...identity } };
+    const parsed = readInvocation(args, commands);
+    const identity = await clientIdentity(parsed.identity, options.environment);
+    const invocation = { ...parsed, hosts: await resolveHosts(parsed, options), client: { ...parsed.client, ...identity } };
     if (invocation.help) {
       output.write(shellHelp);
       return 0;
@@ -94,16 +94,16 @@ async function runScript(
   const { createInterface } = await import("node:readline");
   let exitCode = 0;
   for await (const line of createInterface({ input, crlfDelay: Number.POSITIVE_INFINITY, signal: shell.signal })) {
-    const words = tokenize(line);
-    if (words.length === 0 || line.trimStart().startsWith("#")) continue;
+    const tokens = tokenize(line);
+    if (tokens.length === 0 || line.trimStart().startsWith("#")) continue;
     shell.history.push(line);
-    if (words.some(({ isUnterminated }) => isUnterminated)) {
+    if (tokens.some(({ isUnterminated }) => isUnterminated)) {
       screen.printError(`Unterminated quote; the command was not run: ${line}`);
       exitCode = 1;
     } else {
       const code = await runCommand(
         shell,
-        words.map(({ text }) => text),
+        tokens.map(({ text }) => text),
         screen,
       );
       if (shell.shouldExit) return exitCode;

@@ -12,15 +12,15 @@ const MAX_CHILDREN = 10_000;
  * @throws RequestError
  */
 export async function suggestPath(zk: ZooKeeper, path: string): Promise<string | undefined> {
-  let found = "/";
+  let existingPath = "/";
   for (const name of path.split("/").slice(1)) {
-    const exists = (await zk.exists(childPath(found, name), LOOKUP_OPTIONS)) !== null;
-    const match = exists ? name : await nearestChild(zk, found, name);
+    const exists = (await zk.exists(childPath(existingPath, name), LOOKUP_OPTIONS)) !== null;
+    const match = exists ? name : await nearestChild(zk, existingPath, name);
     if (match === undefined)
-      return `${quoted(found)} has no child ${quoted(name)}. To list its children: ls ${quoted(found)}`;
-    found = childPath(found, match);
+      return `${quoted(existingPath)} has no child ${quoted(name)}. To list its children: ls ${quoted(existingPath)}`;
+    existingPath = childPath(existingPath, match);
   }
-  return found === path ? undefined : `Did you mean ${quoted(found)}?`;
+  return existingPath === path ? undefined : `Did you mean ${quoted(existingPath)}?`;
 }
 
 async function nearestChild(zk: ZooKeeper, parent: string, name: string): Promise<string | undefined> {

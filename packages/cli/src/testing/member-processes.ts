@@ -30,19 +30,19 @@ export class MemberProcesses {
     ids: readonly number[],
     settings: readonly string[] = [],
   ): Promise<MemberProcesses> {
-    const all = new MemberProcesses(await mkdtemp(join(tmpdir(), "vivarium-members-")), settings);
+    const processes = new MemberProcesses(await mkdtemp(join(tmpdir(), "vivarium-members-")), settings);
     t.after(async () => {
-      await Promise.all(ids.map((id) => all.kill(id)));
-      await rm(all.directory, { recursive: true, force: true });
+      await Promise.all(ids.map((id) => processes.kill(id)));
+      await rm(processes.directory, { recursive: true, force: true });
     });
     const ports = await freePorts(3 * ids.length);
     for (const [index, id] of ids.entries()) {
       const [clientPort = 0, quorumPort, electionPort] = ports.slice(3 * index);
-      const directory = join(all.directory, String(id));
+      const directory = join(processes.directory, String(id));
       const address = `127.0.0.1:${quorumPort}:${electionPort}`;
-      all.#members.set(id, { id, address, clientPort, directory, child: undefined });
+      processes.#members.set(id, { id, address, clientPort, directory, child: undefined });
     }
-    return all;
+    return processes;
   }
 
   private constructor(directory: string, settings: readonly string[]) {
@@ -52,22 +52,22 @@ export class MemberProcesses {
 
   /** The value of the member's `server.N` line. */
   line(id: number, role = "participant"): string {
-    const { address, clientPort } = this.#of(id);
+    const { address, clientPort } = this.#member(id);
     return `${address}:${role};127.0.0.1:${clientPort}`;
   }
 
   /** The connection string for these members. */
   hosts(...ids: number[]): string {
-    return ids.map((id) => `127.0.0.1:${this.#of(id).clientPort}`).join();
+    return ids.map((id) => `127.0.0.1:${this.#member(id).clientPort}`).join();
   }
 
   /** The file exists after `configure`. */
   configFile(id: number): string {
-    return join(this.#of(id).directory, "zoo.cfg");
+    return join(this.#member(id).directory, "zoo.cfg");
   }
 
   dataDirectory(id: number): string {
-    return join(this.#of(id).directory, "data");
+    return join(this.#member(id).directory, "data");
   }
 
   /**
@@ -84,7 +84,7 @@ export class MemberProcesses {
       "preAllocSize=0",
       `dataDir=${this.dataDirectory(id)}`,
       ...this.#settings,
-      ...(inlineClientPorts ? [] : ["clientPortAddress=127.0.0.1", `clientPort=${this.#of(id).clientPort}`]),
+      ...(inlineClientPorts ? [] : ["clientPortAddress=127.0.0.1", `clientPort=${this.#member(id).clientPort}`]),
       ...Object.entries(members).map(([member, role]) => {
         const line = this.line(Number(member), role);
         return `server.${member}=${inlineClientPorts ? line : line.replace(/;.*/, "")}`;
@@ -97,7 +97,7 @@ export class MemberProcesses {
 
   /** Starts a server, and resolves to its role when it is serving clients. */
   async start(id: number): Promise<string> {
-    const member = this.#of(id);
+    const member = this.#member(id);
     const child = spawn(process.execPath, [bin, "server", this.configFile(id)], {
       stdio: ["ignore", "ignore", "pipe"],
     });
@@ -115,13 +115,13 @@ export class MemberProcesses {
 
   /** Sends SIGKILL, and resolves when the process has exited. */
   async kill(id: number): Promise<void> {
-    const { child } = this.#of(id);
+    const { child } = this.#member(id);
     if (child === undefined || child.exitCode !== null || child.signalCode !== null) return;
     child.kill("SIGKILL");
     await once(child, "close");
   }
 
-  #of(id: number): MemberProcess {
+  #member(id: number): MemberProcess {
     const member = this.#members.get(id);
     if (member === undefined) throw new Error(`server ${id} was not passed to prepare()`);
     return member;

@@ -13,15 +13,15 @@ export const noPseudoTerminal =
 export class PseudoTerminal {
   readonly #child: ChildProcessWithoutNullStreams;
   /** All output so far. The first line is the terminal's device path. */
-  #all = "";
-  #seen = 0;
+  #output = "";
+  #readOffset = 0;
   readonly exitCode: Promise<number>;
 
   constructor(args: readonly string[], environment: NodeJS.ProcessEnv) {
-    const line = `tty; stty cols 100 rows 24; exec ${args.map((word) => `'${word}'`).join(" ")}`;
+    const line = `tty; stty cols 100 rows 24; exec ${args.map((arg) => `'${arg}'`).join(" ")}`;
     const env = { ...process.env, SHELL: "/bin/sh", TERM: "xterm", ...environment };
     this.#child = spawn("script", ["-qefc", line, "/dev/null"], { env });
-    this.#child.stdout.setEncoding("utf8").on("data", (text) => (this.#all += text));
+    this.#child.stdout.setEncoding("utf8").on("data", (text) => (this.#output += text));
     this.exitCode = once(this.#child, "exit").then(([code]) => code);
   }
 
@@ -29,19 +29,19 @@ export class PseudoTerminal {
   async type(keys: string, expected: RegExp): Promise<string> {
     this.#child.stdin.write(keys);
     const signal = AbortSignal.timeout(OUTPUT_TIMEOUT_MS);
-    const fresh = (): string => this.#all.slice(this.#seen);
-    while (!expected.test(stripVTControlCharacters(fresh()).replaceAll("\r", ""))) {
+    const unreadOutput = (): string => this.#output.slice(this.#readOffset);
+    while (!expected.test(stripVTControlCharacters(unreadOutput()).replaceAll("\r", ""))) {
       await once(this.#child.stdout, "data", { signal }).catch(() => {
-        throw new Error(`no ${expected} in ${JSON.stringify(fresh())}`);
+        throw new Error(`no ${expected} in ${JSON.stringify(unreadOutput())}`);
       });
     }
-    const text = fresh();
-    this.#seen = this.#all.length;
+    const text = unreadOutput();
+    this.#readOffset = this.#output.length;
     return text;
   }
 
   resize(columns: number): void {
-    execFileSync("stty", ["-F", this.#all.slice(0, this.#all.indexOf("\r")), "cols", String(columns)]);
+    execFileSync("stty", ["-F", this.#output.slice(0, this.#output.indexOf("\r")), "cols", String(columns)]);
   }
 
   close(): void {

@@ -39,15 +39,15 @@ export class ServerScript {
 
   /** Waits for the next match in standard output. Rejects if the script exits without one. */
   async printed(pattern: RegExp): Promise<string> {
-    let over = false;
-    void this.ended.then(() => (over = true));
+    let hasExited = false;
+    void this.ended.then(() => (hasExited = true));
     for (;;) {
       const match = pattern.exec(this.out);
       if (match !== null) {
         this.out = this.out.slice(match.index + match[0].length);
         return match[1] ?? "";
       }
-      if (over) throw new Error(`exited without printing ${pattern}: ${this.err}`);
+      if (hasExited) throw new Error(`exited without printing ${pattern}: ${this.err}`);
       await Promise.race([this.ended, new Promise((resolve) => this.child.stdout?.once("data", resolve))]);
     }
   }

@@ -7,7 +7,7 @@ const LOG_HEADER_BYTES = 16;
 /** A checksum of 8 bytes and a length of 4 precede each log entry, and one byte follows it. */
 const RECORD_HEAD_BYTES = 12;
 /** The offsets of a snapshot's three checksums from its end. Each covers all bytes before it. */
-const SEALS_FROM_END = [67, 34, 13];
+const CHECKSUM_OFFSETS_FROM_END = [67, 34, 13];
 
 /** Changes the digest of the first transaction in a log. */
 export async function tamperWithLogDigest(path: string): Promise<void> {
@@ -25,9 +25,9 @@ export async function tamperWithSnapshotData(path: string, data: string): Promis
   const at = bytes.indexOf(data);
   assert.notEqual(at, -1, `${path} does not contain ${data}`);
   bytes.writeUInt8(bytes.readUInt8(at) ^ 1, at);
-  for (const fromEnd of SEALS_FROM_END) {
-    const sealAt = bytes.length - fromEnd;
-    bytes.writeBigUInt64BE(BigInt(adler32(bytes.subarray(0, sealAt))), sealAt);
+  for (const fromEnd of CHECKSUM_OFFSETS_FROM_END) {
+    const checksumOffset = bytes.length - fromEnd;
+    bytes.writeBigUInt64BE(BigInt(adler32(bytes.subarray(0, checksumOffset))), checksumOffset);
   }
   await writeFile(path, bytes);
 }

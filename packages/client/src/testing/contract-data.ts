@@ -136,7 +136,7 @@ export const dataCases: ContractCase[] = [
     name: "invalid arguments are rejected without sending anything",
     run: async ({ zk }) => {
       const before = zk.counters.sentBytes;
-      const refused = [
+      const invalidCalls = [
         zk.getData("no-slash"),
         zk.getData("/ends/"),
         zk.create("/../x"),
@@ -150,7 +150,7 @@ export const dataCases: ContractCase[] = [
         zk.create("/a", 1n, { codec: json(), idempotent: true }),
         zk.create("/a", 5 as unknown as string, { protected: true }),
       ];
-      await Promise.all(refused.map((call) => assert.rejects(call, BadArgumentsError)));
+      await Promise.all(invalidCalls.map((call) => assert.rejects(call, BadArgumentsError)));
       assert.equal(zk.counters.sentBytes, before);
     },
   },
@@ -291,8 +291,8 @@ export const dataCases: ContractCase[] = [
       await zk.create("/e", null, { mode: CreateMode.EPHEMERAL });
       assert.deepEqual(await view.getEphemerals(), ["/e"]);
       assert.deepEqual((await zk.getEphemerals()).sort(), ["/e", "/x/y/e"]);
-      const [made] = await view.multi().create("/m").commit();
-      assert.equal(made.path, "/m");
+      const [createResult] = await view.multi().create("/m").commit();
+      assert.equal(createResult.path, "/m");
       await assert.rejects(view.getData("/no"), (error) => error instanceof NoNodeError && error.path === "/no");
     },
   },
@@ -328,9 +328,9 @@ export const dataCases: ContractCase[] = [
     run: async ({ zk, connect }) => {
       await zk.create("/big", Buffer.alloc(100_000));
       await zk.create("/small", "s");
-      const narrow = await connect({ maxReplyBytes: 50_000 });
-      const big = narrow.getData("/big");
-      const small = narrow.getData("/small");
+      const limitedClient = await connect({ maxReplyBytes: 50_000 });
+      const big = limitedClient.getData("/big");
+      const small = limitedClient.getData("/small");
       await assert.rejects(big, (error) => error instanceof ReplyTooLargeError && /maxReplyBytes/.test(error.message));
       assert.equal((await small).data?.toString(), "s");
     },

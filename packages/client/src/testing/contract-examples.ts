@@ -18,7 +18,7 @@ async function load<Module>(file: string): Promise<Module> {
 }
 
 /** Wraps a client so that `hook` runs before the next call of `method`. */
-function interrupted(zk: ZooKeeper, method: "delete" | "getChildren", first: () => Promise<unknown>): ZooKeeper {
+function withHookBefore(zk: ZooKeeper, method: "delete" | "getChildren", hook: () => Promise<unknown>): ZooKeeper {
   let isFirst = true;
   return new Proxy(zk, {
     get: (_, name) => {
@@ -27,7 +27,7 @@ function interrupted(zk: ZooKeeper, method: "delete" | "getChildren", first: () 
       return async (...args: unknown[]) => {
         if (name === method && isFirst) {
           isFirst = false;
-          await first();
+          await hook();
         }
         return value.apply(zk, args);
       };
@@ -40,10 +40,10 @@ const raceCases: ContractCase[] = [
     name: "the presence example joins even if its old node is deleted concurrently",
     run: async ({ zk, connect }) => {
       const { join } = await load<{ join: (zk: ZooKeeper, ...args: string[]) => Promise<void> }>("presence");
-      const old = await connect();
-      await join(old, "/group", "ada", "old");
+      const oldClient = await connect();
+      await join(oldClient, "/group", "ada", "old");
       await join(
-        interrupted(zk, "delete", () => old.close()),
+        withHookBefore(zk, "delete", () => oldClient.close()),
         "/group",
         "ada",
         "new",
@@ -57,7 +57,7 @@ const raceCases: ContractCase[] = [
       const { campaign } = await load<{ campaign: (zk: ZooKeeper, ...args: string[]) => Promise<string> }>(
         "leader-election",
       );
-      const withoutNode = interrupted(zk, "getChildren", async () => {
+      const withoutNode = withHookBefore(zk, "getChildren", async () => {
         for (const path of await zk.getEphemerals()) await zk.delete(path);
       });
       await assert.rejects(campaign(withoutNode, "/election", "ada"), /candidate node .* no longer exists/);
@@ -65,15 +65,15 @@ const raceCases: ContractCase[] = [
   },
 ];
 
-const runs: ContractCase[] = examples.map(({ file, name, result }) => ({
+const runCases: ContractCase[] = examples.map(({ file, name, result }) => ({
   name: `the example ${file} runs`,
   run: async ({ connectString }) => {
     const module = await load<Record<string, Example>>(file);
     const example = module[name];
     assert.ok(example, `${file}.mjs does not export ${name}`);
-    const found = await example(connectString, () => undefined);
-    assert.deepEqual(Array.isArray(found) ? found.sort((a, b) => (a < b ? -1 : 1)) : found, result);
+    const actual = await example(connectString, () => undefined);
+    assert.deepEqual(Array.isArray(actual) ? actual.sort((a, b) => (a < b ? -1 : 1)) : actual, result);
   },
 }));
 
-export const exampleCases: ContractCase[] = [...runs, ...raceCases];
+export const exampleCases: ContractCase[] = [...runCases, ...raceCases];

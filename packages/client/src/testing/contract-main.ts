@@ -13,15 +13,15 @@ if (server === undefined) throw new Error("usage: node contract-main.js host:por
 
 let passed = 0;
 let failed = 0;
-for (const each of [...dataCases, ...sessionCases, ...exampleCases].filter(({ name }) => name.includes(filter))) {
+for (const contractCase of [...dataCases, ...sessionCases, ...exampleCases].filter(({ name }) => name.includes(filter))) {
   try {
-    await runCase(each, server);
-    console.log(`ok ${each.name}`);
+    await runCase(contractCase, server);
+    console.log(`ok ${contractCase.name}`);
     passed++;
   } catch (error) {
     failed++;
-    const why = errorStack(error);
-    console.log(`FAIL ${each.name}: ${why.split("\n").slice(0, 12).join(" | ")}`);
+    const stack = errorStack(error);
+    console.log(`FAIL ${contractCase.name}: ${stack.split("\n").slice(0, 12).join(" | ")}`);
   }
 }
 console.log(`passed ${passed}`);

@@ -16,9 +16,9 @@ import {
 import { type ContractCase, sessionEvent } from "./contract.ts";
 
 type AnyEvent = WatchEvent | LostEvent;
-const brief = (event: AnyEvent): string => `${event.type} ${event.path}`;
+const formatEvent = (event: AnyEvent): string => `${event.type} ${event.path}`;
 /** Resolves once all earlier responses and watch events have arrived. */
-const flushed = (zk: ZooKeeper): Promise<unknown> => zk.exists("/");
+const roundTrip = (zk: ZooKeeper): Promise<unknown> => zk.exists("/");
 
 export const sessionCases: ContractCase[] = [
   {
@@ -26,14 +26,14 @@ export const sessionCases: ContractCase[] = [
     run: async ({ zk, connect }) => {
       await zk.create("/n", "");
       for (const maxInFlight of [1, 7, 1000]) {
-        const narrow = await connect({ maxInFlight });
+        const limitedClient = await connect({ maxInFlight });
         const before = (await zk.exists("/n"))?.version ?? 0;
-        const stats = await Promise.all(Array.from({ length: 500 }, (_, i) => narrow.setData("/n", String(i))));
+        const stats = await Promise.all(Array.from({ length: 500 }, (_, i) => limitedClient.setData("/n", String(i))));
         assert.deepEqual(
           stats.map((stat) => stat.version),
           stats.map((_, i) => before + i + 1),
         );
-        await narrow.drained();
+        await limitedClient.drained();
       }
     },
   },
@@ -43,7 +43,7 @@ export const sessionCases: ContractCase[] = [
       const other = await connect();
       await zk.create("/a", "0");
       const events: string[] = [];
-      const watch = (event: AnyEvent): void => void events.push(brief(event));
+      const watch = (event: AnyEvent): void => void events.push(formatEvent(event));
       await zk.getData("/a", { watch });
       await zk.exists("/b", { watch });
       await zk.getChildren("/a", { watch });
@@ -52,7 +52,7 @@ export const sessionCases: ContractCase[] = [
       await other.create("/a/c");
       await other.setData("/a", "2");
       await zk.sync();
-      await flushed(zk);
+      await roundTrip(zk);
       assert.deepEqual(events, ["dataChanged /a", "created /b", "childrenChanged /a"]);
     },
   },
@@ -61,19 +61,19 @@ export const sessionCases: ContractCase[] = [
     run: async ({ zk }) => {
       await zk.create("/a");
       const watch = await zk.addWatch("/a");
-      const seen: string[] = [];
+      const eventNames: string[] = [];
       const loop = (async () => {
-        for await (const event of watch) if (seen.push(brief(event)) === 3) break;
+        for await (const event of watch) if (eventNames.push(formatEvent(event)) === 3) break;
       })();
       await zk.setData("/a", "1");
       await zk.create("/a/b");
       await zk.setData("/a/b", "not seen");
       await zk.setData("/a", "2");
       await loop;
-      assert.deepEqual(seen, ["dataChanged /a", "childrenChanged /a", "dataChanged /a"]);
+      assert.deepEqual(eventNames, ["dataChanged /a", "childrenChanged /a", "dataChanged /a"]);
       const before = zk.counters.watchEvents;
       await zk.setData("/a", "3");
-      await flushed(zk);
+      await roundTrip(zk);
       assert.equal(zk.counters.watchEvents, before);
       assert.deepEqual(await watch.next(), { done: true, value: undefined });
     },
@@ -87,12 +87,12 @@ export const sessionCases: ContractCase[] = [
       await zk.create("/a/b");
       await zk.setData("/a/b", "1");
       await zk.delete("/a/b");
-      await flushed(zk);
-      assert.deepEqual(events.map(brief), ["created /a", "created /a/b", "dataChanged /a/b", "deleted /a/b"]);
+      await roundTrip(zk);
+      assert.deepEqual(events.map(formatEvent), ["created /a", "created /a/b", "dataChanged /a/b", "deleted /a/b"]);
       assert.ok(events[0]?.zxid === null || events[0]?.zxid === stat.czxid);
       await watch.close();
       await zk.create("/c");
-      await flushed(zk);
+      await roundTrip(zk);
       assert.equal(events.length, 4);
     },
   },
@@ -178,14 +178,14 @@ export const sessionCases: ContractCase[] = [
       proxy.mutesServer = true;
       const read = zk.getData("/a");
       const write = zk.setData("/a", "1");
-      const again = sessionEvent(zk, "connected");
+      const reconnected = sessionEvent(zk, "connected");
       setTimeout(() => {
         proxy.mutesServer = false;
         proxy.cut();
       }, 50);
       await assert.rejects(write, (error) => error instanceof ConnectionLossError && error.mayHaveHappened);
       assert.ok(await read);
-      await again;
+      await reconnected;
       assert.equal(zk.session.id, id);
     },
   },
@@ -196,11 +196,11 @@ export const sessionCases: ContractCase[] = [
       await zk.create("/a", "0");
       await zk.create("/gone");
       const events: string[] = [];
-      const listener = (event: AnyEvent): void => void events.push(brief(event));
+      const listener = (event: AnyEvent): void => void events.push(formatEvent(event));
       await proxied.exists("/new", { watch: listener });
       await proxied.getData("/gone", { watch: listener });
-      await proxied.addWatch("/a", { listener: (event) => events.push(`persistent ${brief(event)}`) });
-      await proxied.addWatch("/", { recursive: true, listener: (event) => events.push(`recursive ${brief(event)}`) });
+      await proxied.addWatch("/a", { listener: (event) => events.push(`persistent ${formatEvent(event)}`) });
+      await proxied.addWatch("/", { recursive: true, listener: (event) => events.push(`recursive ${formatEvent(event)}`) });
       proxy.accepts = false;
       const suspended = sessionEvent(proxied, "suspended");
       proxy.cut();
@@ -209,15 +209,15 @@ export const sessionCases: ContractCase[] = [
       await zk.delete("/gone");
       await zk.setData("/a", "1");
       proxy.accepts = true;
-      await flushed(proxied);
-      await flushed(proxied);
-      for (const each of ["created /new", "deleted /gone", "persistent dataChanged /a", "recursive gap /"]) {
-        assert.ok(events.includes(each), `${each} is missing among ${events.join(", ")}`);
+      await roundTrip(proxied);
+      await roundTrip(proxied);
+      for (const expectedEntry of ["created /new", "deleted /gone", "persistent dataChanged /a", "recursive gap /"]) {
+        assert.ok(events.includes(expectedEntry), `${expectedEntry} is missing among ${events.join(", ")}`);
       }
       events.length = 0;
       await zk.setData("/a", "2");
       await proxied.sync();
-      await flushed(proxied);
+      await roundTrip(proxied);
       assert.deepEqual(events.sort(), ["persistent dataChanged /a", "recursive dataChanged /a"]);
     },
   },
@@ -227,13 +227,13 @@ export const sessionCases: ContractCase[] = [
       const { zk: proxied, proxy } = await connectThrough();
       await zk.create("/a", "0");
       const events: string[] = [];
-      await proxied.addWatch("/a", { listener: (event) => events.push(brief(event)) });
-      await proxied.getData("/a", { watch: (event) => events.push(brief(event)) });
+      await proxied.addWatch("/a", { listener: (event) => events.push(formatEvent(event)) });
+      await proxied.getData("/a", { watch: (event) => events.push(formatEvent(event)) });
       await proxied.sync();
-      const again = sessionEvent(proxied, "connected");
+      const reconnected = sessionEvent(proxied, "connected");
       proxy.cut();
-      await again;
-      await flushed(proxied);
+      await reconnected;
+      await roundTrip(proxied);
       assert.deepEqual(events, []);
     },
   },
@@ -244,13 +244,13 @@ export const sessionCases: ContractCase[] = [
       const paths = Array.from({ length: 1500 }, (_, i) => `/${"w".repeat(180)}-${i}`);
       let events = 0;
       await Promise.all(paths.map((path) => proxied.exists(path, { watch: () => events++ })));
-      const again = sessionEvent(proxied, "connected");
+      const reconnected = sessionEvent(proxied, "connected");
       proxy.cut();
-      await again;
-      await flushed(proxied);
+      await reconnected;
+      await roundTrip(proxied);
       await Promise.all(paths.map((path) => zk.create(path)));
       await proxied.sync();
-      await flushed(proxied);
+      await roundTrip(proxied);
       assert.equal(events, paths.length);
     },
   },
@@ -293,9 +293,9 @@ export const sessionCases: ContractCase[] = [
       proxy.cut();
       await suspended;
       await assert.rejects(proxied.delete("/d", { guaranteed: true, timeoutMs: 100 }), RequestTimeoutError);
-      const gone = new Promise((resolve) => void zk.exists("/d", { watch: resolve }));
+      const deletion = new Promise((resolve) => void zk.exists("/d", { watch: resolve }));
       proxy.accepts = true;
-      await gone;
+      await deletion;
     },
   },
   {
@@ -334,39 +334,39 @@ export const sessionCases: ContractCase[] = [
   {
     name: "session expiry ends watches, unless renewSession restores them and reports a gap",
     run: async ({ zk, connectThrough }) => {
-      const ending = await connectThrough({ sessionTimeoutMs: 4000 });
+      const nonRenewing = await connectThrough({ sessionTimeoutMs: 4000 });
       const renewing = await connectThrough({ sessionTimeoutMs: 4000, renewSession: true });
-      const lost: string[] = [];
-      const kept: string[] = [];
-      await ending.zk.exists("/a", { watch: (event) => lost.push(brief(event)) });
-      const iterated = await ending.zk.addWatch("/");
-      await renewing.zk.exists("/a", { watch: (event) => kept.push(brief(event)) });
-      await renewing.zk.addWatch("/", { listener: (event) => kept.push(brief(event)) });
+      const nonRenewingEvents: string[] = [];
+      const renewingEvents: string[] = [];
+      await nonRenewing.zk.exists("/a", { watch: (event) => nonRenewingEvents.push(formatEvent(event)) });
+      const iterableWatch = await nonRenewing.zk.addWatch("/");
+      await renewing.zk.exists("/a", { watch: (event) => renewingEvents.push(formatEvent(event)) });
+      await renewing.zk.addWatch("/", { listener: (event) => renewingEvents.push(formatEvent(event)) });
       await renewing.zk.create("/e", null, { mode: CreateMode.EPHEMERAL });
-      const old = renewing.zk.session.id;
-      const expirations = [sessionEvent(ending.zk, "expired"), sessionEvent(renewing.zk, "expired")];
-      const maybe = sessionEvent(ending.zk, "maybeExpired");
-      for (const { proxy } of [ending, renewing]) {
+      const oldSessionId = renewing.zk.session.id;
+      const expirations = [sessionEvent(nonRenewing.zk, "expired"), sessionEvent(renewing.zk, "expired")];
+      const maybeExpired = sessionEvent(nonRenewing.zk, "maybeExpired");
+      for (const { proxy } of [nonRenewing, renewing]) {
         proxy.accepts = false;
         proxy.cut();
       }
-      await maybe;
-      assert.equal(ending.zk.state, "maybeExpired");
+      await maybeExpired;
+      assert.equal(nonRenewing.zk.state, "maybeExpired");
       await Promise.all(expirations);
       renewing.proxy.accepts = true;
-      await assert.rejects(ending.zk.getData("/a"), SessionExpiredError);
+      await assert.rejects(nonRenewing.zk.getData("/a"), SessionExpiredError);
       const iterating = (async () => {
-        for await (const _ of iterated);
+        for await (const _ of iterableWatch);
       })();
       await assert.rejects(iterating, SessionExpiredError);
-      assert.deepEqual(lost, ["lost /a"]);
-      await flushed(renewing.zk);
-      assert.notEqual(renewing.zk.session.id, old);
-      assert.ok(kept.includes("gap /"), kept.join());
+      assert.deepEqual(nonRenewingEvents, ["lost /a"]);
+      await roundTrip(renewing.zk);
+      assert.notEqual(renewing.zk.session.id, oldSessionId);
+      assert.ok(renewingEvents.includes("gap /"), renewingEvents.join());
       await zk.create("/a");
       await renewing.zk.sync();
-      await flushed(renewing.zk);
-      assert.ok(kept.includes("created /a"), kept.join());
+      await roundTrip(renewing.zk);
+      assert.ok(renewingEvents.includes("created /a"), renewingEvents.join());
     },
   },
   {
@@ -390,8 +390,8 @@ export const sessionCases: ContractCase[] = [
       await blocked.then(() => order.push("continuation"));
       await Promise.all([read.catch(() => undefined), ...timers]);
       assert.equal(order[0], "maybeExpired", order.join());
-      for (const each of ["continuation", "timer 1", "timer 3000", "answer"]) {
-        assert.ok(order.includes(each), `${each} is missing among ${order.join()}`);
+      for (const expectedEntry of ["continuation", "timer 1", "timer 3000", "answer"]) {
+        assert.ok(order.includes(expectedEntry), `${expectedEntry} is missing among ${order.join()}`);
       }
     },
   },
@@ -404,15 +404,15 @@ export const sessionCases: ContractCase[] = [
       await zk.create("/a", "x");
       await zk.getData("/no").catch(() => undefined);
       unsubscribe(REQUEST_CHANNEL, listener);
-      const mine = traces.filter(({ path }) => /\/(a|no)$/.test(path));
+      const testTraces = traces.filter(({ path }) => /\/(a|no)$/.test(path));
       assert.deepEqual(
-        mine.map(({ op, result }) => [op, result]),
+        testTraces.map(({ op, result }) => [op, result]),
         [
           ["create", "OK"],
           ["getData", "NoNodeError"],
         ],
       );
-      assert.ok((mine[0]?.replyBytes ?? 0) > 80);
+      assert.ok((testTraces[0]?.replyBytes ?? 0) > 80);
     },
   },
   {

@@ -25,7 +25,7 @@ export interface ContractCase {
 }
 
 /** Runs one case; rejects when it fails. */
-export async function runCase(each: ContractCase, server: string): Promise<void> {
+export async function runCase(contractCase: ContractCase, server: string): Promise<void> {
   const root = await connect(server, { connectTimeoutMs: 5000 });
   const chroot = `/contract-${randomUUID()}`;
   await root.create(chroot);
@@ -37,7 +37,7 @@ export async function runCase(each: ContractCase, server: string): Promise<void>
     return zk;
   };
   try {
-    await each.run({
+    await contractCase.run({
       server,
       connectString: server + chroot,
       zk: await open(server),

@@ -9,7 +9,7 @@ import {
 } from "@vivarium/core/protocol";
 import type { Connection, Listener, MemoryNetwork } from "@vivarium/core/runtime";
 
-export interface Received {
+export interface ReceivedRequest {
   xid: number;
   op: string;
   /** The bytes after the request header. */
@@ -54,11 +54,11 @@ export class ScriptedServer {
   respondsToPings = true;
   readonly connects: ConnectRequest[] = [];
   /** All requests except pings, across all connections. */
-  readonly received: Received[] = [];
+  readonly received: ReceivedRequest[] = [];
   pings = 0;
   readonly connections: ServerConnection[] = [];
   readonly #timeoutMs: number;
-  readonly #scripts = new Map<string, (request: Received, connection: ServerConnection) => void>();
+  readonly #scripts = new Map<string, (request: ReceivedRequest, connection: ServerConnection) => void>();
   #listener: Listener | undefined;
   #nextSession = 0x100000000000001n;
 
@@ -87,7 +87,7 @@ export class ScriptedServer {
   }
 
   /** Overrides the response to one operation. */
-  on(op: string, script: (request: Received, connection: ServerConnection) => void): void {
+  on(op: string, script: (request: ReceivedRequest, connection: ServerConnection) => void): void {
     this.#scripts.set(op, script);
   }
 
@@ -106,16 +106,16 @@ export class ScriptedServer {
       case "closesBehind":
         // Real servers close the connection of a client whose last zxid is ahead of theirs.
         if (request.lastZxidSeen > this.zxid) connection.close();
-        else connection.grant(this.#timeoutMs, this.#nextSession++, this.readOnly);
+        else connection.sendConnectResponse(this.#timeoutMs, this.#nextSession++, this.readOnly);
         return;
       case "garbage":
-        connection.raw(new TextEncoder().encode("HTTP/1.1 400 Bad Request\r\n\r\n"));
+        connection.writeRaw(new TextEncoder().encode("HTTP/1.1 400 Bad Request\r\n\r\n"));
         return;
       case "expires":
-        connection.grant(0, 0n, this.readOnly);
+        connection.sendConnectResponse(0, 0n, this.readOnly);
         return;
       case "grants":
-        connection.grant(
+        connection.sendConnectResponse(
           this.#timeoutMs,
           request.sessionId === 0n ? this.#nextSession++ : request.sessionId,
           this.readOnly,
@@ -123,7 +123,7 @@ export class ScriptedServer {
     }
   }
 
-  handleRequest(connection: ServerConnection, request: Received): void {
+  handleRequest(connection: ServerConnection, request: ReceivedRequest): void {
     if (request.op === "ping") {
       this.pings++;
       if (this.respondsToPings) connection.reply(SpecialXid.ping);
@@ -140,18 +140,18 @@ export class ServerConnection {
   readonly #server: ScriptedServer;
   readonly #connection: Connection;
   readonly #frames = new FrameBuffer(1 << 20);
-  #greeted = false;
-  #held: Uint8Array[] | undefined;
+  #hasConnectRequest = false;
+  #bufferedFrames: Uint8Array[] | undefined;
 
   constructor(server: ScriptedServer, connection: Connection) {
     this.#server = server;
     this.#connection = connection;
-    connection.onData = (chunk) => this.#take(chunk);
+    connection.onData = (chunk) => this.#onData(chunk);
   }
 
-  #take(chunk: Uint8Array): void {
+  #onData(chunk: Uint8Array): void {
     const frames = this.#frames;
-    if (!this.#greeted && Buffer.from(chunk).toString("latin1") === "isro") {
+    if (!this.#hasConnectRequest && Buffer.from(chunk).toString("latin1") === "isro") {
       this.#connection.write(Buffer.from(this.#server.isro));
       this.#connection.end();
       return;
@@ -159,8 +159,8 @@ export class ServerConnection {
     frames.append(chunk);
     while (frames.next()) {
       const reader = new Reader(frames.bytes.slice(frames.start, frames.end));
-      if (!this.#greeted) {
-        this.#greeted = true;
+      if (!this.#hasConnectRequest) {
+        this.#hasConnectRequest = true;
         this.#server.handleConnect(this, ConnectRequest.read(reader));
         continue;
       }
@@ -170,7 +170,7 @@ export class ServerConnection {
     }
   }
 
-  grant(timeoutMs: number, sessionId: bigint, readOnly: boolean): void {
+  sendConnectResponse(timeoutMs: number, sessionId: bigint, readOnly: boolean): void {
     this.send((writer) => {
       writer.int(0);
       writer.int(timeoutMs);
@@ -207,20 +207,20 @@ export class ServerConnection {
     writer.int(0);
     body(writer);
     writer.view.setInt32(0, writer.length - 4);
-    if (this.#held === undefined) this.#connection.write(writer.copy());
-    else this.#held.push(writer.copy());
+    if (this.#bufferedFrames === undefined) this.#connection.write(writer.copy());
+    else this.#bufferedFrames.push(writer.copy());
   }
 
   /** Delivers everything that `send` writes as a single chunk. */
   inOneChunk(send: () => void): void {
-    this.#held = [];
+    this.#bufferedFrames = [];
     send();
-    const bytes = Buffer.concat(this.#held);
-    this.#held = undefined;
+    const bytes = Buffer.concat(this.#bufferedFrames);
+    this.#bufferedFrames = undefined;
     this.#connection.write(bytes);
   }
 
-  raw(bytes: Uint8Array): void {
+  writeRaw(bytes: Uint8Array): void {
     this.#connection.write(bytes);
   }
 
@@ -230,7 +230,7 @@ export class ServerConnection {
 }
 
 /** Returns a plausible successful response for any operation. */
-function defaultResponse({ op, body }: Received): Body {
+function defaultResponse({ op, body }: ReceivedRequest): Body {
   const path = (): string => new Reader(body).ustring();
   const stat = (writer: Writer): void => StatCodec.write(writer, sampleStat);
   switch (op) {

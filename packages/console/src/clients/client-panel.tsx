@@ -38,9 +38,9 @@ export function ClientPanel({ session, onClose }: { readonly session: string; re
           {value.timeoutMs !== null && <p class="hint">Session timeout: {value.timeoutMs / 1000} s</p>}
           <Paths title="Ephemeral nodes" paths={value.ephemerals} />
           <Paths title="Watches" paths={value.watches} />
-          {value.problems.map((each) => (
-            <p key={each} class="hint">
-              {each}
+          {value.problems.map((message) => (
+            <p key={message} class="hint">
+              {message}
             </p>
           ))}
           {signInStatus.value.isWritable && (

@@ -28,7 +28,7 @@ const POLL_INTERVAL_MS = 3000;
 /** Lists the client sessions of the ensemble with their connection statistics. */
 export function ClientsPage() {
   const [search, setSearch] = useState("");
-  const [chosen, setChosen] = useState<string>();
+  const [selectedSession, setSelectedSession] = useState<string>();
   const { value, problem } = usePolled(search, POLL_INTERVAL_MS, async (signal) => {
     const response = await request("GET", "/v1/ensemble/clients", { query: { search }, signal });
     return (await response.json()) as ClientsResponse;
@@ -48,16 +48,16 @@ export function ClientsPage() {
           onInput={({ currentTarget }) => setSearch(currentTarget.value.trim())}
         />
       </div>
-      {problems.map((each) => (
-        <p key={each} class="conflict" role="alert">
-          {each}
+      {problems.map((message) => (
+        <p key={message} class="conflict" role="alert">
+          {message}
         </p>
       ))}
-      <div class={chosen === undefined ? "" : "panels"}>
+      <div class={selectedSession === undefined ? "" : "panels"}>
         {value !== undefined && value.clients.length > 0 && (
-          <Table clients={value.clients} chosen={chosen} onChoose={setChosen} />
+          <Table clients={value.clients} selectedSession={selectedSession} onChoose={setSelectedSession} />
         )}
-        {chosen !== undefined && <ClientPanel key={chosen} session={chosen} onClose={() => setChosen(undefined)} />}
+        {selectedSession !== undefined && <ClientPanel key={selectedSession} session={selectedSession} onClose={() => setSelectedSession(undefined)} />}
       </div>
     </main>
   );
@@ -65,11 +65,11 @@ export function ClientsPage() {
 
 interface TableProps {
   readonly clients: readonly Client[];
-  readonly chosen: string | undefined;
+  readonly selectedSession: string | undefined;
   readonly onChoose: (session: string) => void;
 }
 
-function Table({ clients, chosen, onChoose }: TableProps) {
+function Table({ clients, selectedSession, onChoose }: TableProps) {
   return (
     <div class="panel table">
       <table>
@@ -87,7 +87,7 @@ function Table({ clients, chosen, onChoose }: TableProps) {
         <tbody>
           {clients.map(
             ({ session, server, address, connectedAtMs, received, avgLatencyMs, maxLatencyMs, ephemerals }) => (
-              <tr key={session} class={session === chosen ? "current" : ""}>
+              <tr key={session} class={session === selectedSession ? "current" : ""}>
                 <td>
                   <button type="button" class="link" onClick={() => onChoose(session)}>
                     {address ?? "not connected"}

@@ -2,19 +2,19 @@ import { signal } from "@preact/signals";
 import type { ComponentChildren, VNode } from "preact";
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
 
-const shown = signal<VNode | null>(null);
+const currentDialog = signal<VNode | null>(null);
 
 export function openDialog(dialog: VNode): void {
-  shown.value = dialog;
+  currentDialog.value = dialog;
 }
 
 export function closeDialog(): void {
-  shown.value = null;
+  currentDialog.value = null;
 }
 
 /** Renders the open dialog, if any. */
 export function DialogHost() {
-  return shown.value;
+  return currentDialog.value;
 }
 
 export interface DialogProps {
@@ -30,14 +30,14 @@ export interface DialogProps {
 
 /** A modal dialog. The native `<dialog>` element traps the focus and closes on Escape. */
 export function Dialog({ title, action, isDangerous, isReady = true, onSubmit, children }: DialogProps) {
-  const box = useRef<HTMLDialogElement>(null);
+  const dialogRef = useRef<HTMLDialogElement>(null);
   const [problem, setProblem] = useState("");
   const [isBusy, setBusy] = useState(false);
   useLayoutEffect(() => {
-    const before = document.activeElement as HTMLElement | null;
-    box.current?.showModal();
+    const previousFocus = document.activeElement as HTMLElement | null;
+    dialogRef.current?.showModal();
     // Browsers restore the focus when a dialog is closed, but not when it is removed from the DOM.
-    return () => queueMicrotask(() => before?.focus());
+    return () => queueMicrotask(() => previousFocus?.focus());
   }, []);
   const submit = async (event: Event) => {
     event.preventDefault();
@@ -51,7 +51,7 @@ export function Dialog({ title, action, isDangerous, isReady = true, onSubmit, c
     setBusy(false);
   };
   return (
-    <dialog ref={box} aria-labelledby="dialog-title" onClose={closeDialog}>
+    <dialog ref={dialogRef} aria-labelledby="dialog-title" onClose={closeDialog}>
       <form onSubmit={submit}>
         <h2 id="dialog-title">{title}</h2>
         <div class="dialog-body">{children}</div>

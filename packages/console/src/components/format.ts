@@ -21,19 +21,19 @@ const SPANS: readonly [Intl.RelativeTimeFormatUnit, number][] = [
   ["hour", 3600],
   ["minute", 60],
 ];
-const relative = new Intl.RelativeTimeFormat("en", { numeric: "auto", style: "narrow" });
+const relativeTimeFormat = new Intl.RelativeTimeFormat("en", { numeric: "auto", style: "narrow" });
 
 /** "5min ago" */
 export function formatRelativeTime(thenMs: number, nowMs: number): string {
   const seconds = (thenMs - nowMs) / 1000;
   for (const [unit, length] of SPANS) {
-    if (Math.abs(seconds) >= length) return relative.format(Math.round(seconds / length), unit);
+    if (Math.abs(seconds) >= length) return relativeTimeFormat.format(Math.round(seconds / length), unit);
   }
-  return Math.abs(seconds) < 5 ? "just now" : relative.format(Math.round(seconds), "second");
+  return Math.abs(seconds) < 5 ? "just now" : relativeTimeFormat.format(Math.round(seconds), "second");
 }
 
-const exact = new Intl.DateTimeFormat("en-GB", { dateStyle: "medium", timeStyle: "medium" });
-export const formatDateTime = (ms: number): string => exact.format(ms);
+const dateTimeFormat = new Intl.DateTimeFormat("en-GB", { dateStyle: "medium", timeStyle: "medium" });
+export const formatDateTime = (ms: number): string => dateTimeFormat.format(ms);
 
-const clock = new Intl.DateTimeFormat("en-GB", { timeStyle: "medium" });
-export const formatTime = (ms: number): string => clock.format(ms);
+const timeFormat = new Intl.DateTimeFormat("en-GB", { timeStyle: "medium" });
+export const formatTime = (ms: number): string => timeFormat.format(ms);

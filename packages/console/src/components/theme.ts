@@ -2,9 +2,9 @@
 import { signal } from "@preact/signals";
 
 const KEY = "vivarium.theme";
-const chosen = localStorage.getItem(KEY);
+const savedTheme = localStorage.getItem(KEY);
 
-export const isDark = signal(chosen === null ? matchMedia("(prefers-color-scheme: dark)").matches : chosen === "dark");
+export const isDark = signal(savedTheme === null ? matchMedia("(prefers-color-scheme: dark)").matches : savedTheme === "dark");
 apply();
 
 export function switchTheme(): void {

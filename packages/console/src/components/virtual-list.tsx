@@ -26,18 +26,18 @@ export interface VirtualListProps {
  * the scroll position of a longer list is scaled.
  */
 export function VirtualList({ count, render, onRange, current, chosen, revision }: VirtualListProps) {
-  const box = useRef<HTMLDivElement>(null);
+  const container = useRef<HTMLDivElement>(null);
   const [{ top, height }, setView] = useState({ top: 0, height: 600 });
   const rowsPx = count * ROW_PX;
   const listPx = Math.min(rowsPx, MAX_HEIGHT_PX);
   const ratio = listPx > height ? (rowsPx - height) / (listPx - height) : 1;
   const first = Math.max(0, Math.floor((top * ratio) / ROW_PX) - OVERSCAN_ROWS);
   const end = Math.min(count, Math.ceil((top * ratio + height) / ROW_PX) + OVERSCAN_ROWS);
-  useSize(box, (now) => setView((view) => ({ ...view, height: now })));
+  useSize(container, (newHeight) => setView((view) => ({ ...view, height: newHeight })));
   useEffect(() => onRange?.(first, end), [first, end, count, revision]);
-  useLayoutEffect(() => scrollIntoView(box.current, { current, ratio }), [chosen, current === -1]);
+  useLayoutEffect(() => scrollIntoView(container.current, { current, ratio }), [chosen, current === -1]);
   return (
-    <div class="rows" ref={box} onScroll={({ currentTarget: { scrollTop } }) => setView({ top: scrollTop, height })}>
+    <div class="rows" ref={container} onScroll={({ currentTarget: { scrollTop } }) => setView({ top: scrollTop, height })}>
       <div class="rows-content" style={{ height: `${listPx}px` }}>
         <div style={{ transform: `translateY(${top + first * ROW_PX - top * ratio}px)` }}>
           {Array.from({ length: end - first }, (_, nth) => render(first + nth))}
@@ -47,20 +47,20 @@ export function VirtualList({ count, render, onRange, current, chosen, revision 
   );
 }
 
-function useSize(box: RefObject<HTMLDivElement | null>, onHeight: (px: number) => void): void {
+function useSize(container: RefObject<HTMLDivElement | null>, onHeight: (px: number) => void): void {
   useLayoutEffect(() => {
-    if (box.current === null) return undefined;
+    if (container.current === null) return undefined;
     const observer = new ResizeObserver(([entry]) => onHeight(entry?.contentRect.height ?? 0));
-    observer.observe(box.current);
+    observer.observe(container.current);
     return () => observer.disconnect();
   }, []);
 }
 
 /** Scrolls by the smallest distance that makes the row visible. */
-function scrollIntoView(box: HTMLDivElement | null, { current, ratio }: { current: number; ratio: number }): void {
-  if (box === null || current < 0) return;
+function scrollIntoView(container: HTMLDivElement | null, { current, ratio }: { current: number; ratio: number }): void {
+  if (container === null || current < 0) return;
   const [fromPx, untilPx] = [current * ROW_PX, (current + 1) * ROW_PX];
-  const topPx = box.scrollTop * ratio;
-  if (fromPx < topPx) box.scrollTop = fromPx / ratio;
-  else if (untilPx > topPx + box.clientHeight) box.scrollTop = (untilPx - box.clientHeight) / ratio;
+  const topPx = container.scrollTop * ratio;
+  if (fromPx < topPx) container.scrollTop = fromPx / ratio;
+  else if (untilPx > topPx + container.clientHeight) container.scrollTop = (untilPx - container.clientHeight) / ratio;
 }

@@ -9,11 +9,11 @@ interface Member {
  */
 export function changesBetween(before: readonly Member[], after: readonly Member[]): string[] {
   if (before.length === 0 || [...before, ...after].some(({ id }) => id === null)) return [];
-  const left = before.filter(({ id }) => !after.some((member) => member.id === id));
+  const removedMembers = before.filter(({ id }) => !after.some((member) => member.id === id));
   const others = after.flatMap(({ id, state }) => {
     const old = before.find((member) => member.id === id);
     if (old === undefined) return [`Server ${id} has joined.`];
     return old.state === state ? [] : [`Server ${id}: ${old.state} → ${state}.`];
   });
-  return [...left.map(({ id }) => `Server ${id} has left.`), ...others];
+  return [...removedMembers.map(({ id }) => `Server ${id} has left.`), ...others];
 }

@@ -33,12 +33,12 @@ const POLL_INTERVAL_MS = 2000;
 /** Ten minutes of samples. Kept at module level so that they survive switching views. */
 const history = new History(300);
 const MAX_CHANGES = 10;
-const seen = { servers: [] as readonly Server[], changes: [] as readonly { atMs: number; text: string }[] };
+const membershipLog = { servers: [] as readonly Server[], changes: [] as readonly { atMs: number; text: string }[] };
 
 function recordChanges({ servers }: View): void {
-  const newChanges = changesBetween(seen.servers, servers).map((text) => ({ atMs: Date.now(), text }));
-  seen.changes = [...newChanges, ...seen.changes].slice(0, MAX_CHANGES);
-  if (servers.every(({ id }) => id !== null)) seen.servers = servers;
+  const newChanges = changesBetween(membershipLog.servers, servers).map((text) => ({ atMs: Date.now(), text }));
+  membershipLog.changes = [...newChanges, ...membershipLog.changes].slice(0, MAX_CHANGES);
+  if (servers.every(({ id }) => id !== null)) membershipLog.servers = servers;
 }
 
 const formatInteger = (value: number): string => Math.round(value).toLocaleString("en");
@@ -99,10 +99,10 @@ export function EnsemblePage() {
           <ServerCard key={server.client ?? server.id} server={server} version={isWritable ? version : undefined} />
         ))}
       </div>
-      {seen.changes.length > 0 && (
+      {membershipLog.changes.length > 0 && (
         <section class="panel below" aria-label="Changes">
           <ul class="item-list events">
-            {seen.changes.map(({ atMs, text }) => (
+            {membershipLog.changes.map(({ atMs, text }) => (
               <li key={`${atMs} ${text}`}>
                 <time class="muted">{formatTime(atMs)}</time> {text}
               </li>

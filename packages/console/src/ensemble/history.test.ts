@@ -2,17 +2,17 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { History, type MetricsSample } from "./history.ts";
 
-const at = (timestampMs: number, ...metrics: Record<string, number>[]): MetricsSample => ({
+const sampleAt = (timestampMs: number, ...metrics: Record<string, number>[]): MetricsSample => ({
   timestampMs,
-  servers: metrics.map((each, nth) => ({ client: null, id: nth + 1, metrics: each })),
+  servers: metrics.map((serverMetrics, nth) => ({ client: null, id: nth + 1, metrics: serverMetrics })),
 });
 
 test("samples become gauge, rate and average series, and a server restart leaves a gap", () => {
   const history = new History(3);
-  history.add(at(0, { n: 1 }));
-  history.add(at(1000, { n: 10, zk_cnt_fsync: 4, zk_sum_fsync: 8 }));
-  history.add(at(3000, { n: 30, zk_cnt_fsync: 6, zk_sum_fsync: 18 }, { n: 5 }));
-  history.add(at(4000, { n: 2, zk_cnt_fsync: 6, zk_sum_fsync: 18 }, { n: 5 }));
+  history.add(sampleAt(0, { n: 1 }));
+  history.add(sampleAt(1000, { n: 10, zk_cnt_fsync: 4, zk_sum_fsync: 8 }));
+  history.add(sampleAt(3000, { n: 30, zk_cnt_fsync: 6, zk_sum_fsync: 18 }, { n: 5 }));
+  history.add(sampleAt(4000, { n: 2, zk_cnt_fsync: 6, zk_sum_fsync: 18 }, { n: 5 }));
   assert.deepEqual(history.times, [1, 3, 4]);
   assert.deepEqual(history.series({ now: "n" }), [
     { name: "Server 1", values: [10, 30, 2] },

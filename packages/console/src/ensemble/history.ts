@@ -28,28 +28,28 @@ export interface Series {
 /** Keeps the most recent metric samples and turns them into time series. */
 export class History {
   readonly #limit: number;
-  #all: readonly MetricsSample[] = [];
+  #samples: readonly MetricsSample[] = [];
 
   constructor(limit: number) {
     this.#limit = limit;
   }
 
   add(sample: MetricsSample): void {
-    if (sample.timestampMs === this.#all.at(-1)?.timestampMs) return;
-    this.#all = [...this.#all.slice(1 - this.#limit), sample];
+    if (sample.timestampMs === this.#samples.at(-1)?.timestampMs) return;
+    this.#samples = [...this.#samples.slice(1 - this.#limit), sample];
   }
 
   /** The time of each sample, as Unix time in seconds. */
   get times(): number[] {
-    return this.#all.map(({ timestampMs }) => timestampMs / 1000);
+    return this.#samples.map(({ timestampMs }) => timestampMs / 1000);
   }
 
   /** Returns one series for each server that appears in any sample. */
   series(measure: Measure): Series[] {
-    const names = new Set(this.#all.flatMap(({ servers }) => servers.map(nameOf)));
+    const names = new Set(this.#samples.flatMap(({ servers }) => servers.map(nameOf)));
     return [...names].sort().map((name) => ({
       name,
-      values: this.#all.map((sample, nth) => measureSample(measure, name, sample, this.#all[nth - 1])),
+      values: this.#samples.map((sample, nth) => measureSample(measure, name, sample, this.#samples[nth - 1])),
     }));
   }
 }
@@ -74,8 +74,8 @@ function measureSample(
     return now === null || then === null || now < then ? null : now - then;
   };
   if ("rate" in measure) {
-    const grown = growth(measure.rate);
-    return grown === null || before === undefined ? null : (grown * 1000) / (sample.timestampMs - before.timestampMs);
+    const increase = growth(measure.rate);
+    return increase === null || before === undefined ? null : (increase * 1000) / (sample.timestampMs - before.timestampMs);
   }
   const [count, sum] = [growth(`zk_cnt_${measure.average}`), growth(`zk_sum_${measure.average}`)];
   return count === null || sum === null || count === 0 ? null : sum / count;

@@ -12,14 +12,14 @@ interface MemberProps {
   readonly version: number;
 }
 
-async function change(json: object, done: string): Promise<void> {
+async function reconfigure(json: object, successMessage: string): Promise<void> {
   await request("POST", "/v1/ensemble/members", { json });
-  notify(done);
+  notify(successMessage);
 }
 
 export function JoinDialog({ version }: Pick<MemberProps, "version">) {
   const [line, setLine] = useState("");
-  const submit = () => change({ version, joining: [line.trim()] }, "The server was added.");
+  const submit = () => reconfigure({ version, joining: [line.trim()] }, "The server was added.");
   return (
     <Dialog title="Add a server" action="Add" isReady={line !== ""} onSubmit={submit}>
       <label class="field">
@@ -40,7 +40,7 @@ export function JoinDialog({ version }: Pick<MemberProps, "version">) {
 }
 
 export function LeaveDialog({ id, version }: MemberProps) {
-  const submit = () => change({ version, leaving: [id] }, `Server ${id} was removed.`);
+  const submit = () => reconfigure({ version, leaving: [id] }, `Server ${id} was removed.`);
   return (
     <Dialog title={`Remove server ${id}?`} action="Remove" isDangerous onSubmit={submit}>
       <p>The ensemble will need a majority of the remaining voters to be running. Stop the server after removing it.</p>
@@ -49,7 +49,7 @@ export function LeaveDialog({ id, version }: MemberProps) {
 }
 
 export function TransferLeadershipDialog({ id, version }: MemberProps) {
-  const submit = () => change({ version, leader: id }, `Transferring leadership to server ${id}.`);
+  const submit = () => reconfigure({ version, leader: id }, `Transferring leadership to server ${id}.`);
   return (
     <Dialog title={`Make server ${id} the leader?`} action="Transfer leadership" onSubmit={submit}>
       <p>Clients keep their sessions. Requests pause briefly.</p>

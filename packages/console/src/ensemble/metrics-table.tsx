@@ -6,12 +6,12 @@ const MAX_ROWS = 50;
 /** A searchable table of the `mntr` metrics of all servers. */
 export function MetricsTable({ servers }: Pick<MetricsSample, "servers">) {
   const [search, setSearch] = useState("");
-  const all = [...new Set(servers.flatMap(({ metrics }) => Object.keys(metrics)))];
-  const names = search === "" ? [] : all.filter((name) => name.includes(search)).slice(0, MAX_ROWS);
+  const allNames = [...new Set(servers.flatMap(({ metrics }) => Object.keys(metrics)))];
+  const names = search === "" ? [] : allNames.filter((name) => name.includes(search)).slice(0, MAX_ROWS);
   return (
     <section class="panel below" aria-label="All metrics">
       <header>
-        <h2>All {all.length} metrics</h2>
+        <h2>All {allNames.length} metrics</h2>
         <span class="spacer" />
         <input
           type="search"

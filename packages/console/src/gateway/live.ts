@@ -80,11 +80,11 @@ export class LiveNodes {
   }
 
   #since(paths: readonly string[]): Record<string, number> {
-    const known = paths.map((path) => {
+    const zxidsByPath = paths.map((path) => {
       const readAt = this.#options.readAt(path);
       return [path, this.#covered.has(path) ? Math.max(this.#zxid, readAt ?? 0) : readAt] as const;
     });
-    return Object.fromEntries(known.filter((each): each is [string, number] => each[1] !== undefined));
+    return Object.fromEntries(zxidsByPath.filter((entry): entry is [string, number] => entry[1] !== undefined));
   }
 
   #scheduleReconnect(): void {

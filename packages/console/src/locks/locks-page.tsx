@@ -78,10 +78,10 @@ export function LocksPage() {
 
 function Contenders({ title, all }: { readonly title: string; readonly all: readonly Contender[] }) {
   const [showsAll, setShowsAll] = useState(false);
-  const shown = showsAll ? all : all.slice(0, MAX_SHOWN);
+  const visibleContenders = showsAll ? all : all.slice(0, MAX_SHOWN);
   return (
     <dl class="details">
-      {shown.map(({ path, kind, holder, since }, nth) => (
+      {visibleContenders.map(({ path, kind, holder, since }, nth) => (
         <div key={path}>
           <dt>{nth === 0 ? title : ""}</dt>
           <dd>
@@ -91,9 +91,9 @@ function Contenders({ title, all }: { readonly title: string; readonly all: read
           </dd>
         </div>
       ))}
-      {shown.length < all.length && (
+      {visibleContenders.length < all.length && (
         <button type="button" class="subtle" onClick={() => setShowsAll(true)}>
-          {(all.length - shown.length).toLocaleString("en")} more
+          {(all.length - visibleContenders.length).toLocaleString("en")} more
         </button>
       )}
     </dl>

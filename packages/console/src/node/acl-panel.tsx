@@ -29,13 +29,13 @@ export function AclPanel({ path, stat }: { readonly path: string; readonly stat:
     return <AclFrame>Viewing the ACL requires the read or admin permission on this node.</AclFrame>;
   const entries = draft ?? saved.acl;
   const save = async () => {
-    const done = await attempt(async () => {
+    const descendantCount = await attempt(async () => {
       const below = isRecursive ? await setAclBelow(path, entries) : 0;
       await writeAcl(path, entries, saved.etag);
       return below;
     });
-    if (done !== undefined)
-      notify(done === 0 ? "Permissions saved." : `Permissions saved, including ${done} descendants.`);
+    if (descendantCount !== undefined)
+      notify(descendantCount === 0 ? "Permissions saved." : `Permissions saved, including ${descendantCount} descendants.`);
     await load();
   };
   const change = (nth: number, entry: AclEntry | undefined) =>
@@ -136,8 +136,8 @@ function EntryForm({ entry, onChange }: EntryFormProps) {
           onChange({ ...entry, scheme: value, id: value === "world" ? "anyone" : value === "auth" ? "" : id })
         }
       >
-        {[...new Set([...SCHEMES, scheme])].map((each) => (
-          <option key={each}>{each}</option>
+        {[...new Set([...SCHEMES, scheme])].map((schemeName) => (
+          <option key={schemeName}>{schemeName}</option>
         ))}
       </select>
       <input

@@ -44,10 +44,10 @@ export function CreateDialog({ parent }: { readonly parent: string }) {
       </label>
       <fieldset>
         <legend>Type</legend>
-        {Object.entries(KINDS).map(([each, meaning]) => (
-          <label key={each}>
-            <input type="radio" name="kind" checked={kind === each} onChange={() => setKind(each as typeof kind)} />{" "}
-            {each === "ttl" ? "Time to live" : each} <small>{meaning}</small>
+        {Object.entries(KINDS).map(([kindName, meaning]) => (
+          <label key={kindName}>
+            <input type="radio" name="kind" checked={kind === kindName} onChange={() => setKind(kindName as typeof kind)} />{" "}
+            {kindName === "ttl" ? "Time to live" : kindName} <small>{meaning}</small>
           </label>
         ))}
         {kind === "ttl" && (
@@ -109,9 +109,9 @@ export function DeleteDialog({
     onDeleted?.();
     if (paths.length === 1 && paths[0] !== undefined) goToNode(parentOf(paths[0]));
   };
-  const what = paths.length === 1 ? paths[0] : formatCount(paths.length, "node");
+  const target = paths.length === 1 ? paths[0] : formatCount(paths.length, "node");
   return (
-    <Dialog title={`Delete ${what}?`} action="Delete" isDangerous isReady={summary !== undefined} onSubmit={submit}>
+    <Dialog title={`Delete ${target}?`} action="Delete" isDangerous isReady={summary !== undefined} onSubmit={submit}>
       <SubtreePreview summary={summary} />
       <p class="muted">A deleted node can be restored only from its history, which requires an admin server.</p>
     </Dialog>
@@ -124,15 +124,15 @@ function useSubtreeSummary(paths: readonly string[]): (SubtreeSummary & { isComp
   useEffect(() => {
     const stop = new AbortController();
     const countNodes = async () => {
-      let all: SubtreeSummary = { count: 0, first: [] };
+      let total: SubtreeSummary = { count: 0, first: [] };
       for (const path of paths) {
         const { count, first } = await summarizeSubtree(path, stop.signal);
-        all = {
-          count: all.count + count,
-          first: [...all.first, path, ...first.map((name) => childOf(path, name))].slice(0, MAX_PREVIEW_NAMES),
+        total = {
+          count: total.count + count,
+          first: [...total.first, path, ...first.map((name) => childOf(path, name))].slice(0, MAX_PREVIEW_NAMES),
         };
       }
-      setSummary({ ...all, isComplete: true });
+      setSummary({ ...total, isComplete: true });
     };
     countNodes().catch(() => setSummary({ count: paths.length, first: [], isComplete: false }));
     return () => stop.abort();

@@ -100,11 +100,11 @@ function hexText(bytes: Uint8Array): string {
 function hexBytes(text: string): Uint8Array {
   const pairs = text.split("\n").flatMap((line, nth) => {
     const digits = line.replace(/^[\da-f]{8} {2}/i, "").replace(/\|.*$/, "");
-    const found = digits.trim() === "" ? [] : digits.trim().split(/\s+/);
-    const wrong = found.find((pair) => !/^[\da-f]{2}$/i.test(pair));
-    if (wrong !== undefined)
-      throw new Error(`Line ${nth + 1}: "${wrong}" is not a byte: write two hex digits, 00 to ff.`);
-    return found;
+    const linePairs = digits.trim() === "" ? [] : digits.trim().split(/\s+/);
+    const invalidPair = linePairs.find((pair) => !/^[\da-f]{2}$/i.test(pair));
+    if (invalidPair !== undefined)
+      throw new Error(`Line ${nth + 1}: "${invalidPair}" is not a byte: write two hex digits, 00 to ff.`);
+    return linePairs;
   });
   return Uint8Array.from(pairs, (pair) => Number.parseInt(pair, 16));
 }

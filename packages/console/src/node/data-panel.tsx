@@ -35,14 +35,14 @@ const EMPTY = new Uint8Array();
 /** Returns the format last chosen for this znode if it can still represent the data, otherwise the detected format. */
 function useFormat(path: string, data: Uint8Array): [Format, (format: Format) => void] {
   const key = `vivarium.form ${path}`;
-  const [chosen, setChosen] = useState(() => localStorage.getItem(key));
+  const [savedFormat, setSavedFormat] = useState(() => localStorage.getItem(key));
   const format = useMemo(
-    () => formatsFor(data).find((each) => each === chosen) ?? detectFormat(data, nameOf(path)),
-    [chosen, data],
+    () => formatsFor(data).find((candidate) => candidate === savedFormat) ?? detectFormat(data, nameOf(path)),
+    [savedFormat, data],
   );
   const choose = (next: Format) => {
     localStorage.setItem(key, next);
-    setChosen(next);
+    setSavedFormat(next);
   };
   return [format, choose];
 }
@@ -54,7 +54,7 @@ function useSyntaxError(draft: Draft | undefined): string | undefined {
   const [problem, setProblem] = useState<string>();
   useEffect(() => {
     let isLatest = true;
-    void findSyntaxError(draft?.text ?? "", draft?.format ?? "text").then((found) => isLatest && setProblem(found));
+    void findSyntaxError(draft?.text ?? "", draft?.format ?? "text").then((syntaxError) => isLatest && setProblem(syntaxError));
     return () => {
       isLatest = false;
     };
@@ -70,9 +70,9 @@ export function DataPanel({ node, onSaved }: { readonly node: ShownNode; readonl
   const data = node.decompressed ?? node.data ?? EMPTY;
   const [preferredFormat, setFormat] = useFormat(node.path, data);
   const [draft, setDraft] = useState<Draft>();
-  const [compares, setCompares] = useState(false);
+  const [showsDiff, setShowsDiff] = useState(false);
   const format = draft?.format ?? preferredFormat;
-  const shown = useMemo(() => toText(data, format), [data, format]);
+  const savedText = useMemo(() => toText(data, format), [data, format]);
   const isStale = draft !== undefined && draft.from.etag !== node.etag;
   const problem = useSyntaxError(draft);
 
@@ -82,20 +82,20 @@ export function DataPanel({ node, onSaved }: { readonly node: ShownNode; readonl
       const bytes = fromText(draft.text, format);
       await writeNode(node.path, node.decompressed === undefined ? bytes : await gzip(bytes), draft.from.etag);
       setDraft(undefined);
-      setCompares(false);
+      setShowsDiff(false);
       notify("Saved.");
     } catch (error) {
-      if (hasErrorCode(error, "BADVERSION")) setCompares(true);
+      if (hasErrorCode(error, "BADVERSION")) setShowsDiff(true);
       else notify((error as Error).message, true);
     }
     onSaved();
   };
-  const redraft = (old: Draft, text: string) => setDraft({ ...old, text, revision: old.revision + 1 });
+  const replaceDraftText = (old: Draft, text: string) => setDraft({ ...old, text, revision: old.revision + 1 });
   const choose = (next: Format) =>
     attempt(async () => {
       const bytes = draft === undefined ? data : fromText(draft.text, format);
       if (!formatsFor(bytes).includes(next)) throw new Error("The data is binary and cannot be shown as text.");
-      if (draft !== undefined) redraft({ ...draft, format: next }, toText(bytes, next));
+      if (draft !== undefined) replaceDraftText({ ...draft, format: next }, toText(bytes, next));
       setFormat(next);
     });
   const formatted = draft === undefined ? undefined : prettyPrint(draft.text, format);
@@ -113,7 +113,7 @@ export function DataPanel({ node, onSaved }: { readonly node: ShownNode; readonl
             <button
               type="button"
               aria-keyshortcuts="e"
-              onClick={() => setDraft({ format, text: shown, from: node, revision: 0 })}
+              onClick={() => setDraft({ format, text: savedText, from: node, revision: 0 })}
             >
               Edit
             </button>
@@ -121,11 +121,11 @@ export function DataPanel({ node, onSaved }: { readonly node: ShownNode; readonl
         ) : (
           <>
             {formatted !== undefined && formatted !== draft.text && (
-              <button type="button" class="subtle" onClick={() => redraft(draft, formatted)}>
+              <button type="button" class="subtle" onClick={() => replaceDraftText(draft, formatted)}>
                 Reformat
               </button>
             )}
-            <button type="button" class="subtle" aria-pressed={compares} onClick={() => setCompares(!compares)}>
+            <button type="button" class="subtle" aria-pressed={showsDiff} onClick={() => setShowsDiff(!showsDiff)}>
               Compare
             </button>
             <button type="button" onClick={() => setDraft(undefined)}>
@@ -142,7 +142,7 @@ export function DataPanel({ node, onSaved }: { readonly node: ShownNode; readonl
           </>
         )}
       </header>
-      {isStale && <Conflict node={node} draft={draft} onDraft={setDraft} onCompare={() => setCompares(true)} />}
+      {isStale && <Conflict node={node} draft={draft} onDraft={setDraft} onCompare={() => setShowsDiff(true)} />}
       {problem !== undefined && (
         <p class="problem" role="status">
           {problem}
@@ -150,11 +150,11 @@ export function DataPanel({ node, onSaved }: { readonly node: ShownNode; readonl
       )}
       <SecretGuard isEmpty={data.length === 0} isSecret={isSecret(node.path)} isOpen={draft !== undefined}>
         <TextArea
-          name={[node.path, format, draft?.revision ?? node.etag, compares].join(" ")}
-          text={draft?.text ?? shown}
+          name={[node.path, format, draft?.revision ?? node.etag, showsDiff].join(" ")}
+          text={draft?.text ?? savedText}
           format={format}
           isEditable={draft !== undefined}
-          compareWith={compares && draft !== undefined ? shown : undefined}
+          compareWith={showsDiff && draft !== undefined ? savedText : undefined}
           onChange={(text) => draft !== undefined && setDraft({ ...draft, text })}
           onSave={() => void save()}
         />
@@ -195,9 +195,9 @@ function FormatSelector({ format, data, onChoose }: FormatSelectorProps) {
       value={format}
       onChange={({ currentTarget }) => onChoose(currentTarget.value as Format)}
     >
-      {formatsFor(data).map((each) => (
-        <option key={each} value={each}>
-          {formatNames[each]}
+      {formatsFor(data).map((candidate) => (
+        <option key={candidate} value={candidate}>
+          {formatNames[candidate]}
         </option>
       ))}
     </select>

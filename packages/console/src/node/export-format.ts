@@ -39,15 +39,15 @@ export function planImport(path: string, file: ExportFile, subtree: readonly Chi
   const existing = new Map(subtree.map((node) => [`/${node.name}`, node]));
   const [creates, updates]: Operation[][] = [[], []];
   let unchanged = 0;
-  for (const below of Object.keys(file).sort()) {
-    if (!below.startsWith("/")) throw new Error(`Invalid path "${below}" in the file: it must begin with /.`);
-    const wanted = encodedDataOf(file[below] ?? null);
-    const at = pathBelow(path, below.slice(1));
-    const live = existing.get(below);
-    if (live === undefined)
-      creates?.push({ op: "create", path: at, ...wanted, ...createOptionsOf(file[below] ?? null) });
-    else if (String(bytesOf(live) ?? "") === String(bytesOf(wanted) ?? "")) unchanged++;
-    else updates?.push({ op: "set", path: at, ...(live.stat && { version: live.stat.version }), ...wanted });
+  for (const relativePath of Object.keys(file).sort()) {
+    if (!relativePath.startsWith("/")) throw new Error(`Invalid path "${relativePath}" in the file: it must begin with /.`);
+    const importedData = encodedDataOf(file[relativePath] ?? null);
+    const targetPath = pathBelow(path, relativePath.slice(1));
+    const existingNode = existing.get(relativePath);
+    if (existingNode === undefined)
+      creates?.push({ op: "create", path: targetPath, ...importedData, ...createOptionsOf(file[relativePath] ?? null) });
+    else if (String(bytesOf(existingNode) ?? "") === String(bytesOf(importedData) ?? "")) unchanged++;
+    else updates?.push({ op: "set", path: targetPath, ...(existingNode.stat && { version: existingNode.stat.version }), ...importedData });
   }
   return { creates: creates ?? [], updates: updates ?? [], unchanged };
 }

@@ -47,7 +47,7 @@ export interface HistoryPanelProps {
 /** Lists the changes to a znode that are still in the server's transaction logs, and restores an earlier version. */
 export function HistoryPanel({ path, node, onRestored }: HistoryPanelProps) {
   const [history, setHistory] = useState<History | Error>();
-  const [chosen, setChosen] = useState<Change>();
+  const [selectedChange, setSelectedChange] = useState<Change>();
   const load = async () => {
     try {
       setHistory((await (await request("GET", endpointUrl("history", path))).json()) as History);
@@ -77,14 +77,14 @@ export function HistoryPanel({ path, node, onRestored }: HistoryPanelProps) {
               <ChangeRow
                 key={`${change.zxid} ${change.what}`}
                 change={change}
-                isChosen={change.zxid === chosen?.zxid}
-                onChoose={() => setChosen(change.zxid === chosen?.zxid ? undefined : change)}
+                isChosen={change.zxid === selectedChange?.zxid}
+                onChoose={() => setSelectedChange(change.zxid === selectedChange?.zxid ? undefined : change)}
               />
             ))}
           </ul>
         </>
       )}
-      {chosen !== undefined && <Version path={path} node={node} change={chosen} acl={acl} onRestored={onRestored} />}
+      {selectedChange !== undefined && <Version path={path} node={node} change={selectedChange} acl={acl} onRestored={onRestored} />}
     </section>
   );
 }
@@ -150,17 +150,17 @@ function Version({ path, node, change, acl, onRestored }: VersionProps) {
     notify(`Restored ${path} to its state at ${change.zxid}.`);
     onRestored();
   };
-  const now = node === undefined ? undefined : toText(node.data ?? new Uint8Array(), format);
+  const currentText = node === undefined ? undefined : toText(node.data ?? new Uint8Array(), format);
   const text = toText(bytes, format);
   return (
     <>
       <header>
         <h3>At {change.zxid}</h3>
         <span class="muted">
-          {now === undefined ? "" : now === text ? "identical to the current data" : "compared with the current data"}
+          {currentText === undefined ? "" : currentText === text ? "identical to the current data" : "compared with the current data"}
         </span>
         <span class="spacer" />
-        {signInStatus.value.isWritable && now !== text && (
+        {signInStatus.value.isWritable && currentText !== text && (
           <button type="button" onClick={() => void restore()}>
             Restore this version
           </button>
@@ -171,7 +171,7 @@ function Version({ path, node, change, acl, onRestored }: VersionProps) {
         text={text}
         format={format}
         isEditable={false}
-        compareWith={now === text ? undefined : now}
+        compareWith={currentText === text ? undefined : currentText}
         onChange={() => undefined}
         onSave={() => undefined}
       />

@@ -9,19 +9,19 @@ import { tryGunzip } from "./gzip.ts";
 import { isPersistent, readSubtree, writeAll } from "./subtree.ts";
 
 export async function exportSubtree(path: string): Promise<void> {
-  const all = await attempt(() => readSubtree(path));
-  if (all === undefined) return;
+  const nodes = await attempt(() => readSubtree(path));
+  if (nodes === undefined) return;
   // /zookeeper is specific to this ensemble and is not exported.
-  const kept = all.filter((node) => isPersistent(node) && !(path === "/" && /^zookeeper(\/|$)/.test(node.name)));
-  const file: ExportFile = Object.fromEntries(kept.map((node) => [`/${node.name}`, entryOf(node)]));
+  const exportedNodes = nodes.filter((node) => isPersistent(node) && !(path === "/" && /^zookeeper(\/|$)/.test(node.name)));
+  const file: ExportFile = Object.fromEntries(exportedNodes.map((node) => [`/${node.name}`, entryOf(node)]));
   const link = document.createElement("a");
   link.href = URL.createObjectURL(new Blob([JSON.stringify(file, null, 2)], { type: "application/json" }));
   link.download = `${nameOf(path) || "zookeeper"}.json`;
   link.click();
   URL.revokeObjectURL(link.href);
-  notify(`Exported ${formatCount(kept.length, "node")}.`);
-  const hidden = all.filter(({ stat }) => stat === undefined).length;
-  if (hidden > 0) notify(`Skipped ${formatCount(hidden, "node")} that you cannot read, and their descendants.`, true);
+  notify(`Exported ${formatCount(exportedNodes.length, "node")}.`);
+  const unreadableCount = nodes.filter(({ stat }) => stat === undefined).length;
+  if (unreadableCount > 0) notify(`Skipped ${formatCount(unreadableCount, "node")} that you cannot read, and their descendants.`, true);
 }
 
 export function ImportDialog({ path }: { readonly path: string }) {
@@ -39,14 +39,14 @@ export function ImportDialog({ path }: { readonly path: string }) {
       setPlan((error as Error).message);
     }
   };
-  const ready = typeof plan === "object" ? plan : undefined;
+  const validPlan = typeof plan === "object" ? plan : undefined;
   const submit = async () => {
-    const operations = [...(ready?.creates ?? []), ...(overwrites ? (ready?.updates ?? []) : [])];
+    const operations = [...(validPlan?.creates ?? []), ...(overwrites ? (validPlan?.updates ?? []) : [])];
     await writeAll(operations);
     notify(`Imported ${formatCount(operations.length, "node")}.`);
   };
   return (
-    <Dialog title={`Import below ${path}`} action="Import" isReady={ready !== undefined} onSubmit={submit}>
+    <Dialog title={`Import below ${path}`} action="Import" isReady={validPlan !== undefined} onSubmit={submit}>
       <label class="field">
         <span>
           A file exported by this console or by <code>vivarium shell</code>
@@ -58,13 +58,13 @@ export function ImportDialog({ path }: { readonly path: string }) {
         />
       </label>
       {typeof plan === "string" && <p class="problem">{plan}</p>}
-      {ready !== undefined && (
+      {validPlan !== undefined && (
         <>
           <p>
-            {formatCount(ready.creates.length, "new node")}, {ready.updates.length.toLocaleString("en")} with different
-            data, {ready.unchanged.toLocaleString("en")} unchanged.
+            {formatCount(validPlan.creates.length, "new node")}, {validPlan.updates.length.toLocaleString("en")} with different
+            data, {validPlan.unchanged.toLocaleString("en")} unchanged.
           </p>
-          {ready.updates.length > 0 && (
+          {validPlan.updates.length > 0 && (
             <label>
               <input type="checkbox" checked={overwrites} onChange={() => setOverwrites(!overwrites)} /> Overwrite nodes
               with different data

@@ -102,7 +102,7 @@ function Actions({ path, exists, onReload }: ActionsProps) {
     { name: "Export", icon: Download, run: () => void exportSubtree(path), changes: false },
     { name: "Reload", icon: RefreshCw, run: onReload, changes: false },
   ];
-  const possible = actions.filter(
+  const availableActions = actions.filter(
     ({ name, changes }) =>
       (isWritable || !changes) &&
       (exists || name === "Reload") &&
@@ -110,7 +110,7 @@ function Actions({ path, exists, onReload }: ActionsProps) {
   );
   return (
     <div class="actions" role="toolbar" aria-label="Node">
-      {possible.map(({ name, key, icon: Icon, run }) => (
+      {availableActions.map(({ name, key, icon: Icon, run }) => (
         <button
           key={name}
           type="button"

@@ -42,9 +42,9 @@ export async function summarizeSubtree(path: string, signal: AbortSignal): Promi
  */
 export async function readSubtree(path: string): Promise<Child[]> {
   const [{ data, stat }, { acl }] = await Promise.all([readNode(path), readAcl(path)]);
-  const all: Child[] = [{ name: "", stat, acl, ...encodeData(data) }];
-  for await (const page of listPages(path, { recursive: true, include: "acl" })) all.push(...page);
-  return all;
+  const nodes: Child[] = [{ name: "", stat, acl, ...encodeData(data) }];
+  for await (const page of listPages(path, { recursive: true, include: "acl" })) nodes.push(...page);
+  return nodes;
 }
 
 export const pathBelow = (top: string, name: string): string => (name === "" ? top : childOf(top, name));
@@ -56,15 +56,15 @@ export const isPersistent = ({ stat }: Child): boolean => stat?.ephemeralOwner =
  * @returns the number of znodes copied
  */
 export async function copySubtree({ from, to, moves }: { from: string; to: string; moves: boolean }): Promise<number> {
-  const all = await readSubtree(from);
-  for (const node of all) {
+  const nodes = await readSubtree(from);
+  for (const node of nodes) {
     const blocker = copyBlockerOf(node, moves || node.name === "");
     if (blocker !== undefined) throw new Error(`Nothing was changed: ${pathBelow(from, node.name)} ${blocker}.`);
   }
-  const copies = all
+  const copies = nodes
     .filter(isPersistent)
     .map(({ name, stat: _, ...rest }): Operation => ({ op: "create", path: pathBelow(to, name), ...rest }));
-  const deletes = all
+  const deletes = nodes
     .toReversed()
     .map(({ name, stat }): Operation => ({ op: "delete", path: pathBelow(from, name), version: stat?.version ?? 0 }));
   await writeAll(moves ? [...copies, ...deletes] : copies);
@@ -80,9 +80,9 @@ function copyBlockerOf(node: Child, isNeeded: boolean): string | undefined {
 }
 
 export async function writeAll(operations: readonly Operation[]): Promise<void> {
-  for (let done = 0; done < operations.length; ) {
-    done += await writeBatch(operations.slice(done, done + MAX_OPERATIONS)).catch((error: Error) => {
-      throw done === 0 ? error : new Error(`Stopped after ${done} of ${operations.length} changes: ${error.message}`);
+  for (let writtenCount = 0; writtenCount < operations.length; ) {
+    writtenCount += await writeBatch(operations.slice(writtenCount, writtenCount + MAX_OPERATIONS)).catch((error: Error) => {
+      throw writtenCount === 0 ? error : new Error(`Stopped after ${writtenCount} of ${operations.length} changes: ${error.message}`);
     });
   }
 }
@@ -104,8 +104,8 @@ async function writeBatch(operations: readonly Operation[]): Promise<number> {
  * @returns the number of descendants
  */
 export async function setAclBelow(path: string, acl: readonly AclEntry[]): Promise<number> {
-  const all: Child[] = [];
-  for await (const page of listPages(path, { recursive: true, include: "names" })) all.push(...page);
-  for (const { name } of all.toReversed()) await writeAcl(childOf(path, name), acl);
-  return all.length;
+  const nodes: Child[] = [];
+  for await (const page of listPages(path, { recursive: true, include: "names" })) nodes.push(...page);
+  for (const { name } of nodes.toReversed()) await writeAcl(childOf(path, name), acl);
+  return nodes.length;
 }

@@ -110,19 +110,19 @@ interface SearchQuery {
 }
 
 async function search(top: string, { pattern, inData, signal: stop }: SearchQuery): Promise<void> {
-  let now: Search = { found: [], scanned: 0, isDone: false };
-  result.value = now;
+  let progress: Search = { found: [], scanned: 0, isDone: false };
+  result.value = progress;
   try {
     const expression = compilePattern(pattern);
     const walk = { recursive: true, include: inData ? "data" : "names", signal: stop } as const;
     for await (const page of listPages(top, walk)) {
       const found = page.flatMap((child) => matchNode(child, top, expression));
-      now = { found: [...now.found, ...found].slice(0, MAX_FOUND), scanned: now.scanned + page.length, isDone: false };
-      result.value = now;
-      if (now.found.length === MAX_FOUND) break;
+      progress = { found: [...progress.found, ...found].slice(0, MAX_FOUND), scanned: progress.scanned + page.length, isDone: false };
+      result.value = progress;
+      if (progress.found.length === MAX_FOUND) break;
     }
   } catch (error) {
     if (!wasAborted(error)) notify((error as Error).message, true);
   }
-  result.value = { ...now, isDone: true };
+  result.value = { ...progress, isDone: true };
 }

@@ -4,7 +4,7 @@ import fc from "fast-check";
 import { Outline } from "./outline.ts";
 
 /** All rows, indented. */
-const drawn = (outline: Outline): string[] =>
+const renderRows = (outline: Outline): string[] =>
   Array.from({ length: outline.rows }, (_, index) => {
     const row = outline.at(index);
     return row === undefined ? "?" : `${"  ".repeat(row.depth)}${row.name}${row.isOpen ? " -" : ""}`;
@@ -16,11 +16,11 @@ test("rows reflect expanded, collapsed and deleted nodes", () => {
   outline.setChildren("/b", ["y", "x"]);
   outline.setChildren("/b/x", ["1"]);
   outline.setChildren("/c", ["z"]);
-  assert.deepEqual(drawn(outline), ["/ -", "  a", "  b -", "    x -", "      1", "    y", "  c -", "    z"]);
+  assert.deepEqual(renderRows(outline), ["/ -", "  a", "  b -", "    x -", "      1", "    y", "  c -", "    z"]);
   outline.setChildren("/", ["a", "aa", "c"]);
-  assert.deepEqual(drawn(outline), ["/ -", "  a", "  aa", "  c -", "    z"]);
+  assert.deepEqual(renderRows(outline), ["/ -", "  a", "  aa", "  c -", "    z"]);
   outline.close("/c");
-  assert.deepEqual(drawn(outline), ["/ -", "  a", "  aa", "  c"]);
+  assert.deepEqual(renderRows(outline), ["/ -", "  a", "  aa", "  c"]);
   assert.deepEqual(outline.openPaths, ["/"]);
 });
 
@@ -29,7 +29,7 @@ test("a node that its parent does not list cannot be expanded", () => {
   outline.setChildren("/", ["a"]);
   outline.setChildren("/b", ["x"]);
   outline.setChildren("/a/b", ["x"]);
-  assert.deepEqual(drawn(outline), ["/ -", "  a"]);
+  assert.deepEqual(renderRows(outline), ["/ -", "  a"]);
   assert.equal(outline.at(2), undefined);
   assert.equal(outline.indexOf("/b"), -1);
 });

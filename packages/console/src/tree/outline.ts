@@ -73,11 +73,11 @@ export class Outline {
     const remaining: Directory["opened"] = [];
     for (const child of directory.opened) {
       child.at = indexIn(directory.names, child.name);
-      if (child.at === -1) this.#forget(child.directory);
+      if (child.at === -1) this.#removeSubtree(child.directory);
       else remaining.push(child);
     }
     directory.opened = remaining;
-    this.#count(directory);
+    this.#updateRowCounts(directory);
   }
 
   close(path: string): void {
@@ -85,16 +85,16 @@ export class Outline {
     if (directory?.parent === undefined) return;
     const { parent } = directory;
     parent.opened = parent.opened.filter((child) => child.directory !== directory);
-    this.#forget(directory);
-    this.#count(parent);
+    this.#removeSubtree(directory);
+    this.#updateRowCounts(parent);
   }
 
-  #forget(directory: Directory): void {
+  #removeSubtree(directory: Directory): void {
     this.#open.delete(directory.path);
-    for (const { directory: below } of directory.opened) this.#forget(below);
+    for (const { directory: below } of directory.opened) this.#removeSubtree(below);
   }
 
-  #count(from: Directory): void {
+  #updateRowCounts(from: Directory): void {
     for (let directory: Directory | undefined = from; directory !== undefined; directory = directory.parent) {
       directory.rows = directory.names.length;
       for (const { directory: below } of directory.opened) directory.rows += below.rows;
@@ -107,18 +107,18 @@ export class Outline {
     let directory = this.#root;
     for (let left = index - 1; ; ) {
       // The rows contributed by expanded siblings before the target.
-      let passed = 0;
+      let skippedRows = 0;
       let deeper: Directory | undefined;
       for (const { at, directory: below } of directory.opened) {
-        if (left <= at + passed) break;
-        if (left <= at + passed + below.rows) {
-          left -= at + passed + 1;
+        if (left <= at + skippedRows) break;
+        if (left <= at + skippedRows + below.rows) {
+          left -= at + skippedRows + 1;
           deeper = below;
           break;
         }
-        passed += below.rows;
+        skippedRows += below.rows;
       }
-      if (deeper === undefined) return this.#row(directory, left - passed);
+      if (deeper === undefined) return this.#row(directory, left - skippedRows);
       directory = deeper;
     }
   }

@@ -115,9 +115,9 @@ function onClick(event: MouseEvent, path: string, current: string): void {
 
 function toggleSelection(path: string): void {
   if (path === "/") return;
-  const now = new Set(selection.value);
-  if (!now.delete(path)) now.add(path);
-  selection.value = now;
+  const newSelection = new Set(selection.value);
+  if (!newSelection.delete(path)) newSelection.add(path);
+  selection.value = newSelection;
 }
 
 /** The number of rows that Page Up and Page Down move by. */

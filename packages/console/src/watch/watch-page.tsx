@@ -23,31 +23,31 @@ const verbs: Readonly<Record<NodeEvent["type"], string>> = {
 };
 
 function useEvents(path: string): readonly ReceivedEvent[] {
-  const [shown, setShown] = useState<readonly ReceivedEvent[]>([]);
+  const [renderedEvents, setRenderedEvents] = useState<readonly ReceivedEvent[]>([]);
   useEffect(() => {
-    let seen: readonly ReceivedEvent[] = [];
+    let receivedEvents: readonly ReceivedEvent[] = [];
     const open = () => {
-      const opened = new EventSource(`${endpointUrl("events", path)}?recursive=true`);
-      opened.onmessage = ({ data }) => {
-        seen = [
-          { ...JSON.parse(data), nth: (seen[0]?.nth ?? 0) + 1, atMs: Date.now() },
-          ...seen.slice(0, MAX_EVENTS - 1),
+      const eventSource = new EventSource(`${endpointUrl("events", path)}?recursive=true`);
+      eventSource.onmessage = ({ data }) => {
+        receivedEvents = [
+          { ...JSON.parse(data), nth: (receivedEvents[0]?.nth ?? 0) + 1, atMs: Date.now() },
+          ...receivedEvents.slice(0, MAX_EVENTS - 1),
         ];
       };
-      return opened;
+      return eventSource;
     };
     let source = open();
-    const drawing = setInterval(() => setShown(seen), DRAW_MS);
+    const renderTimer = setInterval(() => setRenderedEvents(receivedEvents), DRAW_MS);
     // EventSource does not reconnect after an error status.
-    const retrying = setInterval(() => {
+    const retryTimer = setInterval(() => {
       if (source.readyState === EventSource.CLOSED) source = open();
     }, RETRY_MS);
     return () => {
       source.close();
-      for (const timer of [drawing, retrying]) clearInterval(timer);
+      for (const timer of [renderTimer, retryTimer]) clearInterval(timer);
     };
   }, [path, signInStatus.value.user]);
-  return shown;
+  return renderedEvents;
 }
 
 /** A live list of the changes in the selected subtree, newest first. */

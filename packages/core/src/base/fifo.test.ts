@@ -28,10 +28,10 @@ test("a Fifo behaves like an array at any length", () => {
   const names = Object.keys(steps) as (keyof typeof steps)[];
   const step = fc.record({ name: fc.constantFrom(...names), n: fc.nat({ max: 300 }) });
   fc.assert(
-    fc.property(fc.array(step, { maxLength: 60 }), (taken) => {
+    fc.property(fc.array(step, { maxLength: 60 }), (operations) => {
       const fifo = new Fifo<number>();
       const model: number[] = [];
-      for (const { name, n } of taken) {
+      for (const { name, n } of operations) {
         steps[name](fifo, model, n);
         assert.equal(fifo.length, model.length);
         assert.equal(fifo.peek(), model[0]);

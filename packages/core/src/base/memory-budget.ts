@@ -87,7 +87,7 @@ export class MemoryBudget {
     accounts: new Set(),
     usedBytes: 0,
     sheddableBytes: 0,
-    grown: (bytes) => this.#grown(bytes),
+    grown: (bytes) => this.#onGrowth(bytes),
   };
   #turnoverBytes = 0;
   readonly #shedCounts = new Map<MemoryKind, number>();
@@ -140,7 +140,7 @@ export class MemoryBudget {
     return usedBytes > this.#limitBytes && sheddableBytes > MIN_SHEDDABLE_SHARE * this.#limitBytes;
   }
 
-  #grown(bytes: number): void {
+  #onGrowth(bytes: number): void {
     this.#enforce();
     this.#turnoverBytes += bytes;
     if (this.#turnoverBytes < TURNOVER_BYTES) return;
@@ -216,7 +216,7 @@ function chooseVictim(accounts: Iterable<Account>): Account | undefined {
   const unprotected = sheddable.filter(({ consumer, bytes }) => bytes > (consumer.protectedBytes ?? 0));
   // Include protected consumers if the unprotected ones hold very little. Otherwise an attacker that stays below
   // `protectedBytes` could get small, legitimate consumers shed.
-  const candidates = ofLargestOwner(8 * sumOf(unprotected) >= sumOf(sheddable) ? unprotected : sheddable);
+  const candidates = accountsOfLargestOwner(8 * sumOf(unprotected) >= sumOf(sheddable) ? unprotected : sheddable);
   const stalled = candidates.filter(({ consumer }) => consumer.isProgressing?.() !== true);
   // A few idle connections must not be closed in place of a busy one that holds nearly everything.
   const isStalledSignificant = 4 * sumOf(stalled) >= sumOf(candidates);
@@ -227,15 +227,15 @@ function weightOf({ consumer, bytes }: Account): number {
   return consumer.isEstablished?.() === true ? ESTABLISHED_WEIGHT * bytes : bytes;
 }
 
-function ofLargestOwner(accounts: readonly Account[]): Account[] {
+function accountsOfLargestOwner(accounts: readonly Account[]): Account[] {
   const byOwner = new Map<string | Account, Account[]>();
   for (const account of accounts) {
     const owner = account.consumer.owner ?? account;
-    const owned = byOwner.get(owner);
-    if (owned === undefined) byOwner.set(owner, [account]);
-    else owned.push(account);
+    const ownerAccounts = byOwner.get(owner);
+    if (ownerAccounts === undefined) byOwner.set(owner, [account]);
+    else ownerAccounts.push(account);
   }
-  return largest(byOwner.values(), (owned) => owned.reduce((sum, account) => sum + weightOf(account), 0)) ?? [];
+  return largest(byOwner.values(), (ownerAccounts) => ownerAccounts.reduce((sum, account) => sum + weightOf(account), 0)) ?? [];
 }
 
 function sumOf(accounts: readonly Account[]): number {
@@ -244,13 +244,13 @@ function sumOf(accounts: readonly Account[]): number {
 
 /** Returns the largest item. On a tie it returns the first, which is the oldest. */
 function largest<T>(items: Iterable<T>, sizeOf: (item: T) => number): T | undefined {
-  let found: T | undefined;
-  let foundSize = -1;
+  let largestItem: T | undefined;
+  let largestSize = -1;
   for (const item of items) {
     const size = sizeOf(item);
-    if (size <= foundSize) continue;
-    found = item;
-    foundSize = size;
+    if (size <= largestSize) continue;
+    largestItem = item;
+    largestSize = size;
   }
-  return found;
+  return largestItem;
 }

@@ -13,7 +13,7 @@ test("editDistance counts insertions, deletions, substitutions and transposition
     ["kitten", "sitting", 3],
     ["ca", "abc", 3],
   ];
-  for (const [left, right, wanted] of cases) assert.equal(editDistance(left, right), wanted, `${left} ${right}`);
+  for (const [left, right, expected] of cases) assert.equal(editDistance(left, right), expected, `${left} ${right}`);
 });
 
 test("editDistance is symmetric and at most the length of the longer word", () => {
@@ -37,5 +37,5 @@ test("nearestName returns a plausible match or undefined", () => {
     ["something.else", undefined],
     ["x", undefined],
   ];
-  for (const [word, wanted] of cases) assert.equal(nearestName(word, names), wanted, word);
+  for (const [word, expected] of cases) assert.equal(nearestName(word, names), expected, word);
 });

@@ -10,7 +10,7 @@ test("control characters are escaped, and other text is kept", () => {
   assert.equal(JSON.parse(escapeControlsInLines(JSON.stringify(text, null, 2))), text);
 });
 
-for (const [url, shown] of [
+for (const [url, redacted] of [
   ["http://host:4318/v1", "http://host:4318/v1"],
   ["https://user:pass@host/v1", "https://***@host/v1"],
   ["https://token@host", "https://***@host"],
@@ -19,7 +19,7 @@ for (const [url, shown] of [
   ["https://host/v1?key=1#2", "https://host/v1?***"],
   ["user:pass@host:4318", "***@host:4318"],
 ] as const) {
-  test(`${url} is shown as ${shown}`, () => assert.equal(redactUrl(url), shown));
+  test(`${url} is shown as ${redacted}`, () => assert.equal(redactUrl(url), redacted));
 }
 
 test("every URL in a message is redacted, and nothing else", () => {

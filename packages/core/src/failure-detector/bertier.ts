@@ -25,7 +25,7 @@ export class BertierDetector implements FailureDetector {
   }
 
   heartbeat(atMs: number, sequence?: number): void {
-    const lateMs = this.#expected.arrived(atMs, sequence);
+    const lateMs = this.#expected.recordArrival(atMs, sequence);
     if (lateMs === null) return;
     const errorMs = lateMs - this.#delayMs;
     this.#delayMs += GAIN * errorMs;

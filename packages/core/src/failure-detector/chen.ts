@@ -16,7 +16,7 @@ export class ChenDetector implements FailureDetector {
   }
 
   heartbeat(atMs: number, sequence?: number): void {
-    this.#expected.arrived(atMs, sequence);
+    this.#expected.recordArrival(atMs, sequence);
   }
 
   suspicion(nowMs: number): number {

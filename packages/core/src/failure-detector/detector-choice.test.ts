@@ -12,7 +12,7 @@ for (const kind of DETECTOR_KINDS) {
   });
 
   test(`${kind}: suspicion never decreases between heartbeats, and reaches 1 at the deadline`, () => {
-    const holds = (gapsMs: number[]) => {
+    const checkProperty = (gapsMs: number[]) => {
       const detector = createDetector({ kind, window: 5 }, 100);
       let atMs = 1e9;
       for (const gapMs of gapsMs) {
@@ -29,7 +29,7 @@ for (const kind of DETECTOR_KINDS) {
         [false, false, true, true, true],
       );
     };
-    fc.assert(fc.property(fc.array(fc.nat(5000), { minLength: 1 }), holds));
+    fc.assert(fc.property(fc.array(fc.nat(5000), { minLength: 1 }), checkProperty));
   });
 }
 

@@ -53,12 +53,12 @@ export function createDetector(choice: DetectorChoice, intervalMs: number): Fail
  * value and can follow "write" in an error message.
  */
 export function validateDetectorChoice(choice: DetectorChoice): string | undefined {
-  const { kind, ...given } = { ...choice };
+  const { kind, ...parameterValues } = { ...choice };
   if (!DETECTOR_KINDS.includes(kind)) return `one of the kinds ${DETECTOR_KINDS.join(", ")}`;
-  const known: string[] = ["marginMs", "warmUp", ...DETECTORS[kind].parameters];
-  for (const [name, value] of Object.entries(given)) {
+  const validNames: string[] = ["marginMs", "warmUp", ...DETECTORS[kind].parameters];
+  for (const [name, value] of Object.entries(parameterValues)) {
     if (value === undefined) continue;
-    if (!known.includes(name)) return `${nearestName(name, known) ?? known.join(" or ")}: ${kind} has no ${name}`;
+    if (!validNames.includes(name)) return `${nearestName(name, validNames) ?? validNames.join(" or ")}: ${kind} has no ${name}`;
     const { min, max, isInteger } = RANGES[name as Parameter];
     const isValid = (isInteger ? Number.isInteger(value) : Number.isFinite(value)) && value >= min && value <= max;
     if (!isValid) return `a ${isInteger ? "whole " : ""}number from ${min} to ${max} for ${name}`;

@@ -28,7 +28,7 @@ export class ExpectedArrival {
    * Records a heartbeat and returns how much later than expected it arrived. Returns null for the first heartbeat and
    * for one that arrives out of order.
    */
-  arrived(atMs: number, sequence?: number): number | null {
+  recordArrival(atMs: number, sequence?: number): number | null {
     const isFirst = this.#dueMs === NEVER;
     const dueMs = sequence === undefined ? this.#dueMs : sequence * this.#intervalMs;
     if (!isFirst && dueMs < this.#dueMs) return null;

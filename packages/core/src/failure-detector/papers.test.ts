@@ -18,8 +18,8 @@ function evaluateOn(network: Network, intervalMs: number) {
   };
 }
 
-function assertNear(found: number, expected: number, share: number): void {
-  assert.ok(Math.abs(found / expected - 1) <= share, `expected about ${expected}, got ${found} (seed ${seed})`);
+function assertNear(actual: number, expected: number, tolerance: number): void {
+  assert.ok(Math.abs(actual / expected - 1) <= tolerance, `expected about ${expected}, got ${actual} (seed ${seed})`);
 }
 
 const LOSS = 0.01;
@@ -30,8 +30,8 @@ const onWan = evaluateOn((uniform) => () => (uniform() < 0.004 ? LOST : 140 + 8 
 
 for (const shiftMs of [40, 80, 500, 1020]) {
   test(`Chen, δ = ${shiftMs} ms: the mistake rate matches theorem 5, and a crash is detected after δ + η`, () => {
-    const missing = (afterMs: number) => LOSS + (1 - LOSS) * Math.exp(-Math.max(0, afterMs) / DELAY_MS);
-    const expected = (1 - missing(shiftMs + 1000)) * missing(shiftMs) * missing(shiftMs - 1000);
+    const probabilityNotArrived = (afterMs: number) => LOSS + (1 - LOSS) * Math.exp(-Math.max(0, afterMs) / DELAY_MS);
+    const expected = (1 - probabilityNotArrived(shiftMs + 1000)) * probabilityNotArrived(shiftMs) * probabilityNotArrived(shiftMs - 1000);
     const { mistakes, detectionMs } = onChenNetwork({ kind: "chen", window: 32, marginMs: shiftMs - DELAY_MS });
     assertNear(mistakes, expected, 0.12);
     assertNear(detectionMs, shiftMs + 1000, 0.001);

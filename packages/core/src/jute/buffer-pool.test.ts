@@ -48,17 +48,17 @@ test("fragmented frames share pooled buffers without corrupting each other", () 
   const pool = new BufferPool(1 << 20);
   const streams = Array.from({ length: 3 }, (_, id) => ({ id, frames: new FrameBuffer(1 << 20, undefined, pool) }));
   const frame = (id: number, round: number) => new Uint8Array(20_000 + 1000 * id).fill(16 * id + round + 1);
-  const seen: number[] = [];
+  const receivedIds: number[] = [];
   for (let round = 0; round < 8; round++) {
-    const wires = streams.map(({ id }) => {
+    const encodedFrames = streams.map(({ id }) => {
       const payload = frame(id, round);
       return Buffer.concat([Buffer.from([0, 0, payload.length >> 8, payload.length]), payload]);
     });
     for (let at = 0; at < 30_000; at += 3000) {
       for (const { id, frames } of streams) {
-        const borrowed = Uint8Array.from((wires[id] as Buffer).subarray(at, at + 3000));
+        const borrowed = Uint8Array.from((encodedFrames[id] as Buffer).subarray(at, at + 3000));
         frames.append(borrowed);
-        for (; frames.next(); seen.push(id)) {
+        for (; frames.next(); receivedIds.push(id)) {
           assert.deepEqual(new Uint8Array(frames.bytes.slice(frames.start, frames.end)), frame(id, round));
         }
         frames.keep();
@@ -66,20 +66,20 @@ test("fragmented frames share pooled buffers without corrupting each other", () 
       }
     }
   }
-  assert.equal(seen.length, 3 * 8);
+  assert.equal(receivedIds.length, 3 * 8);
   assert.ok(pool.bytes < 250_000, `${pool.bytes} bytes for three frames at a time`);
 });
 
 test("a growing writer acquires buffers from the pool and releases the ones it outgrows", () => {
   const pool = new BufferPool(1 << 20);
-  const written = (writer: Writer) => {
+  const writeInts = (writer: Writer) => {
     for (let i = 0; i < 20_000; i++) writer.int(i);
     return writer.written();
   };
-  const first = written(new Writer(16, 0, pool));
+  const first = writeInts(new Writer(16, 0, pool));
   const pooledBytes = pool.bytes;
   assert.ok(pooledBytes > 0);
-  const second = written(new Writer(16, 0, pool));
+  const second = writeInts(new Writer(16, 0, pool));
   assert.deepEqual(second, first);
   assert.notEqual(second.buffer, first.buffer);
   assert.equal(pool.bytes, pooledBytes, "every buffer but the last must come from the pool");

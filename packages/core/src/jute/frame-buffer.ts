@@ -57,12 +57,12 @@ export class FrameBuffer {
   append(chunk: Uint8Array): void {
     if (this.pending === 0) return this.#borrow(chunk);
     if (this.#rest.length > 0) this.keep();
-    let missing = this.#missing();
+    let missingBytes = this.#missingBytes();
     // A complete frame is still waiting to be consumed.
-    if (missing === 0) return this.#copy(chunk, 0, chunk.length);
+    if (missingBytes === 0) return this.#copy(chunk, 0, chunk.length);
     let copied = 0;
-    for (; missing > 0 && copied < chunk.length; missing = this.#missing()) {
-      const size = Math.min(missing, chunk.length - copied);
+    for (; missingBytes > 0 && copied < chunk.length; missingBytes = this.#missingBytes()) {
+      const size = Math.min(missingBytes, chunk.length - copied);
       this.#copy(chunk, copied, size);
       copied += size;
     }
@@ -95,7 +95,7 @@ export class FrameBuffer {
   /**
    * Returns the number of bytes missing from the first frame: 0 if it is complete, infinity if its length is invalid.
    */
-  #missing(): number {
+  #missingBytes(): number {
     const available = this.#filled - this.#read;
     if (available < 4) return 4 - available;
     const size = this.#intAt(this.#read);
@@ -112,11 +112,11 @@ export class FrameBuffer {
   /** Moves the unconsumed bytes to a new buffer with space for at least `extraBytes` more. */
   #startCopy(extraBytes: number): void {
     const available = this.#filled - this.#read;
-    const size = available + Math.max(extraBytes, Math.min(this.#missing() || available, available));
-    const grown = this.#pool === null ? new Uint8Array(size) : this.#pool.acquire(size);
-    grown.set(this.bytes.subarray(this.#read, this.#filled));
+    const size = available + Math.max(extraBytes, Math.min(this.#missingBytes() || available, available));
+    const newBuffer = this.#pool === null ? new Uint8Array(size) : this.#pool.acquire(size);
+    newBuffer.set(this.bytes.subarray(this.#read, this.#filled));
     this.#releaseCopy();
-    this.bytes = grown;
+    this.bytes = newBuffer;
     this.#isCopy = true;
     this.#read = 0;
     this.#filled = available;

@@ -24,7 +24,7 @@ import {
 const toHex = (bytes: Uint8Array) => Buffer.from(bytes).toString("hex");
 const fromHex = (hex: string) => new Uint8Array(Buffer.from(hex, "hex"));
 
-const Everything = record({
+const AllTypesRecord = record({
   flag: bool,
   small: int,
   big: long,
@@ -47,8 +47,8 @@ test("a record is its fields in order, without tags or padding", () => {
     names: ["a", ""],
   };
   const hex = "01fffffffe80000000000000000000000200000001ffffffff000000032fc3a4ffffffff00000002000000016100000000";
-  assert.equal(toHex(encode(Everything, value)), hex);
-  assert.deepEqual(decode(Everything, fromHex(hex)), value);
+  assert.equal(toHex(encode(AllTypesRecord, value)), hex);
+  assert.deepEqual(decode(AllTypesRecord, fromHex(hex)), value);
 });
 
 test("null and empty buffers stay distinct", () => {
@@ -74,7 +74,7 @@ test("every value round-trips", () => {
         },
         { noNullPrototype: true },
       ),
-      (value) => assert.deepEqual(decode(Everything, encode(Everything, value)), value),
+      (value) => assert.deepEqual(decode(AllTypesRecord, encode(AllTypesRecord, value)), value),
     ),
   );
 });
@@ -90,10 +90,10 @@ test("a value is written correctly wherever the writer has to grow", () => {
     scheme: "ä",
     names: ["a"],
   };
-  const expectedBytes = encode(Everything, value);
+  const expectedBytes = encode(AllTypesRecord, value);
   for (let memory = 0; memory <= expectedBytes.length; memory++) {
     const writer = new Writer(memory);
-    Everything.write(writer, value);
+    AllTypesRecord.write(writer, value);
     assert.equal(toHex(writer.copy()), toHex(expectedBytes), `initial capacity ${memory} bytes`);
   }
 });
@@ -142,10 +142,10 @@ test("frames are reassembled for any chunking, with a pausing consumer and reuse
       (frames, turns) => {
         const stream = Buffer.concat(frames.flatMap((f) => [Buffer.from([0, 0, 0, f.length]), Buffer.from(f)]));
         const splitter = new FrameBuffer(64);
-        const seen: Uint8Array[] = [];
+        const receivedFrames: Uint8Array[] = [];
         const take = (maxFrames: number) => {
           for (let i = 0; i < maxFrames && splitter.next(); i++)
-            seen.push(splitter.bytes.slice(splitter.start, splitter.end));
+            receivedFrames.push(splitter.bytes.slice(splitter.start, splitter.end));
         };
         for (let at = 0, turn = 0; at < stream.length; turn++) {
           const { size, taken } = turns[turn % turns.length] ?? { size: stream.length, taken: 1 };
@@ -158,7 +158,7 @@ test("frames are reassembled for any chunking, with a pausing consumer and reuse
           borrowed.fill(0xa5);
         }
         take(Number.POSITIVE_INFINITY);
-        assert.deepEqual(seen, frames);
+        assert.deepEqual(receivedFrames, frames);
         assert.equal(splitter.pending, 0);
       },
     ),

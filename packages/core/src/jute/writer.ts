@@ -78,11 +78,11 @@ export class Writer {
 
   #grow(needed: number): void {
     const size = Math.max(needed, this.#bytes.length * 2, this.#firstGrowth);
-    const grown = this.#pool === null ? new Uint8Array(size) : this.#pool.acquire(size);
-    grown.set(this.#bytes.subarray(0, this.#length));
+    const newBuffer = this.#pool === null ? new Uint8Array(size) : this.#pool.acquire(size);
+    newBuffer.set(this.#bytes.subarray(0, this.#length));
     this.#pool?.release(this.#bytes);
-    this.#bytes = grown;
-    this.#view = new DataView(grown.buffer);
+    this.#bytes = newBuffer;
+    this.#view = new DataView(newBuffer.buffer);
   }
 
   /** Returns a copy of the written bytes. */

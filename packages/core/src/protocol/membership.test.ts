@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { type Member, parseGroupLine, parseServerLine } from "./membership.ts";
 
 const address = (host: string, quorumPort: number, electionPort: number) => ({ host, quorumPort, electionPort });
-const plain: Member = { id: 1, role: "participant", addresses: [address("h", 2888, 3888)], client: undefined };
+const defaultMember: Member = { id: 1, role: "participant", addresses: [address("h", 2888, 3888)], client: undefined };
 
 test("valid server lines are parsed", () => {
   const cases: readonly [string, Partial<Member>][] = [
@@ -24,7 +24,7 @@ test("valid server lines are parsed", () => {
     ["a:1:2:observer|b:3:4:observer", { role: "observer", addresses: [address("a", 1, 2), address("b", 3, 4)] }],
     [" h : 2888 : 3888 ; 2181 ", { addresses: [address("h", 2888, 3888)], client: { host: "0.0.0.0", port: 2181 } }],
   ];
-  for (const [line, wanted] of cases) assert.deepEqual(parseServerLine(1, line), { ...plain, ...wanted }, line);
+  for (const [line, expected] of cases) assert.deepEqual(parseServerLine(1, line), { ...defaultMember, ...expected }, line);
 });
 
 test("an invalid server line is reported with the reason", () => {

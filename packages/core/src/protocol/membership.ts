@@ -66,9 +66,9 @@ export function parseServerLine(id: number, line: string): Member | { readonly p
     }
     if (quorumPort === electionPort) return { problem: "quorum and election port are the same" };
     if (role !== undefined) {
-      const known = readRole(role);
-      if (known === undefined) return { problem: `"${role}" is neither participant nor observer` };
-      roles.add(known);
+      const parsedRole = readRole(role);
+      if (parsedRole === undefined) return { problem: `"${role}" is neither participant nor observer` };
+      roles.add(parsedRole);
     }
     addresses.push({ host: parts.host, quorumPort, electionPort });
   }
@@ -145,8 +145,8 @@ export function parseMembership(text: string): VersionedMembership | { readonly 
 }
 
 function parseClient(text: string): HostAndPort | undefined {
-  const bare = readPort(text.trim());
-  if (bare !== undefined) return { host: "0.0.0.0", port: bare };
+  const portOnly = readPort(text.trim());
+  if (portOnly !== undefined) return { host: "0.0.0.0", port: portOnly };
   const parts = splitHostAndPorts(text.trim());
   const port = readPort(parts?.rest[0]);
   return parts === undefined || port === undefined || parts.rest.length > 1 ? undefined : { host: parts.host, port };

@@ -10,7 +10,7 @@ const clusterId = {
   origin: { baseZxid: 2 ** 32 + 7, epoch: 1001 },
 };
 const extension: QuorumExtension = { capabilities: 5, clusterId };
-const NOTHING = new Uint8Array(0);
+const NO_DATA = new Uint8Array(0);
 
 test("the extension follows the standard data and does not affect how that data is decoded", () => {
   const info = { serverid: 3, protocolVersion: 0x10000, configVersion: 9 };
@@ -20,13 +20,13 @@ test("the extension follows the standard data and does not affect how that data 
 });
 
 test("missing data and another implementation's extra bytes are not read as an extension", () => {
-  for (const data of [null, NOTHING, new Uint8Array(20), new Uint8Array(40)]) {
+  for (const data of [null, NO_DATA, new Uint8Array(20), new Uint8Array(40)]) {
     assert.equal(readLearnerExtension(data), null);
   }
 });
 
 test("an unknown field is skipped, and a truncated one is a protocol error", () => {
-  const data = withExtension(NOTHING, extension);
+  const data = withExtension(NO_DATA, extension);
   assert.deepEqual(readExtension(Uint8Array.of(...data, 0, 0, 9, 9, 0, 0, 0, 1, 42), 0), extension);
   assert.throws(() => readExtension(data.subarray(0, -1), 0), ProtocolError);
 });

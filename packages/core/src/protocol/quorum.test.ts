@@ -29,16 +29,16 @@ const long = (text: unknown): number => (text === MIN_LONG ? p.NO_VOTE : Number(
  * Returns the recorded messages that match `predicate`. Fails if there are none, because the test would then check
  * nothing.
  */
-function recorded(wanted: (message: Message, connection: Connection) => boolean): Required<Message>[] {
-  const found = connections.flatMap((connection) =>
-    connection.messages.filter((message) => message.hex !== undefined && wanted(message, connection)),
+function recordedMessages(predicate: (message: Message, connection: Connection) => boolean): Required<Message>[] {
+  const matches = connections.flatMap((connection) =>
+    connection.messages.filter((message) => message.hex !== undefined && predicate(message, connection)),
   );
-  assert.ok(found.length > 0, "no matching message was recorded");
-  return found as Required<Message>[];
+  assert.ok(matches.length > 0, "no matching message was recorded");
+  return matches as Required<Message>[];
 }
 
 test("recorded election greetings decode correctly and re-encode to the same bytes", () => {
-  for (const message of recorded(({ kind }) => kind === "initial")) {
+  for (const message of recordedMessages(({ kind }) => kind === "initial")) {
     const input = bytes(message.hex);
     const reader = new Reader(input);
     const greeting = p.readElectionGreeting(reader);
@@ -73,7 +73,7 @@ test("malformed election greetings are rejected", () => {
 });
 
 test("recorded notifications decode correctly and re-encode to the same bytes", () => {
-  for (const message of recorded(({ kind }) => kind === "notification")) {
+  for (const message of recordedMessages(({ kind }) => kind === "notification")) {
     const payload = bytes(message.hex).subarray(4);
     const notification = p.decodeNotification(payload);
     const { state, leader, zxid, electionEpoch, peerEpoch, version } = message.value;
@@ -96,27 +96,27 @@ test("recorded notifications decode correctly and re-encode to the same bytes", 
 
 test("the shorter notifications of older servers are decoded", () => {
   const fullPayload = "00000000" + "0000000000000003" + "0000000200000005" + "0000000000000007" + "0000000000000009";
-  const older = { state: 0, leader: 3, zxid: p.makeZxid(2, 5), electionEpoch: 7, config: null };
-  assert.deepEqual(p.decodeNotification(bytes(fullPayload).subarray(0, 28)), { ...older, peerEpoch: 2, version: 0 });
-  assert.deepEqual(p.decodeNotification(bytes(`${fullPayload}00000002`)), { ...older, peerEpoch: 9, version: 0 });
+  const commonFields = { state: 0, leader: 3, zxid: p.makeZxid(2, 5), electionEpoch: 7, config: null };
+  assert.deepEqual(p.decodeNotification(bytes(fullPayload).subarray(0, 28)), { ...commonFields, peerEpoch: 2, version: 0 });
+  assert.deepEqual(p.decodeNotification(bytes(`${fullPayload}00000002`)), { ...commonFields, peerEpoch: 9, version: 0 });
   const versionOne = p.decodeNotification(bytes(`${fullPayload}0000000100000000`));
-  assert.deepEqual(versionOne, { ...older, peerEpoch: 9, version: 1 });
+  assert.deepEqual(versionOne, { ...commonFields, peerEpoch: 9, version: 1 });
 });
 
 test("notifications that are too short or have an unknown state or invalid length are rejected", () => {
   const fullPayload = "00000000" + "0000000000000003" + "0000000200000005" + "0000000000000007" + "0000000000000009";
-  const wrong = [
+  const invalidPayloads = [
     fullPayload.slice(0, 54),
     `00000004${fullPayload.slice(8)}`,
     `${fullPayload}00000002ffffffff`,
     `${fullPayload}0000000200000001`,
     `${fullPayload}000000027fffffff00`,
   ];
-  for (const text of wrong) assert.throws(() => p.decodeNotification(bytes(text)), ProtocolError, text);
+  for (const text of invalidPayloads) assert.throws(() => p.decodeNotification(bytes(text)), ProtocolError, text);
 });
 
 test("recorded quorum packets decode correctly and re-encode to the same bytes", () => {
-  const packets = recorded(({ kind }, { port }) => port === "quorum" && kind !== "snapshot");
+  const packets = recordedMessages(({ kind }, { port }) => port === "quorum" && kind !== "snapshot");
   for (const message of packets) {
     const reader = new Reader(bytes(message.hex));
     const packet = p.QuorumPacket.read(reader);
@@ -129,7 +129,7 @@ test("recorded quorum packets decode correctly and re-encode to the same bytes",
 });
 
 test("the data of every recorded quorum packet decodes and re-encodes to the same bytes", () => {
-  const seen = new Map<string, number>();
+  const countsByKind = new Map<string, number>();
   for (const connection of connections.filter(({ port }) => port === "quorum")) {
     for (const { kind, from, hex: text } of connection.messages) {
       if (text === undefined || kind === "snapshot") continue;
@@ -138,11 +138,11 @@ test("the data of every recorded quorum packet decodes and re-encodes to the sam
       if (data === null) continue;
       const rewritten = rewrite(kind, from === connection.dialer, data);
       assert.equal(rewritten === undefined ? undefined : hex(rewritten), hex(data), `data of ${kind}`);
-      seen.set(kind, (seen.get(kind) ?? 0) + 1);
+      countsByKind.set(kind, (countsByKind.get(kind) ?? 0) + 1);
     }
   }
   for (const kind of ["FOLLOWERINFO", "OBSERVERINFO", "LEADERINFO", "ACKEPOCH", "NEWLEADER", "REQUEST", "PROPOSAL"]) {
-    assert.ok((seen.get(kind) ?? 0) > 0, `no ${kind}`);
+    assert.ok((countsByKind.get(kind) ?? 0) > 0, `no ${kind}`);
   }
 });
 

@@ -84,8 +84,8 @@ function uint32At(bytes: Uint8Array, offset: number): number {
 export function assertEntryZxid(entry: Uint8Array, zxid: number, use: string): void {
   const actual = entryZxid(entry);
   if (actual === zxid) return;
-  const found = actual === -1 ? `it has only ${entry.length} bytes` : `its header says 0x${actual.toString(16)}`;
-  unreachable(`an entry ${use} carries its zxid: expected 0x${zxid.toString(16)}, but ${found}`);
+  const actualText = actual === -1 ? `it has only ${entry.length} bytes` : `its header says 0x${actual.toString(16)}`;
+  unreachable(`an entry ${use} carries its zxid: expected 0x${zxid.toString(16)}, but ${actualText}`);
 }
 
 /** The tree's digest after a transaction (digest version 2): a 64-bit integer as two signed 32-bit halves. */

@@ -9,8 +9,8 @@ const ACCEPT_MS = 0.25;
 function drain(backlog: number) {
   let nowMs = 0;
   let workMs = 0;
-  const due: (() => void)[] = [];
-  const priority = new AcceptPriority({ monotonicMs: () => nowMs, nextTurn: (callback) => due.push(callback) });
+  const pendingCallbacks: (() => void)[] = [];
+  const priority = new AcceptPriority({ monotonicMs: () => nowMs, nextTurn: (callback) => pendingCallbacks.push(callback) });
   const work = () => {
     nowMs += WORK_MS;
     workMs += WORK_MS;
@@ -19,8 +19,8 @@ function drain(backlog: number) {
   priority.defer(work);
   for (let accepted = 0; accepted < backlog; accepted++) {
     nowMs += ACCEPT_MS;
-    priority.accepted();
-    for (const callback of due.splice(0)) callback();
+    priority.recordAccept();
+    for (const callback of pendingCallbacks.splice(0)) callback();
   }
   return { nowMs, workMs };
 }
@@ -35,13 +35,13 @@ test("a flood of connections leaves about half of the time to other work", () =>
 });
 
 test("deferred work keeps its order, and runs once no connection waits", () => {
-  const due: (() => void)[] = [];
-  const ran: number[] = [];
-  const priority = new AcceptPriority({ monotonicMs: () => 0, nextTurn: (callback) => due.push(callback) });
-  priority.accepted();
+  const pendingCallbacks: (() => void)[] = [];
+  const runOrder: number[] = [];
+  const priority = new AcceptPriority({ monotonicMs: () => 0, nextTurn: (callback) => pendingCallbacks.push(callback) });
+  priority.recordAccept();
   for (let turn = 0; turn < 5; turn++) {
-    priority.defer(() => ran.push(turn));
-    for (const callback of due.splice(0)) callback();
+    priority.defer(() => runOrder.push(turn));
+    for (const callback of pendingCallbacks.splice(0)) callback();
   }
-  assert.deepEqual(ran, [0, 1, 2, 3, 4]);
+  assert.deepEqual(runOrder, [0, 1, 2, 3, 4]);
 });

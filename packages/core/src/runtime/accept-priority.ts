@@ -18,7 +18,7 @@ export interface EventLoop {
 export class AcceptPriority {
   readonly #loop: EventLoop;
   /** The work that is held back; null if there is no hold. */
-  #held: (() => void)[] | null = null;
+  #heldCallbacks: (() => void)[] | null = null;
   #hasAccepted = false;
   #releasedMs = Number.NEGATIVE_INFINITY;
 
@@ -28,33 +28,33 @@ export class AcceptPriority {
 
   /** Runs the callback in a later turn. Callbacks run in the order of the calls. */
   defer(callback: () => void): void {
-    if (this.#held === null) this.#loop.nextTurn(callback);
-    else this.#held.push(callback);
+    if (this.#heldCallbacks === null) this.#loop.nextTurn(callback);
+    else this.#heldCallbacks.push(callback);
   }
 
   /** Records that a listener has accepted a connection, so more may be waiting. */
-  accepted(): void {
+  recordAccept(): void {
     this.#hasAccepted = true;
-    if (this.#held !== null) return;
-    const held: (() => void)[] = [];
-    this.#held = held;
+    if (this.#heldCallbacks !== null) return;
+    const heldCallbacks: (() => void)[] = [];
+    this.#heldCallbacks = heldCallbacks;
     // The hold is timed from the end of this turn, which still runs the work that was deferred before.
     this.#loop.nextTurn(() => {
       const nowMs = this.#loop.monotonicMs();
-      this.#holdUntil(nowMs + Math.min(nowMs - this.#releasedMs, MAX_HOLD_MS), held);
+      this.#holdUntil(nowMs + Math.min(nowMs - this.#releasedMs, MAX_HOLD_MS), heldCallbacks);
     });
   }
 
-  #holdUntil(deadlineMs: number, held: readonly (() => void)[]): void {
+  #holdUntil(deadlineMs: number, heldCallbacks: readonly (() => void)[]): void {
     const nowMs = this.#loop.monotonicMs();
     if (this.#hasAccepted && nowMs < deadlineMs) {
       this.#hasAccepted = false;
-      this.#loop.nextTurn(() => this.#holdUntil(deadlineMs, held));
+      this.#loop.nextTurn(() => this.#holdUntil(deadlineMs, heldCallbacks));
       return;
     }
-    this.#held = null;
+    this.#heldCallbacks = null;
     this.#releasedMs = nowMs;
-    for (const callback of held) this.#loop.nextTurn(callback);
+    for (const callback of heldCallbacks) this.#loop.nextTurn(callback);
   }
 }
 

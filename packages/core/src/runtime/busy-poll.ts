@@ -42,7 +42,7 @@ export class BusyPoll {
   }
 
   /** Records that input has arrived. */
-  input(): void {
+  recordInput(): void {
     const { forMs, now } = this.#options;
     const nowMs = now();
     // Cap the gap so that the average recovers quickly after a long pause.
@@ -63,12 +63,12 @@ export class BusyPoll {
     const { forMs, now } = this.#options;
     const nowMs = now();
     const wasIdle = this.#lastInputMs < this.#lastPollMs;
-    if (wasIdle && nowMs - this.#lastPollMs > INTERRUPTED_MS) this.#interrupted(nowMs - this.#lastPollMs, nowMs);
+    if (wasIdle && nowMs - this.#lastPollMs > INTERRUPTED_MS) this.#backOff(nowMs - this.#lastPollMs, nowMs);
     if (nowMs - this.#lastInputMs <= forMs && nowMs >= this.#yieldUntilMs) this.#schedulePoll(nowMs);
     else this.#isPolling = false;
   };
 
-  #interrupted(forMs: number, nowMs: number): void {
+  #backOff(forMs: number, nowMs: number): void {
     if (forMs < THROTTLED_MS) {
       this.#yieldUntilMs = nowMs + YIELD_MS;
       return;

@@ -20,13 +20,13 @@ import {
 } from "./index.ts";
 
 const passThrough = <T>(promise: Promise<T>): Promise<T> => promise;
-const scratch = mkdtempSync(join(tmpdir(), "vivarium-runtime-"));
-after(() => rmSync(scratch, { recursive: true }));
+const tempDirectory = mkdtempSync(join(tmpdir(), "vivarium-runtime-"));
+after(() => rmSync(tempDirectory, { recursive: true }));
 
-clockContract("NodeClock", () => ({ clock: new NodeClock(), pass: (ms) => sleep(ms) }));
+clockContract("NodeClock", () => ({ clock: new NodeClock(), advance: (ms) => sleep(ms) }));
 clockContract("VirtualClock", () => {
   const clock = new VirtualClock();
-  return { clock, pass: (ms) => clock.run(ms) };
+  return { clock, advance: (ms) => clock.run(ms) };
 });
 
 randomContract("NodeRandom", () => new NodeRandom());
@@ -52,7 +52,7 @@ networkContract("MemoryNetwork without latency, in real time", () => {
 
 diskContract("NodeDisk", () => ({
   disk: new NodeDisk(),
-  directory: mkdtempSync(join(scratch, "disk-")),
+  directory: mkdtempSync(join(tempDirectory, "disk-")),
   settle: passThrough,
 }));
 diskContract("MemoryDisk", () => {

@@ -63,7 +63,7 @@ export class FairPool<Entry> {
   }
 }
 
-function find<Entry>(entries: Iterable<Entry>, isWanted: (entry: Entry) => boolean): Entry | undefined {
-  for (const entry of entries) if (isWanted(entry)) return entry;
+function find<Entry>(entries: Iterable<Entry>, predicate: (entry: Entry) => boolean): Entry | undefined {
+  for (const entry of entries) if (predicate(entry)) return entry;
   return undefined;
 }

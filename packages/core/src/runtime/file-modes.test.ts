@@ -11,9 +11,9 @@ const modeOf = async (path: string): Promise<number> => (await stat(path)).mode 
 
 async function directoryFor(t: TestContext, umask: number): Promise<string> {
   const directory = await mkdtemp(join(tmpdir(), "vivarium-modes-"));
-  const before = process.umask(umask);
+  const previousUmask = process.umask(umask);
   t.after(() => {
-    process.umask(before);
+    process.umask(previousUmask);
     return rm(directory, { recursive: true });
   });
   return directory;
@@ -51,12 +51,12 @@ test(
   posix,
   async (t) => {
     const directory = await directoryFor(t, 0);
-    const [victim, unfinished] = [join(directory, "victim"), join(directory, "secret.tmp")];
+    const [victim, tempPath] = [join(directory, "victim"), join(directory, "secret.tmp")];
     await writeFile(victim, "untouched");
-    await symlink(victim, unfinished);
-    const file = await new NodeDisk().open(unfinished, "create", { like: victim, isSecret: true });
+    await symlink(victim, tempPath);
+    const file = await new NodeDisk().open(tempPath, "create", { like: victim, isSecret: true });
     await file.write(Buffer.from("secret"), 0);
     await file.close();
-    assert.deepEqual([await readFile(victim, "utf8"), await modeOf(unfinished)], ["untouched", 0o600]);
+    assert.deepEqual([await readFile(victim, "utf8"), await modeOf(tempPath)], ["untouched", 0o600]);
   },
 );

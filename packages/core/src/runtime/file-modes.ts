@@ -33,17 +33,17 @@ const OTHER_BITS = 0o007;
  * @throws EEXIST if there is something at `path`
  */
 export async function createExclusively(path: string, { like, isSecret }: CreateOptions = {}): Promise<number> {
-  const model = like === undefined ? undefined : await stat(like).catch(ignoreMissing);
-  const mode = isSecret || model !== undefined ? FileMode.secretFile : FileMode.file;
+  const templateStat = like === undefined ? undefined : await stat(like).catch(ignoreMissing);
+  const mode = isSecret || templateStat !== undefined ? FileMode.secretFile : FileMode.file;
   const fd = await new Promise<number>((resolve, reject) => {
     fs.open(path, "wx+", mode, (error, opened) => (error === null ? resolve(opened) : reject(error)));
   });
-  if (model === undefined) return fd;
-  const hasGroup = (await changeOwner(fd, model.uid, model.gid)) || (await changeOwner(fd, -1, model.gid));
+  if (templateStat === undefined) return fd;
+  const hasGroup = (await changeOwner(fd, templateStat.uid, templateStat.gid)) || (await changeOwner(fd, -1, templateStat.gid));
   // If the group could not be preserved, limit the new group to the permissions that all other users had.
-  const groupMode = hasGroup ? model.mode & GROUP_BITS : model.mode & ((model.mode & OTHER_BITS) << 3);
+  const groupMode = hasGroup ? templateStat.mode & GROUP_BITS : templateStat.mode & ((templateStat.mode & OTHER_BITS) << 3);
   // A file system without modes refuses this. The file then keeps the narrowest mode.
-  if (!isSecret) await new Promise((resolve) => fs.fchmod(fd, (model.mode & 0o707) | groupMode, resolve));
+  if (!isSecret) await new Promise((resolve) => fs.fchmod(fd, (templateStat.mode & 0o707) | groupMode, resolve));
   return fd;
 }
 
@@ -52,13 +52,13 @@ export async function createExclusively(path: string, { like, isSecret }: Create
  * process may, its owner and group. If `path` is a symbolic link, the link is replaced, not its target.
  */
 export async function replaceFile(path: string, content: string | Uint8Array): Promise<void> {
-  const unfinished = join(dirname(path), `.vivarium-${randomBytes(12).toString("hex")}.tmp`);
-  const fd = await createExclusively(unfinished, { like: path });
+  const tempPath = join(dirname(path), `.vivarium-${randomBytes(12).toString("hex")}.tmp`);
+  const fd = await createExclusively(tempPath, { like: path });
   try {
     await promisify(fs.writeFile)(fd, content).finally(() => promisify(fs.close)(fd));
-    await rename(unfinished, path);
+    await rename(tempPath, path);
   } catch (error) {
-    await rm(unfinished, { force: true });
+    await rm(tempPath, { force: true });
     throw error;
   }
 }

@@ -6,10 +6,10 @@ const MEGABYTE = 1 << 20;
 
 test("freed memory returns to the operating system without a garbage collection", () => {
   const arrays = Array.from({ length: 200 }, () => new Uint8Array(MEGABYTE).fill(1));
-  const held = process.memoryUsage.rss();
+  const rssBefore = process.memoryUsage.rss();
   for (const array of arrays) freeMemory(array);
-  const freed = (held - process.memoryUsage.rss()) / MEGABYTE;
-  assert.ok(freed > 150, `${freed} MB of 200`);
+  const freedMegabytes = (rssBefore - process.memoryUsage.rss()) / MEGABYTE;
+  assert.ok(freedMegabytes > 150, `${freedMegabytes} MB of 200`);
   assert.equal(arrays[0]?.length, 0);
 });
 

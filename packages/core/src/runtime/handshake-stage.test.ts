@@ -14,7 +14,7 @@ const PORT = 2181;
  * A handshake in which each side sends the byte 7 and waits to receive it. Any further bytes in the chunk are
  * application data.
  */
-const seven: Handshake = {
+const oneByteHandshake: Handshake = {
   accept: (connection, onReady) => exchange(connection, onReady),
   dial: (connection, _host, onReady) => exchange(connection, onReady),
 };
@@ -34,7 +34,7 @@ async function setUp(overrides: Partial<HandshakeLimits> = {}) {
   const { logger, records } = collectLogs();
   const metrics = { handshakesFailed: 0, handshakesRefused: 0 };
   const stage = new HandshakeStage({
-    handshake: seven,
+    handshake: oneByteHandshake,
     limits: { ...DEFAULT_HANDSHAKE_LIMITS, maxHandshakes: 3, handshakeTimeoutMs: 5000, ...overrides },
     clock,
     log: new LogThrottle({ logger, now: () => clock.monotonicMs() }),
@@ -79,14 +79,14 @@ test("data after the handshake is delivered, even in the same chunk", async () =
 
 test("an outgoing connection becomes ready after the handshake, or reports a timeout", async () => {
   const { clock, network, stage, accepted } = await setUp();
-  const good = network.host("10.0.0.9").connect({ host: SERVER, port: PORT });
-  good.onConnect = () => stage.dial(good, SERVER, () => good.write(Uint8Array.of(1)));
+  const outgoing = network.host("10.0.0.9").connect({ host: SERVER, port: PORT });
+  outgoing.onConnect = () => stage.dial(outgoing, SERVER, () => outgoing.write(Uint8Array.of(1)));
   await clock.run(0);
   assert.deepEqual(accepted[0]?.received, [1]);
 
-  const silent = new MemoryNetwork({ clock });
-  await clock.runUntil(silent.host(SERVER).listen({ port: PORT }, () => {}));
-  const connection = silent.host("10.0.0.2").connect({ host: SERVER, port: PORT });
+  const unresponsiveNetwork = new MemoryNetwork({ clock });
+  await clock.runUntil(unresponsiveNetwork.host(SERVER).listen({ port: PORT }, () => {}));
+  const connection = unresponsiveNetwork.host("10.0.0.2").connect({ host: SERVER, port: PORT });
   const closed = new Promise<Error | null>((resolve) => {
     connection.onClose = resolve;
   });
@@ -96,9 +96,9 @@ test("an outgoing connection becomes ready after the handshake, or reports a tim
 
 test("a handshake that fails or times out closes its connection and logs the reason", async () => {
   const { clock, stage, metrics, accepted, connect, problems } = await setUp();
-  const wrong = await connect("10.0.0.8");
+  const invalidClient = await connect("10.0.0.8");
   await connect("10.0.0.9");
-  wrong.connection.write(Uint8Array.of(8));
+  invalidClient.connection.write(Uint8Array.of(8));
   await clock.run(5000);
   assert.deepEqual(problems(), ["unexpected byte 8", "no handshake within 5000 ms"]);
   assert.deepEqual([accepted.length, stage.size], [0, 0]);
@@ -111,8 +111,8 @@ test("at the limit, a slow handshake is evicted for a new connection but recent 
   await connect("10.0.0.8");
   assert.deepEqual(problems(), ["3 handshakes are already in progress"]);
   await clock.run(1000);
-  const late = await connect("10.0.0.9");
-  late.connection.write(Uint8Array.of(7));
+  const lateClient = await connect("10.0.0.9");
+  lateClient.connection.write(Uint8Array.of(7));
   await clock.run(0);
   assert.equal(problems()[1], "the handshake limit is reached, and this handshake was slow");
   assert.deepEqual([accepted.length, stage.size], [1, 2]);
@@ -125,8 +125,8 @@ test("one address cannot exceed maxHandshakesPerAddress", async () => {
     settingNames: { all: "all", perAddress: "each" },
   });
   for (let i = 0; i < 3; i++) await connect("10.0.0.8");
-  const other = await connect("10.0.0.9");
-  other.connection.write(Uint8Array.of(7));
+  const otherClient = await connect("10.0.0.9");
+  otherClient.connection.write(Uint8Array.of(7));
   await clock.run(0);
   assert.equal(accepted.length, 1);
   assert.deepEqual(problems(), [

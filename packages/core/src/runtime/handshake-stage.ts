@@ -76,7 +76,7 @@ export class HandshakeStage implements Handshake {
     const problem = this.#acquireSlot(connection.remoteAddress);
     if (problem !== null) {
       if (metrics !== undefined) metrics.handshakesRefused++;
-      this.#failed(connection, problem);
+      this.#recordFailure(connection, problem);
       return connection.destroy();
     }
     let isFinished = false;
@@ -84,7 +84,7 @@ export class HandshakeStage implements Handshake {
     connection.onClose = (error) => {
       isFinished = true;
       this.#end(connection);
-      this.#failed({ remoteAddress: peer }, error && problemOf(error));
+      this.#recordFailure({ remoteAddress: peer }, error && problemOf(error));
     };
     handshake.accept(connection, () => {
       isFinished = true;
@@ -139,9 +139,9 @@ export class HandshakeStage implements Handshake {
     entry.timer.cancel();
     this.#pending.delete(connection);
     this.#pool.delete(connection);
-    const left = (this.#perAddress.get(entry.address) ?? 1) - 1;
-    if (left === 0) this.#perAddress.delete(entry.address);
-    else this.#perAddress.set(entry.address, left);
+    const remainingCount = (this.#perAddress.get(entry.address) ?? 1) - 1;
+    if (remainingCount === 0) this.#perAddress.delete(entry.address);
+    else this.#perAddress.set(entry.address, remainingCount);
   }
 
   /**
@@ -172,7 +172,7 @@ export class HandshakeStage implements Handshake {
   }
 
   /** @param problem null if the client simply disconnected, as TCP health checks do */
-  #failed({ remoteAddress: client }: Pick<Connection, "remoteAddress">, problem: string | null): void {
+  #recordFailure({ remoteAddress: client }: Pick<Connection, "remoteAddress">, problem: string | null): void {
     const { log, metrics } = this.#options;
     if (metrics !== undefined) metrics.handshakesFailed++;
     if (problem === null) return;

@@ -59,7 +59,7 @@ export function refuseCrossSite(headers: IncomingHttpHeaders, policy: BrowserPol
   const { origin, referer, host, "sec-fetch-site": site } = headers;
   if (policy.allowedOrigins.has(origin ?? "") || isSameOrigin(headers)) return undefined;
   // "none": the user typed the address. Over plain HTTP, only Referer reveals that another page sent a GET.
-  const isFromPage = origin !== undefined || (site === undefined ? isForeign(referer, host) : site !== "none");
+  const isFromPage = origin !== undefined || (site === undefined ? isCrossOrigin(referer, host) : site !== "none");
   return isFromPage
     ? { status: 403, detail: `Pages of ${origin ?? "other sites"} may not change anything here.` }
     : undefined;
@@ -70,8 +70,8 @@ export function refuseCrossSite(headers: IncomingHttpHeaders, policy: BrowserPol
  * `Sec-Fetch-Site` with a GET, and a page can suppress `Referer`. A browser request with none of these headers is
  * therefore refused.
  */
-export function refuseUnnamedSender(headers: IncomingHttpHeaders): HttpRefusal | undefined {
-  if (namesSender(headers) || !isFromBrowser(headers)) return undefined;
+export function refuseUnknownOrigin(headers: IncomingHttpHeaders): HttpRefusal | undefined {
+  if (hasOriginHeaders(headers) || !isFromBrowser(headers)) return undefined;
   const advice = "Follow a link on this server's own pages, or use a program such as curl.";
   return { status: 403, detail: `The browser did not say which site sent this request. ${advice}` };
 }
@@ -89,14 +89,14 @@ export function mayBeHttps(headers: IncomingHttpHeaders): boolean {
  * changed `Host`.
  */
 export function isSameOrigin({ "sec-fetch-site": site, origin, host }: IncomingHttpHeaders): boolean {
-  return site === undefined ? origin !== undefined && !isForeign(origin, host) : site === "same-origin";
+  return site === undefined ? origin !== undefined && !isCrossOrigin(origin, host) : site === "same-origin";
 }
 
-function namesSender(headers: IncomingHttpHeaders): boolean {
+function hasOriginHeaders(headers: IncomingHttpHeaders): boolean {
   return "origin" in headers || "referer" in headers || "sec-fetch-site" in headers;
 }
 
-function isForeign(url: string | undefined, host: string | undefined): boolean {
+function isCrossOrigin(url: string | undefined, host: string | undefined): boolean {
   return url !== undefined && (host === undefined || /^https?:\/\/([^/]+)/.exec(url)?.[1] !== host);
 }
 
@@ -106,7 +106,7 @@ function isForeign(url: string | undefined, host: string | undefined): boolean {
  * combination that no page can produce.
  */
 function isFromBrowser(headers: IncomingHttpHeaders): boolean {
-  if (namesSender(headers)) return true;
+  if (hasOriginHeaders(headers)) return true;
   if (/^Mozilla\/(?!.*PowerShell)/.test(headers["user-agent"] ?? "")) return true;
   return "accept-language" in headers && !("sec-fetch-mode" in headers);
 }

@@ -19,7 +19,7 @@ import {
   mayBeHttps,
   refuseCrossSite,
   refuseUnknownHost,
-  refuseUnnamedSender,
+  refuseUnknownOrigin,
 } from "./http-csrf-protection.ts";
 import { type Logger, LogThrottle } from "./log/index.ts";
 import type { ListenOptions } from "./network.ts";
@@ -63,13 +63,13 @@ const TIMEOUT_CHECK_INTERVAL_MS = 2000;
 const MAX_PIPELINED = 128;
 const SAFE_METHODS = new Set(["GET", "HEAD", "OPTIONS"]);
 
-const underUnknownHost = new WeakSet<IncomingMessage>();
+const unknownHostRequests = new WeakSet<IncomingMessage>();
 
 /**
  * Whether a request has an unknown `Host` and was accepted only because it did not seem to come from a browser. Do not
  * authorize sensitive operations for such a request by its IP address alone.
  */
-export const hasUnknownHost = (request: IncomingMessage): boolean => underUnknownHost.has(request);
+export const hasUnknownHost = (request: IncomingMessage): boolean => unknownHostRequests.has(request);
 
 /**
  * Starts an HTTP server.
@@ -108,7 +108,7 @@ export async function listenForHttp(options: HttpListenOptions): Promise<HttpLis
       connectionsCheckingInterval: TIMEOUT_CHECK_INTERVAL_MS,
       requireHostHeader: false,
     },
-    oneAtATime(serve),
+    serializePipelined(serve),
   );
   server.on("clientError", ({ code = "", message }: NodeJS.ErrnoException, socket: Duplex) => {
     const refusal = PARSE_ERRORS[code] ?? { status: 400, detail: `This is not HTTP/1.1. ${message}.` };
@@ -120,7 +120,7 @@ export async function listenForHttp(options: HttpListenOptions): Promise<HttpLis
   });
   options.tls?.layUnder(server);
   server.on("connection", (socket: Socket) => {
-    acceptPriority.accepted();
+    acceptPriority.recordAccept();
     connections.accept(socket);
   });
 
@@ -159,25 +159,25 @@ function refusalOf(
   if (!isHostSafe && !options.healthCheckPaths?.includes(url.split("?", 1)[0] ?? "")) {
     const refusal = refuseUnknownHost(headers, policy);
     if (refusal !== undefined) return refusal;
-    underUnknownHost.add(request);
+    unknownHostRequests.add(request);
   }
   if (!SAFE_METHODS.has(method)) return refuseCrossSite(headers, policy);
   if (!options.changesState?.(request)) return undefined;
-  return refuseCrossSite(headers, policy) ?? refuseUnnamedSender(headers);
+  return refuseCrossSite(headers, policy) ?? refuseUnknownOrigin(headers);
 }
 
 /**
  * Serializes pipelined requests. Node.js starts them all at once, so a thousand reads of a large node would make a
  * thousand copies of it.
  */
-function oneAtATime(listener: RequestListener): RequestListener {
+function serializePipelined(listener: RequestListener): RequestListener {
   const waiting = new WeakMap<Socket, number>();
   return (request, response) => {
     if (response.socket !== null) return listener(request, response);
     const { socket } = request;
-    const before = waiting.get(socket) ?? 0;
-    if (before === MAX_PIPELINED) return void socket.destroy();
-    waiting.set(socket, before + 1);
+    const waitingCount = waiting.get(socket) ?? 0;
+    if (waitingCount === MAX_PIPELINED) return void socket.destroy();
+    waiting.set(socket, waitingCount + 1);
     response.once("socket", () => {
       waiting.set(socket, (waiting.get(socket) ?? 1) - 1);
       // Node has not finished handing the socket over.
@@ -255,8 +255,8 @@ class Connections {
   }
 
   #connectionOf(socket: Socket): PooledConnection | undefined {
-    const known = this.#bySocket.get(socket);
-    if (known !== undefined) return known;
+    const cachedConnection = this.#bySocket.get(socket);
+    if (cachedConnection !== undefined) return cachedConnection;
     const connection = this.#byEndpoints.get(endpointsOf(socket));
     if (connection === undefined) return undefined;
     connection.socket = socket;

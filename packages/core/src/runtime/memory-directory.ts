@@ -5,7 +5,7 @@ import type { Random } from "./random.ts";
 export class MemoryDirectory {
   readonly #entries = new Map<string, MemoryFile>();
   /** For each name changed since the last sync, the file that it referred to then, or null if it did not exist. */
-  readonly #before = new Map<string, MemoryFile | null>();
+  readonly #syncedEntries = new Map<string, MemoryFile | null>();
 
   get(name: string): MemoryFile | undefined {
     return this.#entries.get(name);
@@ -20,36 +20,36 @@ export class MemoryDirectory {
   }
 
   set(name: string, file: MemoryFile): void {
-    this.#remember(name);
+    this.#saveSyncedEntry(name);
     this.#entries.set(name, file);
   }
 
   /** Returns false if the name did not exist. */
   delete(name: string): boolean {
-    this.#remember(name);
+    this.#saveSyncedEntry(name);
     return this.#entries.delete(name);
   }
 
-  #remember(name: string): void {
-    if (!this.#before.has(name)) this.#before.set(name, this.#entries.get(name) ?? null);
+  #saveSyncedEntry(name: string): void {
+    if (!this.#syncedEntries.has(name)) this.#syncedEntries.set(name, this.#entries.get(name) ?? null);
   }
 
   sync(): void {
-    this.#before.clear();
+    this.#syncedEntries.clear();
   }
 
   /** Makes one name durable, and leaves the others as they are. */
   syncName(name: string): void {
-    this.#before.delete(name);
+    this.#syncedEntries.delete(name);
   }
 
   /** Simulates a power failure: each unsynced change is independently kept or undone at random. */
   crash(random: Random): void {
-    for (const [name, file] of this.#before) {
+    for (const [name, file] of this.#syncedEntries) {
       if (random.int(2) === 0) continue;
       if (file === null) this.#entries.delete(name);
       else this.#entries.set(name, file);
     }
-    this.#before.clear();
+    this.#syncedEntries.clear();
   }
 }

@@ -122,10 +122,10 @@ export class MemoryDisk implements Disk {
   readDirectory(path: string): Promise<string[]> {
     return this.perform("readDirectory", path, () => {
       const absolutePath = resolve(path);
-      const below = [...this.#directories.keys()].filter(
+      const subdirectories = [...this.#directories.keys()].filter(
         (other) => other !== absolutePath && dirname(other) === absolutePath,
       );
-      return [...this.#directory(path).names(), ...below.map((other) => basename(other))];
+      return [...this.#directory(path).names(), ...subdirectories.map((other) => basename(other))];
     });
   }
 
@@ -196,9 +196,9 @@ export class MemoryDisk implements Disk {
   }
 
   #directory(path: string): MemoryDirectory {
-    const found = this.#directories.get(path) ?? this.#directories.get(resolve(path));
-    if (found === undefined) throw failure("ENOENT", "open", path);
-    return found;
+    const directory = this.#directories.get(path) ?? this.#directories.get(resolve(path));
+    if (directory === undefined) throw failure("ENOENT", "open", path);
+    return directory;
   }
 
   #parent(path: string): MemoryDirectory {
@@ -211,7 +211,7 @@ export class MemoryDisk implements Disk {
   perform<T>(
     operation: DiskOperation,
     path: string,
-    act: () => T,
+    action: () => T,
     delayMs = operation === "read" ? this.readDelayMs : 0,
   ): Promise<T> {
     const generation = this.#generation;
@@ -221,7 +221,7 @@ export class MemoryDisk implements Disk {
         const code = this.fault(operation, path);
         if (code !== null) return reject(failure(code, operation, path));
         try {
-          resolvePromise(act());
+          resolvePromise(action());
         } catch (error) {
           reject(error);
         }

@@ -17,7 +17,7 @@ export class MemoryFile {
   #size = 0;
   #durableSize = 0;
   /** The last synced content of each unsynced sector. */
-  #before = new Map<number, Uint8Array>();
+  #previousSectors = new Map<number, Uint8Array>();
   /** The syncs in progress, oldest first. */
   readonly #syncs = new Set<PendingSync>();
   /**
@@ -33,21 +33,21 @@ export class MemoryFile {
 
   write(bytes: Uint8Array, position: number): void {
     const end = position + bytes.length;
-    this.#remember(Math.min(position, this.#size), end);
+    this.#savePreviousSectors(Math.min(position, this.#size), end);
     this.#ensureCapacity(end);
     this.#bytes.set(bytes, position);
     this.#size = Math.max(this.#size, end);
   }
 
   read(target: Uint8Array, position: number): number {
-    const found = this.#bytes.subarray(Math.min(position, this.#size), Math.min(position + target.length, this.#size));
-    target.set(found);
-    return found.length;
+    const source = this.#bytes.subarray(Math.min(position, this.#size), Math.min(position + target.length, this.#size));
+    target.set(source);
+    return source.length;
   }
 
   truncate(size: number): void {
     if (size < this.#size) {
-      this.#remember(size, this.#size);
+      this.#savePreviousSectors(size, this.#size);
       this.#bytes.fill(0, size, this.#size);
     }
     this.#ensureCapacity(size);
@@ -59,13 +59,13 @@ export class MemoryFile {
     this.#bytes.fill(0);
     this.#ensureCapacity(content.length);
     this.#bytes.set(content);
-    this.#becomeDurable(content.length);
+    this.#markDurable(content.length);
   }
 
   beginSync(): PendingSync {
-    const sync = { before: this.#before, size: this.#size };
+    const sync = { before: this.#previousSectors, size: this.#size };
     this.#syncs.add(sync);
-    this.#before = new Map();
+    this.#previousSectors = new Map();
     return sync;
   }
 
@@ -93,7 +93,7 @@ export class MemoryFile {
     const size = this.#size === this.#durableSize ? this.#size : this.#sizeAfterCrash(random);
     const syncing = [...this.#syncs].reverse().map((sync) => sync.before);
     const lossMode = random.int(3);
-    for (const lost of [this.#before, ...syncing, this.#failedSectors]) {
+    for (const lost of [this.#previousSectors, ...syncing, this.#failedSectors]) {
       for (const [sector, content] of lost) {
         const isLost = lossMode === 0 || (lossMode === 1 && random.int(2) === 0);
         if (isLost) this.#bytes.set(content, sector * SECTOR_BYTES);
@@ -101,13 +101,13 @@ export class MemoryFile {
     }
     this.#ensureCapacity(size);
     this.#bytes.fill(0, size);
-    this.#becomeDurable(size);
+    this.#markDurable(size);
   }
 
-  #becomeDurable(size: number): void {
+  #markDurable(size: number): void {
     this.#size = size;
     this.#durableSize = size;
-    this.#before = new Map();
+    this.#previousSectors = new Map();
     this.#syncs.clear();
     this.#failedSectors.clear();
   }
@@ -116,15 +116,15 @@ export class MemoryFile {
     const choice = random.int(3);
     if (choice === 0) return this.#durableSize;
     if (choice === 1) return this.#size;
-    const least = Math.min(this.#size, this.#durableSize);
-    return least + random.int(Math.abs(this.#size - this.#durableSize) + 1);
+    const minSize = Math.min(this.#size, this.#durableSize);
+    return minSize + random.int(Math.abs(this.#size - this.#durableSize) + 1);
   }
 
-  #remember(from: number, to: number): void {
+  #savePreviousSectors(from: number, to: number): void {
     this.#ensureCapacity(to);
     for (let sector = Math.floor(from / SECTOR_BYTES); sector * SECTOR_BYTES < to; sector++) {
-      if (this.#before.has(sector)) continue;
-      this.#before.set(sector, Buffer.from(this.#bytes.subarray(sector * SECTOR_BYTES, (sector + 1) * SECTOR_BYTES)));
+      if (this.#previousSectors.has(sector)) continue;
+      this.#previousSectors.set(sector, Buffer.from(this.#bytes.subarray(sector * SECTOR_BYTES, (sector + 1) * SECTOR_BYTES)));
     }
   }
 
@@ -132,8 +132,8 @@ export class MemoryFile {
   #ensureCapacity(size: number): void {
     const needed = Math.ceil(size / SECTOR_BYTES) * SECTOR_BYTES;
     if (needed <= this.#bytes.length) return;
-    const grown = new Uint8Array(Math.max(needed, this.#bytes.length * 2));
-    grown.set(this.#bytes);
-    this.#bytes = grown;
+    const newBuffer = new Uint8Array(Math.max(needed, this.#bytes.length * 2));
+    newBuffer.set(this.#bytes);
+    this.#bytes = newBuffer;
   }
 }

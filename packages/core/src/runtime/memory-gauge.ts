@@ -57,7 +57,7 @@ export class NodeMemoryGauge implements MemoryGauge {
   #refreshedMs = Number.NEGATIVE_INFINITY;
 
   constructor() {
-    this.#addressSpaceBytes = Number(find("/proc/self/limits", /^Max address space +([0-9]+) /m) ?? Infinity);
+    this.#addressSpaceBytes = Number(matchInFile("/proc/self/limits", /^Max address space +([0-9]+) /m) ?? Infinity);
   }
 
   get totalBytes(): number {
@@ -79,11 +79,11 @@ export class NodeMemoryGauge implements MemoryGauge {
 
   addressSpaceLeftBytes(): number {
     if (this.#addressSpaceBytes === Number.POSITIVE_INFINITY) return this.#addressSpaceBytes;
-    return this.#addressSpaceBytes - 1024 * Number(find("/proc/self/status", /^VmSize:\s+([0-9]+) kB/m) ?? 0);
+    return this.#addressSpaceBytes - 1024 * Number(matchInFile("/proc/self/status", /^VmSize:\s+([0-9]+) kB/m) ?? 0);
   }
 }
 
-function find(file: string, pattern: RegExp): string | undefined {
+function matchInFile(file: string, pattern: RegExp): string | undefined {
   try {
     return pattern.exec(readFileSync(file, "utf8"))?.[1];
   } catch {

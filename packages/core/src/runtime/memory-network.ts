@@ -38,7 +38,7 @@ export class MemoryNetwork {
   readonly #endpoints = new Map<string, Endpoint>();
   readonly #connections = new Set<MemoryConnection>();
   /** The partitioned links, each with the actions to run when it heals. */
-  readonly #cut = new Map<string, (() => void)[]>();
+  readonly #partitions = new Map<string, (() => void)[]>();
   #nextPort = FIRST_EPHEMERAL_PORT;
 
   constructor(options: MemoryNetworkOptions) {
@@ -50,13 +50,13 @@ export class MemoryNetwork {
    * Returns the network as seen by the host with these addresses. A host with several addresses listens on the
    * requested one, and connects from the one that shares the longest prefix with the target.
    */
-  host(address: string, ...others: string[]): Network {
-    const own = [address, ...others];
+  host(address: string, ...otherAddresses: string[]): Network {
+    const localAddresses = [address, ...otherAddresses];
     const from = (to: string): string =>
-      own.reduce((best, next) => (commonPrefixLength(next, to) > commonPrefixLength(best, to) ? next : best));
+      localAddresses.reduce((best, next) => (commonPrefixLength(next, to) > commonPrefixLength(best, to) ? next : best));
     return {
       listen: (options, onConnection) => {
-        return this.#listen(own.find((candidate) => candidate === options.host) ?? address, options, onConnection);
+        return this.#listen(localAddresses.find((candidate) => candidate === options.host) ?? address, options, onConnection);
       },
       connect: (options) => this.#connect(from(options.host), options),
     };
@@ -64,25 +64,25 @@ export class MemoryNetwork {
 
   /** Creates a one-way network partition: nothing from `from` reaches `to`. Neither side is notified. */
   cut(from: string, to: string): void {
-    if (!this.isCut(from, to)) this.#cut.set(`${from} ${to}`, []);
+    if (!this.isCut(from, to)) this.#partitions.set(`${from} ${to}`, []);
   }
 
   /** Heals a partition and delivers the data that it held back. */
   heal(from: string, to: string): void {
-    for (const action of this.#cut.get(`${from} ${to}`) ?? []) this.clock.defer(action);
-    this.#cut.delete(`${from} ${to}`);
+    for (const action of this.#partitions.get(`${from} ${to}`) ?? []) this.clock.defer(action);
+    this.#partitions.delete(`${from} ${to}`);
     for (const connection of [...this.#connections]) connection.deliver();
   }
 
   /** Runs `action` soon, or after the link heals if it is partitioned. Not even a reset crosses a partition. */
   whenLinked(from: string, to: string, action: () => void): void {
-    const waiting = this.#cut.get(`${from} ${to}`);
+    const waiting = this.#partitions.get(`${from} ${to}`);
     if (waiting === undefined) this.clock.defer(action);
     else waiting.push(action);
   }
 
   isCut(from: string, to: string): boolean {
-    return this.#cut.has(`${from} ${to}`);
+    return this.#partitions.has(`${from} ${to}`);
   }
 
   /** Resets all connections of a host, as if its process had died. */

@@ -3,46 +3,46 @@ import type { LookupAddress } from "node:dns";
 import { test } from "node:test";
 import { NameLookup } from "./name-lookup.ts";
 
-const at = (address: string): LookupAddress[] => [{ address, family: 4 }];
+const resolvedTo = (address: string): LookupAddress[] => [{ address, family: 4 }];
 const failure = (code: string): Error => Object.assign(new Error(code), { code });
 
 /** Creates a NameLookup whose resolver returns these results in order and then repeats the last one. */
-function lookupReturning(...answers: (LookupAddress[] | Error | "nothing")[]) {
+function lookupReturning(...results: (LookupAddress[] | Error | "nothing")[]) {
   const queries: string[] = [];
   const resolver = (host: string): Promise<LookupAddress[]> => {
     queries.push(host);
-    const answer = answers.length > 1 ? answers.shift() : answers[0];
-    if (answer === "nothing") return new Promise(() => {});
-    return answer instanceof Error ? Promise.reject(answer) : Promise.resolve(answer ?? []);
+    const result = results.length > 1 ? results.shift() : results[0];
+    if (result === "nothing") return new Promise(() => {});
+    return result instanceof Error ? Promise.reject(result) : Promise.resolve(result ?? []);
   };
   return { names: new NameLookup({ resolver, timeoutMs: 5 }), queries };
 }
 
 test("a name is resolved again on each lookup", async () => {
-  const { names } = lookupReturning(at("10.0.0.1"), at("10.0.0.2"));
-  assert.deepEqual(await names.addresses("zk1"), at("10.0.0.1"));
-  assert.deepEqual(await names.addresses("zk1"), at("10.0.0.2"));
+  const { names } = lookupReturning(resolvedTo("10.0.0.1"), resolvedTo("10.0.0.2"));
+  assert.deepEqual(await names.addresses("zk1"), resolvedTo("10.0.0.1"));
+  assert.deepEqual(await names.addresses("zk1"), resolvedTo("10.0.0.2"));
 });
 
 test("the last result is used while DNS is unavailable", async () => {
   for (const outage of ["nothing", failure("EAI_AGAIN"), failure("EAI_FAIL")] as const) {
-    const { names } = lookupReturning(at("10.0.0.1"), outage);
+    const { names } = lookupReturning(resolvedTo("10.0.0.1"), outage);
     await names.addresses("zk1");
-    assert.deepEqual(await names.addresses("zk1"), at("10.0.0.1"), String(outage));
+    assert.deepEqual(await names.addresses("zk1"), resolvedTo("10.0.0.1"), String(outage));
   }
 });
 
 test("a name that no longer exists fails, but a local name keeps its last address", async () => {
-  const { names } = lookupReturning(at("10.0.0.1"), failure("ENOTFOUND"));
+  const { names } = lookupReturning(resolvedTo("10.0.0.1"), failure("ENOTFOUND"));
   await names.addresses("zk1");
   await assert.rejects(names.addresses("zk1"), /ENOTFOUND/);
-  assert.deepEqual(await names.ownAddresses("zk1"), at("10.0.0.1"));
+  assert.deepEqual(await names.ownAddresses("zk1"), resolvedTo("10.0.0.1"));
   await assert.rejects(names.ownAddresses("zk2"), /ENOTFOUND/);
 });
 
 test("only one query per name is in flight", async () => {
-  const { names, queries } = lookupReturning(at("10.0.0.1"), "nothing");
+  const { names, queries } = lookupReturning(resolvedTo("10.0.0.1"), "nothing");
   await names.addresses("zk1");
-  for (let i = 0; i < 3; i++) assert.deepEqual(await names.addresses("zk1"), at("10.0.0.1"));
+  for (let i = 0; i < 3; i++) assert.deepEqual(await names.addresses("zk1"), resolvedTo("10.0.0.1"));
   assert.deepEqual(queries, ["zk1", "zk1"]);
 });

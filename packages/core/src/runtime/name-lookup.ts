@@ -25,7 +25,7 @@ export class NameLookup {
   readonly #resolver: (host: string) => Promise<LookupAddress[]>;
   readonly #timeoutMs: number;
   readonly #inFlight = new Map<string, Promise<LookupAddress[]>>();
-  readonly #known = new Map<string, LookupAddress[]>();
+  readonly #lastResults = new Map<string, LookupAddress[]>();
 
   /** Like `net.connect`, the default resolver queries only the address families that this machine has. */
   constructor({
@@ -43,17 +43,17 @@ export class NameLookup {
    */
   async addresses(host: string): Promise<LookupAddress[]> {
     const result = this.#query(host);
-    const known = this.#known.get(host);
-    if (known === undefined) return result;
+    const lastResult = this.#lastResults.get(host);
+    if (lastResult === undefined) return result;
     let timer: NodeJS.Timeout | undefined;
     const fallback = new Promise<LookupAddress[]>((resolve) => {
-      timer = setTimeout(() => resolve(known), this.#timeoutMs);
+      timer = setTimeout(() => resolve(lastResult), this.#timeoutMs);
     });
     try {
       return await Promise.race([result, fallback]);
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code === NO_SUCH_NAME) throw error;
-      return known;
+      return lastResult;
     } finally {
       clearTimeout(timer);
     }
@@ -64,10 +64,10 @@ export class NameLookup {
    * because listening on the address verifies it.
    */
   async ownAddresses(host: string): Promise<LookupAddress[]> {
-    const known = this.#known.get(host);
+    const lastResult = this.#lastResults.get(host);
     return this.addresses(host).catch((error: Error) => {
-      if (known === undefined) throw error;
-      return known;
+      if (lastResult === undefined) throw error;
+      return lastResult;
     });
   }
 
@@ -76,7 +76,7 @@ export class NameLookup {
     if (inFlight !== undefined) return inFlight;
     const result = this.#resolver(host)
       .then((addresses) => {
-        this.#known.set(host, addresses);
+        this.#lastResults.set(host, addresses);
         return addresses;
       })
       .finally(() => this.#inFlight.delete(host));

@@ -15,40 +15,40 @@ const notLinux = process.platform !== "linux";
 const UNSHARE = ["unshare", "--user", "--map-root-user", "--net"];
 const canUnshare = spawnSync("unshare", [...UNSHARE.slice(1), "true"]).status === 0;
 
-function scratch(t: TestContext): string {
+function createTempDirectory(t: TestContext): string {
   const directory = mkdtempSync(join(tmpdir(), "vivarium-lock-"));
   t.after(() => rmSync(directory, { recursive: true }));
   return directory;
 }
 
-for (const [where, prefix, skip] of [
+for (const [holderDescription, prefix, skip] of [
   ["another process", [], false],
   ["a process in another network namespace", UNSHARE, !canUnshare],
 ] as const) {
-  test(`a directory locked by ${where} is refused until that process is killed`, { skip }, async (t) => {
-    const directory = scratch(t);
+  test(`a directory locked by ${holderDescription} is refused until that process is killed`, { skip }, async (t) => {
+    const directory = createTempDirectory(t);
     const program = `
       const { NodeDisk } = await import(${JSON.stringify(new URL("./index.js", import.meta.url).href)});
       await new NodeDisk().lock(${JSON.stringify(directory)}, "vivarium server, port 2181");
       console.log("locked");
       setInterval(() => {}, 1000);`;
     const [command = "", ...args] = [...prefix, process.execPath, "--input-type=module", "-e", program];
-    const other = spawn(command, args, { stdio: ["ignore", "pipe", "inherit"] });
-    t.after(() => other.kill("SIGKILL"));
-    await once(other.stdout, "data");
+    const child = spawn(command, args, { stdio: ["ignore", "pipe", "inherit"] });
+    t.after(() => child.kill("SIGKILL"));
+    await once(child.stdout, "data");
     const disk = new NodeDisk();
     await assert.rejects(disk.lock(directory, "us"), {
       name: "DirectoryLockedError",
-      holder: `process ${other.pid}: vivarium server, port 2181`,
+      holder: `process ${child.pid}: vivarium server, port 2181`,
     });
-    other.kill("SIGKILL");
-    await once(other, "exit");
+    child.kill("SIGKILL");
+    await once(child, "exit");
     await (await disk.lock(directory, "us")).release();
   });
 }
 
 test("the flock alone excludes a server, as it does between containers", { skip: notLinux }, async (t) => {
-  const directory = scratch(t);
+  const directory = createTempDirectory(t);
   const flock = await flockDirectory(directory);
   assert.ok(flock.kind === "locked");
   await assert.rejects(lockDirectory(directory, "us"), { name: "DirectoryLockedError" });
@@ -57,17 +57,17 @@ test("the flock alone excludes a server, as it does between containers", { skip:
 });
 
 test("the socket lock of an older Vivarium version is enough to exclude a server", { skip: notLinux }, async (t) => {
-  const directory = scratch(t);
+  const directory = createTempDirectory(t);
   const { dev, ino, birthtimeNs } = statSync(directory, { bigint: true });
-  const older = net.createServer().listen(`\0vivarium/${dev}/${ino}/${birthtimeNs}`);
-  await once(older, "listening");
+  const socketLock = net.createServer().listen(`\0vivarium/${dev}/${ino}/${birthtimeNs}`);
+  await once(socketLock, "listening");
   await assert.rejects(lockDirectory(directory, "us"), { name: "DirectoryLockedError" });
-  await once(older.close(), "close");
+  await once(socketLock.close(), "close");
   await (await lockDirectory(directory, "us")).release();
 });
 
 test("a locked directory can be copied, and the copy is not locked", { skip: notLinux }, async (t) => {
-  const [directory, copy] = [scratch(t), scratch(t)];
+  const [directory, copy] = [createTempDirectory(t), createTempDirectory(t)];
   const lock = await lockDirectory(directory, "us");
   cpSync(directory, copy, { recursive: true });
   await (await lockDirectory(copy, "another")).release();
@@ -76,7 +76,7 @@ test("a locked directory can be copied, and the copy is not locked", { skip: not
 });
 
 test("without the flock program, the lock warns and holds within the namespace", { skip: notLinux }, async (t) => {
-  const directory = scratch(t);
+  const directory = createTempDirectory(t);
   const lock = await lockDirectory(directory, "us", "no-such-program");
   assert.match(lock.warning ?? "", /does not exclude servers in other containers.*ENOENT/);
   await assert.rejects(lockDirectory(directory, "another"), { name: "DirectoryLockedError" });

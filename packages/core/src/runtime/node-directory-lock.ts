@@ -44,13 +44,13 @@ export async function lockDirectory(directory: string, holder: string, flockProg
   } catch (error) {
     const code = (error as NodeJS.ErrnoException).code;
     if (code !== "EADDRINUSE" && code !== "EAGAIN" && code !== "EWOULDBLOCK" && code !== "EBUSY") throw error;
-    throw await inUse(directory, file);
+    throw await directoryLockedError(directory, file);
   }
 }
 
-async function inUse(directory: string, file: string): Promise<DirectoryLockedError> {
-  const other = await readFile(file, "utf8").catch(() => "");
-  return new DirectoryLockedError(directory, other.trim() || "another process");
+async function directoryLockedError(directory: string, file: string): Promise<DirectoryLockedError> {
+  const holderText = await readFile(file, "utf8").catch(() => "");
+  return new DirectoryLockedError(directory, holderText.trim() || "another process");
 }
 
 async function lockByFlockAndSocket(
@@ -60,7 +60,7 @@ async function lockByFlockAndSocket(
   program?: string,
 ): Promise<DiskLock> {
   const flock = await flockDirectory(directory, program);
-  if (flock.kind === "in use") throw await inUse(directory, file);
+  if (flock.kind === "in use") throw await directoryLockedError(directory, file);
   if (flock.kind === "unavailable") {
     const warning = `${directory}: the lock does not exclude servers in other containers or network namespaces, because flock failed (${flock.reason}). Install util-linux or BusyBox, and use a file system that supports flock.`;
     return { ...(await lockBySocket(directory, file, text)), warning };

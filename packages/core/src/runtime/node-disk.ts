@@ -23,9 +23,9 @@ export class NodeDisk implements Disk {
       return new NodeFile(path, await createExclusively(path, options), this.#hasDurableWrites);
     }
     return new Promise((resolve, reject) => {
-      const opened = (error: Error | null, fd: number): void =>
+      const onOpen = (error: Error | null, fd: number): void =>
         error === null ? resolve(new NodeFile(path, fd, this.#hasDurableWrites)) : reject(error);
-      fs.open(path, FLAGS[mode], FileMode.file, opened);
+      fs.open(path, FLAGS[mode], FileMode.file, onOpen);
     });
   }
 
@@ -35,11 +35,11 @@ export class NodeDisk implements Disk {
 
   async stat(path: string): Promise<FileInfo | null> {
     try {
-      const found = await stat(path);
+      const stats = await stat(path);
       return {
-        kind: found.isDirectory() ? "directory" : "file",
-        sizeBytes: found.size,
-        modifiedMs: Math.floor(found.mtimeMs),
+        kind: stats.isDirectory() ? "directory" : "file",
+        sizeBytes: stats.size,
+        modifiedMs: Math.floor(stats.mtimeMs),
       };
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code === "ENOENT") return null;
@@ -144,10 +144,10 @@ class NodeFile implements DiskFile {
   /** Writes the bytes from offset `from`, and continues after a partial write. */
   #writeFrom(work: PendingWrite, from: number): void {
     const { fd, bytes, position, resolve, reject } = work;
-    const left = bytes.length - from;
-    fs.write(fd, bytes, from, left, position + from, (error, written) => {
+    const remainingBytes = bytes.length - from;
+    fs.write(fd, bytes, from, remainingBytes, position + from, (error, written) => {
       if (error !== null) reject(error);
-      else if (written === left) resolve();
+      else if (written === remainingBytes) resolve();
       else this.#writeFrom(work, from + written);
     });
   }
@@ -171,26 +171,26 @@ class NodeFile implements DiskFile {
   }
 
   datasync(): Promise<void> {
-    return this.#done((callback) => fs.fdatasync(this.#fd, callback));
+    return this.#promisify((callback) => fs.fdatasync(this.#fd, callback));
   }
 
   truncate(size: number): Promise<void> {
-    return this.#done((callback) => fs.ftruncate(this.#fd, size, callback));
+    return this.#promisify((callback) => fs.ftruncate(this.#fd, size, callback));
   }
 
   size(): Promise<number> {
     return new Promise((resolve, reject) => {
-      fs.fstat(this.#fd, (error, found) => (error === null ? resolve(found.size) : reject(error)));
+      fs.fstat(this.#fd, (error, stats) => (error === null ? resolve(stats.size) : reject(error)));
     });
   }
 
   async close(): Promise<void> {
     const durableFd = this.#durableFd;
-    if (durableFd !== null) await this.#done((callback) => fs.close(durableFd, callback));
-    return this.#done((callback) => fs.close(this.#fd, callback));
+    if (durableFd !== null) await this.#promisify((callback) => fs.close(durableFd, callback));
+    return this.#promisify((callback) => fs.close(this.#fd, callback));
   }
 
-  #done(call: (callback: (error: Error | null) => void) => void): Promise<void> {
+  #promisify(call: (callback: (error: Error | null) => void) => void): Promise<void> {
     return new Promise((resolve, reject) => {
       call((error) => (error === null || error === undefined ? resolve() : reject(error)));
     });

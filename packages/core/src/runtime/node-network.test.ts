@@ -4,14 +4,14 @@ import { test } from "node:test";
 import { isWildcardAddress } from "./network.ts";
 import { NodeNetwork } from "./node-network.ts";
 
-const addresses = Object.values(networkInterfaces()).flatMap((one) => (one ?? []).map(({ address }) => address));
+const addresses = Object.values(networkInterfaces()).flatMap((interfaceAddresses) => (interfaceAddresses ?? []).map(({ address }) => address));
 const loopbacks = ["127.0.0.1", "::1"].filter((address) => addresses.includes(address));
 
 for (const host of [undefined, "0.0.0.0", "::", "0:0:0:0:0:0:0:0"]) {
   test(`a listener on ${host ?? "the default host"} accepts connections on ${loopbacks.join(" and ")}`, async () => {
     const network = new NodeNetwork();
     const listener = await network.listen({ ...(host && { host }), port: 0 }, (connection) => connection.end());
-    const reached = loopbacks.map(async (address) => {
+    const attempts = loopbacks.map(async (address) => {
       const connection = network.connect({ host: address, port: listener.port });
       await new Promise<void>((resolve, reject) => {
         connection.onConnect = resolve;
@@ -19,7 +19,7 @@ for (const host of [undefined, "0.0.0.0", "::", "0:0:0:0:0:0:0:0"]) {
       });
       connection.destroy();
     });
-    await Promise.all(reached).finally(() => listener.close());
+    await Promise.all(attempts).finally(() => listener.close());
   });
 }
 

@@ -20,10 +20,10 @@ import { reopenWithOnread } from "./node-internals.ts";
 const IPV4_IN_IPV6 = /^::ffff:(\d+\.\d+\.\d+\.\d+)$/i;
 const noop = (): void => {};
 /** Shared by the entire process, like the operating system's limited capacity for lookups. */
-const names = new NameLookup();
+const nameLookup = new NameLookup();
 /** The `lookup` option of `net.connect`, which requests either all addresses, to try in turn, or only the first. */
 const lookup: net.LookupFunction = (host, { all = false }, callback) => {
-  names.addresses(host).then(
+  nameLookup.addresses(host).then(
     (addresses) => {
       const [first] = addresses;
       if (all) callback(null, addresses);
@@ -58,7 +58,7 @@ export class NodeNetwork implements Network {
     const server = net.createServer(
       { allowHalfOpen: true, noDelay: true, keepAlive, pauseOnConnect: isZeroCopy },
       (socket) => {
-        acceptPriority.accepted();
+        acceptPriority.recordAccept();
         if (usesSpareDescriptor(socket, lastDescriptor)) return onError(refuseForLackOfDescriptors(socket));
         onConnection(isZeroCopy ? acceptZeroCopy(socket, poll) : new NodeConnection(socket));
       },
@@ -75,10 +75,10 @@ export class NodeNetwork implements Network {
 
   connect(options: ConnectOptions): Connection {
     const { host, port, localAddress, timeoutMs, zeroCopyReads = false } = options;
-    const to = { host, port, localAddress, lookup, noDelay: true, allowHalfOpen: true };
-    if (!zeroCopyReads || !CAN_SHARE_READ_BUFFER) return new NodeConnection(net.connect(to), timeoutMs);
+    const connectOptions = { host, port, localAddress, lookup, noDelay: true, allowHalfOpen: true };
+    if (!zeroCopyReads || !CAN_SHARE_READ_BUFFER) return new NodeConnection(net.connect(connectOptions), timeoutMs);
     const onread = readIntoSharedBuffer((chunk) => connection.onData(chunk));
-    const connection: Connection = new NodeConnection(net.connect({ ...to, onread }), timeoutMs);
+    const connection: Connection = new NodeConnection(net.connect({ ...connectOptions, onread }), timeoutMs);
     return connection;
   }
 }
@@ -161,7 +161,7 @@ export async function listeningAddress(host: string | undefined): Promise<string
   if (host === undefined || isWildcardAddress(host)) return undefined;
   if (net.isIP(host) !== 0) return host;
   // A name may have both IPv4 and IPv6 addresses. Prefer IPv4, as Java does, because some peers know only that address.
-  const addresses = await names.ownAddresses(host);
+  const addresses = await nameLookup.ownAddresses(host);
   return (addresses.find(({ family }) => family === 4) ?? addresses[0])?.address;
 }
 
@@ -193,7 +193,7 @@ function readIntoSharedBuffer(onData: (chunk: Uint8Array) => void): net.OnReadOp
 /** Wraps an accepted, paused socket for zero-copy reads. Without Node.js internals, it falls back to normal reads. */
 function acceptZeroCopy(accepted: net.Socket, poll: BusyPoll | null): Connection {
   const onread = readIntoSharedBuffer((chunk) => {
-    poll?.input();
+    poll?.recordInput();
     connection.onData(chunk);
   });
   const connection: Connection = new NodeConnection(reopenWithOnread(accepted, onread) ?? accepted.resume());

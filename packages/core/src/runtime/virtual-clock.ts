@@ -74,7 +74,7 @@ export class VirtualClock implements Clock {
   /** Like {@link advance}, but lets promises settle after each callback. Use it for asynchronous code. */
   async run(ms: number): Promise<void> {
     const untilMs = this.#nowMs + ms;
-    do await settled();
+    do await flushMicrotasks();
     while (this.#runNext(untilMs));
     this.#nowMs = untilMs;
   }
@@ -91,7 +91,7 @@ export class VirtualClock implements Clock {
     };
     promise.then(finish, finish);
     for (;;) {
-      await settled();
+      await flushMicrotasks();
       if (done) return promise;
       if (!this.#runNext(Number.POSITIVE_INFINITY))
         throw new Error("nothing left to do, and the promise is not settled");
@@ -114,7 +114,7 @@ export class VirtualClock implements Clock {
 }
 
 /** Resolves after all pending microtasks have run. */
-function settled(): Promise<void> {
+function flushMicrotasks(): Promise<void> {
   return new Promise((resolve) => setImmediate(resolve));
 }
 

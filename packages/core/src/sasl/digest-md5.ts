@@ -53,8 +53,8 @@ export function digestResponse(inputs: DigestInputs, { byServer = false } = {}):
   return md5(`${a1}:${nonce}:${FIRST_NONCE_COUNT}:${cnonce}:auth:${a2}`).toString("hex");
 }
 
-function isSame(expected: string, given: string | undefined): boolean {
-  const [a, b] = [Buffer.from(expected), Buffer.from(given?.toLowerCase() ?? "")];
+function isSame(expected: string, actual: string | undefined): boolean {
+  const [a, b] = [Buffer.from(expected), Buffer.from(actual?.toLowerCase() ?? "")];
   return a.length === b.length && timingSafeEqual(a, b);
 }
 
@@ -97,16 +97,16 @@ export class DigestMd5Server implements SaslServer {
 
   #verify(token: Uint8Array, nonce: string): Uint8Array {
     const { accounts, host, service } = this.#options;
-    const given = readDirectives(token);
-    const [user, cnonce] = [given.get("username"), given.get("cnonce")];
-    const uri = given.get("digest-uri") ?? "";
+    const directives = readDirectives(token);
+    const [user, cnonce] = [directives.get("username"), directives.get("cnonce")];
+    const uri = directives.get("digest-uri") ?? "";
     if (user === undefined || cnonce === undefined)
       throw new SaslError("the DIGEST-MD5 response is missing username or cnonce");
-    const realm = given.get("realm") ?? "";
+    const realm = directives.get("realm") ?? "";
     const matchesChallenge =
-      given.get("nonce") === nonce &&
-      given.get("nc") === FIRST_NONCE_COUNT &&
-      (given.get("qop") ?? "auth") === "auth" &&
+      directives.get("nonce") === nonce &&
+      directives.get("nc") === FIRST_NONCE_COUNT &&
+      (directives.get("qop") ?? "auth") === "auth" &&
       realm === host &&
       uri.toLowerCase() === `${service}/${host}`;
     if (!matchesChallenge) {
@@ -115,8 +115,8 @@ export class DigestMd5Server implements SaslServer {
       );
     }
     const { password } = accounts.of(user);
-    const inputs = { user, realm, password, nonce, cnonce, uri, authzid: given.get("authzid") };
-    if (!isSame(digestResponse(inputs), given.get("response"))) throw new SaslError("wrong user or password");
+    const inputs = { user, realm, password, nonce, cnonce, uri, authzid: directives.get("authzid") };
+    if (!isSame(digestResponse(inputs), directives.get("response"))) throw new SaslError("wrong user or password");
     this.#user = user;
     return writeDirectives({ rspauth: digestResponse(inputs, { byServer: true }) });
   }
@@ -150,12 +150,12 @@ export class DigestMd5Client implements SaslClient {
       this.#hasBegun = true;
       return new Uint8Array(0);
     }
-    const given = readDirectives(token);
-    if (this.#inputs !== undefined) return this.#finish(given.get("rspauth"), this.#inputs);
-    const nonce = given.get("nonce");
+    const directives = readDirectives(token);
+    if (this.#inputs !== undefined) return this.#finish(directives.get("rspauth"), this.#inputs);
+    const nonce = directives.get("nonce");
     if (nonce === undefined) throw new SaslError(`the server did not send a DIGEST-MD5 challenge. ${FIPS_MODE_ADVICE}`);
     const { user, password, host, service, random } = this.#options;
-    const realm = given.get("realm") ?? host;
+    const realm = directives.get("realm") ?? host;
     const inputs = { user, realm, password, nonce, cnonce: newNonce(random), uri: `${service}/${host}` };
     this.#inputs = inputs;
     return writeDirectives({
@@ -172,8 +172,8 @@ export class DigestMd5Client implements SaslClient {
     });
   }
 
-  #finish(answer: string | undefined, inputs: DigestInputs): null {
-    if (!isSame(digestResponse(inputs, { byServer: true }), answer)) {
+  #finish(rspauth: string | undefined, inputs: DigestInputs): null {
+    if (!isSame(digestResponse(inputs, { byServer: true }), rspauth)) {
       throw new SaslError("the server does not know the password");
     }
     this.#isComplete = true;

@@ -14,14 +14,14 @@ const random = new SeededRandom(7);
 const bytes = (text: string): Uint8Array => Buffer.from(text);
 const text = (token: Uint8Array | null): string => Buffer.from(token ?? []).toString();
 const endpoint = { service: "zookeeper", host: "zk-sasl-md5", random };
-const hashed = writeVerifier(createVerifier("hidden", random.bytes(16)));
+const storedVerifier = writeVerifier(createVerifier("hidden", random.bytes(16)));
 const accounts = new Accounts(
   [
     ["bob", "secret"],
     ["Jürgen", "süß"],
     ["名", '秘"密'],
     ["a,b=c", "x"],
-    ["eve", hashed],
+    ["eve", storedVerifier],
   ],
   random,
 );
@@ -64,9 +64,9 @@ test("SCRAM-SHA-256: the example of RFC 7677, section 3", () => {
   const nonce = { bytes: () => Buffer.from("rOprNGfwEbeRWgbNEkqO", "base64") };
   const client = new ScramClient({ ...endpoint, random: nonce, user: "user", password: "pencil" });
   assert.equal(text(client.respond(bytes(""))), "n,,n=user,r=rOprNGfwEbeRWgbNEkqO");
-  const both = "rOprNGfwEbeRWgbNEkqO%hvYDpWUa2RaTCAfuxFIlj)hNlF$k0";
-  const proof = client.respond(bytes(`r=${both},s=W22ZaJ0SNY7soEsUEjb6gQ==,i=4096`));
-  assert.equal(text(proof), `c=biws,r=${both},p=dHzbZapWIk4jUhN+Ute9ytag9zjfMHgsqmmiz7AndVQ=`);
+  const combinedNonce = "rOprNGfwEbeRWgbNEkqO%hvYDpWUa2RaTCAfuxFIlj)hNlF$k0";
+  const proof = client.respond(bytes(`r=${combinedNonce},s=W22ZaJ0SNY7soEsUEjb6gQ==,i=4096`));
+  assert.equal(text(proof), `c=biws,r=${combinedNonce},p=dHzbZapWIk4jUhN+Ute9ytag9zjfMHgsqmmiz7AndVQ=`);
   assert.equal(client.respond(bytes("v=6rriTRBi23WpRR/wtup+mMhUZUn/dB5nLTJRsjl95G4=")), null);
   assert.equal(client.isComplete, true);
 });
@@ -135,7 +135,7 @@ for (const [name, { client, server }] of Object.entries(mechanisms)) {
   });
 
   test(`${name}: a replayed exchange is rejected`, () => {
-    const [original, fresh] = [server(), server()];
+    const [original, replayTarget] = [server(), server()];
     const sent: Uint8Array[] = [];
     const eavesdropper: SaslServer = {
       user: undefined,
@@ -145,8 +145,8 @@ for (const [name, { client, server }] of Object.entries(mechanisms)) {
       },
     };
     runExchange(client("bob", "secret"), eavesdropper);
-    fresh.respond(sent[0] as Uint8Array);
-    assert.throws(() => fresh.respond(sent[1] as Uint8Array), /does not match the challenge/);
+    replayTarget.respond(sent[0] as Uint8Array);
+    assert.throws(() => replayTarget.respond(sent[1] as Uint8Array), /does not match the challenge/);
     assert.throws(() => original.respond(sent[1] as Uint8Array), /after the exchange completed/);
   });
 
@@ -155,8 +155,8 @@ for (const [name, { client, server }] of Object.entries(mechanisms)) {
     const impostor = server();
     const challenge = impostor.respond(saslClient.respond(new Uint8Array(0)) as Uint8Array) as Uint8Array;
     saslClient.respond(challenge);
-    for (const answer of ["rspauth=00", "v=AAAA", ""])
-      assert.throws(() => saslClient.respond(bytes(answer)), SaslError);
+    for (const finalToken of ["rspauth=00", "v=AAAA", ""])
+      assert.throws(() => saslClient.respond(bytes(finalToken)), SaslError);
     assert.equal(saslClient.isComplete, false);
   });
 }
@@ -166,21 +166,21 @@ test("a stored verifier works for SCRAM but not for DIGEST-MD5", () => {
   const server = scram.server();
   runExchange(scram.client("eve", "hidden"), server);
   assert.equal(server.user, "eve");
-  for (const guess of ["hidden", hashed]) {
+  for (const guess of ["hidden", storedVerifier]) {
     assert.throws(() => runExchange(digest.client("eve", guess), digest.server()), /wrong user or password/);
   }
-  assert.throws(() => runExchange(scram.client("eve", hashed), scram.server()), /wrong user or password/);
+  assert.throws(() => runExchange(scram.client("eve", storedVerifier), scram.server()), /wrong user or password/);
 });
 
 test("SCRAM: the challenge for an unknown user looks normal and keeps its salt", () => {
   const challengeFor = (user: string) =>
     text(new ScramServer({ accounts, random }).respond(bytes(`n,,n=${user},r=abc`)));
   const pattern = /^r=abc[^,]{24},s=([^,]{24}),i=4096$/;
-  const [bob, unknownUser, again, other] = ["bob", "carol", "carol", "dave"].map(
+  const [bob, unknownUser, repeatedSalt, other] = ["bob", "carol", "carol", "dave"].map(
     (user) => pattern.exec(challengeFor(user))?.[1],
   );
   assert.ok(bob !== undefined && unknownUser !== undefined);
-  assert.equal(unknownUser, again);
+  assert.equal(unknownUser, repeatedSalt);
   assert.notEqual(unknownUser, other);
 });
 

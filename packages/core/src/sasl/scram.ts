@@ -91,21 +91,21 @@ export class ScramServer implements SaslServer {
       throw new SaslError("the SCRAM response does not match the challenge");
     }
     const { storedKey, serverKey } = account.scram;
-    const signed = `${messages},${bare}`;
-    const sent = Buffer.from(proof, "base64");
-    const signature = hmac(storedKey, signed);
-    const isValid = sent.length === signature.length && isSame(sha256(xor(sent, signature)), storedKey);
+    const authMessage = `${messages},${bare}`;
+    const clientProof = Buffer.from(proof, "base64");
+    const signature = hmac(storedKey, authMessage);
+    const isValid = clientProof.length === signature.length && isSame(sha256(xor(clientProof, signature)), storedKey);
     if (!isValid) throw new SaslError("wrong user or password");
     this.#user = user;
-    return `v=${hmac(serverKey, signed).toString("base64")}`;
+    return `v=${hmac(serverKey, authMessage).toString("base64")}`;
   }
 }
 
 export class ScramClient implements SaslClient {
   readonly mechanism = "SCRAM-SHA-256";
   readonly #options: PasswordClientOptions;
-  #first: { nonce: string; bare: string } | undefined;
-  #expected: string | undefined;
+  #clientFirst: { nonce: string; bare: string } | undefined;
+  #expectedServerFinal: string | undefined;
   #isComplete = false;
 
   constructor(options: PasswordClientOptions) {
@@ -117,15 +117,15 @@ export class ScramClient implements SaslClient {
   }
 
   respond(token: Uint8Array): Uint8Array | null {
-    if (this.#first === undefined) {
+    if (this.#clientFirst === undefined) {
       const nonce = newNonce(this.#options.random);
       const bare = `n=${writeName(this.#options.user)},r=${nonce}`;
-      this.#first = { nonce, bare };
+      this.#clientFirst = { nonce, bare };
       return utf8(`n,,${bare}`);
     }
     const text = textOf(token);
-    if (this.#expected === undefined) return utf8(this.#createProof(text, this.#first));
-    if (text !== this.#expected) throw new SaslError("the server does not know the password");
+    if (this.#expectedServerFinal === undefined) return utf8(this.#createProof(text, this.#clientFirst));
+    if (text !== this.#expectedServerFinal) throw new SaslError("the server does not know the password");
     this.#isComplete = true;
     return null;
   }
@@ -146,9 +146,9 @@ export class ScramClient implements SaslClient {
     }
     const salted = saltPassword(this.#options.password, Buffer.from(salt, "base64"), iterations);
     const clientKey = hmac(salted, "Client Key");
-    const last = `c=biws,r=${combinedNonce}`;
-    const signed = `${bare},${challenge},${last}`;
-    this.#expected = `v=${hmac(hmac(salted, "Server Key"), signed).toString("base64")}`;
-    return `${last},p=${xor(clientKey, hmac(sha256(clientKey), signed)).toString("base64")}`;
+    const finalWithoutProof = `c=biws,r=${combinedNonce}`;
+    const authMessage = `${bare},${challenge},${finalWithoutProof}`;
+    this.#expectedServerFinal = `v=${hmac(hmac(salted, "Server Key"), authMessage).toString("base64")}`;
+    return `${finalWithoutProof},p=${xor(clientKey, hmac(sha256(clientKey), authMessage)).toString("base64")}`;
   }
 }

@@ -67,8 +67,8 @@ const SCRAM_CHALLENGES: [name: string, fields: { nonce?: string; iterations?: nu
 for (const [name, fields, isAccepted] of SCRAM_CHALLENGES) {
   test(`the SCRAM client ${isAccepted ? "answers" : "sends no proof for"} ${name}`, () => {
     const client = new ScramClient({ ...endpoint, user: "bob", password: "secret" });
-    const [, own] = text(client.respond(new Uint8Array(0))).split(",r=");
-    const { nonce = own, iterations = ITERATIONS } = fields;
+    const [, clientNonce] = text(client.respond(new Uint8Array(0))).split(",r=");
+    const { nonce = clientNonce, iterations = ITERATIONS } = fields;
     const respond = () => text(client.respond(Buffer.from(`r=${nonce}server,s=c2FsdA==,i=${iterations}`)));
     if (isAccepted) assert.match(respond(), /,p=/);
     else assert.throws(respond, SaslError);

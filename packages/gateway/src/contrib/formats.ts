@@ -18,8 +18,8 @@ const types: readonly (readonly [type: string, form: Format])[] = [
 /** Returns the first supported and allowed format in `Accept`, or JSON if there is none. */
 export function negotiateFormat(accept: string | undefined, allowsJsonp = false): Format {
   for (const item of (accept ?? "").split(",")) {
-    const found = types.find(([type]) => item.trim().startsWith(type));
-    if (found !== undefined && (allowsJsonp || found[1] !== "javascript")) return found[1];
+    const match = types.find(([type]) => item.trim().startsWith(type));
+    if (match !== undefined && (allowsJsonp || match[1] !== "javascript")) return match[1];
   }
   return "json";
 }
@@ -45,8 +45,8 @@ function jsonOf(fields: Fields): string {
 function element(name: string, fields: Fields): string {
   const inner = Object.entries(fields).flatMap(([field, value]) => {
     if (value === undefined) return [];
-    if (typeof value !== "object") return [`<${field}>${escaped(String(value))}</${field}>`];
-    return [`<${field}>${value.map((item) => `<child>${escaped(item)}</child>`).join("")}</${field}>`];
+    if (typeof value !== "object") return [`<${field}>${escapeXml(String(value))}</${field}>`];
+    return [`<${field}>${value.map((item) => `<child>${escapeXml(item)}</child>`).join("")}</${field}>`];
   });
   return `<${name}>${inner.join("")}</${name}>`;
 }
@@ -54,7 +54,7 @@ function element(name: string, fields: Fields): string {
 const entities: Readonly<Record<string, string>> = { "&": "&amp;", "<": "&lt;", ">": "&gt;", "\r": "&#13;" };
 
 /** Escapes text for XML. Characters that XML 1.0 cannot represent become question marks. */
-function escaped(text: string): string {
+function escapeXml(text: string): string {
   const writable = text.replace(/(?![\t\n\r\x7f-\x9f])[\p{Cc}\ufffe\uffff]/gu, "?");
   return writable.replace(/[&<>\r]/g, (character) => entities[character] ?? character);
 }

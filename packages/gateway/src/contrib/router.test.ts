@@ -1,10 +1,10 @@
 // The curl examples of Apache's own README run in `npm run interop -- --only rest`.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { openBed } from "../testing/bed.ts";
+import { startGateway } from "../testing/bed.ts";
 
 test("responses have the formats of Apache's REST interface", async (t) => {
-  const { send, server, gateway } = await openBed(t, { allowsJsonp: true });
+  const { send, server, gateway } = await startGateway(t, { allowsJsonp: true });
   await server.seed({ "/a": "<&>", "/a/b": "" });
   const uri = `http://127.0.0.1:${gateway.port}/znodes/v1/a`;
   const children = await send("GET", "/znodes/v1/a?view=children");
@@ -28,7 +28,7 @@ test("responses have the formats of Apache's REST interface", async (t) => {
 });
 
 test("without gateway.jsonp, a request for a script gets JSON", async (t) => {
-  const { send } = await openBed(t);
+  const { send } = await startGateway(t);
   for (const address of ["/znodes/v1/?callback=f", "/znodes/v1/?view=children", "/znodes/v1/none"]) {
     const response = await send("GET", address, { headers: { accept: "application/javascript" } });
     assert.deepEqual([response.headers.get("content-type"), (await response.text())[0]], ["application/json", "{"]);
@@ -36,7 +36,7 @@ test("without gateway.jsonp, a request for a script gets JSON", async (t) => {
 });
 
 test("errors have the status codes of Apache's REST interface", async (t) => {
-  const { send, server, loggedErrors } = await openBed(t);
+  const { send, server, loggedErrors } = await startGateway(t);
   await server.seed({ "/a": "", "/a/b": "" });
   const rows: [method: string, address: string, status: number][] = [
     ["GET", "/znodes/v1/none", 404],

@@ -54,7 +54,7 @@ export class Feed {
   #isReading = false;
   readonly #listeners = new Set<() => void>();
   /** Listeners that have not been notified yet. */
-  readonly #due = new Set<() => void>();
+  readonly #listenersToNotify = new Set<() => void>();
   #needsNotify = false;
   #isNotifying = false;
   #heartbeat: Timer | undefined;
@@ -104,7 +104,7 @@ export class Feed {
     this.#listeners.add(listener);
     return () => {
       this.#listeners.delete(listener);
-      this.#due.delete(listener);
+      this.#listenersToNotify.delete(listener);
     };
   }
 
@@ -181,17 +181,17 @@ export class Feed {
    */
   #notifyBatch(): void {
     const { clock } = this.#zk.environment;
-    if (this.#due.size === 0 && this.#needsNotify) {
+    if (this.#listenersToNotify.size === 0 && this.#needsNotify) {
       this.#needsNotify = false;
-      for (const listener of this.#listeners) this.#due.add(listener);
+      for (const listener of this.#listeners) this.#listenersToNotify.add(listener);
     }
     const untilMs = clock.monotonicMs() + TURN_MS;
-    for (const listener of this.#due) {
-      this.#due.delete(listener);
+    for (const listener of this.#listenersToNotify) {
+      this.#listenersToNotify.delete(listener);
       listener();
       if (clock.monotonicMs() > untilMs) break;
     }
-    this.#isNotifying = this.#due.size > 0 || this.#needsNotify;
+    this.#isNotifying = this.#listenersToNotify.size > 0 || this.#needsNotify;
     if (this.#isNotifying) clock.defer(() => this.#notifyBatch());
   }
 

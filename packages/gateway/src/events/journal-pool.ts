@@ -18,7 +18,7 @@ export class JournalPool {
   readonly #budget: MemoryBudget;
   readonly #account: MemoryAccount;
   /** The size that is counted for each journal. */
-  readonly #counted = new Map<Journal, number>();
+  readonly #sizeByJournal = new Map<Journal, number>();
   #sizeBytes = 0;
 
   constructor(maxBytes: number, budget: MemoryBudget) {
@@ -43,10 +43,10 @@ export class JournalPool {
   }
 
   #trimTo(targetBytes: number): void {
-    for (let eachBytes = targetBytes; this.#sizeBytes > targetBytes; eachBytes *= TRIMMED_SHARE) {
-      for (const journal of this.#counted.keys()) {
+    for (let maxBytesPerJournal = targetBytes; this.#sizeBytes > targetBytes; maxBytesPerJournal *= TRIMMED_SHARE) {
+      for (const journal of this.#sizeByJournal.keys()) {
         if (this.#sizeBytes <= targetBytes) return;
-        journal.trimTo(eachBytes);
+        journal.trimTo(maxBytesPerJournal);
         this.#count(journal);
       }
     }
@@ -54,8 +54,8 @@ export class JournalPool {
 
   #count(journal: Journal): void {
     const { sizeBytes } = journal;
-    this.#sizeBytes += sizeBytes - (this.#counted.get(journal) ?? 0);
-    if (sizeBytes === 0) this.#counted.delete(journal);
-    else this.#counted.set(journal, sizeBytes);
+    this.#sizeBytes += sizeBytes - (this.#sizeByJournal.get(journal) ?? 0);
+    if (sizeBytes === 0) this.#sizeByJournal.delete(journal);
+    else this.#sizeByJournal.set(journal, sizeBytes);
   }
 }

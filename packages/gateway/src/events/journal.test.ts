@@ -16,7 +16,7 @@ test("a reader resumes after the last event it saw, even within a transaction", 
     ["12.0", 3],
     ["99", 3],
   ];
-  for (const [seen, position] of rows) assert.equal(journal.after(id(seen)), position, seen);
+  for (const [lastEventId, position] of rows) assert.equal(journal.after(id(lastEventId)), position, lastEventId);
   assert.deepEqual(
     [0, 1, 2].map((position) => formatEventId((journal.at(position) as { id: EventId }).id)),
     ["11.0", "11.1", "12.0"],

@@ -79,7 +79,7 @@ export class BufferPool {
 }
 
 function largest<T extends { readonly bytes: number }>(items: Iterable<T>): T | undefined {
-  let found: T | undefined;
-  for (const item of items) if (found === undefined || item.bytes > found.bytes) found = item;
-  return found;
+  let largestItem: T | undefined;
+  for (const item of items) if (largestItem === undefined || item.bytes > largestItem.bytes) largestItem = item;
+  return largestItem;
 }

@@ -43,7 +43,7 @@ function take(counts: Map<string, number>, address: string, configured: number |
   const limit = limitOf(address, configured);
   if (limit === 0) return true;
   const client = clientKeyOf(address);
-  const taken = counts.get(client) ?? 0;
-  if (taken < limit) counts.set(client, taken + 1);
-  return taken < limit;
+  const count = counts.get(client) ?? 0;
+  if (count < limit) counts.set(client, count + 1);
+  return count < limit;
 }

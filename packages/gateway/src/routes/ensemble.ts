@@ -40,8 +40,8 @@ const view = route({
     },
   },
   async run({ zk, servers }) {
-    const { config, servers: seen, problems } = await servers.view(zk);
-    return jsonReply({ version: config?.version ?? null, servers: seen, problems });
+    const { config, servers: serverStatuses, problems } = await servers.view(zk);
+    return jsonReply({ version: config?.version ?? null, servers: serverStatuses, problems });
   },
 });
 
@@ -109,13 +109,13 @@ const clients = route({
     const matching =
       search === "" ? [] : all.flatMap(({ ephemerals }) => ephemerals.filter((path) => path.includes(search)));
     const visible = new Set(matching.length === 0 ? [] : await walks.run(exchange, () => visiblePaths(zk, matching)));
-    const found = all.filter(
+    const matched = all.filter(
       ({ session, address: from, ephemerals }) =>
         session.includes(search) || from?.includes(search) === true || ephemerals.some((path) => visible.has(path)),
     );
-    found.sort((a, b) => b.ephemerals.length - a.ephemerals.length);
-    const shown = found.slice(0, limit).map((client) => ({ ...client, ephemerals: client.ephemerals.length }));
-    return jsonReply({ total: found.length, clients: shown, problems });
+    matched.sort((a, b) => b.ephemerals.length - a.ephemerals.length);
+    const page = matched.slice(0, limit).map((client) => ({ ...client, ephemerals: client.ephemerals.length }));
+    return jsonReply({ total: matched.length, clients: page, problems });
   },
 });
 
@@ -139,12 +139,12 @@ const client = route({
   async run({ zk, servers, parameter }) {
     const id = parameter("session");
     const [{ clients: all, problems }, watched] = await Promise.all([servers.clients(zk), servers.watches(zk)]);
-    const found = all.find(({ session }) => session === id);
-    if (found === undefined) throw new Problem(404, `Session ${id} does not exist. ${problems.join(" ")}`.trim());
+    const matched = all.find(({ session }) => session === id);
+    if (matched === undefined) throw new Problem(404, `Session ${id} does not exist. ${problems.join(" ")}`.trim());
     const watches = servers.toClientPaths([...watched.results.values()].flatMap((paths) => paths.get(id) ?? []));
     return jsonReply({
-      ...found,
-      ephemerals: await visiblePaths(zk, found.ephemerals.slice(0, MAX_PATHS)),
+      ...matched,
+      ephemerals: await visiblePaths(zk, matched.ephemerals.slice(0, MAX_PATHS)),
       watches: await visiblePaths(zk, [...new Set(watches)].sort().slice(0, MAX_PATHS)),
       problems: [...problems, ...watched.problems],
     });

@@ -31,7 +31,7 @@ const Report = z.object({
     .array(z.array(z.object({ session: z.string(), holder: z.string(), waitsFor: z.string() })))
     .describe("Cycles in which each session waits for a lock that the next one holds."),
 });
-const Held = z.object({
+const AcquiredLock = z.object({
   path: z.string().describe("The holder's lock node."),
   token: z
     .int()
@@ -71,7 +71,7 @@ const acquire = route({
       .describe("The holder name shown to other clients. Defaults to the caller's address."),
   }),
   headers: { "Zookeeper-Session": { doc: "The lock is released when this session ends.", required: true } },
-  responses: { 200: { doc: "Acquired. If the lock is not available in time, the status is 409.", schema: Held } },
+  responses: { 200: { doc: "Acquired. If the lock is not available in time, the status is 409.", schema: AcquiredLock } },
   async run({ zk, path, query, session, exchange, caller }) {
     const { locks } = requireSession(session);
     const held = locks.get(path);
@@ -147,15 +147,15 @@ async function locksBelow(
   top: string,
   hold: (bytes: number) => void,
 ): Promise<{ paths: string[]; isComplete: boolean }> {
-  const found = { paths: [] as string[], isComplete: true };
+  const searchResult = { paths: [] as string[], isComplete: true };
   const queue = [top];
   const scan = async (path: string) => {
     const names = await visibleChildren(zk, path);
     const sequential = names.filter((name) => /\d{10}$/.test(name));
-    if (await mayContend(zk, path, sequential)) found.paths.push(path);
+    if (await mayBeLockNodes(zk, path, sequential)) searchResult.paths.push(path);
     if (await areLeaves(zk, path, names.length)) return;
     if (queue.length + names.length > MAX_SCANNED_NODES) {
-      found.isComplete = false;
+      searchResult.isComplete = false;
       return;
     }
     hold(bytesOfNames(names) + names.length * path.length);
@@ -166,15 +166,15 @@ async function locksBelow(
     at += batch.length;
     await Promise.all(batch.map(scan));
   }
-  found.paths.sort();
-  return found;
+  searchResult.paths.sort();
+  return searchResult;
 }
 
 /**
  * Whether the sequential children may be lock nodes. A short list always qualifies; a long one only if a sampled child
  * is ephemeral.
  */
-async function mayContend(zk: ZooKeeper, path: string, sequential: readonly string[]): Promise<boolean> {
+async function mayBeLockNodes(zk: ZooKeeper, path: string, sequential: readonly string[]): Promise<boolean> {
   const sample = sequential[BATCH_SIZE];
   if (sample === undefined) return sequential.length > 0;
   return (await zk.exists(childOf(path, sample)))?.ephemeralOwner !== 0n;

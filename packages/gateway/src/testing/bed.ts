@@ -4,7 +4,7 @@ import { collectLogs } from "@vivarium/core/runtime";
 import { TestServer } from "@vivarium/testkit";
 import { type Gateway, type GatewayOptions, openGateway } from "../index.ts";
 
-export interface Bed {
+export interface GatewayFixture {
   readonly server: TestServer;
   readonly gateway: Gateway;
   readonly loggedErrors: () => readonly string[];
@@ -12,7 +12,7 @@ export interface Bed {
   send(method: string, address: string, options?: Omit<RequestInit, "method">): Promise<Response>;
 }
 
-export async function openBed(t: TestContext, options: Partial<GatewayOptions> = {}): Promise<Bed> {
+export async function startGateway(t: TestContext, options: Partial<GatewayOptions> = {}): Promise<GatewayFixture> {
   const server = await TestServer.start();
   const { logger, records } = collectLogs();
   const gateway = await openGateway({ connectString: server.connectString, port: 0, logger, ...options });

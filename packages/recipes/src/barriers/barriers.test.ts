@@ -19,7 +19,7 @@ recipeTest("a barrier blocks waiters until it is removed", async ({ zk, connect,
   await barrier.set();
   const other = new Barrier(await connect(), PATH);
   const waiting = [barrier.wait(), other.wait()];
-  for (const each of waiting) await assertPending(each);
+  for (const waiter of waiting) await assertPending(waiter);
   await other.remove();
   await Promise.all(waiting);
   await barrier.remove();
@@ -31,9 +31,9 @@ recipeTest(
     const barrier = new Barrier(zk, PATH);
     await barrier.set();
     const waiting = barrier.wait({ timeoutMs: 1000 });
-    const again = Promise.all([zk.delete(PATH), zk.create(PATH)]);
+    const recreation = Promise.all([zk.delete(PATH), zk.create(PATH)]);
     await assertPending(waiting);
-    await again;
+    await recreation;
     await assert.rejects(server.advanceUntil(waiting), /wait \/barriers\/import: still waiting after 1000 ms/);
     await barrier.remove();
   },
@@ -64,16 +64,16 @@ recipeTest(
     await barrier.set();
     const waiting = barrier.wait();
     const entering = rounds.enter();
-    for (const each of [waiting, entering]) await assertPending(each);
+    for (const waiter of [waiting, entering]) await assertPending(waiter);
     server.disconnect(client);
     await advance(1000);
     await zk.setData(PATH, "something");
     await zk.setData("/rounds", "something");
-    for (const each of [waiting, entering]) await assertPending(each);
+    for (const waiter of [waiting, entering]) await assertPending(waiter);
     await barrier.remove();
     await waiting;
-    const both = await server.advanceUntil(Promise.all([entering, rounds.enter()]));
-    await server.advanceUntil(Promise.all(both.map((membership) => membership.leave())));
+    const memberships = await server.advanceUntil(Promise.all([entering, rounds.enter()]));
+    await server.advanceUntil(Promise.all(memberships.map((membership) => membership.leave())));
   },
 );
 
@@ -81,7 +81,7 @@ recipeTest("all enter together and leave together, round after round", async ({ 
   const clients = [await connect(), await connect(), await connect()];
   let entering = 0;
   let leaving = 0;
-  const takePart = async (zk: ZooKeeper, at: number): Promise<void> => {
+  const runMember = async (zk: ZooKeeper, at: number): Promise<void> => {
     const barrier = new DoubleBarrier(zk, PATH, { members: 3 });
     for (let round = 1; round <= 5; round++) {
       for (let left = (at * round) % 3; left > 0; left--) await zk.exists("/");
@@ -93,7 +93,7 @@ recipeTest("all enter together and leave together, round after round", async ({ 
       assert.ok(leaving >= 3 * round, `left round ${round} after ${leaving}`);
     }
   };
-  await server.advanceUntil(Promise.all(clients.map(takePart)));
+  await server.advanceUntil(Promise.all(clients.map(runMember)));
   assert.deepEqual(remainingEphemerals(server), []);
 });
 
@@ -102,15 +102,15 @@ recipeTest(
   async ({ server, zk, connect, assertPending }) => {
     const barrier = new DoubleBarrier(zk, PATH, { members: 2 });
     await assert.rejects(server.advanceUntil(barrier.enter({ timeoutMs: 100 })), RequestTimeoutError);
-    const gone = await connect();
-    const lost = new DoubleBarrier(gone, PATH, { members: 2 }).enter().catch((error) => error.name);
-    await assertPending(lost);
-    await server.expireSession(gone);
+    const expiringClient = await connect();
+    const failedEnter = new DoubleBarrier(expiringClient, PATH, { members: 2 }).enter().catch((error) => error.name);
+    await assertPending(failedEnter);
+    await server.expireSession(expiringClient);
     const first = barrier.enter();
     await assertPending(first);
-    const both = await server.advanceUntil(Promise.all([first, barrier.enter()]));
-    assert.equal(await server.advanceUntil(lost), "SessionExpiredError");
-    await Promise.all(both.map((membership) => membership.leave()));
+    const memberships = await server.advanceUntil(Promise.all([first, barrier.enter()]));
+    assert.equal(await server.advanceUntil(failedEnter), "SessionExpiredError");
+    await Promise.all(memberships.map((membership) => membership.leave()));
   },
 );
 
@@ -120,25 +120,25 @@ recipeTest("a surplus member waits for the next round", async ({ server, zk, ass
   const third = barrier.enter();
   await assertPending(third);
   const next = await server.advanceUntil(Promise.all([third, barrier.enter()]));
-  await Promise.all([...membership, ...next].map((each: BarrierMembership) => each.leave()));
+  await Promise.all([...membership, ...next].map((waiter: BarrierMembership) => waiter.leave()));
 });
 
 // Curator blocked forever here (CURATOR-536) and leaked its node (CURATOR-80).
 recipeTest("a member that times out in leave() has still left", async ({ server, zk }) => {
   const barrier = new DoubleBarrier(zk, PATH, { members: 2 });
-  const [one, two] = (await Promise.all([barrier.enter(), barrier.enter()])) as [BarrierMembership, BarrierMembership];
-  await assert.rejects(server.advanceUntil(one.leave({ timeoutMs: 500 })), RequestTimeoutError);
+  const [firstMembership, secondMembership] = (await Promise.all([barrier.enter(), barrier.enter()])) as [BarrierMembership, BarrierMembership];
+  await assert.rejects(server.advanceUntil(firstMembership.leave({ timeoutMs: 500 })), RequestTimeoutError);
   assert.equal(remainingEphemerals(server).length, 1);
-  await server.advanceUntil(two.leave());
+  await server.advanceUntil(secondMembership.leave());
 });
 
 for (const fault of ["dropNextReply", "dropNextRequest"] as const) {
   recipeTest(`${fault}: a double barrier opens and closes despite a connection loss`, async ({ server, zk }) => {
     const barrier = new DoubleBarrier(zk, PATH, { members: 2 });
     server[fault]("multi");
-    const both = await server.advanceUntil(Promise.all([barrier.enter(), barrier.enter()]));
+    const memberships = await server.advanceUntil(Promise.all([barrier.enter(), barrier.enter()]));
     server[fault]("delete");
-    await server.advanceUntil(Promise.all(both.map((membership) => membership.leave())));
+    await server.advanceUntil(Promise.all(memberships.map((membership) => membership.leave())));
   });
 }
 
@@ -160,7 +160,7 @@ recipeTest(
     server.dropNextReply("multi");
     assert.equal(await server.advanceUntil(latch.countDown()), 2);
     assert.equal(await server.advanceUntil(other.countDown()), 1);
-    for (const each of waiting) await assertPending(each);
+    for (const waiter of waiting) await assertPending(waiter);
     assert.deepEqual(await server.advanceUntil(Promise.all([latch.countDown(), latch.countDown()])), [0, 0]);
     await Promise.all(waiting);
     await latch.wait();

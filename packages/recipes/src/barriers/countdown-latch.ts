@@ -81,11 +81,11 @@ export class CountdownLatch {
       await deadline.wait(retryOnConnectionLoss(() => this.#zk.sync(path, NO_TIMEOUT)));
       await until(this.#zk, deadline, async (reader) => {
         // The node does not exist until the first countDown().
-        const found =
+        const node =
           (await reader.data(path)) ?? ((await reader.stat(path)) === null ? null : await reader.data(path));
-        if (found === null && hasExisted) throw new LatchDeletedError(path);
-        hasExisted = found !== null;
-        return found !== null && (await decimal.decode(found.data, path)) === 0 ? true : undefined;
+        if (node === null && hasExisted) throw new LatchDeletedError(path);
+        hasExisted = node !== null;
+        return node !== null && (await decimal.decode(node.data, path)) === 0 ? true : undefined;
       });
     });
   }

@@ -98,15 +98,15 @@ export class DoubleBarrier {
       const last = await until(queue.zk, deadline, async (reader) => {
         if (ownNode.sessionId !== queue.zk.session.id) return null;
         for (;;) {
-          const [begun, own] = await Promise.all([reader.data(queue.path), reader.data(ownNode.path)]);
-          if (begun === null || own === null) throw new EvictedError(ownNode.path);
-          const last = NAMES.parse(begun.data?.toString() ?? "");
+          const [barrierNode, memberNode] = await Promise.all([reader.data(queue.path), reader.data(ownNode.path)]);
+          if (barrierNode === null || memberNode === null) throw new EvictedError(ownNode.path);
+          const last = NAMES.parse(barrierNode.data?.toString() ?? "");
           if (last !== undefined && compareSequence(ownNode, last) <= 0) return last;
           const waiting = (await queue.members()).filter(
             (member) => last === undefined || compareSequence(member, last) > 0,
           );
           if (waiting.length < this.#options.members) return undefined;
-          await this.#startRound(waiting, begun.stat.version);
+          await this.#startRound(waiting, barrierNode.stat.version);
         }
       });
       if (last === null) return null;
@@ -141,7 +141,7 @@ export class BarrierMembership implements AsyncDisposable {
   readonly #queue: WaitQueue;
   readonly #handle: LockHandle;
   readonly #last: Member;
-  #left: Promise<void> | undefined;
+  #leavePromise: Promise<void> | undefined;
 
   /** @internal */
   constructor(queue: WaitQueue, handle: LockHandle, last: Member) {
@@ -165,8 +165,8 @@ export class BarrierMembership implements AsyncDisposable {
    * @throws AbortError, RequestTimeoutError, SessionExpiredError
    */
   leave(options: WaitOptions = {}): Promise<void> {
-    this.#left ??= this.#leave(options);
-    return this.#left;
+    this.#leavePromise ??= this.#leave(options);
+    return this.#leavePromise;
   }
 
   /** Calls `leave`, for use with `await using`. */
@@ -183,8 +183,8 @@ export class BarrierMembership implements AsyncDisposable {
       if (first === undefined || !isOwn(first)) await deadline.wait(this.#handle.release());
       await until(zk, deadline, async (reader) => {
         for (;;) {
-          const begun = await this.#remainingMembers();
-          const awaited = begun[0] !== undefined && isOwn(begun[0]) ? begun.slice(1).at(-1) : begun[0];
+          const remainingMembers = await this.#remainingMembers();
+          const awaited = remainingMembers[0] !== undefined && isOwn(remainingMembers[0]) ? remainingMembers.slice(1).at(-1) : remainingMembers[0];
           if (awaited === undefined) return true;
           if ((await reader.data(this.#queue.pathOf(awaited))) !== null) return undefined;
         }

@@ -137,19 +137,19 @@ export abstract class Cache<T> implements AsyncDisposable {
 
   #publish(changes: readonly NodeChange[]): void {
     this.views++;
-    if (changes.length > 0) for (const listener of [...this.#listeners]) safely(() => listener(changes));
+    if (changes.length > 0) for (const listener of [...this.#listeners]) callListener(() => listener(changes));
     this.#notifyViewListeners();
   }
 
   #notifyViewListeners(): void {
-    for (const listener of [...this.#viewListeners]) safely(listener);
+    for (const listener of [...this.#viewListeners]) callListener(listener);
   }
 }
 
 /**
  * Calls a listener. An exception is rethrown as an uncaught one, as in the client, so that it cannot stop the cache.
  */
-function safely(call: () => void): void {
+function callListener(call: () => void): void {
   try {
     call();
   } catch (error) {

@@ -12,7 +12,7 @@ cacheTest("a tree cache loads all nodes and tracks their changes", async ({ serv
   const cache = new TreeCache(await connect(), "/app", { codec: text });
   assert.equal(cache.staleMs, Number.POSITIVE_INFINITY);
   const changes: NodeChange[] = [];
-  cache.onChange((some) => changes.push(...some));
+  cache.onChange((batch) => changes.push(...batch));
   await cache.ready();
   assert.deepEqual([cache.size, cache.children("/app"), cache.get("/app/b/c")?.data], [4, ["a", "b"], "3"]);
   assert.deepEqual([...cache.nodes()].map(({ path }) => path).sort(), ["/app", "/app/a", "/app/b", "/app/b/c"]);
@@ -32,10 +32,10 @@ cacheTest("a tree cache loads all nodes and tracks their changes", async ({ serv
 cacheTest("each node is read once, and only nodes with children are listed", async ({ server, connect }) => {
   const leaves = Object.fromEntries(Array.from({ length: 100 }, (_, at) => [`leaf-${at}`, "1"]));
   await server.seed({ app: { a: leaves, b: leaves } });
-  const follower = await connect();
-  const before = follower.counters.requests;
-  const cache = await new TreeCache(follower, "/app").ready();
-  const requests = follower.counters.requests - before;
+  const cacheClient = await connect();
+  const before = cacheClient.counters.requests;
+  const cache = await new TreeCache(cacheClient, "/app").ready();
+  const requests = cacheClient.counters.requests - before;
   const [watch, last] = [1, 1];
   assert.deepEqual([cache.size, requests], [203, watch + 203 + 3 + last]);
   await cache.close();
@@ -45,13 +45,13 @@ cacheTest("a transaction becomes visible atomically", async ({ zk, connect, adva
   await zk.multi().create("/t").create("/t/a", "1").create("/t/b", "1").commit();
   const cache = new TreeCache(await connect(), "/t", { codec: text });
   await cache.ready();
-  const seen: string[] = [];
-  cache.onChange(() => seen.push(`${cache.get("/t/a")?.data} ${cache.get("/t/b")?.data} ${cache.children("/t")}`));
+  const observedValues: string[] = [];
+  cache.onChange(() => observedValues.push(`${cache.get("/t/a")?.data} ${cache.get("/t/b")?.data} ${cache.children("/t")}`));
   for (const value of ["2", "3"]) await zk.multi().setData("/t/a", value).setData("/t/b", value).commit();
   await zk.multi().delete("/t/a").create("/t/c").commit();
   await advance();
-  assert.equal(seen.at(-1), "undefined 3 b,c");
-  for (const view of seen) assert.match(view, /^(2 2 a,b|3 3 a,b|undefined 3 b,c)$/);
+  assert.equal(observedValues.at(-1), "undefined 3 b,c");
+  for (const view of observedValues) assert.match(view, /^(2 2 a,b|3 3 a,b|undefined 3 b,c)$/);
   await cache.close();
 });
 
@@ -59,12 +59,12 @@ cacheTest(
   "a node re-created during a disconnection is reported as deleted and created, even with the same version",
   async ({ server, zk, connect, advance }) => {
     await server.seed({ app: { again: "old", gone: "", kept: "", set: "1" } });
-    const follower = await connect();
-    const cache = new TreeCache(follower, "/app", { codec: text });
+    const cacheClient = await connect();
+    const cache = new TreeCache(cacheClient, "/app", { codec: text });
     await cache.ready();
     const changes: NodeChange[] = [];
-    cache.onChange((some) => changes.push(...some));
-    server.disconnect(follower);
+    cache.onChange((batch) => changes.push(...batch));
+    server.disconnect(cacheClient);
     await zk.delete("/app/again");
     await zk.create("/app/again", "new");
     await zk.delete("/app/gone");
@@ -118,16 +118,16 @@ cacheTest(
     await cache.close();
     await renewing.close();
     const other = await connect();
-    const ending = new NodeCache(other, "/n", { codec: text });
-    await ending.ready();
+    const expiringCache = new NodeCache(other, "/n", { codec: text });
+    await expiringCache.ready();
     const loop = (async () => {
-      for await (const value of ending) assert.equal(value, "2");
+      for await (const value of expiringCache) assert.equal(value, "2");
     })();
     loop.catch(() => undefined);
     await server.expireSession(other);
     await assert.rejects(server.advanceUntil(loop), SessionExpiredError);
-    await assert.rejects(ending.ended, SessionExpiredError);
-    assert.equal(ending.isCurrent, false);
+    await assert.rejects(expiringCache.ended, SessionExpiredError);
+    assert.equal(expiringCache.isCurrent, false);
     await last.close();
   },
 );
@@ -139,7 +139,7 @@ cacheTest(
     await zk.create("/s/a", '{"port":1}');
     const cache = new TreeCache(await connect(), "/s", { codec: json<{ port: number }>() });
     const selection = cache.select(({ get }) => get.call(cache, "/s/a")?.data);
-    const nodes = cache.select((now) => now.children("/s").map((name) => now.get(`/s/${name}`)));
+    const nodes = cache.select((view) => view.children("/s").map((name) => view.get(`/s/${name}`)));
     assert.equal(selection.getSnapshot(), undefined);
     let calls = 0;
     const stop = selection.subscribe(() => calls++);
@@ -150,21 +150,21 @@ cacheTest(
     await zk.setData("/s", '{"x":1}');
     await advance();
     assert.deepEqual([selection.getSnapshot() === first, nodes.getSnapshot() === firstNodes, calls], [true, true, 1]);
-    const seen: unknown[] = [];
+    const observedValues: unknown[] = [];
     const controller = new AbortController();
     const loop = (async () => {
-      for await (const value of selection.values({ signal: controller.signal })) seen.push(value?.port);
+      for await (const value of selection.values({ signal: controller.signal })) observedValues.push(value?.port);
     })();
     await advance();
     await zk.setData("/s/a", '{"port":2}');
     await advance();
-    assert.deepEqual([seen, calls], [[1, 2], 2]);
+    assert.deepEqual([observedValues, calls], [[1, 2], 2]);
     stop();
     controller.abort();
     await loop;
     await zk.delete("/s/a");
     await advance();
-    assert.deepEqual([seen, calls, selection.getSnapshot()], [[1, 2], 2, undefined]);
+    assert.deepEqual([observedValues, calls, selection.getSnapshot()], [[1, 2], 2, undefined]);
     await cache.close();
   },
 );

@@ -26,7 +26,7 @@ export interface MirrorOptions<T> extends CacheOptions<T> {
   readonly onView: (changes: readonly NodeChange[]) => void;
 }
 
-interface Copy<T> {
+interface SubtreeCopy<T> {
   readonly nodes: NodeTable<T>;
   readonly problems: Map<string, Error>;
   /** A lower bound on the zxid of this copy. It rises with the mzxid and pzxid of each node read. */
@@ -55,9 +55,9 @@ export class Mirror<T> {
   readonly #path: string;
   readonly #options: MirrorOptions<T>;
   readonly #reader: NodeReader<T>;
-  #published: Copy<T>;
+  #published: SubtreeCopy<T>;
   /** A reloaded copy that has not been published yet. */
-  #next: Copy<T> | null = null;
+  #next: SubtreeCopy<T> | null = null;
   #timeline = new Timeline<T>();
   #hasGap = false;
   /** The session has ended and will not be renewed. */
@@ -95,7 +95,7 @@ export class Mirror<T> {
   /** An upper bound on the staleness of the view, in milliseconds. */
   get staleMs(): number {
     if (this.zxid === 0) return Number.POSITIVE_INFINITY;
-    return this.#staleSinceMs === null ? this.#silentMs : this.#nowMs - this.#staleSinceMs;
+    return this.#staleSinceMs === null ? this.#msSinceLastContact : this.#nowMs - this.#staleSinceMs;
   }
 
   get #nowMs(): number {
@@ -103,11 +103,11 @@ export class Mirror<T> {
   }
 
   /** The time since the client sent the last packet that the server responded to. */
-  get #silentMs(): number {
+  get #msSinceLastContact(): number {
     return Math.max(0, this.#zk.sessionTimeoutMs - this.#zk.sessionRemainingMs);
   }
 
-  #emptyCopy(): Copy<T> {
+  #emptyCopy(): SubtreeCopy<T> {
     const column = (this.#options.codec === undefined ? new ByteColumn() : new ValueColumn<T>()) as Column<T>;
     return { nodes: new NodeTable(column), problems: new Map(), since: this.#zk.session.lastZxid ?? 0 };
   }
@@ -182,7 +182,7 @@ export class Mirror<T> {
   }
 
   #markStale(): void {
-    this.#staleSinceMs ??= this.#nowMs - this.#silentMs;
+    this.#staleSinceMs ??= this.#nowMs - this.#msSinceLastContact;
     this.#wakeUp();
   }
 
@@ -209,7 +209,7 @@ export class Mirror<T> {
     this.#next = null;
     this.#timeline = new Timeline();
     const copy = this.#emptyCopy();
-    const found = (path: string, reading: ReadResult<T> | null): Promise<void> | undefined => {
+    const onNodeRead = (path: string, reading: ReadResult<T> | null): Promise<void> | undefined => {
       if (reading === null) return undefined;
       const { mzxid, pzxid } = reading.stat;
       copy.since = Math.max(copy.since, mzxid, pzxid);
@@ -221,7 +221,7 @@ export class Mirror<T> {
       });
     };
     const paths = [this.#path];
-    const isComplete = await this.#reader.readAll(paths, found, () => this.#shouldAbandonReads);
+    const isComplete = await this.#reader.readAll(paths, onNodeRead, () => this.#shouldAbandonReads);
     if (!isComplete) return;
     copy.nodes.shrinkToFit();
     this.#timeline.begin(copy.nodes);
@@ -246,7 +246,7 @@ export class Mirror<T> {
     const timeline = this.#timeline;
     while (!this.#shouldAbandonReads) {
       const pushedAtRequest = timeline.pushed;
-      const seen = this.#zk.session.lastZxid ?? 0;
+      const confirmedZxid = this.#zk.session.lastZxid ?? 0;
       const onResult = (path: string, reading: ReadResult<T> | null): undefined => {
         timeline.recordRead(path, reading, pushedAtRequest);
       };
@@ -255,7 +255,7 @@ export class Mirror<T> {
       else await this.#reader.readAll(pathsToRead, onResult, () => this.#shouldAbandonReads);
       if (this.#shouldAbandonReads) return;
       const steps = timeline.take(pushedAtRequest);
-      if (steps !== null) this.#publish(steps, timeline.length === 0 ? seen : 0);
+      if (steps !== null) this.#publish(steps, timeline.length === 0 ? confirmedZxid : 0);
       if (timeline.length > 0) continue;
       if (this.#zk.state === "connected") this.#staleSinceMs = null;
       return;
@@ -272,7 +272,7 @@ export class Mirror<T> {
   }
 
   /** Publishes a view. `confirmedZxid` is a zxid up to which the subtree is known to have no further changes. */
-  #publish(steps: readonly Step<T>[], seen: number): void {
+  #publish(steps: readonly Step<T>[], confirmedZxid: number): void {
     const next = this.#next;
     const isFirst = this.zxid === 0;
     const before = this.#published;
@@ -280,18 +280,18 @@ export class Mirror<T> {
     if (next !== null) this.#published = next;
     let changes = apply(this.#published, steps, this.#options.keepLast);
     if (next !== null) changes = isFirst ? [] : differences(before.nodes, next.nodes);
-    this.zxid = Math.max(next?.since ?? this.zxid, seen, steps.at(-1)?.zxid ?? 0);
+    this.zxid = Math.max(next?.since ?? this.zxid, confirmedZxid, steps.at(-1)?.zxid ?? 0);
     if (next !== null || changes.length > 0) this.#options.onView(changes);
   }
 }
 
-function set<T>({ nodes, problems }: Copy<T>, path: string, { data, stat, problem }: ReadResult<T>): void {
+function set<T>({ nodes, problems }: SubtreeCopy<T>, path: string, { data, stat, problem }: ReadResult<T>): void {
   nodes.set(path, data, stat);
   if (problem !== undefined) problems.set(path, problem);
   else if (problems.size > 0) problems.delete(path);
 }
 
-function apply<T>(copy: Copy<T>, steps: readonly Step<T>[], keepsLast = false): NodeChange[] {
+function apply<T>(copy: SubtreeCopy<T>, steps: readonly Step<T>[], keepsLast = false): NodeChange[] {
   const changes: NodeChange[] = [];
   for (const { type, path, zxid, reading, isOld } of steps) {
     const change = { path, zxid, observed: true };

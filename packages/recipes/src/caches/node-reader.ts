@@ -50,7 +50,7 @@ export class NodeReader<T> {
    * true.
    * @throws SessionExpiredError, or any other error that is not specific to one node
    */
-  readAll(paths: string[], found: ResultHandler<T>, shouldStop: () => boolean): Promise<boolean> {
+  readAll(paths: string[], onResult: ResultHandler<T>, shouldStop: () => boolean): Promise<boolean> {
     return new Promise((resolve, reject) => {
       let inFlight = 0;
       const sendMore = (): void => {
@@ -60,7 +60,7 @@ export class NodeReader<T> {
           const path = paths.pop() as string;
           inFlight++;
           this.#read(path)
-            .then((reading) => found(path, reading))
+            .then((reading) => onResult(path, reading))
             .then(next, (error) => {
               if (!(error instanceof ConnectionLossError)) return reject(error);
               paths.push(path);

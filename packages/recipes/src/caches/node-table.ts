@@ -2,7 +2,7 @@ import type { Stat } from "@vivarium/client";
 import { type Column, GROWTH, resized } from "./columns.ts";
 
 /** A cached node, with the Stat fields that cannot change without a watch event. */
-export interface CachedNode<T> extends Pick<Stat, (typeof NUMBERS)[number] | "ephemeralOwner"> {
+export interface CachedNode<T> extends Pick<Stat, (typeof NUMERIC_STAT_FIELDS)[number] | "ephemeralOwner"> {
   /** The path of the node. */
   readonly path: string;
   /**
@@ -13,7 +13,7 @@ export interface CachedNode<T> extends Pick<Stat, (typeof NUMBERS)[number] | "ep
 }
 
 /** The cached Stat fields: those that cannot change without a watch event. */
-const NUMBERS = ["czxid", "mzxid", "ctime", "mtime", "version"] as const;
+const NUMERIC_STAT_FIELDS = ["czxid", "mzxid", "ctime", "mtime", "version"] as const;
 
 const NONE = -1;
 const INITIAL_ROWS = 16;
@@ -28,7 +28,7 @@ export class NodeTable<T> {
   readonly #free: number[] = [];
   readonly #paths: string[] = [];
   /** The values of NUMERIC_STAT_FIELDS in row-major order. */
-  #numbers = new Float64Array(INITIAL_ROWS * NUMBERS.length);
+  #numbers = new Float64Array(INITIAL_ROWS * NUMERIC_STAT_FIELDS.length);
   #owners = new BigInt64Array(INITIAL_ROWS);
   /** Four row numbers per row: parent, first child, next sibling and previous sibling. */
   #links = new Int32Array(INITIAL_ROWS * 4);
@@ -52,7 +52,7 @@ export class NodeTable<T> {
   get(path: string): CachedNode<T> | undefined {
     const row = this.#rows.get(path);
     if (row === undefined) return undefined;
-    const [czxid = 0, mzxid = 0, ctime = 0, mtime = 0, version = 0] = this.#numbers.subarray(row * NUMBERS.length);
+    const [czxid = 0, mzxid = 0, ctime = 0, mtime = 0, version = 0] = this.#numbers.subarray(row * NUMERIC_STAT_FIELDS.length);
     const ephemeralOwner = this.#owners[row] ?? 0n;
     return { path, data: this.#data.get(row), czxid, mzxid, ctime, mtime, version, ephemeralOwner };
   }
@@ -69,7 +69,7 @@ export class NodeTable<T> {
 
   #number(path: string, column: number): number {
     const row = this.#rows.get(path);
-    return row === undefined ? 0 : (this.#numbers[row * NUMBERS.length + column] ?? 0);
+    return row === undefined ? 0 : (this.#numbers[row * NUMERIC_STAT_FIELDS.length + column] ?? 0);
   }
 
   /** Yields the paths of the children in unspecified order. */
@@ -92,7 +92,7 @@ export class NodeTable<T> {
       this.#paths[row] = path;
       this.#link(row, path);
     }
-    const at = row * NUMBERS.length;
+    const at = row * NUMERIC_STAT_FIELDS.length;
     const numbers = this.#numbers;
     numbers[at] = stat.czxid;
     numbers[at + 1] = stat.mzxid;
@@ -123,7 +123,7 @@ export class NodeTable<T> {
   }
 
   #resize(rows: number): void {
-    this.#numbers = resized(this.#numbers, rows * NUMBERS.length);
+    this.#numbers = resized(this.#numbers, rows * NUMERIC_STAT_FIELDS.length);
     this.#owners = resized(this.#owners, rows);
     this.#links = resized(this.#links, rows * 4);
   }

@@ -16,7 +16,7 @@ function createRng(seed: number): (below: number) => number {
   };
 }
 
-type Int = (below: number) => number;
+type RandomInt = (below: number) => number;
 interface Node {
   czxid: number;
   mzxid: number;
@@ -29,18 +29,18 @@ class Server {
   zxid = 10;
   readonly events: NodeEvent[] = [];
 
-  constructor(int: Int) {
-    for (const path of ["/a", "/b", "/c"]) if (int(2) === 0) this.nodes.set(path, { czxid: 1, mzxid: 1 });
+  constructor(randomInt: RandomInt) {
+    for (const path of ["/a", "/b", "/c"]) if (randomInt(2) === 0) this.nodes.set(path, { czxid: 1, mzxid: 1 });
     this.history.add(textOf(this.nodes));
   }
 
   /** A transaction of one or two writes. */
-  write(int: Int, sendsZxid: boolean): void {
+  write(randomInt: RandomInt, sendsZxid: boolean): void {
     const mzxid = ++this.zxid;
-    for (let left = 1 + int(2); left > 0; left--) {
-      const path = `/${"abc"[int(3)]}`;
+    for (let left = 1 + randomInt(2); left > 0; left--) {
+      const path = `/${"abc"[randomInt(3)]}`;
       const node = this.nodes.get(path);
-      const type = node === undefined ? "created" : int(3) === 0 ? "deleted" : "dataChanged";
+      const type = node === undefined ? "created" : randomInt(3) === 0 ? "deleted" : "dataChanged";
       if (type === "deleted") this.nodes.delete(path);
       else this.nodes.set(path, { czxid: node?.czxid ?? mzxid, mzxid });
       this.events.push({ type, path, zxid: sendsZxid ? mzxid : null });
@@ -61,7 +61,7 @@ function textOf(nodes: ReadonlyMap<string, Node>): string {
     .join(", ");
 }
 
-class Follower {
+class ModelCache {
   readonly view = new Map<string, Node>();
   readonly timeline = new Timeline<string>();
   readonly #server: Server;
@@ -75,17 +75,17 @@ class Follower {
   }
 
   /** `betweenReads` is called before each read, while no response has arrived yet. */
-  catchUp(int: Int, meanwhile: () => void): boolean {
+  catchUp(randomInt: RandomInt, betweenReads: () => void): boolean {
     const { timeline } = this;
     const pushedAtRequest = timeline.pushed;
     const responses = timeline.pathsToRead.map((path) => {
-      meanwhile();
+      betweenReads();
       return { path, reading: this.#server.read(path), events: this.#server.events.length };
     });
     let received = 0;
     for (const { path, reading, events } of responses) {
       // Later events may arrive in the same packet.
-      const next = Math.min(this.#server.events.length, events - received + int(2));
+      const next = Math.min(this.#server.events.length, events - received + randomInt(2));
       this.receive(next);
       received += next;
       timeline.recordRead(path, reading, pushedAtRequest);
@@ -104,29 +104,29 @@ class Follower {
 for (const sendsZxid of [true, false]) {
   test(`every view equals a past state of the tree${sendsZxid ? "" : ", even if events have no zxid"}`, () => {
     for (let seed = 1; seed <= 5000; seed++) {
-      const int = createRng(seed);
-      const server = new Server(int);
-      const follower = new Follower(server);
-      const { view, timeline } = follower;
+      const randomInt = createRng(seed);
+      const server = new Server(randomInt);
+      const cache = new ModelCache(server);
+      const { view, timeline } = cache;
       const write = (): void => {
-        if (int(2) === 0) server.write(int, sendsZxid);
+        if (randomInt(2) === 0) server.write(randomInt, sendsZxid);
       };
       for (const path of ["/a", "/b", "/c"]) {
         write();
-        const found = server.read(path);
-        follower.receive();
-        if (found !== null) view.set(path, found.stat);
+        const readResult = server.read(path);
+        cache.receive();
+        if (readResult !== null) view.set(path, readResult.stat);
       }
       timeline.begin({ czxid: (path) => view.get(path)?.czxid ?? 0, mzxid: (path) => view.get(path)?.mzxid ?? 0 });
       for (let rounds = 0; rounds < 8; rounds++) {
         write();
-        follower.receive(int(4));
-        if (!follower.catchUp(int, write)) continue;
+        cache.receive(randomInt(4));
+        if (!cache.catchUp(randomInt, write)) continue;
         assert.ok(server.history.has(textOf(view)), `seed ${seed}: the tree was never in state ${textOf(view)}`);
       }
       for (let rounds = 0; rounds < 3; rounds++) {
-        follower.receive();
-        follower.catchUp(int, () => undefined);
+        cache.receive();
+        cache.catchUp(randomInt, () => undefined);
       }
       assert.equal(timeline.length, 0, `seed ${seed}`);
       assert.equal(textOf(view), textOf(server.nodes), `seed ${seed}`);
@@ -139,7 +139,7 @@ test("a node that is written faster than it can be read does not block updates o
   const read = (path: string, mzxid: number, pushedAtRequest: number): void =>
     timeline.recordRead(path, { data: "", stat: { czxid: 1, mzxid } as Stat }, pushedAtRequest);
   let zxid = 1;
-  let shown = 0;
+  let appliedSteps = 0;
   for (let round = 0; round < 20; round++) {
     const pushedAtRequest = timeline.pushed;
     const { pathsToRead } = timeline;
@@ -148,7 +148,7 @@ test("a node that is written faster than it can be read does not block updates o
     timeline.push({ type: "dataChanged", path: "/hot", zxid: ++zxid });
     for (const path of other) read(path, 2 * Number(path.slice("/other-".length)) + 2, pushedAtRequest);
     if (pathsToRead.includes("/hot")) read("/hot", zxid, pushedAtRequest);
-    shown += timeline.take(pushedAtRequest)?.length ?? 0;
+    appliedSteps += timeline.take(pushedAtRequest)?.length ?? 0;
   }
-  assert.ok(shown > 30, `${shown}`);
+  assert.ok(appliedSteps > 30, `${appliedSteps}`);
 });

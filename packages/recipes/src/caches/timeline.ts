@@ -56,19 +56,19 @@ export class Timeline<T> {
   push({ type, path, zxid }: NodeEvent): void {
     const step: Step<T> = { type, path, zxid, reading: undefined, isOld: false, position: this.#pushed++ };
     this.#steps.push(step);
-    const others = this.#byPath.get(path);
-    if (others === undefined) this.#byPath.set(path, [step]);
-    else others.push(step);
+    const pathSteps = this.#byPath.get(path);
+    if (pathSteps === undefined) this.#byPath.set(path, [step]);
+    else pathSteps.push(step);
   }
 
   /**
    * Marks the end of the initial load. `loadedNodes` returns the zxids of the loaded nodes, or 0 for a missing node.
    */
-  begin(found: { czxid(path: string): number; mzxid(path: string): number }): void {
+  begin(loadedNodes: { czxid(path: string): number; mzxid(path: string): number }): void {
     this.#floor = this.#steps.length;
     for (const step of this.#steps) {
       const { type, path, zxid } = step;
-      if (zxid !== null) step.isOld = zxid <= (type === "deleted" ? found.czxid(path) : found.mzxid(path));
+      if (zxid !== null) step.isOld = zxid <= (type === "deleted" ? loadedNodes.czxid(path) : loadedNodes.mzxid(path));
     }
   }
 
@@ -106,23 +106,23 @@ export class Timeline<T> {
    *   complete.
    */
   take(pushedAtRequest: number): Step<T>[] | null {
-    const open = new Set<string>();
+    const unreadPaths = new Set<string>();
     let end = this.#floor === 0 ? 0 : -1;
     for (const [index, step] of this.#steps.entries()) {
-      if (isKnown(step)) open.delete(step.path);
-      else open.add(step.path);
-      if (open.size === 0 && index + 1 >= this.#floor && this.#isBoundary(index, pushedAtRequest)) end = index + 1;
+      if (isKnown(step)) unreadPaths.delete(step.path);
+      else unreadPaths.add(step.path);
+      if (unreadPaths.size === 0 && index + 1 >= this.#floor && this.#isBoundary(index, pushedAtRequest)) end = index + 1;
     }
     if (end === -1) return null;
     this.#floor = 0;
-    const taken = this.#steps.slice(0, end);
+    const completedSteps = this.#steps.slice(0, end);
     this.#steps = this.#steps.slice(end);
-    for (const { path } of taken) {
+    for (const { path } of completedSteps) {
       const steps = this.#byPath.get(path);
       steps?.shift();
       if (steps?.length === 0) this.#byPath.delete(path);
     }
-    return taken;
+    return completedSteps;
   }
 
   #isBoundary(index: number, pushedAtRequest: number): boolean {

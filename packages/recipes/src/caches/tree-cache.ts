@@ -40,7 +40,7 @@ export class TreeCache<T = Buffer | null> extends Cache<T> {
 
   /** Returns the sorted names of a node's children, or an empty array if the node is not cached. */
   children(path: string): string[] {
-    return Array.from(this.mirror.nodes.children(path), (each) => each.slice(each.lastIndexOf("/") + 1)).sort();
+    return Array.from(this.mirror.nodes.children(path), (child) => child.slice(child.lastIndexOf("/") + 1)).sort();
   }
 
   /**

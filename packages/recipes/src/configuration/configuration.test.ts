@@ -48,10 +48,10 @@ recipeTest("a rollout grows monotonically, and set() completes it atomically", a
   for (const percent of [10, 50]) {
     await admin.rollOut({ connections: 9 }, { percent });
     await advance();
-    const now = usersWithNewValue();
-    assert.ok(Math.abs(now.size - percent * 10) < 50, `${now.size} of 1000 have it at ${percent} %`);
-    for (const user of before) assert.ok(now.has(user), `${user} lost the new value`);
-    before = now;
+    const currentUsers = usersWithNewValue();
+    assert.ok(Math.abs(currentUsers.size - percent * 10) < 50, `${currentUsers.size} of 1000 have it at ${percent} %`);
+    for (const user of before) assert.ok(currentUsers.has(user), `${user} lost the new value`);
+    before = currentUsers;
   }
   assert.deepEqual(config.rollout, { value: { connections: 9 }, percent: 50 });
   const counts: number[] = [];

@@ -111,18 +111,18 @@ async function waitInQueue<Kind extends string>(
       // The node of an abandoned session may still exist on the servers, but it must not acquire.
       if (!isCurrentSession()) return "joinAgain";
       if (!members.some(({ name }) => name === ownNode.name)) throw new EvictedError(ownNode.path);
-      const awaited = request.rule(members, ownNode);
-      if (awaited === null) {
+      const blocker = request.rule(members, ownNode);
+      if (blocker === null) {
         const handle = LockHandle.take(queue, ownNode, request);
         if (handle !== null) return handle;
         await untilConnected(zk);
       } else if (request.waits === false) return null;
-      else if (awaited === "anyChange") {
+      else if (blocker === "anyChange") {
         if (isWatched) return undefined;
         isWatched = true;
         members = queue.membersOf(await reader.children(queue.path));
         continue;
-      } else if ((await reader.data(queue.pathOf(awaited))) !== null) return undefined;
+      } else if ((await reader.data(queue.pathOf(blocker))) !== null) return undefined;
       members = await queue.members();
     }
   };

@@ -27,13 +27,13 @@ export const DEFAULT_HOLDER = `${hostname()}/${process.pid}`;
 /** Returns all contenders in queue order, omitting those that leave while they are being read. */
 export async function contendersOf<Kind extends string>(queue: WaitQueue<Kind>): Promise<Contender<Kind>[]> {
   const members = (await queue.members()).sort(compareSequence);
-  const found = await Promise.all(
+  const contenders = await Promise.all(
     members.map(async (member) => {
       const node = await retryIgnoringNoNode(() => queue.zk.getData(queue.pathOf(member), NO_TIMEOUT));
       return node === null ? [] : [contenderAt(queue, member, node)];
     }),
   );
-  return found.flat();
+  return contenders.flat();
 }
 
 /** Builds a contender from a queue member and its node. */

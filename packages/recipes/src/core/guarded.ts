@@ -8,17 +8,17 @@ import { commitWithPrefix, type TransactionBuilder } from "./transaction-prefix.
  */
 export async function guarded<Results extends readonly unknown[]>(
   zk: ZooKeeper,
-  held: readonly string[],
+  lockPaths: readonly string[],
   build: TransactionBuilder<Results>,
   options?: CallOptions,
 ): Promise<Results> {
   const prefix = zk.multi();
-  for (const path of held) prefix.check(path);
+  for (const path of lockPaths) prefix.check(path);
   try {
     return await commitWithPrefix(prefix, build, options);
   } catch (error) {
     const index = error instanceof NoNodeError ? error.index : undefined;
-    const lost = index !== undefined && index < 0 ? held.at(index) : undefined;
-    throw lost === undefined ? error : new NotHeldError(lost, "deleted");
+    const lostPath = index !== undefined && index < 0 ? lockPaths.at(index) : undefined;
+    throw lostPath === undefined ? error : new NotHeldError(lostPath, "deleted");
   }
 }

@@ -121,9 +121,9 @@ class HeldNode {
   async endIn<T>(write: () => Promise<T>): Promise<T> {
     this.handles--;
     try {
-      const written = await write();
+      const result = await write();
       this.end();
-      return written;
+      return result;
     } catch (error) {
       this.handles++;
       // Watch events were ignored during the write, so read the node again.
@@ -258,9 +258,9 @@ export class LockHandle implements AsyncDisposable {
     this.assertHeld();
     if (handles > 1) throw new TypeError(`${handles} handles share ${ownNode.path}; release all others first`);
     const next = await this.#node.endIn(async () => {
-      const taken = LockHandle.take(queue, await make(ownNode), options);
-      if (taken === null) throw new NotHeldError(ownNode.path, "session");
-      return taken;
+      const newHandle = LockHandle.take(queue, await make(ownNode), options);
+      if (newHandle === null) throw new NotHeldError(ownNode.path, "session");
+      return newHandle;
     });
     this.#released = Promise.resolve();
     return next;

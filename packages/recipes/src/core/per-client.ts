@@ -4,8 +4,8 @@ import type { ZooKeeper } from "@vivarium/client";
 export function perClient<T>(create: (zk: ZooKeeper) => T): (zk: ZooKeeper) => T {
   const instances = new WeakMap<ZooKeeper, { readonly instance: T }>();
   return (zk) => {
-    const found = instances.get(zk) ?? { instance: create(zk) };
-    instances.set(zk, found);
-    return found.instance;
+    const entry = instances.get(zk) ?? { instance: create(zk) };
+    instances.set(zk, entry);
+    return entry.instance;
   };
 }

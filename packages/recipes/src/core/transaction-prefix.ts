@@ -14,17 +14,17 @@ export async function commitWithPrefix<Results extends readonly unknown[]>(
   build: TransactionBuilder<Results>,
   options?: CallOptions,
 ): Promise<Results> {
-  const hidden = prefix.size;
-  const built = build(prefix as Transaction);
-  if ((built as unknown) !== prefix) {
+  const prefixSize = prefix.size;
+  const transaction = build(prefix as Transaction);
+  if ((transaction as unknown) !== prefix) {
     throw new TypeError("the callback must add its writes to the transaction it receives, and return that transaction");
   }
   try {
-    const results = await built.commit(options);
-    return results.slice(hidden) as unknown as Results;
+    const results = await transaction.commit(options);
+    return results.slice(prefixSize) as unknown as Results;
   } catch (error) {
     if (!(error instanceof RequestError) || error.index === undefined) throw error;
-    throw withIndex(error, error.index - hidden);
+    throw withIndex(error, error.index - prefixSize);
   }
 }
 
@@ -33,6 +33,6 @@ export function withIndex(error: RequestError, index: number): RequestError {
   const RequestErrorClass = error.constructor as typeof RequestError;
   const { code, op, path, cause, message } = error;
   // Keep the rest of the message, which describes the node and the remedy.
-  const [, why = ""] = message.split(" of a multi");
-  return new RequestErrorClass(code, { op, path, index, cause, detail: `operation ${index} of a multi${why}` });
+  const [, messageSuffix = ""] = message.split(" of a multi");
+  return new RequestErrorClass(code, { op, path, index, cause, detail: `operation ${index} of a multi${messageSuffix}` });
 }

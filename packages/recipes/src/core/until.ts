@@ -39,8 +39,8 @@ export class WatchingReader {
   /** Lists a node's children. Returns an empty array and watches for its creation if the node does not exist. */
   async children(path: string): Promise<string[]> {
     for (;;) {
-      const found = await retryIgnoringNoNode(() => this.#zk.getChildren(path, this.#watching(path)));
-      if (found !== null) return found.children;
+      const result = await retryIgnoringNoNode(() => this.#zk.getChildren(path, this.#watching(path)));
+      if (result !== null) return result.children;
       if ((await this.stat(path)) === null) return [];
     }
   }
@@ -83,15 +83,15 @@ export async function until<T>(
     const reader = new WatchingReader(zk, wake);
     const evaluation = evaluate(reader);
     try {
-      const found = await deadline.wait(evaluation);
-      if (found !== undefined) return found;
+      const result = await deadline.wait(evaluation);
+      if (result !== undefined) return result;
       await deadline.wait(changed);
     } catch (error) {
       if (!isSessionReplaced(zk, error)) throw error;
     } finally {
       stop();
-      const forget = (): void => reader.dispose();
-      evaluation.then(forget, forget);
+      const disposeReader = (): void => reader.dispose();
+      evaluation.then(disposeReader, disposeReader);
     }
   }
 }

@@ -87,8 +87,8 @@ export class WaitQueue<Kind extends string = string> {
         await createContainer(this.zk, this.path, this.#parentData);
         parentCreations++;
       } else if (error instanceof ConnectionLossError) {
-        const found = await this.#find(marker);
-        if (found !== undefined) return { ownNode: this.#toOwnNode(found, kind), children: null };
+        const result = await this.#find(marker);
+        if (result !== undefined) return { ownNode: this.#toOwnNode(result, kind), children: null };
       } else if (!isSessionReplaced(this.zk, error)) throw error;
     }
   }
@@ -107,7 +107,7 @@ export class WaitQueue<Kind extends string = string> {
   async #find(marker: string): Promise<CreateResult | undefined> {
     try {
       const children = await retryOnConnectionLoss(() => this.#childrenAfterSync());
-      const name = children.find((each) => each.startsWith(marker));
+      const name = children.find((child) => child.startsWith(marker));
       if (name === undefined) return undefined;
       const path = `${this.path}/${name}`;
       const stat = await retryOnConnectionLoss(() => this.zk.exists(path, NO_TIMEOUT));
@@ -134,8 +134,8 @@ export class WaitQueue<Kind extends string = string> {
    * @throws ForeignNodeError
    */
   async members(): Promise<Member<Kind>[]> {
-    const found = await retryIgnoringNoNode(() => this.zk.getChildren(this.path, NO_TIMEOUT));
-    return this.membersOf(found?.children ?? []);
+    const result = await retryIgnoringNoNode(() => this.zk.getChildren(this.path, NO_TIMEOUT));
+    return this.membersOf(result?.children ?? []);
   }
 
   /** @throws ForeignNodeError */

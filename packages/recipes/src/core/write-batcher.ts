@@ -34,16 +34,16 @@ export class WriteBatcher<Input, Result> {
    */
   async add(input: Input, deadline: Deadline): Promise<Result> {
     deadline.check();
-    let own: PendingWrite<Input, Result> | undefined;
+    let pendingWrite: PendingWrite<Input, Result> | undefined;
     const written = new Promise<Result>((resolve, reject) => {
-      own = { input, resolve, reject };
-      this.#waiting.push(own);
+      pendingWrite = { input, resolve, reject };
+      this.#waiting.push(pendingWrite);
     });
     void this.#writeAll();
     try {
       return await deadline.wait(written);
     } catch (error) {
-      this.#waiting = this.#waiting.filter((each) => each !== own);
+      this.#waiting = this.#waiting.filter((queuedWrite) => queuedWrite !== pendingWrite);
       throw error;
     }
   }
@@ -57,20 +57,20 @@ export class WriteBatcher<Input, Result> {
 
   async #writeNext(): Promise<void> {
     const { write, batchSize } = this.#options;
-    let chosen: PendingWrite<Input, Result>[] | undefined;
+    let batch: PendingWrite<Input, Result>[] | undefined;
     try {
       const count =
         batchSize === undefined ? this.#waiting.length : await batchSize(() => this.#waiting.map(({ input }) => input));
-      chosen = this.#waiting.splice(0, count);
-      if (chosen.length === 0) return;
-      const outcomes = await write(chosen.map(({ input }) => input));
-      for (const [at, { resolve, reject }] of chosen.entries()) {
+      batch = this.#waiting.splice(0, count);
+      if (batch.length === 0) return;
+      const outcomes = await write(batch.map(({ input }) => input));
+      for (const [at, { resolve, reject }] of batch.entries()) {
         const outcome = outcomes[at];
         if (outcome?.status === "fulfilled") resolve(outcome.value);
         else reject(outcome?.reason);
       }
     } catch (error) {
-      for (const { reject } of chosen ?? this.#waiting.splice(0)) reject(error);
+      for (const { reject } of batch ?? this.#waiting.splice(0)) reject(error);
     }
   }
 }

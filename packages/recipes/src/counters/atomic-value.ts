@@ -74,8 +74,8 @@ export class AtomicValue<T> {
     const reading = { op: "get", path };
     return withDeadline(this.#zk, options, reading, async (deadline) => {
       const sync = retryOnConnectionLoss(() => this.#zk.sync(path, NO_TIMEOUT));
-      const found = retryIgnoringNoNode(() => this.#zk.getData(path, NO_TIMEOUT));
-      return this.#decode((await deadline.wait(Promise.all([found, sync])))[0]?.data);
+      const node = retryIgnoringNoNode(() => this.#zk.getData(path, NO_TIMEOUT));
+      return this.#decode((await deadline.wait(Promise.all([node, sync])))[0]?.data);
     });
   }
 
@@ -96,15 +96,15 @@ export class AtomicValue<T> {
   }
 
   async #write(changes: readonly Change<T>[]): Promise<PromiseSettledResult<T>[]> {
-    const known = this.#takeLastWritten() ?? (await this.#read());
-    const outcomes = known === null ? null : await this.#tryFastWrite(known, changes);
+    const knownState = this.#takeLastWritten() ?? (await this.#read());
+    const outcomes = knownState === null ? null : await this.#tryFastWrite(knownState, changes);
     if (outcomes !== null) return outcomes;
     const parent = this.path.slice(0, this.path.lastIndexOf("/")) || "/";
     const write = async (tx: OptimisticTransaction): Promise<PromiseSettledResult<T>[]> => {
-      const found = await tx.get(this.path);
-      const { outcomes, data } = this.#changeAll(changes, await this.#decode(found?.data));
-      if (data !== undefined && found === null) tx.create(this.path, data);
-      else if (data !== undefined && !isSame(data, found?.data)) tx.set(this.path, data);
+      const node = await tx.get(this.path);
+      const { outcomes, data } = this.#changeAll(changes, await this.#decode(node?.data));
+      if (data !== undefined && node === null) tx.create(this.path, data);
+      else if (data !== undefined && !isSame(data, node?.data)) tx.set(this.path, data);
       return outcomes;
     };
     return withParent(this.#zk, parent, () => transact(this.#zk, write));
@@ -122,8 +122,8 @@ export class AtomicValue<T> {
   }
 
   async #read(): Promise<KnownState | null> {
-    const found = await retryIgnoringNoNode(() => this.#zk.getData(this.path, NO_TIMEOUT));
-    return found === null ? null : this.#toKnownState(found.data, found.stat);
+    const node = await retryIgnoringNoNode(() => this.#zk.getData(this.path, NO_TIMEOUT));
+    return node === null ? null : this.#toKnownState(node.data, node.stat);
   }
 
   #toKnownState(data: Data, { version }: Stat): KnownState {
@@ -134,14 +134,14 @@ export class AtomicValue<T> {
    * The fast path: one write conditional on the known version. Returns null and writes nothing if that state may be
    * stale.
    */
-  async #tryFastWrite(known: KnownState, changes: readonly Change<T>[]): Promise<PromiseSettledResult<T>[] | null> {
+  async #tryFastWrite(knownState: KnownState, changes: readonly Change<T>[]): Promise<PromiseSettledResult<T>[] | null> {
     const { path } = this;
-    const { version } = known;
-    const { outcomes, data = known.data } = this.#changeAll(changes, await this.#decode(known.data));
+    const { version } = knownState;
+    const { outcomes, data = knownState.data } = this.#changeAll(changes, await this.#decode(knownState.data));
     // The server treats version -1 as "any version", and a write at version -2 would produce -1.
-    if (version === -1 || version === -2 || this.#isOld(known)) return null;
+    if (version === -1 || version === -2 || this.#isOld(knownState)) return null;
     try {
-      if (isSame(data, known.data)) await journalOf(this.#zk).commit((tx) => tx.check(path, { version }));
+      if (isSame(data, knownState.data)) await journalOf(this.#zk).commit((tx) => tx.check(path, { version }));
       else {
         const results = await journalOf(this.#zk).commit((tx) => tx.setData(path, data, { version }));
         if (results !== null) this.#written = this.#toKnownState(data, results[0]);
@@ -202,13 +202,13 @@ export class AtomicValue<T> {
    * @throws CodecError, SessionExpiredError
    */
   async *values({ signal }: { signal?: AbortSignal } = {}): AsyncGenerator<T, void, undefined> {
-    let seen: number | undefined;
+    let lastMzxid: number | undefined;
     const changed = watchResults(this.#zk, signal, { op: "values", path: this.path }, async (reader) => {
       const node = (await reader.data(this.path)) ?? ((await reader.stat(this.path)) === null ? MISSING : undefined);
-      return node?.stat.mzxid === seen ? undefined : node;
+      return node?.stat.mzxid === lastMzxid ? undefined : node;
     });
     for await (const { data, stat } of changed) {
-      seen = stat.mzxid;
+      lastMzxid = stat.mzxid;
       yield await this.#decode(data);
     }
   }

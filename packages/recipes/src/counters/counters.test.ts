@@ -8,8 +8,8 @@ const PATH = "/counters/visits";
 recipeTest("concurrent increments are all applied", async ({ server, connect }) => {
   const clients = [await connect(), await connect(), await connect()];
   const counters = clients.map((zk) => new AtomicLong(zk, PATH));
-  const all = Array.from({ length: 300 }, (_, at) => (counters[at % 3] as AtomicLong).increment());
-  const results = await server.advanceUntil(Promise.all(all));
+  const increments = Array.from({ length: 300 }, (_, at) => (counters[at % 3] as AtomicLong).increment());
+  const results = await server.advanceUntil(Promise.all(increments));
   assert.deepEqual(
     results.sort((a, b) => a - b),
     Array.from({ length: 300 }, (_, at) => at + 1),
@@ -84,9 +84,9 @@ recipeTest("counters use the encodings of Curator and kazoo", async ({ server, c
 recipeTest("invalid data and out-of-range numbers are rejected with a CodecError", async ({ server, connect }) => {
   const zk = await connect();
   await zk.create("/text", "17");
-  const refused = server.advanceUntil(new AtomicLong(zk, "/text").increment());
+  const failingUpdate = server.advanceUntil(new AtomicLong(zk, "/text").increment());
   await assert.rejects(
-    refused,
+    failingUpdate,
     (error) => error instanceof CodecError && /^\/text: 2 bytes of data are not a number/.test(error.message),
   );
   assert.equal(String(server.node("/text")?.data), "17");
@@ -139,8 +139,8 @@ recipeTest("an update that times out before its batch starts is not applied", as
 recipeTest("an ACL that denies writes fails the update immediately", async ({ server, connect }) => {
   const zk = await connect();
   await zk.create("/read", Buffer.alloc(8), { acl: [worldAcl(Perms.READ)] });
-  const refused = server.advanceUntil(new AtomicLong(zk, "/read").increment());
-  await assert.rejects(refused, (error) => error instanceof NoAuthError && error.path === "/read");
+  const failingUpdate = server.advanceUntil(new AtomicLong(zk, "/read").increment());
+  await assert.rejects(failingUpdate, (error) => error instanceof NoAuthError && error.path === "/read");
 });
 
 recipeTest("ids are unique, and most need no request", async ({ server, connect }) => {

@@ -6,7 +6,7 @@ import { recipeTest } from "../testing/recipe-test.ts";
 const PATH = "/limits/api";
 
 recipeTest("the rate limit applies across all processes", async ({ server, zk, connect }) => {
-  const limiters = [zk, await connect()].map((each) => new RateLimiter(each, PATH, { limit: 10 })) as [
+  const limiters = [zk, await connect()].map((client) => new RateLimiter(client, PATH, { limit: 10 })) as [
     RateLimiter,
     RateLimiter,
   ];
@@ -14,11 +14,11 @@ recipeTest("the rate limit applies across all processes", async ({ server, zk, c
   await server.advanceUntil(limiters[0].tryAcquire());
   const startMs = clock.monotonicMs();
   const times: number[] = [];
-  const all = Array.from({ length: 29 }, async (_, at) => {
+  const acquisitions = Array.from({ length: 29 }, async (_, at) => {
     await (limiters[at % 2] as RateLimiter).acquire();
     times.push(clock.monotonicMs() - startMs);
   });
-  await server.advanceUntil(Promise.all(all));
+  await server.advanceUntil(Promise.all(acquisitions));
   const at = (count: number): number => times.sort((a, b) => a - b)[count - 1] ?? 0;
   assert.ok(at(9) < 50, `the burst after ${at(9)} ms`);
   assert.ok(at(19) > 900 && at(19) < 1100, `the 20th after ${at(19)} ms`);

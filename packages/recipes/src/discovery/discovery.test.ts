@@ -21,7 +21,7 @@ const PARTS =
   '{"value":":","variable":false},{"value":"port","variable":true}]}';
 
 /** JSON written by Curator 5.9.0, with the expected decoded fields. */
-const WRITTEN: readonly (readonly [string, Partial<ServiceInstance>])[] = [
+const CURATOR_SAMPLES: readonly (readonly [string, Partial<ServiceInstance>])[] = [
   [`${HEAD}"sslPort":null,"payload":null,${TAIL}null}`, { payload: null, sslPort: null, uriSpec: null, enabled: true }],
   [
     `${HEAD}"sslPort":8443,"payload":"text",${TAIL}${PARTS}}`,
@@ -38,16 +38,16 @@ const WRITTEN: readonly (readonly [string, Partial<ServiceInstance>])[] = [
 
 test("instances round-trip through Curator's JSON format", async () => {
   const codec = instanceCodec({});
-  for (const [written, expected] of WRITTEN) {
-    const instance = await codec.decode(Buffer.from(written), "/s/api/i");
+  for (const [serialized, expected] of CURATOR_SAMPLES) {
+    const instance = await codec.decode(Buffer.from(serialized), "/s/api/i");
     assert.deepEqual({ ...instance, ...expected }, instance);
-    const again = String(codec.encode(instance));
-    assert.deepEqual(await codec.decode(Buffer.from(again), "/s/api/i"), instance);
+    const reencoded = String(codec.encode(instance));
+    assert.deepEqual(await codec.decode(Buffer.from(reencoded), "/s/api/i"), instance);
   }
-  const [plain = "", , , , list = ""] = WRITTEN.map(([written]) => written);
-  for (const written of [plain, list]) {
-    const instance = await codec.decode(Buffer.from(written), "/s/api/i");
-    assert.deepEqual(JSON.parse(String(codec.encode(instance))), JSON.parse(written));
+  const [plain = "", , , , list = ""] = CURATOR_SAMPLES.map(([serialized]) => serialized);
+  for (const serialized of [plain, list]) {
+    const instance = await codec.decode(Buffer.from(serialized), "/s/api/i");
+    assert.deepEqual(JSON.parse(String(codec.encode(instance))), JSON.parse(serialized));
   }
   const typed = instanceCodec<{ zone: string }>({ payloadClass: "com.example.Meta" });
   const instance = await typed.decode(Buffer.from(plain), "/s/api/i");
@@ -56,8 +56,8 @@ test("instances round-trip through Curator's JSON format", async () => {
 });
 
 test("URLs are built as in Curator", async () => {
-  const [, [written] = [""]] = WRITTEN;
-  const instance = await instanceCodec({}).decode(Buffer.from(written), "/s/api/i");
+  const [, [serialized] = [""]] = CURATOR_SAMPLES;
+  const instance = await instanceCodec({}).decode(Buffer.from(serialized), "/s/api/i");
   assert.equal(serviceUrl(instance), "https://10.0.0.1:8080");
   assert.equal(serviceUrl({ ...instance, uriSpec: null }), "https://10.0.0.1:8443");
   assert.equal(
@@ -125,14 +125,14 @@ recipeTest("a failing instance is excluded temporarily, unless all instances are
     api.run(({ id }) => {
       throw new Error(id);
     });
-  const picked = (): string => Array.from({ length: 4 }, () => api.pick().id).join("");
-  assert.equal(picked(), "abab");
+  const pickFourIds = (): string => Array.from({ length: 4 }, () => api.pick().id).join("");
+  assert.equal(pickFourIds(), "abab");
   for (let times = 0; times < 3; times++) await assert.rejects(failing());
-  assert.equal(picked(), "bbbb");
+  assert.equal(pickFourIds(), "bbbb");
   await assert.rejects(failing(), /b/);
-  assert.equal(picked().length, 4);
+  assert.equal(pickFourIds().length, 4);
   await advance(1000);
-  assert.match(picked(), /^(ab|ba){2}$/);
+  assert.match(pickFourIds(), /^(ab|ba){2}$/);
   await api.close();
   await Promise.all(registrations.map((registration) => registration.close()));
 });
@@ -140,19 +140,19 @@ recipeTest("a failing instance is excluded temporarily, unless all instances are
 test("strategies", () => {
   const instance = (id: string): ServiceInstance<{ zone: string }> =>
     ({ id, payload: { zone: id.slice(0, 2) } }) as ServiceInstance<{ zone: string }>;
-  const all = ["eu1", "eu2", "us1"].map(instance);
-  let drawn = 0;
-  const draw = (below: number): number => drawn++ % below;
-  const ids = (strategy: ReturnType<typeof randomInstance<{ zone: string }>>, some = all): string =>
-    Array.from({ length: 4 }, () => strategy(some, draw).id).join(" ");
+  const instances = ["eu1", "eu2", "us1"].map(instance);
+  let callCount = 0;
+  const fakeRandomInt = (below: number): number => callCount++ % below;
+  const ids = (strategy: ReturnType<typeof randomInstance<{ zone: string }>>, candidates = instances): string =>
+    Array.from({ length: 4 }, () => strategy(candidates, fakeRandomInt).id).join(" ");
   assert.equal(ids(roundRobin()), "eu1 eu2 us1 eu1");
   assert.equal(ids(randomInstance()), "eu1 eu2 us1 eu1");
   assert.equal(ids(zoneFirst("us")), "us1 us1 us1 us1");
   assert.equal(ids(zoneFirst("eu")), "eu1 eu2 eu1 eu2");
   assert.equal(ids(zoneFirst("asia")), "eu1 eu2 us1 eu1");
-  const stays = sticky(roundRobin<{ zone: string }>());
-  assert.equal(ids(stays), "eu1 eu1 eu1 eu1");
-  assert.equal(ids(stays, all.slice(1)), "eu2 eu2 eu2 eu2");
+  const stickyStrategy = sticky(roundRobin<{ zone: string }>());
+  assert.equal(ids(stickyStrategy), "eu1 eu1 eu1 eu1");
+  assert.equal(ids(stickyStrategy, instances.slice(1)), "eu2 eu2 eu2 eu2");
 });
 
 recipeTest("a STATIC instance stays registered until it is unregistered", async ({ server, connect, advance }) => {

@@ -58,34 +58,34 @@ export function instanceCodec<T>(options: {
   const payloads = options.payload === undefined ? undefined : schema(options.payload);
   return {
     encode: (instance) => {
-      const { payload, uriSpec, enabled, ...others } = instance;
+      const { payload, uriSpec, enabled, ...otherFields } = instance;
       if (payload !== null) payloads?.encode(payload);
       const spec = uriSpec === null ? null : { parts: partsOf(uriSpec) };
-      const written = { ...others, payload: withClass(payload, options.payloadClass), uriSpec: spec };
+      const serialized = { ...otherFields, payload: withClass(payload, options.payloadClass), uriSpec: spec };
       // Write `enabled` only when false, because Curator before 2.12 rejects instances with that field.
-      return JSON.stringify(enabled ? written : { ...written, enabled });
+      return JSON.stringify(enabled ? serialized : { ...serialized, enabled });
     },
     decode: async (data, path) => {
-      const found = await text.decode(data, path);
-      if (typeof found?.name !== "string" || typeof found.id !== "string") {
+      const parsed = await text.decode(data, path);
+      if (typeof parsed?.name !== "string" || typeof parsed.id !== "string") {
         throw new CodecError(
           path,
           "not a service instance: the name or id is missing; check that the node uses Curator's JSON format",
         );
       }
-      const payload = withoutClass(found.payload) as T | null;
+      const payload = withoutClass(parsed.payload) as T | null;
       return {
-        ...found,
-        name: found.name,
-        id: found.id,
-        address: found.address ?? null,
-        port: found.port ?? null,
-        sslPort: found.sslPort ?? null,
+        ...parsed,
+        name: parsed.name,
+        id: parsed.id,
+        address: parsed.address ?? null,
+        port: parsed.port ?? null,
+        sslPort: parsed.sslPort ?? null,
         payload: payload === null || payloads === undefined ? payload : await payloads.decode(asData(payload), path),
-        registrationTimeUTC: found.registrationTimeUTC ?? 0,
-        serviceType: found.serviceType ?? "DYNAMIC",
-        uriSpec: found.uriSpec?.parts?.map(({ value, variable }) => (variable ? `{${value}}` : value)).join("") ?? null,
-        enabled: found.enabled ?? true,
+        registrationTimeUTC: parsed.registrationTimeUTC ?? 0,
+        serviceType: parsed.serviceType ?? "DYNAMIC",
+        uriSpec: parsed.uriSpec?.parts?.map(({ value, variable }) => (variable ? `{${value}}` : value)).join("") ?? null,
+        enabled: parsed.enabled ?? true,
       };
     },
   };
@@ -107,8 +107,8 @@ const JAVA_CLASS = /^[a-z]\w*(\.[\w$]+)+$/;
 function withoutClass(payload: unknown): unknown {
   if (Array.isArray(payload) && payload.length === 2 && JAVA_CLASS.test(payload[0])) return payload[1];
   if (typeof payload !== "object" || payload === null || !("@class" in payload)) return payload ?? null;
-  const { "@class": _, ...others } = payload;
-  return others;
+  const { "@class": _, ...otherFields } = payload;
+  return otherFields;
 }
 
 function withClass(payload: unknown, name: string | undefined): unknown {

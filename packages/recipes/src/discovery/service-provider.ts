@@ -31,10 +31,10 @@ export interface ServiceProviderOptions<T> {
 export class NoInstanceError extends RecipeError {
   /** `isReady` is whether the instances of the service at `path` have been loaded. */
   constructor(path: string, isReady: boolean) {
-    const why = isReady
+    const reason = isReady
       ? "no instance is registered and enabled there"
       : "its instances are not known yet: await ready() first";
-    super(path, `${path}: ${why}`);
+    super(path, `${path}: ${reason}`);
   }
 }
 

@@ -50,10 +50,10 @@ export function randomInstance<T>(): ProviderStrategy<T> {
  * new ServiceDiscovery(zk, "/services").service("api", { strategy: sticky() });
  */
 export function sticky<T>(next: ProviderStrategy<T> = randomInstance()): ProviderStrategy<T> {
-  let chosen: string | undefined;
+  let selectedId: string | undefined;
   return (instances, randomInt) => {
-    const instance = instances.find(({ id }) => id === chosen) ?? next(instances, randomInt);
-    chosen = instance.id;
+    const instance = instances.find(({ id }) => id === selectedId) ?? next(instances, randomInt);
+    selectedId = instance.id;
     return instance;
   };
 }
@@ -75,8 +75,8 @@ export function zoneFirst<T>(
   }: { next?: ProviderStrategy<T>; zoneOf?: (instance: ServiceInstance<T>) => unknown } = {},
 ): ProviderStrategy<T> {
   return (instances, randomInt) => {
-    const near = instances.filter((instance) => zoneOf(instance) === zone);
-    return next(near.length === 0 ? instances : near, randomInt);
+    const instancesInZone = instances.filter((instance) => zoneOf(instance) === zone);
+    return next(instancesInZone.length === 0 ? instances : instancesInZone, randomInt);
   };
 }
 

@@ -6,7 +6,7 @@ import { hash } from "../core/hash.ts";
  * rounded up.
  * @see https://en.wikipedia.org/wiki/Rendezvous_hashing
  */
-export function assignedItems(own: string, members: readonly string[], items: readonly string[]): Set<string> {
+export function assignedItems(memberName: string, members: readonly string[], items: readonly string[]): Set<string> {
   const assigned = new Set<string>();
   const limit = Math.ceil(items.length / members.length);
   const loads = new Map(members.map((member) => [member, 0]));
@@ -22,7 +22,7 @@ export function assignedItems(own: string, members: readonly string[], items: re
     }
     if (best === undefined) continue;
     loads.set(best, (loads.get(best) ?? 0) + 1);
-    if (best === own) assigned.add(item);
+    if (best === memberName) assigned.add(item);
   }
   return assigned;
 }

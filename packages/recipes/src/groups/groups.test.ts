@@ -87,9 +87,9 @@ for (const drop of ["dropNextReply", "dropNextRequest"] as const) {
       const other = new PersistentNode(zk, "/other", "1");
       server[drop]("create");
       other.start();
-      const gone = other.close();
+      const otherClosed = other.close();
       await advance(5000);
-      await gone;
+      await otherClosed;
       assert.equal(server.node("/other"), undefined);
     },
   );
@@ -112,8 +112,8 @@ recipeTest(
     const workers = new Group(zk, "/workers");
     await workers.ready();
     assert.deepEqual(workers.members, new Map());
-    const dying = await connect();
-    const [a] = await Promise.all([workers.join("a", "1"), new Group(dying, "/workers").join("b", "2")]);
+    const expiringClient = await connect();
+    const [a] = await Promise.all([workers.join("a", "1"), new Group(expiringClient, "/workers").join("b", "2")]);
     await advance();
     assert.deepEqual(
       [...workers.members],
@@ -123,7 +123,7 @@ recipeTest(
       ],
     );
     await a.set("3");
-    await server.expireSession(dying);
+    await server.expireSession(expiringClient);
     await advance();
     assert.deepEqual([...workers.members], [["a", "3"]]);
     await a.close();
@@ -136,11 +136,11 @@ recipeTest(
 recipeTest("members of a kazoo party store their names as node data", async ({ server, zk, advance }) => {
   await server.seed({ party: { "0123456789abcdef0123456789abcdef__party__": "kazoo", other: "x" } });
   const party = await new Group(zk, "/party", { format: "kazoo" }).ready();
-  const me = await party.join("we");
+  const membership = await party.join("we");
   await advance();
   assert.deepEqual([...party.members.keys()].sort(), ["kazoo", "we"]);
-  assert.match(me.path, /^\/party\/[0-9a-f]{32}__party__$/);
-  await me.close();
+  assert.match(membership.path, /^\/party\/[0-9a-f]{32}__party__$/);
+  await membership.close();
   await party.close();
 });
 
@@ -164,16 +164,16 @@ recipeTest(
     const items = Array.from({ length: 12 }, (_, at) => `shard/${at}`);
     const owners = new Map<string, string>();
     // When the server expires a session early, its client does not learn of it immediately.
-    let isCertain = true;
-    const begun: string[] = [];
-    const begin = async (name: string) => {
+    let expectsExclusiveOwner = true;
+    const startedItems: string[] = [];
+    const startMember = async (name: string) => {
       const zk = await connect({ renewSession: true });
       const partitioner = new SetPartitioner(zk, "/shards", items, { name });
       const controller = new AbortController();
       const running = partitioner.run(async (item, lock, stop) => {
-        if (isCertain) assert.equal(owners.get(item), undefined, `${item} has two workers`);
+        if (expectsExclusiveOwner) assert.equal(owners.get(item), undefined, `${item} has two workers`);
         owners.set(item, name);
-        begun.push(item);
+        startedItems.push(item);
         assert.ok(lock.isHeld);
         await new Promise<void>((resolve) => stop.addEventListener("abort", () => resolve(), { once: true }));
         if (owners.get(item) === name) owners.delete(item);
@@ -184,17 +184,17 @@ recipeTest(
       };
       return { zk, partitioner, end };
     };
-    const a = await begin("a");
+    const a = await startMember("a");
     await advance(100);
     assert.equal(a.partitioner.held.size, 12);
-    begun.length = 0;
-    const b = await begin("b");
+    startedItems.length = 0;
+    const b = await startMember("b");
     await advance(100);
-    assert.deepEqual([a.partitioner.held.size, b.partitioner.held.size, owners.size, begun.length], [6, 6, 12, 6]);
-    isCertain = false;
+    assert.deepEqual([a.partitioner.held.size, b.partitioner.held.size, owners.size, startedItems.length], [6, 6, 12, 6]);
+    expectsExclusiveOwner = false;
     await server.expireSession(b.zk);
     await advance(5000);
-    isCertain = true;
+    expectsExclusiveOwner = true;
     assert.deepEqual([a.partitioner.held.size, b.partitioner.held.size, owners.size], [6, 6, 12]);
     await server.advanceUntil(a.end());
     await advance(100);
@@ -207,13 +207,13 @@ recipeTest(
 recipeTest(
   "an item locked by another client does not block the other items",
   async ({ server, zk, connect, advance }) => {
-    const held = await new Mutex(await connect(), "/shards/locks/b").acquire();
+    const foreignLock = await new Mutex(await connect(), "/shards/locks/b").acquire();
     const partitioner = new SetPartitioner(zk, "/shards", ["a", "b", "c"]);
     const controller = new AbortController();
     const running = partitioner.run(() => undefined, controller);
     await advance(100);
     assert.deepEqual([...partitioner.held].sort(), ["a", "c"]);
-    await held.release();
+    await foreignLock.release();
     await advance(100);
     assert.deepEqual([...partitioner.held].sort(), ["a", "b", "c"]);
     controller.abort();

@@ -195,17 +195,17 @@ export class PersistentNode implements AsyncDisposable {
 
   /** Takes one step towards the desired state. Returns true if there is nothing to do until the next event. */
   async #step(reader: WatchingReader): Promise<boolean> {
-    const found = await reader.data(this.path);
-    if (found === null) {
+    const node = await reader.data(this.path);
+    if (node === null) {
       this.#token = 0;
       await this.#create();
       return false;
     }
-    const { ephemeralOwner, version, czxid } = found.stat;
+    const { ephemeralOwner, version, czxid } = node.stat;
     if (ephemeralOwner !== this.#zk.session.id) {
       this.#token = 0;
       if (!this.#sessions.has(ephemeralOwner)) return true;
-      await this.#deleteOld(found.stat);
+      await this.#deleteOld(node.stat);
       return false;
     }
     if (this.#writtenRevision < this.#desiredRevision) {

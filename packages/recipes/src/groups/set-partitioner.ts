@@ -105,20 +105,20 @@ export class SetPartitioner {
     if (failure !== undefined) throw failure.error;
   }
 
-  async #workOn(item: string, work: PartitionTask, moved: AbortSignal): Promise<void> {
+  async #workOn(item: string, work: PartitionTask, reassignedSignal: AbortSignal): Promise<void> {
     const mutex = new Mutex(this.#zk, `${this.path}/locks/${encodeURIComponent(item)}`, { holder: this.name });
-    while (!moved.aborted) {
+    while (!reassignedSignal.aborted) {
       try {
-        await mutex.run((lock) => this.#workWith(item, lock, work, moved), { signal: moved });
+        await mutex.run((lock) => this.#workWith(item, lock, work, reassignedSignal), { signal: reassignedSignal });
       } catch (error) {
         // If the waiting node was deleted, the item is still assigned to this member, so try again.
-        if (!(error instanceof EvictedError || (moved.aborted && error instanceof AbortError))) throw error;
+        if (!(error instanceof EvictedError || (reassignedSignal.aborted && error instanceof AbortError))) throw error;
       }
     }
   }
 
-  async #workWith(item: string, lock: LockHandle, work: PartitionTask, moved: AbortSignal): Promise<void> {
-    const stop = linkedAbortController([lock.signal, moved]);
+  async #workWith(item: string, lock: LockHandle, work: PartitionTask, reassignedSignal: AbortSignal): Promise<void> {
+    const stop = linkedAbortController([lock.signal, reassignedSignal]);
     const { signal } = stop;
     this.#held.add(item);
     try {

@@ -34,23 +34,23 @@ recipeTest(
   async ({ server, connect, advance }) => {
     const renewing = new LeaderLatch(await connect({ renewSession: true }), PATH);
     const nonRenewing = await connect();
-    const finite = new LeaderLatch(nonRenewing, PATH);
+    const nonRenewingLatch = new LeaderLatch(nonRenewing, PATH);
     const { token } = await renewing.waitForLeadership();
-    finite.start();
+    nonRenewingLatch.start();
     await advance();
     const [first] = await renewing.election.candidates();
     assert.ok(first);
     await server.expireSession(first.sessionId);
-    const next = await server.advanceUntil(finite.waitForLeadership());
+    const next = await server.advanceUntil(nonRenewingLatch.waitForLeadership());
     assert.ok(next.token > token);
     await advance(1000);
     assert.equal(renewing.isLeader, false);
     await server.expireSession(nonRenewing);
-    await assert.rejects(server.advanceUntil(finite.ended), SessionExpiredError);
-    const again = await server.advanceUntil(renewing.waitForLeadership());
-    assert.deepEqual([finite.isLeader, again.token > next.token], [false, true]);
+    await assert.rejects(server.advanceUntil(nonRenewingLatch.ended), SessionExpiredError);
+    const regainedLeadership = await server.advanceUntil(renewing.waitForLeadership());
+    assert.deepEqual([nonRenewingLatch.isLeader, regainedLeadership.token > next.token], [false, true]);
     await renewing.close();
-    await finite.close();
+    await nonRenewingLatch.close();
   },
 );
 
@@ -93,20 +93,20 @@ recipeTest("leaders() yields each leader", async ({ zk, connect, advance }) => {
 
 recipeTest("only a healthy process is the leader", async ({ server, zk, connect, advance }) => {
   let isHealthy = false;
-  const sick = new LeaderLatch(zk, PATH, { healthy: () => isHealthy, healthCheckMs: 100 });
-  sick.start();
+  const checkedLatch = new LeaderLatch(zk, PATH, { healthy: () => isHealthy, healthCheckMs: 100 });
+  checkedLatch.start();
   await advance(1000);
-  assert.deepEqual(await sick.election.candidates(), []);
+  assert.deepEqual(await checkedLatch.election.candidates(), []);
   isHealthy = true;
-  await server.advanceUntil(sick.waitForLeadership());
+  await server.advanceUntil(checkedLatch.waitForLeadership());
   const other = new LeaderLatch(await connect(), PATH);
   other.start();
   await advance(1000);
-  assert.equal(sick.isLeader, true);
+  assert.equal(checkedLatch.isLeader, true);
   isHealthy = false;
   await advance(100);
-  assert.deepEqual([sick.isLeader, other.isLeader], [false, true]);
-  await sick.close();
+  assert.deepEqual([checkedLatch.isLeader, other.isLeader], [false, true]);
+  await checkedLatch.close();
   await other.close();
 });
 

@@ -29,7 +29,7 @@ recipeTest("a deadlock is detected", async ({ server, zk, connect, advance }) =>
   const paths = ["/l/a", "/l/b", "/l/c"];
   const mutexOf = (at: number, path: number): Mutex =>
     new Mutex(clients[at] as typeof zk, paths[path % 3] as string, { holder: `task ${at}` });
-  const held = await Promise.all(clients.map((_, at) => mutexOf(at, at).acquire()));
+  const handles = await Promise.all(clients.map((_, at) => mutexOf(at, at).acquire()));
   const waiting = clients.map((_, at) => mutexOf(at, at + 1).acquire({ timeoutMs: 1000 }));
   await advance();
   const { deadlocks } = await inspectLocks(zk, paths);
@@ -38,7 +38,7 @@ recipeTest("a deadlock is detected", async ({ server, zk, connect, advance }) =>
     [["task 0 /l/b", "task 1 /l/c", "task 2 /l/a"]],
   );
   await server.advanceUntil(Promise.allSettled(waiting));
-  for (const handle of held) await handle.release();
+  for (const handle of handles) await handle.release();
 });
 
 recipeTest("lock events are published on the diagnostics channel", async ({ server, zk, connect, advance }) => {

@@ -76,7 +76,7 @@ export class MultiLock extends Lock<MultiLockHandle> {
     const { clock } = this.#zk.environment;
     const endMs = clock.monotonicMs() + (timeoutMs ?? Number.POSITIVE_INFINITY);
     const handles: LockHandle[] = [];
-    let all: MultiLockHandle | null = null;
+    let multiHandle: MultiLockHandle | null = null;
     try {
       for (const mutex of this.#mutexes) {
         const options = { signal, timeoutMs: endMs - clock.monotonicMs() };
@@ -86,10 +86,10 @@ export class MultiLock extends Lock<MultiLockHandle> {
       }
       // An earlier lock may have been lost while waiting for a later one.
       for (const handle of handles) handle.assertHeld();
-      all = new MultiLockHandle(this.#zk, handles);
-      return all;
+      multiHandle = new MultiLockHandle(this.#zk, handles);
+      return multiHandle;
     } finally {
-      if (all === null) await Promise.all(handles.map((handle) => handle.release()));
+      if (multiHandle === null) await Promise.all(handles.map((handle) => handle.release()));
     }
   }
 }

@@ -16,7 +16,7 @@ recipeTest("a mutex has one holder at a time, in FIFO order", async ({ connect, 
   const order: number[] = [];
   const clients = [await connect(), await connect()];
   let active = 0;
-  const all = Array.from({ length: 10 }, async (_, at) => {
+  const runs = Array.from({ length: 10 }, async (_, at) => {
     const zk = clients[at % 2] as (typeof clients)[0];
     await new Mutex(zk, PATH).run(async (lock) => {
       order.push(lock.token);
@@ -26,7 +26,7 @@ recipeTest("a mutex has one holder at a time, in FIFO order", async ({ connect, 
     });
   });
   await advance();
-  await Promise.all(all);
+  await Promise.all(runs);
   assert.deepEqual(
     order,
     [...order].sort((a, b) => a - b),
@@ -47,7 +47,7 @@ recipeTest("a release wakes only one waiter", async ({ server, zk, advance }) =>
   assert.ok(zk.counters.requests - before <= 4, `${zk.counters.requests - before} requests`);
   assert.equal(server.leaks().ephemerals.length, 20);
   await next.release();
-  for (const each of waiting.slice(1)) await (await each).release();
+  for (const waiter of waiting.slice(1)) await (await waiter).release();
 });
 
 recipeTest("tryAcquire returns null if the lock is held, and leaves no node", async ({ server, zk }) => {
@@ -128,7 +128,7 @@ recipeTest(
     const lock = await new Mutex(zk, PATH).acquire();
     const next = new Mutex(await connect(), PATH).acquire();
     await server.expireSession(zk);
-    const taken = await server.advanceUntil(next);
+    const nextLock = await server.advanceUntil(next);
     await server.advance(1000);
     assert.equal((lock.signal.reason as NotHeldError).reason, "session");
     assert.equal(lock.isHeld, false);
@@ -136,25 +136,25 @@ recipeTest(
       lock.guard((tx) => tx.create("/written")),
       NotHeldError,
     );
-    assert.ok(taken.token > lock.token);
+    assert.ok(nextLock.token > lock.token);
     await lock.release();
-    await taken.release();
+    await nextLock.release();
   },
 );
 
 recipeTest("a disconnected holder loses the lock before its session can expire", async ({ server, zk, advance }) => {
   const lock = await new Mutex(zk, PATH).acquire();
-  const careful = await new Mutex(zk, "/locks/careful", { stopAt: "suspicion" }).acquire();
+  const suspicionLock = await new Mutex(zk, "/locks/careful", { stopAt: "suspicion" }).acquire();
   await zk.sync();
   server.pause();
   await advance(8000);
-  assert.deepEqual([lock.isHeld, careful.isHeld], [true, false]);
-  assert.equal((careful.signal.reason as NotHeldError).reason, "suspended");
+  assert.deepEqual([lock.isHeld, suspicionLock.isHeld], [true, false]);
+  assert.equal((suspicionLock.signal.reason as NotHeldError).reason, "suspended");
   await advance(1500);
   assert.equal((lock.signal.reason as NotHeldError).reason, "session");
-  assert.deepEqual(server.leaks().ephemerals, [careful.path, lock.path].sort());
+  assert.deepEqual(server.leaks().ephemerals, [suspicionLock.path, lock.path].sort());
   server.resume();
-  await server.advanceUntil(Promise.all([lock.release(), careful.release()]));
+  await server.advanceUntil(Promise.all([lock.release(), suspicionLock.release()]));
 });
 
 recipeTest("a guarded write fails after the lock is lost", async ({ server, zk, connect }) => {
@@ -165,8 +165,8 @@ recipeTest("a guarded write fails after the lock is lost", async ({ server, zk, 
     (error) => error instanceof NodeExistsError && error.index === 1 && error.path === "/a",
   );
   // The write is sent before this client can learn that its node is gone.
-  const intruder = await connect();
-  const deleted = intruder.delete(lock.path);
+  const otherClient = await connect();
+  const deleted = otherClient.delete(lock.path);
   server.delay(10);
   await assert.rejects(
     server.advanceUntil(deleted.then(() => lock.guard((tx) => tx.setData("/a", "4")))),
@@ -189,11 +189,11 @@ recipeTest("the holder is notified when its node is deleted", async ({ zk, conne
   assert.equal((signal.reason as NotHeldError).reason, "deleted");
   await lock.release();
   // This also works if the holder first checks after the deletion.
-  const late = await new Mutex(zk, PATH).acquire();
-  await zk.delete(late.path);
-  assert.equal(late.isHeld, true);
+  const deletedLock = await new Mutex(zk, PATH).acquire();
+  await zk.delete(deletedLock.path);
+  assert.equal(deletedLock.isHeld, true);
   await advance();
-  assert.equal(late.isHeld, false);
+  assert.equal(deletedLock.isHeld, false);
 });
 
 recipeTest("an uncontended acquire and release take three requests", async ({ zk }) => {

@@ -14,16 +14,16 @@ for (const format of ["curator", "kazoo"] as const) {
       const writing = other.write.acquire();
       await assertPending(writing);
       // This reader arrives after the writer and must not overtake it.
-      const late = lock.read.acquire();
-      await assertPending(late);
+      const lateReader = lock.read.acquire();
+      await assertPending(lateReader);
       assert.equal(await lock.read.tryAcquire(), null);
       await readers[0]?.release();
       await assertPending(writing);
       await readers[1]?.release();
       const writer = await writing;
-      await assertPending(late);
+      await assertPending(lateReader);
       await writer.release();
-      await (await late).release();
+      await (await lateReader).release();
     },
   );
 }

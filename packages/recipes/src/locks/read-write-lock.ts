@@ -68,9 +68,9 @@ export class ReadWriteLock {
   async #replace(writer: OwnNode): Promise<OwnNode> {
     const { queue, holder } = this.#internals;
     const { zk, names } = queue;
-    const own = names.parse(writer.name);
-    if (own?.kind !== "write") throw new TypeError(`${writer.path} is not a write lock of ${queue.path}`);
-    const name = names.marker(zk.environment.random, writer.sessionId) + names.textOf("read") + digitsOf(own);
+    const writerMember = names.parse(writer.name);
+    if (writerMember?.kind !== "write") throw new TypeError(`${writer.path} is not a write lock of ${queue.path}`);
+    const name = names.marker(zk.environment.random, writer.sessionId) + names.textOf("read") + digitsOf(writerMember);
     const path = `${queue.path}/${name}`;
     const options = { mode: CreateMode.EPHEMERAL, ...queue.acl };
     try {

@@ -74,8 +74,8 @@ export class Semaphore extends Lock {
       await this.#checkLimit();
       const rule = (members: readonly Member<"lease">[], own: Member<"lease">) =>
         members.filter((member) => compareSequence(member, own) < 0).length < this.limit ? null : "anyChange";
-      const left = { ...options, timeoutMs: endMs - clock.monotonicMs() };
-      return await this.#leases.enter({ kind: "lease", rule }, left, waits);
+      const remainingOptions = { ...options, timeoutMs: endMs - clock.monotonicMs() };
+      return await this.#leases.enter({ kind: "lease", rule }, remainingOptions, waits);
     } finally {
       await lock.release();
     }

@@ -75,11 +75,11 @@ export abstract class BaseQueue<T> {
       return (await reader.children(path)).length < this.#maxItems ? 1 : undefined;
     });
     let sizeBytes = 0;
-    const fitting = pending().findIndex(({ body }, at) => {
+    const fittingCount = pending().findIndex(({ body }, at) => {
       sizeBytes += body?.length ?? 0;
       return at > 0 && sizeBytes > MAX_BATCH_BYTES;
     });
-    return Math.min(capacity, MAX_BATCH_ENTRIES, fitting === -1 ? Number.POSITIVE_INFINITY : fitting);
+    return Math.min(capacity, MAX_BATCH_ENTRIES, fittingCount === -1 ? Number.POSITIVE_INFINITY : fittingCount);
   }
 
   /** Returns the number of entries, including those that are taken but not done. */
@@ -119,7 +119,7 @@ export abstract class BaseQueue<T> {
 
   /** Lists the available entries. Returns false if there are none. @internal */
   async refreshCandidates(reader: WatchingReader): Promise<boolean> {
-    this.#candidates = (await this.#free(reader)).slice(0, MAX_CANDIDATES);
+    this.#candidates = (await this.#availableEntries(reader)).slice(0, MAX_CANDIDATES);
     return this.#candidates.length > 0;
   }
 
@@ -152,11 +152,11 @@ export abstract class BaseQueue<T> {
   }
 
   /** Returns the available entries in order, and sets watches that fire when there may be more. */
-  async #free(reader: WatchingReader): Promise<Entry[]> {
+  async #availableEntries(reader: WatchingReader): Promise<Entry[]> {
     const entries = this.store.entriesOf(await reader.children(this.store.path));
     if (entries.length === 0) return [];
-    const taken = new Set(await reader.children(this.store.locksPath));
-    const free = entries.filter(({ name }) => !taken.has(name) && !this.#unreadable.has(name));
+    const lockedNames = new Set(await reader.children(this.store.locksPath));
+    const free = entries.filter(({ name }) => !lockedNames.has(name) && !this.#unreadable.has(name));
     return this.ready(free.sort(inOrder), reader);
   }
 
@@ -164,7 +164,7 @@ export abstract class BaseQueue<T> {
   protected async removeAll(matches: (entry: Entry) => boolean): Promise<number> {
     const { zk } = this.store;
     const free = await until(zk, new Deadline(zk, {}, { op: "remove", path: this.path }), (reader) =>
-      this.#free(reader),
+      this.#availableEntries(reader),
     );
     let removed = 0;
     for (const entry of free.filter(matches)) {

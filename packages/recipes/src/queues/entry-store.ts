@@ -152,9 +152,9 @@ export class EntryStore<T> {
   async #read(entry: Entry, lock: LockHandle): Promise<QueueItem<T> | null> {
     const { zk } = this;
     const path = `${this.path}/${entry.name}`;
-    const found = await retryIgnoringNoNode(() => zk.getData(path, NO_TIMEOUT));
-    if (found === null) return null;
-    const body = found.data;
+    const node = await retryIgnoringNoNode(() => zk.getData(path, NO_TIMEOUT));
+    if (node === null) return null;
+    const body = node.data;
     const value = await this.#options.codec.decode(this.#isWrapped ? unwrap(body, path) : body, path);
     return new QueueItem(value, { zk, path, entry, body, requeuePrefix: this.#pathPrefix(entry) }, lock);
   }

@@ -96,7 +96,7 @@ export class QueueItem<T> implements AsyncDisposable {
     return this.#lock.releaseIn(async () => {
       try {
         await journalOf(zk).commit((tx) => {
-          for (const each of ownPaths) tx.delete(each);
+          for (const ownPath of ownPaths) tx.delete(ownPath);
           build(tx);
           return tx;
         });
@@ -104,8 +104,8 @@ export class QueueItem<T> implements AsyncDisposable {
         // The lock ended with the session and nothing was written, so report NotHeldError.
         if (error instanceof SessionExpiredError && !error.mayHaveHappened) this.#lock.assertHeld();
         if (!(error instanceof NoNodeError) || error.index === undefined) throw error;
-        const lost = ownPaths[error.index];
-        throw lost === undefined ? withIndex(error, error.index - ownPaths.length) : new NotHeldError(lost, "deleted");
+        const lostPath = ownPaths[error.index];
+        throw lostPath === undefined ? withIndex(error, error.index - ownPaths.length) : new NotHeldError(lostPath, "deleted");
       }
     });
   }

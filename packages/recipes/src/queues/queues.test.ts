@@ -54,15 +54,15 @@ recipeTest("first in, first out; an item stays until it is done", async ({ serve
 recipeTest(
   "an item is delivered again after its consumer's session expires",
   async ({ server, zk, connect, assertPending }) => {
-    const gone = await connect();
+    const expiringClient = await connect();
     const queue = new Queue(zk, PATH, { codec });
     await queue.put("a");
-    const lost = await new Queue(gone, PATH, { codec }).take();
+    const lostItem = await new Queue(expiringClient, PATH, { codec }).take();
     const next = queue.take();
     await assertPending(next);
-    await server.expireSession(gone);
+    await server.expireSession(expiringClient);
     const item = await server.advanceUntil(next);
-    await assert.rejects(server.advanceUntil(lost.done()), NotHeldError);
+    await assert.rejects(server.advanceUntil(lostItem.done()), NotHeldError);
     assert.equal(item.value, "a");
     await item.done();
   },
@@ -73,8 +73,8 @@ recipeTest("writes passed to done() are atomic with the item's removal", async (
   await queue.put("a", { id: "17" });
   const item = await queue.take();
   await zk.create("/taken");
-  const refused = item.done((tx) => tx.create("/result", "A").create("/taken"));
-  await assert.rejects(refused, (error) => error instanceof NodeExistsError && error.path === "/taken");
+  const failingDone = item.done((tx) => tx.create("/result", "A").create("/taken"));
+  await assert.rejects(failingDone, (error) => error instanceof NodeExistsError && error.path === "/taken");
   assert.deepEqual([item.isHeld, await queue.size(), await zk.exists("/result")], [true, 1, null]);
   await item.done((tx) => tx.create("/result", `${item.id} ${item.value}`));
   assert.equal(String((await zk.getData("/result")).data), "17 a");
@@ -181,14 +181,14 @@ recipeTest(
 // Curator's delay queue uses each process's local clock.
 recipeTest("a client's clock skew does not affect the delay", async ({ server, zk, connect }) => {
   const { clock } = server.clientOptions;
-  const wrong: Clock = {
+  const skewedClock: Clock = {
     monotonicMs: () => clock.monotonicMs(),
     wallMs: () => clock.wallMs() + 3_600_000,
     setTimer: (...timer) => clock.setTimer(...timer),
     defer: (callback) => clock.defer(callback),
   };
-  const late = await connect({ clock: wrong });
-  await new DelayQueue(late, PATH, { codec }).put("a", { delay: 1000 });
+  const skewedClient = await connect({ clock: skewedClock });
+  await new DelayQueue(skewedClient, PATH, { codec }).put("a", { delay: 1000 });
   const startMs = clock.monotonicMs();
   assert.deepEqual(await server.advanceUntil(drain(new DelayQueue(zk, PATH, { codec }), 1)), ["a"]);
   const waitedMs = clock.monotonicMs() - startMs;
@@ -292,21 +292,21 @@ recipeTest("a failed item is retried later and does not block the others", async
 recipeTest("a sharded queue adds shards as it grows and deletes empty ones", async ({ server, zk, connect }) => {
   const clients: ZooKeeper[] = [zk, await connect()];
   const queues = clients.map((client) => new ShardedQueue(client, PATH, { codec, shardItems: 20 }));
-  const [one, two] = queues as [ShardedQueue<string>, ShardedQueue<string>];
+  const [firstQueue, secondQueue] = queues as [ShardedQueue<string>, ShardedQueue<string>];
   const values = Array.from({ length: 100 }, (_, at) => String(at));
-  for (const value of values) await (Number(value) % 2 === 0 ? one : two).put(value);
+  for (const value of values) await (Number(value) % 2 === 0 ? firstQueue : secondQueue).put(value);
   const { children } = await zk.getChildren(PATH);
   const sizes = await Promise.all(
     children.map(async (name) => (await zk.getChildren(`${PATH}/${name}/entries`)).children.length),
   );
   assert.ok(children.length >= 4 && Math.max(...sizes) <= 25, `${sizes}`);
-  const taken = await server.advanceUntil(Promise.all(queues.map((queue) => drain(queue, 50))));
-  assert.deepEqual(taken.flat().sort(), values.sort());
-  const next = one.take();
-  await two.put("more");
+  const consumedValues = await server.advanceUntil(Promise.all(queues.map((queue) => drain(queue, 50))));
+  assert.deepEqual(consumedValues.flat().sort(), values.sort());
+  const next = firstQueue.take();
+  await secondQueue.put("more");
   const item = await server.advanceUntil(next);
   await item.done();
-  assert.equal(await one.size(), 0);
+  assert.equal(await firstQueue.size(), 0);
   // At most two shards remain: the newest, and the one that a producer was still writing to.
   assert.ok((await zk.getChildren(PATH)).children.length <= 2);
 });

@@ -39,18 +39,18 @@ async function work(worker: number, times: number): Promise<void> {
 const heaps: number[] = [];
 const startMs = performance.now();
 for (let tenth = 1; tenth <= TENTHS; tenth++) {
-  const each = Math.ceil(total / TENTHS / WORKERS);
-  await server.advanceUntil(Promise.all(Array.from({ length: WORKERS }, (_, worker) => work(worker, each))));
+  const locksPerWorker = Math.ceil(total / TENTHS / WORKERS);
+  await server.advanceUntil(Promise.all(Array.from({ length: WORKERS }, (_, worker) => work(worker, locksPerWorker))));
   await server.advance(HOUR_MS);
   collect();
   heaps.push(process.memoryUsage().heapUsed);
   const seconds = ((performance.now() - startMs) / 1000).toFixed(0);
-  console.log(`${tenth * each * WORKERS} locks, ${seconds} s: ${((heaps.at(-1) ?? 0) / 1e6).toFixed(2)} MB`);
+  console.log(`${tenth * locksPerWorker * WORKERS} locks, ${seconds} s: ${((heaps.at(-1) ?? 0) / 1e6).toFixed(2)} MB`);
 }
 await server.stop();
 
 // Skip the warm-up, during which caches fill and code is compiled.
 const [, , from = 0] = heaps;
-const bytesEach = ((heaps.at(-1) ?? 0) - from) / (total * 0.7);
-console.log(`heap growth after warm-up: ${bytesEach.toFixed(2)} bytes per lock (limit ${MAX_BYTES_PER_LOCK})`);
-process.exitCode = bytesEach <= MAX_BYTES_PER_LOCK ? 0 : 1;
+const bytesPerLock = ((heaps.at(-1) ?? 0) - from) / (total * 0.7);
+console.log(`heap growth after warm-up: ${bytesPerLock.toFixed(2)} bytes per lock (limit ${MAX_BYTES_PER_LOCK})`);
+process.exitCode = bytesPerLock <= MAX_BYTES_PER_LOCK ? 0 : 1;

@@ -6,17 +6,17 @@ import { recipeTest } from "../testing/recipe-test.ts";
 const numberAt = async (zk: ZooKeeper, path: string): Promise<number> => Number((await zk.getData(path)).data);
 
 /** Closes the clients, which deletes their journal markers. */
-const closed = (...clients: ZooKeeper[]): Promise<unknown> => Promise.all(clients.map((zk) => zk.close()));
+const closeClients = (...clients: ZooKeeper[]): Promise<unknown> => Promise.all(clients.map((zk) => zk.close()));
 
 recipeTest("concurrent increments are each applied exactly once", async ({ server, zk, connect }) => {
   await zk.create("/n", "0");
   const clients = [await connect(), await connect()];
   const increment = (client: ZooKeeper): Promise<void> =>
     transact(client, async (tx) => tx.set("/n", String(Number((await tx.get("/n"))?.data) + 1)));
-  const all = Array.from({ length: 20 }, (_, at) => increment(clients[at % 2] as ZooKeeper));
-  await server.advanceUntil(Promise.all(all));
+  const increments = Array.from({ length: 20 }, (_, at) => increment(clients[at % 2] as ZooKeeper));
+  await server.advanceUntil(Promise.all(increments));
   assert.equal(await numberAt(zk, "/n"), 20);
-  await closed(...clients);
+  await closeClients(...clients);
 });
 
 for (const fault of ["dropNextReply", "dropNextRequest"] as const) {
@@ -29,7 +29,7 @@ for (const fault of ["dropNextReply", "dropNextRequest"] as const) {
       await server.advanceUntil(work);
       assert.equal(await numberAt(zk, "/n"), round);
     }
-    await closed(client);
+    await closeClients(client);
   });
 }
 
@@ -50,26 +50,26 @@ recipeTest(
     assert.equal(await server.advanceUntil(work), 3);
     assert.deepEqual(runs, ["1 undefined", "2 undefined", "2 null"]);
     assert.equal(String(server.node("/seen")?.data), "2 null");
-    await closed(client);
+    await closeClients(client);
   },
 );
 
 recipeTest("a re-created node is a conflict, even with the same version", async ({ server, zk, connect }) => {
   await zk.create("/a", "old");
   const client = await connect();
-  const seen: string[] = [];
+  const readValues: string[] = [];
   const work = transact(client, async (tx) => {
-    seen.push(String((await tx.get("/a"))?.data));
-    if (seen.length === 1) {
+    readValues.push(String((await tx.get("/a"))?.data));
+    if (readValues.length === 1) {
       await zk.delete("/a");
       await zk.create("/a", "new");
       await new Promise<void>((resolve) => server.clientOptions.clock.setTimer(50, resolve));
     }
-    tx.set("/a", `after ${seen.at(-1)}`);
+    tx.set("/a", `after ${readValues.at(-1)}`);
   });
   await server.advanceUntil(work);
-  assert.deepEqual([seen, String(server.node("/a")?.data)], [["old", "new"], "after new"]);
-  await closed(client);
+  assert.deepEqual([readValues, String(server.node("/a")?.data)], [["old", "new"], "after new"]);
+  await closeClients(client);
 });
 
 recipeTest("a failing write aborts the transaction without a retry", async ({ server, zk, connect }) => {
@@ -77,25 +77,25 @@ recipeTest("a failing write aborts the transaction without a retry", async ({ se
   await zk.create("/a/b");
   const client = await connect();
   let runs = 0;
-  const refused = transact(client, async (tx) => {
+  const failingTransaction = transact(client, async (tx) => {
     runs++;
     await tx.get("/a");
     tx.create("/c");
     tx.delete("/a");
   });
-  await assert.rejects(server.advanceUntil(refused), NotEmptyError);
+  await assert.rejects(server.advanceUntil(failingTransaction), NotEmptyError);
   await assert.rejects(
     transact(client, (tx) => tx.create("/a")),
     (error) => error instanceof NodeExistsError && error.path === "/a",
   );
   assert.deepEqual([runs, server.node("/c")], [1, undefined]);
-  await closed(client);
+  await closeClients(client);
 });
 
 recipeTest("a transaction that keeps conflicting times out", async ({ server, connect }) => {
   const client = await connect();
   await client.create("/a", "0");
-  const never = transact(
+  const conflictingTransaction = transact(
     client,
     async (tx) => {
       await tx.get("/a");
@@ -104,6 +104,6 @@ recipeTest("a transaction that keeps conflicting times out", async ({ server, co
     },
     { timeoutMs: 1000 },
   );
-  await assert.rejects(server.advanceUntil(never), RequestTimeoutError);
-  await closed(client);
+  await assert.rejects(server.advanceUntil(conflictingTransaction), RequestTimeoutError);
+  await closeClients(client);
 });

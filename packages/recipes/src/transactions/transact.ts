@@ -39,8 +39,8 @@ export class OptimisticTransaction {
   readonly #checks: Step[] = [];
   readonly #writes: Step[] = [];
   /** The Stat of each node that was read. #firstReadAtMs is the time of the first read. */
-  readonly #seen = new Map<string, Stat>();
-  #seenAtMs = 0;
+  readonly #statsByPath = new Map<string, Stat>();
+  #firstReadAtMs = 0;
 
   /** @internal */
   constructor(zk: ZooKeeper, deadline: Deadline) {
@@ -63,15 +63,15 @@ export class OptimisticTransaction {
 
   async #read(path: string): Promise<GetDataResult | null> {
     try {
-      const found = await retryOnConnectionLoss(() => this.#zk.getData(path, NO_TIMEOUT));
-      const { version } = found.stat;
-      if (this.#seen.size === 0) this.#seenAtMs = this.#zk.environment.clock.monotonicMs();
-      this.#seen.set(path, found.stat);
+      const node = await retryOnConnectionLoss(() => this.#zk.getData(path, NO_TIMEOUT));
+      const { version } = node.stat;
+      if (this.#statsByPath.size === 0) this.#firstReadAtMs = this.#zk.environment.clock.monotonicMs();
+      this.#statsByPath.set(path, node.stat);
       // The server treats version -1 as "any version".
       if (version === -1)
         throw new RecipeError(path, `${path} has version -1, which cannot be checked: set its data once`);
       this.#checks.push({ path, isCheck: true, add: (tx) => tx.check(path, { version }) });
-      return found;
+      return node;
     } catch (error) {
       if (!(error instanceof NoNodeError)) throw error;
       await this.#checkMissing(path);
@@ -98,7 +98,7 @@ export class OptimisticTransaction {
   /** Adds a write of a node's data to the transaction. */
   set(path: string, data: Data): void {
     // A write at version -2 would produce -1, which means "any version". Write twice to skip to 0.
-    for (let left = this.#seen.get(path)?.version === -2 ? 2 : 1; left > 0; left--) {
+    for (let left = this.#statsByPath.get(path)?.version === -2 ? 2 : 1; left > 0; left--) {
       this.#writes.push({ path, isCheck: false, add: (tx) => tx.setData(path, data) });
     }
   }
@@ -114,10 +114,10 @@ export class OptimisticTransaction {
    */
   async #wasAnyRecreated(): Promise<boolean> {
     const zk = this.#zk;
-    if (zk.environment.clock.monotonicMs() - this.#seenAtMs < RECHECK_AFTER_MS) return false;
-    const seen = [...this.#seen];
-    const now = await Promise.all(seen.map(([path]) => retryOnConnectionLoss(() => zk.exists(path, NO_TIMEOUT))));
-    return seen.some(([, { czxid }], at) => now[at]?.czxid !== czxid);
+    if (zk.environment.clock.monotonicMs() - this.#firstReadAtMs < RECHECK_AFTER_MS) return false;
+    const readStats = [...this.#statsByPath];
+    const currentStats = await Promise.all(readStats.map(([path]) => retryOnConnectionLoss(() => zk.exists(path, NO_TIMEOUT))));
+    return readStats.some(([, { czxid }], at) => currentStats[at]?.czxid !== czxid);
   }
 
   /** Commits the transaction. Returns false if a node has changed since it was read. @internal */

@@ -31,18 +31,18 @@ recipeTest("a no vote or a timeout aborts for all sites", async ({ server, zk, c
   await site.proposal();
   const billing = site.vote("billing");
   assert.deepEqual(await Promise.all([site.abort(), decided, billing]), ["abort", "abort", "abort"]);
-  const late = new TwoPhaseCommit(zk, `${PATH}b`).propose(SITES, null, { timeoutMs: 1000 });
-  assert.equal(await server.advanceUntil(late), "abort");
+  const timedOutProposal = new TwoPhaseCommit(zk, `${PATH}b`).propose(SITES, null, { timeoutMs: 1000 });
+  assert.equal(await server.advanceUntil(timedOutProposal), "abort");
   assert.equal(await new TwoPhaseCommit(zk, `${PATH}b`).vote("stock"), "abort");
 });
 
 recipeTest("the sites reach a decision without the coordinator", async ({ server, zk, connect }) => {
   const coordinator = await connect();
-  const lost = new TwoPhaseCommit(coordinator, PATH).propose(SITES, null).catch((error) => error.name);
+  const coordinatorOutcome = new TwoPhaseCommit(coordinator, PATH).propose(SITES, null).catch((error) => error.name);
   const site = new TwoPhaseCommit(zk, PATH);
   await site.proposal();
   await server.expireSession(coordinator);
-  assert.equal(await server.advanceUntil(lost), "SessionExpiredError");
+  assert.equal(await server.advanceUntil(coordinatorOutcome), "SessionExpiredError");
   assert.deepEqual(await Promise.all(SITES.map((name) => site.vote(name))), ["commit", "commit"]);
 });
 

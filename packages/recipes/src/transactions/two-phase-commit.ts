@@ -94,8 +94,8 @@ export class TwoPhaseCommit<T = unknown> {
       await retryOnConnectionLoss(() => this.#zk.create(this.path, proposal, { makeParents: true, ...NO_TIMEOUT }));
     } catch (error) {
       if (!(error instanceof NodeExistsError)) throw error;
-      const { data: found } = await retryOnConnectionLoss(() => this.#zk.getData(this.path, NO_TIMEOUT));
-      if (found?.toString() !== proposal) throw error;
+      const { data: existing } = await retryOnConnectionLoss(() => this.#zk.getData(this.path, NO_TIMEOUT));
+      if (existing?.toString() !== proposal) throw error;
     }
     return this.#decide(options);
   }
@@ -144,9 +144,9 @@ export class TwoPhaseCommit<T = unknown> {
   }
 
   async #read(reader: Pick<WatchingReader, "data">): Promise<Proposal | null> {
-    const found = await reader.data(this.path);
-    if (found === null) return null;
-    const proposal = (await json<Proposal>().decode(found.data, this.path)) as Partial<Proposal> | null;
+    const existing = await reader.data(this.path);
+    if (existing === null) return null;
+    const proposal = (await json<Proposal>().decode(existing.data, this.path)) as Partial<Proposal> | null;
     if (!Array.isArray(proposal?.sites))
       throw new CodecError(this.path, "not a proposal: the list of sites is missing; check the path");
     return proposal as Proposal;

@@ -5,7 +5,7 @@ import { connect, fourLetterWord } from "@vivarium/client";
 import { type ACL, Perms } from "@vivarium/core/protocol";
 import type { Caller } from "./authorize.ts";
 import { allCommands } from "./commands/all-commands.ts";
-import { type Bed, startBed } from "./testing/bed.ts";
+import { type AdminFixture, startAdminFixture } from "./testing/bed.ts";
 
 const digestOf = (credentials: string) =>
   `${credentials.split(":")[0]}:${createHash("sha1").update(credentials).digest("base64")}`;
@@ -19,8 +19,8 @@ const REQUIRE_SASL = { "java.security.auth.login.config": "jaas.conf", sessionRe
  * The expected access levels, listed independently of the commands' `access` declarations so that a wrong declaration
  * fails a test. Every other command is public.
  */
-const OWN = ["close_session", "files", "history", "learner_master", "top"];
-const PRIVILEGED = [...OWN, "restore", "shed_connections", "snapshot"];
+const VIVARIUM_ONLY = ["close_session", "files", "history", "learner_master", "top"];
+const PRIVILEGED = [...VIVARIUM_ONLY, "restore", "shed_connections", "snapshot"];
 const RESTRICTED = [
   "connections",
   "dump",
@@ -32,39 +32,39 @@ const RESTRICTED = [
   "stat_reset",
 ];
 
-async function start(t: TestContext, settings: Record<string, string>, rootAcl?: readonly ACL[]): Promise<Bed> {
-  const bed = await startBed(t, {
+async function start(t: TestContext, settings: Record<string, string>, rootAcl?: readonly ACL[]): Promise<AdminFixture> {
+  const fixture = await startAdminFixture(t, {
     "DigestAuthenticationProvider.superDigest": digestOf("super:test"),
     "admin.rateLimiterIntervalInMS": "0",
     ...settings,
   });
-  if (rootAcl === undefined) return bed;
-  const zk = await connect(`127.0.0.1:${bed.server.address.port}`);
+  if (rootAcl === undefined) return fixture;
+  const zk = await connect(`127.0.0.1:${fixture.server.address.port}`);
   await zk.setACL("/", [...rootAcl]);
   await zk.close();
-  return bed;
+  return fixture;
 }
 
 /**
  * Returns the primary names of the commands that respond with one of `statuses`. Asserts that all aliases of a command,
  * and its HEAD request, give the same result.
  */
-async function commandsWithStatus(bed: Bed, statuses: readonly number[], authorization?: string): Promise<string[]> {
+async function commandsWithStatus(fixture: AdminFixture, statuses: readonly number[], authorization?: string): Promise<string[]> {
   const headers = authorization === undefined ? {} : { authorization };
-  const found: string[] = [];
+  const matchingNames: string[] = [];
   for (const { names, method = "GET" } of allCommands) {
     const results = new Set<boolean>();
     const requests = [...names.map((name) => [name, method]), ...(method === "GET" ? [[names[0], "HEAD"]] : [])];
-    for (const [name, sent = method] of requests) {
+    for (const [name, requestMethod = method] of requests) {
       // Arguments that make an authorized command return at once.
-      const response = await bed.request(`/commands/${name}?seconds=0&streaming=false`, { method: sent, headers });
+      const response = await fixture.request(`/commands/${name}?seconds=0&streaming=false`, { method: requestMethod, headers });
       await response.arrayBuffer();
       results.add(statuses.includes(response.status));
     }
     assert.equal(results.size, 1, names[0]);
-    if (results.has(true)) found.push(names[0]);
+    if (results.has(true)) matchingNames.push(names[0]);
   }
-  return found.sort();
+  return matchingNames.sort();
 }
 
 const cases: readonly {
@@ -77,12 +77,12 @@ const cases: readonly {
     title: "world:anyone authorizes Apache's commands, but no Vivarium-only command",
     denied: [
       [undefined, PRIVILEGED],
-      ["ip", OWN],
-      ["digest made:up", OWN],
+      ["ip", VIVARIUM_ONLY],
+      ["digest made:up", VIVARIUM_ONLY],
       [SUPER, []],
     ],
   },
-  { title: "skipACL authorizes no Vivarium-only command", settings: { skipACL: "yes" }, denied: [["ip", OWN]] },
+  { title: "skipACL authorizes no Vivarium-only command", settings: { skipACL: "yes" }, denied: [["ip", VIVARIUM_ONLY]] },
   {
     title: "an identity that the root's ACL names with all permissions may run every command",
     rootAcl: [entry("digest", ALICE), entry("world", "anyone", Perms.READ)],
@@ -94,13 +94,13 @@ const cases: readonly {
   {
     title: "world:anyone does not make up for a permission that a named identity lacks",
     rootAcl: [entry("digest", ALICE, Perms.ALL & ~Perms.DELETE), entry("world", "anyone")],
-    denied: [["digest alice:secret", OWN]],
+    denied: [["digest alice:secret", VIVARIUM_ONLY]],
   },
   {
     title: "when SASL is required, only the superuser may run commands other than status commands",
     settings: REQUIRE_SASL,
     denied: [
-      ...[undefined, "ip", "digest made:up", "sasl bob"].map((as) => [as, [...PRIVILEGED, ...RESTRICTED]] as const),
+      ...[undefined, "ip", "digest made:up", "sasl bob"].map((authorization) => [authorization, [...PRIVILEGED, ...RESTRICTED]] as const),
       [SUPER, []],
     ],
   },
@@ -109,7 +109,7 @@ const cases: readonly {
     settings: { "enforce.auth.enabled": "true", "enforce.auth.schemes": "digest" },
     denied: [
       ["ip", [...PRIVILEGED, ...RESTRICTED]],
-      ["digest alice:secret", OWN],
+      ["digest alice:secret", VIVARIUM_ONLY],
     ],
   },
   {
@@ -121,9 +121,9 @@ const cases: readonly {
 
 for (const { title, settings = {}, rootAcl, denied } of cases) {
   test(title, async (t) => {
-    const bed = await start(t, settings, rootAcl);
+    const fixture = await start(t, settings, rootAcl);
     for (const [authorization, commands] of denied) {
-      assert.deepEqual(await commandsWithStatus(bed, [401, 403], authorization), commands.toSorted(), authorization);
+      assert.deepEqual(await commandsWithStatus(fixture, [401, 403], authorization), commands.toSorted(), authorization);
     }
   });
 }
@@ -136,12 +136,12 @@ test("admin.snapshot.enabled and admin.restore.enabled disable every command tha
 });
 
 test("a four-letter word requires authentication if and only if the equivalent admin command does", async (t) => {
-  const words = "conf cons crst dirs dump envi gtmk hash isro mntr ruok srst srvr stat stmk wchc wchp wchs".split(" ");
+  const fourLetterWords = "conf cons crst dirs dump envi gtmk hash isro mntr ruok srst srvr stat stmk wchc wchp wchs".split(" ");
   const restricted = allCommands.flatMap(({ names }) => (RESTRICTED.includes(names[0]) ? names : []));
   for (const isEnforced of [true, false]) {
     const settings = { ...REQUIRE_SASL, "4lw.commands.whitelist": "*", "enforce.auth.commands": `${isEnforced}` };
     const { server } = await start(t, settings);
-    for (const word of words) {
+    for (const word of fourLetterWords) {
       // A server that accepts stmk closes the connection, because the mask is missing.
       const response = await fourLetterWord(`127.0.0.1:${server.address.port}`, word).catch(() => "");
       assert.equal(/requires authentication/.test(response), isEnforced && restricted.includes(word), word);
@@ -150,17 +150,17 @@ test("a four-letter word requires authentication if and only if the equivalent a
 });
 
 test("where roles are in use, only the superuser may run privileged commands", async (t) => {
-  const bed = await start(t, {}, [entry("digest", ALICE), entry("world", "anyone")]);
-  const zk = await connect(`127.0.0.1:${bed.server.address.port}`, {
+  const fixture = await start(t, {}, [entry("digest", ALICE), entry("world", "anyone")]);
+  const zk = await connect(`127.0.0.1:${fixture.server.address.port}`, {
     auth: [{ scheme: "digest", auth: "super:test" }],
   });
   await zk.create("/zookeeper/roles", JSON.stringify({ all: { members: ["world:anyone"], paths: { "/**": "r" } } }));
   await zk.close();
-  assert.deepEqual(await commandsWithStatus(bed, [401, 403], "digest alice:secret"), PRIVILEGED.toSorted());
-  assert.deepEqual(await commandsWithStatus(bed, [401, 403], SUPER), []);
+  assert.deepEqual(await commandsWithStatus(fixture, [401, 403], "digest alice:secret"), PRIVILEGED.toSorted());
+  assert.deepEqual(await commandsWithStatus(fixture, [401, 403], SUPER), []);
 });
 
-async function statusThroughGateway({ admin }: Bed, name: string, caller: Partial<Caller> = {}): Promise<number> {
+async function statusThroughGateway({ admin }: AdminFixture, name: string, caller: Partial<Caller> = {}): Promise<number> {
   assert.ok(admin.commands);
   const { status = 200 } = await admin.commands.run({
     name,
@@ -180,8 +180,8 @@ test("through the gateway, an anonymous caller may run history unless a setting 
 });
 
 test("through the gateway an ip ACL is matched against the caller's address", async (t) => {
-  const bed = await start(t, {}, [entry("ip", "127.0.0.1")]);
-  assert.equal(await statusThroughGateway(bed, "close_session"), 404, "authorized, and there is no such session");
-  assert.equal(await statusThroughGateway(bed, "close_session", { address: "192.0.2.1" }), 403);
-  assert.equal(await statusThroughGateway(bed, "close_session", { unknownHost: "evil.example" }), 403);
+  const fixture = await start(t, {}, [entry("ip", "127.0.0.1")]);
+  assert.equal(await statusThroughGateway(fixture, "close_session"), 404, "authorized, and there is no such session");
+  assert.equal(await statusThroughGateway(fixture, "close_session", { address: "192.0.2.1" }), 403);
+  assert.equal(await statusThroughGateway(fixture, "close_session", { unknownHost: "evil.example" }), 403);
 });

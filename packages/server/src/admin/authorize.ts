@@ -105,9 +105,9 @@ function refuseNonAdministrator(
   /** Unlike `checkACL`, this ignores world:anyone, an empty ACL and skipACL. */
   const isNamedByAcl = (candidates: readonly Id[]) =>
     isAdministrator((permission) =>
-      acl.some(({ perms, id }) => (perms & permission) !== 0 && candidates.some((own) => matches(server, own, id))),
+      acl.some(({ perms, id }) => (perms & permission) !== 0 && candidates.some((callerId) => matches(server, callerId, id))),
     );
-  if (origin === "vivarium" && !isNamedByAcl(ids)) return errorResponse(403, WORLD_IS_NOT_ENOUGH);
+  if (origin === "vivarium" && !isNamedByAcl(ids)) return errorResponse(403, WORLD_ACL_DENIED_MESSAGE);
   // In a DNS rebinding attack, the page connects from the browser's address but has no credentials, so ignore `ip`
   // identities.
   if (unknownHost !== undefined && !isNamedByAcl(ids.filter(({ scheme }) => scheme !== "ip"))) {
@@ -119,14 +119,14 @@ function refuseNonAdministrator(
 
 const ALL_PERMISSIONS = [Perms.READ, Perms.WRITE, Perms.CREATE, Perms.DELETE, Perms.ADMIN];
 
-const WORLD_IS_NOT_ENOUGH =
+const WORLD_ACL_DENIED_MESSAGE =
   "Not authorized: world:anyone does not count for this command. It needs the superuser (DigestAuthenticationProvider.superDigest), or an identity that the ACL of / names with all permissions; see docs/operate.md#create-a-superuser";
 
 const isSuperuser = (ids: readonly Id[]): boolean => ids.some(({ scheme }) => scheme === "super");
 
-function matches({ auth }: ServerInService, own: Id, entry: Id): boolean {
-  if (own.scheme !== entry.scheme || own.id === null || entry.id === null) return false;
-  return auth.provider(own.scheme ?? "")?.matches(own.id, entry.id) === true;
+function matches({ auth }: ServerInService, callerId: Id, entry: Id): boolean {
+  if (callerId.scheme !== entry.scheme || callerId.id === null || entry.id === null) return false;
+  return auth.provider(callerId.scheme ?? "")?.matches(callerId.id, entry.id) === true;
 }
 
 /**
@@ -141,7 +141,7 @@ async function idsOf(server: ServerInService, caller: Caller): Promise<readonly 
   if (ids === undefined || caller.via === "admin port") return ids;
   const schemes = certificate === null ? ["ip"] : ["ip", server.config.sslAuthProvider];
   const implicit = await Promise.all(schemes.map((scheme) => authenticate(server, { scheme }, caller)));
-  return [...implicit.flatMap((found) => found ?? []), ...ids];
+  return [...implicit.flatMap((schemeIds) => schemeIds ?? []), ...ids];
 }
 
 async function authenticate(

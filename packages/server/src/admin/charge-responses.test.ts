@@ -7,7 +7,7 @@ import { getRequestListener, type HttpBindings } from "@hono/node-server";
 import { MemoryBudget } from "@vivarium/core/runtime";
 import { Hono } from "hono";
 import { chargeResponses } from "./charge-responses.ts";
-import { startBed } from "./testing/bed.ts";
+import { startAdminFixture } from "./testing/bed.ts";
 
 test("a caller that does not read a large response is shed", { timeout: 60_000 }, async (t) => {
   const budget = new MemoryBudget(1 << 20);
@@ -30,8 +30,8 @@ test("a caller that does not read a large response is shed", { timeout: 60_000 }
 });
 
 test("admin commands are charged to the server's budget, and probes are answered when it is exhausted", async (t) => {
-  const bed = await startBed(t, { bufferMemoryLimit: "1000" });
-  await assert.rejects(bed.request("/commands/ruok"));
-  assert.equal(bed.server.status().budget.shedCountOf("admin"), 1);
-  assert.equal((await bed.request("/livez")).status, 200);
+  const fixture = await startAdminFixture(t, { bufferMemoryLimit: "1000" });
+  await assert.rejects(fixture.request("/commands/ruok"));
+  assert.equal(fixture.server.status().budget.shedCountOf("admin"), 1);
+  assert.equal((await fixture.request("/livez")).status, 200);
 });

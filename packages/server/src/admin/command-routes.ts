@@ -23,7 +23,7 @@ export function commandRoutes(commands: CommandRunner, config: ServerConfig): Ho
   const links = listOfCommands(path);
   for (const index of [path, `${path}/`]) router.get(index, (c) => c.html(links));
   router.on(["GET", "POST"], `${path}/*`, async (c) => {
-    const name = decoded(c.req.path.slice(path.length + 1));
+    const name = tryDecodeUri(c.req.path.slice(path.length + 1));
     if (name === undefined) return c.text("the URL has invalid percent-encoding", 400);
     const response = await commands.run({
       name,
@@ -52,7 +52,7 @@ export function changesState(url: string, commandsPath: string): boolean {
   return command !== undefined && command.access.changes !== "nothing";
 }
 
-function decoded(part: string): string | undefined {
+function tryDecodeUri(part: string): string | undefined {
   try {
     return decodeURIComponent(part);
   } catch {
@@ -82,8 +82,8 @@ async function callerOf(config: ServerConfig, c: Context<Env>): Promise<Caller> 
 /** Parses `Authorization: <scheme> [<auth>]`. A malformed header gets a scheme that no provider has. */
 function credentialsOf(header: string | undefined): Caller["credentials"] {
   if (header === undefined) return undefined;
-  const [scheme = "", auth, ...more] = header.split(" ");
-  return more.length > 0 ? { scheme: "" } : { scheme, auth };
+  const [scheme = "", auth, ...extraParts] = header.split(" ");
+  return extraParts.length > 0 ? { scheme: "" } : { scheme, auth };
 }
 
 async function certificateOf(socket: Socket): Promise<PeerCertificate | null> {

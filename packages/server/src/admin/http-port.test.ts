@@ -7,7 +7,7 @@ import { get as getOverHttps } from "node:https";
 import { connect, type Socket } from "node:net";
 import { type TestContext, test } from "node:test";
 import { fileURLToPath } from "node:url";
-import { startBed } from "./testing/bed.ts";
+import { startAdminFixture } from "./testing/bed.ts";
 
 const METRICS_PORT = {
   "metricsProvider.className": "org.apache.zookeeper.metrics.prometheus.PrometheusMetricsProvider",
@@ -36,7 +36,7 @@ async function assertStatuses(port: number | undefined, cases: readonly Case[]):
 }
 
 test("a loopback port refuses every unknown Host, except for health checks", async (t) => {
-  const { admin } = await startBed(t, { ...METRICS_PORT, "http.allowedHosts": "zk.example.com,*.zk.example.org" });
+  const { admin } = await startAdminFixture(t, { ...METRICS_PORT, "http.allowedHosts": "zk.example.com,*.zk.example.org" });
   const hosts: readonly [host: string, status: number][] = [
     ["evil.example:8080", 421],
     ["evil", 421],
@@ -62,7 +62,7 @@ test("a loopback port refuses every unknown Host, except for health checks", asy
 
 test("a non-loopback port accepts an unknown Host only from non-browser clients, and then ignores ip credentials", async (t) => {
   const settings = { ...SUPERUSER, "admin.serverAddress": "0.0.0.0", "admin.rateLimiterIntervalInMS": "0" };
-  const { admin } = await startBed(t, settings);
+  const { admin } = await startAdminFixture(t, settings);
   const host = "zk1.example.com:8080";
   const browser = { "user-agent": "Mozilla/5.0" };
   await assertStatuses(admin.adminPort, [
@@ -83,7 +83,7 @@ test("a non-loopback port accepts an unknown Host only from non-browser clients,
 test("HTTPS is served under any Host, and plain HTTP on the same port is not", async (t) => {
   const file = (name: string) => fileURLToPath(new URL(`../../src/tls/testdata/${name}`, import.meta.url));
   const settings = { "admin.portUnification": "true", "ssl.quorum.keyStore.location": file("server.pem") };
-  const { adminPort: port } = (await startBed(t, settings)).admin;
+  const { adminPort: port } = (await startAdminFixture(t, settings)).admin;
   const headers = { host: "zk.example.com", "user-agent": "Mozilla/5.0" };
   const tls = { ca: await readFile(file("ca.pem")), servername: "localhost" };
   const sent = getOverHttps({ ...tls, host: "127.0.0.1", port, path: "/commands/ruok", headers, agent: false });
@@ -93,7 +93,7 @@ test("HTTPS is served under any Host, and plain HTTP on the same port is not", a
 });
 
 test("a cross-site page cannot run a state-changing command, even with GET", async (t) => {
-  const { admin } = await startBed(t);
+  const { admin } = await startAdminFixture(t);
   const crossSite = { "sec-fetch-site": "cross-site" };
   await assertStatuses(admin.adminPort, [
     ["POST /commands/shed", { origin: "http://evil.example", authorization: "ip" }, 403],
@@ -116,7 +116,7 @@ test("a cross-site page cannot run a state-changing command, even with GET", asy
 });
 
 test("every response forbids embedding by other sites", async (t) => {
-  const { admin } = await startBed(t, METRICS_PORT);
+  const { admin } = await startAdminFixture(t, METRICS_PORT);
   for (const port of [admin.adminPort, admin.metricsPort]) {
     for (const path of ["/metrics", "/commands/ruok", "/missing"]) {
       const { headers } = await send(port, path);
@@ -128,7 +128,7 @@ test("every response forbids embedding by other sites", async (t) => {
   }
 });
 
-async function hold(t: TestContext, port: number | undefined, text: string): Promise<Socket> {
+async function openAndSend(t: TestContext, port: number | undefined, text: string): Promise<Socket> {
   const socket = connect(port ?? 0, "127.0.0.1").on("error", () => {});
   t.after(() => socket.destroy());
   await once(socket, "connect");
@@ -147,10 +147,10 @@ const attacks: Readonly<Record<string, string>> = {
 
 for (const [attack, text] of Object.entries(attacks)) {
   test(`connections that ${attack} do not block a health check from the same address`, async (t) => {
-    const { admin } = await startBed(t, { ...SUPERUSER, "admin.maxConnectionsPerClient": "3" });
+    const { admin } = await startAdminFixture(t, { ...SUPERUSER, "admin.maxConnectionsPerClient": "3" });
     const closings: Promise<unknown>[] = [];
     for (let i = 0; i < 3; i++) {
-      const socket = await hold(t, admin.adminPort, text);
+      const socket = await openAndSend(t, admin.adminPort, text);
       closings.push(new Promise((resolve) => socket.once("close", resolve)));
       // The first response shows that the server has read what was sent.
       if (text.endsWith("\r\n\r\n")) await once(socket, "data");
@@ -161,7 +161,7 @@ for (const [attack, text] of Object.entries(attacks)) {
 }
 
 test("with the default limits a health check succeeds despite 300 idle connections", async (t) => {
-  const { admin } = await startBed(t);
-  for (let i = 0; i < 300; i++) await hold(t, admin.adminPort, "");
+  const { admin } = await startAdminFixture(t);
+  for (let i = 0; i < 300; i++) await openAndSend(t, admin.adminPort, "");
   assert.equal((await send(admin.adminPort, "/livez")).statusCode, 200);
 });

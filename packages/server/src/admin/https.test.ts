@@ -6,7 +6,7 @@ import { request as askSecurely, type RequestOptions } from "node:https";
 import { text } from "node:stream/consumers";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
-import { type Bed, startBed } from "./testing/bed.ts";
+import { type AdminFixture, startAdminFixture } from "./testing/bed.ts";
 
 const certificates = new URL("../../src/tls/testdata/", import.meta.url);
 const file = (name: string) => fileURLToPath(new URL(name, certificates));
@@ -26,86 +26,86 @@ type TestRequest = RequestOptions & { readonly as?: string; readonly body?: Uint
 
 /** Returns the status and body of the response, or "closed" if the connection fails. */
 function send(
-  bed: Bed,
+  fixture: AdminFixture,
   address: string,
   { as, body, ...options }: TestRequest = {},
 ): Promise<[number, string] | "closed"> {
   const [protocol, path] = address.split(":") as [string, string];
-  const own = as === undefined ? {} : { key: read(as), cert: read(as) };
-  const to = { host: "127.0.0.1", port: bed.admin.adminPort, path, agent: false, ...options };
+  const clientCertificate = as === undefined ? {} : { key: read(as), cert: read(as) };
+  const target = { host: "127.0.0.1", port: fixture.admin.adminPort, path, agent: false, ...options };
   return new Promise((resolve) => {
     const request =
       protocol === "https"
-        ? askSecurely({ ...to, servername: "localhost", ca: read("ca.pem"), ...own })
-        : askPlainly(to);
+        ? askSecurely({ ...target, servername: "localhost", ca: read("ca.pem"), ...clientCertificate })
+        : askPlainly(target);
     request.on("error", () => resolve("closed"));
     request.on("response", async (response) => resolve([response.statusCode ?? 0, await text(response)]));
     request.end(body);
   });
 }
 
-const problems = ({ logs }: Bed) => logs.flatMap(({ fields }) => String(fields["problem"] ?? []));
+const problems = ({ logs }: AdminFixture) => logs.flatMap(({ fields }) => String(fields["problem"] ?? []));
 
 test("admin.forceHttps rejects plain HTTP and logs the fix", async (t) => {
-  const bed = await startBed(t, { ...stores, "admin.forceHttps": "true" });
-  assert.equal((await send(bed, "https:/commands/ruok"))[0], 200);
-  assert.equal(await send(bed, "http:/commands/ruok"), "closed");
-  assert.match(String(problems(bed)), /plain HTTP, but this port accepts only HTTPS: use an https:/);
+  const fixture = await startAdminFixture(t, { ...stores, "admin.forceHttps": "true" });
+  assert.equal((await send(fixture, "https:/commands/ruok"))[0], 200);
+  assert.equal(await send(fixture, "http:/commands/ruok"), "closed");
+  assert.match(String(problems(fixture)), /plain HTTP, but this port accepts only HTTPS: use an https:/);
 });
 
 test("admin.portUnification serves HTTP and HTTPS on one port, and counts plain connections", async (t) => {
-  const bed = await startBed(t, { ...stores, "admin.portUnification": "true" });
+  const fixture = await startAdminFixture(t, { ...stores, "admin.portUnification": "true" });
   // A body larger than the first packet shows that the bytes read for TLS detection are neither lost nor reordered.
   const body = new Uint8Array(3_000_000).fill(65);
   for (const protocol of ["https", "http"]) {
-    assert.equal((await send(bed, `${protocol}:/commands/ruok`))[0], 200);
-    const refused = await send(bed, `${protocol}:/commands/restore`, { method: "POST", body });
-    assert.match(String(refused), /^401,.*Auth info is missing/s);
+    assert.equal((await send(fixture, `${protocol}:/commands/ruok`))[0], 200);
+    const deniedResponse = await send(fixture, `${protocol}:/commands/restore`, { method: "POST", body });
+    assert.match(String(deniedResponse), /^401,.*Auth info is missing/s);
   }
-  assert.equal(bed.server.status().stats.plainToAdmin, 2);
+  assert.equal(fixture.server.status().stats.plainToAdmin, 2);
 });
 
 test("admin.needClientAuth requires a trusted certificate, whose subject is used for ACLs", async (t) => {
   const settings = { ...stores, ...superUser, "admin.forceHttps": "true", "admin.needClientAuth": "true" };
-  const bed = await startBed(t, settings);
+  const fixture = await startAdminFixture(t, settings);
   const headers = { authorization: "x509" };
-  assert.equal(await send(bed, "https:/commands/ruok"), "closed");
-  assert.equal(await send(bed, "https:/commands/ruok", { as: "untrusted.pem" }), "closed");
+  assert.equal(await send(fixture, "https:/commands/ruok"), "closed");
+  assert.equal(await send(fixture, "https:/commands/ruok", { as: "untrusted.pem" }), "closed");
   assert.match(
-    String(problems(bed)),
+    String(problems(fixture)),
     /no certificate, but admin\.needClientAuth requires one,its certificate is not trusted/,
   );
   // Repeat, because closing the socket underneath TLS used to crash the process only occasionally.
   for (let i = 0; i < 20; i++) {
     for (const identity of [{}, { as: "untrusted.pem" }])
-      assert.equal(await send(bed, "https:/commands/ruok", identity), "closed");
+      assert.equal(await send(fixture, "https:/commands/ruok", identity), "closed");
   }
-  assert.equal((await send(bed, "https:/commands/ruok", { as: "bob.pem" }))[0], 200);
-  assert.equal((await send(bed, "https:/commands/snapshot?streaming=false", { as: "bob.pem", headers }))[0], 200);
+  assert.equal((await send(fixture, "https:/commands/ruok", { as: "bob.pem" }))[0], 200);
+  assert.equal((await send(fixture, "https:/commands/snapshot?streaming=false", { as: "bob.pem", headers }))[0], 200);
 });
 
 test("an unfinished TLS handshake does not block shutdown", async (t) => {
-  const bed = await startBed(t, { ...stores, "admin.forceHttps": "true" });
+  const fixture = await startAdminFixture(t, { ...stores, "admin.forceHttps": "true" });
   const { connect } = await import("node:net");
-  const silent = connect(bed.admin.adminPort ?? 0, "127.0.0.1");
-  await new Promise((resolve) => silent.write(new Uint8Array([22, 3, 1]), resolve));
-  assert.equal((await send(bed, "https:/livez"))[0], 200);
-  const closed = new Promise((resolve) => silent.once("close", resolve));
-  silent.on("error", () => {});
-  await bed.admin.close();
+  const stalledSocket = connect(fixture.admin.adminPort ?? 0, "127.0.0.1");
+  await new Promise((resolve) => stalledSocket.write(new Uint8Array([22, 3, 1]), resolve));
+  assert.equal((await send(fixture, "https:/livez"))[0], 200);
+  const closed = new Promise((resolve) => stalledSocket.once("close", resolve));
+  stalledSocket.on("error", () => {});
+  await fixture.admin.close();
   await closed;
 });
 
 test("an unusable key store disables the admin server, but the server keeps running", async (t) => {
-  const broken: readonly (readonly [Record<string, string>, RegExp])[] = [
+  const invalidConfigs: readonly (readonly [Record<string, string>, RegExp])[] = [
     [{}, /^ssl\.quorum\.keyStore\.location: not set, and HTTPS needs it/],
     [{ ...stores, "ssl.quorum.keyStore.location": file("server.p12") }, /server\.p12 cannot be used: its password is/],
   ];
-  for (const [settings, problem] of broken) {
-    const bed = await startBed(t, { ...settings, "admin.forceHttps": "true" });
-    assert.equal(bed.admin.adminPort, undefined);
-    assert.ok(bed.server.status().server);
-    assert.match(String(problems(bed)), problem);
-    assert.match(bed.logs.find(({ level }) => level === "error")?.message ?? "", /cannot initialize TLS/);
+  for (const [settings, problem] of invalidConfigs) {
+    const fixture = await startAdminFixture(t, { ...settings, "admin.forceHttps": "true" });
+    assert.equal(fixture.admin.adminPort, undefined);
+    assert.ok(fixture.server.status().server);
+    assert.match(String(problems(fixture)), problem);
+    assert.match(fixture.logs.find(({ level }) => level === "error")?.message ?? "", /cannot initialize TLS/);
   }
 });

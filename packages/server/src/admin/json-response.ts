@@ -10,32 +10,32 @@ export function jsonResponse(
   options: { status?: number; headers?: Readonly<Record<string, string>> } = {},
 ): Response {
   const { status = 200, headers = {} } = options;
-  const pieces = json(value);
-  const first = nextPart(pieces);
-  const body = first.isLast ? first.text : inParts(first.text, pieces);
+  const fragments = json(value);
+  const first = nextChunk(fragments);
+  const body = first.isLast ? first.text : streamChunks(first.text, fragments);
   return new Response(body, { status, headers: { "content-type": "application/json", ...headers } });
 }
 
-function nextPart(pieces: Generator<string, void, void>): { text: string; isLast: boolean } {
+function nextChunk(fragments: Generator<string, void, void>): { text: string; isLast: boolean } {
   let text = "";
   while (text.length < TURN_CHARACTERS) {
-    const piece = pieces.next();
-    if (piece.done) return { text, isLast: true };
-    text += piece.value;
+    const fragment = fragments.next();
+    if (fragment.done) return { text, isLast: true };
+    text += fragment.value;
   }
   return { text, isLast: false };
 }
 
-function inParts(first: string, pieces: Generator<string, void, void>): ReadableStream<Uint8Array> {
+function streamChunks(first: string, fragments: Generator<string, void, void>): ReadableStream<Uint8Array> {
   const encoder = new TextEncoder();
   return new ReadableStream({
     start: (controller) => controller.enqueue(encoder.encode(first)),
     async pull(controller) {
       await setImmediate();
-      const { text, isLast } = nextPart(pieces);
+      const { text, isLast } = nextChunk(fragments);
       if (text !== "") controller.enqueue(encoder.encode(text));
       if (isLast) controller.close();
     },
-    cancel: () => void pieces.return(),
+    cancel: () => void fragments.return(),
   });
 }

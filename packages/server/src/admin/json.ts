@@ -25,22 +25,22 @@ export function* json(value: unknown, margin = "\n"): Generator<string, void, vo
 }
 
 function* list(items: Iterable<unknown>, margin: string): Generator<string, void, void> {
-  let before = "[ ";
+  let separator = "[ ";
   for (const item of items) {
-    yield before;
+    yield separator;
     yield* json(item, margin);
-    before = ", ";
+    separator = ", ";
   }
-  yield before === "[ " ? "[ ]" : " ]";
+  yield separator === "[ " ? "[ ]" : " ]";
 }
 
 function* object(entries: Iterable<readonly [unknown, unknown]>, margin: string): Generator<string, void, void> {
   const inner = `${margin}  `;
-  let before = "{";
+  let separator = "{";
   for (const [key, value] of entries) {
-    yield `${before}${inner}${escapeControls(JSON.stringify(String(key)))} : `;
+    yield `${separator}${inner}${escapeControls(JSON.stringify(String(key)))} : `;
     yield* json(value, inner);
-    before = ",";
+    separator = ",";
   }
-  yield before === "{" ? "{ }" : `${margin}}`;
+  yield separator === "{" ? "{ }" : `${margin}}`;
 }

@@ -11,7 +11,7 @@ import { connect } from "@vivarium/client";
 import { Perms } from "@vivarium/core/protocol";
 import { isForAdministrators } from "./authorize.ts";
 import { allCommands } from "./commands/all-commands.ts";
-import { directory, startBed as start } from "./testing/bed.ts";
+import { directory, startAdminFixture as start } from "./testing/bed.ts";
 
 async function portOf(listener: Server): Promise<number> {
   await new Promise<void>((resolve) => listener.listen(0, "127.0.0.1", resolve));
@@ -35,11 +35,11 @@ async function freePort(): Promise<number> {
 const superUser = { "DigestAuthenticationProvider.superDigest": "super:D/InIHSb7yEEbrWz8b9l71RjZJU=" };
 
 test("every command responds under each of its names", async (t) => {
-  const bed = await start(t);
+  const fixture = await start(t);
   for (const { names, method = "GET", access } of allCommands) {
     if (method !== "GET" || isForAdministrators(access)) continue;
     for (const name of names) {
-      const response = await bed.request(`/commands/${name}`);
+      const response = await fixture.request(`/commands/${name}`);
       assert.deepEqual([response.status, response.headers.get("content-type")], [200, "application/json"], name);
       const { command, error } = (await response.json()) as { command: string; error: string | null };
       const expected = { set_trace_mask: /requires/, stmk: /requires/, leader: /not initialized/, lead: /not init/ }[
@@ -49,38 +49,38 @@ test("every command responds under each of its names", async (t) => {
       assert.match(String(error), expected ?? /^null$/, name);
     }
   }
-  const list = await (await bed.request("/commands")).text();
+  const list = await (await fixture.request("/commands")).text();
   assert.equal(list.match(/<a href/g)?.length, allCommands.length);
 });
 
 test("an unknown command and a wrong method are reported", async (t) => {
-  const bed = await start(t);
+  const fixture = await start(t);
   const cases: readonly [path: string, method: string, status: number, error: RegExp][] = [
     ["/commands/unknown", "GET", 200, /^Unknown command: unknown$/],
     ["/commands/ruok/", "GET", 200, /^Unknown command: ruok\/$/],
     ["/commands/ruok", "POST", 405, /requires the GET method/],
   ];
   for (const [path, method, status, error] of cases) {
-    const response = await bed.request(path, { method });
+    const response = await fixture.request(path, { method });
     assert.equal(response.status, status);
     assert.match(((await response.json()) as { error: string }).error, error);
   }
-  assert.equal((await bed.request("/commands/ruok", { method: "DELETE" })).status, 405);
-  assert.equal((await bed.request("/elsewhere")).status, 404);
-  assert.equal((await bed.request("/commands/%E0%A4%A", {})).status, 400);
+  assert.equal((await fixture.request("/commands/ruok", { method: "DELETE" })).status, 405);
+  assert.equal((await fixture.request("/elsewhere")).status, 404);
+  assert.equal((await fixture.request("/commands/%E0%A4%A", {})).status, 400);
 });
 
 test("secrets in the configuration are redacted", async (t) => {
-  const bed = await start(t, superUser);
+  const fixture = await start(t, superUser);
   for (const name of ["icfg", "sysp"]) {
-    const text = await (await bed.request(`/commands/${name}`)).text();
+    const text = await (await fixture.request(`/commands/${name}`)).text();
     assert.match(text, /superDigest/);
     assert.doesNotMatch(text, /D\/InIHSb7yEEbrWz8b9l71RjZJU/);
   }
 });
 
 test("a loading server is live but not ready, a serving one is both, and a stopped one is neither", async (t) => {
-  const bed = await start(t, {}, async ({ request }) => {
+  const fixture = await start(t, {}, async ({ request }) => {
     assert.equal((await request("/livez")).status, 200);
     const response = await request("/readyz");
     assert.equal(response.status, 503);
@@ -89,21 +89,21 @@ test("a loading server is live but not ready, a serving one is both, and a stopp
     assert.equal(error, "This ZooKeeper instance is not currently serving requests");
     assert.equal((await request("/commands/monitor")).status, 200);
   });
-  assert.deepEqual(await (await bed.request("/readyz")).json(), {
+  assert.deepEqual(await (await fixture.request("/readyz")).json(), {
     ok: true,
     server: null,
     serving: null,
     lag: null,
     disk: null,
   });
-  await bed.server.stop();
-  for (const path of ["/livez", "/readyz"]) assert.equal((await bed.request(path)).status, 503, path);
+  await fixture.server.stop();
+  for (const path of ["/livez", "/readyz"]) assert.equal((await fixture.request(path)).status, 503, path);
 });
 
 test("a member without a quorum is alive and not ready", async (t) => {
   const dataDir = join(directory, "alone");
   const [quorum, election] = [await freePort(), await freePort()];
-  const bed = await start(t, {
+  const fixture = await start(t, {
     dataDir,
     initLimit: "5",
     syncLimit: "2",
@@ -111,10 +111,10 @@ test("a member without a quorum is alive and not ready", async (t) => {
     "server.2": "127.0.0.1:1:2",
     "server.3": "127.0.0.1:3:4",
   });
-  const response = await bed.request("/readyz");
+  const response = await fixture.request("/readyz");
   const { serving } = (await response.json()) as { serving: string };
   assert.deepEqual([response.status, serving], [503, "the server is not serving because it has no leader"]);
-  assert.equal((await bed.request("/livez")).status, 200);
+  assert.equal((await fixture.request("/livez")).status, 200);
 });
 
 test("a quarantined member is alive and not ready, and its metrics say why", async (t) => {
@@ -122,19 +122,19 @@ test("a quarantined member is alive and not ready, and its metrics say why", asy
   await mkdir(join(dataDir, "version-2"), { recursive: true });
   await writeFile(join(dataDir, "version-2", "digestAlarm"), "state=quarantined\nzxid=0x7\ncause=quorum\n");
   const lines = { "server.1": "127.0.0.1:5:6", "server.2": "127.0.0.1:1:2", "server.3": "127.0.0.1:3:4" };
-  const bed = await start(t, { dataDir, initLimit: "5", syncLimit: "2", ...lines });
-  const response = await bed.request("/readyz");
+  const fixture = await start(t, { dataDir, initLimit: "5", syncLimit: "2", ...lines });
+  const response = await fixture.request("/readyz");
   assert.equal(response.status, 503);
   assert.match(((await response.json()) as { serving: string }).serving, /quarantined because a quorum agreed/);
-  assert.equal((await bed.request("/livez")).status, 200);
-  assert.match(await (await bed.request("/metrics")).text(), /^digest_quarantined 1$/m);
+  assert.equal((await fixture.request("/livez")).status, 200);
+  assert.match(await (await fixture.request("/metrics")).text(), /^digest_quarantined 1$/m);
 });
 
 test("Prometheus metrics are served on the metrics port and on the admin port", async (t) => {
   const className = "org.apache.zookeeper.metrics.prometheus.PrometheusMetricsProvider";
   const provider = { "metricsProvider.className": className, "metricsProvider.httpPort": "0" };
-  const bed = await start(t, { ...provider, "metricsProvider.httpHost": "127.0.0.1" });
-  const responses = [bed.request("/metrics"), fetch(`http://127.0.0.1:${bed.admin.metricsPort}/metrics`)];
+  const fixture = await start(t, { ...provider, "metricsProvider.httpHost": "127.0.0.1" });
+  const responses = [fixture.request("/metrics"), fetch(`http://127.0.0.1:${fixture.admin.metricsPort}/metrics`)];
   for (const response of await Promise.all(responses)) {
     assert.match(response.headers.get("content-type") ?? "", /^text\/plain; version=0\.0\.4/);
     const text = await response.text();
@@ -146,22 +146,22 @@ test("Prometheus metrics are served on the metrics port and on the admin port", 
 });
 
 test("a port conflict disables the admin server, but the server keeps running", async (t) => {
-  const occupant = createServer();
-  t.after(() => occupant.close());
-  const bed = await start(t, { "admin.serverPort": String(await portOf(occupant)) });
-  assert.equal(bed.admin.adminPort, undefined);
-  assert.ok(bed.server.status().server);
-  assert.match(bed.logs.find(({ level }) => level === "error")?.message ?? "", /choose another admin\.serverPort/);
+  const conflictingServer = createServer();
+  t.after(() => conflictingServer.close());
+  const fixture = await start(t, { "admin.serverPort": String(await portOf(conflictingServer)) });
+  assert.equal(fixture.admin.adminPort, undefined);
+  assert.ok(fixture.server.status().server);
+  assert.match(fixture.logs.find(({ level }) => level === "error")?.message ?? "", /choose another admin\.serverPort/);
 });
 
 const asSuperuser = { authorization: "digest super:test" };
 
 test("restoring a downloaded snapshot discards later writes", async (t) => {
-  const bed = await start(t, { ...superUser, "admin.rateLimiterIntervalInMS": "0" });
-  const zk = await connect(`127.0.0.1:${bed.server.address.port}`);
+  const fixture = await start(t, { ...superUser, "admin.rateLimiterIntervalInMS": "0" });
+  const zk = await connect(`127.0.0.1:${fixture.server.address.port}`);
   t.after(() => zk.close());
   await zk.create("/kept", "x");
-  const taken = await bed.request("/commands/snapshot", { headers: asSuperuser });
+  const taken = await fixture.request("/commands/snapshot", { headers: asSuperuser });
   const snapshot = new Uint8Array(await taken.arrayBuffer());
   assert.deepEqual(
     [taken.status, taken.headers.get("last_zxid"), taken.headers.get("snapshot_size")],
@@ -169,24 +169,24 @@ test("restoring a downloaded snapshot discards later writes", async (t) => {
   );
   await zk.create("/lost");
   const post = (body: Uint8Array<ArrayBuffer>) =>
-    bed.request("/commands/restore", { method: "POST", headers: asSuperuser, body });
+    fixture.request("/commands/restore", { method: "POST", headers: asSuperuser, body });
   assert.equal((await post(snapshot.slice(0, 200))).status, 500);
   assert.notEqual(await zk.exists("/lost"), null, "a corrupt snapshot changes nothing");
   const restored = await post(snapshot);
   assert.deepEqual(await restored.json(), { last_zxid: 2, command: "restore", error: null });
-  const again = await connect(`127.0.0.1:${bed.server.address.port}`);
-  t.after(() => again.close());
-  assert.deepEqual([String((await again.getData("/kept")).data), await again.exists("/lost")], ["x", null]);
-  await again.create("/later");
+  const newClient = await connect(`127.0.0.1:${fixture.server.address.port}`);
+  t.after(() => newClient.close());
+  assert.deepEqual([String((await newClient.getData("/kept")).data), await newClient.exists("/lost")], ["x", null]);
+  await newClient.create("/later");
 });
 
 test("privileged commands require all permissions on the root, and are rate limited", async (t) => {
-  const bed = await start(t, superUser);
-  const status = async (init: RequestInit) => (await bed.request("/commands/snapshot?streaming=false", init)).status;
+  const fixture = await start(t, superUser);
+  const status = async (init: RequestInit) => (await fixture.request("/commands/snapshot?streaming=false", init)).status;
   assert.equal(await status({}), 401);
   for (const authorization of ["digest", "unknown x", "digest a:b c"])
     assert.equal(await status({ headers: { authorization } }), 401, authorization);
-  const zk = await connect(`127.0.0.1:${bed.server.address.port}`);
+  const zk = await connect(`127.0.0.1:${fixture.server.address.port}`);
   t.after(() => zk.close());
   await zk.setACL("/", [{ perms: Perms.READ, id: { scheme: "world", id: "anyone" } }]);
   assert.equal(await status({ headers: { authorization: "digest a:b" } }), 403);
@@ -194,12 +194,12 @@ test("privileged commands require all permissions on the root, and are rate limi
 });
 
 test("shed closes the requested percentage of connections and rejects invalid bodies", async (t) => {
-  const bed = await start(t, superUser);
+  const fixture = await start(t, superUser);
   const shed = async (body: string) => {
-    const response = await bed.request("/commands/shed", { method: "POST", headers: asSuperuser, body });
+    const response = await fixture.request("/commands/shed", { method: "POST", headers: asSuperuser, body });
     return [response.status, ((await response.json()) as { connections_shed?: number }).connections_shed];
   };
-  const zk = await connect(`127.0.0.1:${bed.server.address.port}`);
+  const zk = await connect(`127.0.0.1:${fixture.server.address.port}`);
   t.after(() => zk.close());
   for (const invalid of ["", "{", "{}", '{"percentage":101}', '{"percentage":"all"}', "null"])
     assert.deepEqual(await shed(invalid), [400, undefined], invalid);
@@ -209,9 +209,9 @@ test("shed closes the requested percentage of connections and rejects invalid bo
 });
 
 test("learner_master requires a server ID, and works only on an observer", async (t) => {
-  const bed = await start(t, superUser);
+  const fixture = await start(t, superUser);
   const status = async (query: string, headers: Record<string, string>) =>
-    (await bed.request(`/commands/learner_master${query}`, { method: "POST", headers })).status;
+    (await fixture.request(`/commands/learner_master${query}`, { method: "POST", headers })).status;
   assert.deepEqual(
     [await status("?id=2", {}), await status("", asSuperuser), await status("?id=x", asSuperuser)],
     [401, 400, 400],
@@ -234,41 +234,41 @@ test("metrics are exported to an OpenTelemetry collector, and an outage is logge
     });
   });
   const endpoint = `http://127.0.0.1:${await portOf(collector)}`;
-  const bed = await start(t, { "otlp.endpoint": endpoint, "otlp.interval": "100" });
+  const fixture = await start(t, { "otlp.endpoint": endpoint, "otlp.interval": "100" });
   const { url, body } = await taken;
   assert.equal(url, "/v1/metrics");
   assert.equal(
-    bed.logs.filter(({ message }) => message.endsWith("cannot export metrics to the OpenTelemetry collector")).length,
+    fixture.logs.filter(({ message }) => message.endsWith("cannot export metrics to the OpenTelemetry collector")).length,
     1,
   );
   const metrics = JSON.parse(body).resourceMetrics[0].scopeMetrics[0].metrics as { name: string }[];
-  const found = (name: string) => JSON.stringify(metrics.find((metric) => metric.name === `zookeeper.${name}`));
-  assert.match(found("znode_count"), /"gauge":.*"asDouble":5\b/);
-  assert.match(found("proposal_count"), /"sum":.*"isMonotonic":true/);
-  assert.match(found("dbinittime"), /"histogram":.*"count":1\b/);
+  const metricJson = (name: string) => JSON.stringify(metrics.find((metric) => metric.name === `zookeeper.${name}`));
+  assert.match(metricJson("znode_count"), /"gauge":.*"asDouble":5\b/);
+  assert.match(metricJson("proposal_count"), /"sum":.*"isMonotonic":true/);
+  assert.match(metricJson("dbinittime"), /"histogram":.*"count":1\b/);
 });
 
 test("the files command serves byte ranges of data files, and no other files", async (t) => {
-  const bed = await start(t, superUser);
-  const zk = await connect(`127.0.0.1:${bed.server.address.port}`);
+  const fixture = await start(t, superUser);
+  const zk = await connect(`127.0.0.1:${fixture.server.address.port}`);
   t.after(() => zk.close());
   await zk.create("/kept", "x");
-  const ask = (query: string, headers = asSuperuser) => bed.request(`/commands/files${query}`, { headers });
-  assert.equal((await bed.request("/commands/files")).status, 401);
-  const all = { last_zxid: "0x2", files: ["log.1", "snapshot.0"], command: "files", error: null };
-  assert.deepEqual(await (await ask("")).json(), all);
-  assert.deepEqual(await (await ask("?sync=true")).json(), { ...all, latest_zxid: "0x2" });
-  const log = await ask("?name=log.1");
+  const requestFiles = (query: string, headers = asSuperuser) => fixture.request(`/commands/files${query}`, { headers });
+  assert.equal((await fixture.request("/commands/files")).status, 401);
+  const listing = { last_zxid: "0x2", files: ["log.1", "snapshot.0"], command: "files", error: null };
+  assert.deepEqual(await (await requestFiles("")).json(), listing);
+  assert.deepEqual(await (await requestFiles("?sync=true")).json(), { ...listing, latest_zxid: "0x2" });
+  const log = await requestFiles("?name=log.1");
   const contents = Buffer.from(await log.arrayBuffer());
   assert.equal(contents.subarray(0, 4).toString(), "ZKLG");
   assert.ok(Number(log.headers.get("file_size")) >= contents.length);
-  assert.deepEqual(Buffer.from(await (await ask("?name=log.1&from=2&bytes=5")).arrayBuffer()), contents.subarray(2, 7));
+  assert.deepEqual(Buffer.from(await (await requestFiles("?name=log.1&from=2&bytes=5")).arrayBuffer()), contents.subarray(2, 7));
   for (const [query, status] of [
     ["?name=log.7", 404],
     ["?name=../../etc/passwd", 400],
     ["?name=currentEpoch", 400],
     ["?name=log.1&from=-1", 400],
   ] as const) {
-    assert.equal((await ask(query)).status, status, query);
+    assert.equal((await requestFiles(query)).status, status, query);
   }
 });

@@ -81,7 +81,7 @@ export async function openAdmin(server: RunningServer, logger: Logger, traffic?:
 }
 
 async function tryOpenPort(
-  what: string,
+  portName: string,
   setting: string,
   logger: Logger,
   options: Omit<HttpPortOptions, "logger" | "https"> & { readonly https?: () => Promise<Https | undefined> },
@@ -89,17 +89,17 @@ async function tryOpenPort(
   const { host, router } = options;
   const log = new LogThrottle({ logger, now: () => performance.now() });
   router.onError((error, c) => {
-    log.error(`${what}: internal error; please report it`, { path: c.req.path, error });
+    log.error(`${portName}: internal error; please report it`, { path: c.req.path, error });
     return c.text("internal error; see the server's log for details", 500);
   });
   try {
     const port = await openHttpPort({ ...options, https: await options.https?.(), logger });
-    logger.info(`${what}: listening`, { host, port: port.port });
+    logger.info(`${portName}: listening`, { host, port: port.port });
     return port;
   } catch (error) {
     const { port } = options;
     const reason = error instanceof ConfigError ? "cannot initialize TLS" : `cannot listen; choose another ${setting}`;
-    logger.error(`${what} disabled: ${reason}. Clients are still served`, {
+    logger.error(`${portName} disabled: ${reason}. Clients are still served`, {
       host,
       port,
       problem: (error as Error).message,

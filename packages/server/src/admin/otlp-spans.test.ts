@@ -6,7 +6,7 @@ import { text } from "node:stream/consumers";
 import { type TestContext, test } from "node:test";
 import { BasicTracerProvider, InMemorySpanExporter, SimpleSpanProcessor } from "@opentelemetry/sdk-trace-base";
 import { connect } from "@vivarium/client";
-import { startBed } from "./testing/bed.ts";
+import { startAdminFixture } from "./testing/bed.ts";
 
 interface SentSpan {
   name: string;
@@ -31,7 +31,7 @@ async function trace(t: TestContext, settings: Record<string, string>, isTraced:
     });
   });
   const { port } = collector.address() as AddressInfo;
-  const bed = await startBed(t, { "otlp.endpoint": `http://127.0.0.1:${port}`, ...settings });
+  const bed = await startAdminFixture(t, { "otlp.endpoint": `http://127.0.0.1:${port}`, ...settings });
   const own = new InMemorySpanExporter();
   const tracer = new BasicTracerProvider({ spanProcessors: [new SimpleSpanProcessor(own)] }).getTracer("test");
   const zk = await connect(`127.0.0.1:${bed.server.address.port}`, { trackConfig: false, ...(isTraced && { tracer }) });

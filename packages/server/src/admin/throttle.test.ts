@@ -5,11 +5,11 @@ import { Hono } from "hono";
 import { throttleRequests } from "./throttle.ts";
 
 test("in a burst, one request starts at once, a hundred wait, and the rest are rejected", async () => {
-  let begun = 0;
-  const router = new Hono().use(throttleRequests()).get("/", (c) => c.text(String(++begun)));
+  let startedCount = 0;
+  const router = new Hono().use(throttleRequests()).get("/", (c) => c.text(String(++startedCount)));
   const responses = Array.from({ length: 105 }, () => router.request("/"));
   await responses.at(-1);
-  assert.equal(begun, 1);
+  assert.equal(startedCount, 1);
   const statuses = (await Promise.all(responses)).map(({ status }) => status);
   assert.deepEqual(statuses, [...new Array(101).fill(200), 429, 429, 429, 429]);
 });

@@ -38,7 +38,7 @@ export class CredentialExpiry<Connection extends object> {
       this.#connections.set(connection, expiry);
     }
     for (const id of ids) expiry.untilMs.set(nameOf(id), Math.max(untilMs, expiry.untilMs.get(nameOf(id)) ?? 0));
-    this.#wait(connection, expiry);
+    this.#scheduleExpiry(connection, expiry);
   }
 
   /** Stops tracking a closed connection. */
@@ -47,13 +47,13 @@ export class CredentialExpiry<Connection extends object> {
     this.#connections.delete(connection);
   }
 
-  #wait(connection: Connection, expiry: ConnectionExpiry): void {
+  #scheduleExpiry(connection: Connection, expiry: ConnectionExpiry): void {
     const { clock, onExpired } = this.#options;
     expiry.timer?.cancel();
     const leftMs = Math.min(...expiry.untilMs.values()) - clock.wallMs();
     if (leftMs <= 0) return onExpired(connection);
     const waitMs = Math.min(leftMs, MAX_TIMER_MS);
-    expiry.timer = clock.setTimer(waitMs, () => this.#wait(connection, expiry), { background: true });
+    expiry.timer = clock.setTimer(waitMs, () => this.#scheduleExpiry(connection, expiry), { background: true });
   }
 }
 

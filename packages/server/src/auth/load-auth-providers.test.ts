@@ -69,8 +69,8 @@ test("a provider that throws or returns a promise authenticates no client and le
     ["authenticate(auth)", "isValid(auth)", "matches(auth)", "userName(auth)"]
       .map((head) => `${head} { ${body} }`)
       .join();
-  const text = (body: string, more = "") =>
-    `export const createAuthProvider = () => ({ scheme: "x", isAuthenticated: true, ${more} ${methods(body)} });`;
+  const text = (body: string, extraMembers = "") =>
+    `export const createAuthProvider = () => ({ scheme: "x", isAuthenticated: true, ${extraMembers} ${methods(body)} });`;
   await writeFile(
     join(directory, "throws.mjs"),
     text("JSON.parse(auth);", "async authenticateAsync(auth) { JSON.parse(auth); },"),

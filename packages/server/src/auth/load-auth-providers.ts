@@ -31,19 +31,19 @@ export async function loadAuthProviders(
 ): Promise<AuthProvider[]> {
   const providers: AuthProvider[] = [];
   for (const { key, module } of config.authProviders) {
-    const refuse = (message: string, hint: string): ConfigError => {
+    const configError = (message: string, hint: string): ConfigError => {
       const problem = { file: config.file, line: undefined, key: `authProvider.${key}`, message, hint };
       return new ConfigError([problem]);
     };
     const loaded = await importFrom(directory, module).catch((error: unknown) => {
       const reason = errorMessage(error);
-      throw refuse(
+      throw configError(
         `"${module}" cannot be loaded: ${reason}`,
         `Run npm install ${module} in ${directory}, or correct the name.`,
       );
     });
     if (!isProviderModule(loaded)) {
-      throw refuse(
+      throw configError(
         `"${module}" does not export createAuthProvider`,
         "Use a module that implements a Vivarium authentication provider.",
       );
@@ -53,15 +53,15 @@ export async function loadAuthProviders(
       provider = await loaded.createAuthProvider(config.given);
     } catch (error) {
       if (error instanceof ConfigError) throw error;
-      throw refuse(`"${module}" failed to initialize: ${String(error)}`, "Correct its settings.");
+      throw configError(`"${module}" failed to initialize: ${String(error)}`, "Correct its settings.");
     }
     if (!isProvider(provider)) {
-      throw refuse(
+      throw configError(
         `the value returned by createAuthProvider of "${module}" is not an AuthProvider`,
         "See AuthProvider in @vivarium/server.",
       );
     }
-    providers.push(guarded(provider, logger));
+    providers.push(guardProvider(provider, logger));
   }
   return providers;
 }
@@ -92,7 +92,7 @@ function isProvider(value: unknown): value is AuthProvider {
   if (typeof value !== "object" || value === null) return false;
   const { scheme, authenticate, isValid, matches, userName } = value as Partial<AuthProvider>;
   return (
-    typeof scheme === "string" && [authenticate, isValid, matches, userName].every((one) => typeof one === "function")
+    typeof scheme === "string" && [authenticate, isValid, matches, userName].every((method) => typeof method === "function")
   );
 }
 
@@ -101,11 +101,11 @@ function isProvider(value: unknown): value is AuthProvider {
  * checked strictly: identities must be an array, and only `true` counts as true. A method that wrongly returns a
  * promise therefore grants no access.
  */
-function guarded(provider: AuthProvider, logger: Logger): AuthProvider {
+function guardProvider(provider: AuthProvider, logger: Logger): AuthProvider {
   const { scheme } = provider;
   // Throttled, because any client can trigger these failures repeatedly.
   const log = new LogThrottle({ logger, now: () => performance.now() });
-  const failed = (error: unknown): undefined => {
+  const logFailure = (error: unknown): undefined => {
     // The message is not logged: errors such as those of JSON.parse quote their input, which may be a credential.
     const [, at] = error instanceof Error ? (error.stack?.match(/^ +at (.*)$/m) ?? []) : [];
     log.error("an authentication provider has failed", {
@@ -114,11 +114,11 @@ function guarded(provider: AuthProvider, logger: Logger): AuthProvider {
       at,
     });
   };
-  const safely = <T>(act: () => T): T | undefined => {
+  const safely = <T>(action: () => T): T | undefined => {
     try {
-      return act();
+      return action();
     } catch (error) {
-      return failed(error);
+      return logFailure(error);
     }
   };
   const listOf = (ids: unknown) => (Array.isArray(ids) ? (ids as Id[]) : undefined);
@@ -128,8 +128,8 @@ function guarded(provider: AuthProvider, logger: Logger): AuthProvider {
     authenticate: (auth, context) => listOf(safely(() => provider.authenticate(auth, context))),
     ...(provider.authenticateAsync && {
       async authenticateAsync(auth, context) {
-        const proof = await provider.authenticateAsync?.(auth, context).catch(failed);
-        return listOf(proof?.ids) && proof;
+        const authResult = await provider.authenticateAsync?.(auth, context).catch(logFailure);
+        return listOf(authResult?.ids) && authResult;
       },
     }),
     ...(provider.shouldDisconnect && {

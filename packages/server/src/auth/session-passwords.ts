@@ -35,14 +35,14 @@ export interface SessionPasswordStatus {
 export class SessionPasswords {
   readonly #mode: ServerConfig["sessionPasswords"];
   /** From `session.secretFile`. It takes precedence over a generated secret. */
-  readonly #configured: string | undefined;
-  #issued: Derivation = sessionPassword;
-  #accepted: readonly Derivation[] = [];
+  readonly #configuredSecret: string | undefined;
+  #issuingDerivation: Derivation = sessionPassword;
+  #acceptedDerivations: readonly Derivation[] = [];
   #secretId = 0;
 
   private constructor(mode: ServerConfig["sessionPasswords"], configured: string | undefined) {
     this.#mode = mode;
-    this.#configured = configured;
+    this.#configuredSecret = configured;
     this.useGenerated(null);
   }
 
@@ -63,30 +63,30 @@ export class SessionPasswords {
 
   /** Replaces the generated secret. Passwords derived from it are always accepted, so that its sessions survive. */
   useGenerated(generated: GeneratedSecret | null): void {
-    const secret = this.#configured ?? (generated?.isCurrent ? generated.secret : undefined);
+    const secret = this.#configuredSecret ?? (generated?.isCurrent ? generated.secret : undefined);
     const mode = secret === undefined ? "computed" : this.#mode;
-    const known = [this.#configured, generated?.secret].filter((one) => one !== undefined).map(derivationFrom);
-    this.#issued = secret === undefined || mode === "computed" ? sessionPassword : derivationFrom(secret);
-    this.#accepted = mode === "secret" ? known : [...known, sessionPassword];
+    const secretDerivations = [this.#configuredSecret, generated?.secret].filter((candidate) => candidate !== undefined).map(derivationFrom);
+    this.#issuingDerivation = secret === undefined || mode === "computed" ? sessionPassword : derivationFrom(secret);
+    this.#acceptedDerivations = mode === "secret" ? secretDerivations : [...secretDerivations, sessionPassword];
     this.#secretId = secret === undefined ? 0 : fingerprintOf(secret);
   }
 
   get status(): SessionPasswordStatus {
     return {
-      acceptsComputed: this.#accepted.includes(sessionPassword),
-      issuesSecret: this.#issued !== sessionPassword,
+      acceptsComputed: this.#acceptedDerivations.includes(sessionPassword),
+      issuesSecret: this.#issuingDerivation !== sessionPassword,
       secretId: this.#secretId,
     };
   }
 
   /** The password to give to the client of this session. */
   of(sessionId: bigint): Uint8Array {
-    return this.#issued(sessionId);
+    return this.#issuingDerivation(sessionId);
   }
 
   verify(sessionId: bigint, password: Uint8Array | null): boolean {
     if (sessionId === 0n || password?.length !== PASSWORD_BYTES) return false;
-    return this.#accepted.some((derive) => timingSafeEqual(derive(sessionId), password));
+    return this.#acceptedDerivations.some((derive) => timingSafeEqual(derive(sessionId), password));
   }
 }
 

@@ -134,7 +134,7 @@ function claimValues(payload: JWTPayload, claim: string): string[] {
     const exists = typeof value === "object" && value !== null && Object.hasOwn(value, part);
     value = exists ? (value as Record<string, unknown>)[part] : undefined;
   }
-  return [value].flat().filter((one) => typeof one === "string");
+  return [value].flat().filter((item) => typeof item === "string");
 }
 
 /** Replaces common jose errors with messages that refer to the server's settings. */

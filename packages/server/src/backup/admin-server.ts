@@ -20,15 +20,15 @@ export class AdminServer {
 
   /** Lists the server's data files. Returns null for an Apache server, which has no `files` command. */
   async list(): Promise<{ lastZxid: Zxid; files: string[] } | null> {
-    const found = await this.json<{ last_zxid: string; files: string[] }>("files");
-    return found && { lastZxid: Number(found.last_zxid), files: found.files };
+    const body = await this.json<{ last_zxid: string; files: string[] }>("files");
+    return body && { lastZxid: Number(body.last_zxid), files: body.files };
   }
 
   /** Makes a Vivarium server sync with its leader and returns its status. Older versions do not report `latest`. */
   async status(): Promise<OriginStatus | null> {
-    const found = await this.json<{ last_zxid: string; latest_zxid?: string | null }>("files?sync=true");
-    const latest = found?.latest_zxid ?? null;
-    return found && { committed: Number(found.last_zxid), latest: latest === null ? null : Number(latest) };
+    const body = await this.json<{ last_zxid: string; latest_zxid?: string | null }>("files?sync=true");
+    const latest = body?.latest_zxid ?? null;
+    return body && { committed: Number(body.last_zxid), latest: latest === null ? null : Number(latest) };
   }
 
   /**

@@ -13,7 +13,7 @@ async function startArchive(options: Partial<ArchiveOptions> = {}) {
   const clock = new VirtualClock({ wallMs: START_MS });
   const { logger, records } = collectLogs();
   const folder = new BackupFolder({ disk, path: "/archive", key: null });
-  let ended = () => {};
+  let onRunFinished = () => {};
   const archive = new Archive({
     clock,
     logger,
@@ -22,8 +22,8 @@ async function startArchive(options: Partial<ArchiveOptions> = {}) {
     retention: { count: 2 },
     openFolder: async () => folder,
     origin: () => originOf(disk, { dataDir: "/data" }),
-    onArchived: () => ended(),
-    onFailure: () => ended(),
+    onArchived: () => onRunFinished(),
+    onFailure: () => onRunFinished(),
     ...options,
   });
   return {
@@ -35,7 +35,7 @@ async function startArchive(options: Partial<ArchiveOptions> = {}) {
     /** Triggers the next run and waits for it to finish. */
     run: () =>
       new Promise<void>((resolve) => {
-        ended = resolve;
+        onRunFinished = resolve;
         clock.advance(1000);
       }),
     backups: () => folder.backups((problem) => assert.fail(problem)),

@@ -21,7 +21,7 @@ import { clock, newDisk, SmallServer, START_MS } from "./testing/small-server.ts
 const key = new BackupKey(Buffer.from("0123456789abcdef0123456789abcdef\n"), "key");
 const otherKey = new BackupKey(Buffer.from("another secret, which is as long as the first"), "key");
 
-interface Run {
+interface BackupRunOptions {
   readonly isFull?: boolean;
   readonly key?: BackupKey | null;
   readonly from?: string;
@@ -30,19 +30,19 @@ interface Run {
 }
 
 /** One run of `vivarium backup`. */
-async function backUp(disk: Disk, { isFull = false, key = null, from = "/data", nowMs = START_MS, source }: Run = {}) {
+async function backUp(disk: Disk, { isFull = false, key = null, from = "/data", nowMs = START_MS, source }: BackupRunOptions = {}) {
   const folder = new BackupFolder({ disk, path: "/backups", key });
   const notices: string[] = [];
   const lock = await folder.lock("a test");
   try {
-    const taken = await takeBackup({
+    const result = await takeBackup({
       folder,
       isFull,
       origin: originOf(source ?? disk, { dataDir: from }),
       nowMs: () => nowMs,
       onNotice: (message) => notices.push(message),
     });
-    return { ...taken, notices };
+    return { ...result, notices };
   } finally {
     await lock.release();
   }
@@ -152,15 +152,15 @@ test("both histories of a rolled-back server can be restored", async () => {
   await backUp(disk, { nowMs: server.nowMs });
   const { tree } = await loadBackup((await findRestorePoint(await backupsOf(disk))).backup, 0x100000005);
   // A rollback by copying files reuses the same zxids; `restore` would start a later epoch.
-  const again = await SmallServer.resume(disk, "/new", tree, server.nowMs);
-  await again.storage.takeSnapshot(tree.snapshotSource());
-  await again.create(7);
-  const { notices } = await backUp(disk, { from: "/new", nowMs: again.nowMs });
+  const rolledBackServer = await SmallServer.resume(disk, "/new", tree, server.nowMs);
+  await rolledBackServer.storage.takeSnapshot(tree.snapshotSource());
+  await rolledBackServer.create(7);
+  const { notices } = await backUp(disk, { from: "/new", nowMs: rolledBackServer.nowMs });
   assert.match(notices.join(), /a new backup was started: the log has a different transaction 0x100000009/);
   const backups = await backupsOf(disk);
   for (const [seconds, digest] of [
     [8.5, server.digests.get(0x100000008)],
-    [15.5, again.digests.get(0x10000000b)],
+    [15.5, rolledBackServer.digests.get(0x10000000b)],
   ] as const) {
     const { backup, through } = await findRestorePoint(backups, { timeMs: START_MS + 1000 * seconds });
     assert.equal((await loadBackup(backup, through)).tree.digest(), digest, `second ${seconds}`);
@@ -241,8 +241,8 @@ test("a crash at any point leaves existing backups intact, and the next run succ
     await server.create(3);
     await backUp(target, { source: disk });
     await server.create(3);
-    let left = operations;
-    target.fault = () => (left-- > 0 ? null : "EIO");
+    let remainingOperations = operations;
+    target.fault = () => (remainingOperations-- > 0 ? null : "EIO");
     isDone = await backUp(target, { source: disk, isFull: true }).then(
       () => true,
       () => false,
@@ -250,7 +250,7 @@ test("a crash at any point leaves existing backups intact, and the next run succ
     target.crash();
     target.fault = () => null;
     for (const { backup, through } of await Promise.all(
-      (await backupsOf(target)).map((one) => findRestorePoint([one])),
+      (await backupsOf(target)).map((candidate) => findRestorePoint([candidate])),
     )) {
       assert.equal((await loadBackup(backup, through)).tree.digest(), server.digests.get(through));
     }

@@ -61,11 +61,11 @@ export async function* sealed(
     return content;
   };
   for await (const plain of chunks) {
-    for (let taken = 0; taken < plain.length; ) {
-      const part = plain.subarray(taken, taken + MAX_CHUNK_BYTES - filled);
+    for (let consumedBytes = 0; consumedBytes < plain.length; ) {
+      const part = plain.subarray(consumedBytes, consumedBytes + MAX_CHUNK_BYTES - filled);
       chunk.set(part, filled);
       filled += part.length;
-      taken += part.length;
+      consumedBytes += part.length;
       if (filled === MAX_CHUNK_BYTES) yield encryptChunk();
     }
   }
@@ -135,7 +135,7 @@ export class EncryptedFile extends ReadOnlyFile {
   async #plainAt(position: number): Promise<{ readonly at: number; readonly bytes: Uint8Array }> {
     const { at, bytes } = this.#current;
     if (position >= at && position < at + bytes.length) return this.#current;
-    const chunk = this.#chunks.findLast((one) => one.at <= position);
+    const chunk = this.#chunks.findLast((candidate) => candidate.at <= position);
     invariant(chunk !== undefined, "the first chunk starts at offset 0");
     this.#current = { at: chunk.at, bytes: await this.#open(chunk) };
     return this.#current;

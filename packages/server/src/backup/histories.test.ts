@@ -32,7 +32,7 @@ const NOW_MS = START_MS + DAY_MS;
 const [CLUSTER_A, CLUSTER_B] = ["a".repeat(32), "b".repeat(32)];
 
 /** A backup folder, and the servers on its disk. Servers that create the same number of nodes have the same history. */
-class Site {
+class BackupFixture {
   readonly disk: Disk = newDisk();
   readonly folder = new BackupFolder({ disk: this.disk, path: "/backups", key: null });
 
@@ -75,7 +75,7 @@ class Site {
     assert.deepEqual([zxidHex(zxid), digest], [zxidHex(tree.lastProcessedZxid), tree.digest()]);
   }
 
-  async keep(retention: Retention): Promise<string[]> {
+  async applyRetentionPolicy(retention: Retention): Promise<string[]> {
     const deleted: string[] = [];
     for await (const { name } of applyRetention(this.folder, retention, NOW_MS + 30 * DAY_MS)) deleted.push(name);
     return deleted;
@@ -94,10 +94,10 @@ async function snapSync(follower: SmallServer, leader: SmallServer): Promise<Sma
 }
 
 /** A running server that is in sync with its leader. */
-function running(site: Site, dataDir: string, { tree }: SmallServer): Origin {
+function runningOrigin(fixture: BackupFixture, dataDir: string, { tree }: SmallServer): Origin {
   const server = { latestCommitted: async () => tree.lastProcessedZxid };
   const status = () => ({ server, serverState: "follower", lastSafe: tree.lastProcessedZxid });
-  return originOfServer(site.disk, { dataDir }, status) ?? assert.fail();
+  return originOfServer(fixture.disk, { dataDir }, status) ?? assert.fail();
 }
 
 for (const isArchive of [false, true]) {
@@ -107,48 +107,48 @@ for (const isArchive of [false, true]) {
     ["a new leader's writes", 2, 3],
   ] as const) {
     test(`${isArchive ? "the archive" : "a backup"} has everything after a SNAP sync and ${after}`, async () => {
-      const site = new Site();
-      let follower = await site.server("/follower", 5, CLUSTER_A);
-      const backUp = () => site.backUp(isArchive ? running(site, "/follower", follower) : "/follower");
+      const fixture = new BackupFixture();
+      let follower = await fixture.server("/follower", 5, CLUSTER_A);
+      const backUp = () => fixture.backUp(isArchive ? runningOrigin(fixture, "/follower", follower) : "/follower");
       await backUp();
-      follower = await snapSync(follower, await site.server("/leader", 20));
+      follower = await snapSync(follower, await fixture.server("/leader", 20));
       if (epoch > 1) await enterEpoch(follower, epoch);
       await follower.create(writes);
       assert.equal((await backUp()).isNew, true);
-      await site.assertRestores(follower);
+      await fixture.assertRestores(follower);
       await follower.create(2);
       assert.equal((await backUp()).isNew, false);
-      await site.assertRestores(follower);
-      assert.equal((await site.keep({ count: 1 })).length, 1, "both backups belong to the same history");
+      await fixture.assertRestores(follower);
+      assert.equal((await fixture.applyRetentionPolicy({ count: 1 })).length, 1, "both backups belong to the same history");
     });
   }
 }
 
 test("a backup fails if the snapshot that covers a gap is damaged", async () => {
   for (const writes of [0, 3]) {
-    const site = new Site();
-    const follower = await snapSync(await site.server("/follower", 5), await site.server("/leader", 20));
+    const fixture = new BackupFixture();
+    const follower = await snapSync(await fixture.server("/follower", 5), await fixture.server("/leader", 20));
     await enterEpoch(follower, 2);
     await follower.create(writes);
-    await writeFileAtomically(site.disk, "/follower/version-2/snapshot.100000014", "damaged");
-    await assert.rejects(site.backUp("/follower"), /up to 0x100000014 are missing/);
-    assert.deepEqual(await site.backups(), []);
+    await writeFileAtomically(fixture.disk, "/follower/version-2/snapshot.100000014", "damaged");
+    await assert.rejects(fixture.backUp("/follower"), /up to 0x100000014 are missing/);
+    assert.deepEqual(await fixture.backups(), []);
   }
 });
 
 test("corruption that a later snapshot covers starts a new backup, and does not block the archive", async () => {
-  const site = new Site();
-  const server = await site.server("/data", 2);
-  await site.backUp(running(site, "/data", server));
+  const fixture = new BackupFixture();
+  const server = await fixture.server("/data", 2);
+  await fixture.backUp(runningOrigin(fixture, "/data", server));
   await server.create(20);
-  const log = await site.disk.open("/data/version-2/log.100000001", "update");
+  const log = await fixture.disk.open("/data/version-2/log.100000001", "update");
   await log.write(Uint8Array.of(1, 2, 3), 1000);
-  await assert.rejects(site.backUp(running(site, "/data", server)), DamagedDataError);
+  await assert.rejects(fixture.backUp(runningOrigin(fixture, "/data", server)), DamagedDataError);
   server.storage.rollLog();
   await server.storage.takeSnapshot(server.tree.snapshotSource());
   await server.create(2);
-  assert.equal((await site.backUp(running(site, "/data", server))).isNew, true);
-  await site.assertRestores(server);
+  assert.equal((await fixture.backUp(runningOrigin(fixture, "/data", server))).isNew, true);
+  await fixture.assertRestores(server);
 });
 
 for (const [name, clusterId, restored, warning] of [
@@ -157,12 +157,12 @@ for (const [name, clusterId, restored, warning] of [
   ["without a cluster ID", undefined, 0x100000004, /^The older backup \S+T000001Z has later transactions/],
 ] as const) {
   test(`backups taken separately ${name} form one history, and a lagging member's backup does not displace a more recent one`, async () => {
-    const site = new Site();
+    const fixture = new BackupFixture();
     for (const [at, nodes] of [2, 9, 4].entries()) {
-      const server = await site.server(`/data${at}`, nodes, clusterId);
-      const folder = new BackupFolder({ disk: site.disk, path: `/sent${at}`, key: null });
-      await site.disk.makeDirectory(folder.path);
-      const origin = running(site, `/data${at}`, server);
+      const server = await fixture.server(`/data${at}`, nodes, clusterId);
+      const folder = new BackupFolder({ disk: fixture.disk, path: `/sent${at}`, key: null });
+      await fixture.disk.makeDirectory(folder.path);
+      const origin = runningOrigin(fixture, `/data${at}`, server);
       const { backup } = await takeBackup({
         folder,
         origin,
@@ -170,13 +170,13 @@ for (const [name, clusterId, restored, warning] of [
         nowMs: () => NOW_MS + at * 1000,
         onNotice() {},
       });
-      await site.disk.makeDirectory(`/backups/${backup.name}`);
-      for (const file of await site.disk.readDirectory(backup.path)) {
-        await site.disk.rename(`${backup.path}/${file}`, `/backups/${backup.name}/${file}`);
+      await fixture.disk.makeDirectory(`/backups/${backup.name}`);
+      for (const file of await fixture.disk.readDirectory(backup.path)) {
+        await fixture.disk.rename(`${backup.path}/${file}`, `/backups/${backup.name}/${file}`);
       }
     }
-    assert.deepEqual(await site.keep({ count: 1 }), ["20260102T000000Z"]);
-    const { zxid, warnings } = await site.restore();
+    assert.deepEqual(await fixture.applyRetentionPolicy({ count: 1 }), ["20260102T000000Z"]);
+    const { zxid, warnings } = await fixture.restore();
     assert.equal(zxid, restored);
     assert.match(warnings, warning);
   });
@@ -187,80 +187,80 @@ for (const [name, status] of [
   ["a data directory", null],
 ] as const) {
   test(`a backup of ${name} continues the newest one of its history, even if that has no cluster ID`, async () => {
-    const site = new Site();
-    const member = await site.server("/member", 5, CLUSTER_A);
-    await site.backUp("/member");
-    await site.server("/unconfirmed", 5);
-    const newest = await site.backUp("/unconfirmed", { isFull: true });
+    const fixture = new BackupFixture();
+    const member = await fixture.server("/member", 5, CLUSTER_A);
+    await fixture.backUp("/member");
+    await fixture.server("/unconfirmed", 5);
+    const newest = await fixture.backUp("/unconfirmed", { isFull: true });
     await member.create(4);
-    const { backup } = await site.backUp("/member", { status });
-    await site.assertRestores(member);
+    const { backup } = await fixture.backUp("/member", { status });
+    await fixture.assertRestores(member);
     assert.deepEqual([backup.name, backup.manifest.clusterId], [newest.backup.name, CLUSTER_A]);
   });
 }
 
 test("a zxid is restored exactly, or not at all", async () => {
-  const site = new Site();
-  const server = await site.server("/data", 12);
+  const fixture = new BackupFixture();
+  const server = await fixture.server("/data", 12);
   await enterEpoch(server, 2);
   await server.create(3);
-  const { backup } = await site.backUp("/data");
+  const { backup } = await fixture.backUp("/data");
   for (const zxid of [0x1, 0x100000000, 0x100000018, 0x200000000, 0x200000004]) {
-    await assert.rejects(site.restore({ zxid }), /No backup holds transaction/, zxidHex(zxid));
+    await assert.rejects(fixture.restore({ zxid }), /No backup holds transaction/, zxidHex(zxid));
   }
   await assert.rejects(loadBackup(backup, 0x100000018), /has no transaction 0x100000018/);
-  for (const [zxid, digest] of server.digests) assert.equal((await site.restore({ zxid })).digest, digest);
+  for (const [zxid, digest] of server.digests) assert.equal((await fixture.restore({ zxid })).digest, digest);
 });
 
 test("after a rollback, a zxid of the old history comes from the old backup", async () => {
-  const site = new Site();
-  const old = await site.server("/old", 30, CLUSTER_A);
-  await site.backUp("/old");
-  const restored = await site.server("/new", 12, CLUSTER_B);
+  const fixture = new BackupFixture();
+  const old = await fixture.server("/old", 30, CLUSTER_A);
+  await fixture.backUp("/old");
+  const restored = await fixture.server("/new", 12, CLUSTER_B);
   restored.nowMs = old.nowMs;
   await enterEpoch(restored, 1001);
   await restored.create(3);
-  await site.backUp("/new");
+  await fixture.backUp("/new");
   for (const zxid of [0x100000005, 0x100000018]) {
-    assert.equal((await site.restore({ zxid })).digest, old.digests.get(zxid));
+    assert.equal((await fixture.restore({ zxid })).digest, old.digests.get(zxid));
   }
-  await site.assertRestores(restored);
-  assert.match((await site.restore()).warnings, /several histories/);
+  await fixture.assertRestores(restored);
+  assert.match((await fixture.restore()).warnings, /several histories/);
 });
 
 test("a second restore of the same point does not displace the backup of the first", async () => {
-  const site = new Site();
+  const fixture = new BackupFixture();
   for (const epoch of [1001, 2001]) {
-    const server = await site.server(`/data${epoch}`, 5);
+    const server = await fixture.server(`/data${epoch}`, 5);
     const clusterId = { id: CLUSTER_B, isConfirmed: true, origin: { baseZxid: server.zxid, epoch }, epoch };
-    await writeClusterId(site.disk, `/data${epoch}/version-2`, clusterId);
+    await writeClusterId(fixture.disk, `/data${epoch}/version-2`, clusterId);
     await enterEpoch(server, epoch);
     await server.create(3);
-    await site.backUp(`/data${epoch}`);
+    await fixture.backUp(`/data${epoch}`);
     await server.create(1);
-    assert.equal((await site.backUp(`/data${epoch}`)).isNew, false);
+    assert.equal((await fixture.backUp(`/data${epoch}`)).isNew, false);
   }
-  assert.deepEqual(await site.keep({ count: 1 }), []);
+  assert.deepEqual(await fixture.applyRetentionPolicy({ count: 1 }), []);
 });
 
 test("clusters that share a folder are not chained, confused or displaced", async () => {
-  const site = new Site();
-  const a = await site.server("/a", 5, CLUSTER_A);
-  await site.backUp("/a");
-  const b = await site.server("/b", 5, CLUSTER_B);
+  const fixture = new BackupFixture();
+  const a = await fixture.server("/a", 5, CLUSTER_A);
+  await fixture.backUp("/a");
+  const b = await fixture.server("/b", 5, CLUSTER_B);
   b.nowMs += 1;
   await b.create(3);
-  assert.equal((await site.backUp("/b")).isNew, true, "its log has the transaction with which the backup of A ends");
+  assert.equal((await fixture.backUp("/b")).isNew, true, "its log has the transaction with which the backup of A ends");
   await a.create(4);
-  assert.equal((await site.backUp("/a")).isNew, false);
+  assert.equal((await fixture.backUp("/a")).isNew, false);
   for (const point of [{ zxid: 0x100000007 }, { timeMs: START_MS + 7500 }]) {
-    await assert.rejects(site.restore(point), /is ambiguous.*--backup NAME.*cluster b+\n.*cluster a+/s);
+    await assert.rejects(fixture.restore(point), /is ambiguous.*--backup NAME.*cluster b+\n.*cluster a+/s);
   }
-  assert.equal((await site.restore({ zxid: 0x100000004 })).digest, a.digests.get(0x100000004));
-  const [olderOfB] = await site.backups();
-  await site.backUp("/b", { isFull: true });
-  assert.deepEqual(await site.keep({ count: 1 }), [olderOfB?.name]);
-  assert.deepEqual(await site.keep({ ms: DAY_MS }), []);
+  assert.equal((await fixture.restore({ zxid: 0x100000004 })).digest, a.digests.get(0x100000004));
+  const [olderOfB] = await fixture.backups();
+  await fixture.backUp("/b", { isFull: true });
+  assert.deepEqual(await fixture.applyRetentionPolicy({ count: 1 }), [olderOfB?.name]);
+  assert.deepEqual(await fixture.applyRetentionPolicy({ ms: DAY_MS }), []);
 });
 
 for (const [name, nodes, clusterId, refusal] of [
@@ -271,38 +271,38 @@ for (const [name, nodes, clusterId, refusal] of [
   ["a lagging member without a cluster ID", 4, undefined, /is behind the backup/],
 ] as const) {
   test(`${name} does not displace a good backup`, async () => {
-    const site = new Site();
+    const fixture = new BackupFixture();
     // The backup starts before the first node exists, as an archive's does.
-    const good = await site.server("/good", 0, CLUSTER_A);
-    await site.backUp("/good");
+    const good = await fixture.server("/good", 0, CLUSTER_A);
+    await fixture.backUp("/good");
     await good.create(9);
-    await site.backUp("/good");
-    await site.server("/other", nodes, clusterId);
-    for (const isFull of [false, true]) await assert.rejects(site.backUp("/other", { isFull }), refusal);
-    await site.keep({ count: 1 });
-    await site.assertRestores(good);
+    await fixture.backUp("/good");
+    await fixture.server("/other", nodes, clusterId);
+    for (const isFull of [false, true]) await assert.rejects(fixture.backUp("/other", { isFull }), refusal);
+    await fixture.applyRetentionPolicy({ count: 1 });
+    await fixture.assertRestores(good);
   });
 }
 
 test("an emptied server is also refused if the backup has its first nodes only in its log", async () => {
-  const site = new Site();
-  await site.server("/good", 5);
-  const { backup } = await site.backUp("/good");
+  const fixture = new BackupFixture();
+  await fixture.server("/good", 5);
+  const { backup } = await fixture.backUp("/good");
   await backup.commit({ ...backup.manifest, landmarks: [] });
-  const emptied = await SmallServer.start(site.disk, "/emptied");
+  const emptied = await SmallServer.start(fixture.disk, "/emptied");
   emptied.nowMs += DAY_MS;
   await emptied.create(9);
-  await assert.rejects(site.backUp("/emptied"), /another ensemble/);
+  await assert.rejects(fixture.backUp("/emptied"), /another ensemble/);
 });
 
 test("older backups are not deleted in favour of a damaged one", async () => {
-  const site = new Site();
-  await site.server("/data", 5);
-  await site.backUp("/data");
-  const { backup } = await site.backUp("/data", { isFull: true });
-  await writeFileAtomically(site.disk, `${backup.path}/snapshot.0`, "damaged");
-  await assert.rejects(site.keep({ count: 1 }), /snapshot.0 is damaged.*older backups were kept/);
-  assert.equal((await site.backups()).length, 2);
+  const fixture = new BackupFixture();
+  await fixture.server("/data", 5);
+  await fixture.backUp("/data");
+  const { backup } = await fixture.backUp("/data", { isFull: true });
+  await writeFileAtomically(fixture.disk, `${backup.path}/snapshot.0`, "damaged");
+  await assert.rejects(fixture.applyRetentionPolicy({ count: 1 }), /snapshot.0 is damaged.*older backups were kept/);
+  assert.equal((await fixture.backups()).length, 2);
 });
 
 for (const [name, status, coveredMs] of [
@@ -312,56 +312,56 @@ for (const [name, status, coveredMs] of [
   ["a member that is in sync", { committed: 0x10000000a, latest: 0x10000000a }, NOW_MS],
 ] as const) {
   test(`the time that a backup covers: ${name}`, async () => {
-    const site = new Site();
-    await site.server("/data", 10);
+    const fixture = new BackupFixture();
+    await fixture.server("/data", 10);
     for (const isNew of [true, false]) {
-      const taken = await site.backUp("/data", { status });
-      assert.deepEqual([taken.isNew, taken.isCurrent], [isNew, coveredMs === NOW_MS]);
-      assert.ok(rangeOf(taken.backup).includes(` to ${new Date(coveredMs).toISOString()}`), rangeOf(taken.backup));
-      assert.equal((await site.restore({ timeMs: coveredMs })).zxid, 0x10000000a);
-      await assert.rejects(site.restore({ timeMs: coveredMs + 1 }), /No backup holds/);
+      const result = await fixture.backUp("/data", { status });
+      assert.deepEqual([result.isNew, result.isCurrent], [isNew, coveredMs === NOW_MS]);
+      assert.ok(rangeOf(result.backup).includes(` to ${new Date(coveredMs).toISOString()}`), rangeOf(result.backup));
+      assert.equal((await fixture.restore({ timeMs: coveredMs })).zxid, 0x10000000a);
+      await assert.rejects(fixture.restore({ timeMs: coveredMs + 1 }), /No backup holds/);
     }
   });
 }
 
 for (const writes of [0, 2]) {
   test(`an uncommitted tail is restored with a warning, and not after its truncation: ${writes} later writes`, async () => {
-    const site = new Site();
+    const fixture = new BackupFixture();
     const committed: Zxid = 0x100000005;
-    await site.server("/before", 8, CLUSTER_A);
-    await site.backUp("/before", { status: { committed, latest: null } });
-    assert.match((await site.restore()).warnings, /after 0x100000005 were not known to be committed/);
-    assert.equal((await site.restore({ zxid: committed })).warnings, "");
+    await fixture.server("/before", 8, CLUSTER_A);
+    await fixture.backUp("/before", { status: { committed, latest: null } });
+    assert.match((await fixture.restore()).warnings, /after 0x100000005 were not known to be committed/);
+    assert.equal((await fixture.restore({ zxid: committed })).warnings, "");
 
-    const truncated = await site.server("/after", 5, CLUSTER_A);
+    const truncated = await fixture.server("/after", 5, CLUSTER_A);
     truncated.nowMs += 60_000;
     await enterEpoch(truncated, 2);
     await truncated.create(writes);
-    await site.backUp("/after", { status: { committed: truncated.tree.lastProcessedZxid, latest: 0 } });
-    await site.assertRestores(truncated);
-    const tail = site.restore({ zxid: 0x100000007 });
+    await fixture.backUp("/after", { status: { committed: truncated.tree.lastProcessedZxid, latest: 0 } });
+    await fixture.assertRestores(truncated);
+    const tail = fixture.restore({ zxid: 0x100000007 });
     // The truncation is proven only once the backup has a transaction of the next epoch.
     if (writes === 0) assert.match((await tail).warnings, /not known to be committed/);
     else await assert.rejects(tail, /0x100000007 was never committed.*--backup/);
-    assert.equal((await site.restore({ timeMs: START_MS + 7500 })).zxid, committed);
+    assert.equal((await fixture.restore({ timeMs: START_MS + 7500 })).zxid, committed);
   });
 }
 
 test("a manifest without a cluster ID is restored, continued and aged out with its successors", async () => {
-  const site = new Site();
-  const server = await site.server("/data", 5, CLUSTER_A);
-  const { backup } = await site.backUp("/data", { status: { committed: server.zxid, latest: server.zxid } });
+  const fixture = new BackupFixture();
+  const server = await fixture.server("/data", 5, CLUSTER_A);
+  const { backup } = await fixture.backUp("/data", { status: { committed: server.zxid, latest: server.zxid } });
   const path = `${backup.path}/backup.json`;
-  const { clusterId, history, committed, ...older } = JSON.parse((await readSmallFile(site.disk, path)) ?? "");
+  const { clusterId, history, committed, ...older } = JSON.parse((await readSmallFile(fixture.disk, path)) ?? "");
   assert.deepEqual([clusterId, history, committed], [CLUSTER_A, CLUSTER_A, "0x100000005"]);
-  await writeFileAtomically(site.disk, path, JSON.stringify(older));
-  await site.assertRestores(server);
-  assert.match((await site.restore({ timeMs: NOW_MS })).warnings, /older Vivarium.*may be missing/);
+  await writeFileAtomically(fixture.disk, path, JSON.stringify(older));
+  await fixture.assertRestores(server);
+  assert.match((await fixture.restore({ timeMs: NOW_MS })).warnings, /older Vivarium.*may be missing/);
   await server.create(2);
-  const continued = await site.backUp("/data");
+  const continued = await fixture.backUp("/data");
   assert.deepEqual([continued.isNew, continued.backup.manifest.checkedMs], [false, server.nowMs]);
-  await site.backUp("/data", { isFull: true });
-  assert.deepEqual(await site.keep({ count: 1 }), [backup.name]);
+  await fixture.backUp("/data", { isFull: true });
+  assert.deepEqual(await fixture.applyRetentionPolicy({ count: 1 }), [backup.name]);
 });
 
 for (const [name, file, content, refusal] of [
@@ -375,30 +375,30 @@ for (const [name, file, content, refusal] of [
   ],
 ] as const) {
   test(`a member ${name} is not backed up`, async () => {
-    const site = new Site();
-    const server = await site.server("/data", 5);
-    await site.backUp("/data");
+    const fixture = new BackupFixture();
+    const server = await fixture.server("/data", 5);
+    await fixture.backUp("/data");
     await server.create(3);
-    await writeFileAtomically(site.disk, `/data/version-2/${file}`, content);
-    for (const isFull of [false, true]) await assert.rejects(site.backUp("/data", { isFull }), refusal);
-    assert.equal((await site.restore()).zxid, 0x100000005);
+    await writeFileAtomically(fixture.disk, `/data/version-2/${file}`, content);
+    for (const isFull of [false, true]) await assert.rejects(fixture.backUp("/data", { isFull }), refusal);
+    assert.equal((await fixture.restore()).zxid, 0x100000005);
   });
 }
 
 test("the archive fails if the log ends before a committed transaction", async () => {
-  const site = new Site();
-  await site.server("/short", 5);
-  const origin = running(site, "/short", await site.server("/complete", 9));
-  await assert.rejects(site.backUp(origin), /log ends at 0x100000005, but the server had reached 0x100000009/);
+  const fixture = new BackupFixture();
+  await fixture.server("/short", 5);
+  const origin = runningOrigin(fixture, "/short", await fixture.server("/complete", 9));
+  await assert.rejects(fixture.backUp(origin), /log ends at 0x100000005, but the server had reached 0x100000009/);
 });
 
 test("the default restore uses a newer history with later transactions, even if the clock was set back", async () => {
-  const site = new Site();
-  const old = await site.server("/old", 5, CLUSTER_A);
+  const fixture = new BackupFixture();
+  const old = await fixture.server("/old", 5, CLUSTER_A);
   old.nowMs += DAY_MS / 2;
   await old.create(1);
-  await site.backUp("/old");
-  const renewed = await site.server("/new", 8, CLUSTER_B);
-  await site.backUp("/new");
-  await site.assertRestores(renewed);
+  await fixture.backUp("/old");
+  const renewed = await fixture.server("/new", 8, CLUSTER_B);
+  await fixture.backUp("/new");
+  await fixture.assertRestores(renewed);
 });

@@ -55,9 +55,9 @@ export function isAheadOf({ manifest }: Backup, other: Backup): boolean {
  * @param backups newest first
  */
 export function predecessorOf(backups: readonly Backup[], cluster: ClusterId | null): Backup | undefined {
-  const known = backups.find(({ manifest }) => manifest.clusterId === cluster?.id);
-  if (known === undefined) return backups.at(0);
-  const { history, clusterId } = known.manifest;
+  const clusterBackup = backups.find(({ manifest }) => manifest.clusterId === cluster?.id);
+  if (clusterBackup === undefined) return backups.at(0);
+  const { history, clusterId } = clusterBackup.manifest;
   return backups.find(
     ({ manifest }) => manifest.history === history && (manifest.clusterId ?? clusterId) === clusterId,
   );

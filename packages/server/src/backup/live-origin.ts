@@ -34,8 +34,8 @@ export interface LiveOrigin extends Origin {
  */
 export async function liveOrigin(url: string, authorization: string | null): Promise<LiveOrigin> {
   const server = new AdminServer(url, authorization);
-  const listed = await server.list();
-  if (listed === null) return downloadSnapshot(server);
+  const listing = await server.list();
+  if (listing === null) return downloadSnapshot(server);
   const through = async () => (await server.list())?.lastZxid ?? 0;
   const disk = new RemoteDisk(server);
   const location = { name: server.url, disk, snapshots: server.url, logs: server.url };
@@ -111,10 +111,10 @@ class RemoteFile extends ReadOnlyFile {
   async read(target: Uint8Array, position: number): Promise<number> {
     let filled = 0;
     while (filled < target.length) {
-      const piece = await this.#fetchRange(position + filled, target.length - filled);
-      if (piece.length === 0) break;
-      target.set(piece, filled);
-      filled += piece.length;
+      const chunk = await this.#fetchRange(position + filled, target.length - filled);
+      if (chunk.length === 0) break;
+      target.set(chunk, filled);
+      filled += chunk.length;
     }
     return filled;
   }

@@ -33,21 +33,21 @@ export async function findRestorePoint(
   if (latest === undefined)
     throw new BackupError("There is no backup to restore from", "Create one first; see vivarium backup --help.");
   const warnings: string[] = [];
-  const found =
+  const selection =
     point === undefined
       ? { backup: latest, through: endOf(latest.manifest) }
       : await onlyCandidate(backups, point, warnings);
   if (point === undefined) warnings.push(...alternativesTo(latest, backups));
-  const { committed, last, snapshot } = found.backup.manifest;
+  const { committed, last, snapshot } = selection.backup.manifest;
   if (committed === null && point !== undefined && "timeMs" in point) {
     const lastMs = last?.timeMs ?? snapshot.latestMs;
     if (point.timeMs > lastMs) {
       warnings.push(
-        `${found.backup.path} was taken by an older Vivarium, which did not check that the server was up to date. Writes after ${timeText(lastMs)} may be missing.`,
+        `${selection.backup.path} was taken by an older Vivarium, which did not check that the server was up to date. Writes after ${timeText(lastMs)} may be missing.`,
       );
     }
   }
-  return { ...found, warnings: [...warnings, ...(await checkCommitted(backups, found))] };
+  return { ...selection, warnings: [...warnings, ...(await checkCommitted(backups, selection))] };
 }
 
 /** Warnings about other backups that the operator may have expected instead of the default. */

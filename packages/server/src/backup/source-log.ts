@@ -96,12 +96,12 @@ const MAX_ATTEMPTS = 100;
 
 /** @throws LogGapError at a gap, DamagedDataError if the log ends before data that was durable, StorageError */
 export async function readSuffix(source: Source, range: SuffixRange): Promise<LogSuffix> {
-  for (let seen = "", attempt = 1; ; attempt++) {
+  for (let previousMessage = "", attempt = 1; ; attempt++) {
     try {
       return await readOnce(source, range);
     } catch (error) {
-      if (!(error instanceof DamagedDataError) || error.message === seen || attempt === MAX_ATTEMPTS) throw error;
-      seen = error.message;
+      if (!(error instanceof DamagedDataError) || error.message === previousMessage || attempt === MAX_ATTEMPTS) throw error;
+      previousMessage = error.message;
     }
   }
 }
@@ -109,8 +109,8 @@ export async function readSuffix(source: Source, range: SuffixRange): Promise<Lo
 async function readOnce(source: Source, { after, from, limit }: SuffixRange): Promise<LogSuffix> {
   const { origin, status } = source;
   const { disk, logs: directory } = origin;
-  const safe = await origin.through();
-  const through = Math.min(safe, limit ?? safe);
+  const lastSafeZxid = await origin.through();
+  const through = Math.min(lastSafeZxid, limit ?? lastSafeZxid);
   const continuity = await LogContinuity.read(disk, origin);
   let unprovenAfter = Number.POSITIVE_INFINITY;
   const onUnproven = ({ last }: { last: Zxid }) => {
@@ -135,7 +135,7 @@ async function readOnce(source: Source, { after, from, limit }: SuffixRange): Pr
   return {
     parts,
     end,
-    committed: Math.min(end, Number.isFinite(safe) ? safe : await committedZxid(source, end)),
+    committed: Math.min(end, Number.isFinite(lastSafeZxid) ? lastSafeZxid : await committedZxid(source, end)),
     isCurrent: latest !== null && reaches(end, latest),
     mayHideGap,
   };
@@ -179,9 +179,9 @@ async function committedZxid({ origin, status, currentEpoch }: Source, end: Zxid
   // A standalone server commits whatever it logs.
   if (currentEpoch === null) return end;
   // A leader proposes only after a quorum has the history of the earlier epochs.
-  const known = Math.max(makeZxid(zxidEpoch(end), 0), status?.committed ?? 0);
-  if (known >= end || status === null) return known;
-  const now = (await origin.status?.())?.committed ?? 0;
+  const knownCommittedZxid = Math.max(makeZxid(zxidEpoch(end), 0), status?.committed ?? 0);
+  if (knownCommittedZxid >= end || status === null) return knownCommittedZxid;
+  const currentCommittedZxid = (await origin.status?.())?.committed ?? 0;
   // If the server is now in a later epoch, it may have truncated the records that were read.
-  return zxidEpoch(now) === zxidEpoch(end) ? Math.max(known, now) : known;
+  return zxidEpoch(currentCommittedZxid) === zxidEpoch(end) ? Math.max(knownCommittedZxid, currentCommittedZxid) : knownCommittedZxid;
 }

@@ -34,7 +34,7 @@ export interface OldNode {
 export async function surveySnapshot(
   disk: Disk,
   file: SnapshotFile,
-  counts = (_path: string) => true,
+  isEligible = (_path: string) => true,
 ): Promise<SnapshotSummary> {
   const oldest = new OldestNodes();
   let digestZxid = 0;
@@ -49,12 +49,12 @@ export async function surveySnapshot(
       const { view, statAt } = node;
       const mtime = view.getInt32(statAt + MTIME_AT) * TWO_POW_32 + view.getUint32(statAt + MTIME_AT + 4);
       lastChangeMs = Math.max(lastChangeMs, mtime);
-      oldest.add(node, counts);
+      oldest.add(node, isEligible);
     },
   });
   const wholeFrom =
     parser.lastProcessedZxid === null ? null : Math.max(parser.lastProcessedZxid, digestZxid, file.zxid);
-  return { wholeFrom, znodes: parser.nodeCount, lastChangeMs, oldest: oldest.found };
+  return { wholeFrom, znodes: parser.nodeCount, lastChangeMs, oldest: oldest.nodes };
 }
 
 /** The first persistent nodes created in the log after the zxid `after`. */
@@ -62,7 +62,7 @@ export async function firstCreated(
   { disk, logs: directory }: Pick<Origin, "disk" | "logs">,
   after: Zxid,
 ): Promise<OldNode[]> {
-  const found: OldNode[] = [];
+  const nodes: OldNode[] = [];
   try {
     await readTxnLog({
       disk,
@@ -72,34 +72,34 @@ export async function firstCreated(
         const { header, body } = readTxn(entry);
         for (const part of body.type === OpCode.multi ? body.txns : [body]) {
           if ("ephemeral" in part && !part.ephemeral)
-            found.push({ path: part.path, czxid: header.zxid, ctime: header.time });
+            nodes.push({ path: part.path, czxid: header.zxid, ctime: header.time });
         }
-        return found.length < LANDMARKS;
+        return nodes.length < LANDMARKS;
       },
     });
   } catch (error) {
     // A server may be writing to the log. The code that copies the log validates it.
     if (!(error instanceof StorageError)) throw error;
   }
-  return found.slice(0, LANDMARKS);
+  return nodes.slice(0, LANDMARKS);
 }
 
 class OldestNodes {
-  readonly found: OldNode[] = [];
+  readonly nodes: OldNode[] = [];
   #youngest: Zxid = Number.POSITIVE_INFINITY;
 
   /** Called for millions of nodes, so it rejects most of them without allocating. */
-  add(node: SnapshotNode, counts: (path: string) => boolean): void {
+  add(node: SnapshotNode, isEligible: (path: string) => boolean): void {
     const { view, statAt } = node;
     const czxid = view.getInt32(statAt) * TWO_POW_32 + view.getUint32(statAt + 4);
     if (czxid >= this.#youngest || czxid === 0) return;
     const { ctime, ephemeralOwner } = node.stat;
     const path = Buffer.from(node.path).toString();
-    if (ephemeralOwner !== 0n || !counts(path)) return;
-    this.found.push({ path, czxid, ctime });
-    if (this.found.length <= LANDMARKS) return;
-    this.found.sort((a, b) => a.czxid - b.czxid).pop();
-    this.#youngest = this.found.at(-1)?.czxid ?? this.#youngest;
+    if (ephemeralOwner !== 0n || !isEligible(path)) return;
+    this.nodes.push({ path, czxid, ctime });
+    if (this.nodes.length <= LANDMARKS) return;
+    this.nodes.sort((a, b) => a.czxid - b.czxid).pop();
+    this.#youngest = this.nodes.at(-1)?.czxid ?? this.#youngest;
   }
 }
 

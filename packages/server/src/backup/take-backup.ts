@@ -84,16 +84,16 @@ export async function takeBackup(options: TakeBackupOptions): Promise<TakenBacku
   if (backup === undefined) return startFullBackup(run, undefined);
   const link = await findLink(backup, run);
   if (isFull) {
-    const started = await startFullBackup(run, { backup, link });
+    const fullBackup = await startFullBackup(run, { backup, link });
     // Extend the previous backup, so that every point between the two can be restored.
-    if (link.isLinked) await continueBackup(backup, link.mark, run, endOf(started.backup.manifest));
-    return started;
+    if (link.isLinked) await continueBackup(backup, link.mark, run, endOf(fullBackup.backup.manifest));
+    return fullBackup;
   }
   const continued = link.isLinked ? await continueBackup(backup, link.mark, run) : link.reason;
   if (typeof continued !== "string") return continued;
-  const started = await startFullBackup(run, { backup, link });
+  const fullBackup = await startFullBackup(run, { backup, link });
   onNotice(`${backup.path} cannot be continued, so a new backup was started: ${continued}.`);
-  return started;
+  return fullBackup;
 }
 
 async function findLink({ manifest }: Backup, { folder, origin, source }: Run): Promise<Link> {
@@ -174,9 +174,9 @@ async function startFullBackup(run: Run, before: Predecessor | undefined): Promi
   const { folder, nowMs } = run;
   const location = await folder.newLocation(nowMs());
   try {
-    const taken = await writeFullBackup(location, before, run);
+    const result = await writeFullBackup(location, before, run);
     await folder.finish(location);
-    return taken;
+    return result;
   } catch (error) {
     await folder.abandon(location);
     throw error;
@@ -208,8 +208,8 @@ async function writeFullBackup(
   const oldest = survey.oldest.length > 0 ? survey.oldest : await firstCreated(origin, file.zxid);
   const landmarks = oldest.map(landmarkOf);
   const begunMs = nowMs();
-  const known = await findTransaction(origin.disk, origin.logs, file.zxid);
-  const suffix = await readSuffix(source, { after: file.zxid, from: known });
+  const snapshotMark = await findTransaction(origin.disk, origin.logs, file.zxid);
+  const suffix = await readSuffix(source, { after: file.zxid, from: snapshotMark });
   const { parts, end, committed, isCurrent } = suffix;
   const wholeFrom = survey.wholeFrom ?? end;
   if (end < wholeFrom) {
@@ -218,7 +218,7 @@ async function writeFullBackup(
       "If the server is running, try again. Otherwise check it with `vivarium doctor`.",
     );
   }
-  const last = parts.at(-1)?.last ?? known;
+  const last = parts.at(-1)?.last ?? snapshotMark;
   const lastChangeMs = last?.timeMs ?? survey.lastChangeMs;
   const successor = { landmarks, end, lastChangeMs, isCurrent };
   const history =
@@ -227,7 +227,7 @@ async function writeFullBackup(
       : ((await inheritedHistory(before, successor, run)) ?? basename(location.path));
   const logs = await storeLogs(backup, parts, run);
   // The earliest time at which the snapshot's state is known to have been reached.
-  const latestMs = known?.timeMs ?? parts[0]?.earliestMs ?? (isCurrent ? source.requestedMs : begunMs);
+  const latestMs = snapshotMark?.timeMs ?? parts[0]?.earliestMs ?? (isCurrent ? source.requestedMs : begunMs);
   await backup.commit({
     ...empty,
     begunMs,

@@ -52,7 +52,7 @@ ssl.endpoint.identification.algorithm=HTTPS
   assert.equal(config.peerTls.keyStore, undefined);
 });
 
-const wrong: readonly (readonly [text: string, problem: RegExp])[] = [
+const invalidConfigs: readonly (readonly [text: string, problem: RegExp])[] = [
   ["dataDir=/zk\nsecureClientPort=2281", /ssl\.keyStore\.location: not set, and secureClientPort needs it/],
   ["dataDir=/zk\nclientPort=1\nclient.portUnification=true", /not set, and client\.portUnification needs it/],
   ["dataDir=/zk\nclientPort=1\nsslQuorum=true", /ssl\.quorum\.keyStore\.location: not set, and sslQuorum needs it/],
@@ -73,7 +73,7 @@ const wrong: readonly (readonly [text: string, problem: RegExp])[] = [
 ];
 
 test("an invalid TLS configuration is reported with the key and the fix", () => {
-  for (const [text, problem] of wrong) assert.match(problems(text), problem);
+  for (const [text, problem] of invalidConfigs) assert.match(problems(text), problem);
   assert.equal(problems(secure), "");
   assert.equal(problems(`dataDir=/zk\nclientPort=1\nsslQuorum=true\n${peerStores}`), "");
 });

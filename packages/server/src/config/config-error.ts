@@ -16,10 +16,10 @@ export interface ConfigProblem {
 
 /** Formats a problem as `file:line: key: message. hint`. */
 export function formatProblem(problem: ConfigProblem): string {
-  const place =
+  const location =
     problem.file === undefined ? "" : `${problem.file}${problem.line === undefined ? "" : `:${problem.line}`}: `;
   const hint = problem.hint === "" ? "" : ` ${problem.hint}`;
-  return `${place}${redactUrlsIn(`${problem.key}: ${problem.message}`)}.${hint}`;
+  return `${location}${redactUrlsIn(`${problem.key}: ${problem.message}`)}.${hint}`;
 }
 
 /**

@@ -87,12 +87,12 @@ class JaasParser {
     const sections: JaasSection[] = [];
     while (this.#next.kind !== "end") {
       const { text: name, line } = this.#take("word", "the name of a section", "Write Server { ... };");
-      if (sections.some((one) => one.name === name)) {
+      if (sections.some((section) => section.name === name)) {
         throw new JaasSyntaxError(line, `duplicate section ${name}`, "Keep one of the two.");
       }
       this.#expectSymbol("{", `after ${name}`);
       const modules: JaasModule[] = [];
-      while (!this.#is("}")) modules.push(this.#module(name));
+      while (!this.#isNextSymbol("}")) modules.push(this.#module(name));
       this.#expectSymbol("}", `at the end of ${name}`);
       this.#expectSymbol(";", `after the } of ${name}`);
       sections.push({ name, modules, line });
@@ -112,7 +112,7 @@ class JaasParser {
       );
     }
     const options = new Map<string, string>();
-    while (!this.#is(";")) {
+    while (!this.#isNextSymbol(";")) {
       const hint = 'Write name="value", and ; after the last option.';
       const kind = this.#next.kind === "quoted" ? "quoted" : "word";
       const name = this.#take(kind, `an option of ${className}, or the ; after its last option`, hint);
@@ -131,25 +131,25 @@ class JaasParser {
     return this.#tokens[this.#position] as Token;
   }
 
-  #is(sign: string): boolean {
+  #isNextSymbol(sign: string): boolean {
     return this.#next.kind === "sign" && this.#next.text === sign;
   }
 
-  #take(kind: Token["kind"], what: string, hint: string): Token {
+  #take(kind: Token["kind"], expected: string, hint: string): Token {
     const token = this.#next;
-    if (token.kind !== kind) this.#fail(what, hint);
+    if (token.kind !== kind) this.#fail(expected, hint);
     this.#position++;
     return token;
   }
 
   #expectSymbol(sign: string, where: string): void {
-    if (!this.#is(sign)) this.#fail(`${sign} ${where}`, `Write ${sign} there.`);
+    if (!this.#isNextSymbol(sign)) this.#fail(`${sign} ${where}`, `Write ${sign} there.`);
     this.#position++;
   }
 
   /** Reports the error at the line of the last consumed token. */
-  #fail(what: string, hint: string): never {
+  #fail(expected: string, hint: string): never {
     const { line } = this.#tokens[Math.max(0, this.#position - 1)] as Token;
-    throw new JaasSyntaxError(line, `expected ${what}`, hint);
+    throw new JaasSyntaxError(line, `expected ${expected}`, hint);
   }
 }

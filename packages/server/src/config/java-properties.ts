@@ -28,8 +28,8 @@ export function isServerProperty(name: string): boolean {
 }
 
 function formOf(name: string): string | undefined {
-  const found = findSetting(name);
-  return found.as === "setting" ? found.setting.form : undefined;
+  const lookup = findSetting(name);
+  return lookup.as === "setting" ? lookup.setting.form : undefined;
 }
 
 /**
@@ -39,7 +39,7 @@ function formOf(name: string): string | undefined {
 const PORTS_AND_DIRECTORIES = /^zookeeper\.(?:clientPort|observerMasterPort|quorumListenOnAllIPs|dataLogDir)$/;
 
 /** Values that turn a security check off. */
-const RELAXING: readonly (readonly [name: RegExp, value: RegExp])[] = [
+const INSECURE_VALUES: readonly (readonly [name: RegExp, value: RegExp])[] = [
   [/^skipACL$/, /^yes$/],
   [/^allowSaslFailedClients$|portUnification$|\.usexforwardedfor$/, /^true$/i],
   [/^ssl\.(?:quorum\.)?clientAuth$/, /^(?:none|want)$/i],
@@ -65,7 +65,7 @@ export function mergeSystemProperties(input: {
   for (const { name, value } of inFile) {
     const plain = plainName(name);
     if (plain === name || isInFile(name)) continue;
-    if (!RELAXING.some(([setting, relaxed]) => setting.test(plain) && relaxed.test(value.value))) continue;
+    if (!INSECURE_VALUES.some(([setting, relaxed]) => setting.test(plain) && relaxed.test(value.value))) continue;
     const message = `Apache ZooKeeper ignores this line because of the prefix "${PREFIX}", and here it would turn off a security check`;
     errors.push({
       ...locationOf(value),
@@ -112,8 +112,8 @@ export function isJdkSecurityProperty(name: string): boolean {
 }
 
 /** Refuses the security properties of the JDK that would apply on Apache and have no effect here. */
-export function checkJdkProperties(properties: readonly NamedValue[], readings: ConfigInput): void {
-  const { values, given, errors, jaas } = readings;
+export function checkJdkProperties(properties: readonly NamedValue[], input: ConfigInput): void {
+  const { values, given, errors, jaas } = input;
   const servesTls = values.secureClientPort !== undefined || values.clientPortUnification;
   const usesPeerTls =
     values.sslQuorum || values.portUnification || values.adminForceHttps || values.adminPortUnification;
@@ -128,7 +128,7 @@ export function checkJdkProperties(properties: readonly NamedValue[], readings: 
     }
     const replacements = TLS_PROPERTIES.find((property) => property.name.test(name))?.replacements;
     if (replacements === undefined) continue;
-    const prefix = prefixes.find((one) => !replacements.some((setting) => isOn(given.get(`${one}${setting}`))));
+    const prefix = prefixes.find((candidate) => !replacements.some((setting) => isOn(given.get(`${candidate}${setting}`))));
     if (prefix === undefined) continue;
     refuse(
       replacements.length === 0

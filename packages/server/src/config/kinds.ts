@@ -200,8 +200,8 @@ export const retention: Kind<Retention> = {
 export const list: Kind<readonly string[]> = {
   label: "list",
   parse(value) {
-    const items = value.split(",").map((one) => one.trim());
-    return { value: items.filter((one) => one !== "") };
+    const items = value.split(",").map((item) => item.trim());
+    return { value: items.filter((item) => item !== "") };
   },
 };
 
@@ -215,9 +215,9 @@ export const ensembleLinks: Kind<readonly EnsembleLink[]> = {
   label: "NAME, NAME=URL",
   parse(text) {
     const expected = "comma-separated names: production for this ensemble, staging=https://host:9998 for another";
-    const items = text.split(",").filter((word) => word.trim() !== "");
-    const links = items.map((word) => {
-      const [, name = "", url = null] = /^\s*([^=]*?)\s*(?:=\s*(https?:\/\/[^\s/]+.*?)\/?\s*)?$/.exec(word) ?? [];
+    const items = text.split(",").filter((item) => item.trim() !== "");
+    const links = items.map((item) => {
+      const [, name = "", url = null] = /^\s*([^=]*?)\s*(?:=\s*(https?:\/\/[^\s/]+.*?)\/?\s*)?$/.exec(item) ?? [];
       return { name, url };
     });
     return links.every(({ name }) => name !== "") ? { value: links } : { problem: expected };

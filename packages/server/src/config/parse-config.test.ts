@@ -144,8 +144,8 @@ const limits = "initLimit=10\nsyncLimit=5\n";
 test("an ensemble member reads its ID from myid, and its peers from the membership", () => {
   const text = `dataDir=/zk\nclientPort=2181\n${limits}`;
   const myid = (content: string | undefined) => ({ file: "/zk/myid", text: content });
-  const read = (id: string | undefined, more = ensemble) =>
-    parseConfig({ file: "zoo.cfg", text: text + more, myid: myid(id) }).config;
+  const read = (id: string | undefined, extraLines = ensemble) =>
+    parseConfig({ file: "zoo.cfg", text: text + extraLines, myid: myid(id) }).config;
   const { id, isDistributed, membership } = read("2\n");
   assert.deepEqual([id, isDistributed, membership.members.map((m) => m.id)], [2, true, [1, 2, 3]]);
   assert.throws(() => read("7"), /\/zk\/myid: myid: 7, but no server\.7 is configured/);
@@ -153,8 +153,8 @@ test("an ensemble member reads its ID from myid, and its peers from the membersh
     assert.throws(() => read(content), /\/zk\/myid: myid: missing, or not an integer/);
   }
   const dynamic = { file: "/zk/zoo.cfg.dynamic", text: ensemble.replace("2\n", "2:participant;9.9.9.9:2199\n") };
-  const without = text.replace("clientPort=2181\n", "");
-  const named = { file: "zoo.cfg", text: `${without}dynamicConfigFile=/zk/zoo.cfg.dynamic`, dynamic };
+  const textWithoutClientPort = text.replace("clientPort=2181\n", "");
+  const named = { file: "zoo.cfg", text: `${textWithoutClientPort}dynamicConfigFile=/zk/zoo.cfg.dynamic`, dynamic };
   const { config } = parseConfig({ ...named, myid: myid("1") });
   assert.deepEqual([config.clientPort, config.clientPortAddress, config.isDistributed], [2199, "9.9.9.9", true]);
   assert.equal(parseConfig({ ...named, myid: myid("1") }).config.membershipVersion, 0);
@@ -181,10 +181,10 @@ test("an ensemble member reads its ID from myid, and its peers from the membersh
 
 test("a proposed membership is used if it is newer and reconfiguration is enabled", () => {
   const text = `dataDir=/zk\nclientPort=2181\n${limits}dynamicConfigFile=/zk/zoo.cfg.dynamic.100000000\n`;
-  const read = (more: string, next: string) =>
+  const read = (extraLines: string, next: string) =>
     parseConfig({
       file: "/zk/zoo.cfg",
-      text: text + more,
+      text: text + extraLines,
       dynamic: { file: "/zk/zoo.cfg.dynamic.100000000", text: ensemble },
       myid: { file: "/zk/myid", text: "1" },
       next: { file: "/zk/zoo.cfg.dynamic.next", text: next },
@@ -196,24 +196,24 @@ test("a proposed membership is used if it is newer and reconfiguration is enable
     warnings.map(formatProblem).join(),
     /dynamic\.next: version: a newer membership .* zoo\.cfg\.dynamic\.100000005/,
   );
-  for (const [more, next] of [
+  for (const [extraLines, next] of [
     ["", later],
     ["reconfigEnabled=true", `${ensemble}version=100000000`],
   ] as const) {
-    const { config, warnings } = read(more, next);
+    const { config, warnings } = read(extraLines, next);
     assert.deepEqual([config.nextMembership, warnings], [undefined, []]);
   }
   assert.throws(() => read("reconfigEnabled=true", "server.1=a:1"), /dynamic\.next: version: "server\.1=a:1": /);
 });
 
 test("a non-member reads its server line from zoo.cfg.unlisted, and ignores lines for other IDs", () => {
-  const read = (own: string) =>
+  const read = (unlistedLine: string) =>
     parseConfig({
       file: "/zk/zoo.cfg",
       text: `dataDir=/zk\n${limits}dynamicConfigFile=/zk/zoo.cfg.dynamic.100000000\n`,
       dynamic: { file: "/zk/zoo.cfg.dynamic.100000000", text: ensemble },
       myid: { file: "/zk/myid", text: "4" },
-      unlisted: { file: "/zk/zoo.cfg.unlisted", text: own },
+      unlisted: { file: "/zk/zoo.cfg.unlisted", text: unlistedLine },
     }).config;
   const { id, joiner, clientPort, membership } = read("server.4=d:2888:3888:observer;2184");
   assert.deepEqual([id, joiner?.id, clientPort, membership.members.length], [4, 4, 2184, 3]);
@@ -221,17 +221,17 @@ test("a non-member reads its server line from zoo.cfg.unlisted, and ignores line
 });
 
 test("a dynamic file truncated to this server's line does not start a single-server ensemble", () => {
-  const read = ({ version = "100000000", before = ensemble, more = "standaloneEnabled=false" }) =>
+  const read = ({ version = "100000000", before = ensemble, extraLines = "standaloneEnabled=false" }) =>
     parseConfig({
       file: "/zk/zoo.cfg",
-      text: `dataDir=/zk\nclientPort=2181\n${limits}dynamicConfigFile=/zk/zoo.cfg.dynamic.${version}\n${more}\n`,
+      text: `dataDir=/zk\nclientPort=2181\n${limits}dynamicConfigFile=/zk/zoo.cfg.dynamic.${version}\n${extraLines}\n`,
       dynamic: { file: `/zk/zoo.cfg.dynamic.${version}`, text: "server.1=a:2888:3888" },
       myid: { file: "/zk/myid", text: "1" },
       backup: { file: "/zk/zoo.cfg.bak", text: before },
     }).config.membership.members.length;
   assert.throws(() => read({}), /zoo\.cfg:\d+: dynamicConfigFile: .* appears to be truncated/);
-  assert.throws(() => read({ more: "" }), /appears to be truncated/);
-  assert.throws(() => read({ version: "100000007", more: "" }), /appears to be truncated/);
+  assert.throws(() => read({ extraLines: "" }), /appears to be truncated/);
+  assert.throws(() => read({ version: "100000007", extraLines: "" }), /appears to be truncated/);
   assert.equal(read({ before: "server.1=a:2888:3888" }), 1);
   assert.equal(read({ version: "100000007" }), 1);
 });
@@ -425,9 +425,9 @@ authProvider.1=org.apache.zookeeper.server.auth.DigestAuthenticationProvider`;
 });
 
 test("a single server line may specify the client port, and clientPort overrides it", () => {
-  const alone = parseConfig({ file: "zoo.cfg", text: "dataDir=/zk\nserver.1=h:2888:3888;127.0.0.1:2199" });
-  assert.equal(alone.config.clientPort, 2199);
-  assert.equal(alone.config.clientPortAddress, "127.0.0.1");
+  const singleServer = parseConfig({ file: "zoo.cfg", text: "dataDir=/zk\nserver.1=h:2888:3888;127.0.0.1:2199" });
+  assert.equal(singleServer.config.clientPort, 2199);
+  assert.equal(singleServer.config.clientPortAddress, "127.0.0.1");
   const both = read("server.1=h:2888:3888;2199");
   assert.equal(both.config.clientPort, 2181);
   assert.match(both.warnings.map(formatProblem).join("\n"), /its client port 2199 differs from clientPort, 2181/);

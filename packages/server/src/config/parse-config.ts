@@ -91,30 +91,30 @@ export function parseConfig(options: ParseConfigOptions): ParsedConfig {
   const properties = new Map(systemProperties.map(({ name, value }) => [name, value.value]));
   const named = [...mergeSystemProperties({ inFile, systemProperties, errors }), ...overrides.map(overrideValue)];
   for (const { name, value } of named) {
-    const found = findSetting(name);
+    const lookup = findSetting(name);
     properties.set(name, value.value);
-    if (found.as === "setting") given.set(found.setting.name, value);
-    else if (found.as === "pattern")
-      patterned.set(name.replace(/^zookeeper\./, ""), { name: found.name, part: found.part, given: value });
-    else unknownKeys.push({ name, value, found });
+    if (lookup.as === "setting") given.set(lookup.setting.name, value);
+    else if (lookup.as === "pattern")
+      patterned.set(name.replace(/^zookeeper\./, ""), { name: lookup.name, part: lookup.part, given: value });
+    else unknownKeys.push({ name, value, lookup });
   }
 
   // A plug-in may define its own settings, so unknown keys are passed on. A key that resembles a known one still causes
   // a warning.
   const hasPlugIn = [...patterned.values()].some(isPlugIn);
-  for (const { name, value, found } of unknownKeys) {
+  for (const { name, value, lookup } of unknownKeys) {
     if (jaas?.text.includes(`\${${name}}`)) continue;
-    const isPlugInSetting = hasPlugIn && found.as === "unknown";
+    const isPlugInSetting = hasPlugIn && lookup.as === "unknown";
     if (isPlugInSetting) given.set(name, value);
-    if (!isPlugInSetting || found.nearest !== undefined)
-      warnings.push({ ...locationOf(value), ...describeUnknownKey(found) });
+    if (!isPlugInSetting || lookup.nearest !== undefined)
+      warnings.push({ ...locationOf(value), ...describeUnknownKey(lookup) });
   }
 
   const state = { given, errors, warnings, defaults: text === undefined ? developmentDefaults : {} };
   const values = readSupported(state);
   checkUnsupported(state);
   const id = parseNonNegativeInteger(myid?.text?.split(/\r?\n/, 1)[0]);
-  const readings = {
+  const input = {
     file,
     values,
     given,
@@ -129,8 +129,8 @@ export function parseConfig(options: ParseConfigOptions): ParsedConfig {
     errors,
     warnings,
   };
-  const config = resolveConfig(readings);
-  checkJdkProperties([...systemProperties, ...named], readings);
+  const config = resolveConfig(input);
+  checkJdkProperties([...systemProperties, ...named], input);
   const [first, ...others] = errors.sort(byLine);
   warnings.sort(byLine);
   if (first !== undefined) throw new ConfigError([first, ...others], warnings);
@@ -216,20 +216,20 @@ function versionInName(file: string): NamedValue[] {
 }
 
 interface UnknownKey extends NamedValue {
-  readonly found: Parameters<typeof describeUnknownKey>[0];
+  readonly lookup: Parameters<typeof describeUnknownKey>[0];
 }
 
-function describeUnknownKey(found: Exclude<ReturnType<typeof findSetting>, { as: "setting" | "pattern" }>): {
+function describeUnknownKey(lookup: Exclude<ReturnType<typeof findSetting>, { as: "setting" | "pattern" }>): {
   message: string;
   hint: string;
 } {
-  if (found.as === "label") {
+  if (lookup.as === "label") {
     return {
       message: "a name from Apache's guides, not a setting; it has no effect",
-      hint: `Write ${found.instead} instead.`,
+      hint: `Write ${lookup.instead} instead.`,
     };
   }
-  const hint = found.nearest === undefined ? "" : `Did you mean ${found.nearest}?`;
+  const hint = lookup.nearest === undefined ? "" : `Did you mean ${lookup.nearest}?`;
   return { message: "not a known setting; it has no effect", hint };
 }
 
@@ -251,7 +251,7 @@ function readGroup(group: Readonly<Record<string, Setting>>, state: ParseState):
   const values: Record<string, unknown> = {};
   for (const [field, setting] of Object.entries(group)) {
     const value = state.given.get(setting.name);
-    values[field] = value === undefined ? readDefault(setting, state) : readGiven(setting, value, state);
+    values[field] = value === undefined ? readDefault(setting, state) : parseRawValue(setting, value, state);
   }
   return values;
 }
@@ -267,7 +267,7 @@ function readDefault(setting: Setting, { defaults }: ParseState): unknown {
 /**
  * Parses a value. If it is invalid, records the error and returns the default, so that other problems are found too.
  */
-function readGiven(setting: Setting, value: RawValue, state: ParseState): unknown {
+function parseRawValue(setting: Setting, value: RawValue, state: ParseState): unknown {
   const parsed = setting.kind.parse(value.value);
   if ("problem" in parsed) {
     const example = setting.default === undefined ? "" : `, for example ${setting.name}=${setting.default}`;
@@ -294,10 +294,10 @@ function readGiven(setting: Setting, value: RawValue, state: ParseState): unknow
  */
 function checkUnsupported(state: ParseState): void {
   for (const [name, value] of state.given) {
-    const found = findSetting(name);
-    if (found.as !== "setting" || found.setting.status === "supported") continue;
-    const { setting } = found;
-    const parsed = readGiven(setting, value, state);
+    const lookup = findSetting(name);
+    if (lookup.as !== "setting" || lookup.setting.status === "supported") continue;
+    const { setting } = lookup;
+    const parsed = parseRawValue(setting, value, state);
     if (setting.form === "environment") {
       const message = "a variable of Apache's start scripts, not a setting; it has no effect";
       state.warnings.push({ ...locationOf(value), message, hint: setting.doc });

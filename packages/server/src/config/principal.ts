@@ -25,8 +25,8 @@ type Rule = "DEFAULT" | MappingRule;
 interface MappingRule {
   readonly parts: number;
   readonly format: string;
-  readonly only: RegExp | undefined;
-  readonly change: ((name: string) => string) | undefined;
+  readonly filter: RegExp | undefined;
+  readonly substitute: ((name: string) => string) | undefined;
 }
 
 export type NameRules = readonly Rule[];
@@ -42,7 +42,7 @@ function readRules(text: string): Parsed<NameRules> {
     if (match === null) {
       return { problem: "auth_to_local rules, for example RULE:[1:$1@$0](.*@EXAMPLE.COM)s/@.*// DEFAULT" };
     }
-    const [, isDefault, count, format = "", only, from, replacement = "", global] = match;
+    const [, isDefault, count, format = "", filter, from, replacement = "", global] = match;
     if (isDefault !== undefined) {
       rules.push("DEFAULT");
       continue;
@@ -55,8 +55,8 @@ function readRules(text: string): Parsed<NameRules> {
     rules.push({
       parts,
       format,
-      only: only === undefined ? undefined : compileJavaRegex(only).whole,
-      change: from === undefined ? undefined : compileJavaReplacement(compileJavaRegex(from), { replacement, all }),
+      filter: filter === undefined ? undefined : compileJavaRegex(filter).whole,
+      substitute: from === undefined ? undefined : compileJavaReplacement(compileJavaRegex(from), { replacement, all }),
     });
   }
   return { value: rules };
@@ -72,8 +72,8 @@ function applyRule(rule: Rule, { service, host, realm = "" }: Principal, default
   const parts = [realm, service, ...(host === undefined ? [] : [host])];
   if (parts.length - 1 !== rule.parts) return undefined;
   const name = rule.format.replace(/\$(\d+)/g, (_, at) => parts[Number(at)] ?? "");
-  if (rule.only?.test(name) === false) return undefined;
-  return rule.change === undefined ? name : rule.change(name);
+  if (rule.filter?.test(name) === false) return undefined;
+  return rule.substitute === undefined ? name : rule.substitute(name);
 }
 
 export interface NameMapping {

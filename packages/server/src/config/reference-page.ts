@@ -89,9 +89,9 @@ function section(heading: string, settings: readonly Setting[]): string {
   const rows = settings.map((setting) => {
     const { name, kind, form, doc, aliases } = setting;
     if (isEnvironment) return `| \`${name}\` | ${cell(doc)} |`;
-    const names = [name, ...(aliases ?? [])].map((one) => `\`${one}\``).join(", ");
-    const shown = setting.default === undefined ? "" : setting.default === "" ? "(empty)" : `\`${setting.default}\``;
-    return `| ${names} | ${cell(kind.label)} | ${shown} | ${formLabels[form]} | ${cell(doc)} |`;
+    const names = [name, ...(aliases ?? [])].map((alias) => `\`${alias}\``).join(", ");
+    const defaultCell = setting.default === undefined ? "" : setting.default === "" ? "(empty)" : `\`${setting.default}\``;
+    return `| ${names} | ${cell(kind.label)} | ${defaultCell} | ${formLabels[form]} | ${cell(doc)} |`;
   });
   return `${heading}\n\n${[head, ...rows].join("\n")}`;
 }

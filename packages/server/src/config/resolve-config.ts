@@ -37,7 +37,7 @@ export function resolveConfig(input: ConfigInput): ServerConfig {
   warnAboutRisks(input);
   const dataDir = values.dataDir ?? "";
   if (dataDir === "" && !given.has("dataDir"))
-    missing(input, { key: "dataDir", example: "dataDir=/var/lib/zookeeper" });
+    reportMissing(input, { key: "dataDir", example: "dataDir=/var/lib/zookeeper" });
   const isMonitored =
     values.adminEnabled || values.metricsProvider === "prometheus" || values.otlpEndpoint !== undefined;
   return {
@@ -88,7 +88,7 @@ function checkStandaloneDoesNotJoin({ values, given, errors }: ConfigInput): voi
   });
 }
 
-function missing(input: ConfigInput, options: { readonly key: string; readonly example: string }): void {
+function reportMissing(input: ConfigInput, options: { readonly key: string; readonly example: string }): void {
   const { key, example } = options;
   input.errors.push({ file: input.file, line: undefined, key, message: "not set", hint: `Write ${example}.` });
 }
@@ -123,7 +123,7 @@ function resolveClientAddress(
   if (fromLine === undefined) {
     // If a server line is invalid, the port may be in that line, so it is not reported as missing.
     const isMissing = membership !== undefined && clientPort === undefined && values.secureClientPort === undefined;
-    if (isMissing && !given.has("clientPort")) missing(input, { key: "clientPort", example: "clientPort=2181" });
+    if (isMissing && !given.has("clientPort")) reportMissing(input, { key: "clientPort", example: "clientPort=2181" });
     return { clientPort, clientPortAddress };
   }
   if (clientPort === undefined || clientPort === fromLine.port) {

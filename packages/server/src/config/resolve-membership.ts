@@ -93,13 +93,13 @@ export function readJoiner(
 ): Member | undefined {
   if (unlisted === undefined || members.some((member) => member.id === id)) return undefined;
   const unlistedMembership = parseMembership(unlisted.text);
-  const own =
+  const unlistedMember =
     "problem" in unlistedMembership ? undefined : unlistedMembership.members.find((member) => member.id === id);
-  if (own === undefined) return undefined;
+  if (unlistedMember === undefined) return undefined;
   const message = "this server is not a member, and runs without a vote";
   const hint = "Add it with `vivarium member add`, or stop it if it was removed permanently.";
   warnings.push({ file: unlisted.file, line: undefined, key: `server.${id}`, message, hint });
-  return own;
+  return unlistedMember;
 }
 
 /**

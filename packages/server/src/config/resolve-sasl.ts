@@ -51,24 +51,24 @@ const MALFORMED_VERIFIER = /^SCRAM-SHA-256\$(?!\d{1,7}:[A-Za-z0-9+/=]+\$[A-Za-z0
  */
 function optionsOf({ options, line }: JaasModule, { jaas, properties, errors }: ConfigInput): Map<string, string> {
   const refuse = (message: string, hint: string) => errors.push({ file: jaas?.file, line, key: "JAAS", message, hint });
-  const filled = new Map<string, string>();
+  const expandedOptions = new Map<string, string>();
   for (const [key, written] of options) {
     const value = written.replace(PROPERTY, (_, name: string) => {
-      const found = name === "/" ? name : properties.get(name);
-      if (!found)
+      const propertyValue = name === "/" ? name : properties.get(name);
+      if (!propertyValue)
         refuse(`${key} names a property that is not set`, "Write the value itself, or name=value in zoo.cfg.");
-      return found ?? "";
+      return propertyValue ?? "";
     });
     if (MALFORMED_VERIFIER.test(value))
       refuse(`the hash of ${key} is malformed`, "Generate it again with vivarium hash-password.");
-    filled.set(key, value);
+    expandedOptions.set(key, value);
   }
-  return filled;
+  return expandedOptions;
 }
 
 /** Returns undefined if the section does not exist. */
 export function readLogin(sections: readonly JaasSection[], name: string, input: ConfigInput): SaslLogin | undefined {
-  const section = sections.find((one) => one.name === name);
+  const section = sections.find((candidate) => candidate.name === name);
   if (section === undefined) return undefined;
   const users = new Map<string, string>();
   let own: SaslLogin["own"];
@@ -112,11 +112,11 @@ function checkFipsMode({ users, own, kerberos }: SaslLogin, section: string, { g
 export function resolveClientLogin(sections: readonly JaasSection[], input: ConfigInput): SaslLogin | undefined {
   const { values, given, errors } = input;
   const login = readLogin(sections, values.saslServerSection, input);
-  const named = given.get("sasl.serverconfig");
+  const sectionSetting = given.get("sasl.serverconfig");
   if (login === undefined) {
-    if (named === undefined || errors.length > 0) return undefined;
+    if (sectionSetting === undefined || errors.length > 0) return undefined;
     const message = `the JAAS file has no section ${values.saslServerSection}`;
-    errors.push({ ...locationOf(named), message, hint: `Add the section, and set ${JAAS_FILE} to the file's path.` });
+    errors.push({ ...locationOf(sectionSetting), message, hint: `Add the section, and set ${JAAS_FILE} to the file's path.` });
     return undefined;
   }
   if (login.users.size === 0 && login.kerberos === undefined && errors.length === 0) {

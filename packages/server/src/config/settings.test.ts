@@ -105,19 +105,19 @@ function rows(table: string): [name: string, defaultText: string | undefined][] 
 }
 
 /** As in Apache ZooKeeper 3.10, the admin port is not opened unless it is enabled. */
-const ourDefaults: Readonly<Record<string, string>> = { "admin.enableServer": "false" };
+const vivariumDefaults: Readonly<Record<string, string>> = { "admin.enableServer": "false" };
 
 test("every setting of Apache ZooKeeper is in the table, with its default and form", () => {
-  const places = { "zoo.cfg": zooCfgKeys, property: properties, unprefixed };
-  for (const [place, table] of Object.entries(places)) {
+  const tablesByForm = { "zoo.cfg": zooCfgKeys, property: properties, unprefixed };
+  for (const [expectedForm, table] of Object.entries(tablesByForm)) {
     for (const [name, expected] of rows(table)) {
-      const found = findSetting(name);
-      assert.equal(found.as, "setting", name);
-      if (found.as !== "setting") continue;
-      assert.equal(found.setting.name, name);
-      assert.equal(found.setting.default, ourDefaults[name] ?? expected, name);
-      const { form } = found.setting;
-      assert.ok(form === place || (form === "both" && place === "zoo.cfg"), `${name} is ${form}, not ${place}`);
+      const lookup = findSetting(name);
+      assert.equal(lookup.as, "setting", name);
+      if (lookup.as !== "setting") continue;
+      assert.equal(lookup.setting.name, name);
+      assert.equal(lookup.setting.default, vivariumDefaults[name] ?? expected, name);
+      const { form } = lookup.setting;
+      assert.ok(form === expectedForm || (form === "both" && expectedForm === "zoo.cfg"), `${name} is ${form}, not ${expectedForm}`);
     }
   }
   for (const name of environment.split(/\s+/)) {

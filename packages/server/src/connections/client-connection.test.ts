@@ -7,7 +7,7 @@ import { ClientConnection, type ConnectionHost } from "./client-connection.ts";
 
 const SIZE = 300_000;
 
-function given() {
+function setup() {
   const socket = {
     remoteAddress: "10.0.0.9",
     bufferedBytes: 0,
@@ -46,24 +46,24 @@ function given() {
 }
 
 test("a buffer that a socket has sent is reused by any connection", () => {
-  const [one, other] = [given(), given()];
-  const first = one.send(1);
-  assert.deepEqual(one.socket.taken, new Uint8Array(SIZE).fill(1));
+  const [sender, other] = [setup(), setup()];
+  const first = sender.send(1);
+  assert.deepEqual(sender.socket.taken, new Uint8Array(SIZE).fill(1));
   const second = other.send(2);
   assert.equal(second.buffer, first.buffer);
 });
 
 test("a buffer is not overwritten until its socket has sent it", () => {
-  const [slow, other] = [given(), given()];
+  const [slow, other] = [setup(), setup()];
   slow.socket.bufferedBytes = SIZE;
-  const waiting = [slow.send(1), slow.send(2)];
+  const unsentBuffers = [slow.send(1), slow.send(2)];
   for (let content = 3; content < 9; content++) other.send(content);
   assert.deepEqual(
-    waiting,
+    unsentBuffers,
     [1, 2].map((content) => new Uint8Array(SIZE).fill(content)),
   );
   slow.socket.bufferedBytes = 0;
   slow.connection.sendBuffer.releaseSent();
   const next = other.send(9);
-  assert.ok(waiting.some(({ buffer }) => buffer === next.buffer));
+  assert.ok(unsentBuffers.some(({ buffer }) => buffer === next.buffer));
 });

@@ -38,7 +38,7 @@ const LISTEN_OPTIONS = {
 /** The duration of one write in milliseconds, chosen so that two batches of 16 writes fit into one event-loop turn. */
 const WRITE_MS = 0.2;
 
-function given(count: number) {
+function setup(count: number) {
   const clock = new BusyClock();
   const limits = { maxClientCnxns: 0, maxCnxns: 0, sessionlessTimeoutMs: 1000, maxFrameBytes: 1000, tickTimeMs: 1000 };
   const log = new LogThrottle({ logger: collectLogs().logger, now: () => clock.monotonicMs() });
@@ -72,7 +72,7 @@ for (const { count, firstTurn } of [
   { count: 1000, firstTurn: 32 },
 ]) {
   test(`of ${count} connections with output, ${firstTurn} are flushed in the first turn, and each is flushed exactly once`, async () => {
-    const { clock, listener, connections, writes } = given(count);
+    const { clock, listener, connections, writes } = setup(count);
     for (const connection of connections) connection.sendBuffer.append(new Uint8Array(8));
     listener.budget.begin(clock.monotonicMs());
     listener.flush();
@@ -83,7 +83,7 @@ for (const { count, firstTurn } of [
 }
 
 test("output added during a backlog is sent last, in one write with any output already waiting", async () => {
-  const { clock, listener, connections, writes } = given(200);
+  const { clock, listener, connections, writes } = setup(200);
   for (const connection of connections) connection.sendBuffer.append(new Uint8Array(8));
   listener.budget.begin(clock.monotonicMs());
   listener.flush();
@@ -98,7 +98,7 @@ test("output added during a backlog is sent last, in one write with any output a
 });
 
 test("input that arrives on many connections at once is processed in order over several turns", async () => {
-  const { clock, log, listener } = given(0);
+  const { clock, log, listener } = setup(0);
   const processed: string[] = [];
   listener.service = {
     connect: ({ peer }: ClientConnection) => {

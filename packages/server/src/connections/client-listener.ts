@@ -153,11 +153,11 @@ export class ClientListener implements ConnectionHost {
    */
   async listen(
     { network, handshakes, isSecure }: ClientEndpoint,
-    at: Required<Omit<ListenOptions, "host" | "zeroCopyReads" | "onError">> & { host: string | undefined },
+    listenOptions: Required<Omit<ListenOptions, "host" | "zeroCopyReads" | "onError">> & { host: string | undefined },
   ): Promise<{ host: string; port: number }> {
-    const host = at.host === undefined ? {} : { host: at.host };
-    const backlog = at.backlog > 0 ? { backlog: at.backlog } : {};
-    const { port, keepAlive, busyPollMs, spareDescriptors, reusePort } = at;
+    const host = listenOptions.host === undefined ? {} : { host: listenOptions.host };
+    const backlog = listenOptions.backlog > 0 ? { backlog: listenOptions.backlog } : {};
+    const { port, keepAlive, busyPollMs, spareDescriptors, reusePort } = listenOptions;
     const options = {
       port,
       keepAlive,
@@ -172,17 +172,17 @@ export class ClientListener implements ConnectionHost {
       this.stats.connectionsRejected++;
       this.#host.log.warn("could not accept a connection", { error });
     };
-    const before = this.#endpoints.get(isSecure)?.listener;
+    const previousListener = this.#endpoints.get(isSecure)?.listener;
     // The same port number can be bound on another local address only after the old listener is closed.
-    const isSamePort = before?.port === port;
-    if (isSamePort) await before.close();
+    const isSamePort = previousListener?.port === port;
+    if (isSamePort) await previousListener.close();
     const listener = await network.listen({ ...options, onError }, (socket) =>
       handshakes.accept(socket, () => this.accept(socket, isSecure)),
     );
     this.#endpoints.set(isSecure, { listener, handshakes });
     this.#heartbeat.start();
     this.#expiry.start();
-    if (!isSamePort) await before?.close();
+    if (!isSamePort) await previousListener?.close();
     return { host: listener.host, port: listener.port };
   }
 
@@ -293,8 +293,8 @@ export class ClientListener implements ConnectionHost {
     const { limits, clock, log } = this.#host;
     const address = socket.remoteAddress;
     const origin = originOf(socket, isSecure);
-    const fromAddress = this.#perAddress.get(origin) ?? 0;
-    if (limits.maxClientCnxns > 0 && fromAddress >= limits.maxClientCnxns) {
+    const addressConnectionCount = this.#perAddress.get(origin) ?? 0;
+    if (limits.maxClientCnxns > 0 && addressConnectionCount >= limits.maxClientCnxns) {
       this.stats.connectionsRejected++;
       log.warn("refused a client: too many connections from its address", {
         address,
@@ -322,12 +322,12 @@ export class ClientListener implements ConnectionHost {
       else this.stats.plaintextRemote++;
     }
     this.#connections.set(connection.id, connection);
-    this.#perAddress.set(origin, fromAddress + 1);
+    this.#perAddress.set(origin, addressConnectionCount + 1);
     if (limits.maxCnxns > 0) this.#pool.add(connection, poolAddressOf(socket));
     this.touch(connection, nowMs);
-    socket.onData = (chunk) => this.#received(connection, chunk);
-    socket.onDrain = () => this.#drained(connection);
-    socket.onEnd = () => this.#ended(connection);
+    socket.onData = (chunk) => this.#onData(connection, chunk);
+    socket.onDrain = () => this.#onDrain(connection);
+    socket.onEnd = () => this.#onEnd(connection);
     socket.onClose = (error) => this.#onSocketClosed(connection, error);
     connection.memory.update();
   }
@@ -354,7 +354,7 @@ export class ClientListener implements ConnectionHost {
     return true;
   }
 
-  #received(connection: ClientConnection, chunk: Uint8Array): void {
+  #onData(connection: ClientConnection, chunk: Uint8Array): void {
     if (connection.state === "closed" || connection.state === "answering" || connection.isShed) return;
     const { receiveBuffer } = connection;
     const nowMs = this.#host.clock.monotonicMs();
@@ -385,14 +385,14 @@ export class ClientListener implements ConnectionHost {
     if (connection.receiveBuffer.hasEnded && !connection.receiveBuffer.isDeferred) finishHalfClose(connection);
   }
 
-  #ended(connection: ClientConnection): void {
+  #onEnd(connection: ClientConnection): void {
     connection.receiveBuffer.end();
     if (this.#hasTime(this.#host.clock.monotonicMs())) finishHalfClose(connection);
     else this.postpone(connection);
     this.budget.end();
   }
 
-  #drained(connection: ClientConnection): void {
+  #onDrain(connection: ClientConnection): void {
     connection.sendBuffer.releaseSent();
     const nowMs = this.#host.clock.monotonicMs();
     this.budget.begin(nowMs);
@@ -445,9 +445,9 @@ export class ClientListener implements ConnectionHost {
     this.#expiry.remove(connection);
     this.#pool.delete(connection);
     const origin = originOf(connection.socket, connection.isSecure);
-    const left = (this.#perAddress.get(origin) ?? 1) - 1;
-    if (left === 0) this.#perAddress.delete(origin);
-    else this.#perAddress.set(origin, left);
+    const remainingConnections = (this.#perAddress.get(origin) ?? 1) - 1;
+    if (remainingConnections === 0) this.#perAddress.delete(origin);
+    else this.#perAddress.set(origin, remainingConnections);
     if (connection.state !== "closed") this.stats.connectionsDropped++;
     connection.close(error?.message ?? "closed by its client");
   }

@@ -120,14 +120,14 @@ export class ClientPort {
     this.listener.endService("the server is stopping");
   }
 
-  #open(handshakes: HandshakeStage, to: { host: string | undefined; port: number }): Promise<Address> {
+  #open(handshakes: HandshakeStage, address: { host: string | undefined; port: number }): Promise<Address> {
     const { config, environment } = this.#options;
     const { clientPortListenBacklog: backlog, clientTcpKeepAlive: keepAlive, reusePort } = config;
     const { busyPollMicros, spareFileDescriptors: spareDescriptors } = config;
-    const { host, port } = to;
-    const at = { host, port, backlog, keepAlive, reusePort, spareDescriptors, busyPollMs: busyPollMicros / 1000 };
+    const { host, port } = address;
+    const listenOptions = { host, port, backlog, keepAlive, reusePort, spareDescriptors, busyPollMs: busyPollMicros / 1000 };
     const isSecure = handshakes === this.#secureHandshakes;
-    return this.listener.listen({ network: environment.network, handshakes, isSecure }, at);
+    return this.listener.listen({ network: environment.network, handshakes, isSecure }, listenOptions);
   }
 
   #fourLetterWord(connection: ClientConnection, word: number): boolean {

@@ -28,7 +28,7 @@ interface ConnectionExpiryHost {
   readonly budget: TurnBudget;
 }
 
-interface Watched extends Expiring {
+interface MonitoredConnection extends Expiring {
   readonly connection: ClientConnection;
 }
 
@@ -43,8 +43,8 @@ export class ConnectionExpiry {
   readonly #host: ConnectionExpiryHost;
   readonly #expiry: ExpiryQueue<ClientConnection>;
   readonly #monitors: ClientLivenessMonitors | null;
-  readonly #watched = new Map<ClientConnection, Watched>();
-  readonly #suspicion = new ExpiryQueue<Watched>(SUSPICION_STEP_MS);
+  readonly #monitored = new Map<ClientConnection, MonitoredConnection>();
+  readonly #suspicion = new ExpiryQueue<MonitoredConnection>(SUSPICION_STEP_MS);
   #sweep: Timer | null = null;
 
   constructor(host: ConnectionExpiryHost) {
@@ -64,29 +64,29 @@ export class ConnectionExpiry {
 
   touch(connection: ClientConnection, nowMs: number): void {
     const timeoutMs = connection.session?.timeoutMs ?? this.#host.limits.sessionlessTimeoutMs;
-    const heardMs = this.#host.listening.at(nowMs);
-    this.#expiry.touch(connection, timeoutMs, heardMs);
+    const activityMs = this.#host.listening.at(nowMs);
+    this.#expiry.touch(connection, timeoutMs, activityMs);
     if (this.#monitors === null || connection.state !== "open") return;
-    const watched = this.#watched.get(connection) ?? { connection, dueMs: 0, keptUntilMs: 0 };
-    this.#watched.set(connection, watched);
-    const suspectAfterMs = this.#monitors.recordActivity(connection, timeoutMs, heardMs);
-    if (suspectAfterMs < timeoutMs) this.#suspicion.touch(watched, suspectAfterMs, heardMs);
-    else this.#suspicion.remove(watched);
+    const monitored = this.#monitored.get(connection) ?? { connection, dueMs: 0, keptUntilMs: 0 };
+    this.#monitored.set(connection, monitored);
+    const suspectAfterMs = this.#monitors.recordActivity(connection, timeoutMs, activityMs);
+    if (suspectAfterMs < timeoutMs) this.#suspicion.touch(monitored, suspectAfterMs, activityMs);
+    else this.#suspicion.remove(monitored);
   }
 
   /** Keeps a connection open for at least `forMs`, because the server is not reading it. */
   keepAlive(connection: ClientConnection, forMs: number, nowMs: number): void {
     const listenedMs = this.#host.listening.at(nowMs);
     this.#expiry.keep(connection, forMs, listenedMs);
-    const watched = this.#watched.get(connection);
-    if (watched !== undefined) this.#suspicion.keep(watched, forMs, listenedMs);
+    const monitored = this.#monitored.get(connection);
+    if (monitored !== undefined) this.#suspicion.keep(monitored, forMs, listenedMs);
   }
 
   remove(connection: ClientConnection): void {
     this.#expiry.remove(connection);
-    const watched = this.#watched.get(connection);
-    if (watched !== undefined) this.#suspicion.remove(watched);
-    this.#watched.delete(connection);
+    const monitored = this.#monitored.get(connection);
+    if (monitored !== undefined) this.#suspicion.remove(monitored);
+    this.#monitored.delete(connection);
   }
 
   /** The connections, grouped by the monotonic time at which they time out. */
@@ -99,13 +99,13 @@ export class ConnectionExpiry {
     const { clock, listening } = this.#host;
     this.#sweep = clock.setTimer(delayMs, () => {
       const nowMs = listening.at(clock.monotonicMs());
-      this.#sweepAfter(this.#closeSilent(nowMs) ? 0 : SWEEP_MS);
+      this.#sweepAfter(this.#closeIdle(nowMs) ? 0 : SWEEP_MS);
       // Deferred, so that input that arrived while this process was paused is read first.
       if (this.#monitors !== null) clock.defer(() => this.#closeSuspected(nowMs));
     });
   }
 
-  #closeSilent(nowMs: number): boolean {
+  #closeIdle(nowMs: number): boolean {
     return this.#forEachDue(this.#expiry, nowMs, (connection) => {
       if (connection.session === null) this.#host.stats.sessionlessExpired++;
       closeAndDestroy(connection, "nothing was received within the timeout");
@@ -113,12 +113,12 @@ export class ConnectionExpiry {
   }
 
   #closeSuspected(byMs: number): void {
-    const isMore = this.#forEachDue(this.#suspicion, byMs, ({ connection }) => {
-      const isListenedTo = !connection.receiveBuffer.isDeferred && !connection.receiveBuffer.readControl.isHeldBack;
-      if (isListenedTo)
+    const hasMore = this.#forEachDue(this.#suspicion, byMs, ({ connection }) => {
+      const isBeingRead = !connection.receiveBuffer.isDeferred && !connection.receiveBuffer.readControl.isHeldBack;
+      if (isBeingRead)
         closeAndDestroy(connection, "the client is silent and failureDetector.connections suspects that it has failed");
     });
-    if (isMore) this.#host.clock.defer(() => this.#closeSuspected(byMs));
+    if (hasMore) this.#host.clock.defer(() => this.#closeSuspected(byMs));
   }
 
   /** Closes due entries until the turn's time budget is used. Returns whether more may be due. */

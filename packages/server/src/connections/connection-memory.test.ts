@@ -29,7 +29,7 @@ interface Attack {
   /** The action of each attacker. On its own it stays within every per-connection limit. */
   each(attacker: RawClient, index: number): unknown;
   before?(bed: TestBed): void;
-  after?(good: RawClient): Promise<void>;
+  after?(normalClient: RawClient): Promise<void>;
 }
 
 const ATTACKS: Record<string, Attack> = {
@@ -45,9 +45,9 @@ const ATTACKS: Record<string, Attack> = {
       await attacker.call(addWatch(LONG_PATH.slice(0, 1), 1));
       attacker.connection.pause();
     },
-    async after(good) {
-      await good.call(create(LONG_PATH));
-      for (let i = 0; i < 10; i++) assert.equal(await good.outcome(setData(LONG_PATH, "")), "OK");
+    async after(normalClient) {
+      await normalClient.call(create(LONG_PATH));
+      for (let i = 0; i < 10; i++) assert.equal(await normalClient.outcome(setData(LONG_PATH, "")), "OK");
     },
   },
   watches: { each: (attacker, index) => attacker.send(watchAll(times(1000, (i) => `/w${index}-${i}`))) },
@@ -64,9 +64,9 @@ for (const [name, attack] of Object.entries(ATTACKS)) {
   test(`${name} of many connections stay within the memory budget, and a well-behaved client is not shed`, async () => {
     const bed = await TestBed.start({ bufferMemoryLimit: BUDGET_BYTES, maxClientCnxns: 0, "auth.bytesPerSecond": 0 });
     const { budget } = bed.running.status();
-    const good = await bed.client();
-    await good.call(create("/big", { data: new Uint8Array(500_000) }));
-    await good.call(create("/small"));
+    const normalClient = await bed.client();
+    await normalClient.call(create("/big", { data: new Uint8Array(500_000) }));
+    await normalClient.call(create("/small"));
     const attackers: RawClient[] = [];
     for (let i = 0; i < ATTACKERS; i++) attackers.push(await bed.client());
     attack.before?.(bed);
@@ -74,19 +74,19 @@ for (const [name, attack] of Object.entries(ATTACKS)) {
       await attack.each(attacker, index);
       await bed.settle();
     }
-    await attack.after?.(good);
+    await attack.after?.(normalClient);
 
-    const shed = budget.shedCountOf("clients");
-    assert.ok(shed > 0 && shed < ATTACKERS, `${shed} were shed`);
+    const shedCount = budget.shedCountOf("clients");
+    assert.ok(shedCount > 0 && shedCount < ATTACKERS, `${shedCount} were shed`);
     assert.ok(budget.usedBytes <= BUDGET_BYTES);
-    assert.equal(bed.server.listener.size, 1 + ATTACKERS - shed);
-    assert.match(await bed.fourLetterWord("mntr"), new RegExp(`zk_memory_budget_clients_shed_count\t${shed}\n`));
+    assert.equal(bed.server.listener.size, 1 + ATTACKERS - shedCount);
+    assert.match(await bed.fourLetterWord("mntr"), new RegExp(`zk_memory_budget_clients_shed_count\t${shedCount}\n`));
     assert.match(bed.logged("warn")[0] ?? "", /memory budget is exhausted/);
     bed.disk.syncDelayMs = 0;
     await bed.clock.run(500);
-    assert.equal(await good.outcome(getData("/small")), "OK");
+    assert.equal(await normalClient.outcome(getData("/small")), "OK");
 
-    for (const client of [good, ...attackers]) client.connection.destroy();
+    for (const client of [normalClient, ...attackers]) client.connection.destroy();
     await bed.settle();
     assert.equal(budget.usedBytes, 0);
     await bed.stop();
@@ -95,15 +95,15 @@ for (const [name, attack] of Object.entries(ATTACKS)) {
 
 test("a client that is still sending the largest request is kept, and smaller stalled clients at other addresses are shed", async () => {
   const bed = await TestBed.start({ bufferMemoryLimit: BUDGET_BYTES });
-  const good = await bed.client();
+  const normalClient = await bed.client();
   for (let i = 0; i < 40; i++) {
     (await bed.client({ address: `10.0.1.${i}` })).sendBytes(partialFrame().subarray(0, 100_000));
   }
   await bed.clock.run(1100);
-  good.send(watchAll(times(15_000, (i) => `/w${i}`)));
-  good.sendBytes(partialFrame());
+  normalClient.send(watchAll(times(15_000, (i) => `/w${i}`)));
+  normalClient.sendBytes(partialFrame());
   await bed.settle();
-  assert.deepEqual([good.isClosed, bed.running.status().budget.shedCountOf("clients") > 0], [false, true]);
+  assert.deepEqual([normalClient.isClosed, bed.running.status().budget.shedCountOf("clients") > 0], [false, true]);
   await bed.stop();
 });
 
@@ -169,12 +169,12 @@ test("the budget is adjusted when the container's memory limit changes", async (
 
 test("connections from one IPv6 /64 count as one consumer, so a larger client at another address is not shed", async () => {
   const bed = await TestBed.start({ bufferMemoryLimit: BUDGET_BYTES });
-  const good = await bed.client();
-  good.sendBytes(partialFrame());
+  const normalClient = await bed.client();
+  normalClient.sendBytes(partialFrame());
   for (let i = 1; i <= ATTACKERS; i++) {
     (await bed.client({ address: `fd00::${i}` })).sendBytes(partialFrame().subarray(0, 100_000));
   }
   await bed.settle();
-  assert.deepEqual([good.isClosed, bed.running.status().budget.shedCountOf("clients") > 0], [false, true]);
+  assert.deepEqual([normalClient.isClosed, bed.running.status().budget.shedCountOf("clients") > 0], [false, true]);
   await bed.stop();
 });

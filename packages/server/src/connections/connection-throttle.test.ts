@@ -15,27 +15,27 @@ const defaults: ConnectionThrottleOptions = {
   renewSessionWeight: 2,
   localSessionWeight: 1,
 };
-const never = () => 1;
+const neverDrop = () => 1;
 
 test("the throttle is disabled when tokens is 0", () => {
-  const throttle = new ConnectionThrottle(defaults, 0, never);
+  const throttle = new ConnectionThrottle(defaults, 0, neverDrop);
   for (let i = 0; i < 1000; i++) assert.ok(throttle.admit("global", 0));
 });
 
 test("the bucket empties, refills with time and never beyond its size", () => {
-  const throttle = new ConnectionThrottle({ ...defaults, tokens: 2, fillTimeMs: 10 }, 0, never);
+  const throttle = new ConnectionThrottle({ ...defaults, tokens: 2, fillTimeMs: 10 }, 0, neverDrop);
   const admitted = [0, 0, 0, 10, 11, 11, 1000, 1000, 1000].map((ms) => throttle.admit("global", ms));
   assert.deepEqual(admitted, [true, true, false, false, true, false, true, true, false]);
 });
 
 test("with weights, a new session costs more tokens than a renewed one", () => {
   const options = { ...defaults, tokens: 2, weightEnabled: true };
-  const renewals = new ConnectionThrottle(options, 0, never);
+  const renewals = new ConnectionThrottle(options, 0, neverDrop);
   assert.deepEqual(
     [1, 2, 3, 4].map(() => renewals.admit("renew", 0)),
     [true, true, true, false],
   );
-  const creations = new ConnectionThrottle(options, 0, never);
+  const creations = new ConnectionThrottle(options, 0, neverDrop);
   assert.deepEqual(
     [1, 2, 3].map(() => creations.admit("global", 0)),
     [true, true, false],
@@ -44,7 +44,7 @@ test("with weights, a new session costs more tokens than a renewed one", () => {
 
 test("an empty bucket raises the drop probability step by step, a full one lowers it", () => {
   const options = { ...defaults, tokens: 1, freezeTimeMs: 5, dropIncrease: 0.5, dropDecrease: 0.25, fillTimeMs: 100 };
-  const throttle = new ConnectionThrottle(options, 0, never);
+  const throttle = new ConnectionThrottle(options, 0, neverDrop);
   assert.ok(throttle.admit("global", 0));
   const drops = [6, 12, 18, 500, 1000].map((ms) => {
     throttle.admit("local", ms);

@@ -74,16 +74,16 @@ export class ConnectionThrottle {
   }
 
   #cost(kind: ConnectionKind): number {
-    const o = this.#options;
-    if (!o.weightEnabled) return 1;
-    return { global: o.globalSessionWeight, renew: o.renewSessionWeight, local: o.localSessionWeight }[kind];
+    const options = this.#options;
+    if (!options.weightEnabled) return 1;
+    return { global: options.globalSessionWeight, renew: options.renewSessionWeight, local: options.localSessionWeight }[kind];
   }
 
   #refill(nowMs: number): void {
     const elapsedMs = nowMs - this.#filledMs;
     if (elapsedMs <= this.#options.fillTimeMs) return;
-    const gained = Math.floor((elapsedMs * this.#fillCount) / this.#options.fillTimeMs);
-    this.#tokens = Math.min(this.#tokens + gained, this.#capacity);
+    const newTokens = Math.floor((elapsedMs * this.#fillCount) / this.#options.fillTimeMs);
+    this.#tokens = Math.min(this.#tokens + newTokens, this.#capacity);
     this.#filledMs = nowMs;
   }
 

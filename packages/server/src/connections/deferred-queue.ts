@@ -67,8 +67,8 @@ export class DeferredQueue {
   }
 }
 
-function resumeReading(reading: ReadControl): void {
-  if (!reading.isPausedBy(PauseReason.turn)) return;
-  reading.clear(PauseReason.turn);
-  reading.resumeIfClear();
+function resumeReading(readControl: ReadControl): void {
+  if (!readControl.isPausedBy(PauseReason.turn)) return;
+  readControl.clear(PauseReason.turn);
+  readControl.resumeIfClear();
 }

@@ -74,14 +74,14 @@ test("closing a connection with many watches does not block other clients, and r
   assert.ok(connection);
   for (let i = 0; i < 50_000; i++) watches.addData(`/n${i}`, connection);
   bed.slowDown(1);
-  const left: number[] = [];
-  other.connection.onData = () => left.push(watches.size);
+  const remainingWatches: number[] = [];
+  other.connection.onData = () => remainingWatches.push(watches.size);
   watcher.connection.end();
   other.send(ping);
   await bed.clock.run(1000);
   bed.slowDown(0);
-  assert.equal(left.length, 1);
-  assert.ok((left[0] as number) > 40_000, `${left} watches remained when the other client was answered`);
+  assert.equal(remainingWatches.length, 1);
+  assert.ok((remainingWatches[0] as number) > 40_000, `${remainingWatches} watches remained when the other client was answered`);
   assert.equal(watches.size, 0);
   await bed.stop();
 });

@@ -11,13 +11,13 @@ const EPHEMERAL = { mode: CreateMode.EPHEMERAL };
 test("a new session gets an id, its password and the timeout it asked for", async () => {
   const bed = await TestBed.start({ "session.generateSecret": false });
   const client = await bed.connect();
-  const greeting = await client.hello({ timeOut: 5000 });
-  assert.ok(greeting);
-  assert.equal(greeting.protocolVersion, 0);
-  assert.equal(greeting.timeOut, 5000);
-  assert.equal(greeting.sessionId >> 56n, 1n, "a standalone server counts as server 1");
-  assert.deepEqual(greeting.passwd, sessionPassword(greeting.sessionId));
-  assert.equal(greeting.readOnly, false);
+  const response = await client.handshake({ timeOut: 5000 });
+  assert.ok(response);
+  assert.equal(response.protocolVersion, 0);
+  assert.equal(response.timeOut, 5000);
+  assert.equal(response.sessionId >> 56n, 1n, "a standalone server counts as server 1");
+  assert.deepEqual(response.passwd, sessionPassword(response.sessionId));
+  assert.equal(response.readOnly, false);
   await bed.stop();
 });
 
@@ -33,16 +33,16 @@ for (const { requested, granted } of [
   test(`a timeout of ${requested} ms is granted as ${granted} ms at tickTime 1000`, async () => {
     const bed = await TestBed.start();
     const client = await bed.client({ timeOut: requested });
-    assert.equal(client.greeting?.timeOut, granted);
+    assert.equal(client.connectResponse?.timeOut, granted);
     await bed.stop();
   });
 }
 
 test("minSessionTimeout and maxSessionTimeout replace the multiples of tickTime", async () => {
   const bed = await TestBed.start({ minSessionTimeout: 300, maxSessionTimeout: 400 });
-  assert.equal((await bed.client({ timeOut: 1 })).greeting?.timeOut, 300);
-  assert.equal((await bed.client({ timeOut: 350 })).greeting?.timeOut, 350);
-  assert.equal((await bed.client({ timeOut: 60_000 })).greeting?.timeOut, 400);
+  assert.equal((await bed.client({ timeOut: 1 })).connectResponse?.timeOut, 300);
+  assert.equal((await bed.client({ timeOut: 350 })).connectResponse?.timeOut, 350);
+  assert.equal((await bed.client({ timeOut: 60_000 })).connectResponse?.timeOut, 400);
   await bed.stop();
 });
 
@@ -62,7 +62,7 @@ for (const { name, readOnly, answered } of [
   test(name, async () => {
     const bed = await TestBed.start();
     const client = await bed.client({ readOnly });
-    assert.equal(client.greeting?.readOnly, answered);
+    assert.equal(client.connectResponse?.readOnly, answered);
     await bed.stop();
   });
 }
@@ -75,7 +75,7 @@ test("a session resumes after a lost connection, with the newly requested timeou
   await bed.clock.run(3000);
   const second = await bed.client({ ...first.session, timeOut: 6000 });
   assert.deepEqual(second.session, first.session);
-  assert.equal(second.greeting?.timeOut, 6000);
+  assert.equal(second.connectResponse?.timeOut, 6000);
   assert.equal(await second.outcome(exists("/mine")), "OK");
   await bed.clock.run(5000);
   assert.equal(bed.server.sessions.size, 1, "the new timeout applies");
@@ -87,7 +87,7 @@ test("resuming a session on a second connection closes the first connection", as
   const first = await bed.client();
   const second = await bed.client(first.session);
   assert.equal(first.isClosed, true);
-  assert.equal(second.greeting?.sessionId, first.greeting?.sessionId);
+  assert.equal(second.connectResponse?.sessionId, first.connectResponse?.sessionId);
   assert.equal(await second.outcome(create("/after")), "OK");
   await bed.stop();
 });
@@ -96,12 +96,12 @@ test("writes in flight when their session moves are applied but not answered", a
   const bed = await TestBed.start();
   bed.disk.syncDelayMs = 50;
   const first = await bed.connect();
-  first.sendHello();
+  first.sendConnectRequest();
   await bed.clock.run(60);
   first.send(create("/in-flight"));
   await bed.settle();
   const second = await bed.connect();
-  second.sendHello(first.session);
+  second.sendConnectRequest(first.session);
   await bed.clock.run(200);
   assert.equal(await second.outcome(exists("/in-flight")), "OK");
   assert.deepEqual(first.take(), []);
@@ -120,16 +120,16 @@ for (const { name, change } of [
   test(`${name} is answered like an expired session, and the connection is closed`, async () => {
     const bed = await TestBed.start();
     const owner = await bed.client();
-    const thief = await bed.connect();
-    const greeting = await thief.hello({ ...owner.session, ...change });
-    assert.deepEqual(greeting, {
+    const attacker = await bed.connect();
+    const response = await attacker.handshake({ ...owner.session, ...change });
+    assert.deepEqual(response, {
       protocolVersion: 0,
       timeOut: 0,
       sessionId: 0n,
       passwd: new Uint8Array(16),
       readOnly: false,
     });
-    assert.equal(thief.isClosed, true);
+    assert.equal(attacker.isClosed, true);
     assert.equal(bed.server.sessions.size, 1, "the session stays alive");
     assert.equal(await owner.outcome(create("/still-here")), "OK", "the owner's connection stays open");
     assert.ok(bed.logged("info").some((line) => line.includes("expired session or sent a wrong password")));
@@ -144,18 +144,18 @@ test("an expired session is answered with timeout 0", async () => {
   await bed.clock.run(5001);
   assert.equal(bed.server.sessions.size, 0);
   const late = await bed.connect();
-  assert.equal((await late.hello(first.session))?.timeOut, 0);
+  assert.equal((await late.handshake(first.session))?.timeOut, 0);
   assert.equal(late.isClosed, true);
   await bed.stop();
 });
 
 test("a client that has seen a later zxid is disconnected without a response", async () => {
   const bed = await TestBed.start();
-  const ahead = await bed.connect();
-  assert.equal(await ahead.hello({ lastZxidSeen: 1000 }), undefined);
-  assert.equal(ahead.isClosed, true);
-  const level = await bed.connect();
-  assert.ok(await level.hello({ lastZxidSeen: bed.server.lastProcessedZxid }));
+  const clientAhead = await bed.connect();
+  assert.equal(await clientAhead.handshake({ lastZxidSeen: 1000 }), undefined);
+  assert.equal(clientAhead.isClosed, true);
+  const upToDateClient = await bed.connect();
+  assert.ok(await upToDateClient.handshake({ lastZxidSeen: bed.server.lastProcessedZxid }));
   await bed.stop();
 });
 
@@ -163,13 +163,13 @@ test("requests pipelined after the ConnectRequest run in order once the session 
   const bed = await TestBed.start();
   bed.disk.syncDelayMs = 20;
   const client = await bed.connect();
-  client.sendHello();
+  client.sendConnectRequest();
   client.send(create("/a"));
   client.send(getData("/a"));
   await bed.settle();
-  assert.equal(client.greeting, undefined, "no answer before the session is on disk");
+  assert.equal(client.connectResponse, undefined, "no answer before the session is on disk");
   await bed.clock.run(100);
-  assert.ok(client.greeting);
+  assert.ok(client.connectResponse);
   assert.deepEqual(summarizePackets(client.take()), ["#1 OK", "#2 OK"]);
   bed.disk.syncDelayMs = 0;
   await bed.stop();
@@ -182,7 +182,7 @@ test("a session survives a restart with its password, timeout and ephemerals", a
   await bed.restart();
   await bed.clock.run(6000);
   const second = await bed.client({ ...first.session, timeOut: 7000, lastZxidSeen: 2 });
-  assert.equal(second.greeting?.timeOut, 7000);
+  assert.equal(second.connectResponse?.timeOut, 7000);
   assert.equal(await second.outcome(exists("/mine")), "OK");
   await bed.stop();
 });
@@ -205,10 +205,10 @@ test("sessions that are not resumed after a restart expire, each after its own t
 
 test("a server that starts twice in the same millisecond does not reuse the ID of a live session", async () => {
   const bed = await TestBed.start();
-  const old = await bed.client();
+  const oldClient = await bed.client();
   await bed.restart();
-  const added = await bed.client();
-  assert.notEqual(added.session.sessionId, old.session.sessionId);
+  const newClient = await bed.client();
+  assert.notEqual(newClient.session.sessionId, oldClient.session.sessionId);
   assert.equal(bed.server.sessions.size, 2);
   await bed.stop();
 });

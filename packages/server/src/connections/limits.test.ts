@@ -41,27 +41,27 @@ test("maxClientCnxns: an address at the limit is refused until one of its connec
 
 test("maxCnxns: limits the connections of all addresses in total", async () => {
   const bed = await TestBed.start({ maxCnxns: 2 });
-  const [one, two] = [await bed.connect("10.0.0.10"), await bed.connect("10.0.0.11")];
+  const [first, second] = [await bed.connect("10.0.0.10"), await bed.connect("10.0.0.11")];
   assert.equal((await bed.connect("10.0.0.12")).isClosed, true);
-  two.connection.destroy();
+  second.connection.destroy();
   await bed.settle();
   assert.equal((await bed.connect("10.0.0.12")).isClosed, false);
-  assert.equal(one.isClosed, false);
+  assert.equal(first.isClosed, false);
   await bed.stop();
 });
 
 test("maxCnxns: one address may use all connections, but is evicted down to an equal share when other addresses connect", async () => {
   const bed = await TestBed.start({ maxCnxns: 4 });
-  const openOf = async (address: string) => {
+  const connectFrom = async (address: string) => {
     const clients = [];
     for (let i = 0; i < 5; i++) clients.push(await bed.connect(address));
-    for (const client of clients) if (!client.isClosed) await client.hello();
+    for (const client of clients) if (!client.isClosed) await client.handshake();
     return clients;
   };
   const count = (clients: RawClient[]): number => clients.filter(({ isClosed }) => !isClosed).length;
-  const first = await openOf("10.0.0.10");
+  const first = await connectFrom("10.0.0.10");
   assert.equal(count(first), 4);
-  const second = await openOf("10.0.0.11");
+  const second = await connectFrom("10.0.0.11");
   assert.deepEqual([count(first), count(second)], [2, 2]);
   await bed.stop();
 });
@@ -69,7 +69,7 @@ test("maxCnxns: one address may use all connections, but is evicted down to an e
 test("maxCnxns: a connection without a session can be evicted after a second, even for the same address", async () => {
   const bed = await TestBed.start({ maxCnxns: 2 });
   const withSession = await bed.connect("10.0.0.10");
-  await withSession.hello();
+  await withSession.handshake();
   const idle = await bed.connect("10.0.0.10");
   await bed.clock.run(1000);
   const late = await bed.connect("10.0.0.10");
@@ -84,7 +84,7 @@ test("maxCnxns: a connection without a session can be evicted after a second, ev
 test("globalOutstandingLimit: a client that reaches the limit does not starve other clients' writes", async () => {
   const bed = await TestBed.start({ globalOutstandingLimit: 10 });
   const [greedy, other] = [await bed.connect("10.0.0.10"), await bed.connect("10.0.0.11")];
-  for (const client of [greedy, other]) await client.hello();
+  for (const client of [greedy, other]) await client.handshake();
   bed.disk.syncDelayMs = 10;
   for (let i = 0; i < 1000; i++) greedy.send(setData("/", String(i)));
   await bed.clock.run(15);
@@ -257,13 +257,13 @@ test("connection throttle: without tokens connections are closed unanswered, unt
     connection_throttle_fill_count: 1,
   };
   const bed = await TestBed.start(settings);
-  const greet = async () => (await bed.connect()).hello();
-  assert.ok(await greet());
-  assert.ok(await greet());
-  assert.equal(await greet(), undefined);
+  const sendConnectRequest = async () => (await bed.connect()).handshake();
+  assert.ok(await sendConnectRequest());
+  assert.ok(await sendConnectRequest());
+  assert.equal(await sendConnectRequest(), undefined);
   await bed.clock.run(1001);
-  assert.ok(await greet());
-  assert.equal(await greet(), undefined);
+  assert.ok(await sendConnectRequest());
+  assert.equal(await sendConnectRequest(), undefined);
   assert.match(await bed.fourLetterWord("mntr"), /^zk_connection_rejected\t2$/m);
   await bed.stop();
 });
@@ -279,8 +279,8 @@ test("a client that does not read its replies is paused, which bounds its output
   await bed.clock.run(10);
   const [connection] = bed.server.listener.connections();
   assert.ok(connection);
-  const waiting = connection.socket.bufferedBytes + connection.sendBuffer.out.length;
-  assert.ok(waiting > size && waiting < 2_000_000, `${waiting} bytes are buffered`);
+  const bufferedBytes = connection.socket.bufferedBytes + connection.sendBuffer.out.length;
+  assert.ok(bufferedBytes > size && bufferedBytes < 2_000_000, `${bufferedBytes} bytes are buffered`);
   assert.equal(await other.outcome(exists("/big")), "OK", "others are served meanwhile");
   slow.connection.resume();
   await bed.clock.run(10);
@@ -297,8 +297,8 @@ test("memoryLimit: above the limit only writes that grow the tree are refused, a
   assert.equal(await client.outcome(create("/d", { data: large })), "OK", "memory use is checked only periodically");
   const refused = [create("/e", { data: large }), create("/e"), setData("/a", `${large}x`)];
   for (const request of refused) assert.equal(await client.outcome(request), "QUOTAEXCEEDED");
-  const fine = [exists("/a", true), getData("/a"), setData("/a", large), setData("/b", "less"), ping];
-  for (const request of fine) assert.equal(await client.outcome(request), "OK");
+  const allowedRequests = [exists("/a", true), getData("/a"), setData("/a", large), setData("/b", "less"), ping];
+  for (const request of allowedRequests) assert.equal(await client.outcome(request), "OK");
   const late = await bed.client();
   assert.equal(await late.outcome(setData("/b", large)), "OK", "the node returns to its previous size");
   assert.equal(await late.outcome(create("/e", { data: large })), "QUOTAEXCEEDED");

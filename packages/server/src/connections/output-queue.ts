@@ -3,7 +3,7 @@ import type { SendBuffer } from "./send-buffer.ts";
 import type { TurnBudget } from "./turn-budget.ts";
 
 /** The number of connections flushed between checks of the time budget. */
-const SLICE = 16;
+const FLUSH_BATCH_SIZE = 16;
 /** The longest that replies wait to be batched with those of other sockets read in the same turn. */
 const GATHER_MS = 2;
 
@@ -60,7 +60,7 @@ export class OutputQueue {
     const waiting = this.#waiting;
     let sent = 0;
     do {
-      for (const end = Math.min(sent + SLICE, waiting.length); sent < end; sent++) waiting[sent]?.flush();
+      for (const end = Math.min(sent + FLUSH_BATCH_SIZE, waiting.length); sent < end; sent++) waiting[sent]?.flush();
     } while (sent < waiting.length && !this.#budget.isExhausted());
     this.#isBehind = sent < waiting.length;
     if (this.#isBehind) {

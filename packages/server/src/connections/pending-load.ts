@@ -13,7 +13,7 @@ export class PendingLoad {
     return this.#largestWriteBytes;
   }
 
-  wrote(bytes: number): void {
+  recordWrite(bytes: number): void {
     if (bytes > this.#largestWriteBytes) this.#largestWriteBytes = bytes;
   }
 

@@ -12,13 +12,13 @@ test("a socket resumes when its last pause reason is cleared, in any order", () 
   ]) {
     let isRead = true;
     const socket = { pause: () => (isRead = false), resume: () => (isRead = true) } as unknown as Connection;
-    const reading = new ReadControl(socket);
-    for (const reason of [handshake, limits, turn]) reading.pause(reason);
-    const seen = order.map((reason) => {
-      reading.clear(reason);
-      reading.resumeIfClear();
+    const readControl = new ReadControl(socket);
+    for (const reason of [handshake, limits, turn]) readControl.pause(reason);
+    const readingStates = order.map((reason) => {
+      readControl.clear(reason);
+      readControl.resumeIfClear();
       return isRead;
     });
-    assert.deepEqual(seen, [false, false, true]);
+    assert.deepEqual(readingStates, [false, false, true]);
   }
 });

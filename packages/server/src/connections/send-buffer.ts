@@ -46,7 +46,7 @@ export class SendBuffer {
   readonly #stats: ConnectionStats;
   #out = new Writer(FIRST_OUTPUT_BYTES, 0, outputMemory);
   /** Buffers that the socket may not have sent yet. */
-  readonly #inSocket: Uint8Array[] = [];
+  readonly #buffersInSocket: Uint8Array[] = [];
   /** True while this buffer is in the `OutputQueue`. */
   #isQueued = false;
   #isClosed = false;
@@ -89,8 +89,8 @@ export class SendBuffer {
     out.setNumber(at + 8, zxid);
     out.setInt(at + 16, err);
     this.#stats.sent++;
-    this.#host.stats.response(out.length - at - 4);
-    this.#wantFlush();
+    this.#host.stats.recordResponse(out.length - at - 4);
+    this.#scheduleFlush();
   }
 
   reply(reply: { xid: number; zxid: number; err: number }): void {
@@ -110,23 +110,23 @@ export class SendBuffer {
   notify(packet: Uint8Array): void {
     this.append(packet);
     this.#stats.sent++;
-    this.#host.stats.watchEvent(packet.length - 4);
+    this.#host.stats.recordWatchEvent(packet.length - 4);
   }
 
   /** Appends part of a packet. The last part is passed to `send`. */
   append(packet: Uint8Array): void {
     if (this.#isClosed) return;
     this.#out.raw(packet);
-    this.#wantFlush();
+    this.#scheduleFlush();
   }
 
-  #report(): void {
+  #reportMemory(): void {
     this.#reportedBytes = this.#out.bytes.length;
     this.#memory.update();
   }
 
-  #wantFlush(): void {
-    if (this.#out.bytes.length !== this.#reportedBytes) this.#report();
+  #scheduleFlush(): void {
+    if (this.#out.bytes.length !== this.#reportedBytes) this.#reportMemory();
     if (this.#isQueued) return;
     this.#isQueued = true;
     this.#host.needsFlush(this);
@@ -139,7 +139,7 @@ export class SendBuffer {
     const socket = this.#socket;
     if (out.length === 0 || this.#isClosed) return;
     // A socket emits a drain event only after exceeding its high-water mark. Smaller delayed writes are detected here.
-    if (this.#inSocket.length > 0 && socket.bufferedBytes === 0) this.releaseSent();
+    if (this.#buffersInSocket.length > 0 && socket.bufferedBytes === 0) this.releaseSent();
     // Updating the memory charge can shed this connection, which schedules `out` to be freed.
     if (this.#isClosed) return;
     socket.write(out.written());
@@ -148,26 +148,26 @@ export class SendBuffer {
     if (isSent && out.bytes.length <= KEPT_OUTPUT_BYTES) {
       out.reset();
     } else {
-      this.#inSocket.push(out.bytes);
+      this.#buffersInSocket.push(out.bytes);
       this.#socketBytes += out.bytes.length + WRITE_OVERHEAD_BYTES;
       // Start small, but if the buffer has to grow, grow it straight to the size of the last output.
       this.#out = new Writer(FIRST_OUTPUT_BYTES, Math.min(out.length, OUTPUT_HIGH_WATER_BYTES), outputMemory);
     }
-    if (isSent && this.#inSocket.length > 0) this.releaseSent();
-    else this.#report();
+    if (isSent && this.#buffersInSocket.length > 0) this.releaseSent();
+    else this.#reportMemory();
   }
 
   /** Returns the buffers to the pool once the socket has sent them all. */
   releaseSent(): void {
-    for (const bytes of this.#inSocket) outputMemory.release(bytes);
-    this.#inSocket.length = 0;
+    for (const bytes of this.#buffersInSocket) outputMemory.release(bytes);
+    this.#buffersInSocket.length = 0;
     this.#socketBytes = 0;
-    this.#report();
+    this.#reportMemory();
   }
 
   /** Called for every request, so it queries the socket only if the socket holds one of our buffers. */
   #unsentBytes(): number {
-    return this.#out.length + (this.#inSocket.length === 0 ? 0 : this.#socket.bufferedBytes);
+    return this.#out.length + (this.#buffersInSocket.length === 0 ? 0 : this.#socket.bufferedBytes);
   }
 
   /**
@@ -197,7 +197,7 @@ export class SendBuffer {
    */
   shed(): void {
     this.#isClosed = true;
-    this.#inSocket.push(this.#out.bytes);
+    this.#buffersInSocket.push(this.#out.bytes);
     this.#out = new Writer(FIRST_OUTPUT_BYTES);
   }
 

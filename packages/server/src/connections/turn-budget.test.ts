@@ -12,7 +12,7 @@ class BusyClock extends VirtualClock {
   }
 }
 
-function given() {
+function setup() {
   const clock = new BusyClock();
   const budget = new TurnBudget(clock);
   /** Simulates work, and returns whether the budget had time for it. */
@@ -26,21 +26,21 @@ function given() {
 }
 
 test("all work in a turn shares one budget, which resets for the next turn", () => {
-  const { clock, work } = given();
+  const { clock, work } = setup();
   assert.deepEqual([work(1.5), work(1.5), work(1.5), work(0)], [true, true, true, false]);
   clock.advance(0);
   assert.equal(work(1), true);
 });
 
 test("in a busy turn, the time between two tasks also counts towards the budget", () => {
-  const { clock, work } = given();
+  const { clock, work } = setup();
   assert.equal(work(1), true);
   clock.workedMs += 3;
   assert.equal(work(0), false);
 });
 
 test("long-running work can check whether the budget is exhausted", () => {
-  const { clock, budget } = given();
+  const { clock, budget } = setup();
   budget.begin(clock.monotonicMs());
   clock.workedMs += 3.5;
   assert.equal(budget.isExhausted(), false);
@@ -49,7 +49,7 @@ test("long-running work can check whether the budget is exhausted", () => {
 });
 
 test("quiet turns schedule no callback", () => {
-  const { clock, work } = given();
+  const { clock, work } = setup();
   for (let i = 0; i < 9; i++) {
     assert.equal(work(0.1), true);
     assert.equal(clock.nextDueMs(), null);
@@ -57,7 +57,7 @@ test("quiet turns schedule no callback", () => {
 });
 
 test("deferred work has a separate budget", () => {
-  const { clock, budget, work } = given();
+  const { clock, budget, work } = setup();
   work(10);
   budget.beginSlice(clock.monotonicMs());
   assert.equal(budget.isExhausted(), false);

@@ -28,8 +28,8 @@ export class WatchLimit {
 
   /** Removes the watches of a closed connection. */
   forget(connection: ClientConnection): void {
-    const left = this.#options.watches.removeWatcher(connection);
-    if (left !== undefined) this.#removals.push(left);
+    const remainingWork = this.#options.watches.removeWatcher(connection);
+    if (remainingWork !== undefined) this.#removals.push(remainingWork);
   }
 
   /**

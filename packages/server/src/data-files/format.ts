@@ -19,8 +19,8 @@ export const zxidText = (zxid: Zxid): string => `0x${zxidHex(zxid)}`;
 
 /** Formats a session ID as unsigned hex, as servers log it. Records store it as a signed number. */
 export function sessionText(id: bigint): string {
-  const known = sessionTexts.get(id);
-  if (known !== undefined) return known;
+  const cachedText = sessionTexts.get(id);
+  if (cachedText !== undefined) return cachedText;
   const text = `0x${BigInt.asUintN(64, id).toString(16)}`;
   if (sessionTexts.size === MAX_CACHED_SESSIONS) sessionTexts.clear();
   sessionTexts.set(id, text);

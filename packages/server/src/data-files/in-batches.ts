@@ -64,9 +64,9 @@ export async function* inBatches<T, R>(read: (source: Source<T>) => Promise<R>):
           wakeConsumer = resolve;
         });
       }
-      const taken = batch;
+      const readyBatch = batch;
       batch = [];
-      if (taken.length > 0) yield taken;
+      if (readyBatch.length > 0) yield readyBatch;
       if (outcome !== undefined) {
         if ("error" in outcome) throw outcome.error;
         return outcome.value;

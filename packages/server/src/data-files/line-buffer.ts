@@ -20,9 +20,9 @@ export class LineBuffer {
 
   /** Returns the buffered bytes, if any, and starts a new buffer. */
   take(nextBytes = FULL_BYTES): Uint8Array | undefined {
-    const taken = this.#bytes.subarray(0, this.#length);
+    const content = this.#bytes.subarray(0, this.#length);
     this.#bytes = Buffer.allocUnsafe(nextBytes);
     this.#length = 0;
-    return taken.length === 0 ? undefined : taken;
+    return content.length === 0 ? undefined : content;
   }
 }

@@ -107,16 +107,16 @@ export class PastTree {
   /** The nodes at and below `top`, by their paths; parents come first. */
   subtree(top: string): Map<string, NodeEntry> {
     const { nodes, acls } = this.#tree;
-    const found = new Map<string, NodeEntry>();
+    const result = new Map<string, NodeEntry>();
     const topId = nodes.findPath(top);
     for (let id = topId; id !== NONE; id = nodes.nextInSubtree(id, topId)) {
       const bytes = new Uint8Array(STAT_PERSISTED_BYTES);
       nodes.copyPersistedStat(id, new DataView(bytes.buffer), 0);
       const stat = StatPersisted.read(new Reader(bytes));
       const path = nodes.path(id);
-      found.set(path, withKind({ path, data: nodes.data(id), acl: acls.get(nodes.aclId(id)), stat }));
+      result.set(path, withKind({ path, data: nodes.data(id), acl: acls.get(nodes.aclId(id)), stat }));
     }
-    return found;
+    return result;
   }
 }
 
@@ -153,26 +153,26 @@ export async function zxidAt(files: DataFiles, wallMs: number): Promise<Zxid> {
   const { disk, logs } = files;
   const continuity = await LogContinuity.read(disk, files);
   const walk = new LogWalk(continuity);
-  const found: { zxid?: Zxid; gapAfter?: LogGap | undefined } = {};
+  const result: { zxid?: Zxid; gapAfter?: LogGap | undefined } = {};
   const keep = (entry: Reader, zxid: Zxid): undefined => {
     const step = walk.record(entry, zxid);
     if (entryTimeMs(entry.view, entry.offset) <= wallMs) {
-      found.zxid = zxid;
-      found.gapAfter = undefined;
-    } else if (step?.kind === "gap" && step.gap.after === found.zxid) found.gapAfter = step.gap;
+      result.zxid = zxid;
+      result.gapAfter = undefined;
+    } else if (step?.kind === "gap" && step.gap.after === result.zxid) result.gapAfter = step.gap;
   };
   for (const { path } of await listLogs(disk, logs)) {
     await walk.fileEnded(disk, path, (await readLogFile({ disk, path, keep }).next()).value as LogFileEnd);
   }
-  if (found.gapAfter !== undefined) throw gapError(logs, found.gapAfter, continuity);
-  if (found.zxid === (walk.last ?? undefined)) {
-    const gap = continuity.gapAtEnd(found.zxid ?? 0);
+  if (result.gapAfter !== undefined) throw gapError(logs, result.gapAfter, continuity);
+  if (result.zxid === (walk.last ?? undefined)) {
+    const gap = continuity.gapAtEnd(result.zxid ?? 0);
     const damage = walk.damageAtEnd(logs);
     if (damage !== null) throw damage;
     if (gap !== null && !Number.isFinite(wallMs)) return gap.through;
     if (gap !== null) throw gapError(logs, gap, continuity);
   }
-  if (found.zxid !== undefined) return found.zxid;
+  if (result.zxid !== undefined) return result.zxid;
   if (!Number.isFinite(wallMs))
     throw new StorageError(logs, "there is no transaction", "If zoo.cfg sets dataLogDir, specify it with --log-dir.");
   throw new StorageError(

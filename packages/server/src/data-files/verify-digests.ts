@@ -82,8 +82,8 @@ export class DigestReplay implements StateBuilder<DataTree> {
     const { first, count } = this.#mismatches;
     if (first !== null) {
       const values = `expected ${first.expected.toString(16)}, got ${first.actual.toString(16)}`;
-      const more = count === 1 ? "" : `, and at ${count - 1} later transactions`;
-      return { outcome: "damaged", detail: `digest mismatch at ${zxidText(first.zxid)} (${values})${more}` };
+      const laterMismatches = count === 1 ? "" : `, and at ${count - 1} later transactions`;
+      return { outcome: "damaged", detail: `digest mismatch at ${zxidText(first.zxid)} (${values})${laterMismatches}` };
     }
     if (this.#undigestedZxid > tree.digests.matchedZxid) {
       return { outcome: "could not check", detail: "the transactions have no digests (digest.enabled=false)" };
@@ -110,13 +110,13 @@ export async function verifySnapshot(files: DataFiles, snapshot: SnapshotFile): 
   try {
     tree = await load(files, snapshot, replay);
   } catch (error) {
-    return failed(error, error instanceof DamagedDataError ? "damaged" : "could not check");
+    return failureResult(error, error instanceof DamagedDataError ? "damaged" : "could not check");
   }
   const isUndecided = () => replay.result(tree).outcome === "could not check";
   try {
     if (isUndecided()) await replayLog(files, tree, replay, isUndecided);
   } catch (error) {
-    return failed(error, "could not check");
+    return failureResult(error, "could not check");
   }
   return replay.result(tree);
 }
@@ -147,7 +147,7 @@ export async function verifyLogDigests(files: DataFiles): Promise<Verification> 
       result = { outcome: "could not check", detail: `no snapshot at or after ${zxidText(from)} could be read` };
     }
   } catch (error) {
-    return failed(error, error instanceof DamagedDataError ? "damaged" : "could not check");
+    return failureResult(error, error instanceof DamagedDataError ? "damaged" : "could not check");
   }
   return result;
 }
@@ -190,7 +190,7 @@ async function replayLog(
 }
 
 /** Turns an error of the files or the operating system into a result, and rethrows any other. */
-function failed(error: unknown, outcome: Verification["outcome"]): Verification {
+function failureResult(error: unknown, outcome: Verification["outcome"]): Verification {
   if (error instanceof DamagedDataError) return { outcome, detail: `${basename(error.file)}: ${error.problem}` };
   const isExpected = error instanceof StorageError || error instanceof ProtocolError || "syscall" in Object(error);
   if (!isExpected) throw error;

@@ -13,22 +13,22 @@ test("access roles are enforced on every member, including one that was down whe
   const ensemble = await Ensemble.start({ servers: 3, settings: SUPER });
   const [one, two, three] = ensemble.members;
   assert.ok(one && two && three);
-  const late = ensemble.leader === one ? two : one;
+  const restartedMember = ensemble.leader === one ? two : one;
   const root = await ensemble.client(ensemble.leader);
   await root.call(auth("digest", "super:admin"));
   for (const path of ["/open", "/closed"]) await root.call(create(path));
-  await late.kill();
+  await restartedMember.kill();
   const data = JSON.stringify({ all: { members: ["world:anyone"], paths: { "/open": "rw" } } });
   assert.equal(await root.outcome(create("/zookeeper/roles", { data })), "OK");
-  await late.start();
-  await ensemble.serving(ensemble.members);
+  await restartedMember.start();
+  await ensemble.waitUntilServing(ensemble.members);
   for (const member of ensemble.members) {
     const client = await ensemble.client(member);
-    const found: string[] = [];
+    const outcomes: string[] = [];
     for (const path of ["/open", "/closed"]) {
-      found.push(await client.outcome(getData(path)), await client.outcome(setData(path, "x")));
+      outcomes.push(await client.outcome(getData(path)), await client.outcome(setData(path, "x")));
     }
-    assert.deepEqual(found, ["OK", "OK", "NOAUTH", "NOAUTH"], `server ${member.id}`);
+    assert.deepEqual(outcomes, ["OK", "OK", "NOAUTH", "NOAUTH"], `server ${member.id}`);
   }
   await ensemble.assertConverged();
 });

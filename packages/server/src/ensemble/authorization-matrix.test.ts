@@ -78,15 +78,15 @@ interface Expectation {
   readonly notifies?: true;
 }
 
-const of = <T>(type: number, codec: Codec<T>, body: T): Request => probe.raw(type, encode(codec, body));
-const lists = (given: Partial<SetWatches2>): SetWatches2 => ({
+const encodeRequest = <T>(type: number, codec: Codec<T>, body: T): Request => probe.raw(type, encode(codec, body));
+const setWatchesBody = (overrides: Partial<SetWatches2>): SetWatches2 => ({
   relativeZxid: 0,
   dataWatches: [],
   existWatches: [],
   childWatches: [],
   persistentWatches: [],
   persistentRecursiveWatches: [],
-  ...given,
+  ...overrides,
 });
 const write = (needs: number, request: Expectation["request"]): Expectation => ({ needs, request, changesTree: true });
 /** A multi reports NOAUTH in its results, while the reply header has OK. */
@@ -106,9 +106,9 @@ const watch = (name: string, request: Expectation["request"]): Expectation => ({
   refused: "OK",
   notifies: true,
 });
-const replays = (type: number, codec: Codec<SetWatches2> | Codec<SetWatches>) =>
+const setWatchesCases = (type: number, codec: Codec<SetWatches2> | Codec<SetWatches>) =>
   (["dataWatches", "existWatches", "childWatches"] as const).map((list) =>
-    watch(list, (node) => of(type, codec as Codec<SetWatches2>, lists({ [list]: [node] }))),
+    watch(list, (node) => encodeRequest(type, codec as Codec<SetWatches2>, setWatchesBody({ [list]: [node] }))),
   );
 const notForClients = (request: Expectation["request"]): Expectation[] => [
   { request, needs: "session", allowed: "UNIMPLEMENTED" },
@@ -116,7 +116,7 @@ const notForClients = (request: Expectation["request"]): Expectation[] => [
 
 const EXPECTATIONS: Record<keyof typeof OpCode, readonly Expectation[]> = {
   create: [write(CREATE, (node) => probe.create(`${node}/new`))],
-  create2: [write(CREATE, (node) => of(OpCode.create2, CreateRequest, probe.createBody(`${node}/new`)))],
+  create2: [write(CREATE, (node) => encodeRequest(OpCode.create2, CreateRequest, probe.createBody(`${node}/new`)))],
   createContainer: [write(CREATE, (node) => probe.createContainer(`${node}/new`))],
   createTTL: [write(CREATE, (node) => probe.createTTL(`${node}/new`, 1e9))],
   delete: [write(DELETE, (node) => probe.remove(`${node}/${CHILD}`))],
@@ -136,31 +136,31 @@ const EXPECTATIONS: Record<keyof typeof OpCode, readonly Expectation[]> = {
   getChildren2: [
     {
       needs: READ,
-      request: (path) => of(OpCode.getChildren2, WatchedPathRequest, { path, watch: true }),
+      request: (path) => encodeRequest(OpCode.getChildren2, WatchedPathRequest, { path, watch: true }),
       reveals: [CHILD],
       notifies: true,
     },
   ],
-  getAllChildrenNumber: [{ needs: READ, request: (path) => of(OpCode.getAllChildrenNumber, PathRequest, { path }) }],
-  getACL: [{ needs: READ | ADMIN, request: (path) => of(OpCode.getACL, PathRequest, { path }), reveals: [HASH] }],
+  getAllChildrenNumber: [{ needs: READ, request: (path) => encodeRequest(OpCode.getAllChildrenNumber, PathRequest, { path }) }],
+  getACL: [{ needs: READ | ADMIN, request: (path) => encodeRequest(OpCode.getACL, PathRequest, { path }), reveals: [HASH] }],
   multiRead: [
     {
       needs: READ,
       refused: "OK",
       reveals: [DATA, CHILD],
       request: (path) =>
-        of(OpCode.multiRead, MultiRequest, [
+        encodeRequest(OpCode.multiRead, MultiRequest, [
           { type: OpCode.getData, path, watch: false },
           { type: OpCode.getChildren, path, watch: false },
         ]),
     },
   ],
 
-  setWatches: replays(OpCode.setWatches, SetWatches),
+  setWatches: setWatchesCases(OpCode.setWatches, SetWatches),
   setWatches2: [
-    ...replays(OpCode.setWatches2, SetWatches2),
-    watch("persistent", (node) => of(OpCode.setWatches2, SetWatches2, lists({ persistentWatches: [node] }))),
-    watch("recursive", (node) => of(OpCode.setWatches2, SetWatches2, lists({ persistentRecursiveWatches: [node] }))),
+    ...setWatchesCases(OpCode.setWatches2, SetWatches2),
+    watch("persistent", (node) => encodeRequest(OpCode.setWatches2, SetWatches2, setWatchesBody({ persistentWatches: [node] }))),
+    watch("recursive", (node) => encodeRequest(OpCode.setWatches2, SetWatches2, setWatchesBody({ persistentRecursiveWatches: [node] }))),
   ],
   addWatch: [
     watch("persistent", (node) => probe.addWatch(node, AddWatchMode.PERSISTENT)),
@@ -172,32 +172,32 @@ const EXPECTATIONS: Record<keyof typeof OpCode, readonly Expectation[]> = {
     {
       needs: "session",
       allowed: "NOWATCHER",
-      request: (path) => of(OpCode.checkWatches, WatcherRequest, { path, type: WatcherType.Any }),
+      request: (path) => encodeRequest(OpCode.checkWatches, WatcherRequest, { path, type: WatcherType.Any }),
     },
   ],
   removeWatches: [
     {
       needs: "session",
       allowed: "NOWATCHER",
-      request: (path) => of(OpCode.removeWatches, WatcherRequest, { path, type: WatcherType.Any }),
+      request: (path) => encodeRequest(OpCode.removeWatches, WatcherRequest, { path, type: WatcherType.Any }),
     },
   ],
   getEphemerals: [
-    { needs: "session", request: (prefixPath) => of(OpCode.getEphemerals, GetEphemeralsRequest, { prefixPath }) },
+    { needs: "session", request: (prefixPath) => encodeRequest(OpCode.getEphemerals, GetEphemeralsRequest, { prefixPath }) },
   ],
   sync: [{ needs: "session", request: probe.sync }],
   ping: [{ needs: "session", request: () => probe.ping }],
   whoAmI: [{ needs: "session", request: () => probe.raw(OpCode.whoAmI) }],
   closeSession: [{ needs: "session", request: () => probe.closeSession }],
   auth: [{ needs: "nothing", request: () => probe.auth("digest", "owner:guessed") }],
-  sasl: [{ needs: "nothing", request: () => of(OpCode.sasl, SaslToken, { token: new Uint8Array(0) }) }],
+  sasl: [{ needs: "nothing", request: () => encodeRequest(OpCode.sasl, SaslToken, { token: new Uint8Array(0) }) }],
 
   // The leader deletes containers without an ACL check, so a client must not be able to send this request.
   deleteContainer: notForClients((node) => probe.deleteContainer(`${node}/container`)),
   check: notForClients(probe.check),
-  createSession: notForClients(() => of(OpCode.createSession, int, 10_000)),
+  createSession: notForClients(() => encodeRequest(OpCode.createSession, int, 10_000)),
   notification: notForClients(() => probe.raw(OpCode.notification)),
-  error: notForClients(() => of(OpCode.error, int, 0)),
+  error: notForClients(() => encodeRequest(OpCode.error, int, 0)),
 };
 
 interface Caller {
@@ -263,7 +263,7 @@ async function startEnsemble(settings: Settings): Promise<Ensemble> {
     );
     await member.start();
   }
-  await ensemble.serving();
+  await ensemble.waitUntilServing();
   return ensemble;
 }
 
@@ -272,7 +272,7 @@ async function logIn(client: RawClient, scheme: "digest" | "sasl", user: string)
   const random = new SeededRandom(1);
   const login = new DigestMd5Client({ user, password: "secret", service: "zookeeper", host: "zk-sasl-md5", random });
   for (let token = login.respond(new Uint8Array(0)); token !== null; ) {
-    const { body } = await client.call(of(OpCode.sasl, SaslToken, { token }));
+    const { body } = await client.call(encodeRequest(OpCode.sasl, SaslToken, { token }));
     token = login.respond(decode(SaslToken, body).token ?? new Uint8Array(0));
   }
 }
@@ -293,12 +293,12 @@ function expected(expectation: Expectation, caller: Caller, { requiredScheme }: 
     changesTree = false,
     notifies = false,
   } = expectation;
-  const nothing = { reveals: [], changesTree: false, notifies: false };
+  const noEffects = { reveals: [], changesTree: false, notifies: false };
   if (needs !== "nothing" && requiredScheme !== undefined && caller.scheme !== requiredScheme) {
-    return { err: "SESSIONCLOSEDREQUIRESASLAUTH", ...nothing };
+    return { err: "SESSIONCLOSEDREQUIRESASLAUTH", ...noEffects };
   }
   const perms = caller.user === undefined ? 0 : (permsOf(USERS[caller.user]) ?? 0);
-  if (typeof needs === "number" && (needs & perms) === 0) return { err: refused, ...nothing };
+  if (typeof needs === "number" && (needs & perms) === 0) return { err: refused, ...noEffects };
   const visible = reveals.filter((secret) => secret !== HASH || (perms & ADMIN) !== 0);
   return { err: allowed, reveals: visible, changesTree, notifies };
 }
@@ -362,7 +362,7 @@ for (const [modeName, mode] of Object.entries(MODES)) {
     for (const role of ["leader", "follower"]) {
       test(`every op code is authorized by ${protection} on a ${role} with ${modeName}`, async () => {
         const ensemble = await startEnsemble(mode.settings);
-        const member = ensemble.members.find((one) => one.role === role);
+        const member = ensemble.members.find((candidate) => candidate.role === role);
         assert.ok(member);
         const root = await ensemble.client(member, { timeOut: 3_600_000 });
         for (const scheme of ["sasl", "digest"] as const) await logIn(root, scheme, "root");

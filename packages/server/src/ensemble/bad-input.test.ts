@@ -62,7 +62,7 @@ test("the leader disconnects a learner that sends malformed data, and turns an u
   const ensemble = await Ensemble.start();
   const { leader } = ensemble;
   const lastZxid = leader.tree.lastProcessedZxid;
-  for (const bad of [
+  for (const malformedPacket of [
     quorumPacket(QuorumPacketType.REQUEST, -1, new Uint8Array(3)),
     quorumPacket(QuorumPacketType.REQUEST, -1, null),
     quorumPacket(QuorumPacketType.PING, 0, new Uint8Array(5)),
@@ -74,7 +74,7 @@ test("the leader disconnects a learner that sends malformed data, and turns an u
     impostor.connection.onClose = () => {
       isClosed = true;
     };
-    impostor.send(bad);
+    impostor.send(malformedPacket);
     await ensemble.until("the leader disconnects the fake learner", () => isClosed);
   }
   const impostor = new FakeLearner(dial(ensemble, leader, QUORUM_PORT), { id: 9, lastZxid, currentEpoch: 0 });
@@ -97,8 +97,8 @@ test("the leader disconnects a learner that sends malformed data, and turns an u
 test("the leader refuses a non-member with a longer history, and a learner with the leader's ID", async () => {
   const ensemble = await Ensemble.start();
   const { leader } = ensemble;
-  const far = makeZxid(7, 7);
-  new FakeLearner(dial(ensemble, leader, QUORUM_PORT), { id: 9, lastZxid: far, currentEpoch: 7 });
+  const laterZxid = makeZxid(7, 7);
+  new FakeLearner(dial(ensemble, leader, QUORUM_PORT), { id: 9, lastZxid: laterZxid, currentEpoch: 7 });
   new FakeLearner(dial(ensemble, leader, QUORUM_PORT), { id: leader.id, lastZxid: 0, currentEpoch: 0 });
   await ensemble.settle();
   assert.match(warnings(leader), /server 9 has data up to epoch 7 and zxid 0x700000007/);
@@ -148,7 +148,7 @@ test("a server that only its own configuration lists does not count towards a qu
   );
   await unlisted.kill();
   for (const member of ensemble.members) if (!member.isUp) await member.start();
-  await ensemble.serving();
+  await ensemble.waitUntilServing();
   await assertStillServing(ensemble, "/n");
 });
 

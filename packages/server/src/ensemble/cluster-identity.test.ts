@@ -25,7 +25,7 @@ type Files = Map<string, Uint8Array>;
 const paths = (prefix: string, count: number): string[] => Array.from({ length: count }, (_, i) => `/${prefix}${i}`);
 const idOf = (member: Member) => member.peer.status().clusterId;
 const isRefused = (member: Member): boolean => /has refused this server/.test(member.peer.status().outOfService ?? "");
-const matching = (files: Files, name: RegExp): Files => new Map([...files].filter(([path]) => name.test(path)));
+const filterFiles = (files: Files, name: RegExp): Files => new Map([...files].filter(([path]) => name.test(path)));
 /** The files that Apache ZooKeeper, or a Vivarium version without cluster IDs, would have written. */
 const APACHE_FILES = /\/(log\.|snapshot\.|acceptedEpoch|currentEpoch)[^/]*$/;
 
@@ -45,19 +45,19 @@ async function filesOfOtherCluster(count: number): Promise<Files> {
 async function startOnly(ids: readonly number[], options?: EnsembleOptions): Promise<Ensemble> {
   const ensemble = new Ensemble(options);
   for (const id of ids) await ensemble.member(id).start();
-  await ensemble.serving();
+  await ensemble.waitUntilServing();
   return ensemble;
 }
 
 async function restartLeader(ensemble: Ensemble, healthy: readonly Member[]): Promise<void> {
   await ensemble.restart(ensemble.leader);
-  await ensemble.serving(healthy);
+  await ensemble.waitUntilServing(healthy);
 }
 
 async function assertStaysRefused(ensemble: Ensemble, forked: Member): Promise<void> {
   const healthy = ensemble.up.filter((member) => member !== forked);
   await ensemble.until("the fork is refused", () => isRefused(forked));
-  const before = matching(dataFiles(forked), APACHE_FILES);
+  const before = filterFiles(dataFiles(forked), APACHE_FILES);
   const epoch = zxidEpoch(ensemble.leader.tree.lastProcessedZxid);
   await write(ensemble, paths("later", 70));
   await ensemble.run(3000);
@@ -66,17 +66,17 @@ async function assertStaysRefused(ensemble: Ensemble, forked: Member): Promise<v
   await write(ensemble, ["/last"]);
   await ensemble.run(3000);
   assert.deepEqual([forked.role, isRefused(forked)], [null, true]);
-  assert.deepEqual(matching(dataFiles(forked), APACHE_FILES), before, "the forked member's data is unchanged");
+  assert.deepEqual(filterFiles(dataFiles(forked), APACHE_FILES), before, "the forked member's data is unchanged");
   assert.ok(zxidEpoch(ensemble.leader.tree.lastProcessedZxid) <= epoch + 3, "the forked member causes no elections");
   for (const member of healthy) await assertServes(ensemble, member, ["/later0", "/later69"]);
 }
 
 const forks = [
-  { how: "is ahead of the leader", forkWrites: 50, clusterWrites: 10, newEpoch: false, settings: {} },
-  { how: "would get a DIFF", forkWrites: 10, clusterWrites: 50, newEpoch: false, settings: {} },
-  { how: "would get a TRUNC", forkWrites: 50, clusterWrites: 10, newEpoch: true, settings: {} },
+  { situation: "is ahead of the leader", forkWrites: 50, clusterWrites: 10, newEpoch: false, settings: {} },
+  { situation: "would get a DIFF", forkWrites: 10, clusterWrites: 50, newEpoch: false, settings: {} },
+  { situation: "would get a TRUNC", forkWrites: 50, clusterWrites: 10, newEpoch: true, settings: {} },
   {
-    how: "would get a SNAP",
+    situation: "would get a SNAP",
     forkWrites: 10,
     clusterWrites: 600,
     newEpoch: false,
@@ -84,16 +84,16 @@ const forks = [
   },
 ];
 
-for (const { how, forkWrites, clusterWrites, newEpoch, settings } of forks) {
+for (const { situation, forkWrites, clusterWrites, newEpoch, settings } of forks) {
   for (const hasId of [true, false]) {
-    test(`a fork ${hasId ? "with another" : "without a"} cluster ID that ${how} stays refused`, async () => {
+    test(`a fork ${hasId ? "with another" : "without a"} cluster ID that ${situation} stays refused`, async () => {
       const files = await filesOfOtherCluster(forkWrites);
       const ensemble = await startOnly([2, 3], { settings });
       await write(ensemble, paths("ours", clusterWrites));
       if (newEpoch) await restartLeader(ensemble, ensemble.up);
       await write(ensemble, ["/more"]);
       const forked = ensemble.member(1);
-      putFiles(forked, hasId ? files : matching(files, APACHE_FILES));
+      putFiles(forked, hasId ? files : filterFiles(files, APACHE_FILES));
       await forked.start();
       await assertStaysRefused(ensemble, forked);
       await ensemble.end();
@@ -107,7 +107,7 @@ for (const hasId of [true, false]) {
     const ensemble = await startOnly([1, 2, 3], { observers: 1, settings: { observerMasterPort: 2191 } });
     await write(ensemble, paths("ours", 50));
     const forked = ensemble.member(4);
-    putFiles(forked, hasId ? files : matching(files, APACHE_FILES));
+    putFiles(forked, hasId ? files : filterFiles(files, APACHE_FILES));
     await forked.start();
     await assertStaysRefused(ensemble, forked);
     await ensemble.end();
@@ -120,9 +120,9 @@ for (const hasId of [true, false]) {
     const healthy = ensemble.up;
     for (const member of healthy) await member.stop();
     const forked = ensemble.member(3);
-    putFiles(forked, hasId ? files : matching(files, APACHE_FILES));
+    putFiles(forked, hasId ? files : filterFiles(files, APACHE_FILES));
     for (const member of [forked, ...healthy]) await member.start();
-    await ensemble.serving(healthy);
+    await ensemble.waitUntilServing(healthy);
     await write(ensemble, ["/more"]);
     await assertStaysRefused(ensemble, forked);
     await assertServes(ensemble, ensemble.leader, paths("ours", 10));
@@ -136,15 +136,15 @@ for (const end of ["stop", "kill"] as const) {
     const [first, second, forked] = ensemble.members as [Member, Member, Member];
     await write(ensemble, paths("common", 10));
     await ensemble.assertConverged();
-    const earlier = [dataFiles(first), dataFiles(second)] as const;
+    const olderFiles = [dataFiles(first), dataFiles(second)] as const;
     await write(ensemble, paths("acknowledged", 10));
     if (end === "kill") await ensemble.run(300);
     await forked[end]();
     await ensemble.end();
-    putFiles(first, earlier[0]);
-    putFiles(second, earlier[1]);
+    putFiles(first, olderFiles[0]);
+    putFiles(second, olderFiles[1]);
     for (const member of [first, second]) await member.start();
-    await ensemble.serving();
+    await ensemble.waitUntilServing();
     await write(ensemble, ["/more"]);
     await forked.start();
     await assertStaysRefused(ensemble, forked);
@@ -163,12 +163,12 @@ test("a fork is refused by a leader that received the common history as a snapsh
   await empty.kill();
   empty.wipe();
   for (const member of [behind, empty]) await member.start();
-  await ensemble.serving();
+  await ensemble.waitUntilServing();
   await write(ensemble, ["/more"]);
   await ensemble.assertConverged();
   for (const member of ensemble.up) await member.stop();
   for (const member of [empty, behind]) await member.start();
-  await ensemble.serving();
+  await ensemble.waitUntilServing();
   assert.equal(ensemble.leader, empty);
   await forked.start();
   await assertStaysRefused(ensemble, forked);
@@ -182,7 +182,7 @@ test("a fork in a later epoch neither wins the next election nor raises the epoc
   await other.end();
   const ensemble = await startOnly([2, 3]);
   await write(ensemble, ["/ours"]);
-  putFiles(ensemble.member(1), matching(dataFiles(other.member(1)), APACHE_FILES));
+  putFiles(ensemble.member(1), filterFiles(dataFiles(other.member(1)), APACHE_FILES));
   await ensemble.member(1).start();
   await assertStaysRefused(ensemble, ensemble.member(1));
   await ensemble.end();
@@ -197,7 +197,7 @@ test("an uncommitted tail is still truncated", async () => {
   client.send(create("/tail"));
   await ensemble.until("the old leader steps down", () => old.role === null);
   await old.stop();
-  await ensemble.serving();
+  await ensemble.waitUntilServing();
   await write(ensemble, ["/later"]);
   ensemble.heal();
   await old.start();
@@ -212,18 +212,18 @@ test("a refused member votes again once it has verified that a leader has all it
   await write(ensemble, ["/right"]);
   await ensemble.assertConverged();
   await ensemble.end();
-  const right = [dataFiles(first), dataFiles(second)];
+  const correctFiles = [dataFiles(first), dataFiles(second)];
   for (const member of [first, second]) member.wipe();
   for (const member of [first, second]) await member.start();
-  await ensemble.serving();
+  await ensemble.waitUntilServing();
   await refused.start();
   await ensemble.until("the member is refused", () => isRefused(refused));
   for (const member of [first, second]) await member.kill();
   for (const member of [first, second]) {
-    putFiles(member, right.shift() as Files);
+    putFiles(member, correctFiles.shift() as Files);
     await member.start();
   }
-  await ensemble.serving();
+  await ensemble.waitUntilServing();
   await (ensemble.leader === first ? second : first).kill();
   await restartLeader(ensemble, ensemble.up);
   await assertServes(ensemble, refused, ["/right"]);
@@ -262,17 +262,17 @@ test("an existing cluster acquires one ID online, even if an earlier leader gave
   await ensemble.end();
   for (const member of ensemble.members) remove(member, /^clusterId$/);
   for (const member of [first, second]) await member.start();
-  await ensemble.serving();
+  await ensemble.waitUntilServing();
   await ensemble.run(1000);
-  const early = idOf(first);
-  assert.equal(early?.isConfirmed, false, "one voter has not stored the ID yet");
+  const provisionalId = idOf(first);
+  assert.equal(provisionalId?.isConfirmed, false, "one voter has not stored the ID yet");
   await ensemble.end();
   remove(second, /^clusterId$/);
   for (const member of [second, third]) await member.start();
-  await ensemble.serving();
+  await ensemble.waitUntilServing();
   await write(ensemble, ["/m"]);
   await first.start();
-  assert.notEqual(await untilOneConfirmedId(ensemble), early?.id);
+  assert.notEqual(await untilOneConfirmedId(ensemble), provisionalId?.id);
   await ensemble.end();
 });
 
@@ -334,12 +334,12 @@ test("a standalone server keeps its ID when it grows into an ensemble", async ()
 for (const hasId of [true, false]) {
   test(`a standalone server ${hasId ? "with" : "without"} an ID is not overwritten by new members that started first`, async () => {
     const ensemble = await startOnly([2, 3]);
-    const alone = ensemble.member(1);
-    await runStandalone(ensemble, alone, "/alone");
-    if (!hasId) remove(alone, /^clusterId$/);
+    const standaloneMember = ensemble.member(1);
+    await runStandalone(ensemble, standaloneMember, "/alone");
+    if (!hasId) remove(standaloneMember, /^clusterId$/);
     await write(ensemble, ["/new"]);
-    await alone.start();
-    await assertStaysRefused(ensemble, alone);
+    await standaloneMember.start();
+    await assertStaysRefused(ensemble, standaloneMember);
     await ensemble.end();
   });
 }
@@ -385,15 +385,15 @@ for (const hasId of [true, false]) {
     if (!hasId) remove(old, /^(clusterId|commitPoint)$/);
     await recover(ensemble, recovered);
     await recovered.start();
-    await ensemble.serving();
+    await ensemble.waitUntilServing();
     await write(ensemble, paths("new", 30));
-    const before = matching(dataFiles(old), APACHE_FILES);
+    const before = filterFiles(dataFiles(old), APACHE_FILES);
     await old.start();
     await ensemble.run(10_000);
     assert.deepEqual([recovered.role, old.role], ["leader", null]);
     assert.equal(old.peer.status().ensemble?.membership.voters.length, 3, "the old member keeps its membership");
     assert.match(old.peer.status().outOfService ?? "", /server 1 leads a cluster with a different history/);
-    assert.deepEqual(matching(dataFiles(old), APACHE_FILES), before);
+    assert.deepEqual(filterFiles(dataFiles(old), APACHE_FILES), before);
     await ensemble.end();
   });
 }
@@ -411,7 +411,7 @@ test("old members without a cluster ID adopt neither the epoch nor the ID of a r
   await recovered.write(ZOO_CFG, threeServers);
   for (const member of ensemble.members) await member.start();
   await ensemble.until("the recovered member is refused", () => isRefused(recovered));
-  await ensemble.serving(old);
+  await ensemble.waitUntilServing(old);
   assert.ok(ensemble.leader.peer.database.storage.epochs.acceptedEpoch < 1000);
   assert.notEqual(idOf(ensemble.leader)?.id, clusterId);
   await ensemble.end();
@@ -427,7 +427,7 @@ test("a member restored with a larger epoch increment gets the writes of the epo
   for (const member of ensemble.members) {
     member.wipe();
     const { disk } = member;
-    const place = { disk, clock, directory: VERSION_2, unfinishedSuffix: "0" };
+    const location = { disk, clock, directory: VERSION_2, unfinishedSuffix: "0" };
     const format = { compression: Compression.none, lastProcessedZxid: true };
     const control = { signal: new AbortController().signal, onComplete() {} };
     await clock.runUntil(disk.makeDirectory(VERSION_2));
@@ -439,12 +439,12 @@ test("a member restored with a larger epoch increment gets the writes of the epo
         tree,
         lastEpoch: 1,
         epochIncrement: member === late ? 1002 : 1000,
-        writeSnapshot: (source) => writeSnapshot(source, { ...place, ...format, ...control }),
+        writeSnapshot: (source) => writeSnapshot(source, { ...location, ...format, ...control }),
       }),
     );
     if (member !== late) await member.start();
   }
-  await ensemble.serving();
+  await ensemble.waitUntilServing();
   await write(ensemble, ["/epoch1002"]);
   await restartLeader(ensemble, ensemble.up);
   await write(ensemble, ["/epoch1003"]);
@@ -462,7 +462,7 @@ test("a healthy member does not vote for the leader of another cluster, which wo
   for (const member of [recovered, others[0]]) await member.start();
   await ensemble.run(5000);
   await others[1].start();
-  await ensemble.serving(others);
+  await ensemble.waitUntilServing(others);
   assert.deepEqual(others.map(isRefused), [false, false]);
   await ensemble.end();
 });
@@ -489,14 +489,14 @@ test("recover does not keep a snapshot that is ahead of the log", async () => {
   await client.call(setData("/n", "only in the snapshot"));
   await ensemble.end();
   for (const path of dataFiles(member).keys()) member.disk.setContent(path, files.get(path) ?? null);
-  const place = { disk: member.disk, clock, directory: VERSION_2, unfinishedSuffix: "0" };
+  const location = { disk: member.disk, clock, directory: VERSION_2, unfinishedSuffix: "0" };
   const format = { compression: Compression.none, lastProcessedZxid: true };
   await clock.runUntil(
-    writeSnapshot(source, { ...place, ...format, signal: new AbortController().signal, onComplete() {} }),
+    writeSnapshot(source, { ...location, ...format, signal: new AbortController().signal, onComplete() {} }),
   );
   assert.equal((await recover(ensemble, member)).isFuzzy, false);
   await member.start();
-  await ensemble.serving();
+  await ensemble.waitUntilServing();
   assert.equal(dataOf(await (await ensemble.client(member)).call(getData("/n"))), "logged");
   await ensemble.end();
 });
@@ -507,8 +507,8 @@ test("recover can be run again after a power failure at any disk operation", asy
     const member = ensemble.member(1);
     await write(ensemble, ["/kept"], member);
     await ensemble.end();
-    let left = operations;
-    member.disk.fault = (operation) => (/sync|rename/i.test(operation) && left-- <= 0 ? "EIO" : null);
+    let remainingOperations = operations;
+    member.disk.fault = (operation) => (/sync|rename/i.test(operation) && remainingOperations-- <= 0 ? "EIO" : null);
     isDone = await recover(ensemble, member).then(
       () => true,
       (error: Error) => assert.equal(error.name, "StorageError") ?? false,

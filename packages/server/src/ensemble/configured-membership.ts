@@ -25,7 +25,7 @@ export function configuredMembership(config: ServerConfig): Membership {
 export function checkAgainstData({ file, id, membership }: ServerConfig, { nodes }: DataTree): void {
   if (membership.version === 0 || !isOnlyVoter(membership.members, id)) return;
   const node = nodes.findPath(CONFIG_PATH);
-  const known = parseMembership(Buffer.from((node < 0 ? null : nodes.data(node)) ?? []).toString());
-  if ("problem" in known || known.version !== membership.version || isOnlyVoter(known.members, id)) return;
+  const storedMembership = parseMembership(Buffer.from((node < 0 ? null : nodes.data(node)) ?? []).toString());
+  if ("problem" in storedMembership || storedMembership.version !== membership.version || isOnlyVoter(storedMembership.members, id)) return;
   throw new ConfigError([{ file, line: undefined, key: "dynamicConfigFile", ...TRUNCATED_DYNAMIC_FILE }]);
 }

@@ -45,7 +45,7 @@ async function prepare(): Promise<{ files: Files[]; paths: string[] }> {
   const paths = Array.from({ length: 40 }, (_, index) => `/node-${index}`);
   await write(ensemble, paths.slice(0, 20));
   await ensemble.restart(ensemble.leader);
-  await ensemble.serving();
+  await ensemble.waitUntilServing();
   await write(ensemble, paths.slice(20));
   await ensemble.assertConverged();
   for (const member of ensemble.members) await member.stop();
@@ -60,7 +60,7 @@ test("one of three members serves every acknowledged write after any block or fi
   for (const { title, path, content } of faultsOf(files[0] as Files)) {
     const ensemble = new Ensemble();
     for (const [index, member] of ensemble.members.entries()) {
-      for (const [each, intact] of files[index] as Files) member.disk.setContent(each, intact);
+      for (const [entryPath, intact] of files[index] as Files) member.disk.setContent(entryPath, intact);
     }
     const [member, ...others] = ensemble.members as [Member, Member, Member];
     member.disk.setContent(path, content);
@@ -73,7 +73,7 @@ test("one of three members serves every acknowledged write after any block or fi
     } else {
       // The member is allowed to vote, so it must already have every write before the other members start.
       outcomes.unaffected++;
-      const lost = paths.filter((each) => member.tree.nodes.findPath(each) < 0);
+      const lost = paths.filter((entryPath) => member.tree.nodes.findPath(entryPath) < 0);
       assert.deepEqual(lost, [], title);
     }
     try {

@@ -13,18 +13,18 @@ const follower = (ensemble: Ensemble, index = 0): Member => ensemble.followers[i
 
 test("leader failover loses no writes, and the old leader rejoins as a follower", async () => {
   const ensemble = await Ensemble.start();
-  const old = ensemble.leader;
-  const client = await ensemble.client(old);
+  const oldLeader = ensemble.leader;
+  const client = await ensemble.client(oldLeader);
   await write(client, 20, "before");
-  await old.kill();
+  await oldLeader.kill();
   await ensemble.until("a new leader", () => ensemble.members.some(({ role }) => role === "leader"));
-  await ensemble.serving();
-  assert.notEqual(ensemble.leader, old);
+  await ensemble.waitUntilServing();
+  assert.notEqual(ensemble.leader, oldLeader);
   await write(await ensemble.client(follower(ensemble)), 20, "between");
-  await old.start();
-  await ensemble.serving();
-  assert.equal(old.role, "follower");
-  const reader = await ensemble.client(old);
+  await oldLeader.start();
+  await ensemble.waitUntilServing();
+  assert.equal(oldLeader.role, "follower");
+  const reader = await ensemble.client(oldLeader);
   for (const path of ["/before19", "/between19"]) assert.equal(dataOf(await reader.call(getData(path))), "");
   await ensemble.assertConverged();
   await ensemble.end();
@@ -35,7 +35,7 @@ test("acknowledged writes survive a simultaneous power failure of all members", 
   await write(await ensemble.client(ensemble.leader), 30, "n");
   for (const member of ensemble.members) await member.powerFailure();
   for (const member of ensemble.members) await member.start();
-  await ensemble.serving();
+  await ensemble.waitUntilServing();
   const reader = await ensemble.client(ensemble.member(1));
   for (let i = 0; i < 30; i++) assert.equal(dataOf(await reader.call(getData(`/n${i}`))), "");
   await ensemble.assertConverged();
@@ -44,14 +44,14 @@ test("acknowledged writes survive a simultaneous power failure of all members", 
 
 /** The source from which a follower catches up after it has missed `writes` writes. */
 const catchUpCases = [
-  { writes: 50, how: "the committed log in memory", settings: {}, restartLeader: false },
-  { writes: 700, how: "the log on disk", settings: {}, restartLeader: false },
-  { writes: 700, how: "a snapshot", settings: { snapshotSizeFactor: -1 }, restartLeader: false },
-  { writes: 50, how: "the committed log that a restarted leader has reloaded", settings: {}, restartLeader: true },
+  { writes: 50, syncSource: "the committed log in memory", settings: {}, restartLeader: false },
+  { writes: 700, syncSource: "the log on disk", settings: {}, restartLeader: false },
+  { writes: 700, syncSource: "a snapshot", settings: { snapshotSizeFactor: -1 }, restartLeader: false },
+  { writes: 50, syncSource: "the committed log that a restarted leader has reloaded", settings: {}, restartLeader: true },
 ] as const;
 
-for (const { writes, how, settings, restartLeader } of catchUpCases) {
-  test(`a follower that was down for ${writes} writes catches up from ${how}`, async () => {
+for (const { writes, syncSource, settings, restartLeader } of catchUpCases) {
+  test(`a follower that was down for ${writes} writes catches up from ${syncSource}`, async () => {
     const ensemble = await Ensemble.start({ settings });
     const lagging = follower(ensemble);
     await write(await ensemble.client(ensemble.leader), 5, "first");
@@ -59,12 +59,12 @@ for (const { writes, how, settings, restartLeader } of catchUpCases) {
     await write(await ensemble.client(ensemble.leader), writes, "n");
     if (restartLeader) {
       for (const member of ensemble.up) await ensemble.restart(member);
-      await ensemble.serving();
+      await ensemble.waitUntilServing();
     }
     const snapshots = snapshotsOf(lagging);
     await lagging.start();
-    await ensemble.serving();
-    assert.equal(snapshotsOf(lagging) - snapshots, how === "a snapshot" ? 1 : 0, "snapshots that were stored");
+    await ensemble.waitUntilServing();
+    assert.equal(snapshotsOf(lagging) - snapshots, syncSource === "a snapshot" ? 1 : 0, "snapshots that were stored");
     await write(await ensemble.client(lagging), 5, "last");
     await ensemble.assertConverged();
     await ensemble.restart(lagging);
@@ -92,54 +92,54 @@ test("a member with a wiped disk receives all data, and keeps it across a power 
 
 test("proposals that only the old leader logged are truncated when it joins the new leader", async () => {
   const ensemble = await Ensemble.start();
-  const old = ensemble.leader;
-  const client = await ensemble.client(old);
+  const oldLeader = ensemble.leader;
+  const client = await ensemble.client(oldLeader);
   await write(client, 10, "common");
-  ensemble.isolate(old);
+  ensemble.isolate(oldLeader);
   for (let i = 0; i < 5; i++) client.send(create(`/alone${i}`));
   await ensemble.run(50);
   assert.ok(
-    old.peer.database.storage.lastFlushed > old.tree.lastProcessedZxid,
+    oldLeader.peer.database.storage.lastFlushed > oldLeader.tree.lastProcessedZxid,
     "the isolated leader has logged proposals that it cannot commit",
   );
-  await old.kill();
+  await oldLeader.kill();
   ensemble.heal();
   await ensemble.until("a new leader", () => ensemble.members.some(({ role }) => role === "leader"));
   await write(await ensemble.client(ensemble.leader), 10, "others");
-  await old.start();
+  await oldLeader.start();
   await ensemble.assertConverged();
-  const reader = await ensemble.client(old);
+  const reader = await ensemble.client(oldLeader);
   await reader.call(sync("/"));
   assert.equal(await reader.outcome(getData("/alone0")), "NONODE");
-  await ensemble.restart(old);
+  await ensemble.restart(oldLeader);
   await ensemble.assertConverged();
-  assert.equal(await (await ensemble.client(old)).outcome(getData("/alone0")), "NONODE");
+  assert.equal(await (await ensemble.client(oldLeader)).outcome(getData("/alone0")), "NONODE");
   await ensemble.end();
 });
 
 test("a deposed leader that keeps running applies its uncommitted proposals, and truncates them when it joins the new leader", async () => {
   const ensemble = await Ensemble.start();
-  const old = ensemble.leader;
-  const client = await ensemble.client(old);
+  const oldLeader = ensemble.leader;
+  const client = await ensemble.client(oldLeader);
   await write(client, 10, "common");
-  ensemble.isolate(old);
+  ensemble.isolate(oldLeader);
   for (let i = 0; i < 5; i++) client.send(create(`/alone${i}`));
-  await ensemble.until("the leader steps down", () => old.role === null);
-  const others = ensemble.members.filter((member) => member !== old);
-  await ensemble.serving(others);
+  await ensemble.until("the leader steps down", () => oldLeader.role === null);
+  const others = ensemble.members.filter((member) => member !== oldLeader);
+  await ensemble.waitUntilServing(others);
   await write(await ensemble.client(others[0] as Member), 10, "others");
   ensemble.heal();
   await ensemble.assertConverged();
-  assert.equal(await (await ensemble.client(old)).outcome(getData("/alone0")), "NONODE");
-  await ensemble.restart(old);
+  assert.equal(await (await ensemble.client(oldLeader)).outcome(getData("/alone0")), "NONODE");
+  await ensemble.restart(oldLeader);
   await ensemble.assertConverged();
   await ensemble.end();
 });
 
 test("a member whose disk fails shuts down, the others keep serving, and it rejoins with a working disk", async () => {
-  for (const which of ["leader", "follower"] as const) {
+  for (const victimRole of ["leader", "follower"] as const) {
     const ensemble = await Ensemble.start();
-    const victim = which === "leader" ? ensemble.leader : follower(ensemble);
+    const victim = victimRole === "leader" ? ensemble.leader : follower(ensemble);
     const other = ensemble.members.find((member) => member !== victim && member.role !== "leader") as Member;
     const client = await ensemble.client(other);
     await write(client, 5, "before");
@@ -150,7 +150,7 @@ test("a member whose disk fails shuts down, the others keep serving, and it rejo
     assert.match(victim.logged("error").join(), /the transaction log cannot be written/);
     await victim.kill();
     victim.disk.fault = () => null;
-    await ensemble.serving();
+    await ensemble.waitUntilServing();
     await write(await ensemble.client(ensemble.leader), 5, "after");
     await victim.start();
     await ensemble.assertConverged({ allowErrorsFrom: victim });
@@ -193,7 +193,7 @@ test("the ensemble recovers from repeated leader power failures, whenever the ol
     await leader.powerFailure();
     await ensemble.run(round * 7);
     await leader.start();
-    await ensemble.serving();
+    await ensemble.waitUntilServing();
   }
   await ensemble.assertConverged();
   await ensemble.end();

@@ -61,14 +61,14 @@ const victims: readonly [about: string, options: EnsembleOptions, pick: (ensembl
   ["an observer behind a follower", { observers: 1, settings: { observerMasterPort: 2191 } }, (e) => e.member(4)],
 ];
 
-for (const [about, options, pick] of victims) {
-  test(`${about} with a diverged tree is quarantined, and stays quarantined after a snapshot and a restart`, async (t) => {
+for (const [description, options, pick] of victims) {
+  test(`${description} with a diverged tree is quarantined, and stays quarantined after a snapshot and a restart`, async (t) => {
     const ensemble = await start(t, options);
     const victim = pick(ensemble);
     diverge(victim);
     await ensemble.clock.runUntil(victim.peer.database.takeSnapshot());
     // Creating a session changes no node, but it carries the leader's digest.
-    await (await ensemble.connect(ensemble.leader)).hello();
+    await (await ensemble.connect(ensemble.leader)).handshake();
     const expected = ensemble.up.map((member) => (member === victim ? quarantined : healthy));
     await ensemble.run(5 * INTERVAL_MS);
     assert.deepEqual(states(ensemble), expected);
@@ -172,7 +172,7 @@ test("a member with digests disabled does not count in a comparison", async (t) 
   const [silent, victim] = ensemble.followers as [Member, Member];
   silent.settings = { "digest.enabled": false };
   await ensemble.restart(silent);
-  await ensemble.serving();
+  await ensemble.waitUntilServing();
   diverge(victim);
   await write(ensemble, "/b");
   await ensemble.run(5 * INTERVAL_MS);
@@ -211,7 +211,7 @@ test("digest.onMismatch=log only logs, and releases a quarantined member", async
   await victim.stop();
   victim.settings = { "digest.onMismatch": "log" };
   await victim.start();
-  await ensemble.serving();
+  await ensemble.waitUntilServing();
   await write(ensemble, "/c");
   await ensemble.run(5 * INTERVAL_MS);
   assert.deepEqual(states(ensemble), [healthy, healthy, healthy]);
@@ -241,17 +241,17 @@ test("a member quarantines itself, without contacting a peer, if digests reveal 
   const ensemble = await start(t);
   const victim = ensemble.member(1);
   const firstLog = "/data/version-2/log.100000001";
-  const shorter = dataFiles(victim).get(firstLog) as Uint8Array;
+  const truncatedLog = dataFiles(victim).get(firstLog) as Uint8Array;
   await write(ensemble, "/lost");
   for (const member of ensemble.members) await member.stop();
   for (const member of ensemble.members) await member.start();
-  await ensemble.serving();
+  await ensemble.waitUntilServing();
   await write(ensemble, "/next-epoch");
   for (const member of ensemble.members) await member.stop();
 
   // Leave only the files that Apache would have written, and drop the end of the first epoch from the log.
   remove(victim, /^(?!log\.|snapshot\.|.*Epoch$)/);
-  victim.disk.setContent(firstLog, shorter);
+  victim.disk.setContent(firstLog, truncatedLog);
   await victim.start();
   await ensemble.run(5 * INTERVAL_MS);
   assert.equal(victim.peer.status().server, null);

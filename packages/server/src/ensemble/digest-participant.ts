@@ -15,7 +15,7 @@ export interface DigestChannel {
 interface Comparison {
   readonly zxid: Zxid;
   scan: DigestScan | null;
-  own: RecomputedDigest | null;
+  localDigest: RecomputedDigest | null;
   reports: readonly DigestReport[] | null;
 }
 
@@ -48,7 +48,7 @@ export class DigestParticipant {
   start(zxid: Zxid): void {
     this.#abandon();
     const { tree } = this.#peer.database;
-    const comparison: Comparison = { zxid, scan: null, own: null, reports: null };
+    const comparison: Comparison = { zxid, scan: null, localDigest: null, reports: null };
     this.#comparison = comparison;
     // Counter 0 is the beginning of the epoch, which every serving member has reached without a transaction.
     const isReached = tree.lastProcessedZxid >= zxid || zxidCounter(zxid) === 0;
@@ -57,7 +57,7 @@ export class DigestParticipant {
   }
 
   /** Handles the reports that the leader has collected from all participants. */
-  results(zxid: Zxid, reports: readonly DigestReport[]): void {
+  onResults(zxid: Zxid, reports: readonly DigestReport[]): void {
     const comparison = this.#comparison;
     if (comparison?.zxid !== zxid) return;
     comparison.reports = reports;
@@ -114,25 +114,25 @@ export class DigestParticipant {
   #scanSlice(comparison: Comparison): void {
     const { scan, zxid } = comparison;
     if (scan === null) return this.#channel?.report(zxid, null);
-    comparison.own = scan.advance(SLICE_BYTES);
-    if (comparison.own === null) return this.#scanLater(comparison);
+    comparison.localDigest = scan.advance(SLICE_BYTES);
+    if (comparison.localDigest === null) return this.#scanLater(comparison);
     scan.close();
     comparison.scan = null;
-    this.#channel?.report(zxid, comparison.own.digest);
+    this.#channel?.report(zxid, comparison.localDigest.digest);
     this.#conclude(comparison);
   }
 
   #conclude(comparison: Comparison): void {
-    const { zxid, own, reports } = comparison;
-    if (own === null || reports === null || this.#comparison !== comparison) return;
+    const { zxid, localDigest, reports } = comparison;
+    if (localDigest === null || reports === null || this.#comparison !== comparison) return;
     this.#comparison = null;
     const { database, membership, stats, log } = this.#peer;
     const { digestAlarm } = database;
-    const verdict = digestVerdict(own.digest, reports, membership);
+    const verdict = digestVerdict(localDigest.digest, reports, membership);
     stats.digestComparisons++;
     const fields = {
       zxid: `0x${zxidHex(zxid)}`,
-      digest: own.digest.toString(16),
+      digest: localDigest.digest.toString(16),
       reported: reports.map(({ serverId, digest }) => `${serverId}=${digest.toString(16)}`).join(","),
     };
     if (verdict === "outvoted") {
@@ -142,8 +142,8 @@ export class DigestParticipant {
     } else if (verdict === "disputed") {
       log.error("the members' digests differ and no quorum agrees on one; still serving; run vivarium doctor", fields);
       digestAlarm.open("disputed", zxid);
-    } else if (own.digest !== own.runningDigest) {
-      const running = own.runningDigest.toString(16);
+    } else if (localDigest.digest !== localDigest.runningDigest) {
+      const running = localDigest.runningDigest.toString(16);
       log.error("this server's running digest does not match its own nodes; restart it", { ...fields, running });
       digestAlarm.open("mismatch", zxid);
     } else if (verdict === "confirmed") {

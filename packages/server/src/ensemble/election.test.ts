@@ -59,10 +59,10 @@ test("failover after a leader crash takes at most 250 ms", async () => {
   await ensemble.leader.kill();
   await ensemble.until(
     "the remaining members serve",
-    () => ensemble.up.every(({ role }) => role !== null) && leads(ensemble),
+    () => ensemble.up.every(({ role }) => role !== null) && hasLeader(ensemble),
     250,
   );
   await ensemble.end();
 });
 
-const leads = (ensemble: Ensemble): boolean => ensemble.members.some(({ role }) => role === "leader");
+const hasLeader = (ensemble: Ensemble): boolean => ensemble.members.some(({ role }) => role === "leader");

@@ -25,18 +25,18 @@ for (const files of [["acceptedEpoch"], ["acceptedEpoch", "currentEpoch"]]) {
   for (const epoch of [MAX_EPOCH, MAX_EPOCH - 1, 1_000_000, 25_000]) {
     test(`${files.join(" and ")} ${epoch} on one member does not spread to the other members`, async () => {
       const ensemble = await ensembleWithData();
-      const [first, second, wrong] = ensemble.members as [Member, Member, Member];
-      await wrong.stop();
-      await setEpochs(wrong, files, epoch);
+      const [first, second, wrongEpochMember] = ensemble.members as [Member, Member, Member];
+      await wrongEpochMember.stop();
+      await setEpochs(wrongEpochMember, files, epoch);
       // After a full restart, the member with the wrong epoch has the best vote. Later it finds an established leader.
-      await restartAll(ensemble, [wrong, first, second]);
-      await ensemble.serving([first, second]);
+      await restartAll(ensemble, [wrongEpochMember, first, second]);
+      await ensemble.waitUntilServing([first, second]);
       await ensemble.run(5000);
       await write(ensemble, ["/after"]);
-      await restartAll(ensemble, [wrong, first, second]);
-      await ensemble.serving([first, second]);
-      assert.equal(wrong.role, null);
-      assert.notDeepEqual(wrong.logged("error"), []);
+      await restartAll(ensemble, [wrongEpochMember, first, second]);
+      await ensemble.waitUntilServing([first, second]);
+      assert.equal(wrongEpochMember.role, null);
+      assert.notDeepEqual(wrongEpochMember.logged("error"), []);
       for (const member of [first, second]) assert.ok((await acceptedEpochOf(member)) < 10);
       await ensemble.end();
     });
@@ -46,11 +46,11 @@ for (const files of [["acceptedEpoch"], ["acceptedEpoch", "currentEpoch"]]) {
 for (const files of [["acceptedEpoch"], ["acceptedEpoch", "currentEpoch"]]) {
   test(`a wrong ${files.join(" and ")} does not spread in an ensemble without any transaction`, async () => {
     const ensemble = await Ensemble.start();
-    const [first, second, wrong] = ensemble.members as [Member, Member, Member];
-    await wrong.stop();
-    await setEpochs(wrong, files, 1_000_000);
-    await restartAll(ensemble, [wrong, first, second]);
-    await ensemble.serving([first, second]);
+    const [first, second, wrongEpochMember] = ensemble.members as [Member, Member, Member];
+    await wrongEpochMember.stop();
+    await setEpochs(wrongEpochMember, files, 1_000_000);
+    await restartAll(ensemble, [wrongEpochMember, first, second]);
+    await ensemble.waitUntilServing([first, second]);
     assert.ok((await acceptedEpochOf(first)) < 10);
     await ensemble.end();
   });
@@ -65,7 +65,7 @@ test("a higher epoch within maxEpochJump triggers a new election, as after a fai
   ] as const) {
     await member.stop();
     await setEpochs(member, ["acceptedEpoch"], (await acceptedEpochOf(member)) + jump);
-    await ensemble.serving();
+    await ensemble.waitUntilServing();
     await member.start();
     await ensemble.run(5000);
   }
@@ -80,7 +80,7 @@ for (const isWiped of [false, true]) {
     await ensemble.end();
     for (const member of others) await setEpochs(member, ["acceptedEpoch", "currentEpoch"], 500_000);
     await restartAll(ensemble, others);
-    await ensemble.serving();
+    await ensemble.waitUntilServing();
     await write(ensemble, ["/high"]);
     if (isWiped) absent.wipe();
     await absent.start();

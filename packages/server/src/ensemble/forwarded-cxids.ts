@@ -1,7 +1,7 @@
 import type { Random } from "@vivarium/core/runtime";
 
 const COUNT_BITS = 23;
-const COUNTS = 2 ** COUNT_BITS;
+const COUNTER_MODULUS = 2 ** COUNT_BITS;
 
 /**
  * Allocates the cxids under which a learner forwards requests to the leader. The learner uses them to match committed
@@ -24,11 +24,11 @@ export class ForwardedCxids {
   /** @param serverId the ID in this server's myid file */
   constructor(serverId: number, random: Random) {
     this.#prefix = (1 << 31) | ((serverId & 0xff) << COUNT_BITS);
-    this.#count = random.int(COUNTS);
+    this.#count = random.int(COUNTER_MODULUS);
   }
 
   next(): number {
-    this.#count = (this.#count + 1) % COUNTS;
+    this.#count = (this.#count + 1) % COUNTER_MODULUS;
     return this.#prefix | this.#count;
   }
 }

@@ -38,7 +38,7 @@ type Burst = ReturnType<typeof burst>;
 const cases: readonly {
   title: string;
   limitBytes?: number;
-  act?(given: Burst): void;
+  act?(fixture: Burst): void;
   now: number[];
   later: number[];
 }[] = [
@@ -60,10 +60,10 @@ const cases: readonly {
 
 for (const { title, limitBytes, act, now, later } of cases) {
   test(title, () => {
-    const given = burst(limitBytes);
-    assert.deepEqual(given.handled, now);
-    act?.(given);
-    given.time.advance(0);
-    assert.deepEqual(given.handled, later);
+    const fixture = burst(limitBytes);
+    assert.deepEqual(fixture.handled, now);
+    act?.(fixture);
+    fixture.time.advance(0);
+    assert.deepEqual(fixture.handled, later);
   });
 }

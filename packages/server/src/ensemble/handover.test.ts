@@ -23,17 +23,17 @@ async function assertAcceptsWrites(ensemble: Ensemble, leader: Member): Promise<
   await ensemble.end();
 }
 
-for (const { what, request } of [
+for (const { description, request } of [
   {
-    what: "names that follower as the leader",
+    description: "names that follower as the leader",
     request: (silent: Member) => ({ joiningServers: `leader=${silent.id}` }),
   },
   {
-    what: "needs that follower for a quorum",
+    description: "needs that follower for a quorum",
     request: (_: Member, other: Member) => ({ leavingServers: `${other.id}` }),
   },
 ]) {
-  test(`a reconfig that ${what} is refused when a follower has stopped responding to pings`, async () => {
+  test(`a reconfig that ${description} is refused when a follower has stopped responding to pings`, async () => {
     const { ensemble, leader, first, second, admin } = await start();
     ensemble.isolate(first);
     await ensemble.run(1.6 * TICK_MS);

@@ -57,8 +57,8 @@ export class HistoryMarks {
   }
 
   #fromDisk(zxid: Zxid): Promise<CommonPoint | null> {
-    const known = this.#lookups.get(zxid);
-    if (known !== undefined) return known;
+    const cachedLookup = this.#lookups.get(zxid);
+    if (cachedLookup !== undefined) return cachedLookup;
     const { directories, lastFlushed } = this.#storage;
     const through = lastFlushed === -1 ? this.#log.last : lastFlushed;
     const lookup = findCommonPoint(this.#disk, directories, { zxid, through })

@@ -11,7 +11,7 @@ import type { Member } from "./testing/member.ts";
 const SEQUENTIAL = { mode: CreateMode.PERSISTENT_SEQUENTIAL };
 const WITHIN_MS = 2000;
 
-function work(client: RawClient): void {
+function sendRequests(client: RawClient): void {
   if (!client.isClosed) client.sendBatch(create("/n-", SEQUENTIAL), exists("/"), setData("/", "x"));
 }
 
@@ -21,13 +21,13 @@ for (const role of ["leader", "follower", "observer"] as const) {
       const ensemble = await Ensemble.start({ observers: 1 });
       const victim = ensemble.members.find((member) => member.role === role) as Member;
       const client = await ensemble.client(victim);
-      const end = trackStop(victim.peer);
+      const stopResult = trackStop(victim.peer);
       victim.injectFault(clockReads);
       await ensemble.until(`a fault at clock read ${clockReads} stops the server`, () => {
-        work(client);
-        return end.error !== undefined;
+        sendRequests(client);
+        return stopResult.error !== undefined;
       });
-      assert.ok(end.error instanceof InvariantError, `${end.error}`);
+      assert.ok(stopResult.error instanceof InvariantError, `${stopResult.error}`);
       await ensemble.until("the client is disconnected", () => client.isClosed, WITHIN_MS);
       await ensemble.clock.runUntil(victim.peer.stop().catch(() => {}));
       assert.deepEqual(victim.logged("error"), [
@@ -43,11 +43,11 @@ for (const role of ["leader", "follower", "observer"] as const) {
 test("an onApplied hook that throws shuts its server down", async () => {
   const ensemble = await Ensemble.start();
   const [victim] = ensemble.followers as [Member];
-  const end = trackStop(victim.peer);
+  const stopResult = trackStop(victim.peer);
   victim.onApplied = () => {
     throw new Error("oops");
   };
   await (await ensemble.client(ensemble.leader)).call(create("/n"));
-  assert.match(`${end.error}`, /oops/);
+  assert.match(`${stopResult.error}`, /oops/);
   await ensemble.end();
 });

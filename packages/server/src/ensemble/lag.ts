@@ -7,17 +7,17 @@ import type { Zxid } from "@vivarium/core/protocol";
 
 export class Lag {
   /** The leader's last proposed zxid in the ping that is being tracked. */
-  #awaited: Zxid = -1;
+  #awaitedZxid: Zxid = -1;
   #sinceMs = 0;
 
   /** Records the zxid in a ping from the leader. */
   onPing(leaderZxid: Zxid, appliedZxid: Zxid, nowMs: number): void {
-    if (this.#awaited > appliedZxid) return;
-    this.#awaited = leaderZxid;
+    if (this.#awaitedZxid > appliedZxid) return;
+    this.#awaitedZxid = leaderZxid;
     this.#sinceMs = nowMs;
   }
 
   ms(appliedZxid: Zxid, nowMs: number): number {
-    return this.#awaited > appliedZxid ? nowMs - this.#sinceMs : 0;
+    return this.#awaitedZxid > appliedZxid ? nowMs - this.#sinceMs : 0;
   }
 }

@@ -23,7 +23,7 @@ for (const { after, missedWrites, snapshots } of cases) {
     const snapshotCount = () => member.logged("info").filter((message) => message === "snapshot written").length;
     const snapshotsBefore = snapshotCount();
     await member.start();
-    await ensemble.serving();
+    await ensemble.waitUntilServing();
     assert.equal(snapshotCount() - snapshotsBefore, snapshots);
     const synced = ensemble.leader.tree.lastProcessedZxid;
     assert.equal(member.peer.status().lastSafe, synced);

@@ -14,10 +14,10 @@ test("a member confirms the latest committed zxid only while it can reach its le
     ({ peer }) => peer.status().server ?? assert.fail("not serving"),
   );
   const latest = servers[0]?.lastProcessedZxid;
-  let answers: (number | null)[] = [];
+  let responses: (number | null)[] = [];
   void Promise.all(servers.map((server) => server.latestCommitted())).then((all) => {
-    answers = all;
+    responses = all;
   });
-  await ensemble.until("all members have responded", () => answers.length > 0);
-  assert.deepEqual(answers, [latest, latest, null]);
+  await ensemble.until("all members have responded", () => responses.length > 0);
+  assert.deepEqual(responses, [latest, latest, null]);
 });

@@ -38,9 +38,9 @@ export class LeaderDigests {
   /**
    * Learners that copied this leader's tree after it had a digest mismatch. Their digests are not independent evidence.
    */
-  readonly #copies = new Set<number>();
+  readonly #serversWithCopiedTree = new Set<number>();
   /** The server IDs of the learners that were included in the latest comparison. */
-  #included = new Map<Link, number>();
+  #includedLearners = new Map<Link, number>();
   /** Null until the leader serves. */
   #participant: DigestParticipant | null = null;
 
@@ -69,9 +69,9 @@ export class LeaderDigests {
   }
 
   /** Handles a DIGEST packet from a learner. @throws ProtocolError */
-  received(link: Link, packet: QuorumPacket): void {
+  onPacket(link: Link, packet: QuorumPacket): void {
     const { kind, reports } = packetData(DigestMessage, packet);
-    const serverId = this.#included.get(link);
+    const serverId = this.#includedLearners.get(link);
     if (kind === DigestMessageKind.request) this.#request();
     if (kind === DigestMessageKind.report && serverId !== undefined) {
       this.#driver.input({ type: "report", serverId, zxid: packet.zxid, digest: reports[0]?.digest ?? null });
@@ -79,13 +79,13 @@ export class LeaderDigests {
   }
 
   /** Called when the leader sends a snapshot of its tree over this link. */
-  sendsSnapshot(link: Link): void {
+  onSnapshotSend(link: Link): void {
     const serverId = this.#options.serverOf(link);
-    if (this.#isSuspect && serverId !== undefined) this.#copies.add(serverId);
+    if (this.#isSuspect && serverId !== undefined) this.#serversWithCopiedTree.add(serverId);
   }
 
   disconnected(link: Link): void {
-    const serverId = this.#included.get(link);
+    const serverId = this.#includedLearners.get(link);
     if (serverId !== undefined) this.#driver.input({ type: "disconnected", serverId });
   }
 
@@ -100,7 +100,7 @@ export class LeaderDigests {
 
   #request(): void {
     const { peer, lastZxid } = this.#options;
-    if (!this.#isSuspect) this.#copies.clear();
+    if (!this.#isSuspect) this.#serversWithCopiedTree.clear();
     const others = [...this.#eligibleLearners().values()];
     if (this.#participant === null || others.length === 0) return;
     this.#driver.input({ type: "request", zxid: lastZxid(), witnesses: [peer.membership.id, ...others] });
@@ -112,7 +112,7 @@ export class LeaderDigests {
     for (const link of this.#options.links()) {
       const serverId = this.#options.serverOf(link);
       // A member that is being repaired or is joining copies the tree under its alias ID.
-      const isCopy = (id: number): boolean => this.#copies.has(id) || this.#copies.has(aliasOf(id));
+      const isCopy = (id: number): boolean => this.#serversWithCopiedTree.has(id) || this.#serversWithCopiedTree.has(aliasOf(id));
       if (serverId !== undefined && !isCopy(serverId)) witnesses.set(link, serverId);
     }
     return witnesses;
@@ -121,12 +121,12 @@ export class LeaderDigests {
   #perform(output: DigestComparisonOutput): void {
     const { broadcast } = this.#options;
     if (output.type === "start") {
-      this.#included = this.#eligibleLearners();
+      this.#includedLearners = this.#eligibleLearners();
       broadcast(digestPacket(DigestMessageKind.start, output.zxid));
       return this.#participant?.start(output.zxid);
     }
     broadcast(digestPacket(DigestMessageKind.results, output.zxid, output.reports));
     // The verdict may end the term, which must not happen in the middle of a step of the Leader machine.
-    this.#options.peer.environment.clock.defer(() => this.#participant?.results(output.zxid, output.reports));
+    this.#options.peer.environment.clock.defer(() => this.#participant?.onResults(output.zxid, output.reports));
   }
 }

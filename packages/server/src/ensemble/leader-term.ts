@@ -83,7 +83,7 @@ export class LeaderTerm implements Term {
   readonly #flow: LeaderFlow;
   readonly #digests: LeaderDigests;
   readonly #sessions: SessionTracker;
-  readonly #reported: ReportedSessions;
+  readonly #reportedSessions: ReportedSessions;
   readonly #syncs = new Map<number, () => void>();
   readonly #work: TermWork;
   readonly #sizes = new ProposalSizes();
@@ -94,7 +94,7 @@ export class LeaderTerm implements Term {
   #listener: QuorumListener | null = null;
   #server: ZooKeeperServer | null = null;
   #path: LeaderPath | null = null;
-  #forwarded: ForwardedQueue | null = null;
+  #forwardedQueue: ForwardedQueue | null = null;
   #expiry: SessionExpiry | null = null;
   #containerReaper: ContainerReaper | null = null;
   #nextSync = 1;
@@ -109,7 +109,7 @@ export class LeaderTerm implements Term {
    * The last committed zxid that has not been passed to LeaderPath, or -1. All commits from one run of the state
    * machine are applied as a batch.
    */
-  #committed: Zxid = -1;
+  #committedZxid: Zxid = -1;
 
   constructor(peer: PeerContext) {
     this.#peer = peer;
@@ -119,7 +119,7 @@ export class LeaderTerm implements Term {
     const { config } = peer;
     this.#heartbeats = new HeartbeatSchedule(config.tickTimeMs);
     this.#sessions = new SessionTracker({ ...config, ids: peer.sessionIds, listening: peer.listening });
-    this.#reported = new ReportedSessions({
+    this.#reportedSessions = new ReportedSessions({
       tickTimeMs: config.tickTimeMs,
       exists: (id) => this.#sessions.get(id) !== undefined,
       keepAlive: (id, { remainingMs }) => {
@@ -166,18 +166,18 @@ export class LeaderTerm implements Term {
       },
       isVoter: (link) => this.#leader.learnerOn(link)?.isVoter === true,
       digestLinks,
-      digestReceived: (link, packet) => this.#digests.received(link, packet),
+      digestReceived: (link, packet) => this.#digests.onPacket(link, packet),
       counts: () => this.#leader.learnerCounts,
-      reported: this.#reported,
+      reportedSessions: this.#reportedSessions,
       onPacket: (link, { type, zxid }) => {
-        if (type === QuorumPacketType.ACK) this.#acked(link, zxid);
+        if (type === QuorumPacketType.ACK) this.#recordAck(link, zxid);
       },
     });
     this.#flow = new LeaderFlow({
       peer,
       leader: this.#leader,
       streams: this.#streams,
-      forwardedBytes: () => this.#forwarded?.waitingBytes ?? 0,
+      forwardedBytes: () => this.#forwardedQueue?.waitingBytes ?? 0,
       holdCommits: (isHeld) => this.#driver.input({ type: "holdCommits", isHeld }),
     });
   }
@@ -203,7 +203,7 @@ export class LeaderTerm implements Term {
     this.#flow.stop();
     this.#digests.end();
     this.#path?.stop();
-    this.#forwarded?.stop();
+    this.#forwardedQueue?.stop();
     this.#expiry?.stop();
     this.#containerReaper?.stop();
     this.#streams.end("this server is no longer the leader");
@@ -220,8 +220,8 @@ export class LeaderTerm implements Term {
   }
 
   #applyCommitted(): void {
-    const zxid = this.#committed;
-    this.#committed = -1;
+    const zxid = this.#committedZxid;
+    this.#committedZxid = -1;
     if (zxid !== -1) this.#path?.committed(zxid);
   }
 
@@ -260,7 +260,7 @@ export class LeaderTerm implements Term {
     return this.#server?.listener.turn.monotonicMs ?? 0;
   }
 
-  #acked(link: Link, zxid: Zxid): void {
+  #recordAck(link: Link, zxid: Zxid): void {
     const serverId = this.#leader.serverOf(link);
     if (serverId !== undefined) this.#times.acked(serverId, zxid, this.#turnMs);
   }
@@ -273,7 +273,7 @@ export class LeaderTerm implements Term {
         this.#times.proposed(output.zxid, this.#turnMs);
         return this.#peer.append(output);
       case "commit":
-        this.#committed = output.zxid;
+        this.#committedZxid = output.zxid;
         return this.#times.committed(output.zxid, this.#turnMs);
       case "storeAcceptedEpoch":
       case "storeCurrentEpoch":
@@ -294,9 +294,9 @@ export class LeaderTerm implements Term {
       case "touch":
         return this.#handleLearnerMessage(output);
       case "synced":
-        return this.#synced(output.id);
+        return this.#completeSync(output.id);
       case "sendSnapshot":
-        this.#digests.sendsSnapshot(output.to);
+        this.#digests.onSnapshotSend(output.to);
         return this.#streams.perform(output);
       case "stepDown":
         return this.#peer.endTerm({ ...output, reload: false });
@@ -311,8 +311,8 @@ export class LeaderTerm implements Term {
       const session = this.#sessions.get(forwarded.sessionId);
       if (session !== undefined) this.#sessions.keepAlive(session, forwarded.timeOut, this.#nowMs);
     }
-    if (this.#forwarded === null) this.#handleLearnerMessage(forwarded);
-    else this.#forwarded.push(forwarded);
+    if (this.#forwardedQueue === null) this.#handleLearnerMessage(forwarded);
+    else this.#forwardedQueue.push(forwarded);
   }
 
   /** Decodes and handles a learner's message. Closes the learner's connection if the message is malformed. */
@@ -349,7 +349,7 @@ export class LeaderTerm implements Term {
       applied: (zxid) => this.#driver.inputFirst({ type: "applied", zxid }),
     });
     server.path = this.#path;
-    this.#forwarded = new ForwardedQueue({
+    this.#forwardedQueue = new ForwardedQueue({
       clock: server.clock,
       slice: new TurnSlice(server.clock, server.listener.turn),
       limitBytes: Math.min(
@@ -364,7 +364,7 @@ export class LeaderTerm implements Term {
     server.tree.digests.markConsistent();
     this.#digests.activate(epoch);
     this.#server = server;
-    this.#expiry = new SessionExpiry(server, () => this.#reported.creditStalls(this.#nowMs));
+    this.#expiry = new SessionExpiry(server, () => this.#reportedSessions.creditStalls(this.#nowMs));
     this.#expiry.start();
     this.#containerReaper = new ContainerReaper(server);
     this.#containerReaper.start();
@@ -390,7 +390,7 @@ export class LeaderTerm implements Term {
       isInProgress: membership.proposed !== null,
       zxid,
       standaloneEnabled: config.standaloneEnabled,
-      severalAddresses: config.multiAddressEnabled,
+      multiAddressEnabled: config.multiAddressEnabled,
       hasSyncedQuorum: (requested) => this.#leader.canCommit(requested, this.#nowMs),
     });
     if (typeof result === "number") return result;
@@ -423,28 +423,28 @@ export class LeaderTerm implements Term {
     const timeoutMs = reader.view.getInt32(reader.offset);
     const session = this.#sessions.track(sessionId, timeoutMs, this.#nowMs);
     session.owner = this.#streams.get(link);
-    this.#reportedBy(link, session, this.#nowMs);
+    this.#recordSessionActivity(link, session, this.#nowMs);
   }
 
   #touch(link: Link, data: Uint8Array | null): void {
     const nowMs = this.#nowMs;
-    this.#reported.replied(link, nowMs);
+    this.#reportedSessions.onPingResponse(link, nowMs);
     for (const { sessionId, timeOut } of readSessionTouches(data)) {
       const session = this.#sessions.get(sessionId);
       if (session !== undefined && this.#sessions.touch(session, timeOut, nowMs))
-        this.#reportedBy(link, session, nowMs);
+        this.#recordSessionActivity(link, session, nowMs);
     }
   }
 
-  #reportedBy(link: Link, { id, maxSilenceMs }: Session, nowMs: number): void {
-    this.#reported.active(link, { id, timeoutMs: maxSilenceMs }, nowMs);
+  #recordSessionActivity(link: Link, { id, maxSilenceMs }: Session, nowMs: number): void {
+    this.#reportedSessions.recordActiveSession(link, { id, timeoutMs: maxSilenceMs }, nowMs);
   }
 
   #revalidate({ link, sessionId, timeOut }: { link: Link; sessionId: bigint; timeOut: number }): void {
     this.#peer.stats.revalidationsReceived++;
     const owner = this.#streams.get(link);
     const session = this.#sessions.claim({ id: sessionId, timeoutMs: timeOut, nowMs: this.#nowMs, owner });
-    if (session !== null) this.#reportedBy(link, session, this.#nowMs);
+    if (session !== null) this.#recordSessionActivity(link, session, this.#nowMs);
     this.#driver.input({ type: "revalidated", link, sessionId, valid: session !== null });
   }
 
@@ -455,7 +455,7 @@ export class LeaderTerm implements Term {
   }
 
   /** Completes a local client's sync once the leader's tree has applied all transactions that precede it. */
-  #synced(id: number): void {
+  #completeSync(id: number): void {
     const done = this.#syncs.get(id);
     this.#syncs.delete(id);
     if (done === undefined) return;

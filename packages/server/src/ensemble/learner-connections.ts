@@ -28,7 +28,7 @@ const LEADER_RETRIES = { attempts: 200, pauseMs: 5 };
  * An observer tries each follower once per round, because a follower serves observers as soon as it is synced. After
  * `ROUNDS` rounds the observer starts a new election, because the leader may have changed.
  */
-const ONCE = { attempts: 1, pauseMs: 0 };
+const SINGLE_ATTEMPT = { attempts: 1, pauseMs: 0 };
 const ROUNDS = 10;
 const ROUND_PAUSE_MS = 100;
 /** The number of bind attempts that means "retry forever". */
@@ -100,8 +100,8 @@ export class LearnerConnections {
         const member = this.#member(id);
         try {
           const master = { ...member, addresses: atPort(member.addresses, port) };
-          const stream = await this.#dialOne(master, ONCE);
-          observerMasters.found(id, leaderId);
+          const stream = await this.#dialOne(master, SINGLE_ATTEMPT);
+          observerMasters.recordMaster(id, leaderId);
           return { id, stream };
         } catch (error) {
           if (isProgrammingError(error)) throw error;
@@ -129,12 +129,12 @@ export class LearnerConnections {
     return member;
   }
 
-  #dialOne(leader: Peer, tries: { attempts: number; pauseMs: number }): Promise<PacketStream> {
+  #dialOne(leader: Peer, retryPolicy: { attempts: number; pauseMs: number }): Promise<PacketStream> {
     const { environment, handshakes, logger, settings } = this.#options;
     const { maxPacketBytes, timeouts } = settings;
     const { initTimeoutMs, dialTimeoutMs, cnxTimeoutMs } = timeouts;
     // An observer that has other masters to try uses a shorter timeout for each.
-    const budgetMs = tries === ONCE ? Math.min(dialTimeoutMs, cnxTimeoutMs) : dialTimeoutMs;
+    const budgetMs = retryPolicy === SINGLE_ATTEMPT ? Math.min(dialTimeoutMs, cnxTimeoutMs) : dialTimeoutMs;
     return dialLeader({
       redialMs: timeouts.redialMs,
       ...environment,
@@ -144,7 +144,7 @@ export class LearnerConnections {
       initTimeoutMs,
       budgetMs,
       maxPacketBytes,
-      ...tries,
+      ...retryPolicy,
     });
   }
 }

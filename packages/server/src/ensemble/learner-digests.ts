@@ -39,7 +39,7 @@ export class LearnerDigests {
     const { kind, reports } = packetData(DigestMessage, packet);
     this.#options.relay(packet);
     if (kind === DigestMessageKind.start) this.#participant.start(packet.zxid);
-    if (kind === DigestMessageKind.results) this.#participant.results(packet.zxid, reports);
+    if (kind === DigestMessageKind.results) this.#participant.onResults(packet.zxid, reports);
   }
 
   /**

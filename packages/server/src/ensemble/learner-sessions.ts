@@ -88,19 +88,19 @@ export class LearnerSessions implements SessionPolicy {
 
   touch(session: Session, timeoutMs: number): boolean {
     session.timeoutMs = timeoutMs;
-    this.touched(session.id, timeoutMs);
+    this.recordTouch(session.id, timeoutMs);
     return true;
   }
 
   /** Extends the session by a full timeout, because the protocol cannot request a shorter extension. */
   keepAlive(session: Session): void {
-    this.touched(session.id, session.timeoutMs);
+    this.recordTouch(session.id, session.timeoutMs);
   }
 
   /**
    * Includes the session in the next ping response. It may belong to a local client or to the client of an observer.
    */
-  touched(id: bigint, timeoutMs: number): void {
+  recordTouch(id: bigint, timeoutMs: number): void {
     this.#touches.set(id, timeoutMs);
   }
 
@@ -131,7 +131,7 @@ export class LearnerSessions implements SessionPolicy {
    * its revalidation completes, and the leader's response may be queued behind large transactions.
    */
   takeTouches(): { sessionId: bigint; timeOut: number }[] {
-    for (const [id, { timeoutMs }] of this.#pendingRevalidations) this.touched(id, timeoutMs);
+    for (const [id, { timeoutMs }] of this.#pendingRevalidations) this.recordTouch(id, timeoutMs);
     const touches = Array.from(this.#touches, ([sessionId, timeOut]) => ({ sessionId, timeOut }));
     this.#touches.clear();
     return touches;

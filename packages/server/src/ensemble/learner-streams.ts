@@ -38,7 +38,7 @@ export interface LearnerStreamsOptions {
   /** Called for each packet before the state machine receives it. */
   onPacket?(link: Link, packet: QuorumPacket): void;
   /** Notified when a connection closes. */
-  readonly reported: Pick<ReportedSessions, "disconnected">;
+  readonly reportedSessions: Pick<ReportedSessions, "disconnected">;
 }
 
 /** For `MachineDriver`: a packet's data is borrowed until `onPacket` returns, so a packet that has to wait is copied. */
@@ -78,7 +78,7 @@ export class LearnerStreams {
 
   connected(stream: PacketStream): void {
     if (this.#endReason !== null) return stream.close(this.#endReason);
-    const { peer, input, onPacket, reported } = this.#options;
+    const { peer, input, onPacket, reportedSessions } = this.#options;
     const link = this.#nextLink++;
     // The state machine detects timeouts itself, because it knows when silence is expected.
     stream.setReadTimeout(0);
@@ -95,14 +95,14 @@ export class LearnerStreams {
       }
       input({ type: "packet", link, packet });
     };
-    stream.onPart = () => {
+    stream.onPartialPacket = () => {
       if (stream.receivedBytes > UNCHECKED_INPUT_BYTES) this.shedNonVoters();
     };
     stream.onClose = () => {
       this.#paused.delete(link);
       this.#deferred.delete(link);
       if (this.#streams.delete(link)) input({ type: "disconnected", link });
-      reported.disconnected(link, peer.environment.clock.monotonicMs());
+      reportedSessions.disconnected(link, peer.environment.clock.monotonicMs());
     };
     input({ type: "connected", link });
   }
@@ -188,7 +188,7 @@ export class LearnerStreams {
     const nonVoters = [...this.#streams].filter(([link, { closeReason }]) => closeReason === null && !isVoter(link));
     let totalBytes = nonVoters.reduce((sum, [, stream]) => sum + bytesOf(stream), 0);
     const reason = `the connections of non-voting servers hold ${totalBytes} bytes, the limit is ${limitBytes} (replicationMemoryLimit), and this one holds the most`;
-    for (const [link, stream] of nonVoters.sort(([, one], [, other]) => bytesOf(other) - bytesOf(one))) {
+    for (const [link, stream] of nonVoters.sort(([, first], [, second]) => bytesOf(second) - bytesOf(first))) {
       if (totalBytes <= limitBytes) return;
       totalBytes -= bytesOf(stream);
       this.shed(link, reason);

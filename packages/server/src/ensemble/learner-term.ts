@@ -78,7 +78,7 @@ export class LearnerTerm implements Term {
   readonly #entries: EntryMemory;
   readonly #reader = new Reader(new Uint8Array(0));
   /** Transactions that are logged but not yet committed. */
-  readonly #logged = new Fifo<Txn>();
+  readonly #uncommittedTxns = new Fifo<Txn>();
   /** True while the tree holds the leader's snapshot but the files on disk still hold the old history. */
   #hasUnstoredSnapshot = false;
   #isEnded = false;
@@ -135,8 +135,8 @@ export class LearnerTerm implements Term {
       if (packet.type === QuorumPacketType.DIGEST) this.#digestReceived(packet);
       else this.#driver.input({ type: "packet", packet: this.#retain(packet) });
     };
-    stream.onPart = () => this.#driver.input({ type: "alive" });
-    stream.onClose = (reason) => this.#disconnected(reason);
+    stream.onPartialPacket = () => this.#driver.input({ type: "alive" });
+    stream.onClose = (reason) => this.#onDisconnected(reason);
     this.#sendLearnerInfo();
   }
 
@@ -162,7 +162,7 @@ export class LearnerTerm implements Term {
     }
   }
 
-  #disconnected(reason: string): void {
+  #onDisconnected(reason: string): void {
     if (!this.#isEnded) {
       const follower = this.masterId === this.leaderId ? {} : { follower: this.masterId };
       this.#peer.log.warn("lost the leader", { leader: this.leaderId, ...follower, reason });
@@ -242,7 +242,7 @@ export class LearnerTerm implements Term {
       case "membership":
         return this.#peer.membership.onNewLeader(output.text);
       case "refused":
-        return this.#refused(output.refusal, { isAlarm: true });
+        return this.#onRefused(output.refusal, { isAlarm: true });
       case "serve":
         return this.#serve(output.epoch);
       case "answerPing":
@@ -251,7 +251,7 @@ export class LearnerTerm implements Term {
         this.#sessions?.revalidated(output.sessionId, output.valid);
         return this.#server?.endOfTurn();
       case "synced":
-        return this.#synced(output.id);
+        return this.#completeSync(output.id);
       case "stepDown":
         return this.#peer.endTerm(output);
     }
@@ -294,7 +294,7 @@ export class LearnerTerm implements Term {
     const txn = this.#txnOf(entry.zxid, entry.entry);
     stats.proposalsReceived++;
     this.#measureAge(txn, stats.proposalLatency);
-    this.#logged.push(txn);
+    this.#uncommittedTxns.push(txn);
     this.#peer.append(entry);
   }
 
@@ -303,7 +303,7 @@ export class LearnerTerm implements Term {
     const { stats } = this.#peer;
     stats.commitsReceived++;
     this.#flow?.applied(entry.length);
-    const logged = this.#logged.peek()?.header.zxid === zxid ? this.#logged.shift() : undefined;
+    const logged = this.#uncommittedTxns.peek()?.header.zxid === zxid ? this.#uncommittedTxns.shift() : undefined;
     const txn = logged ?? this.#txnOf(zxid, entry);
     this.#measureAge(txn, stats.commitLatency);
     if (this.#path === null) this.#peer.database.tree.apply(txn);
@@ -312,7 +312,7 @@ export class LearnerTerm implements Term {
     this.#activateMembership(committed);
   }
 
-  #synced(id: number): void {
+  #completeSync(id: number): void {
     const done = this.#syncs.get(id);
     this.#syncs.delete(id);
     done?.();
@@ -322,8 +322,8 @@ export class LearnerTerm implements Term {
    * Records the time since the leader created the transaction, according to the wall clocks. Transactions received
    * during the sync are not measured.
    */
-  #measureAge({ header }: Txn, into: { add(ageMs: number): void }): void {
-    if (this.#server !== null) into.add(Math.max(0, this.#server.listener.turn.wallMs - header.time));
+  #measureAge({ header }: Txn, summary: { add(ageMs: number): void }): void {
+    if (this.#server !== null) summary.add(Math.max(0, this.#server.listener.turn.wallMs - header.time));
   }
 
   #truncate(zxid: Zxid): void {
@@ -354,14 +354,14 @@ export class LearnerTerm implements Term {
   }
 
   #storeSnapshot(zxid: Zxid): void {
-    this.#after(this.#peer.database.replaceFiles(), "the leader's snapshot cannot be written", () => {
+    this.#afterDiskOperation(this.#peer.database.replaceFiles(), "the leader's snapshot cannot be written", () => {
       this.#hasUnstoredSnapshot = false;
       this.#driver.input({ type: "snapshotStored", zxid });
     });
   }
 
   /** Calls `done` when the disk operation succeeds, and shuts the server down if it fails. */
-  #after(work: Promise<unknown>, problem: string, done: () => void): void {
+  #afterDiskOperation(work: Promise<unknown>, problem: string, done: () => void): void {
     this.#work.track(work, { done, failed: (error) => this.#peer.fail(problem, error) });
   }
 
@@ -387,7 +387,7 @@ export class LearnerTerm implements Term {
     this.#work.track(identity.verifyLeader(leader, marks), {
       done: (reason) => {
         if (reason === null) return this.#driver.input({ type: "leaderVerified" });
-        this.#refused({ reason, isFinal: leader?.isEstablished ?? false }, { isAlarm: leader?.isEstablished ?? false });
+        this.#onRefused({ reason, isFinal: leader?.isEstablished ?? false }, { isAlarm: leader?.isEstablished ?? false });
         this.#peer.endTerm({ reason: `this server ${reason}`, reload: false });
       },
       failed: (error) => this.#peer.fail("the cluster ID cannot be written", error),
@@ -395,7 +395,7 @@ export class LearnerTerm implements Term {
   }
 
   /** @param refusal undefined if the leader gave no reason, which is the case for Apache and older Vivarium servers */
-  #refused(refusal: Refusal | undefined, { isAlarm }: { isAlarm: boolean }): void {
+  #onRefused(refusal: Refusal | undefined, { isAlarm }: { isAlarm: boolean }): void {
     const { identity, alarms, database, committedLog } = this.#peer;
     const { leader, peerEpoch, zxid } = this.#vote;
     if (refusal?.isFinal) identity.refuse(refusal.reason);
@@ -460,11 +460,11 @@ export class LearnerTerm implements Term {
       this.#expiry = new SessionExpiry(server);
       this.#expiry.start();
     }
-    const compares = hasCapability(this.#machine.leaderExtension, Capability.digestComparison);
+    const supportsDigestComparison = hasCapability(this.#machine.leaderExtension, Capability.digestComparison);
     this.#digests = new LearnerDigests({
       peer: this.#peer,
       epoch,
-      send: compares ? (packet) => this.#stream?.send(packet) : null,
+      send: supportsDigestComparison ? (packet) => this.#stream?.send(packet) : null,
       relay: (packet) => this.#observerPort?.relayDigest(packet),
     });
     this.#server = server;
@@ -484,11 +484,11 @@ export class LearnerTerm implements Term {
     });
   }
 
-  #serveObservers(given: { epoch: number; forwarding: Forwarding; sessions: LearnerSessions }): void {
+  #serveObservers(options: { epoch: number; forwarding: Forwarding; sessions: LearnerSessions }): void {
     const { listenForObservers: listen, fault } = this.#peer;
     if (listen === undefined) return;
     this.#observerPort = new ObserverPort({
-      ...given,
+      ...options,
       listen,
       peer: this.#peer,
       work: this.#work,
@@ -505,10 +505,10 @@ export class LearnerTerm implements Term {
     if (this.#server !== null) this.#lag.onPing(zxid, this.#server.lastZxid, this.#server.nowMs);
     this.#observerPort?.creditStalls();
     const touches = this.#sessions?.takeTouches() ?? [];
-    const writer = encode(vector(SessionTouch), touches).subarray(4);
-    this.#stream?.send(quorumPacket(QuorumPacketType.PING, zxid, writer));
+    const touchBytes = encode(vector(SessionTouch), touches).subarray(4);
+    this.#stream?.send(quorumPacket(QuorumPacketType.PING, zxid, touchBytes));
     const { committedLog, environment } = this.#peer;
-    if (this.#repairSync?.pinged(zxid, committedLog.last, environment.clock.monotonicMs())) {
+    if (this.#repairSync?.onPing(zxid, committedLog.last, environment.clock.monotonicMs())) {
       this.#peer.endTerm({ reason: "the data has been copied", reload: false, repairedInEpoch: this.#epoch });
     }
   }

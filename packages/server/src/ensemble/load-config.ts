@@ -47,8 +47,8 @@ export async function loadConfig(options: LoadConfigOptions): Promise<ParsedConf
   const { file, overrides = [], systemProperties = [], disk } = options;
   const hint = "Check the path, or omit the file to start a server with the default settings.";
   const text = file === undefined ? undefined : await readText(disk, file, hint);
-  const named = namedFiles(text ?? "", [...systemProperties.filter(({ name }) => name === JAAS_FILE), ...overrides]);
-  const dynamicFile = named.dynamicConfigFile && resolve(dirname(file ?? ""), named.dynamicConfigFile);
+  const referencedFiles = namedFiles(text ?? "", [...systemProperties.filter(({ name }) => name === JAAS_FILE), ...overrides]);
+  const dynamicFile = referencedFiles.dynamicConfigFile && resolve(dirname(file ?? ""), referencedFiles.dynamicConfigFile);
   const dynamic =
     dynamicFile === undefined
       ? undefined
@@ -56,21 +56,21 @@ export async function loadConfig(options: LoadConfigOptions): Promise<ParsedConf
           file: dynamicFile,
           text: await readText(disk, dynamicFile, "Correct dynamicConfigFile, or create the file."),
         };
-  const readSibling = async (ending: string) => {
-    const text = dynamic === undefined ? undefined : await readOptional(disk, `${file}.${ending}`);
-    return text === undefined ? undefined : { file: `${file}.${ending}`, text };
+  const readSibling = async (suffix: string) => {
+    const text = dynamic === undefined ? undefined : await readOptional(disk, `${file}.${suffix}`);
+    return text === undefined ? undefined : { file: `${file}.${suffix}`, text };
   };
   const [next, backup, unlisted] = [
     await readSibling("dynamic.next"),
     await readSibling("bak"),
     await readSibling("unlisted"),
   ];
-  const idFile = named.dataDir && join(named.dataDir, "myid");
-  const assumed = options.assumesId ? /^\s*server\.(\d+)/m.exec(dynamic?.text ?? text ?? "")?.[1] : undefined;
-  const myid = idFile === undefined ? undefined : { file: idFile, text: (await readOptional(disk, idFile)) ?? assumed };
-  const jaas = named.jaasFile && {
-    file: named.jaasFile,
-    text: await readText(disk, named.jaasFile, "Correct java.security.auth.login.config, or create the file."),
+  const idFile = referencedFiles.dataDir && join(referencedFiles.dataDir, "myid");
+  const assumedId = options.assumesId ? /^\s*server\.(\d+)/m.exec(dynamic?.text ?? text ?? "")?.[1] : undefined;
+  const myid = idFile === undefined ? undefined : { file: idFile, text: (await readOptional(disk, idFile)) ?? assumedId };
+  const jaas = referencedFiles.jaasFile && {
+    file: referencedFiles.jaasFile,
+    text: await readText(disk, referencedFiles.jaasFile, "Correct java.security.auth.login.config, or create the file."),
   };
   return parseConfig({
     file,

@@ -34,7 +34,7 @@ const zxid = (ensemble: Ensemble): number => ensemble.leader.peer.server.lastZxi
 
 /** Advances time while the client sends pings. */
 async function pingFor(ensemble: Ensemble, ms: number, client: RawClient): Promise<void> {
-  for (let passed = 0; passed < ms; passed += 200) {
+  for (let elapsedMs = 0; elapsedMs < ms; elapsedMs += 200) {
     client.send(ping);
     await ensemble.run(200);
   }
@@ -54,19 +54,19 @@ test("a local session is created and closed without a transaction, on a server i
     assert.equal(client.isClosed, true);
     assert.equal(zxid(ensemble), before + 1, "only the create caused a transaction");
     assert.match(await ensemble.fourLetterWord(member, "mntr"), /^zk_local_sessions\t0$/m);
-    const again = await ensemble.connect(member);
-    assert.equal((await again.hello(client.session))?.timeOut, 0, "the closed session cannot be resumed");
+    const reconnectedClient = await ensemble.connect(member);
+    assert.equal((await reconnectedClient.handshake(client.session))?.timeOut, 0, "the closed session cannot be resumed");
   }
   assert.deepEqual(globalSessions(ensemble), [0, 0, 0, 0]);
   await ensemble.assertConverged();
   await ensemble.end();
 });
 
-const part = (path: string, flags = 0) => ({ type: OpCode.create, ...createBody(path, { mode: flags }) });
+const createOp = (path: string, flags = 0) => ({ type: OpCode.create, ...createBody(path, { mode: flags }) });
 const ephemerals = [
   { name: "create", request: create("/e", EPHEMERAL) },
   { name: "create2", request: { ...create("/e", EPHEMERAL), type: OpCode.create2 } },
-  { name: "multi", request: multi(part("/before"), part("/e", CreateMode.EPHEMERAL)) },
+  { name: "multi", request: multi(createOp("/before"), createOp("/e", CreateMode.EPHEMERAL)) },
 ];
 
 for (const { name, request } of ephemerals) {
@@ -78,9 +78,9 @@ for (const { name, request } of ephemerals) {
       assert.equal(await client.outcome(exists("/e")), "OK");
       assert.deepEqual(globalSessions(ensemble), [1, 1, 1, 1]);
       assert.match(await ensemble.fourLetterWord(member, "mntr"), /^zk_local_sessions\t0$/m);
-      const elsewhere = ensemble.members.find((other) => other !== member) as Member;
-      const moved = await ensemble.client(elsewhere, { ...client.session, timeOut: 2000 });
-      assert.equal(moved.greeting?.sessionId, client.session.sessionId);
+      const otherMember = ensemble.members.find((other) => other !== member) as Member;
+      const moved = await ensemble.client(otherMember, { ...client.session, timeOut: 2000 });
+      assert.equal(moved.connectResponse?.sessionId, client.session.sessionId);
       await pingFor(ensemble, 5000, moved);
       assert.equal(await moved.outcome(exists("/e")), "OK", "pings to any server keep the session alive");
       const other = await ensemble.client(member);
@@ -119,9 +119,9 @@ test("a local session can be resumed on its own server, and is reported as expir
     assert.deepEqual(second.session, first.session);
     for (const other of ensemble.members) {
       if (other === member) continue;
-      const lost = await ensemble.connect(other);
+      const otherServerClient = await ensemble.connect(other);
       assert.equal(
-        (await lost.hello(first.session))?.timeOut,
+        (await otherServerClient.handshake(first.session))?.timeOut,
         0,
         `session of server ${member.id} on server ${other.id}`,
       );
@@ -130,7 +130,7 @@ test("a local session can be resumed on its own server, and is reported as expir
     second.connection.destroy();
     await ensemble.run(5000);
     const late = await ensemble.connect(member);
-    assert.equal((await late.hello(first.session))?.timeOut, 0, "its own server has expired the idle session");
+    assert.equal((await late.handshake(first.session))?.timeOut, 0, "its own server has expired the idle session");
   }
   await ensemble.end();
 });
@@ -141,16 +141,16 @@ test("a local session survives a role change of its server, but not a restart", 
   const client = await ensemble.client(follower, { timeOut: 4000 });
   await ensemble.leader.kill();
   await ensemble.until("the client is disconnected", () => client.isClosed);
-  await ensemble.serving();
-  const again = await ensemble.client(follower, client.session);
-  assert.equal(again.greeting?.sessionId, client.session.sessionId);
-  assert.equal(await again.outcome(create("/mine", EPHEMERAL)), "OK");
+  await ensemble.waitUntilServing();
+  const reconnectedClient = await ensemble.client(follower, client.session);
+  assert.equal(reconnectedClient.connectResponse?.sessionId, client.session.sessionId);
+  assert.equal(await reconnectedClient.outcome(create("/mine", EPHEMERAL)), "OK");
   const other = await ensemble.client(follower);
   await ensemble.restart(follower);
-  await ensemble.serving();
-  assert.equal((await (await ensemble.connect(follower)).hello(other.session))?.timeOut, 0);
-  const mine = await ensemble.client(follower, client.session);
-  assert.equal(await mine.outcome(exists("/mine")), "OK", "an upgraded session survives the restart");
+  await ensemble.waitUntilServing();
+  assert.equal((await (await ensemble.connect(follower)).handshake(other.session))?.timeOut, 0);
+  const upgradedClient = await ensemble.client(follower, client.session);
+  assert.equal(await upgradedClient.outcome(exists("/mine")), "OK", "an upgraded session survives the restart");
   await ensemble.end();
 });
 

@@ -66,11 +66,11 @@ export async function loadCommittedLog(
   const empty = new CommittedLog(last, limit, keptBytes, maxBytes);
   if (last <= 0) return empty;
   const from = Math.max(0, last - limit);
-  const [first, ...more] = (await readLogWindow(storage, { from, through: last, limitBytes: maxBytes })) ?? [];
+  const [first, ...laterEntries] = (await readLogWindow(storage, { from, through: last, limitBytes: maxBytes })) ?? [];
   if (first === undefined) return empty;
   // An entry at `from` only marks the start of the committed log. Any other first entry belongs in it.
   const log = new CommittedLog(first.zxid === from ? from : first.zxid - 1, limit, keptBytes, maxBytes);
   if (first.zxid !== from) log.add(first.zxid, first.entry);
-  for (const { zxid, entry } of more) log.add(zxid, entry);
+  for (const { zxid, entry } of laterEntries) log.add(zxid, entry);
   return log.last === last ? log : empty;
 }

@@ -6,7 +6,7 @@ import { MachineDriver } from "./machine-driver.ts";
 
 test("input that has already arrived is processed before an expired deadline", () => {
   const clock = new VirtualClock();
-  const seen: string[] = [];
+  const outputs: string[] = [];
   const machine = {
     deadlineMs: 10,
     step(input: string, nowMs: number): string[] {
@@ -19,31 +19,31 @@ test("input that has already arrived is processed before an expired deadline", (
     machine,
     clock,
     tick: "tick",
-    perform: (output) => void seen.push(output),
+    perform: (output) => void outputs.push(output),
   });
   driver.input("packet");
   // After a long synchronous step, the event loop runs timers before it reads the sockets.
   clock.setTimer(10, () => driver.input("packet"));
-  return clock.run(100).then(() => assert.deepEqual(seen, ["packet at 0", "packet at 10", "tick at 20"]));
+  return clock.run(100).then(() => assert.deepEqual(outputs, ["packet at 0", "packet at 10", "tick at 20"]));
 });
 
 test("an input that has to wait is copied, and one that is processed at once is not", () => {
   const borrowed = Uint8Array.of(1);
-  const seen: { value: number | undefined; isCopy: boolean }[] = [];
+  const outputs: { value: number | undefined; isCopy: boolean }[] = [];
   const driver: MachineDriver<Uint8Array, Uint8Array> = new MachineDriver<Uint8Array, Uint8Array>({
     machine: { deadlineMs: Number.POSITIVE_INFINITY, step: (input) => [input] },
     clock: new VirtualClock(),
     tick: new Uint8Array(0),
     copyInput: (input) => input.slice(),
     perform: (output) => {
-      seen.push({ value: output[0], isCopy: output !== borrowed });
-      if (seen.length > 1) return;
+      outputs.push({ value: output[0], isCopy: output !== borrowed });
+      if (outputs.length > 1) return;
       driver.input(borrowed.fill(2));
       borrowed.fill(3);
     },
   });
   driver.input(borrowed);
-  assert.deepEqual(seen, [
+  assert.deepEqual(outputs, [
     { value: 1, isCopy: false },
     { value: 2, isCopy: true },
   ]);

@@ -13,8 +13,8 @@ const cases = {
   "too long": { allowed: 2, name: "u".repeat(50_000) },
 };
 
-for (const [how, { allowed, name }] of Object.entries(cases)) {
-  test(`identities that are ${how} fail only the client's connection, not the follower's connection to the leader`, async () => {
+for (const [description, { allowed, name }] of Object.entries(cases)) {
+  test(`identities that are ${description} fail only the client's connection, not the follower's connection to the leader`, async () => {
     const ensemble = await Ensemble.start({ servers: 3 });
     const follower = ensemble.members.find((member) => member !== ensemble.leader);
     assert.ok(follower);

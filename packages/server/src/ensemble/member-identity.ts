@@ -45,14 +45,14 @@ export interface MemberIdentityOptions {
  */
 export class MemberIdentity {
   readonly #options: MemberIdentityOptions;
-  #stored: StoredClusterId | null = null;
+  #storedClusterId: StoredClusterId | null = null;
   #refusal: StoredRefusal | null = null;
   #commitPoint: TxnMark | null = null;
   /** Records the commit point periodically while this member serves. */
   #timer: Timer | null = null;
   #isWritingCommitPoint = false;
   /** The files are written one at a time, in the order of the calls. */
-  #written: Promise<unknown> = Promise.resolve();
+  #pendingWrites: Promise<unknown> = Promise.resolve();
 
   constructor(options: MemberIdentityOptions) {
     this.#options = options;
@@ -61,14 +61,14 @@ export class MemberIdentity {
   /** @throws StorageError */
   async load(): Promise<void> {
     const { disk } = this.#options.environment;
-    this.#stored = await readClusterId(disk, this.#directory);
+    this.#storedClusterId = await readClusterId(disk, this.#directory);
     this.#refusal = await readRefusal(disk, this.#directory);
     this.#commitPoint = await readCommitPoint(disk, this.#directory);
   }
 
   /** Resolves when no write is pending. */
   async saved(): Promise<void> {
-    await this.#written;
+    await this.#pendingWrites;
   }
 
   get #directory(): string {
@@ -81,21 +81,21 @@ export class MemberIdentity {
   }
 
   #write(write: () => Promise<void>): Promise<void> {
-    const writing = this.#written.then(write);
+    const writing = this.#pendingWrites.then(write);
     // The caller handles the failure.
-    this.#written = writing.catch(() => {});
+    this.#pendingWrites = writing.catch(() => {});
     return writing;
   }
 
-  #writeOrFail(what: string, write: () => Promise<void>): void {
-    this.#write(write).catch((error: Error) => this.#options.fail(`${what} cannot be written`, error));
+  #writeOrFail(description: string, write: () => Promise<void>): void {
+    this.#write(write).catch((error: Error) => this.#options.fail(`${description} cannot be written`, error));
   }
 
   // The cluster ID
 
   get clusterId(): ClusterId | null {
     const { currentEpoch, lastZxid } = this.#history;
-    return clusterIdAt(this.#stored, Math.max(currentEpoch, zxidEpoch(lastZxid)));
+    return clusterIdAt(this.#storedClusterId, Math.max(currentEpoch, zxidEpoch(lastZxid)));
   }
 
   /**
@@ -109,15 +109,15 @@ export class MemberIdentity {
 
   /** Records that this member's data belongs to the leader's cluster ID in this epoch. @throws StorageError */
   storeClusterId(leaderClusterId: ClusterId, epoch: number): Promise<void> {
-    const own = this.#stored?.id === leaderClusterId.id ? this.clusterId : null;
-    const isConfirmed = leaderClusterId.isConfirmed || (own?.isConfirmed ?? false);
+    const localClusterId = this.#storedClusterId?.id === leaderClusterId.id ? this.clusterId : null;
+    const isConfirmed = leaderClusterId.isConfirmed || (localClusterId?.isConfirmed ?? false);
     const stored = {
       id: leaderClusterId.id,
       isConfirmed,
-      origin: leaderClusterId.origin ?? own?.origin ?? null,
+      origin: leaderClusterId.origin ?? localClusterId?.origin ?? null,
       epoch,
     };
-    this.#stored = stored;
+    this.#storedClusterId = stored;
     return this.#write(() => writeClusterId(this.#options.environment.disk, this.#directory, stored));
   }
 
@@ -194,7 +194,7 @@ export class MemberIdentity {
       if (conflict !== null) return conflict;
     }
     // A crash during the sync must not leave the leader's data under another ID.
-    if (clusterId !== undefined && this.#stored !== null && this.#stored.id !== clusterId.id) {
+    if (clusterId !== undefined && this.#storedClusterId !== null && this.#storedClusterId.id !== clusterId.id) {
       await this.storeClusterId({ ...clusterId, isConfirmed: false, origin: null }, 0);
     }
     return null;

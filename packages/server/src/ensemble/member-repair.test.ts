@@ -81,7 +81,7 @@ describe("a damaged member keeps its files, copies the data and votes again", ()
 
       await ensemble.leader.kill();
       await ensemble.restart(member);
-      await ensemble.serving();
+      await ensemble.waitUntilServing();
       await assertServes(ensemble, member, PATHS);
       await ensemble.end();
     });
@@ -201,7 +201,7 @@ test("the operator's repair replaces a fork whose epoch is higher than the ensem
   const fork = await Ensemble.start();
   for (let term = 0; term < 3; term++) {
     await fork.restart(fork.leader);
-    await fork.serving();
+    await fork.waitUntilServing();
   }
   await write(fork, ["/forked"]);
   await fork.member(1).stop();
@@ -221,14 +221,14 @@ test("the operator's repair replaces a fork whose epoch is higher than the ensem
 
   await requestByOperator(ensemble, member);
   await member.start();
-  await ensemble.serving();
+  await ensemble.waitUntilServing();
   await assertServes(ensemble, member, PATHS);
   assert.deepEqual(quarantinedFiles(member), refused);
   assert.equal(member.tree.nodes.findPath("/forked"), -1);
   assert.deepEqual(member.peer.status().clusterId, ensemble.leader.peer.status().clusterId);
   assert.equal(await member.read(`${VERSION_2}/acceptedEpoch`), "1", "the ensemble keeps its epoch");
   await ensemble.restart(member);
-  await ensemble.serving();
+  await ensemble.waitUntilServing();
   await ensemble.end();
 });
 
@@ -325,18 +325,18 @@ describe("a damaged member refuses to start and changes no file", () => {
     const exhaustAttempts = async () => {
       while (member.peer.status().ensemble?.repair.recentAttempts !== 2) {
         await restartDamaged(member);
-        await ensemble.serving();
+        await ensemble.waitUntilServing();
       }
       await assert.rejects(restartDamaged(member), /2 in the last 20000 ms, repair\.maxAttempts=2/);
     };
     await exhaustAttempts();
     await ensemble.run(20_000);
     await member.start();
-    await ensemble.serving();
+    await ensemble.waitUntilServing();
     await exhaustAttempts();
     await requestByOperator(ensemble, member);
     await member.start();
-    await ensemble.serving();
+    await ensemble.waitUntilServing();
     assert.equal(member.peer.status().ensemble?.repair.recentAttempts, 0);
     await ensemble.end();
   });
@@ -368,7 +368,7 @@ test("when all members are damaged they wait, and undoing the repair restores ev
     assert.deepEqual(dataFiles(member), intact[index]);
   }
   for (const member of ensemble.members) await member.start();
-  await ensemble.serving();
+  await ensemble.waitUntilServing();
   await assertServes(ensemble, ensemble.leader, PATHS);
   await ensemble.end();
 });
@@ -395,7 +395,7 @@ test("damage that a running member finds after TRUNC is repaired without a resta
   ensemble.isolate(leader);
   client.send(create("/uncommitted"));
   await ensemble.until("the leader has stepped down", () => leader.role === null);
-  await ensemble.serving(ensemble.members.filter((member) => member !== leader));
+  await ensemble.waitUntilServing(ensemble.members.filter((member) => member !== leader));
   await write(ensemble, ["/later"]);
   corrupt(leader, /^log\./);
   ensemble.heal();
@@ -430,7 +430,7 @@ test("the membership changes while a member is under repair", async () => {
   await restartDamaged(damaged);
   joiner.settings = { joinExistingCluster: true };
   await joiner.start();
-  await ensemble.serving([leader, leaving, joiner]);
+  await ensemble.waitUntilServing([leader, leaving, joiner]);
   const joiningServers = `server.4=${joiner.host}:${QUORUM_PORT}:${ELECTION_PORT};${CLIENT_PORT}`;
   const client = await ensemble.client(leader);
   assert.equal(await client.outcome(reconfig({ joiningServers, leavingServers: String(leaving.id) })), "OK");
@@ -439,7 +439,7 @@ test("the membership changes while a member is under repair", async () => {
   await ensemble.assertConverged({ allowErrorsFrom: damaged });
   await leader.kill();
   await ensemble.restart(damaged);
-  await ensemble.serving([damaged, joiner]);
+  await ensemble.waitUntilServing([damaged, joiner]);
   await assertServes(ensemble, damaged, PATHS);
   await ensemble.end();
 });
@@ -526,7 +526,7 @@ describe("joinExistingCluster", () => {
     await ensemble.assertConverged();
     await leader.kill();
     await ensemble.restart(member);
-    await ensemble.serving();
+    await ensemble.waitUntilServing();
     await assertServes(ensemble, member, PATHS);
     await ensemble.end();
   });

@@ -119,7 +119,7 @@ export class MemberRepair {
     const { directories } = database.storage;
     this.#quarantines = await listQuarantines(environment.disk, directories);
     await this.#resume(await readRepairMarker(environment.disk, directories));
-    const loaded = await this.#repairingDamage(async () => {
+    const loaded = await this.#loadOrStartRepair(async () => {
       await checkForMissingFiles(environment.disk, directories, { mayBeEmpty: await this.#mayBeEmpty() });
       const data = await this.#load();
       if (this.isActive || !config.joinExistingCluster || !(await this.#isEmpty(data))) return data;
@@ -137,7 +137,7 @@ export class MemberRepair {
    * @throws the same errors as {@link open}
    */
   async reload(damage?: DamagedDataError): Promise<LoadedData> {
-    const loaded = await this.#repairingDamage(() => (damage === undefined ? this.#load() : Promise.reject(damage)));
+    const loaded = await this.#loadOrStartRepair(() => (damage === undefined ? this.#load() : Promise.reject(damage)));
     this.#remindLater();
     return loaded;
   }
@@ -159,12 +159,12 @@ export class MemberRepair {
    * @returns the reason not to copy from that leader, worded to follow "this server"; null if the member may copy
    */
   verifyCluster(cluster: ClusterId | undefined): string | null {
-    const own = this.#marker?.clusterId;
+    const localClusterId = this.#marker?.clusterId;
     // A provisional ID with an origin belongs to a history that began elsewhere, such as a bootstrap in progress.
     const isKnown = cluster !== undefined && (cluster.isConfirmed || cluster.origin !== null);
     this.#conflict =
-      own !== undefined && isKnown && cluster.id !== own
-        ? `had cluster ID ${own}, but the leader's is ${cluster.id}, so it does not copy the leader's data. If that data is right, stop this server and run \`vivarium repair\` on it. Keep its quarantine, which may hold the only copy of some writes`
+      localClusterId !== undefined && isKnown && cluster.id !== localClusterId
+        ? `had cluster ID ${localClusterId}, but the leader's is ${cluster.id}, so it does not copy the leader's data. If that data is right, stop this server and run \`vivarium repair\` on it. Keep its quarantine, which may hold the only copy of some writes`
         : null;
     return this.#conflict;
   }
@@ -200,7 +200,7 @@ export class MemberRepair {
    * Handles a corrupt log that was found while reading it for a learner. The tree in memory is intact, so this member
    * needs no peer: it writes a new snapshot and rolls the log, so that a restart does not read the corrupt file.
    */
-  foundCorruptLog({ file, problem }: DamagedDataError): void {
+  onCorruptLog({ file, problem }: DamagedDataError): void {
     const { logger, database } = this.#options;
     if (this.#isClosed || this.#corruptLogs.has(file)) return;
     this.#corruptLogs.add(file);
@@ -284,7 +284,7 @@ export class MemberRepair {
     return this.isActive ? NO_TRUSTED_DATA : loaded;
   }
 
-  async #repairingDamage(load: () => Promise<LoadedData>): Promise<LoadedData> {
+  async #loadOrStartRepair(load: () => Promise<LoadedData>): Promise<LoadedData> {
     const { environment, logger, database } = this.#options;
     try {
       return await load();
@@ -323,19 +323,19 @@ export class MemberRepair {
   async #refusal(): Promise<string | null> {
     const { config, environment, membership, database } = this.#options;
     const { autoRepair, repairMaxAttempts, repairAttemptWindowMs } = config;
-    const unchanged = "No file was changed; keep them, because they may hold the only copy of some writes.";
-    const manually = "If a quorum of the other members is healthy, run `vivarium repair` on this one.";
+    const filesUnchangedNote = "No file was changed; keep them, because they may hold the only copy of some writes.";
+    const manualRepairHint = "If a quorum of the other members is healthy, run `vivarium repair` on this one.";
     if (!canPeersRepair(membership)) {
-      return `This member cannot be repaired from peers, because no quorum exists without it. ${unchanged} Run \`vivarium recover\` on a member with intact files if there is one, or restore a backup into a new directory. See docs/repair.md.`;
+      return `This member cannot be repaired from peers, because no quorum exists without it. ${filesUnchangedNote} Run \`vivarium recover\` on a member with intact files if there is one, or restore a backup into a new directory. See docs/repair.md.`;
     }
     const isRefused = (await readRefusal(environment.disk, database.storage.directories.snapshots)) !== null;
     if (isRefused || database.digestAlarm.state === "quarantined") {
-      return `This member's data also differs from the ensemble's, so it is not repaired automatically. ${unchanged} ${manually}`;
+      return `This member's data also differs from the ensemble's, so it is not repaired automatically. ${filesUnchangedNote} ${manualRepairHint}`;
     }
-    if (!autoRepair) return `Automatic repair is off (repair.automatic=false). ${unchanged} ${manually}`;
+    if (!autoRepair) return `Automatic repair is off (repair.automatic=false). ${filesUnchangedNote} ${manualRepairHint}`;
     const attempts = this.#recentAttempts;
     if (attempts < repairMaxAttempts) return null;
-    return `The limit of automatic repairs is reached (${attempts} in the last ${repairAttemptWindowMs} ms, repair.maxAttempts=${repairMaxAttempts}), so the disk may be failing. ${unchanged} Check or replace the disk. ${manually}`;
+    return `The limit of automatic repairs is reached (${attempts} in the last ${repairAttemptWindowMs} ms, repair.maxAttempts=${repairMaxAttempts}), so the disk may be failing. ${filesUnchangedNote} Check or replace the disk. ${manualRepairHint}`;
   }
 
   /** The number of automatic repairs within the attempt window and since the operator last intervened. */
@@ -352,8 +352,8 @@ export class MemberRepair {
     const { directories } = storage;
     await digestAlarm.saved();
     const { currentEpoch } = await readEpochs(disk, directories.snapshots);
-    const own = clusterIdAt(await readClusterId(disk, directories.snapshots), currentEpoch);
-    const clusterId = own?.isConfirmed ? own.id : undefined;
+    const localClusterId = clusterIdAt(await readClusterId(disk, directories.snapshots), currentEpoch);
+    const clusterId = localClusterId?.isConfirmed ? localClusterId.id : undefined;
     const marker = await requestRepair(disk, directories, { ...request, clusterId, wallMs: clock.wallMs() });
     this.#marker = marker;
     this.#marker = await storage.withFilesClosed(() => quarantineFiles(disk, directories, marker));

@@ -53,9 +53,9 @@ export class MembershipApplier {
   /** The chain of pending file writes, which run one at a time. */
   #writing: Promise<void> = Promise.resolve();
   /** Entries that wait for a membership to be stored. They are not copied: see `releaseWatermark`. */
-  readonly #held = new Fifo<LogEntry>();
+  readonly #delayedEntries = new Fifo<LogEntry>();
   #heldBytes = 0;
-  #storing = 0;
+  #pendingMembershipWrites = 0;
   #logged: Promise<void> = Promise.resolve();
 
   constructor(options: MembershipApplierOptions) {
@@ -66,9 +66,9 @@ export class MembershipApplier {
     this.#clientAddress = formatHostAndPort(clientAddress);
     this.#electionAddresses = electionAddresses(membership.self);
     const failed = (error: Error): void => options.fail("cannot rebind a port after a reconfiguration", error);
-    this.#moveClientPort = oneAtATime(() => options.moveClientPort(), failed);
-    this.#moveElectionPort = oneAtATime(() => options.moveElectionPort(), failed);
-    membership.onChange = () => this.#changed();
+    this.#moveClientPort = serializeCalls(() => options.moveClientPort(), failed);
+    this.#moveElectionPort = serializeCalls(() => options.moveElectionPort(), failed);
+    membership.onChange = () => this.#onMembershipChange();
   }
 
   /** Resolves when the membership known so far is on disk. @throws StorageError, which also shuts the server down */
@@ -98,12 +98,12 @@ export class MembershipApplier {
   }
 
   append(entry: LogEntry): void {
-    if (this.#storing === 0) return this.#options.append(entry);
-    this.#held.push(entry);
+    if (this.#pendingMembershipWrites === 0) return this.#options.append(entry);
+    this.#delayedEntries.push(entry);
     this.#heldBytes += entry.entry.length;
   }
 
-  #changed(): void {
+  #onMembershipChange(): void {
     const { membership, files, logger } = this.#options;
     const { active, lastSeen, self } = membership;
     const isNewVersion = active.version !== this.#activeVersion;
@@ -127,16 +127,16 @@ export class MembershipApplier {
       this.#nextVersion = this.#activeVersion;
     } else if (lastSeen.version !== this.#nextVersion && files !== null) {
       this.#nextVersion = lastSeen.version;
-      this.#storing++;
+      this.#pendingMembershipWrites++;
       this.#write((files) => files.storeNext(lastSeen));
-      this.#logged = this.#writing.then(() => this.#release()).catch(this.#failed);
+      this.#logged = this.#writing.then(() => this.#release()).catch(this.#onWriteError);
     }
   }
 
   #release(): void {
-    if (--this.#storing > 0) return;
+    if (--this.#pendingMembershipWrites > 0) return;
     this.#heldBytes = 0;
-    for (let entry = this.#held.shift(); entry !== undefined; entry = this.#held.shift()) this.#options.append(entry);
+    for (let entry = this.#delayedEntries.shift(); entry !== undefined; entry = this.#delayedEntries.shift()) this.#options.append(entry);
   }
 
   /**
@@ -156,10 +156,10 @@ export class MembershipApplier {
           { problem: error.message },
         );
       });
-    this.#writing.catch(this.#failed);
+    this.#writing.catch(this.#onWriteError);
   }
 
-  readonly #failed = (error: Error): void => this.#options.fail("the membership cannot be written", error);
+  readonly #onWriteError = (error: Error): void => this.#options.fail("the membership cannot be written", error);
 
   #movePorts(): void {
     const { self } = this.#options.membership;
@@ -177,7 +177,7 @@ export class MembershipApplier {
  * Serializes calls of `move`. Otherwise a listener that moves again while it waits for its new port could be bound to
  * both addresses.
  */
-function oneAtATime(move: () => Promise<void>, failed: (error: Error) => void): () => void {
+function serializeCalls(move: () => Promise<void>, failed: (error: Error) => void): () => void {
   let last = Promise.resolve();
   return () => {
     last = last.then(move).catch(failed);

@@ -53,8 +53,8 @@ export class MembershipFiles {
     const text = await readSmallFile(this.#disk, this.#config);
     if (text === null) return;
     const lines = bytesOf(this.#initial.inDynamicFile);
-    const kept = lines === "" ? text : `${text}\n${lines}\n`;
-    await writeFileAtomically(this.#disk, `${this.#config}.bak`, kept, { like: this.#config });
+    const backupText = lines === "" ? text : `${text}\n${lines}\n`;
+    await writeFileAtomically(this.#disk, `${this.#config}.bak`, backupText, { like: this.#config });
   }
 
   async storeNext(membership: VersionedMembership): Promise<void> {

@@ -15,10 +15,10 @@ for (const { limited, refuses } of [
   test(`with memoryLimit exceeded on the ${limited}, writes are ${refuses ? "refused" : "applied"} on every member`, async () => {
     const ensemble = new Ensemble();
     // With equal histories, the server with the highest ID leads.
-    const full = limited === "leader" ? [ensemble.member(3)] : [ensemble.member(1), ensemble.member(2)];
-    for (const member of full) member.settings = TINY_LIMIT;
+    const limitedMembers = limited === "leader" ? [ensemble.member(3)] : [ensemble.member(1), ensemble.member(2)];
+    for (const member of limitedMembers) member.settings = TINY_LIMIT;
     for (const member of ensemble.members) await member.start();
-    await ensemble.serving();
+    await ensemble.waitUntilServing();
     assert.equal(ensemble.leader, ensemble.member(3));
     for (const member of ensemble.members) {
       const client = await ensemble.client(member);
@@ -40,7 +40,7 @@ for (const wasRestarted of [false, true]) {
     // Server 3 leads first and has free memory. The others exceed their limit however much is deleted.
     for (const id of [1, 2]) ensemble.member(id).settings = TINY_LIMIT;
     for (const member of ensemble.members) await member.start();
-    await ensemble.serving();
+    await ensemble.waitUntilServing();
     const data = "x".repeat(1000);
     const before = await ensemble.client(ensemble.member(3));
     for (const request of [create("/a", { data }), create("/b", { data }), remove("/a"), remove("/b")]) {
@@ -48,7 +48,7 @@ for (const wasRestarted of [false, true]) {
     }
     await ensemble.member(3).kill();
     if (wasRestarted) for (const member of ensemble.up) await ensemble.restart(member);
-    await ensemble.serving();
+    await ensemble.waitUntilServing();
     const after = await ensemble.client(ensemble.leader);
     const outcomes = [];
     for (const path of ["/c", "/d", "/e"]) outcomes.push(await after.outcome(create(path, { data })));

@@ -30,11 +30,11 @@ test("when each of two networks fails in turn, the servers reconnect over the ot
     inNetwork(failing, (from, to) => network.cut(from, to));
     // Longer than syncLimit, so that connections in the failed network time out.
     await ensemble.run(2000);
-    await ensemble.serving();
+    await ensemble.waitUntilServing();
     // Force another election, which uses connections that were opened in both networks.
     const { leader } = ensemble;
     await ensemble.restart(leader);
-    await ensemble.serving();
+    await ensemble.waitUntilServing();
     const writer = await ensemble.client(ensemble.leader);
     assert.equal(await writer.outcome(setData("/n", `${round}`)), "OK");
     await ensemble.assertConverged();
@@ -46,22 +46,22 @@ test("when each of two networks fails in turn, the servers reconnect over the ot
 test("a server that cannot bind its first address joins the ensemble, and binds that address once it is available", async () => {
   const ensemble = new Ensemble({ settings });
   const { network, clock } = ensemble;
-  const taken = await Promise.all(
+  const blockingListeners = await Promise.all(
     [QUORUM_PORT, ELECTION_PORT].map((port) => network.host(hostOf(3)).listen({ port }, (c) => c.destroy())),
   );
   for (const member of ensemble.members) await member.start();
-  await ensemble.serving();
+  await ensemble.waitUntilServing();
   assert.ok(
     ensemble
       .member(3)
       .logged("warn")
       .some((line) => line.includes("peers use the other addresses")),
   );
-  for (const listener of taken) await listener.close();
+  for (const listener of blockingListeners) await listener.close();
   await clock.run(3000);
   inNetwork(secondHostOf, (from, to) => network.cut(from, to));
   await ensemble.run(2000);
-  await ensemble.serving();
+  await ensemble.waitUntilServing();
   const client = await ensemble.client(ensemble.member(1));
   await client.call(create("/n", { data: "x" }));
   assert.equal(await client.outcome(getData("/n")), "OK");
@@ -70,21 +70,21 @@ test("a server that cannot bind its first address joins the ensemble, and binds 
 });
 
 test("a member with an unreachable address delays neither the election nor the leader, and joins once it is reachable", async () => {
-  const name = secondHostOf(3);
-  const ensemble = new Ensemble({ settings: { "server.3": `${name}:${QUORUM_PORT}:${ELECTION_PORT}` } });
+  const unreachableHost = secondHostOf(3);
+  const ensemble = new Ensemble({ settings: { "server.3": `${unreachableHost}:${QUORUM_PORT}:${ELECTION_PORT}` } });
   const { network, clock } = ensemble;
-  const known = [ensemble.member(1), ensemble.member(2)];
-  for (const from of [hostOf(1), hostOf(2), secondHostOf(1), secondHostOf(2)]) network.cut(from, name);
-  for (const member of known) await member.start();
+  const reachableMembers = [ensemble.member(1), ensemble.member(2)];
+  for (const from of [hostOf(1), hostOf(2), secondHostOf(1), secondHostOf(2)]) network.cut(from, unreachableHost);
+  for (const member of reachableMembers) await member.start();
   for (let round = 0; round < 3; round++) {
     const sinceMs = clock.monotonicMs();
-    await ensemble.serving(known);
+    await ensemble.waitUntilServing(reachableMembers);
     assert.ok(clock.monotonicMs() - sinceMs <= 500, `served after ${clock.monotonicMs() - sinceMs} ms`);
     const client = await ensemble.client(ensemble.leader);
     assert.equal(await client.outcome(create(`/n${round}`)), "OK");
     await ensemble.restart(ensemble.leader);
   }
-  for (const from of [hostOf(1), hostOf(2), secondHostOf(1), secondHostOf(2)]) network.heal(from, name);
+  for (const from of [hostOf(1), hostOf(2), secondHostOf(1), secondHostOf(2)]) network.heal(from, unreachableHost);
   await ensemble.member(3).start();
   await ensemble.assertConverged();
   await ensemble.end();

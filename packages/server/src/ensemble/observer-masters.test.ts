@@ -39,7 +39,7 @@ test("observers sync from followers, and serve clients normally", async () => {
   // Move the session to another observer, then close it.
   const { session } = client;
   const moved = await ensemble.client(observers[1] as Member, session);
-  assert.equal(moved.greeting?.sessionId, session.sessionId);
+  assert.equal(moved.connectResponse?.sessionId, session.sessionId);
   assert.equal(await moved.outcome(setData("/n", "3")), "OK");
   await moved.call(closeSession);
   await ensemble.until("the session ends", () => !leader.tree.sessions.has(session.sessionId));
@@ -50,14 +50,14 @@ test("observers sync from followers, and serve clients normally", async () => {
 test("an observer whose master crashes syncs from another follower, without a snapshot", async () => {
   const ensemble = await Ensemble.start({ observers: 1, settings });
   const observer = ensemble.member(4);
-  const before = ensemble.member(masterOf(observer) as number);
+  const previousMaster = ensemble.member(masterOf(observer) as number);
   const client = await ensemble.client(ensemble.leader);
-  await before.kill();
+  await previousMaster.kill();
   for (let i = 0; i < 700; i++) await client.call(create(`/n${i}`));
-  await ensemble.serving();
-  assert.notEqual(masterOf(observer), before.id);
+  await ensemble.waitUntilServing();
+  assert.notEqual(masterOf(observer), previousMaster.id);
   assert.notEqual(masterOf(observer), ensemble.leader.id);
-  await before.start();
+  await previousMaster.start();
   await ensemble.assertConverged();
   assert.equal(
     ensemble.members.reduce((sum, { peer }) => sum + peer.status().stats.snapshotsSent, 0),
@@ -83,10 +83,10 @@ test("observers survive a leader change, and sync from the leader if there is no
   }
   await ensemble.end();
 
-  const alone = await Ensemble.start({ servers: 1, observers: 1, settings: { ...settings, standaloneEnabled: false } });
-  assert.equal(masterOf(alone.member(2)), 1);
-  await alone.assertConverged();
-  await alone.end();
+  const singleVoterEnsemble = await Ensemble.start({ servers: 1, observers: 1, settings: { ...settings, standaloneEnabled: false } });
+  assert.equal(masterOf(singleVoterEnsemble.member(2)), 1);
+  await singleVoterEnsemble.assertConverged();
+  await singleVoterEnsemble.end();
 });
 
 test("an observer can be moved to another master, which must be a follower", async () => {
@@ -128,13 +128,13 @@ test("a reconfig reaches observers through their masters", async () => {
 test("a follower whose observerMasterPort is in use still follows, and serves observers once the port is free", async () => {
   const ensemble = new Ensemble({ observers: 1, settings });
   const { network, clock } = ensemble;
-  const taken = await Promise.all(
+  const blockingListeners = await Promise.all(
     [1, 2, 3].map((id) =>
       network.host(`10.0.0.${id}`).listen({ host: `10.0.0.${id}`, port: 2191 }, (c) => c.destroy()),
     ),
   );
   for (const member of ensemble.members) await member.start();
-  await ensemble.serving(ensemble.members.slice(0, 3));
+  await ensemble.waitUntilServing(ensemble.members.slice(0, 3));
   await clock.run(3000);
   assert.equal(ensemble.member(4).role, null);
   assert.ok(
@@ -142,7 +142,7 @@ test("a follower whose observerMasterPort is in use still follows, and serves ob
       member.logged("warn").includes("cannot listen on observerMasterPort yet; retrying"),
     ),
   );
-  for (const listener of taken) await listener.close();
+  for (const listener of blockingListeners) await listener.close();
   await ensemble.assertConverged();
   await ensemble.end();
 });

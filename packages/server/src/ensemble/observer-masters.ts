@@ -40,16 +40,16 @@ export class ObserverMasters {
   }
 
   #ranked(leaderId: number): number[] {
-    const { id: own, voters, electorate } = this.#membership;
+    const { id: ownId, voters, allKnownVoters } = this.#membership;
     // An observer that a pending reconfig promotes must connect to the leader: the leader may need it for a quorum, and
     // no follower serves observers until then.
-    if (this.port === undefined || electorate.includes(own)) return [];
+    if (this.port === undefined || allKnownVoters.includes(ownId)) return [];
     const masters = voters.filter((id) => id !== leaderId);
     return masters.sort((a, b) => this.#rank(a) - this.#rank(b));
   }
 
   /** Records the current master. After a disconnect, the next follower in the order is tried first. */
-  found(id: number, leaderId: number): void {
+  recordMaster(id: number, leaderId: number): void {
     const masters = this.#ranked(leaderId);
     this.#first = masters[(masters.indexOf(id) + 1) % masters.length] ?? NO_SERVER;
   }

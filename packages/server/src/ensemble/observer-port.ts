@@ -58,7 +58,7 @@ interface Service {
 export class ObserverPort {
   readonly #options: ObserverPortOptions;
   readonly #reader = new Reader(EMPTY);
-  readonly #reported: ReportedSessions;
+  readonly #reportedSessions: ReportedSessions;
   /** Null until the port is open. */
   #service: Service | null = null;
   #isEnded = false;
@@ -66,10 +66,10 @@ export class ObserverPort {
   constructor(options: ObserverPortOptions) {
     const { peer, sessions } = options;
     this.#options = options;
-    this.#reported = new ReportedSessions({
+    this.#reportedSessions = new ReportedSessions({
       tickTimeMs: peer.config.tickTimeMs,
       exists: (id) => peer.database.tree.sessions.has(id),
-      keepAlive: (id, { timeoutMs }) => sessions.touched(id, timeoutMs),
+      keepAlive: (id, { timeoutMs }) => sessions.recordTouch(id, timeoutMs),
     });
   }
 
@@ -114,7 +114,7 @@ export class ObserverPort {
       counts: () => machine.counts,
       isVoter: () => false,
       followedEpoch: epoch,
-      reported: this.#reported,
+      reportedSessions: this.#reportedSessions,
       digestLinks: () => machine.activeWith(Capability.digestComparison),
       digestReceived: (_, packet) => this.#options.digestReceived(packet),
     });
@@ -143,8 +143,8 @@ export class ObserverPort {
 
   /** Passes a transaction to the observers after this follower has applied it. */
   committed({ zxid, entry, designatedLeader }: CommittedEntry): void {
-    const changes = designatedLeader === undefined ? {} : { designatedLeader };
-    this.#service?.driver.input({ type: "committed", zxid, entry, ...changes });
+    const leaderChange = designatedLeader === undefined ? {} : { designatedLeader };
+    this.#service?.driver.input({ type: "committed", zxid, entry, ...leaderChange });
     this.#service?.streams.committed();
   }
 
@@ -157,7 +157,7 @@ export class ObserverPort {
    * Adds the sessions of stalled observers to the next ping response, because the leader cannot detect those stalls.
    */
   creditStalls(): void {
-    this.#reported.creditStalls(this.#nowMs);
+    this.#reportedSessions.creditStalls(this.#nowMs);
   }
 
   get #nowMs(): number {
@@ -192,7 +192,7 @@ export class ObserverPort {
         return this.#closeIfMalformed(output.link, () => this.#touch(output.link, output.data));
       case "revalidate": {
         const { link, sessionId, timeOut } = output;
-        this.#reported.active(link, { id: sessionId, timeoutMs: timeOut }, this.#nowMs);
+        this.#reportedSessions.recordActiveSession(link, { id: sessionId, timeoutMs: timeOut }, this.#nowMs);
         return sessions.revalidate(sessionId, timeOut, (valid) =>
           this.#respond({ type: "revalidated", link, sessionId, valid }),
         );
@@ -204,10 +204,10 @@ export class ObserverPort {
 
   #touch(link: Link, data: Uint8Array | null): void {
     const nowMs = this.#nowMs;
-    this.#reported.replied(link, nowMs);
+    this.#reportedSessions.onPingResponse(link, nowMs);
     for (const { sessionId, timeOut } of readSessionTouches(data)) {
-      this.#options.sessions.touched(sessionId, timeOut);
-      this.#reported.active(link, { id: sessionId, timeoutMs: timeOut }, nowMs);
+      this.#options.sessions.recordTouch(sessionId, timeOut);
+      this.#reportedSessions.recordActiveSession(link, { id: sessionId, timeoutMs: timeOut }, nowMs);
     }
   }
 

@@ -61,7 +61,7 @@ test("a promotion is acknowledged only once an observer has it on disk, and surv
   await ensemble.run(500);
   await ensemble.member(1).kill();
   await ensemble.run(500);
-  await ensemble.serving(observers);
+  await ensemble.waitUntilServing(observers);
   assert.equal(await (await ensemble.client(ensemble.leader)).outcome(exists("/before")), "OK");
   await ensemble.end();
 });
@@ -86,10 +86,10 @@ for (const victims of [[1], [2], [2, 3], [1, 2, 3]]) {
       for (const id of victims) await ensemble.member(id).start();
       await ensemble.run(3000);
       await ensemble.assertConverged();
-      const [promoted, written] = client.replies.map(({ err }) => err === 0);
-      if (promoted) assert.equal(ensemble.followers.length, 2, `after ${afterMs} ms`);
+      const [wasPromoted, wasWritten] = client.replies.map(({ err }) => err === 0);
+      if (wasPromoted) assert.equal(ensemble.followers.length, 2, `after ${afterMs} ms`);
       const reader = await ensemble.client(ensemble.leader);
-      if (written) assert.equal(await reader.outcome(exists("/after")), "OK", `after ${afterMs} ms`);
+      if (wasWritten) assert.equal(await reader.outcome(exists("/after")), "OK", `after ${afterMs} ms`);
       await ensemble.end();
     }
   });

@@ -53,7 +53,7 @@ export class OracleFile {
 
   #read(): void {
     const { disk, path } = this.#options;
-    this.#after(READ_TIMEOUT_MS, () => this.#update(false));
+    this.#schedule(READ_TIMEOUT_MS, () => this.#update(false));
     readSmallFile(disk, path).then(
       (text) => this.#onRead(text?.startsWith("1") ?? false),
       (error: Error) => {
@@ -66,12 +66,12 @@ export class OracleFile {
   #onRead(permits: boolean): void {
     if (this.#isStopped) return;
     this.#update(permits);
-    this.#after(POLL_INTERVAL_MS, () => this.#read());
+    this.#schedule(POLL_INTERVAL_MS, () => this.#read());
   }
 
-  #after(ms: number, act: () => void): void {
+  #schedule(ms: number, callback: () => void): void {
     this.#timer?.cancel();
-    this.#timer = this.#options.clock.setTimer(ms, act, { background: true });
+    this.#timer = this.#options.clock.setTimer(ms, callback, { background: true });
   }
 
   #update(permits: boolean): void {

@@ -10,22 +10,22 @@ import { hostOf, type Member } from "./testing/member.ts";
 
 test("a leader without its followers steps down, and the others elect another", async () => {
   const ensemble = await Ensemble.start();
-  const old = ensemble.leader;
-  const client = await ensemble.client(old);
-  ensemble.isolate(old);
+  const oldLeader = ensemble.leader;
+  const client = await ensemble.client(oldLeader);
+  ensemble.isolate(oldLeader);
   client.send(create("/never-acknowledged"));
-  await ensemble.until("the old leader steps down", () => old.role === null, 5000);
+  await ensemble.until("the old leader steps down", () => oldLeader.role === null, 5000);
   await ensemble.until("the old leader's client is disconnected", () => client.isClosed);
   assert.equal(client.packets.length, 0, "nothing was acknowledged");
-  await ensemble.serving(ensemble.members.filter((member) => member !== old));
+  await ensemble.waitUntilServing(ensemble.members.filter((member) => member !== oldLeader));
   assert.equal(await (await ensemble.client(ensemble.leader)).outcome(create("/n")), "OK");
   await ensemble.run(10_000);
-  assert.equal(old.role, null, "a minority does not serve");
+  assert.equal(oldLeader.role, null, "a minority does not serve");
   assert.equal(
-    await ensemble.fourLetterWord(old, "srvr"),
+    await ensemble.fourLetterWord(oldLeader, "srvr"),
     "This ZooKeeper instance is not currently serving requests\n",
   );
-  assert.equal(await ensemble.fourLetterWord(old, "isro"), "null");
+  assert.equal(await ensemble.fourLetterWord(oldLeader, "isro"), "null");
   ensemble.heal();
   await ensemble.assertConverged();
   await ensemble.end();
@@ -55,7 +55,7 @@ test("when the leader and one follower of five are partitioned, the other three 
     }
   }
   await ensemble.until("the minority stops", () => minority.every(({ role }) => role === null));
-  await ensemble.serving(majority);
+  await ensemble.waitUntilServing(majority);
   assert.equal(await (await ensemble.client(majority[0] as Member)).outcome(create("/n")), "OK");
   ensemble.heal();
   await ensemble.assertConverged();
@@ -71,7 +71,7 @@ for (const direction of ["to the leader", "from the leader"] as const) {
       else ensemble.network.cut(leader.host, host);
     }
     await ensemble.until("another member leads", () => followers.some(({ role }) => role === "leader"));
-    await ensemble.serving(followers);
+    await ensemble.waitUntilServing(followers);
     assert.equal(await (await ensemble.client(followers[0] as Member)).outcome(create("/n")), "OK");
     ensemble.heal();
     await ensemble.assertConverged();
@@ -86,7 +86,7 @@ test("the ensemble survives repeated partitions of each member in turn", async (
     ensemble.isolate(isolated);
     await ensemble.run(300 * (round % 4));
     const others = ensemble.members.filter((member) => member !== isolated);
-    await ensemble.serving(others);
+    await ensemble.waitUntilServing(others);
     assert.equal(await (await ensemble.client(others[0] as Member)).outcome(create(`/n${round}`)), "OK");
     ensemble.heal();
     await ensemble.run(150 * (round % 3));

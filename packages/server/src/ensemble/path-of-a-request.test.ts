@@ -22,17 +22,17 @@ interface ScriptCoverage {
 }
 
 /** Returns the functions that ran since the last call, as "module/file.ts name". */
-function functionsRun(): Set<string> {
-  const ran = new Set<string>();
+function takeExecutedFunctions(): Set<string> {
+  const executedFunctions = new Set<string>();
   inspector.post("Profiler.takePreciseCoverage", (error, coverage) => {
     assert.equal(error, null);
     for (const { url, functions } of coverage.result as readonly ScriptCoverage[]) {
       const [, file] = /\/packages\/\w+\/dist\/(.+)\.js$/.exec(url) ?? [];
       for (const { functionName, ranges } of functions)
-        if ((ranges[0]?.count ?? 0) > 0) ran.add(`${file}.ts ${functionName}`);
+        if ((ranges[0]?.count ?? 0) > 0) executedFunctions.add(`${file}.ts ${functionName}`);
     }
   });
-  return ran;
+  return executedFunctions;
 }
 
 /** Returns the steps in the table under a heading of the page. */
@@ -43,15 +43,15 @@ function stepsOf(heading: string): string[] {
 }
 
 let ensemble: Ensemble;
-let atLeader: RawClient;
-let atFollower: RawClient;
+let leaderClient: RawClient;
+let followerClient: RawClient;
 
 before(async () => {
   ensemble = await Ensemble.start();
-  atLeader = await ensemble.client(ensemble.leader);
+  leaderClient = await ensemble.client(ensemble.leader);
   const [follower] = ensemble.followers as [Member];
-  atFollower = await ensemble.client(follower);
-  await atLeader.call(create("/node"));
+  followerClient = await ensemble.client(follower);
+  await leaderClient.call(create("/node"));
   inspector.connect();
   inspector.post("Profiler.enable");
   inspector.post("Profiler.startPreciseCoverage", { callCount: true, detailed: false });
@@ -63,20 +63,20 @@ after(async () => {
 });
 
 const paths = [
-  { heading: "A write that its server decides", client: () => atLeader, request: setData("/node", "a") },
-  { heading: "A read", client: () => atLeader, request: getData("/node") },
-  { heading: "A write that is forwarded", client: () => atFollower, request: setData("/node", "b") },
+  { heading: "A write that its server decides", client: () => leaderClient, request: setData("/node", "a") },
+  { heading: "A read", client: () => leaderClient, request: getData("/node") },
+  { heading: "A write that is forwarded", client: () => followerClient, request: setData("/node", "b") },
 ];
 
 for (const { heading, client, request } of paths) {
   test(`${heading} takes the path that docs/path-of-a-request.md shows`, async () => {
     const steps = stepsOf(heading);
     assert.ok(steps.length > 5, "the page has a table under this heading");
-    functionsRun();
+    takeExecutedFunctions();
     assert.equal(await client().outcome(request), "OK");
-    const ran = functionsRun();
+    const executedFunctions = takeExecutedFunctions();
     assert.deepEqual(
-      steps.filter((step) => !ran.has(step)),
+      steps.filter((step) => !executedFunctions.has(step)),
       [],
       "these steps did not run; update docs/path-of-a-request.md",
     );

@@ -1,7 +1,7 @@
 import { DEFAULT_HANDSHAKE_LIMITS, type Handshake, HandshakeStage, type LogThrottle } from "@vivarium/core/runtime";
 import { KerberosMissingError, SaslError } from "@vivarium/core/sasl";
 import { ConfigError, type ServerConfig } from "../config/index.ts";
-import { callerStage, chainHandshakes, PeerLogin, serverIdCheck } from "../quorum-transport/index.ts";
+import { peerHandshakeStage, chainHandshakes, PeerLogin, serverIdCheck } from "../quorum-transport/index.ts";
 import type { ServerEnvironment } from "../service/index.ts";
 import type { Membership } from "../zab/index.ts";
 
@@ -30,13 +30,13 @@ export class PeerHandshakes {
   constructor(options: PeerHandshakesOptions) {
     const { environment, config } = options;
     const { peers } = environment.handshakes;
-    const common = { clock: environment.clock, log: options.log };
+    const sharedOptions = { clock: environment.clock, log: options.log };
     const { handshakeTimeoutMs: timeoutMs } = config.peerTls;
     this.#config = config;
     this.#login = createLogin(options);
-    const stage = (handshake: Handshake) => this.#stage(callerStage({ ...common, handshake, timeoutMs }));
+    const stage = (handshake: Handshake) => this.#stage(peerHandshakeStage({ ...sharedOptions, handshake, timeoutMs }));
     const usesTls = config.sslQuorum || config.portUnification;
-    const ids = {
+    const idCheckOptions = {
       ownId: config.id,
       members: options.membership.members,
       allowsUnlisted: config.allowUnlistedServers,
@@ -44,15 +44,15 @@ export class PeerHandshakes {
     };
     const authenticated = this.#login === undefined ? peers : chainHandshakes(peers, this.#login);
     if (usesTls) {
-      this.election = stage(chainHandshakes(peers, serverIdCheck({ ...ids, port: "election" })));
-      this.quorum = stage(chainHandshakes(authenticated, serverIdCheck({ ...ids, port: "quorum" })));
+      this.election = stage(chainHandshakes(peers, serverIdCheck({ ...idCheckOptions, port: "election" })));
+      this.quorum = stage(chainHandshakes(authenticated, serverIdCheck({ ...idCheckOptions, port: "quorum" })));
     } else {
       this.election = stage(peers);
       this.quorum = this.#login === undefined ? this.election : stage(authenticated);
     }
     if (this.#login === undefined) return;
     const limits = DEFAULT_HANDSHAKE_LIMITS;
-    this.electionLogin = this.#stage(new HandshakeStage({ ...common, handshake: this.#login, limits }));
+    this.electionLogin = this.#stage(new HandshakeStage({ ...sharedOptions, handshake: this.#login, limits }));
   }
 
   #stage(stage: HandshakeStage): Handshake {

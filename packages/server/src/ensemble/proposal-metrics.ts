@@ -15,28 +15,28 @@ function slotOf(zxid: Zxid): number {
 export class ProposalTimes {
   readonly #stats: ServerStats;
   readonly #zxids = new Float64Array(CAPACITY);
-  readonly #atMs = new Float64Array(CAPACITY);
+  readonly #proposedAtMs = new Float64Array(CAPACITY);
 
   constructor(stats: ServerStats) {
     this.#stats = stats;
   }
 
   proposed(zxid: Zxid, nowMs: number): void {
-    const at = slotOf(zxid);
-    this.#zxids[at] = zxid;
-    this.#atMs[at] = nowMs;
+    const slot = slotOf(zxid);
+    this.#zxids[slot] = zxid;
+    this.#proposedAtMs[slot] = nowMs;
   }
 
   /** @param serverId the server that has flushed the proposal, which may be the leader */
   acked(serverId: number, zxid: Zxid, nowMs: number): void {
-    const at = slotOf(zxid);
-    if (this.#zxids[at] === zxid) this.#stats.acked(serverId, nowMs - (this.#atMs[at] as number));
+    const slot = slotOf(zxid);
+    if (this.#zxids[slot] === zxid) this.#stats.recordAck(serverId, nowMs - (this.#proposedAtMs[slot] as number));
   }
 
   committed(zxid: Zxid, nowMs: number): void {
     this.#stats.commits++;
-    const at = slotOf(zxid);
-    if (this.#zxids[at] === zxid) this.#stats.quorumAck.add(nowMs - (this.#atMs[at] as number));
+    const slot = slotOf(zxid);
+    if (this.#zxids[slot] === zxid) this.#stats.quorumAck.add(nowMs - (this.#proposedAtMs[slot] as number));
   }
 }
 

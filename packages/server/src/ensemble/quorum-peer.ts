@@ -106,7 +106,7 @@ export class QuorumPeer implements RunningServer {
   /** True if a reconfig designated the next leader, so that no election takes place. */
   #isHandover = false;
   /** A generation counter, used to ignore callbacks from earlier terms. */
-  #terms = 0;
+  #termGeneration = 0;
   /** The start of the current election, and the time since which no clients are served (null while serving). */
   #lookingSinceMs = 0;
   #unavailableSinceMs: number | null = null;
@@ -146,7 +146,7 @@ export class QuorumPeer implements RunningServer {
         lastZxid: this.#committedLog.last,
         maxEpoch: this.#identity.maxEpoch(),
       }),
-      elected: (state, vote) => this.#elected(state, vote),
+      elected: (state, vote) => this.#onElected(state, vote),
     });
     this.#membershipApplier = new MembershipApplier({
       membership,
@@ -342,15 +342,15 @@ export class QuorumPeer implements RunningServer {
     this.#election.lookForLeader(basis);
   }
 
-  #elected(state: Exclude<ServerState, 0>, vote: Vote): void {
+  #onElected(state: Exclude<ServerState, 0>, vote: Vote): void {
     const { logger, environment } = this.#options;
     this.#readOnly?.end();
     this.#readOnly = null;
     this.#stats.electionTime.add(environment.clock.monotonicMs() - this.#lookingSinceMs);
     logger.info("elected", { server: this.#membership.id, leader: vote.leader, state: STATE_NAMES[state] });
-    const number = ++this.#terms;
+    const termNumber = ++this.#termGeneration;
     this.#membership.beginTerm({ leads: state === ServerState.LEADING });
-    const context = this.#context(number);
+    const context = this.#context(termNumber);
     const term = state === ServerState.LEADING ? new LeaderTerm(context) : new LearnerTerm(context, vote);
     this.#term = term;
     if (this.#isHandover) watchHandover(term, context);
@@ -360,13 +360,13 @@ export class QuorumPeer implements RunningServer {
     });
   }
 
-  #context(number: number): PeerContext {
+  #context(termNumber: number): PeerContext {
     const { config, environment } = this.#options;
     const settings = this.#settings;
     const membership = this.#membership;
     const { observerMasterPort: port } = settings;
     const limits = this.#limits;
-    const isCurrent = () => this.#terms === number && this.#stopping === null;
+    const isCurrent = () => this.#termGeneration === termNumber && this.#stopping === null;
     return {
       ...settings,
       membership,
@@ -397,7 +397,7 @@ export class QuorumPeer implements RunningServer {
       dialMaster: (leaderId) => this.#connections.dial(leaderId),
       readLog: (from, through) =>
         readLogForLearner(this.database, { from, through, ...settings, maxBytes: limits.catchUpBytes }, (error) =>
-          this.#repair.foundCorruptLog(error),
+          this.#repair.onCorruptLog(error),
         ),
       newServer: (epoch, globalSessions) => this.#factory.forTerm(epoch, globalSessions, limits.writeWindowBytes),
       serve: (role, server, epoch) => {
@@ -462,7 +462,7 @@ export class QuorumPeer implements RunningServer {
     const term = this.#term;
     logger.warn("looking for a leader again", { server: this.#membership.id, reason });
     this.#identity.endService();
-    this.#terms++;
+    this.#termGeneration++;
     this.#term = null;
     this.#unavailableSinceMs ??= this.#options.environment.clock.monotonicMs();
     this.#port.listener.endService("this server has lost its quorum");

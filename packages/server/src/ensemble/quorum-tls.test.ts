@@ -85,7 +85,7 @@ async function openPort(t: TestContext, port: keyof typeof firstBytes, settings:
    * Sends the bytes in two parts and closes. Resolves to "accepted" if all bytes passed the handshake, or to the reason
    * for the refusal.
    */
-  const call = async (certificate: string, bytes: Uint8Array): Promise<string> => {
+  const sendOverTls = async (certificate: string, bytes: Uint8Array): Promise<string> => {
     const outcome = new Promise<string>((resolve) => (report = resolve));
     const pem = readFileSync(testdata(certificate));
     const socket = connect({ host: "127.0.0.1", port: listener.port, key: pem, cert: pem, rejectUnauthorized: false });
@@ -94,7 +94,7 @@ async function openPort(t: TestContext, port: keyof typeof firstBytes, settings:
     socket.destroy();
     return text.replace(`accepted ${Buffer.from(bytes).toString("hex")}`, "accepted");
   };
-  return { call, membership };
+  return { sendOverTls, membership };
 }
 
 const ACCEPTED = /^accepted$/;
@@ -128,25 +128,25 @@ const cases: readonly (readonly [title: string, certificate: string, id: number,
 for (const port of ["election", "quorum"] as const) {
   for (const [title, certificate, id, outcome, settings] of cases) {
     test(`${port} port: ${title}: ${outcome === ACCEPTED ? "accepted" : "refused"}`, async (t) => {
-      const { call } = await openPort(t, port, settings);
-      assert.match(await call(certificate, firstBytes[port](id)), outcome);
+      const { sendOverTls } = await openPort(t, port, settings);
+      assert.match(await sendOverTls(certificate, firstBytes[port](id)), outcome);
     });
   }
 
   test(`${port} port: a server is verified as a member as soon as a reconfiguration proposes it`, async (t) => {
-    const { call, membership } = await openPort(t, port);
+    const { sendOverTls, membership } = await openPort(t, port);
     membership.propose(
       "server.1=localhost:2888:3888:participant\nserver.4=bob.example:2889:3889:participant\nversion=100000001",
     );
-    assert.match(await call("bob.pem", firstBytes[port](4)), ACCEPTED);
-    assert.match(await call("server.pem", firstBytes[port](4)), /not for bob\.example/);
+    assert.match(await sendOverTls("bob.pem", firstBytes[port](4)), ACCEPTED);
+    assert.match(await sendOverTls("server.pem", firstBytes[port](4)), /not for bob\.example/);
   });
 }
 
 test("observers are verified too, and no other packet may come before the server ID", async (t) => {
-  const { call } = await openPort(t, "quorum");
-  assert.match(await call("elsewhere.pem", learnerInfo(2, QuorumPacketType.OBSERVERINFO)), ACCEPTED);
-  assert.match(await call("bob.pem", learnerInfo(2, QuorumPacketType.OBSERVERINFO)), /not for elsewhere/);
-  assert.match(await call("elsewhere.pem", learnerInfo(2, QuorumPacketType.PING)), /expected FOLLOWERINFO/);
-  assert.match(await call("elsewhere.pem", learnerInfo(2, QuorumPacketType.FOLLOWERINFO, 0)), /expected FOLLOWERINFO/);
+  const { sendOverTls } = await openPort(t, "quorum");
+  assert.match(await sendOverTls("elsewhere.pem", learnerInfo(2, QuorumPacketType.OBSERVERINFO)), ACCEPTED);
+  assert.match(await sendOverTls("bob.pem", learnerInfo(2, QuorumPacketType.OBSERVERINFO)), /not for elsewhere/);
+  assert.match(await sendOverTls("elsewhere.pem", learnerInfo(2, QuorumPacketType.PING)), /expected FOLLOWERINFO/);
+  assert.match(await sendOverTls("elsewhere.pem", learnerInfo(2, QuorumPacketType.FOLLOWERINFO, 0)), /expected FOLLOWERINFO/);
 });

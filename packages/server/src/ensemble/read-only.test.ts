@@ -23,7 +23,7 @@ const READER = { readOnly: true };
 const EPHEMERAL = { mode: CreateMode.EPHEMERAL };
 
 /** Starts an ensemble, creates `/n`, runs `before`, and kills all members except one follower. */
-async function survivor(settings: Record<string, boolean> = {}, before = async (_: Ensemble, __: Member) => {}) {
+async function startAndLoseQuorum(settings: Record<string, boolean> = {}, before = async (_: Ensemble, __: Member) => {}) {
   const ensemble = await Ensemble.start({ settings: { "readonlymode.enabled": true, ...settings } });
   const [remaining, ...others] = [...ensemble.followers, ensemble.leader] as [Member, Member, Member];
   const writer = await ensemble.client(remaining);
@@ -35,11 +35,11 @@ async function survivor(settings: Record<string, boolean> = {}, before = async (
 }
 
 test("after two seconds without a leader, a member serves read-only clients and reports read-only mode", async () => {
-  const { ensemble, remaining } = await survivor();
+  const { ensemble, remaining } = await startAndLoseQuorum();
   await ensemble.run(1500);
   assert.equal(await ensemble.fourLetterWord(remaining, "isro"), "null");
   assert.equal(
-    await (await ensemble.connect(remaining)).hello(READER),
+    await (await ensemble.connect(remaining)).handshake(READER),
     undefined,
     "clients are refused during the grace period",
   );
@@ -51,7 +51,7 @@ test("after two seconds without a leader, a member serves read-only clients and 
   );
   assert.match(await ensemble.fourLetterWord(remaining, "mntr"), /^zk_server_state\tread-only$/m);
   const reader = await ensemble.client(remaining, { ...READER, timeOut: 2000 });
-  assert.equal(reader.greeting?.readOnly, true);
+  assert.equal(reader.connectResponse?.readOnly, true);
   assert.equal(dataOf(await reader.call(getData("/n"))), "known");
   assert.equal(await reader.outcome(exists("/none", true)), "NONODE");
   for (let i = 0; i < 20; i++) {
@@ -65,7 +65,7 @@ test("after two seconds without a leader, a member serves read-only clients and 
 });
 
 test("writes and syncs are refused with NOTREADONLY, in order, and change nothing", async () => {
-  const { ensemble, remaining } = await survivor();
+  const { ensemble, remaining } = await startAndLoseQuorum();
   await ensemble.run(2500);
   const digest = remaining.tree.digest();
   const reader = await ensemble.client(remaining, READER);
@@ -90,22 +90,22 @@ test("writes and syncs are refused with NOTREADONLY, in order, and change nothin
 
 test("read-only mode refuses read-write clients and clients with a global session", async () => {
   let owner: Awaited<ReturnType<Ensemble["client"]>> | undefined;
-  const { ensemble, remaining, others } = await survivor({}, async (ensemble, member) => {
+  const { ensemble, remaining, others } = await startAndLoseQuorum({}, async (ensemble, member) => {
     owner = await ensemble.client(member, { timeOut: 4000 });
     await owner.call(create("/mine", EPHEMERAL));
   });
   assert.ok(owner !== undefined);
   await ensemble.run(2500);
-  for (const hello of [{}, { readOnly: null }, owner.session, { ...owner.session, ...READER }]) {
+  for (const connectOptions of [{}, { readOnly: null }, owner.session, { ...owner.session, ...READER }]) {
     const client = await ensemble.connect(remaining);
-    assert.equal(await client.hello(hello), undefined);
+    assert.equal(await client.handshake(connectOptions), undefined);
     assert.equal(client.isClosed, true);
   }
   await ensemble.run(20_000);
   for (const other of others) await other.start();
-  await ensemble.serving();
-  const again = await ensemble.client(remaining, owner.session);
-  assert.equal(await again.outcome(exists("/mine")), "OK", "the session did not expire while there was no quorum");
+  await ensemble.waitUntilServing();
+  const reconnectedClient = await ensemble.client(remaining, owner.session);
+  assert.equal(await reconnectedClient.outcome(exists("/mine")), "OK", "the session did not expire while there was no quorum");
   await ensemble.assertConverged();
   await ensemble.end();
 });
@@ -113,16 +113,16 @@ test("read-only mode refuses read-write clients and clients with a global sessio
 for (const localSessionsEnabled of [false, true]) {
   const outcome = localSessionsEnabled ? "stays valid" : "has expired";
   test(`read-only clients are disconnected when a leader is elected; with localSessionsEnabled=${localSessionsEnabled} their session ${outcome}`, async () => {
-    const { ensemble, remaining, others } = await survivor({ localSessionsEnabled });
+    const { ensemble, remaining, others } = await startAndLoseQuorum({ localSessionsEnabled });
     await ensemble.run(2500);
     const reader = await ensemble.client(remaining, READER);
     await reader.call(getData("/n", true));
     for (const other of others) await other.start();
-    await ensemble.serving();
+    await ensemble.waitUntilServing();
     assert.equal(reader.isClosed, true);
     assert.equal(await ensemble.fourLetterWord(remaining, "isro"), "rw");
-    const back = await ensemble.connect(remaining);
-    const greeting = await back.hello({ ...reader.session, ...READER });
+    const returningClient = await ensemble.connect(remaining);
+    const greeting = await returningClient.handshake({ ...reader.session, ...READER });
     assert.equal(greeting?.sessionId, localSessionsEnabled ? reader.session.sessionId : 0n);
     assert.equal(greeting?.readOnly, false);
     const writer = await ensemble.client(remaining, READER);
@@ -133,7 +133,7 @@ for (const localSessionsEnabled of [false, true]) {
 }
 
 test("a member that starts without a quorum serves its data on disk to read-only clients", async () => {
-  const { ensemble, remaining } = await survivor();
+  const { ensemble, remaining } = await startAndLoseQuorum();
   await ensemble.restart(remaining);
   await ensemble.run(2500);
   const reader = await ensemble.client(remaining, READER);
@@ -168,11 +168,11 @@ test("a member that has synced an empty history serves read-only clients, even a
 
 test("a member that has never synced does not serve read-only clients, even after a restart", async () => {
   const ensemble = new Ensemble({ settings: { "readonlymode.enabled": true } });
-  const alone = ensemble.member(1);
+  const isolatedMember = ensemble.member(1);
   for (let starts = 0; starts < 2; starts++) {
-    await ensemble.restart(alone);
+    await ensemble.restart(isolatedMember);
     await ensemble.run(2500);
-    assert.equal(await ensemble.fourLetterWord(alone, "isro"), "null");
+    assert.equal(await ensemble.fourLetterWord(isolatedMember, "isro"), "null");
   }
   await ensemble.end();
 });

@@ -121,16 +121,16 @@ async function writeConfiguration(disk: Disk, { file, id, membership }: ServerCo
   const text = (await readSmallFile(disk, file)) ?? "";
   const copy = await unusedName(disk, `${file}.${BACKUP_SUFFIX}`);
   await writeFileAtomically(disk, copy, text, { like: file });
-  const kept = [copy];
+  const backupFiles = [copy];
   // The recovered server must not wait for a pending reconfig of the old ensemble.
   const next = `${file}.dynamic.next`;
   if ((await disk.stat(next)) !== null) {
-    const moved = await unusedName(disk, `${next}.${BACKUP_SUFFIX}`);
-    await disk.rename(next, moved);
-    kept.push(moved);
+    const backupPath = await unusedName(disk, `${next}.${BACKUP_SUFFIX}`);
+    await disk.rename(next, backupPath);
+    backupFiles.push(backupPath);
   }
   await writeFileAtomically(disk, file, withOnlyServer(text, { ...self, role: Role.participant }));
-  return kept;
+  return backupFiles;
 }
 
 async function unusedName(disk: Disk, path: string): Promise<string> {

@@ -19,14 +19,14 @@ const STALL_MS = 600;
 async function stalledReconfig(role: string, settings: Settings = {}) {
   const ensemble = await Ensemble.start({ observers: 1, settings: { ...SETTINGS, ...settings } });
   await ensemble.run(500);
-  const slow = ensemble.members.find((member) => member.role === role) as Member;
-  const { disk } = slow;
+  const slowMember = ensemble.members.find((member) => member.role === role) as Member;
+  const { disk } = slowMember;
   const perform = disk.perform.bind(disk);
   disk.perform = (operation, path, act, delayMs) =>
     perform(operation, path, act, operation === "write" && path.includes(".dynamic.next") ? STALL_MS : delayMs);
   const client = await ensemble.client(ensemble.leader);
   client.send(reconfig({ leavingServers: "9" }));
-  return { ensemble, slow, client };
+  return { ensemble, slowMember, client };
 }
 
 async function write(ensemble: Ensemble, client: RawClient): Promise<void> {
@@ -38,15 +38,15 @@ async function write(ensemble: Ensemble, client: RawClient): Promise<void> {
 
 for (const role of ["leader", "follower", "observer"]) {
   test(`${role}: entries that wait for zoo.cfg.dynamic.next reach the log unchanged`, async () => {
-    const { ensemble, slow, client } = await stalledReconfig(role);
-    const first = slow.tree.lastProcessedZxid + 1;
+    const { ensemble, slowMember, client } = await stalledReconfig(role);
+    const first = slowMember.tree.lastProcessedZxid + 1;
     await write(ensemble, client);
     assert.equal(client.replies.filter(({ err }) => err === 0).length, 1 + WRITES);
-    assert.equal(slow.peer.database.storage.lastAppended, first - 1, "the entries are still held back");
+    assert.equal(slowMember.peer.database.storage.lastAppended, first - 1, "the entries are still held back");
     await ensemble.run(2 * STALL_MS);
 
     const logged: number[] = [];
-    const read = slow.peer.database.storage.readLog(first - 1, ({ bytes, offset, end }) => {
+    const read = slowMember.peer.database.storage.readLog(first - 1, ({ bytes, offset, end }) => {
       logged.push(readTxn(new Reader(bytes.slice(offset, end))).header.zxid);
       return true;
     });
@@ -55,15 +55,15 @@ for (const role of ["leader", "follower", "observer"]) {
       logged,
       Array.from({ length: 1 + WRITES }, (_, index) => first + index),
     );
-    await ensemble.restart(slow);
+    await ensemble.restart(slowMember);
     await ensemble.assertConverged();
     await ensemble.end();
   });
 
   test(`${role}: entries that wait for zoo.cfg.dynamic.next count towards maxUnflushedBytes`, async () => {
-    const { ensemble, slow, client } = await stalledReconfig(role, { maxUnflushedBytes: 100_000 });
+    const { ensemble, slowMember, client } = await stalledReconfig(role, { maxUnflushedBytes: 100_000 });
     await write(ensemble, client);
-    const reasons = slow.logs.records.map(({ fields }) => fields["reason"]);
+    const reasons = slowMember.logs.records.map(({ fields }) => fields["reason"]);
     assert.ok(reasons.includes("this server's disk is behind by more than maxUnflushedBytes"));
     await ensemble.assertConverged();
     await ensemble.end();

@@ -10,10 +10,10 @@ import { type Member, QUORUM_PORT } from "./testing/member.ts";
 const BUDGET_BYTES = 1 << 20;
 const VALUE = "x".repeat(20_000);
 const NODES = 30;
-const SHED = "disconnected a learner to free memory";
+const DISCONNECT_MESSAGE = "disconnected a learner to free memory";
 
 /** A client that keeps overwriting the same nodes as fast as the ensemble responds. */
-class Overwrites {
+class OverwriteWorkload {
   /** The highest replication memory usage seen on any member. */
   peakBytes = 0;
   readonly client: RawClient;
@@ -25,8 +25,8 @@ class Overwrites {
     this.client = client;
   }
 
-  async until(what: string, isDone: () => boolean): Promise<void> {
-    await this.#ensemble.until(what, () => {
+  async until(description: string, isDone: () => boolean): Promise<void> {
+    await this.#ensemble.until(description, () => {
       while (this.#sent - this.client.replies.length < 4) this.client.send(setData(`/n${this.#sent++ % NODES}`, VALUE));
       for (const { peer } of this.#ensemble.up) {
         this.peakBytes = Math.max(this.peakBytes, peer.status().budget.usedBytesOf("replication"));
@@ -51,7 +51,7 @@ async function start(options: EnsembleOptions = {}) {
     client.send(create(`/n${i}`, { data: VALUE }));
     await ensemble.until("the node is created", () => client.replies.length > i);
   }
-  return { ensemble, leader, load: new Overwrites(ensemble, client) };
+  return { ensemble, leader, load: new OverwriteWorkload(ensemble, client) };
 }
 
 function timesLogged(member: Member, message: string): number {
@@ -65,17 +65,17 @@ for (const { role, observers, settings } of [
 ]) {
   test(`a partitioned ${role} costs a bounded amount of memory, and catches up under load`, async () => {
     const { ensemble, leader, load } = await start({ observers, settings });
-    const behind = ensemble.member(observers === 0 ? 1 : 4);
-    ensemble.isolate(behind);
+    const laggingMember = ensemble.member(observers === 0 ? 1 : 4);
+    ensemble.isolate(laggingMember);
     await load.write(600);
     ensemble.heal();
-    const isSynced = () => behind.role !== null && behind.tree.lastProcessedZxid > leader.tree.lastProcessedZxid - 10;
+    const isSynced = () => laggingMember.role !== null && laggingMember.tree.lastProcessedZxid > leader.tree.lastProcessedZxid - 10;
     await load.until("the learner has caught up", isSynced);
     await load.write(50);
 
     assert.ok(load.peakBytes > BUDGET_BYTES / 8 && load.peakBytes < BUDGET_BYTES, `${load.peakBytes} bytes`);
     assert.equal(
-      ensemble.members.reduce((sum, member) => sum + timesLogged(member, SHED), 0),
+      ensemble.members.reduce((sum, member) => sum + timesLogged(member, DISCONNECT_MESSAGE), 0),
       1,
     );
     assert.equal(timesLogged(leader, "looking for a leader again"), 0);
@@ -85,18 +85,18 @@ for (const { role, observers, settings } of [
 
 test("writers wait while a follower with a slow disk stores a snapshot, so that one sync is enough", async () => {
   const { ensemble, leader, load } = await start();
-  const behind = ensemble.member(1);
-  await behind.kill();
+  const laggingMember = ensemble.member(1);
+  await laggingMember.kill();
   await load.write(100);
-  await behind.start();
+  await laggingMember.start();
   // Storing the snapshot takes several ticks, in which the writes would fill the budget many times.
-  behind.disk.syncDelayMs = 150;
-  await load.until("the follower serves", () => behind.role !== null);
-  behind.disk.syncDelayMs = 0;
+  laggingMember.disk.syncDelayMs = 150;
+  await load.until("the follower serves", () => laggingMember.role !== null);
+  laggingMember.disk.syncDelayMs = 0;
   await load.write(50);
 
   assert.ok(load.peakBytes < BUDGET_BYTES, `${load.peakBytes} bytes`);
-  assert.equal(timesLogged(leader, SHED), 0);
+  assert.equal(timesLogged(leader, DISCONNECT_MESSAGE), 0);
   assert.equal(leader.peer.status().stats.snapshotsSent, 1);
   await ensemble.assertConverged();
 });
@@ -121,20 +121,20 @@ for (const { readDelayMs, snapshots } of [
 ]) {
   test(`a learner gets ${snapshots === 0 ? "a DIFF" : "a snapshot"} if reading the log takes ${readDelayMs} ms`, async () => {
     const { ensemble, leader, load } = await start({ latencyMs: 3 });
-    const behind = ensemble.member(1);
+    const laggingMember = ensemble.member(1);
     await ensemble.assertConverged();
-    await behind.kill();
+    await laggingMember.kill();
     // The committed log has space for only six of these writes, so the leader must read its log on disk.
     for (let i = 0; i < 9; i++) assert.equal(await load.client.outcome(setData("/n0", VALUE)), "OK");
-    await behind.start();
+    await laggingMember.start();
     // The leader also reads its log to respond to FOLLOWERINFO. That read stays fast, because it takes no virtual time.
     const { stats } = leader.peer.status();
     leader.disk.fault = (operation) => {
       if (operation === "read") ensemble.clock.setTimer(1, () => Object.assign(leader.disk, { readDelayMs }));
       return null;
     };
-    await ensemble.serving();
-    assert.deepEqual([stats.snapshotsSent, timesLogged(behind, "looking for a leader again")], [snapshots, 0]);
+    await ensemble.waitUntilServing();
+    assert.deepEqual([stats.snapshotsSent, timesLogged(laggingMember, "looking for a leader again")], [snapshots, 0]);
     await ensemble.end();
   });
 }
@@ -143,7 +143,7 @@ test("a leader whose disk hangs does not block writes forever", async () => {
   const { ensemble, leader, load } = await start();
   leader.disk.syncDelayMs = 20_000;
   await load.until("another server leads", () =>
-    ensemble.members.some((one) => one !== leader && one.role === "leader"),
+    ensemble.members.some((member) => member !== leader && member.role === "leader"),
   );
   assert.ok(load.peakBytes < BUDGET_BYTES, `${load.peakBytes} bytes`);
   await ensemble.end();
@@ -157,20 +157,20 @@ test("the leader does not disconnect a follower that the quorum needs, however l
   await load.until("three ticks have passed", () => ++polls > 60);
   ensemble.heal();
   await load.write(20);
-  assert.equal(timesLogged(leader, SHED) + timesLogged(leader, "looking for a leader again"), 0);
+  assert.equal(timesLogged(leader, DISCONNECT_MESSAGE) + timesLogged(leader, "looking for a leader again"), 0);
   await ensemble.assertConverged();
 });
 
 test("a follower drops its tree before it receives a snapshot, and loads it again if the transfer fails", async () => {
   const { ensemble, load } = await start({ latencyMs: 3 });
-  const behind = ensemble.member(1);
-  await behind.kill();
+  const laggingMember = ensemble.member(1);
+  await laggingMember.kill();
   await load.write(100);
-  await behind.start();
-  const { size } = behind.tree.nodes;
-  await ensemble.until("the old tree is gone", () => behind.tree.nodes.size < size);
-  ensemble.isolate(behind);
-  await ensemble.until("the old tree is back", () => behind.tree.nodes.size === size);
+  await laggingMember.start();
+  const { size } = laggingMember.tree.nodes;
+  await ensemble.until("the old tree is gone", () => laggingMember.tree.nodes.size < size);
+  ensemble.isolate(laggingMember);
+  await ensemble.until("the old tree is back", () => laggingMember.tree.nodes.size === size);
   ensemble.heal();
   await ensemble.assertConverged();
 });
@@ -229,6 +229,6 @@ test("the receive buffer that the leader retains after an observer's large packe
   }
   await ensemble.clock.run(5);
   assert.ok(openCount > 0 && openCount < 5, `${openCount} are open`);
-  assert.ok(timesLogged(leader, SHED) > 0);
+  assert.ok(timesLogged(leader, DISCONNECT_MESSAGE) > 0);
   await ensemble.assertConverged();
 });

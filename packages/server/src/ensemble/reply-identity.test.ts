@@ -25,38 +25,38 @@ import type { Member } from "./testing/member.ts";
 const SLOW_SYNC_MS = 200;
 
 /** Two requests with the same xid. The session moves and sends the second before the first is committed. */
-const cases: readonly { name: string; first: Request; second: Request; answer: string }[] = [
-  { name: "a delete, then a setData", first: remove("/gone"), second: setData("/n", "1"), answer: "#1 OK" },
+const cases: readonly { name: string; first: Request; second: Request; expectedReply: string }[] = [
+  { name: "a delete, then a setData", first: remove("/gone"), second: setData("/n", "1"), expectedReply: "#1 OK" },
   {
     name: "a create, then a refused setData",
     first: create("/x"),
     second: setData("/n", "1", 7),
-    answer: "#1 BADVERSION",
+    expectedReply: "#1 BADVERSION",
   },
-  { name: "a refused create, then a delete", first: create("/n"), second: remove("/gone"), answer: "#1 OK" },
+  { name: "a refused create, then a delete", first: create("/n"), second: remove("/gone"), expectedReply: "#1 OK" },
   {
     name: "two setData requests",
     first: setData("/gone", "1"),
     second: setData("/n", "1", 7),
-    answer: "#1 BADVERSION",
+    expectedReply: "#1 BADVERSION",
   },
 ];
 
-for (const { name, first, second, answer } of cases) {
+for (const { name, first, second, expectedReply } of cases) {
   test(`a session that moves with a request in flight gets the matching replies: ${name}`, async () => {
     const ensemble = await Ensemble.start();
     const [a, b] = ensemble.followers as [Member, Member];
-    const old = await ensemble.client(a);
-    for (const path of ["/n", "/gone"]) assert.equal(await old.outcome(create(path)), "OK");
+    const oldClient = await ensemble.client(a);
+    for (const path of ["/n", "/gone"]) assert.equal(await oldClient.outcome(create(path)), "OK");
     for (const { disk } of ensemble.members) disk.syncDelayMs = SLOW_SYNC_MS;
-    old.take();
-    old.send(first, 1);
+    oldClient.take();
+    oldClient.send(first, 1);
     await ensemble.settle();
-    const moved = await ensemble.client(b, old.session);
-    moved.send(second, 1);
+    const movedClient = await ensemble.client(b, oldClient.session);
+    movedClient.send(second, 1);
     await ensemble.run(4 * SLOW_SYNC_MS);
-    assert.deepEqual(summarizePackets(moved.take()), [answer]);
-    assert.deepEqual(summarizePackets(old.take()).length, 1);
+    assert.deepEqual(summarizePackets(movedClient.take()), [expectedReply]);
+    assert.deepEqual(summarizePackets(oldClient.take()).length, 1);
     await ensemble.assertConverged();
     await ensemble.end();
   });
@@ -66,37 +66,37 @@ for (const { name, first, second, answer } of cases) {
 interface TestRequest {
   readonly request: Request;
   /** Whether a transaction results from exactly this request. */
-  isDoneBy(body: TxnBody, reply: Reply): boolean;
+  matchesTransaction(body: TxnBody, reply: Reply): boolean;
   /** The errors with which the request may fail. */
-  readonly refusals: readonly string[];
+  readonly allowedErrors: readonly string[];
 }
 
-const kinds: readonly ((name: string) => TestRequest)[] = [
+const requestFactories: readonly ((name: string) => TestRequest)[] = [
   (name) => ({
     request: create(`/${name}`, { data: name }),
-    isDoneBy: (body, reply) =>
+    matchesTransaction: (body, reply) =>
       body.type === OpCode.create && body.path === `/${name}` && createdPath(reply) === body.path,
-    refusals: [],
+    allowedErrors: [],
   }),
   (name) => ({
     request: create("/s-", { data: name, mode: CreateMode.PERSISTENT_SEQUENTIAL }),
-    isDoneBy: (body, reply) =>
+    matchesTransaction: (body, reply) =>
       body.type === OpCode.create && text(body.data) === name && createdPath(reply) === body.path,
-    refusals: [],
+    allowedErrors: [],
   }),
   (name) => ({
     request: setData("/n", name),
-    isDoneBy: (body) => body.type === OpCode.setData && text(body.data) === name,
-    refusals: [],
+    matchesTransaction: (body) => body.type === OpCode.setData && text(body.data) === name,
+    allowedErrors: [],
   }),
-  () => ({ request: setData("/n", "", 1 << 30), isDoneBy: () => false, refusals: ["BADVERSION"] }),
-  () => ({ request: remove("/missing"), isDoneBy: () => false, refusals: ["NONODE"] }),
-  () => ({ request: create("/n"), isDoneBy: () => false, refusals: ["NODEEXISTS"] }),
+  () => ({ request: setData("/n", "", 1 << 30), matchesTransaction: () => false, allowedErrors: ["BADVERSION"] }),
+  () => ({ request: remove("/missing"), matchesTransaction: () => false, allowedErrors: ["NONODE"] }),
+  () => ({ request: create("/n"), matchesTransaction: () => false, allowedErrors: ["NODEEXISTS"] }),
   (name) => ({
     request: multi({ type: OpCode.create2, ...createBody(`/${name}`) }),
-    isDoneBy: ({ type, ...body }) =>
+    matchesTransaction: ({ type, ...body }) =>
       type === OpCode.multi && "txns" in body && body.txns.length === 1 && "path" in (body.txns[0] as TxnBody),
-    refusals: [],
+    allowedErrors: [],
   }),
 ];
 
@@ -121,10 +121,10 @@ function checkReplies({ client, sent, member }: SessionConnection, txns: Readonl
       `server ${member.id} sent a reply that matches no request or transaction`,
     );
     const outcome = errorName(reply.err);
-    if (outcome !== "OK") assert.ok(testRequest.refusals.includes(outcome), `${outcome} from server ${member.id}`);
+    if (outcome !== "OK") assert.ok(testRequest.allowedErrors.includes(outcome), `${outcome} from server ${member.id}`);
     else
       assert.ok(
-        testRequest.isDoneBy(body, reply),
+        testRequest.matchesTransaction(body, reply),
         `server ${member.id} replied with the transaction of another request`,
       );
   }
@@ -132,7 +132,7 @@ function checkReplies({ client, sent, member }: SessionConnection, txns: Readonl
 }
 
 test("each reply matches its request, however one session's requests interleave across servers", async () => {
-  let answered = 0;
+  let replyCount = 0;
   for (let seed = 1; seed <= 40; seed++) {
     const random = new SeededRandom(seed);
     const latencies = Array.from({ length: 5 }, () => random.int(6));
@@ -152,25 +152,25 @@ test("each reply matches its request, however one session's requests interleave 
     for (let i = 0; i < 120; i++) {
       const connection = connections[random.int(connections.length)] as SessionConnection;
       if (connection.client.isClosed || random.int(20) === 0) {
-        answered += checkReplies(connection, txns);
+        replyCount += checkReplies(connection, txns);
         connection.client.connection.destroy();
         connection.client = await ensemble.connect(connection.member);
-        connection.client.sendHello(session);
+        connection.client.sendConnectRequest(session);
         connection.sent = [];
         await ensemble.run(random.int(20));
       }
       for (let n = random.int(4); n >= 0; n--) {
-        const testRequest = (kinds[random.int(kinds.length)] as (typeof kinds)[number])(`${seed}-${i}-${n}`);
+        const testRequest = (requestFactories[random.int(requestFactories.length)] as (typeof requestFactories)[number])(`${seed}-${i}-${n}`);
         connection.client.send(testRequest.request, connection.sent.push(testRequest));
       }
       if (random.int(3) === 0) await ensemble.run(random.int(10));
     }
     await ensemble.run(200);
-    for (const connection of connections) answered += checkReplies(connection, txns);
+    for (const connection of connections) replyCount += checkReplies(connection, txns);
     await ensemble.assertConverged();
     await ensemble.end();
   }
-  assert.ok(answered > 1000, `only ${answered} requests got a reply`);
+  assert.ok(replyCount > 1000, `only ${replyCount} requests got a reply`);
 });
 
 test("closing a session through one server also closes its connections to other servers", async () => {

@@ -45,12 +45,12 @@ export class ReportedSessions {
    * Records a ping response from the learner. Call this before {@link recordActiveSession} for the sessions in the
    * response.
    */
-  replied(link: Link, nowMs: number): void {
+  onPingResponse(link: Link, nowMs: number): void {
     this.#learner(link, nowMs).listening.heartbeat(nowMs);
   }
 
   /** Records that the learner has reported this session as active. */
-  active(link: Link, { id, timeoutMs }: { id: bigint; timeoutMs: number }, nowMs: number): void {
+  recordActiveSession(link: Link, { id, timeoutMs }: { id: bigint; timeoutMs: number }, nowMs: number): void {
     const { listening, sessions } = this.#learner(link, nowMs);
     sessions.set(id, { timeoutMs, dueMs: listening.at(nowMs) + timeoutMs });
   }

@@ -71,9 +71,9 @@ const initialStates = {
   "has lost its disk": async (_: Ensemble, victim: Member) => victim.wipe(),
 } as const;
 
-for (const [what, prepare] of Object.entries(initialStates)) {
-  for (const how of ["partitioned", "killed", "powered off"] as const) {
-    test(`a member that ${what} recovers after it is ${how} at any stage of its sync`, async () => {
+for (const [initialState, prepare] of Object.entries(initialStates)) {
+  for (const fault of ["partitioned", "killed", "powered off"] as const) {
+    test(`a member that ${initialState} recovers after it is ${fault} at any stage of its sync`, async () => {
       const ensemble = await Ensemble.start({
         latencyMs: 1,
         settings: { snapshotSizeFactor: -1, commitLogCount: 500 },
@@ -87,16 +87,16 @@ for (const [what, prepare] of Object.entries(initialStates)) {
         victim.disk.syncDelayMs = SLOW_SYNC_MS;
         await victim.start();
         await ensemble.run(afterMs);
-        if (how === "partitioned") {
+        if (fault === "partitioned") {
           ensemble.isolate(victim);
           await ensemble.run(1500);
           ensemble.heal();
-        } else if (how === "killed") await ensemble.restart(victim);
+        } else if (fault === "killed") await ensemble.restart(victim);
         else {
           await victim.powerFailure();
           await victim.start();
         }
-        await ensemble.serving();
+        await ensemble.waitUntilServing();
       }
       await ensemble.assertConverged();
       await ensemble.restart(victim);
@@ -141,7 +141,7 @@ async function write(
   const servers = ensemble.up.filter(({ role }) => role !== null);
   if (servers.length === 0) return;
   const client = await ensemble.connect(servers[random.int(servers.length)] as Member);
-  if ((await client.hello()) === undefined) return;
+  if ((await client.handshake()) === undefined) return;
   const paths = new Map<number, string>();
   for (let i = 0; i < 10; i++) {
     const path = `/r${round}-${i}`;

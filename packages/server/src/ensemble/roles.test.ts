@@ -21,7 +21,7 @@ test("an observer serves reads and writes, survives leader changes, and never co
 
   await ensemble.leader.kill();
   await ensemble.until("the observer notices", () => client.isClosed);
-  await ensemble.serving();
+  await ensemble.waitUntilServing();
   assert.equal(observer.role, "observer");
   assert.equal(await (await ensemble.client(observer)).outcome(setData("/n", "3")), "OK");
 
@@ -57,7 +57,7 @@ test("with hierarchical quorums, two of three groups are a quorum, but a majorit
   const settings = { "group.1": "1:2:3", "group.2": "4", "group.3": "5" };
   const ensemble = await Ensemble.start({ servers: 5, settings });
   await ensemble.member(4).kill();
-  await ensemble.serving();
+  await ensemble.waitUntilServing();
   const client = await ensemble.client(ensemble.leader);
   assert.equal(await client.outcome(create("/n")), "OK");
   await ensemble.member(5).kill();
@@ -67,7 +67,7 @@ test("with hierarchical quorums, two of three groups are a quorum, but a majorit
   await ensemble.run(5000);
   assert.ok(ensemble.up.every(({ role }) => role === null));
   await ensemble.member(4).start();
-  await ensemble.serving();
+  await ensemble.waitUntilServing();
   await ensemble.member(5).start();
   await ensemble.assertConverged();
   await ensemble.end();
@@ -76,8 +76,8 @@ test("with hierarchical quorums, two of three groups are a quorum, but a majorit
 test("with leaderServes=no the leader refuses clients, and the followers accept them", async () => {
   const ensemble = await Ensemble.start({ settings: { "zookeeper.leaderServes": "no" } });
   const client = await ensemble.connect(ensemble.leader);
-  await client.hello();
-  assert.ok(client.isClosed && client.greeting === undefined);
+  await client.handshake();
+  assert.ok(client.isClosed && client.connectResponse === undefined);
   for (const member of ensemble.followers) {
     assert.equal(await (await ensemble.client(member)).outcome(create(`/n${member.id}`)), "OK");
   }
@@ -90,15 +90,15 @@ test("a follower accepts a client that last saw the leader before the epoch's fi
   const first = await ensemble.client(ensemble.leader, { timeOut: 4000 });
   const { session } = first;
   await ensemble.leader.kill();
-  await ensemble.serving();
+  await ensemble.waitUntilServing();
   const second = await ensemble.client(ensemble.leader, session);
   const { zxid } = await second.call(exists("/"));
   const third = await ensemble.client(ensemble.followers[0] as Member, { ...session, lastZxidSeen: zxid });
-  assert.equal(third.greeting?.sessionId, session.sessionId);
+  assert.equal(third.connectResponse?.sessionId, session.sessionId);
   const epochsStart = Math.floor(zxid / 2 ** 32 + 1) * 2 ** 32;
   const fourth = await ensemble.client(ensemble.followers[0] as Member, { ...session, lastZxidSeen: epochsStart });
   assert.equal(
-    fourth.greeting?.sessionId,
+    fourth.connectResponse?.sessionId,
     session.sessionId,
     "a zxid with counter 0, as reported by an Apache leader, is accepted",
   );
@@ -165,16 +165,16 @@ test("four-letter words report the state of the ensemble", async () => {
   ]) {
     assert.ok(mntr.includes(`zk_${metric}\n`), `${metric} in\n${mntr}`);
   }
-  const ofFollower = await ensemble.fourLetterWord(member, "mntr");
+  const followerMetrics = await ensemble.fourLetterWord(member, "mntr");
   assert.ok(
-    ofFollower.includes("zk_peer_state\tfollowing - broadcast\n") && ofFollower.includes("zk_quorum_size\t3\n"),
+    followerMetrics.includes("zk_peer_state\tfollowing - broadcast\n") && followerMetrics.includes("zk_quorum_size\t3\n"),
   );
-  const received = ["proposal", "commit"].map((what) => `zk_learner_${what}_received_count\t${proposals}\n`);
+  const received = ["proposal", "commit"].map((kind) => `zk_learner_${kind}_received_count\t${proposals}\n`);
   assert.ok(
-    received.every((line) => ofFollower.includes(line)),
-    ofFollower,
+    received.every((line) => followerMetrics.includes(line)),
+    followerMetrics,
   );
-  assert.ok(ofFollower.includes("zk_global_sessions\t1\n") && !ofFollower.includes("zk_learners"));
+  assert.ok(followerMetrics.includes("zk_global_sessions\t1\n") && !followerMetrics.includes("zk_learners"));
 
   const session = client.session.sessionId.toString(16);
   assert.match(
@@ -201,27 +201,27 @@ test("the leader refuses a learner whose membership has a later version", async 
   await ahead.start();
   await ensemble.run(3000);
   assert.equal(ahead.role, null);
-  const refused = ensemble.leader.logs.records.map(({ fields }) => fields["reason"]);
-  assert.ok(refused.includes(`server ${ahead.id} knows a later membership than this leader`));
+  const refusalReasons = ensemble.leader.logs.records.map(({ fields }) => fields["reason"]);
+  assert.ok(refusalReasons.includes(`server ${ahead.id} knows a later membership than this leader`));
   await ensemble.end();
 });
 
 test("a member waits until its host name resolves for the client and election ports, and then joins the ensemble", async () => {
   const ensemble = new Ensemble();
   const { clock, network } = ensemble;
-  const known = network.host.bind(network);
+  const originalHost = network.host.bind(network);
   network.host = (address) => {
-    const { listen, connect } = known(address);
-    const unlessUnknown: typeof listen = async (options, onConnection) => {
-      const isKnown = options.port === CLIENT_PORT ? clock.monotonicMs() >= 5000 : clock.monotonicMs() >= 10_000;
-      if (!isKnown) throw Object.assign(new Error("getaddrinfo ENOTFOUND zk-1"), { code: "ENOTFOUND" });
+    const { listen, connect } = originalHost(address);
+    const listenIfResolvable: typeof listen = async (options, onConnection) => {
+      const isResolvable = options.port === CLIENT_PORT ? clock.monotonicMs() >= 5000 : clock.monotonicMs() >= 10_000;
+      if (!isResolvable) throw Object.assign(new Error("getaddrinfo ENOTFOUND zk-1"), { code: "ENOTFOUND" });
       return await listen(options, onConnection);
     };
-    return { listen: unlessUnknown, connect };
+    return { listen: listenIfResolvable, connect };
   };
   for (const member of ensemble.members) await member.start();
   assert.equal(clock.monotonicMs(), 10_000);
-  await ensemble.serving();
+  await ensemble.waitUntilServing();
   const warnings = ensemble.member(1).logged("warn");
   assert.equal(warnings[0], "cannot listen on the client port yet; retrying");
   assert.ok(warnings.includes("cannot listen on the election port yet; retrying"));

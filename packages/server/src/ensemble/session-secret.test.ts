@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { sessionPassword } from "@vivarium/core/protocol";
 import { SeededRandom, silentLogger } from "@vivarium/core/runtime";
-import type { HelloOptions } from "@vivarium/test-support";
+import type { HandshakeOptions } from "@vivarium/test-support";
 import { parseConfig } from "../config/index.ts";
 import { loadConfig } from "./load-config.ts";
 import { recoverMember } from "./recover-member.ts";
@@ -12,15 +12,15 @@ import { type Member, type Settings, ZOO_CFG } from "./testing/member.ts";
 
 const SECRET_FILE = "/data/version-2/sessionSecret";
 const LONG_SESSIONS = { minSessionTimeout: 600_000, maxSessionTimeout: 600_000 };
-const GENERATES = { ...LONG_SESSIONS, "session.generateSecret": true };
+const GENERATE_SECRET = { ...LONG_SESSIONS, "session.generateSecret": true };
 
 /**
  * Resumes a session on a member, as a client does. @returns the session with the password issued there, or undefined if
  * refused
  */
-async function resume(ensemble: Ensemble, member: Member, session: HelloOptions): Promise<HelloOptions | undefined> {
+async function resume(ensemble: Ensemble, member: Member, session: HandshakeOptions): Promise<HandshakeOptions | undefined> {
   const client = await ensemble.connect(member);
-  return (await client.hello(session))?.sessionId ? client.session : undefined;
+  return (await client.handshake(session))?.sessionId ? client.session : undefined;
 }
 
 /**
@@ -28,24 +28,24 @@ async function resume(ensemble: Ensemble, member: Member, session: HelloOptions)
  * password computed from the session ID.
  */
 async function assertPasswords(ensemble: Ensemble, expected: { isPredictable: boolean }): Promise<void> {
-  for (const home of ensemble.up) {
-    const { session } = await ensemble.client(home);
+  for (const originMember of ensemble.up) {
+    const { session } = await ensemble.client(originMember);
     const computed = { ...session, passwd: sessionPassword(session.sessionId) };
     for (const member of ensemble.up) {
-      assert.ok(await resume(ensemble, member, session), `from ${home.id} to ${member.id}`);
+      assert.ok(await resume(ensemble, member, session), `from ${originMember.id} to ${member.id}`);
       assert.equal((await resume(ensemble, member, computed)) !== undefined, expected.isPredictable);
     }
   }
 }
 
 /** Performs a rolling restart. After each restart, one client resumes its session on every member. */
-async function rollingRestart(ensemble: Ensemble, settings: Settings, session: HelloOptions): Promise<HelloOptions> {
+async function rollingRestart(ensemble: Ensemble, settings: Settings, session: HandshakeOptions): Promise<HandshakeOptions> {
   let current = session;
   for (const restarted of ensemble.members) {
     restarted.settings = settings;
     await ensemble.restart(restarted);
     await ensemble.run(3000);
-    await ensemble.serving();
+    await ensemble.waitUntilServing();
     for (const member of ensemble.up) {
       current = (await resume(ensemble, member, current)) ?? assert.fail(`server ${member.id} refused the session`);
     }
@@ -55,9 +55,9 @@ async function rollingRestart(ensemble: Ensemble, settings: Settings, session: H
 
 const hasWarned = (member: Member): boolean => member.logged("warn").join().includes("passwords are predictable");
 
-for (const more of [{}, { observerMasterPort: 2191 }]) {
-  test(`a new ensemble shares one generated secret and keeps it, with ${JSON.stringify(more)}`, async () => {
-    const ensemble = await Ensemble.start({ observers: 1, settings: { ...GENERATES, ...more } });
+for (const extraSettings of [{}, { observerMasterPort: 2191 }]) {
+  test(`a new ensemble shares one generated secret and keeps it, with ${JSON.stringify(extraSettings)}`, async () => {
+    const ensemble = await Ensemble.start({ observers: 1, settings: { ...GENERATE_SECRET, ...extraSettings } });
     await assertPasswords(ensemble, { isPredictable: false });
     await rollingRestart(ensemble, {}, (await ensemble.client(ensemble.leader)).session);
     await assertPasswords(ensemble, { isPredictable: false });
@@ -68,7 +68,7 @@ for (const more of [{}, { observerMasterPort: 2191 }]) {
 
 test("an existing ensemble stays compatible and warns, then migrates to a secret without losing a session", async () => {
   const ensemble = await Ensemble.start({ settings: LONG_SESSIONS });
-  let session = await rollingRestart(ensemble, GENERATES, (await ensemble.client(ensemble.leader)).session);
+  let session = await rollingRestart(ensemble, GENERATE_SECRET, (await ensemble.client(ensemble.leader)).session);
   await assertPasswords(ensemble, { isPredictable: true });
   assert.ok(ensemble.members.every(hasWarned));
   for (const passwords of ["computed", "both"])
@@ -86,21 +86,21 @@ test("an existing ensemble stays compatible and warns, then migrates to a secret
 });
 
 test("a member whose disk was replaced receives the secret", async () => {
-  const ensemble = await Ensemble.start({ settings: GENERATES });
+  const ensemble = await Ensemble.start({ settings: GENERATE_SECRET });
   const { session } = await ensemble.client(ensemble.leader);
   const [member = assert.fail()] = ensemble.followers;
   await member.kill();
   member.wipe();
   member.settings = { joinExistingCluster: true };
   await member.start();
-  await ensemble.serving();
+  await ensemble.waitUntilServing();
   assert.ok(await resume(ensemble, member, session));
   await assertPasswords(ensemble, { isPredictable: false });
   await ensemble.end();
 });
 
 test("a new leader does not distribute a stored secret that belongs to an older epoch", async () => {
-  const other = await Ensemble.start({ settings: GENERATES });
+  const other = await Ensemble.start({ settings: GENERATE_SECRET });
   const stale = (await other.leader.read(SECRET_FILE)) ?? assert.fail();
   await other.end();
   const ensemble = await Ensemble.start({ settings: LONG_SESSIONS });
@@ -108,7 +108,7 @@ test("a new leader does not distribute a stored secret that belongs to an older 
   for (const member of ensemble.members) await member.write(SECRET_FILE, stale);
   await ensemble.end();
   for (const member of ensemble.members) await member.start();
-  await ensemble.serving();
+  await ensemble.waitUntilServing();
   assert.ok(await resume(ensemble, ensemble.leader, session));
   await assertPasswords(ensemble, { isPredictable: true });
   await ensemble.end();
@@ -128,7 +128,7 @@ test("a standalone server that grows into an ensemble keeps its sessions, and pa
   await clock.runUntil(standalone.stop());
   for (const member of ensemble.members) {
     await member.start();
-    if (member !== first) await ensemble.serving();
+    if (member !== first) await ensemble.waitUntilServing();
   }
   for (const member of ensemble.members) assert.ok(await resume(ensemble, member, session));
   await assertPasswords(ensemble, { isPredictable: false });
@@ -146,7 +146,7 @@ test("a new history generates a secret, and does not warn of predictable passwor
   const before = member.logged("warn").length;
   await member.write(ZOO_CFG, `${await member.read(ZOO_CFG)}\nsession.generateSecret=true\n`);
   await member.start();
-  await ensemble.serving();
+  await ensemble.waitUntilServing();
   await assertPasswords(ensemble, { isPredictable: false });
   assert.doesNotMatch(member.logged("warn").slice(before).join(), /predictable/);
   await ensemble.end();

@@ -31,7 +31,7 @@ const follower = (ensemble: Ensemble, index = 0): Member => ensemble.followers[i
 
 /** Advances time while the clients send pings. */
 async function pingFor(ensemble: Ensemble, ms: number, ...clients: RawClient[]): Promise<void> {
-  for (let passed = 0; passed < ms; passed += 200) {
+  for (let elapsedMs = 0; elapsedMs < ms; elapsedMs += 200) {
     for (const client of clients) client.send(ping);
     await ensemble.run(200);
   }
@@ -44,9 +44,9 @@ test("a session and its ephemeral nodes survive leader failover and moves betwee
   const { session } = first;
   await ensemble.leader.kill();
   await ensemble.until("the client is disconnected", () => first.isClosed);
-  await ensemble.serving();
+  await ensemble.waitUntilServing();
   const second = await ensemble.client(ensemble.leader, session);
-  assert.equal(second.greeting?.sessionId, session.sessionId);
+  assert.equal(second.connectResponse?.sessionId, session.sessionId);
   assert.equal(await second.outcome(exists("/mine")), "OK");
   const third = await ensemble.client(follower(ensemble), session);
   assert.equal(await third.outcome(setData("/mine", "still")), "OK");
@@ -60,16 +60,16 @@ test("a session and its ephemeral nodes survive leader failover and moves betwee
 test("after a session has moved, a write on its old connection is not executed and that connection is closed", async () => {
   const ensemble = await Ensemble.start();
   const [a, b] = ensemble.followers as [Member, Member];
-  const old = await ensemble.client(a);
-  assert.equal(await old.outcome(create("/n", { data: "0" })), "OK");
-  const moved = await ensemble.client(b, old.session);
-  assert.equal(await moved.outcome(setData("/n", "new")), "OK");
-  old.send(setData("/n", "old"));
+  const oldClient = await ensemble.client(a);
+  assert.equal(await oldClient.outcome(create("/n", { data: "0" })), "OK");
+  const movedClient = await ensemble.client(b, oldClient.session);
+  assert.equal(await movedClient.outcome(setData("/n", "new")), "OK");
+  oldClient.send(setData("/n", "old"));
   await ensemble.settle();
-  assert.ok(old.isClosed, "the old connection is closed");
-  assert.equal(dataOf(await moved.call(getData("/n"))), "new");
-  await pingFor(ensemble, 12_000, moved);
-  assert.equal(await moved.outcome(setData("/n", "newer")), "OK");
+  assert.ok(oldClient.isClosed, "the old connection is closed");
+  assert.equal(dataOf(await movedClient.call(getData("/n"))), "new");
+  await pingFor(ensemble, 12_000, movedClient);
+  assert.equal(await movedClient.outcome(setData("/n", "newer")), "OK");
   await ensemble.assertConverged();
   await ensemble.end();
 });
@@ -81,14 +81,14 @@ for (const role of ["leader", "follower"]) {
   ] as const) {
     test(`a ${role} sends no replies after a ${kind} that it drops because the session has moved`, async () => {
       const ensemble = await Ensemble.start();
-      const old = await ensemble.client(role === "leader" ? ensemble.leader : follower(ensemble));
-      assert.equal(await old.outcome(create("/n")), "OK");
-      await ensemble.client(follower(ensemble, 1), old.session);
-      old.take();
-      old.sendBatch(write, getData("/n"), ping, sync("/"), exists("/n"));
+      const oldClient = await ensemble.client(role === "leader" ? ensemble.leader : follower(ensemble));
+      assert.equal(await oldClient.outcome(create("/n")), "OK");
+      await ensemble.client(follower(ensemble, 1), oldClient.session);
+      oldClient.take();
+      oldClient.sendBatch(write, getData("/n"), ping, sync("/"), exists("/n"));
       await ensemble.settle();
       assert.deepEqual(
-        { replies: summarizePackets(old.take()), isClosed: old.isClosed },
+        { replies: summarizePackets(oldClient.take()), isClosed: oldClient.isClosed },
         { replies: [], isClosed: true },
       );
       await ensemble.assertConverged();
@@ -120,8 +120,8 @@ test("idle sessions expire and active sessions stay valid, on a server in any ro
     assert.equal(await active.outcome(exists("/silent")), "NONODE", `a session of server ${member.id}`);
     assert.equal(await active.outcome(exists(`/lively${member.id}`)), "OK");
     assert.ok(idle.isClosed);
-    const again = await ensemble.connect(follower(ensemble));
-    assert.equal((await again.hello(idle.session))?.timeOut, 0, "the client is informed that its session has expired");
+    const reconnectedClient = await ensemble.connect(follower(ensemble));
+    assert.equal((await reconnectedClient.handshake(idle.session))?.timeOut, 0, "the client is informed that its session has expired");
     assert.equal(await active.outcome(closeSession), "OK");
   }
   await ensemble.assertConverged();
@@ -136,11 +136,11 @@ test("a new leader gives every session a full timeout", async () => {
   await pingFor(ensemble, 2000, client);
   await ensemble.run(3000);
   await ensemble.leader.kill();
-  await ensemble.serving();
+  await ensemble.waitUntilServing();
   await ensemble.run(3500);
-  const again = await ensemble.client(ensemble.leader, client.session);
-  assert.equal(again.greeting?.sessionId, client.session.sessionId);
-  assert.equal(await again.outcome(exists("/mine")), "OK");
+  const reconnectedClient = await ensemble.client(ensemble.leader, client.session);
+  assert.equal(reconnectedClient.connectResponse?.sessionId, client.session.sessionId);
+  assert.equal(await reconnectedClient.outcome(exists("/mine")), "OK");
   await ensemble.assertConverged();
   await ensemble.end();
 });
@@ -185,10 +185,10 @@ test("a watch on a follower fires for a write through another server, before the
   await ensemble.settle();
   const packets = watcher.take();
   const event = packets.findIndex(({ kind }) => kind === "event");
-  const fresh = packets.findIndex(
+  const newDataIndex = packets.findIndex(
     (packet) => packet.kind === "reply" && packet.body.length > 0 && hasData(packet, "2"),
   );
-  assert.ok(event !== -1 && event < fresh, summarizePackets(packets).join(", "));
+  assert.ok(event !== -1 && event < newDataIndex, summarizePackets(packets).join(", "));
   await ensemble.end();
 });
 

@@ -16,7 +16,7 @@ for (const role of ["leader", "follower"]) {
     }
     assert.ok(client.isClosed && client.replies.length > 5);
     slow.disk.syncDelayMs = 0;
-    await ensemble.serving();
+    await ensemble.waitUntilServing();
     assert.equal(await (await ensemble.client(slow)).outcome(exists(`/n${client.replies.length - 1}`)), "OK");
     await ensemble.assertConverged();
   });

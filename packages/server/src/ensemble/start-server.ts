@@ -110,11 +110,11 @@ async function withTls(
   config: ServerConfig,
   logger: Logger,
   environment: ServerEnvironment,
-  given: ServerEnvironment["handshakes"] | undefined,
+  customHandshakes: ServerEnvironment["handshakes"] | undefined,
 ): Promise<ServerEnvironment> {
   const { secureClientPort, clientPortUnification, sslQuorum, portUnification } = config;
   const usesTls = secureClientPort !== undefined || clientPortUnification || sslQuorum || portUnification;
-  if (!usesTls || given !== undefined) return environment;
+  if (!usesTls || customHandshakes !== undefined) return environment;
   const { openHandshakes } = await import("../tls/index.ts");
   return { ...environment, handshakes: await openHandshakes({ config, logger, clock: environment.clock }) };
 }

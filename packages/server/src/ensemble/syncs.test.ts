@@ -11,7 +11,7 @@ import type { Member } from "./testing/member.ts";
 
 const OBSERVERS = 5;
 /** More transactions than a leader keeps in memory for learners. */
-const BEYOND_MEMORY = 600;
+const WRITES_BEYOND_COMMITTED_LOG = 600;
 
 async function writeMany(ensemble: Ensemble, writes: number): Promise<void> {
   const client = await ensemble.client(ensemble.leader);
@@ -29,7 +29,7 @@ for (const { name, settings, isWiped } of limits) {
     const ensemble = await Ensemble.start({ observers: OBSERVERS, settings, latencyMs: 3 });
     const observers = ensemble.members.slice(3);
     for (const observer of observers) await observer.kill();
-    await writeMany(ensemble, isWiped ? BEYOND_MEMORY : 10);
+    await writeMany(ensemble, isWiped ? WRITES_BEYOND_COMMITTED_LOG : 10);
     const { leader } = ensemble;
     for (const observer of observers) {
       if (isWiped) observer.wipe();
@@ -49,7 +49,7 @@ for (const { name, settings, isWiped } of limits) {
 test("the limits on concurrent syncs do not apply to followers", async () => {
   const settings = { "leader.maxConcurrentSnapSyncs": 1, "leader.maxConcurrentDiffSyncs": 1, snapshotSizeFactor: -1 };
   const ensemble = await Ensemble.start({ servers: 5, settings, latencyMs: 3 });
-  await writeMany(ensemble, BEYOND_MEMORY);
+  await writeMany(ensemble, WRITES_BEYOND_COMMITTED_LOG);
   const { leader, followers } = ensemble;
   const [one, two] = followers as [Member, Member];
   for (const member of [one, two]) await member.kill();
@@ -64,29 +64,29 @@ test("the limits on concurrent syncs do not apply to followers", async () => {
  * Partitions the leader and one follower of five from the other three, which elect a new leader. A long syncLimit keeps
  * the two serving. Returns their replies to a sync and a following read.
  */
-async function readAtDeposed(where: "leader" | "follower", rules: Partial<Rules>): Promise<(Reply | undefined)[]> {
+async function syncAndReadInMinority(clientServerRole: "leader" | "follower", rules: Partial<Rules>): Promise<(Reply | undefined)[]> {
   const ensemble = new Ensemble({ servers: 5, rules });
-  const [old, behind] = [ensemble.member(5), ensemble.member(4)];
+  const [oldLeader, minorityFollower] = [ensemble.member(5), ensemble.member(4)];
   const others = ensemble.members.slice(0, 3);
-  for (const member of [old, behind]) member.settings = { syncLimit: 60 };
-  for (const member of [old, behind, ...others]) await member.start();
-  await ensemble.serving();
-  assert.ok(ensemble.leader === old);
-  await (await ensemble.client(old)).call(create("/n", { data: "old" }));
-  const reader = await ensemble.client(where === "leader" ? old : behind, { timeOut: 4000 });
-  for (const here of [old, behind]) {
-    for (const there of others) {
-      ensemble.network.cut(here.host, there.host);
-      ensemble.network.cut(there.host, here.host);
+  for (const member of [oldLeader, minorityFollower]) member.settings = { syncLimit: 60 };
+  for (const member of [oldLeader, minorityFollower, ...others]) await member.start();
+  await ensemble.waitUntilServing();
+  assert.ok(ensemble.leader === oldLeader);
+  await (await ensemble.client(oldLeader)).call(create("/n", { data: "old" }));
+  const reader = await ensemble.client(clientServerRole === "leader" ? oldLeader : minorityFollower, { timeOut: 4000 });
+  for (const minorityMember of [oldLeader, minorityFollower]) {
+    for (const majorityMember of others) {
+      ensemble.network.cut(minorityMember.host, majorityMember.host);
+      ensemble.network.cut(majorityMember.host, minorityMember.host);
     }
   }
   await ensemble.until("another member leads", () => others.some(({ role }) => role === "leader"));
-  await ensemble.serving(others);
+  await ensemble.waitUntilServing(others);
   const writer = await ensemble.client(others[0] as Member);
   assert.equal(await writer.outcome(setData("/n", "new")), "OK");
-  assert.equal(old.role, "leader", "the deposed leader has not stepped down yet");
+  assert.equal(oldLeader.role, "leader", "the deposed leader has not stepped down yet");
   reader.sendBatch(sync("/n"), getData("/n"));
-  await ensemble.until("the deposed leader steps down", () => old.role === null);
+  await ensemble.until("the deposed leader steps down", () => oldLeader.role === null);
   await ensemble.settle();
   ensemble.heal();
   await ensemble.assertConverged();
@@ -94,27 +94,27 @@ async function readAtDeposed(where: "leader" | "follower", rules: Partial<Rules>
   return reader.packets.filter((packet) => packet.kind === "reply");
 }
 
-for (const where of ["leader", "follower"] as const) {
-  test(`a deposed leader does not complete a sync, so a client of the ${where} gets no stale read after it`, async () => {
-    assert.deepEqual(await readAtDeposed(where, {}), []);
+for (const clientServerRole of ["leader", "follower"] as const) {
+  test(`a deposed leader does not complete a sync, so a client of the ${clientServerRole} gets no stale read after it`, async () => {
+    assert.deepEqual(await syncAndReadInMinority(clientServerRole, {}), []);
   });
 
-  test(`without syncAsksQuorum, a client of the ${where} gets a stale read after a sync`, async () => {
-    const [, read] = await readAtDeposed(where, { syncAsksQuorum: false });
+  test(`without syncAsksQuorum, a client of the ${clientServerRole} gets a stale read after a sync`, async () => {
+    const [, read] = await syncAndReadInMinority(clientServerRole, { syncAsksQuorum: false });
     assert.equal(dataOf(read as Reply), "old");
   });
 }
 
 test("a read after a sync sees the latest write on every server, even over a slow link", async () => {
-  let far = "";
-  const latencyMs = (_: string, to: string) => (to === far ? 40 : 1);
+  let slowHost = "";
+  const latencyMs = (_: string, to: string) => (to === slowHost ? 40 : 1);
   const ensemble = await Ensemble.start({ observers: 1, latencyMs });
   const writer = await ensemble.client(ensemble.leader);
   await writer.call(create("/n"));
   writer.take();
   for (const member of ensemble.members) {
     const reader = await ensemble.client(member);
-    far = member.host;
+    slowHost = member.host;
     for (let i = 0; i < 5; i++) {
       writer.send(setData("/n", `${member.id}-${i}`));
       await ensemble.until("the write is acknowledged", () => writer.take().length === 1);
@@ -122,7 +122,7 @@ test("a read after a sync sees the latest write on every server, even over a slo
       await ensemble.until("the sync and the read have completed", () => reader.packets.length === 2);
       assert.equal(dataOf(reader.take()[1] as Reply), `${member.id}-${i}`);
     }
-    far = "";
+    slowHost = "";
     await ensemble.run(100);
   }
   await ensemble.end();

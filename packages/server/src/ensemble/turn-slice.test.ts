@@ -14,30 +14,30 @@ const dataFor = (index: number) => String(index).padEnd(17_000, "x");
 const SETTINGS = { tickTime: 20_000 };
 
 const cases = [
-  { role: "leader", does: "proposes", progress: (member: Member) => member.peer.status().stats.proposals },
-  { role: "follower", does: "logs", progress: (member: Member) => member.peer.status().stats.proposalsReceived },
-  { role: "follower", does: "applies", progress: (member: Member) => member.tree.lastProcessedZxid },
+  { role: "leader", action: "proposes", progress: (member: Member) => member.peer.status().stats.proposals },
+  { role: "follower", action: "logs", progress: (member: Member) => member.peer.status().stats.proposalsReceived },
+  { role: "follower", action: "applies", progress: (member: Member) => member.tree.lastProcessedZxid },
 ];
 
-for (const { role, does, progress } of cases) {
-  test(`a ${role} responds to pings while it ${does} a burst of large writes, and keeps their order`, async () => {
+for (const { role, action, progress } of cases) {
+  test(`a ${role} responds to pings while it ${action} a burst of large writes, and keeps their order`, async () => {
     const ensemble = await Ensemble.start({ settings: SETTINGS });
     const [forwarding, other] = ensemble.followers as [Member, Member];
     const slow = role === "leader" ? ensemble.leader : other;
-    const [writer, bystander] = [await ensemble.client(forwarding), await ensemble.client(slow)];
+    const [writer, pingClient] = [await ensemble.client(forwarding), await ensemble.client(slow)];
     const before = progress(slow);
-    const seen = new Set<number>();
+    const progressAtPings = new Set<number>();
     let pings = 0;
-    bystander.onPacket = () => {
-      seen.add(progress(slow) - before);
-      if (++pings < 300) bystander.send(ping);
+    pingClient.onPacket = () => {
+      progressAtPings.add(progress(slow) - before);
+      if (++pings < 300) pingClient.send(ping);
     };
     slow.slowDown();
     writer.sendBatch(...Array.from({ length: WRITES }, (_, i) => create(`/n${i}`, { data: dataFor(i) })));
-    bystander.send(ping);
+    pingClient.send(ping);
     await ensemble.run(100);
-    const inBetween = [...seen].filter((done) => done > 0 && done < WRITES);
-    assert.ok(inBetween.length >= 2, `ping responses came after ${[...seen]} writes`);
+    const inBetween = [...progressAtPings].filter((done) => done > 0 && done < WRITES);
+    assert.ok(inBetween.length >= 2, `ping responses came after ${[...progressAtPings]} writes`);
     assert.deepEqual(
       summarizePackets(writer.take()),
       Array.from({ length: WRITES }, (_, i) => `#${i + 1} OK`),

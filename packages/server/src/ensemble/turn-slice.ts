@@ -4,7 +4,7 @@ import { LIGHT_WRITE_BYTES } from "../service/index.ts";
 /** The time that one event-loop turn may spend on packets from other servers before clients are read again. */
 const SLICE_MS = 50;
 /** The number of small transactions between two reads of the clock. */
-const SMALL_PER_CHECK = 16;
+const SMALL_TXNS_PER_CLOCK_READ = 16;
 
 /**
  * Detects when an event-loop turn has used up its time slice for transactions from other servers. One read from a peer
@@ -28,7 +28,7 @@ export class TurnSlice {
 
   /** Call this after a transaction of `sizeBytes`. Returns whether the rest should wait for the next turn. */
   isExhaustedAfter(sizeBytes: number): boolean {
-    this.#count = (this.#count + 1) % SMALL_PER_CHECK;
+    this.#count = (this.#count + 1) % SMALL_TXNS_PER_CLOCK_READ;
     if (this.#count !== 0 && sizeBytes <= LIGHT_WRITE_BYTES) return false;
     return this.#clock.monotonicMs() - this.#turnStartMs > SLICE_MS;
   }

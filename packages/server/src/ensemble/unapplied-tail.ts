@@ -15,12 +15,12 @@ export class UnappliedTail {
 
   /** @param applied the last zxid applied to the tree */
   push(entry: LogEntry, applied: Zxid): void {
-    this.#forget(applied);
+    this.#dropApplied(applied);
     invariant(entry.zxid > (this.#entries.last()?.zxid ?? -1), "entries are appended in zxid order");
     this.#entries.push(entry);
   }
 
-  #forget(applied: Zxid): void {
+  #dropApplied(applied: Zxid): void {
     while ((this.#entries.peek()?.zxid ?? Number.POSITIVE_INFINITY) <= applied) this.#entries.shift();
   }
 
@@ -37,7 +37,7 @@ export class UnappliedTail {
 
   /** Removes and returns the oldest entry that the tree has not applied, or undefined if there is none. */
   #take({ lastProcessedZxid }: DataTree): LogEntry | undefined {
-    this.#forget(lastProcessedZxid);
+    this.#dropApplied(lastProcessedZxid);
     return this.#entries.shift();
   }
 

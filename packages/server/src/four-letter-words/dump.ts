@@ -59,16 +59,16 @@ function describe(connection: ClientConnection): string {
 
 function* expirySets<T>(
   clock: Clock,
-  what: string,
+  label: string,
   byTime: Iterable<readonly [dueMs: number, entries: ReadonlySet<T>]>,
   name: (entry: T) => string,
 ): Generator<string, void, void> {
-  const wallAhead = clock.wallMs() - clock.monotonicMs();
+  const wallClockOffsetMs = clock.wallMs() - clock.monotonicMs();
   const sets = [...byTime];
   const size = sets.reduce((sum, [, entries]) => sum + entries.size, 0);
-  yield `${what} Sets (${sets.length})/(${size}):\n`;
+  yield `${label} Sets (${sets.length})/(${size}):\n`;
   for (const [dueMs, entries] of sets) {
-    yield `${entries.size} expire at ${formatJavaDate(new Date(dueMs + wallAhead))}:\n`;
+    yield `${entries.size} expire at ${formatJavaDate(new Date(dueMs + wallClockOffsetMs))}:\n`;
     for (const entry of entries) yield `\t${name(entry)}\n`;
   }
 }

@@ -11,7 +11,7 @@ const ALL = "conf cons crst dirs dump envi gtmk hash isro mntr ruok srst srvr st
 /** The argument bytes that must follow a four-letter word. */
 const argumentOf = (word: string) => (word === "stmk" ? "\0\0\0\0\0\0\x01\x32" : "");
 
-async function busyBed() {
+async function startServerWithActivity() {
   const bed = await TestBed.start();
   const client = await bed.client({ timeOut: 10_000 });
   await client.call(create("/a", { data: "x" }));
@@ -91,7 +91,7 @@ const formats: Record<string, string> = {
 
 for (const [word, format] of Object.entries(formats)) {
   test(`${word} is answered line for line as Apache ZooKeeper does`, async () => {
-    const { bed, sid, port } = await busyBed();
+    const { bed, sid, port } = await startServerWithActivity();
     const text = await bed.fourLetterWord(word + argumentOf(word));
     const pattern = format.replaceAll("SID", sid).replaceAll("PORT", String(port)).replaceAll(/\bN\b/g, "[0-9]+");
     assert.match(text, new RegExp(`^${pattern}$`));
@@ -120,7 +120,7 @@ test("envi has a line for each key that Apache ZooKeeper prints, in its order", 
 });
 
 test("mntr: every line has a unique key and a value, and the metrics reflect the activity", async () => {
-  const { bed, client } = await busyBed();
+  const { bed, client } = await startServerWithActivity();
   const lines = (await bed.fourLetterWord("mntr")).trimEnd().split("\n");
   for (const line of lines.slice(2, -2)) assert.match(line, /^zk_[a-z0-9_]+\t-?[0-9]+(\.[0-9]{1,4})?$/);
   assert.match(lines.slice(-2).join("\n"), /^zk_cluster_id\t[0-9a-f]{32}\nzk_cluster_id_state\tconfirmed$/);
@@ -159,9 +159,9 @@ test("mntr: every line has a unique key and a value, and the metrics reflect the
 test("mntr: the metrics that monitoring scripts need are in the first 2048 bytes, because some scripts read only those", async () => {
   const bed = await TestBed.start();
   const start = (await bed.fourLetterWord("mntr")).slice(0, 2048);
-  const wanted =
+  const requiredMetrics =
     "avg_latency max_latency min_latency packets_received packets_sent num_alive_connections outstanding_requests";
-  for (const key of `${wanted} znode_count watch_count ephemerals_count approximate_data_size open_file_descriptor_count`.split(
+  for (const key of `${requiredMetrics} znode_count watch_count ephemerals_count approximate_data_size open_file_descriptor_count`.split(
     " ",
   ))
     assert.match(start, new RegExp(`^zk_${key}\t.*\n`, "m"));
@@ -193,29 +193,29 @@ test("mntr: quotas are summed by top-level path", async () => {
 
 test("mntr: reports how many watchers each kind of change notified", async () => {
   const bed = await TestBed.start();
-  const [one, other] = [await bed.client({ timeOut: 10_000 }), await bed.client({ timeOut: 10_000 })];
-  for (const client of [one, other]) {
+  const [writer, other] = [await bed.client({ timeOut: 10_000 }), await bed.client({ timeOut: 10_000 })];
+  for (const client of [writer, other]) {
     await client.call(exists("/told", true));
     await client.call(getChildren("/", true));
   }
-  await one.call(create("/told"));
-  await one.call(getData("/told", true));
-  await one.call(setData("/told", "x"));
+  await writer.call(create("/told"));
+  await writer.call(getData("/told", true));
+  await writer.call(setData("/told", "x"));
   const metrics = await bed.fourLetterWord("mntr");
-  for (const [what, count, sum] of [
+  for (const [eventName, count, sum] of [
     ["created", 1, 2],
     ["children", 1, 2],
     ["changed", 1, 1],
     ["deleted", 0, 0],
   ]) {
-    assert.ok(metrics.includes(`zk_cnt_node_${what}_watch_count\t${count}\n`), `${what} in\n${metrics}`);
-    assert.ok(metrics.includes(`zk_sum_node_${what}_watch_count\t${sum}\n`), `${what} in\n${metrics}`);
+    assert.ok(metrics.includes(`zk_cnt_node_${eventName}_watch_count\t${count}\n`), `${eventName} in\n${metrics}`);
+    assert.ok(metrics.includes(`zk_sum_node_${eventName}_watch_count\t${sum}\n`), `${eventName} in\n${metrics}`);
   }
   await bed.stop();
 });
 
 test("srst and crst reset the counters", async () => {
-  const { bed, client } = await busyBed();
+  const { bed, client } = await startServerWithActivity();
   await bed.fourLetterWord("srst");
   const after = await bed.fourLetterWord("mntr");
   assert.match(after, /^zk_packets_received\t1$/m);
@@ -232,9 +232,9 @@ test("srst and crst reset the counters", async () => {
 test("stmk sets the mask that gtmk returns; without its eight-byte argument the connection is closed", async () => {
   const bed = await TestBed.start();
   assert.equal(await bed.fourLetterWord("stmk\0\0\0\0\0\0\0\x07"), "7");
-  for (const cut of ["stmk", "stmk\0\0"]) {
+  for (const truncatedCommand of ["stmk", "stmk\0\0"]) {
     const client = await bed.connect();
-    client.sendBytes(cut);
+    client.sendBytes(truncatedCommand);
     await bed.settle();
     assert.deepEqual([client.isClosed, client.text], [true, ""]);
   }
@@ -247,8 +247,8 @@ test("an IPv6 client address is formatted as in Java", async () => {
   const bed = await TestBed.start();
   const client = await bed.client({ address: "2001:db8::9" });
   const port = client.connection.localPort;
-  const shown = ` /[2001:db8:0:0:0:0:0:9]:${port}[`;
-  for (const word of ["cons", "stat"]) assert.ok((await bed.fourLetterWord(word)).includes(shown), word);
+  const expectedAddress = ` /[2001:db8:0:0:0:0:0:9]:${port}[`;
+  for (const word of ["cons", "stat"]) assert.ok((await bed.fourLetterWord(word)).includes(expectedAddress), word);
   assert.ok((await bed.fourLetterWord("dump")).includes(`ip: /[2001:db8:0:0:0:0:0:9]:${port} sessionId`));
   await bed.stop();
 });
@@ -286,14 +286,14 @@ test("a server that is not serving reports that, except for commands that work w
   const { listener } = bed.server;
   const { service } = listener;
   listener.service = null;
-  const without = { envi: /^Environment:/, gtmk: /^306$/, isro: /^null$/, ruok: /^imok$/, stmk: /^306$/ };
+  const responsesWhileNotServing = { envi: /^Environment:/, gtmk: /^306$/, isro: /^null$/, ruok: /^imok$/, stmk: /^306$/ };
   for (const word of ALL) {
-    const expected = new Map(Object.entries(without)).get(word);
+    const expected = new Map(Object.entries(responsesWhileNotServing)).get(word);
     const text = await bed.fourLetterWord(word + argumentOf(word));
     assert.match(text, expected ?? /^This ZooKeeper instance is not currently serving requests\n$/, word);
   }
   const client = await bed.connect();
-  assert.equal(await client.hello(), undefined);
+  assert.equal(await client.handshake(), undefined);
   assert.equal(client.isClosed, true);
   listener.service = service;
   await bed.stop();
@@ -301,20 +301,20 @@ test("a server that is not serving reports that, except for commands that work w
 
 for (const word of ALL) {
   test(`${word} gets one complete response, even after a half-close or with extra input`, async () => {
-    const { bed } = await busyBed();
-    const whole = await bed.fourLetterWord(word + argumentOf(word));
+    const { bed } = await startServerWithActivity();
+    const fullResponse = await bed.fourLetterWord(word + argumentOf(word));
     const client = await bed.connect();
     client.sendBytes(word + argumentOf(word));
     client.connection.end();
     await bed.settle();
-    assert.equal(client.text.split("\n").length, whole.split("\n").length);
+    assert.equal(client.text.split("\n").length, fullResponse.split("\n").length);
     assert.equal(client.isClosed, true);
-    const chatty = await bed.connect();
-    for (const piece of [word.slice(0, 3), word.slice(3) + argumentOf(word), "\n", word]) {
-      chatty.sendBytes(piece);
+    const extraInputClient = await bed.connect();
+    for (const fragment of [word.slice(0, 3), word.slice(3) + argumentOf(word), "\n", word]) {
+      extraInputClient.sendBytes(fragment);
       await bed.clock.run(1);
     }
-    assert.equal(chatty.text.split("\n").length, whole.split("\n").length);
+    assert.equal(extraInputClient.text.split("\n").length, fullResponse.split("\n").length);
     assert.equal(bed.server.listener.size, 1);
     await bed.stop();
   });
@@ -343,8 +343,8 @@ test("a long response is streamed: other clients are served meanwhile, and a slo
   await bed.clock.run(2000);
   const [connection] = [...bed.server.listener.connections()].filter(({ state }) => state === "answering");
   assert.ok(connection);
-  const waiting = connection.socket.bufferedBytes + connection.sendBuffer.out.length;
-  assert.ok(waiting > 1_000_000 && waiting < 1_300_000, `${waiting} bytes are buffered`);
+  const bufferedBytes = connection.socket.bufferedBytes + connection.sendBuffer.out.length;
+  assert.ok(bufferedBytes > 1_000_000 && bufferedBytes < 1_300_000, `${bufferedBytes} bytes are buffered`);
   assert.equal(await client.outcome(exists("/")), "OK");
   slow.connection.resume();
   await bed.clock.run(2000);

@@ -34,7 +34,7 @@ type Answer = string | Promise<string> | Generator<string, void, void>;
 interface Command {
   answer(context: FourLetterWordContext): Answer;
   /** Whether the command also works while the server is not serving clients. */
-  always?: boolean;
+  worksWhileNotServing?: boolean;
   /**
    * Whether required authentication applies, as it does to the equivalent admin command. Set for commands that show
    * session IDs or znode paths, or change counters.
@@ -48,19 +48,19 @@ const commands: Record<string, Command> = {
   crst: { answer: resetConnections, isRestricted: true },
   dirs: { answer: directories },
   dump: { answer: dump, isRestricted: true },
-  envi: { answer: environment, always: true },
-  gtmk: { answer: () => String(trace.mask), always: true },
+  envi: { answer: environment, worksWhileNotServing: true },
+  gtmk: { answer: () => String(trace.mask), worksWhileNotServing: true },
   hash: { answer: digests },
   isro: {
     answer: ({ server, serverState }) => (server === null ? "null" : serverState === "read-only" ? "ro" : "rw"),
-    always: true,
+    worksWhileNotServing: true,
   },
   mntr: { answer: monitor },
-  ruok: { answer: () => "imok", always: true },
+  ruok: { answer: () => "imok", worksWhileNotServing: true },
   srst: { answer: resetServer, isRestricted: true },
   srvr: { answer: (context) => serverStatus(context, { withClients: false }) },
   stat: { answer: (context) => serverStatus(context, { withClients: true }) },
-  stmk: { answer: () => String(trace.mask), always: true, isRestricted: true },
+  stmk: { answer: () => String(trace.mask), worksWhileNotServing: true, isRestricted: true },
   wchc: { answer: watchesBySession, isRestricted: true },
   wchp: { answer: watchesByPath, isRestricted: true },
   wchs: { answer: watchSummary },
@@ -99,7 +99,7 @@ export function answerFourLetterWord(
   if (typeof text === "string") finish(connection, name, text);
   else if (text instanceof Promise) {
     text.then(
-      (later) => finish(connection, name, later),
+      (response) => finish(connection, name, response),
       (error) => connection.close(String(error)),
     );
   } else if (context.server !== null) streamResponse(connection, name, text, context.server.clock);
@@ -147,7 +147,7 @@ function finish(connection: ClientConnection, name: string, text: string): void 
 
 function answer(context: FourLetterWordContext, name: string): Answer {
   const word = commands[name] as Command;
-  if (context.server === null && !word.always) {
+  if (context.server === null && !word.worksWhileNotServing) {
     return context.outOfService === undefined ? NOT_SERVING : `${NOT_SERVING}Reason: ${context.outOfService}\n`;
   }
   return word.answer(context);

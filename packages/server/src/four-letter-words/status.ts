@@ -91,8 +91,8 @@ export async function configuration(context: FourLetterWordContext): Promise<str
 }
 
 function ensembleConfiguration({ membership, initLimit, syncLimit }: EnsembleStatus): string {
-  const ports = (which: "electionPort" | "quorumPort") =>
-    membership.self.addresses.map((address) => address[which]).join("|");
+  const ports = (portName: "electionPort" | "quorumPort") =>
+    membership.self.addresses.map((address) => address[portName]).join("|");
   return [
     `initLimit=${initLimit}\n`,
     `syncLimit=${syncLimit}\n`,

@@ -7,7 +7,7 @@ import { metricDefinitions } from "./all-metrics.ts";
 import { metricsPage } from "./metrics-page.ts";
 import { unsupportedMetrics } from "./unsupported-metrics.ts";
 
-const at = (path: string) => new URL(`../../${path}`, import.meta.url);
+const packageFile = (path: string) => new URL(`../../${path}`, import.meta.url);
 
 interface ApacheMetric {
   name: string;
@@ -16,7 +16,7 @@ interface ApacheMetric {
   labels: string[];
 }
 
-const apacheMetrics: ApacheMetric[] = readFileSync(at("src/service/testdata/apache-3.9.5-metrics.txt"), "utf8")
+const apacheMetrics: ApacheMetric[] = readFileSync(packageFile("src/service/testdata/apache-3.9.5-metrics.txt"), "utf8")
   .trim()
   .split("\n")
   .map((line) => {
@@ -50,5 +50,5 @@ test("each Apache ZooKeeper metric is either defined with the same kind and labe
 });
 
 test("docs/metrics.md is current (else run: node scripts/metrics-page.mjs)", () => {
-  assert.equal(readFileSync(at("../../docs/metrics.md"), "utf8"), metricsPage());
+  assert.equal(readFileSync(packageFile("../../docs/metrics.md"), "utf8"), metricsPage());
 });

@@ -34,7 +34,7 @@ export class ConnectionStats {
     return { op, cxid: this.#lastCxid, zxid: this.#lastZxid, responseMs: this.#lastResponseMs };
   }
 
-  answered(request: { xid: number; type: number; receivedMs: number }, zxid: number, nowMs: number): void {
+  recordResponse(request: { xid: number; type: number; receivedMs: number }, zxid: number, nowMs: number): void {
     const latencyMs = nowMs - request.receivedMs;
     this.latency.add(latencyMs);
     this.lastLatencyMs = latencyMs;

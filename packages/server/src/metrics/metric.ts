@@ -117,10 +117,10 @@ export const labeledBy = (key: string) => ({
     summaryRow({ name, unit, help, isDetailed: true, keyedBy: key }, read),
 });
 
-type Needed<T, Optional extends keyof T> = Omit<T, Optional | "kind"> & Partial<Pick<T, Optional>>;
+type WithOptional<T, Optional extends keyof T> = Omit<T, Optional | "kind"> & Partial<Pick<T, Optional>>;
 
 function numberRow(
-  row: Needed<NumberDescription, "isFraction" | "keyedBy"> & { readonly kind: "counter" | "gauge" },
+  row: WithOptional<NumberDescription, "isFraction" | "keyedBy"> & { readonly kind: "counter" | "gauge" },
   read: Read<number> | Read<Keyed<number>>,
 ): MetricDefinition {
   const description = { isFraction: false, keyedBy: undefined, ...row };
@@ -128,7 +128,7 @@ function numberRow(
 }
 
 function summaryRow(
-  row: Needed<SummaryDescription, "keyedBy">,
+  row: WithOptional<SummaryDescription, "keyedBy">,
   read: Read<Distribution> | Read<Keyed<Distribution>>,
 ): MetricDefinition {
   const description = { keyedBy: undefined, kind: "summary", ...row } as const;
@@ -144,7 +144,7 @@ function withSamples<Described, T>(description: Described, value: T | Keyed<T> |
   if (value === undefined) return undefined;
   const samples =
     value instanceof Map
-      ? [...value].map(([key, one]) => ({ key, value: one as T }))
+      ? [...value].map(([key, sampleValue]) => ({ key, value: sampleValue as T }))
       : [{ key: undefined, value: value as T }];
   return { ...description, samples };
 }

@@ -150,7 +150,7 @@ export class ServerStats {
   }
 
   /** Counts an answered request of this type. */
-  operation(type: number): void {
+  recordOperation(type: number): void {
     const at = operationIndex(type);
     this.#operations[at] = (this.#operations[at] as number) + 1;
   }
@@ -161,7 +161,7 @@ export class ServerStats {
     return types.reduce((sum, type) => sum + (this.#operations[operationIndex(type)] as number), 0);
   }
 
-  response(bytes: number): void {
+  recordResponse(bytes: number): void {
     this.sent++;
     this.responseBytes += bytes;
     this.lastResponseBytes = bytes;
@@ -170,7 +170,7 @@ export class ServerStats {
   }
 
   /** Records how many watchers a change notified. */
-  watched(type: EventType, watchers: number): void {
+  recordWatchersNotified(type: EventType, watchers: number): void {
     if (type === EventType.NodeCreated) this.watchersOfCreated.add(watchers);
     else if (type === EventType.NodeDeleted) this.watchersOfDeleted.add(watchers);
     else if (type === EventType.NodeDataChanged) this.watchersOfChanged.add(watchers);
@@ -178,13 +178,13 @@ export class ServerStats {
   }
 
   /** Counts a write refused by the quota of the subtree at `path`. */
-  quotaRefused(path: string): void {
+  recordQuotaExceeded(path: string): void {
     const namespace = namespaceKey(this.quotaExceeded, path);
     this.quotaExceeded.set(namespace, (this.quotaExceeded.get(namespace) ?? 0) + 1);
   }
 
   /** Records how long server `id` took to acknowledge a proposal. */
-  acked(id: number, tookMs: number): void {
+  recordAck(id: number, tookMs: number): void {
     const key = String(id);
     let times = this.acks.get(key);
     if (times === undefined) {
@@ -194,7 +194,7 @@ export class ServerStats {
     times.add(tookMs);
   }
 
-  watchEvent(bytes: number): void {
+  recordWatchEvent(bytes: number): void {
     this.sent++;
     this.watchBytes += bytes;
   }

@@ -24,11 +24,11 @@ test("merging two summaries equals one summary of all values, even if one is emp
       [2, 7],
     ],
   ]) {
-    const [one, other, both] = [new Summary(), new Summary(), new Summary()];
-    for (const value of parts[0] ?? []) one.add(value);
-    for (const value of parts[1] ?? []) other.add(value);
-    for (const value of parts.flat()) both.add(value);
-    assert.deepEqual(Summary.merge(one, other), both);
+    const [first, second, combined] = [new Summary(), new Summary(), new Summary()];
+    for (const value of parts[0] ?? []) first.add(value);
+    for (const value of parts[1] ?? []) second.add(value);
+    for (const value of parts.flat()) combined.add(value);
+    assert.deepEqual(Summary.merge(first, second), combined);
   }
 });
 
@@ -38,8 +38,8 @@ test("percentiles are exact for small times and close for large ones", () => {
   for (let ms = 1; ms <= 100_000; ms++) latency.add(ms);
   for (const part of [0.0001, 0.0002, 0.5, 0.95, 0.99, 0.999, 1]) {
     const exact = part * 100_000;
-    const found = latency.quantile(part);
-    assert.ok(found >= exact && found <= exact * 1.04, `${part}: ${found}`);
+    const quantile = latency.quantile(part);
+    assert.ok(quantile >= exact && quantile <= exact * 1.04, `${part}: ${quantile}`);
   }
   latency.reset();
   assert.equal(latency.quantile(1), 0);

@@ -17,16 +17,16 @@ export class Summary {
   }
 
   /** Merges two summaries into a new one. */
-  static merge(one: Summary, other: Summary): Summary {
-    const both = new Summary();
-    for (const { count, total, min, max } of [one, other]) {
+  static merge(first: Summary, second: Summary): Summary {
+    const merged = new Summary();
+    for (const { count, total, min, max } of [first, second]) {
       if (count === 0) continue;
-      both.min = both.count === 0 ? min : Math.min(both.min, min);
-      both.max = Math.max(both.max, max);
-      both.count += count;
-      both.total += total;
+      merged.min = merged.count === 0 ? min : Math.min(merged.min, min);
+      merged.max = Math.max(merged.max, max);
+      merged.count += count;
+      merged.total += total;
     }
-    return both;
+    return merged;
   }
 
   reset(): void {
@@ -73,13 +73,13 @@ export class Distribution extends Summary {
    * last element for larger values.
    */
   histogram(boundaries: readonly number[]): number[] {
-    const found = new Array<number>(boundaries.length + 1).fill(0);
+    const binCounts = new Array<number>(boundaries.length + 1).fill(0);
     let bin = 0;
     for (const [at, count] of this.counts().entries()) {
       while (bin < boundaries.length && bucketEnd(at) > (boundaries[bin] as number)) bin++;
-      found[bin] = (found[bin] as number) + count;
+      binCounts[bin] = (binCounts[bin] as number) + count;
     }
-    return found;
+    return binCounts;
   }
 
   /** A copy of the bucket counts up to the last non-empty bucket, for `quantileOf`. */
@@ -91,10 +91,10 @@ export class Distribution extends Summary {
 
 /** Computes a quantile from bucket counts; NaN if they are all 0. */
 export function quantileOf(counts: Float64Array, fraction: number): number {
-  let left = Math.ceil(fraction * counts.reduce((sum, count) => sum + count, 0));
-  for (let at = 0; at < counts.length && left > 0; at++) {
-    left -= counts[at] as number;
-    if (left <= 0) return bucketEnd(at);
+  let remaining = Math.ceil(fraction * counts.reduce((sum, count) => sum + count, 0));
+  for (let at = 0; at < counts.length && remaining > 0; at++) {
+    remaining -= counts[at] as number;
+    if (remaining <= 0) return bucketEnd(at);
   }
   return Number.NaN;
 }

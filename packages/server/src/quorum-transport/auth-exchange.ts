@@ -11,19 +11,19 @@ export abstract class AuthExchange {
   protected readonly connection: Connection;
   readonly #queue = new ByteQueue();
   readonly #onReady: () => void;
-  readonly #before: Pick<Connection, "onEnd" | "onClose">;
+  readonly #previousCallbacks: Pick<Connection, "onEnd" | "onClose">;
   #isFinished = false;
 
   constructor(connection: Connection, onReady: () => void) {
     const { onEnd, onClose } = connection;
     this.connection = connection;
     this.#onReady = onReady;
-    this.#before = { onEnd, onClose };
-    connection.onData = (chunk) => this.#received(chunk);
+    this.#previousCallbacks = { onEnd, onClose };
+    connection.onData = (chunk) => this.#onData(chunk);
     connection.onEnd = () => this.ended();
     connection.onClose = (error) => {
       this.#end();
-      this.#before.onClose(error);
+      this.#previousCallbacks.onClose(error);
     };
   }
 
@@ -45,7 +45,7 @@ export abstract class AuthExchange {
     const { bytes, offset, end } = this.#queue.reader;
     const rest = Uint8Array.prototype.slice.call(bytes, offset, end);
     this.#end();
-    Object.assign(connection, this.#before);
+    Object.assign(connection, this.#previousCallbacks);
     this.#onReady();
     if (rest.length > 0) connection.onData(rest);
   }
@@ -57,12 +57,12 @@ export abstract class AuthExchange {
 
   protected fail(error: Error): void {
     if (this.#isFinished) return;
-    const last = this.refusal();
-    if (last !== null) this.connection.write(last);
+    const refusalPacket = this.refusal();
+    if (refusalPacket !== null) this.connection.write(refusalPacket);
     this.connection.destroy(error);
   }
 
-  #received(chunk: Uint8Array): void {
+  #onData(chunk: Uint8Array): void {
     this.#queue.append(chunk);
     this.processInput();
     this.#queue.keep();

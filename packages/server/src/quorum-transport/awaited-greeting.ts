@@ -27,7 +27,7 @@ export class AwaitedGreeting {
     this.#options = options;
     this.sinceMs = clock.monotonicMs();
     this.#timer = clock.setTimer(timeoutMs, () => this.#fail(`no greeting was received within ${timeoutMs} ms`));
-    connection.onData = (chunk) => this.#received(chunk);
+    connection.onData = (chunk) => this.#onData(chunk);
     connection.onClose = (error) =>
       this.#fail(error?.message ?? "the peer closed the connection before its greeting was complete");
   }
@@ -40,7 +40,7 @@ export class AwaitedGreeting {
     connection.destroy();
   }
 
-  #received(chunk: Uint8Array): void {
+  #onData(chunk: Uint8Array): void {
     this.#hasReceivedData = true;
     this.#queue.append(chunk);
     const { reader } = this.#queue;

@@ -8,21 +8,21 @@ test("preserves the bytes for any chunk and read sizes, even if the source buffe
   fc.assert(
     fc.property(fc.array(turn, { maxLength: 60 }), (turns) => {
       const queue = new ByteQueue();
-      let sent = 0;
-      let seen = 0;
+      let sentCount = 0;
+      let readCount = 0;
       const read = (count: number) => {
         const { reader } = queue;
-        for (let left = Math.min(count, reader.remaining); left > 0; left--) assert.equal(reader.byte(), seen++ & 0xff);
+        for (let left = Math.min(count, reader.remaining); left > 0; left--) assert.equal(reader.byte(), readCount++ & 0xff);
       };
       for (const { size, read: count } of turns) {
-        const borrowed = Uint8Array.from({ length: size }, () => sent++ & 0xff);
+        const borrowed = Uint8Array.from({ length: size }, () => sentCount++ & 0xff);
         queue.append(borrowed);
         read(count);
         queue.keep();
         borrowed.fill(0xa5);
       }
       read(Number.POSITIVE_INFINITY);
-      assert.equal(seen, sent);
+      assert.equal(readCount, sentCount);
     }),
   );
 });

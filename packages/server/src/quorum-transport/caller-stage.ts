@@ -5,10 +5,10 @@ import { DEFAULT_HANDSHAKE_LIMITS, type Handshake, HandshakeStage, maxOpenFiles 
  * Connections that have not sent protocol data yet may use this fraction of all file descriptors, but at least
  * `MIN_PENDING_CONNECTIONS`.
  */
-const SHARE_OF_FILES = 1 / 16;
-const MIN_CALLERS = 16;
+const FILE_DESCRIPTOR_SHARE = 1 / 16;
+const MIN_PENDING_CONNECTIONS = 16;
 
-export interface CallerStageOptions {
+export interface PeerHandshakeStageOptions {
   readonly handshake: Handshake;
   readonly clock: Clock;
   readonly log: LogThrottle;
@@ -25,7 +25,7 @@ export interface CallerStageOptions {
  *
  * @see HandshakeStage
  */
-export function callerStage(options: CallerStageOptions): HandshakeStage {
+export function peerHandshakeStage(options: PeerHandshakeStageOptions): HandshakeStage {
   const handshakeTimeoutMs = options.timeoutMs || DEFAULT_HANDSHAKE_LIMITS.handshakeTimeoutMs;
   // Real peers are few and send immediately. An attacker that reconnects after each eviction must not lock them out.
   const fairHandshakeMs = 0;
@@ -33,15 +33,15 @@ export function callerStage(options: CallerStageOptions): HandshakeStage {
     ...DEFAULT_HANDSHAKE_LIMITS,
     handshakeTimeoutMs,
     fairHandshakeMs,
-    maxHandshakes: maxSilentCallers(),
+    maxHandshakes: maxPendingConnections(),
   };
   return new HandshakeStage({ ...options, handshake: awaitFirstBytes(options.handshake), limits });
 }
 
-function maxSilentCallers(): number {
+function maxPendingConnections(): number {
   const { maxHandshakes } = DEFAULT_HANDSHAKE_LIMITS;
   const files = maxOpenFiles();
-  return files === -1 ? maxHandshakes : Math.min(maxHandshakes, Math.max(MIN_CALLERS, files * SHARE_OF_FILES));
+  return files === -1 ? maxHandshakes : Math.min(maxHandshakes, Math.max(MIN_PENDING_CONNECTIONS, files * FILE_DESCRIPTOR_SHARE));
 }
 
 const TLS_REFUSED =

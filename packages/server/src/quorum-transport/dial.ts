@@ -39,31 +39,31 @@ export interface Dial {
  */
 export function dial(options: DialOptions): Dial {
   const { network, addresses, timeoutMs, redial, zeroCopyReads = false, handshake = plainHandshake } = options;
-  const waiting = new Map<Connection, HostAndPort>();
+  const pendingConnections = new Map<Connection, HostAndPort>();
   const problems: string[] = [];
   /** Addresses that have neither accepted a connection nor failed. */
-  const silent = new Set(addresses);
+  const unansweredAddresses = new Set(addresses);
   let timer: Timer | undefined;
   const drop = (connection: Connection): void => {
-    waiting.delete(connection);
+    pendingConnections.delete(connection);
     connection.onConnect = connection.onClose = () => {};
     connection.destroy();
   };
   const closeAll = (): void => {
     timer?.cancel();
-    for (const connection of [...waiting.keys()]) drop(connection);
+    for (const connection of [...pendingConnections.keys()]) drop(connection);
   };
-  const dropOthers = (address: HostAndPort, kept: Connection): void => {
-    silent.delete(address);
-    for (const [other, itsAddress] of [...waiting]) if (other !== kept && itsAddress === address) drop(other);
+  const dropOthers = (address: HostAndPort, keptConnection: Connection): void => {
+    unansweredAddresses.delete(address);
+    for (const [other, otherAddress] of [...pendingConnections]) if (other !== keptConnection && otherAddress === address) drop(other);
   };
   const connect = (address: HostAndPort): void => {
     const connection = network.connect({ ...address, timeoutMs, zeroCopyReads: zeroCopyReads });
-    waiting.set(connection, address);
+    pendingConnections.set(connection, address);
     connection.onConnect = () => {
       dropOthers(address, connection);
       handshake.dial(connection, address.host, () => {
-        waiting.delete(connection);
+        pendingConnections.delete(connection);
         closeAll();
         connection.onClose = () => {};
         options.onConnect(connection);
@@ -71,18 +71,18 @@ export function dial(options: DialOptions): Dial {
     };
     connection.onClose = (error) => {
       dropOthers(address, connection);
-      waiting.delete(connection);
+      pendingConnections.delete(connection);
       problems.push(`${formatHostAndPort(address)}: ${error?.message ?? "closed during the handshake"}`);
-      if (waiting.size > 0) return;
+      if (pendingConnections.size > 0) return;
       timer?.cancel();
       options.onFail(problems.join("; "));
     };
   };
-  const connectToSilent = (): void => {
-    for (const address of silent) connect(address);
-    if (silent.size > 0) timer = redial?.clock.setTimer(redial.intervalMs, connectToSilent);
+  const connectToUnanswered = (): void => {
+    for (const address of unansweredAddresses) connect(address);
+    if (unansweredAddresses.size > 0) timer = redial?.clock.setTimer(redial.intervalMs, connectToUnanswered);
   };
-  connectToSilent();
+  connectToUnanswered();
   return { cancel: closeAll };
 }
 

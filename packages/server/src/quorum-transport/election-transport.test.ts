@@ -4,8 +4,8 @@ import { test } from "node:test";
 import { encodeElectionGreeting, type Member } from "@vivarium/core/protocol";
 import type { Network } from "@vivarium/core/runtime";
 import { ElectionTransport, type ElectionTransportOptions } from "./election-transport.ts";
-import { capturedElections, joined, pieces, sentBy } from "./testing/capture.ts";
-import { ELECTION_PORT, hostOf, member, PeerBed, type RawEnd } from "./testing/peer-bed.ts";
+import { capturedElections, concatBytes, splitIntoChunks, sentBy } from "./testing/capture.ts";
+import { ELECTION_PORT, hostOf, member, TransportFixture, type RawEndpoint } from "./testing/peer-bed.ts";
 
 const text = (bytes: Uint8Array): string => Buffer.from(bytes).toString("utf8");
 const payload = (content: string): Uint8Array => Buffer.from(content);
@@ -27,7 +27,7 @@ interface Server {
   readonly received: string[];
 }
 
-class Bed extends PeerBed {
+class ElectionFixture extends TransportFixture {
   readonly members = new Map<number, Member>();
 
   constructor(ids: number[] = [1, 2, 3]) {
@@ -35,7 +35,7 @@ class Bed extends PeerBed {
     for (const id of ids) this.members.set(id, member(id));
   }
 
-  async start(id: number, more: Partial<ElectionTransportOptions> = {}): Promise<Server> {
+  async start(id: number, overrides: Partial<ElectionTransportOptions> = {}): Promise<Server> {
     const received: string[] = [];
     const transport = new ElectionTransport({
       network: this.network.host(hostOf(id)),
@@ -44,7 +44,7 @@ class Bed extends PeerBed {
       id,
       members: this.members,
       onMessage: (from, bytes) => received.push(`${from}: ${text(bytes)}`),
-      ...more,
+      ...overrides,
     });
     await this.clock.runUntil(transport.listen());
     return { transport, received };
@@ -60,17 +60,17 @@ for (const latencyMs of [0, 3, 30]) {
   test(`any send order gives one connection per pair and delivers every message, with ${latencyMs} ms latency`, async () => {
     for (const order of orders) {
       for (const pauseMs of [0, 1, 7, 50, 300]) {
-        const bed = new Bed();
-        Object.assign(bed.network, {
+        const fixture = new ElectionFixture();
+        Object.assign(fixture.network, {
           latencyMs: (from: string, to: string) => (from < to ? latencyMs : latencyMs * 2),
         });
         const servers = new Map<number, Server>();
-        for (const id of [1, 2, 3]) servers.set(id, await bed.start(id));
+        for (const id of [1, 2, 3]) servers.set(id, await fixture.start(id));
         for (const from of order) {
           for (const to of [1, 2, 3]) servers.get(from)?.transport.send(to, payload(`vote ${from}`));
-          await bed.settle(pauseMs);
+          await fixture.settle(pauseMs);
         }
-        await bed.settle(1000);
+        await fixture.settle(1000);
         for (const [id, { transport, received }] of servers) {
           assert.deepEqual([...new Set(received)].sort(), ["1: vote 1", "2: vote 2", "3: vote 3"], `${order} at ${id}`);
           for (const other of [1, 2, 3]) assert.equal(transport.isConnected(other), other !== id);
@@ -78,7 +78,7 @@ for (const latencyMs of [0, 3, 30]) {
           assert.ok(received.length <= 6, `${received}`);
         }
         for (const { transport } of servers.values()) await transport.close();
-        assert.deepEqual(bed.warnings, []);
+        assert.deepEqual(fixture.warnings, []);
       }
     }
   });
@@ -89,16 +89,16 @@ test("the server with the larger ID keeps its connection and sends the same byte
   assert.ok(connection);
   const [initial, ...notifications] = sentBy(connection, 3);
   assert.ok(initial);
-  const bed = new Bed([1, 2]);
-  bed.members.set(3, member(3, "member-3"));
-  const [ends] = [await bed.listenRaw(2, ELECTION_PORT)];
-  const { transport } = await bed.start(3, { network: bed.network.host("member-3") });
+  const fixture = new ElectionFixture([1, 2]);
+  fixture.members.set(3, member(3, "member-3"));
+  const [endpoints] = [await fixture.listenRaw(2, ELECTION_PORT)];
+  const { transport } = await fixture.start(3, { network: fixture.network.host("member-3") });
   for (const { bytes } of notifications) {
     transport.send(2, bytes.subarray(4));
-    await bed.settle(10);
+    await fixture.settle(10);
   }
-  assert.equal(ends.length, 1);
-  assert.equal(ends[0]?.hex, [initial, ...notifications].map(({ hex }) => hex).join(""));
+  assert.equal(endpoints.length, 1);
+  assert.equal(endpoints[0]?.hex, [initial, ...notifications].map(({ hex }) => hex).join(""));
 });
 
 for (const size of [1, 7, 10_000]) {
@@ -108,62 +108,62 @@ for (const size of [1, 7, 10_000]) {
       const { dialer, acceptor } = connection;
       const [initial, ...notifications] = sentBy(connection, dialer);
       if (dialer < acceptor || initial?.kind !== "initial") continue;
-      const bed = new Bed([1, 2, 3, 4]);
-      const got: string[] = [];
-      await bed.start(acceptor, {
+      const fixture = new ElectionFixture([1, 2, 3, 4]);
+      const receivedHex: string[] = [];
+      await fixture.start(acceptor, {
         onMessage: (from, bytes) => {
           assert.equal(from, dialer);
-          got.push(Buffer.from(bytes).toString("hex"));
+          receivedHex.push(Buffer.from(bytes).toString("hex"));
         },
       });
-      const raw = bed.dial(hostOf(dialer), acceptor, ELECTION_PORT);
-      await bed.settle();
-      const stream = joined([initial, ...notifications].map(({ bytes }) => bytes));
-      for (const piece of pieces(stream, size)) raw.connection.write(piece);
-      await bed.settle();
+      const raw = fixture.dial(hostOf(dialer), acceptor, ELECTION_PORT);
+      await fixture.settle();
+      const stream = concatBytes([initial, ...notifications].map(({ bytes }) => bytes));
+      for (const chunk of splitIntoChunks(stream, size)) raw.connection.write(chunk);
+      await fixture.settle();
       assert.deepEqual(
-        got,
+        receivedHex,
         notifications.map(({ hex }) => hex?.slice(8)),
       );
-      assert.deepEqual(bed.warnings, []);
-      count += got.length;
+      assert.deepEqual(fixture.warnings, []);
+      count += receivedHex.length;
     }
     assert.ok(count > 20);
   });
 }
 
 test("the server with the smaller ID sends its greeting, disconnects, and waits to be dialled back", async () => {
-  const bed = new Bed();
-  const ends = await bed.listenRaw(3, ELECTION_PORT);
-  const { transport } = await bed.start(1);
+  const fixture = new ElectionFixture();
+  const endpoints = await fixture.listenRaw(3, ELECTION_PORT);
+  const { transport } = await fixture.start(1);
   for (const content of ["a", "b", "c"]) {
     transport.send(3, payload(content));
-    await bed.settle(20);
+    await fixture.settle(20);
   }
-  assert.equal(ends.length, 1);
-  assert.equal(ends[0]?.hex, Buffer.from(greeting(1)).toString("hex"));
-  assert.equal(ends[0]?.hasEnded, true);
+  assert.equal(endpoints.length, 1);
+  assert.equal(endpoints[0]?.hex, Buffer.from(greeting(1)).toString("hex"));
+  assert.equal(endpoints[0]?.hasEnded, true);
   assert.equal(transport.haveDelivered(), false);
-  const back = bed.dial(hostOf(3), 1, ELECTION_PORT);
-  back.connection.write(greeting(3));
-  await bed.settle();
-  assert.equal(back.hex, Buffer.from(framed("c")).toString("hex"), "only the latest message");
+  const dialBack = fixture.dial(hostOf(3), 1, ELECTION_PORT);
+  dialBack.connection.write(greeting(3));
+  await fixture.settle();
+  assert.equal(dialBack.hex, Buffer.from(framed("c")).toString("hex"), "only the latest message");
   assert.equal(transport.haveDelivered(), true);
-  back.connection.destroy();
-  await bed.settle();
+  dialBack.connection.destroy();
+  await fixture.settle();
   assert.equal(transport.isConnected(3), false);
   transport.connectAll();
-  await bed.settle();
-  assert.equal(ends.length, 2);
+  await fixture.settle();
+  assert.equal(endpoints.length, 2);
   transport.connectAll();
-  await bed.settle(199);
+  await fixture.settle(199);
   transport.connectAll();
-  await bed.settle();
-  assert.equal(ends.length, 2);
-  await bed.settle(2);
+  await fixture.settle();
+  assert.equal(endpoints.length, 2);
+  await fixture.settle(2);
   transport.connectAll();
-  await bed.settle();
-  assert.equal(ends.length, 3, "the greeting is repeated if the peer does not dial back");
+  await fixture.settle();
+  assert.equal(endpoints.length, 3, "the greeting is repeated if the peer does not dial back");
 });
 
 const dialBacks: [what: string, said: Uint8Array, at: number][] = [
@@ -172,128 +172,128 @@ const dialBacks: [what: string, said: Uint8Array, at: number][] = [
   ["its configured address if the greeting has ::", greeting(1, "::"), 1],
   ["its configured address if the greeting has none, as before 3.5", Uint8Array.of(0, 0, 0, 0, 0, 0, 0, 1), 1],
 ];
-for (const [what, bytes, at] of dialBacks) {
-  test(`a server with a smaller ID is dialled back at ${what}`, async () => {
-    const bed = new Bed();
-    const ends = await bed.listenRaw(at, ELECTION_PORT);
-    await bed.start(2);
-    const raw = bed.dial(hostOf(1), 2, ELECTION_PORT);
+for (const [description, bytes, at] of dialBacks) {
+  test(`a server with a smaller ID is dialled back at ${description}`, async () => {
+    const fixture = new ElectionFixture();
+    const endpoints = await fixture.listenRaw(at, ELECTION_PORT);
+    await fixture.start(2);
+    const raw = fixture.dial(hostOf(1), 2, ELECTION_PORT);
     raw.connection.write(bytes);
-    await bed.settle();
+    await fixture.settle();
     assert.equal(raw.isClosed, true);
-    assert.equal(ends.length, 1);
-    assert.equal(ends[0]?.hex, Buffer.from(greeting(2)).toString("hex"));
-    assert.deepEqual(bed.warnings, []);
+    assert.equal(endpoints.length, 1);
+    assert.equal(endpoints[0]?.hex, Buffer.from(greeting(2)).toString("hex"));
+    assert.deepEqual(fixture.warnings, []);
   });
 }
 
 test("a restarted server reconnects immediately and receives the last message again", async () => {
-  const bed = new Bed();
-  const { transport, received } = await bed.start(3);
-  const one = await bed.start(1);
+  const fixture = new ElectionFixture();
+  const { transport, received } = await fixture.start(3);
+  const server1 = await fixture.start(1);
   transport.send(1, payload("FOLLOWING"));
-  await bed.settle(10);
-  assert.deepEqual(one.received, ["3: FOLLOWING"]);
-  await one.transport.close();
-  await bed.settle();
-  const again = await bed.start(1);
-  again.transport.send(3, payload("LOOKING"));
-  await bed.settle(10);
-  assert.deepEqual(again.received, ["3: FOLLOWING"]);
+  await fixture.settle(10);
+  assert.deepEqual(server1.received, ["3: FOLLOWING"]);
+  await server1.transport.close();
+  await fixture.settle();
+  const restarted = await fixture.start(1);
+  restarted.transport.send(3, payload("LOOKING"));
+  await fixture.settle(10);
+  assert.deepEqual(restarted.received, ["3: FOLLOWING"]);
   assert.deepEqual(received, ["1: LOOKING"]);
 });
 
 test("a new greeting from a connected server replaces its stale connection", async () => {
-  const bed = new Bed();
-  const ends = await bed.listenRaw(1, ELECTION_PORT);
-  const { transport } = await bed.start(3);
+  const fixture = new ElectionFixture();
+  const endpoints = await fixture.listenRaw(1, ELECTION_PORT);
+  const { transport } = await fixture.start(3);
   transport.send(1, payload("vote"));
-  await bed.settle();
-  bed.dial(hostOf(1), 3, ELECTION_PORT).connection.write(greeting(1));
-  await bed.settle();
+  await fixture.settle();
+  fixture.dial(hostOf(1), 3, ELECTION_PORT).connection.write(greeting(1));
+  await fixture.settle();
   assert.deepEqual(
-    ends.map(({ isClosed }) => isClosed),
+    endpoints.map(({ isClosed }) => isClosed),
     [true, false],
   );
-  assert.equal(ends[1]?.hex, Buffer.concat([greeting(3), framed("vote")]).toString("hex"));
+  assert.equal(endpoints[1]?.hex, Buffer.concat([greeting(3), framed("vote")]).toString("hex"));
 });
 
 test("a server cancels its pending dial when the peer dials it", async () => {
-  const bed = new Bed();
-  Object.assign(bed.network, { latencyMs: (from: string) => (from === hostOf(3) ? 1 : 50) });
-  const ends = await bed.listenRaw(3, ELECTION_PORT);
-  const { transport } = await bed.start(1);
+  const fixture = new ElectionFixture();
+  Object.assign(fixture.network, { latencyMs: (from: string) => (from === hostOf(3) ? 1 : 50) });
+  const endpoints = await fixture.listenRaw(3, ELECTION_PORT);
+  const { transport } = await fixture.start(1);
   transport.send(3, payload("vote"));
-  await bed.settle(10);
-  Object.assign(bed.network, { latencyMs: () => 1 });
-  bed.dial(hostOf(3), 1, ELECTION_PORT).connection.write(greeting(3));
-  await bed.settle(20);
+  await fixture.settle(10);
+  Object.assign(fixture.network, { latencyMs: () => 1 });
+  fixture.dial(hostOf(3), 1, ELECTION_PORT).connection.write(greeting(3));
+  await fixture.settle(20);
   assert.equal(transport.isConnected(3), true);
-  await bed.settle(100);
-  assert.deepEqual(ends, []);
+  await fixture.settle(100);
+  assert.deepEqual(endpoints, []);
 });
 
 test("a new connection replaces the old one, and a different host with the same ID is logged", async () => {
-  const bed = new Bed();
-  const { transport, received } = await bed.start(1);
-  const ends: RawEnd[] = [];
+  const fixture = new ElectionFixture();
+  const { transport, received } = await fixture.start(1);
+  const endpoints: RawEndpoint[] = [];
   for (const host of [hostOf(2), hostOf(2), hostOf(9)]) {
-    const raw = bed.dial(host, 1, ELECTION_PORT);
-    raw.connection.write(joined([greeting(2), framed(host)]));
-    ends.push(raw);
-    await bed.settle();
+    const raw = fixture.dial(host, 1, ELECTION_PORT);
+    raw.connection.write(concatBytes([greeting(2), framed(host)]));
+    endpoints.push(raw);
+    await fixture.settle();
   }
   assert.deepEqual(received, ["2: 10.0.0.2", "2: 10.0.0.2", "2: 10.0.0.9"]);
   assert.deepEqual(
-    ends.map(({ isClosed }) => isClosed),
+    endpoints.map(({ isClosed }) => isClosed),
     [true, true, false],
   );
-  assert.deepEqual(bed.warnings, [
+  assert.deepEqual(fixture.warnings, [
     "a server's election connection now comes from another host: is its myid used twice?",
   ]);
   assert.equal(transport.isConnected(2), true);
 });
 
 test("a peer with this server's ID is refused, and its address is logged", async () => {
-  const bed = new Bed();
-  const { received } = await bed.start(2);
-  const raw = bed.dial(hostOf(8), 2, ELECTION_PORT);
-  raw.connection.write(joined([greeting(2, hostOf(8)), framed("x")]));
-  await bed.settle();
+  const fixture = new ElectionFixture();
+  const { received } = await fixture.start(2);
+  const raw = fixture.dial(hostOf(8), 2, ELECTION_PORT);
+  raw.connection.write(concatBytes([greeting(2, hostOf(8)), framed("x")]));
+  await fixture.settle();
   assert.equal(raw.isClosed, true);
   assert.deepEqual(received, []);
-  const [record] = bed.logs.records;
+  const [record] = fixture.logs.records;
   assert.match(record?.message ?? "", /this server's own id/);
   assert.match(String(record?.fields["peer"]), /^10\.0\.0\.8:/);
   assert.equal(record?.fields["itsAddresses"], "10.0.0.8:3888");
 });
 
 test("unknown servers are accepted and answered, never dialled, and forgotten when they disconnect", async () => {
-  const bed = new Bed();
-  const { transport, received } = await bed.start(2);
+  const fixture = new ElectionFixture();
+  const { transport, received } = await fixture.start(2);
   transport.send(77, payload("dropped"));
-  const raw = bed.dial(hostOf(7), 2, ELECTION_PORT);
-  raw.connection.write(joined([greeting(77, hostOf(7)), framed("joining")]));
-  await bed.settle();
+  const raw = fixture.dial(hostOf(7), 2, ELECTION_PORT);
+  raw.connection.write(concatBytes([greeting(77, hostOf(7)), framed("joining")]));
+  await fixture.settle();
   assert.deepEqual(received, ["77: joining"]);
   transport.send(77, payload("vote"));
-  await bed.settle();
+  await fixture.settle();
   assert.equal(raw.hex, Buffer.from(framed("vote")).toString("hex"));
   raw.connection.destroy();
-  await bed.settle();
+  await fixture.settle();
   transport.send(77, payload("gone"));
   transport.connectAll();
-  await bed.settle();
-  assert.deepEqual(bed.warnings, []);
+  await fixture.settle();
+  assert.deepEqual(fixture.warnings, []);
 });
 
 test("legacy observers without an ID are each assigned one", async () => {
-  const bed = new Bed();
-  const { received } = await bed.start(2);
+  const fixture = new ElectionFixture();
+  const { received } = await fixture.start(2);
   for (const content of ["a", "b"]) {
-    const raw = bed.dial(hostOf(7), 2, ELECTION_PORT);
-    raw.connection.write(joined([Uint8Array.of(0x7f, 255, 255, 255, 255, 255, 255, 255), framed(content)]));
-    await bed.settle();
+    const raw = fixture.dial(hostOf(7), 2, ELECTION_PORT);
+    raw.connection.write(concatBytes([Uint8Array.of(0x7f, 255, 255, 255, 255, 255, 255, 255), framed(content)]));
+    await fixture.settle();
     assert.equal(raw.isClosed, false);
   }
   assert.deepEqual(received, ["-1: a", "-2: b"]);
@@ -312,155 +312,155 @@ const malformed: [what: string, bytes: Uint8Array | number[], problem: RegExp][]
   ["a bad port", encodeElectionGreeting({ serverId: 3, addresses: [{ host: "x", port: 70_000 }] }), /"x:70000"/],
   ["no port", [...long(-65536), ...long(3), ...int(4), 0x68, 0x6f, 0x73, 0x74], /"host" as an address/],
   ["a client's connect request", Buffer.from("0000002d0000000000000000", "hex"), /a message of 0 bytes/],
-  ["an empty message", joined([greeting(3), Uint8Array.from(int(0))]), /a message of 0 bytes/],
-  ["a negative message", joined([greeting(3), Uint8Array.from(int(-5))]), /a message of -5 bytes/],
-  ["a message too long", joined([greeting(3), Uint8Array.from(int(524_289))]), /a message of 524289 bytes/],
+  ["an empty message", concatBytes([greeting(3), Uint8Array.from(int(0))]), /a message of 0 bytes/],
+  ["a negative message", concatBytes([greeting(3), Uint8Array.from(int(-5))]), /a message of -5 bytes/],
+  ["a message too long", concatBytes([greeting(3), Uint8Array.from(int(524_289))]), /a message of 524289 bytes/],
 ];
-for (const [what, bytes, problem] of malformed) {
-  test(`${what} closes only that connection and logs one warning`, async () => {
-    const bed = new Bed();
-    const { transport, received } = await bed.start(1);
-    const good = bed.dial(hostOf(2), 1, ELECTION_PORT);
+for (const [description, bytes, problem] of malformed) {
+  test(`${description} closes only that connection and logs one warning`, async () => {
+    const fixture = new ElectionFixture();
+    const { transport, received } = await fixture.start(1);
+    const good = fixture.dial(hostOf(2), 1, ELECTION_PORT);
     good.connection.write(greeting(2));
-    const raw = bed.dial(hostOf(3), 1, ELECTION_PORT);
-    await bed.settle();
+    const raw = fixture.dial(hostOf(3), 1, ELECTION_PORT);
+    await fixture.settle();
     raw.connection.write(Uint8Array.from(bytes));
-    await bed.settle(6000);
+    await fixture.settle(6000);
     assert.equal(raw.isClosed, true);
-    assert.equal(bed.problems.length, 1);
-    assert.match(String(bed.problems[0]), problem);
-    assert.match(String(bed.logs.records[0]?.fields["peer"]), /10\.0\.0\.3:/);
+    assert.equal(fixture.problems.length, 1);
+    assert.match(String(fixture.problems[0]), problem);
+    assert.match(String(fixture.logs.records[0]?.fields["peer"]), /10\.0\.0\.3:/);
     good.connection.write(framed("still here"));
-    await bed.settle();
+    await fixture.settle();
     assert.deepEqual(received, ["2: still here"]);
     assert.equal(transport.isConnected(3), false);
   });
 }
 
 test("a server is reachable while it is being dialled, expected to dial back, or connected", async () => {
-  const bed = new Bed();
-  const ends = await bed.listenRaw(3, ELECTION_PORT);
+  const fixture = new ElectionFixture();
+  const endpoints = await fixture.listenRaw(3, ELECTION_PORT);
   const unreachable: number[] = [];
-  const { transport } = await bed.start(1, { onDisconnected: (id) => unreachable.push(id) });
+  const { transport } = await fixture.start(1, { onDisconnected: (id) => unreachable.push(id) });
   assert.equal(transport.mayBeReachable(3), false, "nothing has been sent to it");
   for (const id of [2, 3]) {
     transport.send(id, payload("vote"));
     assert.equal(transport.mayBeReachable(id), true, "is dialled");
   }
-  await bed.settle();
-  assert.deepEqual([ends.length, unreachable], [1, [2]]);
+  await fixture.settle();
+  assert.deepEqual([endpoints.length, unreachable], [1, [2]]);
   assert.equal(transport.mayBeReachable(2), false, "its port is closed");
   assert.equal(transport.mayBeReachable(3), true, "dials back");
-  const back = bed.dial(hostOf(3), 1, ELECTION_PORT);
-  back.connection.write(greeting(3));
-  await bed.settle(300);
+  const dialBack = fixture.dial(hostOf(3), 1, ELECTION_PORT);
+  dialBack.connection.write(greeting(3));
+  await fixture.settle(300);
   assert.equal(transport.mayBeReachable(3), true, "is connected");
-  back.connection.destroy();
-  await bed.settle();
+  dialBack.connection.destroy();
+  await fixture.settle();
   assert.equal(transport.mayBeReachable(3), false);
 });
 
 test("a missing or incomplete greeting times out, and a port probe is not logged", async () => {
-  const bed = new Bed();
-  await bed.start(1, { greetingTimeoutMs: 700 });
-  const probe = bed.dial(hostOf(8), 1, ELECTION_PORT);
-  const silent = bed.dial(hostOf(8), 1, ELECTION_PORT);
-  const half = bed.dial(hostOf(3), 1, ELECTION_PORT);
-  await bed.settle();
+  const fixture = new ElectionFixture();
+  await fixture.start(1, { greetingTimeoutMs: 700 });
+  const probe = fixture.dial(hostOf(8), 1, ELECTION_PORT);
+  const silent = fixture.dial(hostOf(8), 1, ELECTION_PORT);
+  const incompleteGreeting = fixture.dial(hostOf(3), 1, ELECTION_PORT);
+  await fixture.settle();
   probe.connection.end();
-  half.connection.write(greeting(3).subarray(0, 15));
-  await bed.settle(699);
-  assert.deepEqual([probe.isClosed, silent.isClosed, half.isClosed], [true, false, false]);
-  await bed.settle(1);
-  assert.deepEqual([silent.isClosed, half.isClosed], [true, true]);
-  assert.deepEqual(bed.problems, ["no greeting was received within 700 ms"]);
+  incompleteGreeting.connection.write(greeting(3).subarray(0, 15));
+  await fixture.settle(699);
+  assert.deepEqual([probe.isClosed, silent.isClosed, incompleteGreeting.isClosed], [true, false, false]);
+  await fixture.settle(1);
+  assert.deepEqual([silent.isClosed, incompleteGreeting.isClosed], [true, true]);
+  assert.deepEqual(fixture.problems, ["no greeting was received within 700 ms"]);
 });
 
 test("an unreachable server does not delay others, and has one dial at a time (ZOOKEEPER-3756)", async () => {
-  const bed = new Bed();
-  for (const other of [1, 3]) bed.network.cut(hostOf(2), hostOf(other));
-  const network = bed.network.host(hostOf(3));
+  const fixture = new ElectionFixture();
+  for (const other of [1, 3]) fixture.network.cut(hostOf(2), hostOf(other));
+  const network = fixture.network.host(hostOf(3));
   const dialled: string[] = [];
   const connect: typeof network.connect = (options) => {
     dialled.push(options.host);
     return network.connect(options);
   };
-  const three = await bed.start(3, { cnxTimeoutMs: 500, network: { ...network, connect } });
-  const one = await bed.start(1);
+  const server3 = await fixture.start(3, { cnxTimeoutMs: 500, network: { ...network, connect } });
+  const server1 = await fixture.start(1);
   for (let i = 0; i < 4; i++) {
-    three.transport.send(2, payload("lost"));
-    three.transport.send(1, payload(`vote ${i}`));
-    await bed.settle(100);
+    server3.transport.send(2, payload("lost"));
+    server3.transport.send(1, payload(`vote ${i}`));
+    await fixture.settle(100);
   }
-  assert.deepEqual(one.received, ["3: vote 0", "3: vote 1", "3: vote 2", "3: vote 3"]);
-  assert.deepEqual(bed.warnings, []);
-  await bed.settle(100);
-  assert.deepEqual(bed.problems, ["10.0.0.2:3888: not connected after 500 ms"]);
+  assert.deepEqual(server1.received, ["3: vote 0", "3: vote 1", "3: vote 2", "3: vote 3"]);
+  assert.deepEqual(fixture.warnings, []);
+  await fixture.settle(100);
+  assert.deepEqual(fixture.problems, ["10.0.0.2:3888: not connected after 500 ms"]);
   assert.deepEqual(dialled, [hostOf(2), hostOf(1)]);
-  for (const other of [1, 3]) bed.network.heal(hostOf(2), hostOf(other));
-  const two = await bed.start(2);
-  three.transport.connectAll();
-  await bed.settle();
+  for (const other of [1, 3]) fixture.network.heal(hostOf(2), hostOf(other));
+  const two = await fixture.start(2);
+  server3.transport.connectAll();
+  await fixture.settle();
   assert.deepEqual(two.received, ["3: lost"]);
 });
 
 test("a slow reader gets the latest message and skips intermediate ones", async () => {
-  const bed = new Bed();
-  const { transport } = await bed.start(1);
-  const raw = bed.dial(hostOf(2), 1, ELECTION_PORT);
+  const fixture = new ElectionFixture();
+  const { transport } = await fixture.start(1);
+  const raw = fixture.dial(hostOf(2), 1, ELECTION_PORT);
   raw.connection.write(greeting(2));
-  await bed.settle();
+  await fixture.settle();
   raw.connection.pause();
   const big = "x".repeat(70_000);
   for (const content of [big, "b", "c", "d"]) transport.send(2, payload(content));
   assert.equal(transport.haveDelivered(), false);
-  await bed.settle();
+  await fixture.settle();
   raw.connection.resume();
-  await bed.settle();
+  await fixture.settle();
   assert.equal(raw.hex, Buffer.concat([framed(big), framed("d")]).toString("hex"));
   assert.equal(transport.haveDelivered(), true);
 });
 
 test("a message to the server itself is delivered asynchronously", async () => {
-  const bed = new Bed();
-  const { transport, received } = await bed.start(2);
+  const fixture = new ElectionFixture();
+  const { transport, received } = await fixture.start(2);
   transport.send(2, payload("mine"));
   assert.deepEqual(received, []);
-  await bed.settle();
+  await fixture.settle();
   assert.deepEqual(received, ["2: mine"]);
   assert.equal(transport.haveDelivered(), false, "there is no peer");
   transport.send(2, payload("late"));
   await transport.close();
-  await bed.settle();
+  await fixture.settle();
   assert.deepEqual(received, ["2: mine"]);
 });
 
 test("a server with several addresses is dialled at a reachable one, and the greeting lists all local addresses", async () => {
-  const bed = new Bed();
+  const fixture = new ElectionFixture();
   const [near, far] = [member(1), member(1, hostOf(11))];
-  bed.members.set(1, { ...near, addresses: [...near.addresses, ...far.addresses] });
+  fixture.members.set(1, { ...near, addresses: [...near.addresses, ...far.addresses] });
   const two = { ...member(2), addresses: [...member(2).addresses, ...member(2).addresses] };
-  bed.members.set(2, two);
-  bed.network.cut(hostOf(2), hostOf(1));
-  const ends: RawEnd[] = await bed.listenRaw(11, ELECTION_PORT);
-  const { transport } = await bed.start(2, { onAllAddresses: true });
+  fixture.members.set(2, two);
+  fixture.network.cut(hostOf(2), hostOf(1));
+  const endpoints: RawEndpoint[] = await fixture.listenRaw(11, ELECTION_PORT);
+  const { transport } = await fixture.start(2, { onAllAddresses: true });
   transport.send(1, payload("v"));
-  await bed.settle();
+  await fixture.settle();
   const addresses = two.addresses.map(({ host, electionPort }) => ({ host, port: electionPort }));
   const expected = [encodeElectionGreeting({ serverId: 2, addresses }), framed("v")];
-  assert.equal(ends[0]?.hex, Buffer.concat(expected).toString("hex"));
+  assert.equal(endpoints[0]?.hex, Buffer.concat(expected).toString("hex"));
 });
 
 test("connections over the limit are refused with a warning", async () => {
-  const bed = new Bed();
-  await bed.start(1, { maxConnections: 2 });
-  const ends = [8, 8, 8].map((id) => bed.dial(hostOf(id), 1, ELECTION_PORT));
-  await bed.settle();
+  const fixture = new ElectionFixture();
+  await fixture.start(1, { maxConnections: 2 });
+  const endpoints = [8, 8, 8].map((id) => fixture.dial(hostOf(id), 1, ELECTION_PORT));
+  await fixture.settle();
   assert.deepEqual(
-    ends.map(({ isClosed }) => isClosed),
+    endpoints.map(({ isClosed }) => isClosed),
     [false, false, true],
   );
-  assert.deepEqual(bed.warnings, ["refused an election connection: too many connections"]);
+  assert.deepEqual(fixture.warnings, ["refused an election connection: too many connections"]);
 });
 
 for (const { kind, firstBytes, maxOpen } of [
@@ -468,30 +468,30 @@ for (const { kind, firstBytes, maxOpen } of [
   { kind: "claim IDs outside the membership", firstBytes: (id: number) => greeting(id), maxOpen: 64 },
 ]) {
   test(`connections that ${kind} do not prevent a member or a joining server from connecting`, async () => {
-    const bed = new Bed();
-    const { received } = await bed.start(1, { maxConnections: 100 });
-    const flood: RawEnd[] = [];
+    const fixture = new ElectionFixture();
+    const { received } = await fixture.start(1, { maxConnections: 100 });
+    const flood: RawEndpoint[] = [];
     for (let id = 1000; id < 1120; id++) {
-      flood.push(bed.dial(hostOf(8), 1, ELECTION_PORT));
+      flood.push(fixture.dial(hostOf(8), 1, ELECTION_PORT));
       flood.at(-1)?.connection.write(firstBytes(id));
-      await bed.settle(1);
+      await fixture.settle(1);
     }
     assert.equal(flood.filter(({ isClosed }) => !isClosed).length, maxOpen);
     for (const id of [3, 4]) {
-      bed.dial(hostOf(id), 1, ELECTION_PORT).connection.write(Buffer.concat([greeting(id), framed("vote")]));
-      await bed.settle(1);
+      fixture.dial(hostOf(id), 1, ELECTION_PORT).connection.write(Buffer.concat([greeting(id), framed("vote")]));
+      await fixture.settle(1);
     }
     assert.deepEqual(received, ["3: vote", "4: vote"]);
   });
 }
 
 test("a large notification is accepted from a member only", async () => {
-  const bed = new Bed();
-  const { received } = await bed.start(1);
+  const fixture = new ElectionFixture();
+  const { received } = await fixture.start(1);
   for (const id of [3, 4]) {
-    bed.dial(hostOf(id), 1, ELECTION_PORT).connection.write(Buffer.concat([greeting(id), framed("x".repeat(40_000))]));
+    fixture.dial(hostOf(id), 1, ELECTION_PORT).connection.write(Buffer.concat([greeting(id), framed("x".repeat(40_000))]));
   }
-  await bed.settle();
+  await fixture.settle();
   assert.deepEqual(
     received.map((message) => message.slice(0, 4)),
     ["3: x"],
@@ -499,11 +499,11 @@ test("a large notification is accepted from a member only", async () => {
 });
 
 test("binding a port in use is retried, then fails with an error that names the port", async () => {
-  const bed = new Bed();
-  const other = await bed.network.host(hostOf(1)).listen({ port: ELECTION_PORT }, () => {});
-  await assert.rejects(bed.start(1), /cannot listen for other servers on 10\.0\.0\.1:3888: .*in use/);
-  assert.equal(bed.clock.monotonicMs(), 2000);
-  const retrying = bed.start(1, { bindAttempts: 0 });
+  const fixture = new ElectionFixture();
+  const other = await fixture.network.host(hostOf(1)).listen({ port: ELECTION_PORT }, () => {});
+  await assert.rejects(fixture.start(1), /cannot listen for other servers on 10\.0\.0\.1:3888: .*in use/);
+  assert.equal(fixture.clock.monotonicMs(), 2000);
+  const retrying = fixture.start(1, { bindAttempts: 0 });
   await other.close();
   const { transport } = await retrying;
   assert.deepEqual(transport.ports, [ELECTION_PORT]);
@@ -524,52 +524,52 @@ function failingToListen(network: Network, code: string): { network: Network; re
 }
 
 test("a server retries without limit while its own host name does not resolve, and logs advice", async () => {
-  const bed = new Bed();
-  const { network, recover } = failingToListen(bed.network.host(hostOf(1)), "ENOTFOUND");
-  bed.clock.setTimer(60_000, recover);
-  const { transport } = await bed.start(1, { network });
-  assert.equal(bed.clock.monotonicMs(), 60_000);
-  assert.match(String(bed.problems[0]), /10\.0\.0\.1:3888: ENOTFOUND member-1\. .* in the DNS .* or write 0\.0\.0\.0/);
+  const fixture = new ElectionFixture();
+  const { network, recover } = failingToListen(fixture.network.host(hostOf(1)), "ENOTFOUND");
+  fixture.clock.setTimer(60_000, recover);
+  const { transport } = await fixture.start(1, { network });
+  assert.equal(fixture.clock.monotonicMs(), 60_000);
+  assert.match(String(fixture.problems[0]), /10\.0\.0\.1:3888: ENOTFOUND member-1\. .* in the DNS .* or write 0\.0\.0\.0/);
   await transport.close();
 });
 
 test("a bind error includes advice", async () => {
-  for (const [code, wanted] of [
+  for (const [code, expectedAdvice] of [
     ["EADDRNOTAVAIL", /This machine has no such address/],
     ["EACCES", /Ports below 1024 need privileges/],
     ["EMFILE", /Correct this server's own server\.N line/],
   ] as const) {
-    const bed = new Bed();
-    const { network } = failingToListen(bed.network.host(hostOf(1)), code);
-    await assert.rejects(bed.start(1, { network, bindAttempts: 1 }), wanted);
-    assert.equal(bed.clock.monotonicMs(), 0);
+    const fixture = new ElectionFixture();
+    const { network } = failingToListen(fixture.network.host(hostOf(1)), code);
+    await assert.rejects(fixture.start(1, { network, bindAttempts: 1 }), expectedAdvice);
+    assert.equal(fixture.clock.monotonicMs(), 0);
   }
 });
 
 test("closing the transport stops its bind retries", async () => {
-  const bed = new Bed();
-  const { network } = failingToListen(bed.network.host(hostOf(1)), "ENOTFOUND");
-  const options = { network, clock: bed.clock, log: bed.log, id: 1, members: bed.members, onMessage: () => {} };
+  const fixture = new ElectionFixture();
+  const { network } = failingToListen(fixture.network.host(hostOf(1)), "ENOTFOUND");
+  const options = { network, clock: fixture.clock, log: fixture.log, id: 1, members: fixture.members, onMessage: () => {} };
   const transport = new ElectionTransport(options);
   const listening = transport.listen();
-  await bed.settle(5000);
+  await fixture.settle(5000);
   await transport.close();
-  await bed.clock.runUntil(listening);
+  await fixture.clock.runUntil(listening);
   assert.deepEqual(transport.ports, []);
 });
 
 test("a closed transport does not send, receive or dial", async () => {
-  const bed = new Bed();
-  const one = await bed.start(1);
-  const three = await bed.start(3);
-  three.transport.send(1, payload("before"));
-  await bed.settle();
-  await one.transport.close();
-  three.transport.send(1, payload("after"));
-  one.transport.send(3, payload("never"));
-  one.transport.connectAll();
-  await bed.settle(6000);
-  assert.deepEqual(one.received, ["3: before"]);
-  assert.deepEqual(three.received, []);
-  assert.equal(three.transport.isConnected(1), false);
+  const fixture = new ElectionFixture();
+  const server1 = await fixture.start(1);
+  const server3 = await fixture.start(3);
+  server3.transport.send(1, payload("before"));
+  await fixture.settle();
+  await server1.transport.close();
+  server3.transport.send(1, payload("after"));
+  server1.transport.send(3, payload("never"));
+  server1.transport.connectAll();
+  await fixture.settle(6000);
+  assert.deepEqual(server1.received, ["3: before"]);
+  assert.deepEqual(server3.received, []);
+  assert.equal(server3.transport.isConnected(1), false);
 });

@@ -81,9 +81,9 @@ interface Peer {
   /** The time until which this server waits for the peer to dial back. */
   dialsBackUntilMs: number;
   /** The unsent message, if any. */
-  waiting: Uint8Array | null;
+  unsentMessage: Uint8Array | null;
   /** The last message sent. */
-  last: Uint8Array | null;
+  lastSentMessage: Uint8Array | null;
 }
 
 /**
@@ -197,7 +197,7 @@ export class ElectionTransport {
     }
     if (!this.#peers.has(to) && !this.#options.members.has(to)) return;
     const peer = this.#peer(to);
-    peer.waiting = payload;
+    peer.unsentMessage = payload;
     if (peer.channel === null) this.#dial(peer);
     else this.#flush(peer);
   }
@@ -207,7 +207,7 @@ export class ElectionTransport {
    * and try to follow a server that no longer leads.
    */
   forgetVotes(): void {
-    for (const peer of this.#peers.values()) peer.last = null;
+    for (const peer of this.#peers.values()) peer.lastSentMessage = null;
   }
 
   /** Dials every known peer that is disconnected, or whose connection may have failed silently. */
@@ -224,7 +224,7 @@ export class ElectionTransport {
    * Whether at least one peer has no unsent message. If so, the election is waiting for responses, not for connections.
    */
   haveDelivered(): boolean {
-    for (const { waiting } of this.#peers.values()) if (waiting === null) return true;
+    for (const { unsentMessage } of this.#peers.values()) if (unsentMessage === null) return true;
     return false;
   }
 
@@ -242,18 +242,18 @@ export class ElectionTransport {
   #peer(id: number): Peer {
     let peer = this.#peers.get(id);
     if (peer === undefined) {
-      peer = { id, channel: null, lastReceivedMs: 0, dial: null, dialsBackUntilMs: 0, waiting: null, last: null };
+      peer = { id, channel: null, lastReceivedMs: 0, dial: null, dialsBackUntilMs: 0, unsentMessage: null, lastSentMessage: null };
       this.#peers.set(id, peer);
     }
     return peer;
   }
 
   #flush(peer: Peer): void {
-    const { channel, waiting } = peer;
-    if (waiting === null || channel === null || !channel.isReady) return;
-    peer.waiting = null;
-    peer.last = waiting;
-    channel.write(waiting);
+    const { channel, unsentMessage } = peer;
+    if (unsentMessage === null || channel === null || !channel.isReady) return;
+    peer.unsentMessage = null;
+    peer.lastSentMessage = unsentMessage;
+    channel.write(unsentMessage);
   }
 
   /** Dials a peer unless an attempt is in progress. An existing connection stays open until it is replaced. */
@@ -272,7 +272,7 @@ export class ElectionTransport {
       timeoutMs: cnxTimeoutMs,
       onConnect: (connection) => {
         peer.dial = null;
-        this.#dialled(peer, connection);
+        this.#onDialled(peer, connection);
       },
       onFail: (problem) => {
         peer.dial = null;
@@ -297,9 +297,9 @@ export class ElectionTransport {
     return chainHandshakes(handshake, chainHandshakes(greeting, login));
   }
 
-  #dialled(peer: Peer, connection: Connection): void {
+  #onDialled(peer: Peer, connection: Connection): void {
     const { id, clock, cnxTimeoutMs = DEFAULT_CNX_TIMEOUT_MS } = this.#options;
-    if (peer.id < id) return this.#keep(peer, connection);
+    if (peer.id < id) return this.#adoptConnection(peer, connection);
     peer.dialsBackUntilMs = clock.monotonicMs() + DIAL_BACK_WAIT_MS;
     this.#dialBackRequests.add(connection);
     const linger = clock.setTimer(cnxTimeoutMs, () => connection.destroy());
@@ -323,21 +323,21 @@ export class ElectionTransport {
       this.#options.log.warn("refused an election connection: too many connections", { peer, maxConnections });
       return connection.destroy();
     }
-    const awaited = new AwaitedGreeting({
+    const awaitedGreeting = new AwaitedGreeting({
       connection,
       clock,
       timeoutMs: greetingTimeoutMs,
       onGreeting: (greeting, rest) => {
-        this.#greetings.delete(awaited);
-        login.accept(connection, () => this.#greeted(connection, greeting));
+        this.#greetings.delete(awaitedGreeting);
+        login.accept(connection, () => this.#onGreeting(connection, greeting));
         if (rest.length > 0) connection.onData(rest);
       },
       onFail: (problem) => {
-        this.#greetings.delete(awaited);
-        if (problem !== null) this.#refused(peer, problem);
+        this.#greetings.delete(awaitedGreeting);
+        if (problem !== null) this.#logRefusal(peer, problem);
       },
     });
-    this.#greetings.add(awaited, connection.remoteAddress);
+    this.#greetings.add(awaitedGreeting, connection.remoteAddress);
   }
 
   #evictGreetingFor({ remoteAddress }: Connection): boolean {
@@ -374,11 +374,11 @@ export class ElectionTransport {
     this.#forgetUnknown(peer);
   }
 
-  #refused(peer: string, problem: string): void {
+  #logRefusal(peer: string, problem: string): void {
     this.#options.log.warn("closed an election connection", { peer, problem });
   }
 
-  #greeted(connection: Connection, greeting: ElectionGreeting): void {
+  #onGreeting(connection: Connection, greeting: ElectionGreeting): void {
     if (this.#isClosed) return connection.destroy();
     const { id } = this.#options;
     if (greeting.serverId === id) return this.#rejectDuplicateId(connection, greeting);
@@ -386,11 +386,11 @@ export class ElectionTransport {
     const isAnonymous = greeting.serverId === ANONYMOUS_OBSERVER;
     const peer = this.#peer(isAnonymous ? this.#nextAnonymousId-- : greeting.serverId);
     if (!this.#options.members.has(peer.id) && !this.#admitUnlisted(peer, connection)) {
-      this.#refused(remoteEnd(connection), `${MAX_UNLISTED_PEERS} servers that are not members are connected already`);
+      this.#logRefusal(remoteEnd(connection), `${MAX_UNLISTED_PEERS} servers that are not members are connected already`);
       this.#drop(peer);
       return closeSilently(connection);
     }
-    if (isAnonymous || peer.id > id) return this.#keep(peer, connection);
+    if (isAnonymous || peer.id > id) return this.#adoptConnection(peer, connection);
     closeSilently(connection);
     // The peer would not have dialled if it had a connection, so any existing one is stale.
     this.#closeChannel(peer);
@@ -414,7 +414,7 @@ export class ElectionTransport {
   }
 
   /** Makes `connection` the channel to this peer, replacing any previous one. */
-  #keep(peer: Peer, connection: Connection): void {
+  #adoptConnection(peer: Peer, connection: Connection): void {
     const before = peer.channel;
     const channel = new ElectionChannel({
       connection,
@@ -426,7 +426,7 @@ export class ElectionTransport {
       onReady: () => this.#flush(peer),
       onClose: ({ problem, isMalformed }) => {
         peer.channel = null;
-        if (isMalformed) this.#refused(`server ${peer.id} at ${channel.remoteEnd}`, problem);
+        if (isMalformed) this.#logRefusal(`server ${peer.id} at ${channel.remoteEnd}`, problem);
         this.#forgetUnknown(peer);
         this.#options.onDisconnected?.(peer.id);
       },
@@ -446,7 +446,7 @@ export class ElectionTransport {
     peer.dialsBackUntilMs = 0;
     peer.channel = channel;
     peer.lastReceivedMs = this.#options.clock.monotonicMs();
-    peer.waiting ??= peer.last;
+    peer.unsentMessage ??= peer.lastSentMessage;
     this.#flush(peer);
   }
 

@@ -2,7 +2,7 @@
  * Server-to-server transport: election connections, quorum packets and snapshot streams. Wire-compatible with Apache
  * ZooKeeper.
  */
-export { callerStage } from "./caller-stage.ts";
+export { peerHandshakeStage } from "./caller-stage.ts";
 export { ElectionTransport } from "./election-transport.ts";
 export { dialLeader } from "./learner-dialer.ts";
 export { listenWithRetry } from "./listen-with-retry.ts";

@@ -40,19 +40,19 @@ export interface ListenForPeersOptions {
 export class PeerListenError extends Error {
   override readonly name = "PeerListenError";
 
-  constructor(where: string, cause: Error) {
+  constructor(addressText: string, cause: Error) {
     const code = "code" in cause ? String(cause.code) : "";
-    super(`cannot listen for other servers on ${where}: ${cause.message}. ${advice[code] ?? CORRECT_THE_LINE}`, {
+    super(`cannot listen for other servers on ${addressText}: ${cause.message}. ${advice[code] ?? DEFAULT_ADVICE}`, {
       cause,
     });
   }
 }
 
-const CORRECT_THE_LINE = "Correct this server's own server.N line.";
-const NAME_IS_UNKNOWN =
+const DEFAULT_ADVICE = "Correct this server's own server.N line.";
+const UNRESOLVED_HOST_ADVICE =
   "The host name in this server's server.N line does not resolve: add it in the DNS or in /etc/hosts, or write 0.0.0.0 in its place, on this server only, to listen on every address.";
 const advice: Readonly<Record<string, string>> = {
-  ...Object.fromEntries([...DNS_FAILURE_CODES].map((code) => [code, NAME_IS_UNKNOWN])),
+  ...Object.fromEntries([...DNS_FAILURE_CODES].map((code) => [code, UNRESOLVED_HOST_ADVICE])),
   EADDRINUSE: "Stop what listens there, or give this server another port in its server.N line, on all servers.",
   EADDRNOTAVAIL:
     "This machine has no such address: correct its server.N line, or write 0.0.0.0 there, on this server only, to listen on every address.",
@@ -68,25 +68,25 @@ type BindAddress = HostAndPort | { readonly port: number };
  */
 export async function listenForPeers(options: ListenForPeersOptions): Promise<PeerListeners> {
   const { addresses, onAllAddresses = false } = options;
-  const everywhere = [...new Set(addresses.map(({ port }) => port))].map((port) => ({ port }));
+  const wildcardAddresses = [...new Set(addresses.map(({ port }) => port))].map((port) => ({ port }));
   const listeners: Listener[] = [];
-  const missing: { readonly at: BindAddress; readonly error: unknown }[] = [];
-  for (const at of onAllAddresses ? everywhere : addresses) {
+  const unboundAddresses: { readonly bindAddress: BindAddress; readonly error: unknown }[] = [];
+  for (const bindAddress of onAllAddresses ? wildcardAddresses : addresses) {
     try {
-      listeners.push(await listenAt(at, options));
+      listeners.push(await listenAt(bindAddress, options));
     } catch (error) {
-      missing.push({ at, error });
+      unboundAddresses.push({ bindAddress, error });
     }
   }
-  if (listeners.length === 0 && missing[0] !== undefined) throw missing[0].error;
+  if (listeners.length === 0 && unboundAddresses[0] !== undefined) throw unboundAddresses[0].error;
   return new PeerListeners(
     options,
     listeners,
-    missing.map(({ at }) => at),
+    unboundAddresses.map(({ bindAddress }) => bindAddress),
   );
 }
 
-async function listenAt(at: BindAddress, options: ListenForPeersOptions): Promise<Listener> {
+async function listenAt(bindAddress: BindAddress, options: ListenForPeersOptions): Promise<Listener> {
   const {
     network,
     keepAlive = false,
@@ -99,9 +99,9 @@ async function listenAt(at: BindAddress, options: ListenForPeersOptions): Promis
   const extra = onError === undefined ? {} : { onError };
   const limits = { keepAlive, zeroCopyReads, spareDescriptors: SPARE_DESCRIPTORS };
   try {
-    return await network.listen({ ...at, ...limits, ...extra }, accept);
+    return await network.listen({ ...bindAddress, ...limits, ...extra }, accept);
   } catch (error) {
-    throw new PeerListenError("host" in at ? formatHostAndPort(at) : `port ${at.port}`, error as Error);
+    throw new PeerListenError("host" in bindAddress ? formatHostAndPort(bindAddress) : `port ${bindAddress.port}`, error as Error);
   }
 }
 
@@ -110,10 +110,10 @@ export class PeerListeners {
   readonly #listeners: Listener[];
   #isClosed = false;
 
-  constructor(options: ListenForPeersOptions, listeners: Listener[], missing: readonly BindAddress[]) {
+  constructor(options: ListenForPeersOptions, listeners: Listener[], unboundAddresses: readonly BindAddress[]) {
     this.#options = options;
     this.#listeners = listeners;
-    for (const at of missing) void this.#retryInBackground(at);
+    for (const bindAddress of unboundAddresses) void this.#retryInBackground(bindAddress);
   }
 
   /** The bound ports. */
@@ -121,9 +121,9 @@ export class PeerListeners {
     return this.#listeners.map(({ port }) => port);
   }
 
-  async #retryInBackground(at: BindAddress): Promise<void> {
+  async #retryInBackground(bindAddress: BindAddress): Promise<void> {
     const { clock, log } = this.#options;
-    const listener = await listenWithRetry(() => listenAt(at, this.#options), {
+    const listener = await listenWithRetry(() => listenAt(bindAddress, this.#options), {
       clock,
       attempts: UNLIMITED_ATTEMPTS,
       onFailure: ({ message }) =>

@@ -9,7 +9,7 @@ const FIRST_OUTPUT_BYTES = 4096;
  * A buffer that has grown beyond this size is released after it is sent. The proposals of a busy event-loop turn fit in
  * it.
  */
-const KEPT_OUTPUT_BYTES = 2 << 20;
+const MAX_RETAINED_OUTPUT_BYTES = 2 << 20;
 /** A batch of this size is written or queued as one chunk, so a long queue has little memory overhead. */
 const CHUNK_BYTES = 1 << 20;
 /**
@@ -47,7 +47,7 @@ export class PacketOutput {
    * The buffer of the write that caused backpressure. The connection reads from this buffer until it drains, so it must
    * not be reused before then.
    */
-  #inUse: Uint8Array | null = null;
+  #bufferInFlight: Uint8Array | null = null;
   #out = new Writer(FIRST_OUTPUT_BYTES, 0, this.#pool);
   #snapshot: RunningSnapshot | null = null;
   #flushIsDue = false;
@@ -66,8 +66,8 @@ export class PacketOutput {
     connection.onDrain = () => {
       this.#isBlocked = false;
       this.drainedMs = clock.monotonicMs();
-      if (this.#inUse !== null && connection.bufferedBytes === 0) this.#pool.release(this.#inUse);
-      this.#inUse = null;
+      if (this.#bufferInFlight !== null && connection.bufferedBytes === 0) this.#pool.release(this.#bufferInFlight);
+      this.#bufferInFlight = null;
       this.#continueWriting();
     };
   }
@@ -111,20 +111,20 @@ export class PacketOutput {
     for (let chunk = this.#chunks.shift(); chunk !== undefined; chunk = this.#chunks.shift()) {
       const { memory, length } = chunk;
       this.#chunkBytes -= length;
-      if (this.#handOver(memory.subarray(0, length), memory)) this.#pool.release(memory);
+      if (this.#writeToConnection(memory.subarray(0, length), memory)) this.#pool.release(memory);
       if (this.#isBlocked && !isForced) return;
     }
     const out = this.#out;
     if (out.length === 0) return;
-    if (this.#handOver(out.written(), out.bytes) && out.bytes.length <= KEPT_OUTPUT_BYTES) out.reset();
+    if (this.#writeToConnection(out.written(), out.bytes) && out.bytes.length <= MAX_RETAINED_OUTPUT_BYTES) out.reset();
     else this.#out = new Writer(0, Math.min(out.bytes.length, CHUNK_BYTES), this.#pool);
   }
 
   /** @returns whether the operating system has taken all bytes, so that `memory`, which holds them, may be overwritten */
-  #handOver(bytes: Uint8Array, memory: Uint8Array): boolean {
+  #writeToConnection(bytes: Uint8Array, memory: Uint8Array): boolean {
     this.#isBlocked = !this.#connection.write(bytes);
     if (this.#connection.bufferedBytes === 0) return true;
-    if (this.#isBlocked) this.#inUse = memory;
+    if (this.#isBlocked) this.#bufferInFlight = memory;
     return false;
   }
 
@@ -159,15 +159,15 @@ export class PacketOutput {
       this.slices++;
       this.drainedMs = this.#clock.monotonicMs();
       if (done !== true) this.#isBlocked = !this.#connection.write(value);
-      else this.#snapshotEnds().resolve();
+      else this.#finishSnapshot().resolve();
     } catch (error) {
-      this.#snapshotEnds().reject(error as Error);
+      this.#finishSnapshot().reject(error as Error);
       throw error;
     }
     this.#continueWriting();
   }
 
-  #snapshotEnds(): RunningSnapshot {
+  #finishSnapshot(): RunningSnapshot {
     const snapshot = this.#snapshot ?? unreachable("a snapshot is in progress when it ends");
     this.#snapshot = null;
     snapshot.source.close();
@@ -179,7 +179,7 @@ export class PacketOutput {
     if (this.#isEnded) return;
     if (this.#snapshot === null) this.#write(true);
     this.#isEnded = true;
-    if (this.#snapshot !== null) this.#snapshotEnds().reject(new Error(reason));
+    if (this.#snapshot !== null) this.#finishSnapshot().reject(new Error(reason));
     this.discard();
   }
 

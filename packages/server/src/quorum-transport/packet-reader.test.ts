@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { encode, Writer } from "@vivarium/core/jute";
 import { QuorumPacket, QuorumPacketType, quorumPacket, quorumPacketName } from "@vivarium/core/protocol";
 import { PacketReader } from "./packet-reader.ts";
-import { capturedQuorums, joined, pieces, sentBy } from "./testing/capture.ts";
+import { capturedQuorums, concatBytes, splitIntoChunks, sentBy } from "./testing/capture.ts";
 
 const LIMIT = 4096;
 
@@ -16,8 +16,8 @@ for (const size of [1, 3, 17, 1_000_000]) {
         const expected = sentBy(connection, from).filter(({ kind }) => kind !== "snapshot");
         const reader = new PacketReader(LIMIT);
         const packets: { kind: string; zxid: string; hex: string }[] = [];
-        for (const piece of pieces(joined(expected.map(({ bytes }) => bytes)), size)) {
-          const borrowed = Uint8Array.from(piece);
+        for (const chunk of splitIntoChunks(concatBytes(expected.map(({ bytes }) => bytes)), size)) {
+          const borrowed = Uint8Array.from(chunk);
           reader.append(borrowed);
           for (let packet = reader.next(); packet !== undefined; packet = reader.next()) {
             const hex = Buffer.from(encode(QuorumPacket, packet)).toString("hex");
@@ -38,32 +38,32 @@ for (const size of [1, 3, 17, 1_000_000]) {
 }
 
 /** Builds the start of a packet: type, zxid, then the given ints. */
-function beginning(type: number, ...ints: number[]): Uint8Array {
+function packetPrefix(type: number, ...ints: number[]): Uint8Array {
   const writer = new Writer();
   writer.int(type);
   writer.number(1);
-  for (const each of ints) writer.int(each);
+  for (const value of ints) writer.int(value);
   return writer.copy();
 }
 
 const malformed: [what: string, bytes: Uint8Array, problem: RegExp][] = [
-  ["type 0", beginning(0), /^unknown packet type 0$/],
-  ["a type after the last", beginning(20), /^unknown packet type 20$/],
+  ["type 0", packetPrefix(0), /^unknown packet type 0$/],
+  ["a type after the last", packetPrefix(20), /^unknown packet type 20$/],
   ["a client connect request", Uint8Array.of(0, 0, 0, 45, 0, 0), /^unknown packet type 45$/],
   ["TLS", Uint8Array.of(0x16, 3, 1, 2, 0), /appears to use TLS/],
   ["SASL", Uint8Array.of(0x5f, 0x24, 0x35, 0x01), /appears to use quorum SASL/],
   ["an HTTP request", Buffer.from("GET / HTTP/1.1"), /^unknown packet type 1195725856$/],
-  ["data of a negative length", beginning(5, -2), /invalid length field -2/],
-  ["more data than accepted", beginning(2, LIMIT + 1), /a packet of 4097 bytes exceeds the limit of 4096/],
-  ["the maximum int as a length", beginning(2, 0x7fff_ffff), /a packet of 2147483647 bytes/],
-  ["a negative count of identities", beginning(1, -1, -2), /with -2 identities/],
-  ["too many identities", beginning(1, -1, 1001), /with 1001 identities/],
-  ["a scheme of a negative length", beginning(1, -1, 1, -5), /invalid length field -5/],
-  ["identities that together are too long", beginning(1, -1, 2, -1, LIMIT), /a packet of \d+ bytes/],
+  ["data of a negative length", packetPrefix(5, -2), /invalid length field -2/],
+  ["more data than accepted", packetPrefix(2, LIMIT + 1), /a packet of 4097 bytes exceeds the limit of 4096/],
+  ["the maximum int as a length", packetPrefix(2, 0x7fff_ffff), /a packet of 2147483647 bytes/],
+  ["a negative count of identities", packetPrefix(1, -1, -2), /with -2 identities/],
+  ["too many identities", packetPrefix(1, -1, 1001), /with 1001 identities/],
+  ["a scheme of a negative length", packetPrefix(1, -1, 1, -5), /invalid length field -5/],
+  ["identities that together are too long", packetPrefix(1, -1, 2, -1, LIMIT), /a packet of \d+ bytes/],
   ["a zxid beyond the safe integer range", Uint8Array.of(0, 0, 0, 4, 0x40, ...Array(15).fill(0)), /beyond 2\^53/],
 ];
-for (const [what, bytes, problem] of malformed) {
-  test(`${what} is refused`, () => {
+for (const [description, bytes, problem] of malformed) {
+  test(`${description} is refused`, () => {
     const reader = new PacketReader(LIMIT);
     reader.append(bytes);
     assert.throws(() => reader.next(), { name: "ProtocolError", message: problem });
@@ -73,14 +73,14 @@ for (const [what, bytes, problem] of malformed) {
 test("a packet of the maximum size is accepted, and memory is allocated only as its bytes arrive", () => {
   const packet = quorumPacket(QuorumPacketType.PROPOSAL, 7, new Uint8Array(LIMIT - 20).fill(3));
   const reader = new PacketReader(LIMIT);
-  const [first, ...rest] = pieces(encode(QuorumPacket, packet), 20);
+  const [first, ...rest] = splitIntoChunks(encode(QuorumPacket, packet), 20);
   reader.append(first as Uint8Array);
   assert.equal(reader.next(), undefined);
   assert.equal(reader.reader.bytes.length, 20);
-  for (const piece of rest) {
-    reader.append(piece);
+  for (const chunk of rest) {
+    reader.append(chunk);
     const read = reader.next();
-    if (piece === rest.at(-1)) assert.deepEqual(read, packet);
+    if (chunk === rest.at(-1)) assert.deepEqual(read, packet);
     else assert.equal(read, undefined);
   }
 });

@@ -2,7 +2,7 @@ import { ProtocolError, type Reader } from "@vivarium/core/jute";
 import { MAX_IDENTITIES, QuorumPacket, QuorumPacketType } from "@vivarium/core/protocol";
 import { ByteQueue } from "./byte-queue.ts";
 
-const DATA_AT = 4 + 8 + 4;
+const DATA_OFFSET = 4 + 8 + 4;
 const LAST_TYPE = QuorumPacketType.INFORMANDACTIVATE;
 const EXTENSION_TYPES: readonly number[] = [QuorumPacketType.DIGEST, QuorumPacketType.CLUSTERID];
 /** The first four bytes of a quorum SASL packet. */
@@ -20,7 +20,7 @@ export class PacketReader {
   /** The size limit for the next packet, in bytes. */
   maxPacketBytes: number;
   /** The minimum number of bytes needed to complete the next packet. */
-  #needed = 0;
+  #neededBytes = 0;
 
   /** @param maxPacketBytes the largest packet, in bytes. */
   constructor(maxPacketBytes: number) {
@@ -52,10 +52,10 @@ export class PacketReader {
   /** The next packet, or undefined until all of it has arrived. @throws ProtocolError */
   next(): QuorumPacket | undefined {
     const { reader } = this.#queue;
-    if (reader.remaining < this.#needed) return undefined;
-    this.#needed = this.#sizeAt(reader);
-    if (reader.remaining < this.#needed) return undefined;
-    this.#needed = 0;
+    if (reader.remaining < this.#neededBytes) return undefined;
+    this.#neededBytes = this.#sizeAt(reader);
+    if (reader.remaining < this.#neededBytes) return undefined;
+    this.#neededBytes = 0;
     return QuorumPacket.read(reader);
   }
 
@@ -66,8 +66,8 @@ export class PacketReader {
     const type = view.getInt32(offset);
     const isKnown = (type >= QuorumPacketType.REQUEST && type <= LAST_TYPE) || EXTENSION_TYPES.includes(type);
     if (!isKnown) throw new ProtocolError(unknownType(type));
-    if (remaining < DATA_AT) return DATA_AT;
-    let size = DATA_AT + this.#length(view.getInt32(offset + DATA_AT - 4)) + 4;
+    if (remaining < DATA_OFFSET) return DATA_OFFSET;
+    let size = DATA_OFFSET + this.#length(view.getInt32(offset + DATA_OFFSET - 4)) + 4;
     if (remaining < size) return size;
     const count = view.getInt32(offset + size - 4);
     if (count < -1 || count > MAX_IDENTITIES) throw new ProtocolError(`a packet with ${count} identities`);

@@ -6,14 +6,14 @@ import { QuorumPacket, QuorumPacketType, quorumPacket, quorumPacketName } from "
 import { PacketReader } from "./packet-reader.ts";
 import type { PacketStream } from "./packet-stream.ts";
 import { snapshotStream } from "./snapshot-stream.ts";
-import { capturedQuorums, joined, pieces, sentBy } from "./testing/capture.ts";
-import { PeerBed, type RawEnd } from "./testing/peer-bed.ts";
-import { SmallState } from "./testing/small-state.ts";
+import { capturedQuorums, concatBytes, splitIntoChunks, sentBy } from "./testing/capture.ts";
+import { TransportFixture, type RawEndpoint } from "./testing/peer-bed.ts";
+import { InMemorySnapshot } from "./testing/small-state.ts";
 
 type Packet = Infer<typeof QuorumPacket>;
 const packet = (name: keyof typeof QuorumPacketType, zxid = 0, data: Uint8Array | null = null): Packet =>
   quorumPacket(QuorumPacketType[name], zxid, data);
-const bytesOf = (...packets: Packet[]): Uint8Array => joined(packets.map((each) => encode(QuorumPacket, each)));
+const bytesOf = (...packets: Packet[]): Uint8Array => concatBytes(packets.map((item) => encode(QuorumPacket, item)));
 
 /** Records a stream's events as strings, in order. */
 function recordEvents(stream: PacketStream): string[] {
@@ -24,27 +24,27 @@ function recordEvents(stream: PacketStream): string[] {
 }
 
 /** Returns the type and zxid of each packet that a raw endpoint has received. */
-function received({ chunks }: RawEnd): string[] {
+function received({ chunks }: RawEndpoint): string[] {
   const reader = new PacketReader(1 << 24);
   const names: string[] = [];
   for (const chunk of chunks) reader.append(chunk);
-  for (let each = reader.next(); each !== undefined; each = reader.next()) {
-    names.push(`${quorumPacketName(each.type)} ${each.zxid}`);
+  for (let item = reader.next(); item !== undefined; item = reader.next()) {
+    names.push(`${quorumPacketName(item.type)} ${item.zxid}`);
   }
   return names;
 }
 
 test("packets sent in one event-loop turn are batched into one write, in order", async () => {
-  const bed = new PeerBed();
-  const { stream, raw } = await bed.stream();
+  const fixture = new TransportFixture();
+  const { stream, raw } = await fixture.stream();
   for (let zxid = 1; zxid <= 100; zxid++) stream.send(packet("PROPOSAL", zxid, new Uint8Array(10)));
   assert.equal(raw.chunks.length, 0);
-  await bed.settle();
+  await fixture.settle();
   assert.equal(raw.chunks.length, 1);
   stream.send(packet("COMMIT", 1));
   stream.flush();
   stream.send(packet("COMMIT", 2));
-  await bed.settle();
+  await fixture.settle();
   assert.equal(raw.chunks.length, 3);
   assert.deepEqual(received(raw).slice(99), ["PROPOSAL 100", "COMMIT 1", "COMMIT 2"]);
 });
@@ -52,23 +52,23 @@ test("packets sent in one event-loop turn are batched into one write, in order",
 for (const size of [1, 1000]) {
   test(`reads a captured Apache sync, including its snapshot, in chunks of ${size} bytes`, async () => {
     const scene = "SNAP: a follower lost its disk";
-    const connection = capturedQuorums.find((each) => each.scene === scene);
+    const connection = capturedQuorums.find((item) => item.scene === scene);
     assert.ok(connection);
     const messages = sentBy(connection, connection.acceptor);
-    const bed = new PeerBed();
-    const { stream, raw } = await bed.stream();
+    const fixture = new TransportFixture();
+    const { stream, raw } = await fixture.stream();
     const events = recordEvents(stream);
-    const state = new SmallState();
+    const state = new InMemorySnapshot();
     const { onPacket } = stream;
-    stream.onPacket = (each) => {
-      onPacket(each);
-      if (each.type !== QuorumPacketType.SNAP) return;
+    stream.onPacket = (item) => {
+      onPacket(item);
+      if (item.type !== QuorumPacketType.SNAP) return;
       stream.receiveSnapshot(state).then(() => events.push("snapshot"), assert.fail);
     };
-    for (const piece of pieces(joined(messages.map(({ bytes }) => bytes)), size)) raw.connection.write(piece);
-    await bed.settle();
+    for (const chunk of splitIntoChunks(concatBytes(messages.map(({ bytes }) => bytes)), size)) raw.connection.write(chunk);
+    await fixture.settle();
     assert.deepEqual(
-      events.map((each) => each.split(" ")[0]),
+      events.map((item) => item.split(" ")[0]),
       messages.map(({ kind }) => kind),
     );
     assert.deepEqual(
@@ -79,19 +79,19 @@ for (const size of [1, 1000]) {
 }
 
 test("after SNAP, reading stops without a timeout until receiveSnapshot is called", async () => {
-  const bed = new PeerBed();
-  const { stream, raw } = await bed.stream();
+  const fixture = new TransportFixture();
+  const { stream, raw } = await fixture.stream();
   const events = recordEvents(stream);
   stream.setReadTimeout(100);
-  const state = SmallState.filled(3, 10);
+  const state = InMemorySnapshot.filled(3, 10);
   raw.connection.write(
-    joined([bytesOf(packet("SNAP", 7)), ...snapshotStream(state.source()), bytesOf(packet("NEWLEADER", 8))]),
+    concatBytes([bytesOf(packet("SNAP", 7)), ...snapshotStream(state.source()), bytesOf(packet("NEWLEADER", 8))]),
   );
-  await bed.settle(5000);
+  await fixture.settle(5000);
   assert.deepEqual(events, ["SNAP 7"]);
-  const copy = new SmallState();
+  const copy = new InMemorySnapshot();
   const done = stream.receiveSnapshot(copy).then(() => events.push("received"));
-  await bed.settle();
+  await fixture.settle();
   await done;
   assert.deepEqual(events, ["SNAP 7", "received", "NEWLEADER 8"]);
   assert.deepEqual(copy.nodes, state.nodes);
@@ -99,9 +99,9 @@ test("after SNAP, reading stops without a timeout until receiveSnapshot is calle
 });
 
 test("packets sent during a snapshot follow it, and little is buffered for a slow learner", async () => {
-  const bed = new PeerBed();
-  const { stream, raw } = await bed.stream();
-  const state = SmallState.filled(200, 10_000);
+  const fixture = new TransportFixture();
+  const { stream, raw } = await fixture.stream();
+  const state = InMemorySnapshot.filled(200, 10_000);
   raw.connection.pause();
   stream.send(packet("SNAP", 7));
   let isSent = false;
@@ -109,75 +109,75 @@ test("packets sent during a snapshot follow it, and little is buffered for a slo
     isSent = true;
   });
   stream.send(packet("NEWLEADER", 8));
-  await bed.settle(1000);
+  await fixture.settle(1000);
   assert.equal(isSent, false);
   assert.ok(stream.queuedBytes < 200_000, `${stream.queuedBytes} bytes are queued`);
   raw.connection.resume();
-  await bed.settle();
+  await fixture.settle();
   await sent;
   assert.equal(state.isClosed, true);
   const expected = [bytesOf(packet("SNAP", 7)), ...snapshotStream(state.source()), bytesOf(packet("NEWLEADER", 8))];
-  assert.deepEqual(joined(raw.chunks), joined(expected));
+  assert.deepEqual(concatBytes(raw.chunks), concatBytes(expected));
   assert.ok(raw.chunks.length > 20, "in slices");
 });
 
 test("a snapshot is aborted and its source closed when the learner disconnects", async () => {
-  const bed = new PeerBed();
-  const { stream, raw } = await bed.stream();
+  const fixture = new TransportFixture();
+  const { stream, raw } = await fixture.stream();
   const events = recordEvents(stream);
-  const state = SmallState.filled(200, 10_000);
+  const state = InMemorySnapshot.filled(200, 10_000);
   raw.connection.pause();
   const sent = assert.rejects(stream.sendSnapshot(state.source(), 60_000), /ECONNRESET/);
-  await bed.settle(10);
-  await assert.rejects(stream.sendSnapshot(SmallState.filled(1, 1).source(), 60_000), /being sent already/);
+  await fixture.settle(10);
+  await assert.rejects(stream.sendSnapshot(InMemorySnapshot.filled(1, 1).source(), 60_000), /being sent already/);
   raw.connection.destroy();
-  await bed.settle();
+  await fixture.settle();
   await sent;
   assert.equal(state.isClosed, true);
   assert.equal(events.length, 1);
 });
 
 test("a snapshot to a slow learner continues, and one to a stalled learner times out", async () => {
-  const bed = new PeerBed();
-  const { stream, raw } = await bed.stream();
-  const state = SmallState.filled(200, 10_000);
+  const fixture = new TransportFixture();
+  const { stream, raw } = await fixture.stream();
+  const state = InMemorySnapshot.filled(200, 10_000);
   const sent = assert.rejects(stream.sendSnapshot(state.source(), 1000), /read no snapshot data for 1000 ms/);
   for (let i = 0; i < 10; i++) {
     raw.connection.pause();
-    await bed.settle(900);
+    await fixture.settle(900);
     assert.equal(stream.closeReason, null);
     raw.connection.onData = () => raw.connection.pause();
     raw.connection.resume();
-    await bed.settle();
+    await fixture.settle();
   }
-  await bed.settle(2000);
+  await fixture.settle(2000);
   await sent;
   assert.equal(state.isClosed, true);
 });
 
 test("a malformed snapshot closes the connection and rejects receiveSnapshot", async () => {
-  const bed = new PeerBed();
-  const { stream, raw } = await bed.stream();
+  const fixture = new TransportFixture();
+  const { stream, raw } = await fixture.stream();
   const events = recordEvents(stream);
-  raw.connection.write(joined([bytesOf(packet("SNAP", 7)), Uint8Array.of(255, 0, 0, 0)]));
-  await bed.settle();
-  const reading = assert.rejects(stream.receiveSnapshot(new SmallState()), /invalid count of sessions: -\d+/);
-  await bed.settle();
+  raw.connection.write(concatBytes([bytesOf(packet("SNAP", 7)), Uint8Array.of(255, 0, 0, 0)]));
+  await fixture.settle();
+  const reading = assert.rejects(stream.receiveSnapshot(new InMemorySnapshot()), /invalid count of sessions: -\d+/);
+  await fixture.settle();
   await reading;
   assert.match(events.at(-1) ?? "", /^closed: invalid count of/);
-  assert.deepEqual(bed.warnings, ["closed the connection of a server"]);
+  assert.deepEqual(fixture.warnings, ["closed the connection of a server"]);
 });
 
 test("a malformed packet closes the connection with one warning, and only earlier packets are delivered", async () => {
-  const bed = new PeerBed();
-  const { stream, raw } = await bed.stream();
+  const fixture = new TransportFixture();
+  const { stream, raw } = await fixture.stream();
   const events = recordEvents(stream);
   stream.name = "server 2 at 10.0.0.2:40112";
-  raw.connection.write(joined([bytesOf(packet("ACK", 1)), Uint8Array.of(0, 0, 1, 0), bytesOf(packet("ACK", 2))]));
+  raw.connection.write(concatBytes([bytesOf(packet("ACK", 1)), Uint8Array.of(0, 0, 1, 0), bytesOf(packet("ACK", 2))]));
   raw.connection.write(bytesOf(packet("ACK", 3)));
-  await bed.settle();
+  await fixture.settle();
   assert.deepEqual(events, ["ACK 1", "closed: unknown packet type 256"]);
-  const warnings = bed.logs.records.filter(({ level }) => level === "warn");
+  const warnings = fixture.logs.records.filter(({ level }) => level === "warn");
   assert.deepEqual(
     warnings.map(({ fields }) => fields),
     [{ peer: "server 2 at 10.0.0.2:40112", problem: "unknown packet type 256" }],
@@ -186,30 +186,30 @@ test("a malformed packet closes the connection with one warning, and only earlie
 });
 
 test("the read timeout closes the connection, and restarts on each packet and after a pause", async () => {
-  const bed = new PeerBed();
-  const { stream, raw } = await bed.stream();
+  const fixture = new TransportFixture();
+  const { stream, raw } = await fixture.stream();
   const events = recordEvents(stream);
   stream.setReadTimeout(1000);
   for (let i = 0; i < 5; i++) {
-    await bed.settle(900);
+    await fixture.settle(900);
     raw.connection.write(bytesOf(packet("PING", i)));
-    await bed.settle(0);
+    await fixture.settle(0);
   }
   stream.pause();
-  await bed.settle(5000);
+  await fixture.settle(5000);
   stream.resume();
-  await bed.settle(999);
+  await fixture.settle(999);
   assert.equal(events.length, 5);
   stream.setReadTimeout(300);
-  await bed.settle(299);
+  await fixture.settle(299);
   assert.equal(events.length, 5);
-  await bed.settle(2);
+  await fixture.settle(2);
   assert.deepEqual(events.slice(5), ["closed: nothing was received for 300 ms"]);
 });
 
 test("a paused stream delivers no packets, and delivers them in order when resumed", async () => {
-  const bed = new PeerBed();
-  const { stream, raw } = await bed.stream();
+  const fixture = new TransportFixture();
+  const { stream, raw } = await fixture.stream();
   const events: string[] = [];
   stream.onPacket = ({ zxid }) => {
     events.push(String(zxid));
@@ -217,32 +217,32 @@ test("a paused stream delivers no packets, and delivers them in order when resum
   };
   raw.connection.write(bytesOf(packet("ACK", 1), packet("ACK", 2), packet("ACK", 3)));
   raw.connection.write(bytesOf(packet("ACK", 4)));
-  await bed.settle();
+  await fixture.settle();
   assert.deepEqual(events, ["1", "2"]);
   stream.resume();
-  await bed.settle();
+  await fixture.settle();
   assert.deepEqual(events, ["1", "2", "3", "4"]);
 });
 
 test("a peer that does not read is disconnected when the send queue is full", async () => {
-  const bed = new PeerBed();
-  const { stream, raw } = await bed.stream({ maxQueuedBytes: 500_000 });
+  const fixture = new TransportFixture();
+  const { stream, raw } = await fixture.stream({ maxQueuedBytes: 500_000 });
   const events = recordEvents(stream);
   raw.connection.pause();
   for (let zxid = 1; zxid <= 100 && stream.closeReason === null; zxid++) {
     stream.send(packet("PROPOSAL", zxid, new Uint8Array(10_000)));
-    await bed.settle();
+    await fixture.settle();
   }
   assert.match(stream.closeReason ?? "", /^the peer is not reading: 5\d{5} bytes are queued$/);
   assert.deepEqual(events, []);
-  await bed.settle(1000);
+  await fixture.settle(1000);
   assert.equal(events.length, 1);
-  assert.equal(bed.warnings.length, 1);
+  assert.equal(fixture.warnings.length, 1);
 });
 
 test("close flushes pending packets, and destroys the connection if the peer does not close it", async () => {
-  const bed = new PeerBed();
-  const { stream, raw } = await bed.stream();
+  const fixture = new TransportFixture();
+  const { stream, raw } = await fixture.stream();
   const events = recordEvents(stream);
   raw.connection.onEnd = () => {};
   stream.send(packet("UPTODATE", -1));
@@ -251,38 +251,38 @@ test("close flushes pending packets, and destroys the connection if the peer doe
   stream.send(packet("PING"));
   assert.deepEqual(events, []);
   raw.connection.write(bytesOf(packet("ACK", 1)));
-  await bed.settle(999);
+  await fixture.settle(999);
   assert.deepEqual(received(raw), ["UPTODATE -1"]);
   assert.deepEqual(events, []);
-  await bed.settle(1);
+  await fixture.settle(1);
   assert.deepEqual(events, ["closed: done"]);
-  await assert.rejects(stream.sendSnapshot(SmallState.filled(1, 1).source(), 60_000), /closed/);
-  await assert.rejects(stream.receiveSnapshot(new SmallState()), /done/);
+  await assert.rejects(stream.sendSnapshot(InMemorySnapshot.filled(1, 1).source(), 60_000), /closed/);
+  await assert.rejects(stream.receiveSnapshot(new InMemorySnapshot()), /done/);
 });
 
 test("closing from within onPacket drops the later packets", async () => {
-  const bed = new PeerBed();
-  const { stream, raw } = await bed.stream();
+  const fixture = new TransportFixture();
+  const { stream, raw } = await fixture.stream();
   const events = recordEvents(stream);
   const { onPacket } = stream;
-  stream.onPacket = (each) => {
-    onPacket(each);
+  stream.onPacket = (item) => {
+    onPacket(item);
     stream.close("enough");
   };
   raw.connection.write(bytesOf(packet("ACK", 1), packet("ACK", 2)));
-  await bed.settle(2000);
+  await fixture.settle(2000);
   assert.deepEqual(events, ["ACK 1", "closed: enough"]);
 });
 
 test("a large packet is reassembled from many chunks", async () => {
-  const bed = new PeerBed();
-  const { stream, raw } = await bed.stream();
+  const fixture = new TransportFixture();
+  const { stream, raw } = await fixture.stream();
   const data = new Uint8Array(1_000_000).fill(9);
-  let got: Uint8Array | null = null;
-  stream.onPacket = (each) => {
-    got = each.data;
+  let receivedData: Uint8Array | null = null;
+  stream.onPacket = (item) => {
+    receivedData = item.data;
   };
-  for (const piece of pieces(encode(QuorumPacket, packet("PROPOSAL", 1, data)), 1460)) raw.connection.write(piece);
-  await bed.settle();
-  assert.deepEqual(got, data);
+  for (const chunk of splitIntoChunks(encode(QuorumPacket, packet("PROPOSAL", 1, data)), 1460)) raw.connection.write(chunk);
+  await fixture.settle();
+  assert.deepEqual(receivedData, data);
 });

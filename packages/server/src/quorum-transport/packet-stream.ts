@@ -20,7 +20,7 @@ export interface PacketStreamOptions extends PacketStreamLimits {
   clock: Clock;
   logger: Pick<Logger, "warn">;
   /** Called just before `onClose`, so that a listener can count its open streams. */
-  onOver?: () => void;
+  onBeforeClose?: () => void;
 }
 
 /** Twice the default of jute.maxbuffer, as Apache allows between servers, plus space for headers. */
@@ -29,7 +29,7 @@ export const MAX_QUEUED_BYTES = 256 << 20;
 /** How long a peer has to read the remaining data after `close`, in milliseconds. */
 const LINGER_MS = 1000;
 
-interface Receiving {
+interface IncomingSnapshot {
   readonly parser: SnapshotStreamParser;
   readonly resolve: () => void;
   readonly reject: (error: Error) => void;
@@ -62,7 +62,7 @@ export class PacketStream {
   /** The packet's data is borrowed (zero-copy). Copy it to keep it after the call. */
   onPacket: (packet: QuorumPacket) => void = () => {};
   /** Called when data arrives that does not complete a packet. It shows that the peer is alive. */
-  onPart: () => void = () => {};
+  onPartialPacket: () => void = () => {};
   /** Called when the connection has closed. `reason` has no trailing full stop. */
   onClose: (reason: string) => void = () => {};
   readonly #connection: Connection;
@@ -70,20 +70,20 @@ export class PacketStream {
   readonly #logger: Pick<Logger, "warn">;
   readonly #maxQueuedBytes: number;
   readonly #maxPacketBytes: number;
-  readonly #onOver: () => void;
+  readonly #onBeforeClose: () => void;
   readonly #input: PacketReader;
   readonly #output: PacketOutput;
-  #receiving: Receiving | null = null;
+  #incomingSnapshot: IncomingSnapshot | null = null;
   /** The kind of data that comes next on the connection. */
-  #expects: "packet" | "snapshot" = "packet";
+  #expectedInput: "packet" | "snapshot" = "packet";
   /** The number of complete packets received. */
-  #packets = 0;
+  #packetsReceived = 0;
   #packetsSent = 0;
   readonly #connectedWallMs: number;
   #isReading = false;
   #isPaused = false;
   /** Whether the underlying connection is paused. */
-  #isHeld = false;
+  #isConnectionPaused = false;
   #closeReason: string | null = null;
   #readTimeoutMs = 0;
   #lastReadMs: number;
@@ -97,13 +97,13 @@ export class PacketStream {
     this.#clock = clock;
     this.#logger = logger;
     this.#maxQueuedBytes = maxQueuedBytes;
-    this.#onOver = options.onOver ?? (() => {});
+    this.#onBeforeClose = options.onBeforeClose ?? (() => {});
     this.#maxPacketBytes = maxPacketBytes;
     this.#input = new PacketReader(Math.min(maxPacketBytes, options.maxFirstPacketBytes ?? maxPacketBytes));
     this.#output = new PacketOutput(connection, clock);
     this.#lastReadMs = clock.monotonicMs();
     this.#connectedWallMs = clock.wallMs();
-    connection.onData = (chunk) => this.#received(chunk);
+    connection.onData = (chunk) => this.#onData(chunk);
     connection.onEnd = () => this.close("the peer closed the connection");
     connection.onClose = (error) => this.#onConnectionClosed(error);
   }
@@ -118,7 +118,7 @@ export class PacketStream {
     return {
       address: remoteEnd(this.#connection),
       connectedWallMs: this.#connectedWallMs,
-      packetsReceived: this.#packets,
+      packetsReceived: this.#packetsReceived,
       packetsSent: this.#packetsSent,
       queuedBytes: this.queuedBytes,
     };
@@ -138,7 +138,7 @@ export class PacketStream {
 
   /** The number of complete packets received. */
   get packetsReceived(): number {
-    return this.#packets;
+    return this.#packetsReceived;
   }
 
   /** When the peer last sent data or read queued data, in monotonic milliseconds. */
@@ -184,11 +184,11 @@ export class PacketStream {
    */
   receiveSnapshot(sink: SnapshotSink): Promise<void> {
     if (this.#closeReason !== null) return Promise.reject(new Error(this.#closeReason));
-    if (this.#expects !== "snapshot" || this.#receiving !== null) {
+    if (this.#expectedInput !== "snapshot" || this.#incomingSnapshot !== null) {
       return Promise.reject(new Error("no snapshot is expected"));
     }
     return new Promise((resolve, reject) => {
-      this.#receiving = { parser: new SnapshotStreamParser(sink), resolve, reject };
+      this.#incomingSnapshot = { parser: new SnapshotStreamParser(sink), resolve, reject };
       this.#processInput();
     });
   }
@@ -205,7 +205,7 @@ export class PacketStream {
   /** Stops delivering packets until `resume`, which applies backpressure to the peer. */
   pause(): void {
     this.#isPaused = true;
-    if (this.#closeReason === null) this.#hold(true);
+    if (this.#closeReason === null) this.#setConnectionPaused(true);
   }
 
   resume(): void {
@@ -220,8 +220,8 @@ export class PacketStream {
     this.#closeReason = reason;
     this.#readTimer?.cancel();
     this.#output.end(reason);
-    this.#receiving?.reject(new Error(reason));
-    this.#receiving = null;
+    this.#incomingSnapshot?.reject(new Error(reason));
+    this.#incomingSnapshot = null;
     this.#input.clear();
     this.#connection.resume();
     this.#connection.end();
@@ -230,7 +230,7 @@ export class PacketStream {
     this.#connection.onEnd = () => {};
     this.#connection.onClose = () => {
       linger.cancel();
-      this.#onOver();
+      this.#onBeforeClose();
       this.onClose(reason);
     };
   }
@@ -250,12 +250,12 @@ export class PacketStream {
     this.close(problem);
   }
 
-  #received(chunk: Uint8Array): void {
+  #onData(chunk: Uint8Array): void {
     this.#lastReadMs = this.#clock.monotonicMs();
     this.#input.append(chunk);
-    const before = this.#packets;
+    const before = this.#packetsReceived;
     this.#processInput();
-    if (this.#packets === before && this.#closeReason === null) this.onPart();
+    if (this.#packetsReceived === before && this.#closeReason === null) this.onPartialPacket();
     this.#input.keep();
   }
 
@@ -271,14 +271,14 @@ export class PacketStream {
     } finally {
       this.#isReading = false;
     }
-    if (this.#closeReason === null) this.#hold(!this.#canRead());
+    if (this.#closeReason === null) this.#setConnectionPaused(!this.#canRead());
   }
 
   /** Pauses or resumes the connection. The read timeout restarts on resume. */
-  #hold(isHeld: boolean): void {
-    if (isHeld === this.#isHeld) return;
-    this.#isHeld = isHeld;
-    if (isHeld) return this.#connection.pause();
+  #setConnectionPaused(shouldPause: boolean): void {
+    if (shouldPause === this.#isConnectionPaused) return;
+    this.#isConnectionPaused = shouldPause;
+    if (shouldPause) return this.#connection.pause();
     this.#lastReadMs = this.#clock.monotonicMs();
     this.#armReadTimer();
     this.#connection.resume();
@@ -286,27 +286,27 @@ export class PacketStream {
 
   #canRead(): boolean {
     if (this.#closeReason !== null || this.#isPaused) return false;
-    return this.#expects === "packet" || this.#receiving !== null;
+    return this.#expectedInput === "packet" || this.#incomingSnapshot !== null;
   }
 
   /** Reads one packet or the available part of a snapshot. Returns false if more bytes are needed. */
   #readOne(): boolean {
-    if (this.#receiving !== null) return this.#readSnapshot(this.#receiving);
+    if (this.#incomingSnapshot !== null) return this.#readSnapshot(this.#incomingSnapshot);
     const packet = this.#input.next();
     if (packet === undefined) return false;
-    if (this.#packets++ === 0) this.#input.maxPacketBytes = this.#maxPacketBytes;
-    if (packet.type === QuorumPacketType.SNAP) this.#expects = "snapshot";
+    if (this.#packetsReceived++ === 0) this.#input.maxPacketBytes = this.#maxPacketBytes;
+    if (packet.type === QuorumPacketType.SNAP) this.#expectedInput = "snapshot";
     this.onPacket(packet);
     return true;
   }
 
-  #readSnapshot({ parser, resolve }: Receiving): boolean {
+  #readSnapshot({ parser, resolve }: IncomingSnapshot): boolean {
     if (!parser.read(this.#input.reader)) return false;
-    this.#receiving = null;
+    this.#incomingSnapshot = null;
     resolve();
     this.#clock.defer(() => {
       if (this.#closeReason !== null) return;
-      this.#expects = "packet";
+      this.#expectedInput = "packet";
       this.#processInput();
     });
     return true;
@@ -318,16 +318,16 @@ export class PacketStream {
     this.#readTimer?.cancel();
     this.#output.discard();
     this.#output.end(reason);
-    this.#receiving?.reject(new Error(reason));
-    this.#receiving = null;
+    this.#incomingSnapshot?.reject(new Error(reason));
+    this.#incomingSnapshot = null;
     this.#input.clear();
-    this.#onOver();
+    this.#onBeforeClose();
     this.onClose(reason);
   }
 
   #armReadTimer(): void {
     const timeoutMs = this.#readTimeoutMs;
-    if (timeoutMs === 0 || this.#closeReason !== null || this.#readTimer !== null || this.#isHeld) return;
+    if (timeoutMs === 0 || this.#closeReason !== null || this.#readTimer !== null || this.#isConnectionPaused) return;
     const leftMs = this.#lastReadMs + timeoutMs - this.#clock.monotonicMs();
     // Defer the check, so that data which arrived while this process was busy is read first.
     this.#readTimer = this.#clock.setTimer(leftMs, () => this.#clock.defer(() => this.#checkReadTimeout()));
@@ -335,7 +335,7 @@ export class PacketStream {
 
   #checkReadTimeout(): void {
     this.#readTimer = null;
-    if (this.#isHeld || this.#readTimeoutMs === 0 || this.#closeReason !== null) return;
+    if (this.#isConnectionPaused || this.#readTimeoutMs === 0 || this.#closeReason !== null) return;
     const silentMs = this.#clock.monotonicMs() - this.#lastReadMs;
     if (silentMs >= this.#readTimeoutMs) return this.#fail(`nothing was received for ${Math.round(silentMs)} ms`);
     this.#armReadTimer();

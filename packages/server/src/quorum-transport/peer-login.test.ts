@@ -5,19 +5,19 @@ import { test } from "node:test";
 import { encodeQuorumAuth, QuorumAuthStatus } from "@vivarium/core/protocol";
 import { type Connection, SeededRandom } from "@vivarium/core/runtime";
 import { isMemberPrincipal, PeerLogin, type PeerLoginOptions } from "./peer-login.ts";
-import { PeerBed, RawEnd } from "./testing/peer-bed.ts";
+import { TransportFixture, RawEndpoint } from "./testing/peer-bed.ts";
 
-const both = { acceptsUnauthenticated: false, logsIn: true };
+const authenticationRequired = { acceptsUnauthenticated: false, logsIn: true };
 const password = (user: string, secret: string): Partial<PeerLoginOptions> => ({
   dials: { own: { user, password: secret }, kerberos: undefined },
 });
 
-async function loginOf({ clock }: PeerBed, options: Partial<PeerLoginOptions> = {}): Promise<PeerLogin> {
+async function loginOf({ clock }: TransportFixture, options: Partial<PeerLoginOptions> = {}): Promise<PeerLogin> {
   const login = new PeerLogin({
     clock,
     random: new SeededRandom(4),
     accepts: { users: new Map([["zk", "secret"]]), kerberos: undefined },
-    ...both,
+    ...authenticationRequired,
     servicePrincipal: "zkquorum/_HOST",
     isMemberHost: () => true,
     ...(password("zk", "secret") as Pick<PeerLoginOptions, "dials">),
@@ -29,22 +29,22 @@ async function loginOf({ clock }: PeerBed, options: Partial<PeerLoginOptions> = 
 
 /** Connects two servers. Each sends a message as soon as authentication has finished. */
 async function connectPeers(options: { accepts?: Partial<PeerLoginOptions>; dials?: Partial<PeerLoginOptions> }) {
-  const bed = new PeerBed();
-  const [accepting, dialling] = [await loginOf(bed, options.accepts), await loginOf(bed, options.dials)];
+  const fixture = new TransportFixture();
+  const [accepting, dialling] = [await loginOf(fixture, options.accepts), await loginOf(fixture, options.dials)];
   const received: string[] = [];
   const problems: string[] = [];
-  const speak = (connection: Connection, message: string): void => {
+  const exchangeMessage = (connection: Connection, message: string): void => {
     connection.onData = (chunk) => received.push(Buffer.from(chunk).toString());
     connection.write(Buffer.from(message));
   };
-  await bed.network.host("10.0.0.1").listen({ port: 1 }, (connection) => {
+  await fixture.network.host("10.0.0.1").listen({ port: 1 }, (connection) => {
     connection.onClose = (error) => problems.push(`accepting: ${error?.message}`);
-    accepting.accept(connection, () => speak(connection, "welcome"));
+    accepting.accept(connection, () => exchangeMessage(connection, "welcome"));
   });
-  const connection = bed.network.host("10.0.0.2").connect({ host: "10.0.0.1", port: 1 });
+  const connection = fixture.network.host("10.0.0.2").connect({ host: "10.0.0.1", port: 1 });
   connection.onClose = (error) => problems.push(`dialling: ${error?.message}`);
-  connection.onConnect = () => dialling.dial(connection, "zk1", () => speak(connection, "a word of some length"));
-  await bed.clock.run(100);
+  connection.onConnect = () => dialling.dial(connection, "zk1", () => exchangeMessage(connection, "a word of some length"));
+  await fixture.clock.run(100);
   return { received, problems };
 }
 
@@ -69,33 +69,33 @@ test("a wrong or missing password is rejected, and both sides get an error", asy
   ];
   for (const [options, accepting, dialling] of cases) {
     const { received, problems } = await connectPeers(options);
-    const [ofAccepting = "", ofDialling = ""] = problems.sort();
-    assert.match(ofAccepting, accepting);
-    assert.match(ofDialling, dialling);
+    const [acceptorProblem = "", dialerProblem = ""] = problems.sort();
+    assert.match(acceptorProblem, accepting);
+    assert.match(dialerProblem, dialling);
     assert.ok(!received.includes("a word of some length"));
   }
 });
 
 /** Sends raw bytes to a server on which authentication is optional or required. */
 async function sendRaw(bytes: Uint8Array, acceptsUnauthenticated: boolean) {
-  const bed = new PeerBed();
-  const login = await loginOf(bed, { acceptsUnauthenticated });
+  const fixture = new TransportFixture();
+  const login = await loginOf(fixture, { acceptsUnauthenticated });
   const received: string[] = [];
   const problems: string[] = [];
-  await bed.network.host("10.0.0.1").listen({ port: 1, zeroCopyReads: true }, (connection) => {
+  await fixture.network.host("10.0.0.1").listen({ port: 1, zeroCopyReads: true }, (connection) => {
     connection.onClose = (error) => problems.push(error?.message ?? "");
     login.accept(connection, () => {
       connection.onData = (chunk) => received.push(Buffer.from(chunk).toString());
       connection.onEnd = () => received.push("(end)");
     });
   });
-  const raw = new RawEnd(bed.network.host("10.0.0.9").connect({ host: "10.0.0.1", port: 1 }));
-  await bed.clock.run(0);
+  const raw = new RawEndpoint(fixture.network.host("10.0.0.9").connect({ host: "10.0.0.1", port: 1 }));
+  await fixture.clock.run(0);
   // Send one byte at a time to test fragmentation.
   for (const byte of bytes) raw.connection.write(Uint8Array.of(byte));
-  await bed.clock.run(10);
+  await fixture.clock.run(10);
   raw.connection.end();
-  await bed.clock.run(10);
+  await fixture.clock.run(10);
   return { received: received.join(""), problems };
 }
 
@@ -111,19 +111,19 @@ test("all bytes of an unauthenticated peer are delivered if authentication is op
 
 test("an idle peer is admitted after a delay if authentication is optional", async () => {
   for (const acceptsUnauthenticated of [true, false]) {
-    const bed = new PeerBed();
-    const login = await loginOf(bed, { acceptsUnauthenticated });
-    let isIn = false;
-    await bed.network.host("10.0.0.1").listen({ port: 1 }, (connection) => {
+    const fixture = new TransportFixture();
+    const login = await loginOf(fixture, { acceptsUnauthenticated });
+    let isAdmitted = false;
+    await fixture.network.host("10.0.0.1").listen({ port: 1 }, (connection) => {
       login.accept(connection, () => {
-        isIn = true;
+        isAdmitted = true;
       });
     });
-    bed.network.host("10.0.0.9").connect({ host: "10.0.0.1", port: 1 });
-    await bed.clock.run(400);
-    assert.equal(isIn, false);
-    await bed.clock.run(200);
-    assert.equal(isIn, acceptsUnauthenticated);
+    fixture.network.host("10.0.0.9").connect({ host: "10.0.0.1", port: 1 });
+    await fixture.clock.run(400);
+    assert.equal(isAdmitted, false);
+    await fixture.clock.run(200);
+    assert.equal(isAdmitted, acceptsUnauthenticated);
   }
 });
 
@@ -133,11 +133,11 @@ test("a malformed SASL exchange closes the connection, even if authentication is
     [Buffer.concat([authPacket(new Uint8Array(0)), Buffer.from("notification")]), /non-SASL packet/],
     [authPacket(new Uint8Array(0)).fill(0x7f, 12), /a SASL token of 2139062143 bytes/],
   ];
-  for (const [bytes, wanted] of cases) {
+  for (const [bytes, expectedProblem] of cases) {
     for (const acceptsUnauthenticated of [true, false]) {
       const { received, problems } = await sendRaw(bytes, acceptsUnauthenticated);
       assert.equal(received, "");
-      assert.match(problems.join(), wanted);
+      assert.match(problems.join(), expectedProblem);
     }
   }
 });

@@ -43,7 +43,7 @@ export interface PeerLoginOptions {
 /** The SASL service and host names that Apache servers use. */
 const SERVICE = "zookeeper-quorum";
 const HOST = "zk-quorum-sasl-md5";
-const NOTHING = new Uint8Array(0);
+const EMPTY_TOKEN = new Uint8Array(0);
 
 /** Whether a Kerberos principal has the form service/host@REALM and names the host of a member. */
 export function isMemberPrincipal(principal: string, isMemberHost: (host: string) => boolean): boolean {
@@ -117,7 +117,7 @@ export class PeerLogin implements Handshake {
   }
 }
 
-interface Acceptance {
+interface AcceptedLoginOptions {
   readonly begin: (token: Uint8Array) => SaslServer;
   /** @throws SaslError if the authenticated user is not a member */
   readonly check: (user: string) => void;
@@ -132,50 +132,50 @@ interface Acceptance {
 const OPTIONAL_AUTH_WAIT_MS = 500;
 
 class AcceptedLogin extends AuthExchange {
-  readonly #by: Acceptance;
+  readonly #loginOptions: AcceptedLoginOptions;
   readonly #timer: Timer | undefined;
   #login: SaslServer | undefined;
 
-  constructor(connection: Connection, onReady: () => void, by: Acceptance) {
+  constructor(connection: Connection, onReady: () => void, loginOptions: AcceptedLoginOptions) {
     super(connection, onReady);
-    this.#by = by;
-    const letIn = (): void => {
+    this.#loginOptions = loginOptions;
+    const admitUnauthenticated = (): void => {
       if (this.#login === undefined) this.handOver();
     };
-    this.#timer = by.optionalAuthClock?.setTimer(OPTIONAL_AUTH_WAIT_MS, letIn, { background: true });
+    this.#timer = loginOptions.optionalAuthClock?.setTimer(OPTIONAL_AUTH_WAIT_MS, admitUnauthenticated, { background: true });
   }
 
   protected take(reader: Reader): boolean {
     const isLogin = this.#login !== undefined || isQuorumAuth(reader);
     if (isLogin === undefined) return false;
     if (!isLogin) {
-      if (this.#by.optionalAuthClock === null) throw new SaslError(NO_LOGIN);
+      if (this.#loginOptions.optionalAuthClock === null) throw new SaslError(NO_LOGIN);
       this.handOver();
       return false;
     }
     const packet = readQuorumAuth(reader, MAX_TOKEN_BYTES);
     if (packet === undefined) return false;
-    this.#answer(packet.token ?? NOTHING);
+    this.#handleToken(packet.token ?? EMPTY_TOKEN);
     return true;
   }
 
-  #answer(token: Uint8Array): void {
-    this.#login ??= this.#by.begin(token);
-    const answer = this.#login.respond(token);
+  #handleToken(token: Uint8Array): void {
+    this.#login ??= this.#loginOptions.begin(token);
+    const response = this.#login.respond(token);
     const { user } = this.#login;
-    if (user !== undefined) this.#by.check(user);
+    if (user !== undefined) this.#loginOptions.check(user);
     const status = user === undefined ? QuorumAuthStatus.inProgress : QuorumAuthStatus.success;
-    this.connection.write(encodeQuorumAuth({ status, token: answer }));
+    this.connection.write(encodeQuorumAuth({ status, token: response }));
     if (user !== undefined) this.handOver();
   }
 
   protected override refusal(): Uint8Array {
-    return encodeQuorumAuth({ status: QuorumAuthStatus.error, token: NOTHING });
+    return encodeQuorumAuth({ status: QuorumAuthStatus.error, token: EMPTY_TOKEN });
   }
 
   /** A peer that only requests a dial-back closes after its greeting. It is admitted if authentication is optional. */
   protected ended(): void {
-    if (this.#by.optionalAuthClock !== null && this.#login === undefined) {
+    if (this.#loginOptions.optionalAuthClock !== null && this.#login === undefined) {
       this.handOver();
       this.connection.onEnd();
     } else this.fail(new SaslError(`${NO_LOGIN}. ${FIPS_MODE_ADVICE}`));
@@ -192,28 +192,28 @@ const NO_LOGIN = "the peer did not authenticate, and quorum.auth.serverRequireSa
 class DialledLogin extends AuthExchange {
   readonly #login: SaslClient;
   /** Input is not parsed while a response is being computed, because protocol data may follow the last token. */
-  #isAnswering = false;
+  #isResponding = false;
   #hasChallenge = false;
 
   constructor(connection: Connection, onReady: () => void, login: SaslClient) {
     super(connection, onReady);
     this.#login = login;
-    this.#answer({ status: QuorumAuthStatus.inProgress, token: NOTHING });
+    this.#handleToken({ status: QuorumAuthStatus.inProgress, token: EMPTY_TOKEN });
   }
 
   protected take(reader: Reader): boolean {
-    const packet = this.#isAnswering ? undefined : readQuorumAuth(reader, MAX_TOKEN_BYTES);
+    const packet = this.#isResponding ? undefined : readQuorumAuth(reader, MAX_TOKEN_BYTES);
     if (packet?.status === QuorumAuthStatus.inProgress) this.#hasChallenge = true;
-    if (packet !== undefined) this.#answer(packet);
+    if (packet !== undefined) this.#handleToken(packet);
     return packet !== undefined;
   }
 
   /** Responds asynchronously, because Kerberos may have to contact the KDC. */
-  #answer(packet: QuorumAuthPacket): void {
-    this.#isAnswering = true;
+  #handleToken(packet: QuorumAuthPacket): void {
+    this.#isResponding = true;
     this.#respond(packet).then(
       () => {
-        this.#isAnswering = false;
+        this.#isResponding = false;
         this.processInput();
       },
       (error: Error) => this.fail(error),
@@ -222,23 +222,23 @@ class DialledLogin extends AuthExchange {
 
   async #respond({ status, token }: QuorumAuthPacket): Promise<void> {
     const login = this.#login;
-    if (status === QuorumAuthStatus.error) throw this.#refused("the peer refuses this server's SASL authentication");
-    const answer = login.isComplete ? null : await login.respond(token ?? NOTHING);
-    if (answer === null && login.isComplete) return this.handOver();
-    if (answer === null || status === QuorumAuthStatus.success)
+    if (status === QuorumAuthStatus.error) throw this.#refusalError("the peer refuses this server's SASL authentication");
+    const response = login.isComplete ? null : await login.respond(token ?? EMPTY_TOKEN);
+    if (response === null && login.isComplete) return this.handOver();
+    if (response === null || status === QuorumAuthStatus.success)
       throw new SaslError("the peer ended the SASL exchange before it was complete");
-    this.connection.write(encodeQuorumAuth({ status: QuorumAuthStatus.inProgress, token: answer }));
+    this.connection.write(encodeQuorumAuth({ status: QuorumAuthStatus.inProgress, token: response }));
   }
 
   protected ended(): void {
-    this.fail(this.#refused("the peer closed the connection during SASL authentication"));
+    this.fail(this.#refusalError("the peer closed the connection during SASL authentication"));
   }
 
   /**
    * Builds the error for a refused login. A DIGEST-MD5 login that is refused before the first challenge has not sent
    * its password, so the error points to FIPS mode on the peer.
    */
-  #refused(reason: string): SaslError {
+  #refusalError(reason: string): SaslError {
     const lacksDigest = this.#login instanceof DigestMd5Client && !this.#hasChallenge;
     return new SaslError(lacksDigest ? `${reason}. ${FIPS_MODE_ADVICE}` : reason);
   }

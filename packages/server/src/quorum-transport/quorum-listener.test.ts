@@ -5,12 +5,12 @@ import { QuorumPacketType, quorumPacket } from "@vivarium/core/protocol";
 import { type DialLeaderOptions, dialLeader } from "./learner-dialer.ts";
 import type { PacketStream } from "./packet-stream.ts";
 import { QuorumListener, type QuorumListenerOptions } from "./quorum-listener.ts";
-import { hostOf, member, PeerBed, QUORUM_PORT, type RawEnd } from "./testing/peer-bed.ts";
+import { hostOf, member, TransportFixture, QUORUM_PORT, type RawEndpoint } from "./testing/peer-bed.ts";
 
-class Bed extends PeerBed {
+class QuorumPortFixture extends TransportFixture {
   readonly streams: PacketStream[] = [];
 
-  lead(id: number, more: Partial<QuorumListenerOptions> = {}): Promise<QuorumListener> {
+  listenAsLeader(id: number, overrides: Partial<QuorumListenerOptions> = {}): Promise<QuorumListener> {
     return QuorumListener.listen({
       network: this.network.host(hostOf(id)),
       clock: this.clock,
@@ -18,114 +18,114 @@ class Bed extends PeerBed {
       addresses: member(id).addresses,
       initTimeoutMs: 10_000,
       onStream: (stream) => this.streams.push(stream),
-      ...more,
+      ...overrides,
     });
   }
 
-  follow(id: number, more: Partial<DialLeaderOptions> = {}): Promise<PacketStream> {
+  dialAsLearner(id: number, overrides: Partial<DialLeaderOptions> = {}): Promise<PacketStream> {
     return dialLeader({
       network: this.network.host(hostOf(id)),
       clock: this.clock,
       logger: this.logs.logger,
       leader: member(1),
       initTimeoutMs: 10_000,
-      ...more,
+      ...overrides,
     });
   }
 }
 
 test("packets go both ways", async () => {
-  const bed = new Bed();
-  await bed.lead(1);
-  const learner = await bed.clock.runUntil(bed.follow(2));
+  const fixture = new QuorumPortFixture();
+  await fixture.listenAsLeader(1);
+  const learner = await fixture.clock.runUntil(fixture.dialAsLearner(2));
   const received: string[] = [];
-  const [leader] = bed.streams;
+  const [leader] = fixture.streams;
   assert.ok(leader);
   leader.onPacket = ({ zxid }) => received.push(`leader ${zxid}`);
   learner.onPacket = ({ zxid }) => received.push(`learner ${zxid}`);
   learner.send(quorumPacket(QuorumPacketType.FOLLOWERINFO, 1));
-  await bed.settle();
+  await fixture.settle();
   leader.send(quorumPacket(QuorumPacketType.LEADERINFO, 2));
-  await bed.settle();
+  await fixture.settle();
   assert.deepEqual(received, ["leader 1", "learner 2"]);
   assert.equal(learner.name, "server 1 at 10.0.0.1:2888");
   assert.match(leader.name, /^10\.0\.0\.2:/);
 });
 
 test("a leader that is not listening yet is dialled five times, 100 ms apart", async () => {
-  const bed = new Bed();
-  const refused = assert.rejects(bed.follow(2), {
+  const fixture = new QuorumPortFixture();
+  const refused = assert.rejects(fixture.dialAsLearner(2), {
     message: "cannot connect to the leader, server 1, in 5 tries: 10.0.0.1:2888: connect ECONNREFUSED 10.0.0.1:2888",
   });
-  await bed.clock.runUntil(refused);
-  assert.equal(bed.clock.monotonicMs(), 400);
-  const late = bed.follow(2);
-  await bed.settle(350);
-  await bed.lead(1);
-  const stream = await bed.clock.runUntil(late);
+  await fixture.clock.runUntil(refused);
+  assert.equal(fixture.clock.monotonicMs(), 400);
+  const late = fixture.dialAsLearner(2);
+  await fixture.settle(350);
+  await fixture.listenAsLeader(1);
+  const stream = await fixture.clock.runUntil(late);
   assert.equal(stream.closeReason, null);
 });
 
 test("all attempts stay within the time budget, even during a network partition", async () => {
-  const bed = new Bed();
-  const refused = assert.rejects(bed.follow(2, { budgetMs: 250 }), /in 3 tries/);
-  await bed.clock.runUntil(refused);
-  assert.equal(bed.clock.monotonicMs(), 200);
-  bed.network.cut(hostOf(1), hostOf(2));
-  const swallowed = assert.rejects(bed.follow(2, { budgetMs: 3000 }), /in one try: .*not connected after 3000 ms/);
-  await bed.clock.runUntil(swallowed);
-  assert.equal(bed.clock.monotonicMs(), 3200);
+  const fixture = new QuorumPortFixture();
+  const refused = assert.rejects(fixture.dialAsLearner(2, { budgetMs: 250 }), /in 3 tries/);
+  await fixture.clock.runUntil(refused);
+  assert.equal(fixture.clock.monotonicMs(), 200);
+  fixture.network.cut(hostOf(1), hostOf(2));
+  const timedOut = assert.rejects(fixture.dialAsLearner(2, { budgetMs: 3000 }), /in one try: .*not connected after 3000 ms/);
+  await fixture.clock.runUntil(timedOut);
+  assert.equal(fixture.clock.monotonicMs(), 3200);
 });
 
 test("with several addresses, the first connection is kept and the others are closed", async () => {
-  const bed = new Bed();
+  const fixture = new QuorumPortFixture();
   const latency = new Map([
     [hostOf(1), 50],
     [hostOf(11), 5],
   ]);
-  const ends: RawEnd[][] = [await bed.listenRaw(1, QUORUM_PORT), await bed.listenRaw(11, QUORUM_PORT)];
-  Object.assign(bed.network, { latencyMs: (_: string, to: string) => latency.get(to) ?? 0 });
+  const endpoints: RawEndpoint[][] = [await fixture.listenRaw(1, QUORUM_PORT), await fixture.listenRaw(11, QUORUM_PORT)];
+  Object.assign(fixture.network, { latencyMs: (_: string, to: string) => latency.get(to) ?? 0 });
   const addresses = [...member(1).addresses, ...member(1, hostOf(11)).addresses, ...member(1, hostOf(12)).addresses];
-  const stream = await bed.clock.runUntil(bed.follow(2, { leader: { ...member(1), addresses } }));
+  const stream = await fixture.clock.runUntil(fixture.dialAsLearner(2, { leader: { ...member(1), addresses } }));
   assert.equal(stream.name, "server 1 at 10.0.0.11:2888");
-  await bed.settle(200);
+  await fixture.settle(200);
   assert.equal(stream.closeReason, null);
-  assert.deepEqual([ends[0]?.length, ends[1]?.length], [0, 1]);
+  assert.deepEqual([endpoints[0]?.length, endpoints[1]?.length], [0, 1]);
 });
 
 test("an idle learner is disconnected after initLimit", async () => {
-  const bed = new Bed();
-  await bed.lead(1, { initTimeoutMs: 2000 });
-  const raw = bed.dial(hostOf(2), 1, QUORUM_PORT);
-  await bed.settle(1999);
+  const fixture = new QuorumPortFixture();
+  await fixture.listenAsLeader(1, { initTimeoutMs: 2000 });
+  const raw = fixture.dial(hostOf(2), 1, QUORUM_PORT);
+  await fixture.settle(1999);
   assert.equal(raw.isClosed, false);
-  await bed.settle(1);
+  await fixture.settle(1);
   assert.equal(raw.isClosed, true);
-  assert.deepEqual(bed.problems, ["nothing was received for 2000 ms"]);
+  assert.deepEqual(fixture.problems, ["nothing was received for 2000 ms"]);
 });
 
 test("the connection to an idle leader is closed after initLimit", async () => {
-  const bed = new Bed();
-  await bed.listenRaw(1, QUORUM_PORT);
-  const stream = await bed.clock.runUntil(bed.follow(2, { initTimeoutMs: 1500 }));
-  await bed.settle(1500);
+  const fixture = new QuorumPortFixture();
+  await fixture.listenRaw(1, QUORUM_PORT);
+  const stream = await fixture.clock.runUntil(fixture.dialAsLearner(2, { initTimeoutMs: 1500 }));
+  await fixture.settle(1500);
   assert.equal(stream.closeReason, "nothing was received for 1500 ms");
 });
 
 test("connections over the limit are refused until one closes", async () => {
-  const bed = new Bed();
-  await bed.lead(1, { maxConnections: 1 });
-  const first = bed.dial(hostOf(2), 1, QUORUM_PORT);
-  const second = bed.dial(hostOf(3), 1, QUORUM_PORT);
-  await bed.settle();
+  const fixture = new QuorumPortFixture();
+  await fixture.listenAsLeader(1, { maxConnections: 1 });
+  const first = fixture.dial(hostOf(2), 1, QUORUM_PORT);
+  const second = fixture.dial(hostOf(3), 1, QUORUM_PORT);
+  await fixture.settle();
   assert.deepEqual([first.isClosed, second.isClosed], [false, true]);
   first.connection.end();
-  await bed.settle();
-  const third = bed.dial(hostOf(3), 1, QUORUM_PORT);
-  await bed.settle();
+  await fixture.settle();
+  const third = fixture.dial(hostOf(3), 1, QUORUM_PORT);
+  await fixture.settle();
   assert.equal(third.isClosed, false);
-  assert.equal(bed.streams.length, 2);
-  assert.deepEqual(bed.warnings, ["refused a learner: too many connections on the quorum port"]);
+  assert.equal(fixture.streams.length, 2);
+  assert.deepEqual(fixture.warnings, ["refused a learner: too many connections on the quorum port"]);
 });
 
 for (const { kind, hosts, waitMs, closed } of [
@@ -138,48 +138,48 @@ for (const { kind, hosts, waitMs, closed } of [
   { kind: "a connection that has sent no packet", hosts: [8, 9], waitMs: 1000, closed: [true, false, false] },
 ]) {
   test(`on a full quorum port, ${kind} is evicted for a learner`, async () => {
-    const bed = new Bed();
-    await bed.lead(1, { maxConnections: 2 });
-    const ends = hosts.map((id) => bed.dial(hostOf(id), 1, QUORUM_PORT));
-    await bed.settle(waitMs);
-    ends.push(bed.dial(hostOf(2), 1, QUORUM_PORT));
-    await bed.settle();
+    const fixture = new QuorumPortFixture();
+    await fixture.listenAsLeader(1, { maxConnections: 2 });
+    const endpoints = hosts.map((id) => fixture.dial(hostOf(id), 1, QUORUM_PORT));
+    await fixture.settle(waitMs);
+    endpoints.push(fixture.dial(hostOf(2), 1, QUORUM_PORT));
+    await fixture.settle();
     assert.deepEqual(
-      ends.map(({ isClosed }) => isClosed),
+      endpoints.map(({ isClosed }) => isClosed),
       closed,
     );
   });
 }
 
 test("closing the listener frees the port and keeps the streams open", async () => {
-  const bed = new Bed();
-  const listener = await bed.lead(1);
-  await assert.rejects(bed.lead(1), /cannot listen for other servers on 10\.0\.0\.1:2888/);
-  const stream = await bed.clock.runUntil(bed.follow(2));
+  const fixture = new QuorumPortFixture();
+  const listener = await fixture.listenAsLeader(1);
+  await assert.rejects(fixture.listenAsLeader(1), /cannot listen for other servers on 10\.0\.0\.1:2888/);
+  const stream = await fixture.clock.runUntil(fixture.dialAsLearner(2));
   await listener.close();
   assert.equal(stream.closeReason, null);
-  const again = await bed.lead(1);
-  assert.deepEqual(again.ports, [QUORUM_PORT]);
+  const secondListener = await fixture.listenAsLeader(1);
+  assert.deepEqual(secondListener.ports, [QUORUM_PORT]);
 });
 
 test("binding one of several addresses is enough, and the others are retried", async () => {
-  const bed = new Bed();
+  const fixture = new QuorumPortFixture();
   const hosts = [hostOf(1), "10.1.0.1"];
-  const network = bed.network.host(hostOf(1), "10.1.0.1");
-  const taken = await network.listen({ host: hostOf(1), port: QUORUM_PORT }, (connection) => connection.destroy());
+  const network = fixture.network.host(hostOf(1), "10.1.0.1");
+  const blockingListener = await network.listen({ host: hostOf(1), port: QUORUM_PORT }, (connection) => connection.destroy());
   const addresses = hosts.flatMap((host) => member(1, host).addresses);
-  const listener = await bed.lead(1, { network, addresses });
+  const listener = await fixture.listenAsLeader(1, { network, addresses });
   assert.deepEqual(listener.ports, [QUORUM_PORT]);
   const [first, second] = hosts.map((host) => ({ leader: member(1, host), attempts: 1 }));
-  await bed.clock.runUntil(bed.follow(2, second));
+  await fixture.clock.runUntil(fixture.dialAsLearner(2, second));
   assert.match(
-    String(bed.problems[0]),
+    String(fixture.problems[0]),
     /^cannot listen for other servers on 10\.0\.0\.1:2888: .* Stop what listens there/,
   );
-  await taken.close();
-  await bed.settle(1000);
-  await bed.clock.runUntil(bed.follow(2, first));
-  assert.equal(bed.streams.length, 2);
+  await blockingListener.close();
+  await fixture.settle(1000);
+  await fixture.clock.runUntil(fixture.dialAsLearner(2, first));
+  assert.equal(fixture.streams.length, 2);
   await listener.close();
-  await assert.rejects(bed.clock.runUntil(bed.follow(2, first)), /ECONNREFUSED/);
+  await assert.rejects(fixture.clock.runUntil(fixture.dialAsLearner(2, first)), /ECONNREFUSED/);
 });

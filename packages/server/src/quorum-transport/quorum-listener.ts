@@ -73,8 +73,8 @@ export class QuorumListener {
       this.#warnings.warn("refused a learner: too many connections on the quorum port", { peer, maxConnections });
       return connection.destroy();
     }
-    const onOver = (): void => this.#pool.delete(entry);
-    const stream = new PacketStream({ ...this.#options, logger: this.#warnings, connection, onOver });
+    const onBeforeClose = (): void => this.#pool.delete(entry);
+    const stream = new PacketStream({ ...this.#options, logger: this.#warnings, connection, onBeforeClose });
     const entry = { stream, sinceMs: this.#options.clock.monotonicMs() };
     this.#pool.add(entry, connection.remoteAddress);
     stream.setReadTimeout(initTimeoutMs);

@@ -4,10 +4,10 @@ import { test } from "node:test";
 import { encodeElectionGreeting } from "@vivarium/core/protocol";
 import { type Connection, collectLogs, LogThrottle } from "@vivarium/core/runtime";
 import { serverIdCheck } from "./server-id-check.ts";
-import { hostOf, PeerBed } from "./testing/peer-bed.ts";
+import { hostOf, TransportFixture } from "./testing/peer-bed.ts";
 
 test("a greeting and an end of stream that arrive during a slow verification are delivered afterwards, in order", async () => {
-  const bed = new PeerBed();
+  const fixture = new TransportFixture();
   const received: (number | "end")[] = [];
   let finish: (problem: null) => void = () => {};
   const log = new LogThrottle({ logger: collectLogs().logger, now: () => 0 });
@@ -22,14 +22,14 @@ test("a greeting and an end of stream that arrive during a slow verification are
       connection.onEnd = () => void received.push("end");
     });
   };
-  await bed.clock.runUntil(bed.network.host(hostOf(2)).listen({ port: 1 }, accept));
+  await fixture.clock.runUntil(fixture.network.host(hostOf(2)).listen({ port: 1 }, accept));
   const greeting = encodeElectionGreeting({ serverId: 1, addresses: [{ host: hostOf(1), port: 1 }] });
-  bed.dial(hostOf(1), 2, 1).connection.write(greeting);
-  await bed.settle();
+  fixture.dial(hostOf(1), 2, 1).connection.write(greeting);
+  await fixture.settle();
   // A Node.js socket reports its end even while it is paused.
   accepted?.onEnd();
   assert.equal(received.length, 0);
   finish(null);
-  await bed.settle();
+  await fixture.settle();
   assert.deepEqual(received, [...greeting, "end"]);
 });

@@ -35,8 +35,8 @@ const ID_READERS = {
     if (reader.remaining < LEARNER_ID_END) return undefined;
     const type = reader.int();
     reader.skip(8);
-    const isIntroduction = type === QuorumPacketType.FOLLOWERINFO || type === QuorumPacketType.OBSERVERINFO;
-    if (!isIntroduction || reader.int() < 8) {
+    const isLearnerInfo = type === QuorumPacketType.FOLLOWERINFO || type === QuorumPacketType.OBSERVERINFO;
+    if (!isLearnerInfo || reader.int() < 8) {
       throw new ProtocolError(`expected FOLLOWERINFO or OBSERVERINFO with a server ID, got a packet of type ${type}`);
     }
     return reader.number();
@@ -50,21 +50,21 @@ export function serverIdCheck(options: ServerIdCheckOptions): Handshake {
     accept: (connection, onReady) => {
       const verifyServer = connection.security?.verifyServer;
       if (verifyServer === undefined) onReady();
-      else new ClaimedId(connection, onReady, { ...options, verifyServer });
+      else new ServerIdVerification(connection, onReady, { ...options, verifyServer });
     },
   };
 }
 
-interface ClaimedIdOptions extends ServerIdCheckOptions {
+interface ServerIdVerificationOptions extends ServerIdCheckOptions {
   verifyServer(hosts: readonly string[]): Promise<string | null>;
 }
 
-class ClaimedId extends AuthExchange {
-  readonly #options: ClaimedIdOptions;
+class ServerIdVerification extends AuthExchange {
+  readonly #options: ServerIdVerificationOptions;
   #isVerifying = false;
   #hasEnded = false;
 
-  constructor(connection: Connection, onReady: () => void, options: ClaimedIdOptions) {
+  constructor(connection: Connection, onReady: () => void, options: ServerIdVerificationOptions) {
     super(connection, onReady);
     this.#options = options;
   }

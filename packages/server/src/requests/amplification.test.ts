@@ -86,7 +86,7 @@ const attacks: Record<string, (client: Client, bed: TestBed) => Promise<void>> =
   },
   async "a quota with a one-megabyte name in the metrics"(client, bed) {
     const path = `/zookeeper/quota/${"n".repeat(1e6)}`;
-    for (const made of [path, `${path}/zookeeper_limits`]) await client.call(create(made));
+    for (const nodePath of [path, `${path}/zookeeper_limits`]) await client.call(create(nodePath));
     const metrics = await bed.fourLetterWord("mntr");
     assert.ok(metrics.length < 1e6 && metrics.includes("_others"));
   },
@@ -150,8 +150,8 @@ const attacks: Record<string, (client: Client, bed: TestBed) => Promise<void>> =
   },
 };
 
-for (const [what, attack] of Object.entries(attacks)) {
-  test(what, async () => {
+for (const [name, attack] of Object.entries(attacks)) {
+  test(name, async () => {
     const bed = await TestBed.start();
     await attack(await bed.client(), bed);
     assert.equal(await (await bed.client()).outcome(create("/afterwards")), "OK");
@@ -173,8 +173,8 @@ test("a long user name is written to the audit log in full only once", async () 
   await bed.stop();
 });
 
-for (const [what, read] of Object.entries({ getData: getData("/n"), multiRead: multiRead("/n", 2) })) {
-  test(`far more than 64 MiB of ${what} replies between two writes arrive in order, with bounded buffering`, async () => {
+for (const [name, read] of Object.entries({ getData: getData("/n"), multiRead: multiRead("/n", 2) })) {
+  test(`far more than 64 MiB of ${name} replies between two writes arrive in order, with bounded buffering`, async () => {
     const bed = await TestBed.start();
     const client = await bed.client();
     client.connection.pause();
@@ -227,12 +227,12 @@ test("small writes whose auth ACL entries expand to a megabyte are heavy, even b
   const bed = await TestBed.start({ globalOutstandingBytes: 3e6 });
   const client = await bed.client();
   await client.call(auth("digest", `${"u".repeat(130_000)}:x`));
-  const grown = setACL(
+  const expandingRequest = setACL(
     "/n",
     times(8, (i) => entry("auth", "", Perms.ALL - i)),
   );
   bed.disk.syncDelayMs = 10;
-  for (const request of [create("/n"), sync("/"), ...times(20, () => grown)]) client.send(request);
+  for (const request of [create("/n"), sync("/"), ...times(20, () => expandingRequest)]) client.send(request);
   await bed.settle();
   assert.equal(bed.server.connectionOf(client.session.sessionId)?.receiveBuffer.heldWrites, 3);
   await bed.clock.run(500);
@@ -255,12 +255,12 @@ test("a write behind a sync does not use identities that its client adds later",
 
 test("large sessions that expire together close one at a time, and a small session does not wait", async () => {
   const bed = await TestBed.start({ globalOutstandingBytes: 20_000 });
-  const ended: number[] = [];
+  const deletedPathLengths: number[] = [];
   for (const length of [20_001, 20_002, 20_003, 4])
     await (await bed.client()).call(create("/".padEnd(length, "n"), { mode: CreateMode.EPHEMERAL }));
-  bed.server.tree.watches.addPersistent("/", { id: 0, process: ({ path }) => ended.push(path.length) }, 1);
+  bed.server.tree.watches.addPersistent("/", { id: 0, process: ({ path }) => deletedPathLengths.push(path.length) }, 1);
   await bed.clock.run(60_000);
-  assert.deepEqual(ended, [20_001, 4, 20_002, 20_003]);
+  assert.deepEqual(deletedPathLengths, [20_001, 4, 20_002, 20_003]);
   await bed.stop();
 });
 

@@ -29,7 +29,7 @@ test("each write is logged with its client's identities, and reads are not logge
   await client.call(setData("/b", "x"));
   await client.call(closeSession);
   await bed.stop();
-  const session = `0x${client.greeting?.sessionId.toString(16)}`;
+  const session = `0x${client.connectResponse?.sessionId.toString(16)}`;
   const text = await bed.clock.runUntil(read(bed.disk, "/audit.log"));
   const events = text
     .trimEnd()

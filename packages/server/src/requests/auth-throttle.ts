@@ -89,8 +89,8 @@ export class AuthThrottle {
 
   #fill(nowMs: number): void {
     const { bytesPerSecond } = this.#options;
-    const earned = ((nowMs - this.#filledMs) * bytesPerSecond) / 1000;
-    this.#tokens = Math.min(this.#tokens + earned, BURST_SECONDS * bytesPerSecond);
+    const newTokens = ((nowMs - this.#filledMs) * bytesPerSecond) / 1000;
+    this.#tokens = Math.min(this.#tokens + newTokens, BURST_SECONDS * bytesPerSecond);
     this.#filledMs = nowMs;
   }
 

@@ -16,7 +16,7 @@ import {
 } from "@vivarium/test-support";
 import { CLIENT_ADDRESS, TestBed } from "../service/testing/test-bed.ts";
 
-const only = (scheme: string, id: string): ACL[] => [{ perms: Perms.ALL, id: { scheme, id } }];
+const aclFor = (scheme: string, id: string): ACL[] => [{ perms: Perms.ALL, id: { scheme, id } }];
 
 test("digest: the password grants access only on the connection that sent it", async () => {
   const bed = await TestBed.start();
@@ -29,8 +29,8 @@ test("digest: the password grants access only on the connection that sent it", a
   assert.equal(await other.outcome(getData("/a")), "NOAUTH");
   assert.equal(await other.outcome(auth("digest", "user:secret")), "OK");
   assert.equal(await other.outcome(getData("/a")), "OK", "identities accumulate");
-  const again = await bed.client(owner.session);
-  assert.equal(await again.outcome(getData("/a")), "NOAUTH", "identities do not outlive their connection");
+  const reconnectedClient = await bed.client(owner.session);
+  assert.equal(await reconnectedClient.outcome(getData("/a")), "NOAUTH", "identities do not outlive their connection");
   await bed.stop();
 });
 
@@ -43,20 +43,20 @@ test("an auth ACL entry is invalid for an unauthenticated client", async () => {
 
 test("ip: access depends on the connection's source address", async () => {
   const bed = await TestBed.start();
-  const [here, there] = [await bed.client(), await bed.client({ address: "10.0.0.77" })];
-  await here.call(create("/a", { acl: only("ip", CLIENT_ADDRESS) }));
-  await here.call(create("/net", { acl: only("ip", "10.0.0.64/26") }));
-  assert.equal(await here.outcome(getData("/a")), "OK");
-  assert.equal(await there.outcome(getData("/a")), "NOAUTH");
-  assert.equal(await here.outcome(getData("/net")), "NOAUTH");
-  assert.equal(await there.outcome(getData("/net")), "OK");
+  const [defaultClient, subnetClient] = [await bed.client(), await bed.client({ address: "10.0.0.77" })];
+  await defaultClient.call(create("/a", { acl: aclFor("ip", CLIENT_ADDRESS) }));
+  await defaultClient.call(create("/net", { acl: aclFor("ip", "10.0.0.64/26") }));
+  assert.equal(await defaultClient.outcome(getData("/a")), "OK");
+  assert.equal(await subnetClient.outcome(getData("/a")), "NOAUTH");
+  assert.equal(await defaultClient.outcome(getData("/net")), "NOAUTH");
+  assert.equal(await subnetClient.outcome(getData("/net")), "OK");
   await bed.stop();
 });
 
 test("super: the superDigest password bypasses all ACLs", async () => {
   const bed = await TestBed.start({ "DigestAuthenticationProvider.superDigest": "super:xQJmxLMiHGwaqBvst5y6rkB6HQs=" });
   const [owner, admin] = [await bed.client(), await bed.client()];
-  await owner.call(create("/a", { acl: only("ip", "1.2.3.4") }));
+  await owner.call(create("/a", { acl: aclFor("ip", "1.2.3.4") }));
   assert.equal(await owner.outcome(setData("/a", "x")), "NOAUTH");
   assert.equal(await admin.outcome(auth("digest", "super:admin")), "OK");
   assert.equal(await admin.outcome(setData("/a", "x")), "OK");
@@ -112,15 +112,15 @@ for (const request of [create("/a"), getData("/"), ping, closeSession]) {
 
 test("ensemble: a client of another ensemble is disconnected without a reply, so that it keeps its session", async () => {
   const bed = await TestBed.start({ ensembleAuthName: "orders, payments" });
-  const [right, silent, wrong] = [await bed.client(), await bed.client(), await bed.client()];
-  assert.equal(await right.outcome(auth("ensemble", "payments")), "OK");
-  assert.equal(await silent.outcome(auth("ensemble", "")), "OK");
-  wrong.send(auth("ensemble", "users"));
+  const [matchingClient, unnamedClient, mismatchedClient] = [await bed.client(), await bed.client(), await bed.client()];
+  assert.equal(await matchingClient.outcome(auth("ensemble", "payments")), "OK");
+  assert.equal(await unnamedClient.outcome(auth("ensemble", "")), "OK");
+  mismatchedClient.send(auth("ensemble", "users"));
   await bed.settle();
-  assert.deepEqual([wrong.take(), wrong.isClosed], [[], true]);
-  assert.equal(await right.outcome(create("/a", { acl: only("ensemble", "payments") })), "INVALIDACL");
+  assert.deepEqual([mismatchedClient.take(), mismatchedClient.isClosed], [[], true]);
+  assert.equal(await matchingClient.outcome(create("/a", { acl: aclFor("ensemble", "payments") })), "INVALIDACL");
   assert.equal(
-    await right.outcome(create("/a", { acl: CREATOR_ALL_ACL })),
+    await matchingClient.outcome(create("/a", { acl: CREATOR_ALL_ACL })),
     "INVALIDACL",
     "the scheme grants no identity",
   );
@@ -137,7 +137,7 @@ test("key: Apache's sample provider, when configured, accepts multiples of the n
   }
   const owner = await bed.client();
   await owner.call(auth("key", "49"));
-  assert.equal(await owner.outcome(create("/a", { acl: only("key", "7") })), "OK");
+  assert.equal(await owner.outcome(create("/a", { acl: aclFor("key", "7") })), "OK");
   assert.deepEqual([await owner.outcome(getData("/a")), await first.outcome(getData("/a"))], ["OK", "NOAUTH"]);
   await bed.stop();
 });
@@ -145,7 +145,7 @@ test("key: Apache's sample provider, when configured, accepts multiples of the n
 test("skipACL disables all ACL checks", async () => {
   const bed = await TestBed.start({ skipACL: "yes" });
   const client = await bed.client();
-  await client.call(create("/a", { acl: only("ip", "1.2.3.4") }));
+  await client.call(create("/a", { acl: aclFor("ip", "1.2.3.4") }));
   assert.equal(await client.outcome(setData("/a", "x")), "OK");
   await bed.stop();
 });

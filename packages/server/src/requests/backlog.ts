@@ -27,21 +27,21 @@ const SHORT_REQUEST_BYTES = 1024;
  */
 export class Backlog {
   readonly #tree: DataTree;
-  readonly #unweighed: number;
+  readonly #maxUnweighedReads: number;
 
   constructor(tree: DataTree, { maxBufferBytes }: { maxBufferBytes: number }) {
     this.#tree = tree;
-    this.#unweighed = Math.floor(UNWEIGHED_BYTES / maxBufferBytes);
+    this.#maxUnweighedReads = Math.floor(UNWEIGHED_BYTES / maxBufferBytes);
   }
 
   admitsWrite({ receiveBuffer }: ClientConnection, { size }: PendingRequest): boolean {
-    receiveBuffer.load.wrote(size);
+    receiveBuffer.load.recordWrite(size);
     return receiveBuffer.syncs === 0 || receiveBuffer.load.add(size * PARSED_BYTE_WEIGHT, FULL_WEIGHT);
   }
 
   admitsRead(caller: ClientConnection, { type, size }: PendingRequest, reader: Reader): boolean {
     const { receiveBuffer } = caller;
-    if (isSimpleRead(type) && size < SHORT_REQUEST_BYTES && receiveBuffer.pending.length < this.#unweighed) return true;
+    if (isSimpleRead(type) && size < SHORT_REQUEST_BYTES && receiveBuffer.pending.length < this.#maxUnweighedReads) return true;
     const weight = readWeight(this.#tree, { type, caller, reader, growthBytes: receiveBuffer.load.largestWriteBytes });
     return receiveBuffer.load.add(weight, FULL_WEIGHT);
   }

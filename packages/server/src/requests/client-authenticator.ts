@@ -33,7 +33,7 @@ export interface ClientAuthenticatorOptions {
 /** A framed error reply that, unusually, has a body: Java clients read a token from every SASL response. */
 const RefusedToken = record({ size: int, xid: int, zxid: number, err: int, token: buffer });
 const REFUSED_TOKEN_BYTES = 20;
-const TOO_MANY = `a connection may have at most ${MAX_IDENTITIES} identities, of ${MAX_IDENTITIES_BYTES} bytes in total`;
+const TOO_MANY_IDENTITIES = `a connection may have at most ${MAX_IDENTITIES} identities, of ${MAX_IDENTITIES_BYTES} bytes in total`;
 
 interface AuthRequest {
   readonly connection: ClientConnection;
@@ -57,12 +57,12 @@ export class ClientAuthenticator {
    * A connection must authenticate with one of these schemes before its requests are served; null if that is not
    * required.
    */
-  readonly #enforced: ReadonlySet<string> | null;
+  readonly #enforcedSchemes: ReadonlySet<string> | null;
   readonly #credentialExpiry: CredentialExpiry<ClientConnection>;
 
   constructor(options: ClientAuthenticatorOptions) {
     this.#options = options;
-    this.#enforced = requiredSchemes(options.config);
+    this.#enforcedSchemes = requiredSchemes(options.config);
     const onExpired = (connection: ClientConnection) => connection.close("the client's credentials expired");
     this.#credentialExpiry = new CredentialExpiry({ clock: options.clock, onExpired });
   }
@@ -75,7 +75,7 @@ export class ClientAuthenticator {
 
   /** Refuses the request and closes the connection if required authentication is missing. Returns whether it did. */
   refuseIfUnauthenticated(connection: ClientConnection, xid: number): boolean {
-    const enforced = this.#enforced;
+    const enforced = this.#enforcedSchemes;
     if (enforced === null || connection.authInfo.some(({ scheme }) => enforced.has(scheme ?? ""))) return false;
     connection.sendBuffer.reply({ xid, zxid: 0, err: ErrorCode.SESSIONCLOSEDREQUIRESASLAUTH });
     this.#options.warn("a client did not authenticate as this server requires", {
@@ -95,8 +95,8 @@ export class ClientAuthenticator {
     if (!certificate) return true;
     const { sslAuthProvider: scheme } = this.#options.config;
     const ids = this.#options.auth.registry.authenticate(scheme, new Uint8Array(0), this.#contextOf(connection));
-    if (ids !== undefined && this.#add(connection, ids)) return true;
-    this.#failed(connection, `the client certificate yields no identity for the scheme ${scheme}`, certificate.subject);
+    if (ids !== undefined && this.#addIdentities(connection, ids)) return true;
+    this.#failAuthentication(connection, `the client certificate yields no identity for the scheme ${scheme}`, certificate.subject);
     return false;
   }
 
@@ -106,7 +106,7 @@ export class ClientAuthenticator {
     if (sizeBytes > authMaxPacketBytes) {
       connection.sendBuffer.reply({ xid, zxid: 0, err: ErrorCode.AUTHFAILED });
       const reason = `the packet has ${sizeBytes} bytes, but auth.maxPacketBytes is ${authMaxPacketBytes}`;
-      return this.#failed(connection, "refused an auth packet that is too large", reason);
+      return this.#failAuthentication(connection, "refused an auth packet that is too large", reason);
     }
     const { scheme, auth } = AuthPacket.read(reader);
     if (this.#options.auth.registry.shouldDisconnect(scheme, auth)) {
@@ -115,7 +115,7 @@ export class ClientAuthenticator {
     }
     const context = this.#contextOf(connection);
     const authentication = this.#options.auth.registry.authenticateAsync(scheme, auth, context);
-    if (authentication !== undefined) return void this.#await(authentication, { connection, xid, scheme });
+    if (authentication !== undefined) return void this.#awaitAuthentication(authentication, { connection, xid, scheme });
     const ids = this.#options.auth.registry.authenticate(scheme, auth, context);
     this.#answerAuth({ connection, xid, scheme }, ids && { ids });
   }
@@ -124,7 +124,7 @@ export class ClientAuthenticator {
    * Pauses the connection until asynchronous authentication finishes. The session timeout bounds the wait, because
    * pings are not read meanwhile.
    */
-  async #await(authentication: Promise<AuthResult | undefined>, request: AuthRequest): Promise<void> {
+  async #awaitAuthentication(authentication: Promise<AuthResult | undefined>, request: AuthRequest): Promise<void> {
     const { connection } = request;
     const { readControl } = connection.receiveBuffer;
     readControl.pause(PauseReason.auth);
@@ -141,17 +141,17 @@ export class ClientAuthenticator {
   }
 
   #answerAuth({ connection, xid, scheme }: AuthRequest, authentication: AuthResult | undefined, reason?: string): void {
-    const isAccepted = authentication !== undefined && this.#add(connection, authentication.ids);
+    const isAccepted = authentication !== undefined && this.#addIdentities(connection, authentication.ids);
     connection.sendBuffer.reply({ xid, zxid: 0, err: isAccepted ? ErrorCode.OK : ErrorCode.AUTHFAILED });
     if (isAccepted) return this.#credentialExpiry.track(connection, authentication);
     // The log is throttled per message, so a message must not contain text chosen by the client.
     if (this.#options.auth.registry.provider(scheme ?? "") === undefined) {
-      return this.#failed(connection, "authentication failed", `unknown scheme ${scheme?.slice(0, 64)}`);
+      return this.#failAuthentication(connection, "authentication failed", `unknown scheme ${scheme?.slice(0, 64)}`);
     }
-    this.#failed(
+    this.#failAuthentication(
       connection,
       `authentication failed for scheme ${scheme}`,
-      authentication === undefined ? reason : TOO_MANY,
+      authentication === undefined ? reason : TOO_MANY_IDENTITIES,
     );
   }
 
@@ -159,10 +159,10 @@ export class ClientAuthenticator {
    * Adds identities, or returns false if they would exceed the limits. Any client can invent digest identities, and a
    * leader disconnects a follower that forwards too many.
    */
-  #add(connection: ClientConnection, ids: readonly Id[]): boolean {
-    const all = withIds(connection.authInfo, ids);
-    if (all.length > MAX_IDENTITIES || bytesOfIds(all) > MAX_IDENTITIES_BYTES) return false;
-    connection.authInfo = all;
+  #addIdentities(connection: ClientConnection, ids: readonly Id[]): boolean {
+    const identities = withIds(connection.authInfo, ids);
+    if (identities.length > MAX_IDENTITIES || bytesOfIds(identities) > MAX_IDENTITIES_BYTES) return false;
+    connection.authInfo = identities;
     return true;
   }
 
@@ -171,12 +171,12 @@ export class ClientAuthenticator {
     if (token === null) throw new ProtocolError("a SASL request without a token");
     const { sasl } = this.#options.auth;
     // SASL is not configured. A null token reports that, and the client may continue unauthenticated.
-    if (sasl === undefined) return answer(connection, xid, null);
+    if (sasl === undefined) return sendSaslReply(connection, xid, null);
     try {
       const { token: next, ids } = sasl.respond(connection, token);
       connection.memory.saslBytes = ids.length > 0 ? 0 : Math.max(connection.memory.saslBytes, saslStateBytes(token));
-      if (!this.#add(connection, ids)) throw new SaslError(TOO_MANY);
-      answer(connection, xid, next);
+      if (!this.#addIdentities(connection, ids)) throw new SaslError(TOO_MANY_IDENTITIES);
+      sendSaslReply(connection, xid, next);
     } catch (error) {
       if (!(error instanceof SaslError)) throw error;
       this.#refuseToken(connection, xid, error.message);
@@ -184,7 +184,7 @@ export class ClientAuthenticator {
   }
 
   #refuseToken(connection: ClientConnection, xid: number, reason: string): void {
-    const isRequired = this.#enforced?.has("sasl") === true;
+    const isRequired = this.#enforcedSchemes?.has("sasl") === true;
     if (this.#options.config.saslFailuresAllowed && !isRequired) {
       this.#options.warn(
         "SASL authentication failed; the client continues without a SASL identity because allowSaslFailedClients=true",
@@ -193,11 +193,11 @@ export class ClientAuthenticator {
           reason,
         },
       );
-      return answer(connection, xid, null);
+      return sendSaslReply(connection, xid, null);
     }
     const err = isRequired ? ErrorCode.SESSIONCLOSEDREQUIRESASLAUTH : ErrorCode.AUTHFAILED;
     connection.sendBuffer.send(encode(RefusedToken, { size: REFUSED_TOKEN_BYTES, xid, zxid: 0, err, token: null }));
-    this.#failed(connection, "a SASL login failed", reason);
+    this.#failAuthentication(connection, "a SASL login failed", reason);
   }
 
   #contextOf({ socket }: ClientConnection): AuthContext {
@@ -205,7 +205,7 @@ export class ClientAuthenticator {
     return { remoteAddress: socket.remoteAddress, certificate: socket.security?.certificate ?? null, dataOf };
   }
 
-  #failed(connection: ClientConnection, message: string, reason?: string): void {
+  #failAuthentication(connection: ClientConnection, message: string, reason?: string): void {
     this.#options.stats.authFailed++;
     this.#options.warn(message, { client: connection.describe(), ...(reason === undefined ? {} : { reason }) });
     connection.close("authentication failed");
@@ -217,7 +217,7 @@ function saslStateBytes(token: Uint8Array): number {
   return 4096 + 4 * token.length;
 }
 
-function answer(connection: ClientConnection, xid: number, token: Uint8Array | null): void {
+function sendSaslReply(connection: ClientConnection, xid: number, token: Uint8Array | null): void {
   const at = connection.sendBuffer.beginReply();
   SaslToken.write(connection.sendBuffer.out, { token });
   connection.sendBuffer.finishReply(at, xid, 0, ErrorCode.OK);

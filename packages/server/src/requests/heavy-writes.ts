@@ -82,8 +82,8 @@ export class HeavyWrites {
     if (type === OpCode.setData || type === OpCode.delete || type === OpCode.sync) return 0;
     if (type === OpCode.closeSession) return this.#options.tree.owned.ephemeralPathBytes(connection.sessionId);
     const { identityBytes } = connection;
-    const atMost = Math.floor(record.remaining / AUTH_SCHEME.length) * identityBytes;
-    if (atMost < LIGHT_WRITE_BYTES / 2) return atMost;
+    const upperBound = Math.floor(record.remaining / AUTH_SCHEME.length) * identityBytes;
+    if (upperBound < LIGHT_WRITE_BYTES / 2) return upperBound;
     return Math.min(authEntries(record) * identityBytes, this.#options.limits.maxBufferBytes);
   }
 

@@ -135,7 +135,7 @@ export class LeaderPath implements WritePath {
         heapBytes: limitInBytes(config.treeHeapLimit, server.memory.heapBytes),
         onOutOfHeap: () => log.warn("refused a new ACL or quota: delete some, or raise treeHeapLimit"),
         onQuotaExceeded: (path, kind) => {
-          if (kind === "hard") stats.quotaRefused(path);
+          if (kind === "hard") stats.recordQuotaExceeded(path);
           log.warn(`a ${kind} quota is exceeded`, { path });
         },
         checkSession: (request, isEphemeral) => check(request as OwnedWrite, isEphemeral),

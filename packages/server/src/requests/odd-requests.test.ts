@@ -37,8 +37,8 @@ const invalidAuthPackets = {
   "no data": { scheme: "digest", auth: null },
   "no scheme": { scheme: null, auth: new Uint8Array(1) },
 };
-for (const [what, packet] of Object.entries(invalidAuthPackets)) {
-  test(`auth with ${what} gets AUTHFAILED, and the connection is closed`, async () => {
+for (const [description, packet] of Object.entries(invalidAuthPackets)) {
+  test(`auth with ${description} gets AUTHFAILED, and the connection is closed`, async () => {
     const bed = await TestBed.start();
     const client = await bed.client();
     const reply = await client.call({ ...raw(OpCode.auth, encode(AuthPacket, { type: 0, ...packet })), xid: -4 });

@@ -14,7 +14,7 @@ export class RecordMemory {
   #used = 0;
 
   /** A copy of bytes[start, end). */
-  keep(bytes: Uint8Array, start: number, end: number): RequestFrame {
+  copy(bytes: Uint8Array, start: number, end: number): RequestFrame {
     const size = end - start;
     const { recordChunkBytes } = internalSizes;
     if (size > recordChunkBytes * LARGE_SHARE) {

@@ -25,17 +25,17 @@ import { TestBed } from "../service/testing/test-bed.ts";
 /** A server with two clients, one of which will misbehave. */
 async function twoClients(settings = {}) {
   const bed = await TestBed.start(settings);
-  const [bad, good] = [await bed.client(), await bed.client()];
-  await good.call(create("/good"));
-  good.take();
-  return { bed, bad, good };
+  const [badClient, goodClient] = [await bed.client(), await bed.client()];
+  await goodClient.call(create("/good"));
+  goodClient.take();
+  return { bed, badClient, goodClient };
 }
 
-async function assertUnharmed(bed: TestBed, good: RawClient): Promise<void> {
-  assert.equal(await good.outcome(exists("/good")), "OK");
-  assert.equal(good.isClosed, false);
-  const fresh = await bed.client();
-  assert.equal(await fresh.outcome(exists("/good")), "OK");
+async function assertOtherClientsUnaffected(bed: TestBed, goodClient: RawClient): Promise<void> {
+  assert.equal(await goodClient.outcome(exists("/good")), "OK");
+  assert.equal(goodClient.isClosed, false);
+  const newClient = await bed.client();
+  assert.equal(await newClient.outcome(exists("/good")), "OK");
   await bed.stop();
 }
 
@@ -49,28 +49,28 @@ for (const { name, request } of [
   { name: "deleteContainer", request: deleteContainer("/good") },
 ]) {
   test(`${name}: UNIMPLEMENTED with zxid -1, then the connection is closed`, async () => {
-    const { bed, bad, good } = await twoClients();
+    const { bed, badClient, goodClient } = await twoClients();
     const zxid = bed.server.lastProcessedZxid;
-    bad.send(request);
-    bad.send(create("/after"));
+    badClient.send(request);
+    badClient.send(create("/after"));
     await bed.settle();
-    const [reply, ...others] = bad.take() as Reply[];
+    const [reply, ...others] = badClient.take() as Reply[];
     assert.deepEqual([reply?.xid, reply?.zxid, reply?.err], [1, -1, ErrorCode.UNIMPLEMENTED]);
     assert.deepEqual(others, []);
-    assert.equal(bad.isClosed, true);
+    assert.equal(badClient.isClosed, true);
     assert.equal(bed.server.lastProcessedZxid, zxid, "no transaction was created");
     assert.equal(bed.logged("warn").length, 1);
-    await assertUnharmed(bed, good);
+    await assertOtherClientsUnaffected(bed, goodClient);
   });
 }
 
 test("a client cannot use deleteContainer, even on an empty container", async () => {
-  const { bed, bad, good } = await twoClients();
-  await good.call(createContainer("/container"));
-  bad.send(deleteContainer("/container"));
+  const { bed, badClient, goodClient } = await twoClients();
+  await goodClient.call(createContainer("/container"));
+  badClient.send(deleteContainer("/container"));
   await bed.settle();
-  assert.equal(await good.outcome(exists("/container")), "OK");
-  await assertUnharmed(bed, good);
+  assert.equal(await goodClient.outcome(exists("/container")), "OK");
+  await assertOtherClientsUnaffected(bed, goodClient);
 });
 
 const utf8Path = encode(CreateRequest, createBody("/a__b", { mode: CreateMode.PERSISTENT }));
@@ -90,15 +90,15 @@ const malformedFrames: readonly { name: string; bytes: Uint8Array }[] = [
 
 for (const { name, bytes } of malformedFrames) {
   test(`${name} closes the connection without a reply and logs one warning`, async () => {
-    const { bed, bad, good } = await twoClients();
-    bad.sendBytes(bytes);
-    bad.send(create("/after"));
+    const { bed, badClient, goodClient } = await twoClients();
+    badClient.sendBytes(bytes);
+    badClient.send(create("/after"));
     await bed.settle();
-    assert.deepEqual(bad.take(), []);
-    assert.equal(bad.isClosed, true);
+    assert.deepEqual(badClient.take(), []);
+    assert.equal(badClient.isClosed, true);
     assert.equal(bed.logged("warn").length, 1);
-    assert.equal(await good.outcome(exists("/after")), "NONODE");
-    await assertUnharmed(bed, good);
+    assert.equal(await goodClient.outcome(exists("/after")), "NONODE");
+    await assertOtherClientsUnaffected(bed, goodClient);
   });
 }
 
@@ -111,14 +111,14 @@ for (const { name, bytes } of [
   { name: "an empty frame", bytes: framed(new Uint8Array(0)) },
 ]) {
   test(`${name} as the first message closes the connection and logs one warning`, async () => {
-    const { bed, good } = await twoClients();
-    const bad = await bed.connect();
-    bad.sendBytes(bytes);
+    const { bed, goodClient } = await twoClients();
+    const badClient = await bed.connect();
+    badClient.sendBytes(bytes);
     await bed.settle();
-    assert.equal(bad.text, "");
-    assert.equal(bad.isClosed, true);
+    assert.equal(badClient.text, "");
+    assert.equal(badClient.isClosed, true);
     assert.equal(bed.logged("warn").length, 1);
-    await assertUnharmed(bed, good);
+    await assertOtherClientsUnaffected(bed, goodClient);
   });
 }
 
@@ -135,68 +135,68 @@ for (const { name, request, answer, zxids = 0 } of [
   { name: "a vector of two billion elements", request: raw(OpCode.setWatches, new Uint8Array(12).fill(0x7f)) },
 ]) {
   test(`${name} gets the same reply and uses the same zxids as in Apache ZooKeeper, without affecting other clients`, async () => {
-    const { bed, bad, good } = await twoClients();
+    const { bed, badClient, goodClient } = await twoClients();
     const zxid = bed.server.lastProcessedZxid;
-    bad.send(request);
+    badClient.send(request);
     await bed.settle();
-    assert.deepEqual(summarizePackets(bad.take()), [answer ?? "#1 MARSHALLINGERROR"]);
+    assert.deepEqual(summarizePackets(badClient.take()), [answer ?? "#1 MARSHALLINGERROR"]);
     assert.equal(bed.server.lastProcessedZxid - zxid, zxids);
-    await assertUnharmed(bed, good);
+    await assertOtherClientsUnaffected(bed, goodClient);
   });
 }
 
 test("an incomplete frame uses memory only for the bytes received, and is dropped when its session expires", async () => {
-  const { bed, bad, good } = await twoClients();
-  bad.sendBytes(Uint8Array.of(0, 0x0f, 0xff, 0xff, 0, 0, 0, 1));
+  const { bed, badClient, goodClient } = await twoClients();
+  badClient.sendBytes(Uint8Array.of(0, 0x0f, 0xff, 0xff, 0, 0, 0, 1));
   await bed.settle();
   const [connection] = bed.server.listener.connections();
   assert.ok(connection);
   assert.ok(connection.receiveBuffer.frames.bytes.length < 100);
   for (let i = 0; i < 12; i++) {
     await bed.clock.run(1000);
-    await good.call(exists("/good"));
+    await goodClient.call(exists("/good"));
   }
-  assert.equal(bad.isClosed, true);
-  await assertUnharmed(bed, good);
+  assert.equal(badClient.isClosed, true);
+  await assertOtherClientsUnaffected(bed, goodClient);
 });
 
 test("a request that arrives byte by byte is processed", async () => {
-  const { bed, bad } = await twoClients();
+  const { bed, badClient } = await twoClients();
   for (const byte of requestFrame(getData("/good"), 7)) {
-    bad.sendBytes(Uint8Array.of(byte));
+    badClient.sendBytes(Uint8Array.of(byte));
     await bed.settle();
   }
-  assert.deepEqual(summarizePackets(bad.take()), ["#7 OK"]);
+  assert.deepEqual(summarizePackets(badClient.take()), ["#7 OK"]);
   await bed.stop();
 });
 
 test("bytes after a request's record are ignored, as Apache ZooKeeper ignores them", async () => {
-  const { bed, bad } = await twoClients();
+  const { bed, badClient } = await twoClients();
   const { type, record } = getData("/good");
-  assert.equal(await bad.outcome(raw(type, Buffer.concat([record, Buffer.alloc(30, 255)]))), "OK");
+  assert.equal(await badClient.outcome(raw(type, Buffer.concat([record, Buffer.alloc(30, 255)]))), "OK");
   await bed.stop();
 });
 
 test("jute.maxbuffer is the exact maximum frame size", async () => {
   const limit = 4096;
-  const { bed, bad, good } = await twoClients({ "jute.maxbuffer": limit });
+  const { bed, badClient, goodClient } = await twoClients({ "jute.maxbuffer": limit });
   const overhead = requestFrame(create("/x"), 1).length - 4;
-  assert.equal(await bad.outcome(create("/x", { data: new Uint8Array(limit - overhead) })), "OK");
-  bad.send(create("/y", { data: new Uint8Array(limit - overhead + 1) }));
+  assert.equal(await badClient.outcome(create("/x", { data: new Uint8Array(limit - overhead) })), "OK");
+  badClient.send(create("/y", { data: new Uint8Array(limit - overhead + 1) }));
   await bed.settle();
-  assert.equal(bad.isClosed, true);
-  assert.equal(await good.outcome(exists("/y")), "NONODE");
+  assert.equal(badClient.isClosed, true);
+  assert.equal(await goodClient.outcome(exists("/y")), "NONODE");
   const [line] = bed.logs.records.filter(({ level }) => level === "warn");
   assert.match(String(line?.fields["problem"]), /4097 bytes.*jute\.maxbuffer.*4096/);
-  await assertUnharmed(bed, good);
+  await assertOtherClientsUnaffected(bed, goodClient);
 });
 
 test("a client that half-closes the connection still gets its replies", async () => {
-  const { bed, bad } = await twoClients();
-  bad.send(getData("/good"));
-  bad.connection.end();
+  const { bed, badClient } = await twoClients();
+  badClient.send(getData("/good"));
+  badClient.connection.end();
   await bed.settle();
-  assert.deepEqual(summarizePackets(bad.take()), ["#1 OK"]);
-  assert.equal(bad.isClosed, true);
+  assert.deepEqual(summarizePackets(badClient.take()), ["#1 OK"]);
+  assert.equal(badClient.isClosed, true);
   await bed.stop();
 });

@@ -106,10 +106,10 @@ export class RequestDispatcher {
   drain(connection: ClientConnection, nowMs: number): void {
     const { frames, readControl } = connection.receiveBuffer;
     try {
-      let taken = 0;
+      let requestCount = 0;
       while (connection.state === "open" && !readControl.isHeldBack && frames.next()) {
-        if (taken++ === 0 && !this.#touchSession(connection, nowMs)) return;
-        const endsSlice = this.#request(connection, nowMs) || taken % REQUESTS_SLICE === 0;
+        if (requestCount++ === 0 && !this.#touchSession(connection, nowMs)) return;
+        const endsSlice = this.#processFrame(connection, nowMs) || requestCount % REQUESTS_SLICE === 0;
         if (readControl.isPausedBy(PauseReason.weight)) return;
         if (!this.throttle.holdsBack(connection) && endsSlice && this.#host.isBudgetExhausted())
           return this.#host.postpone(connection);
@@ -173,7 +173,7 @@ export class RequestDispatcher {
   }
 
   /** Processes the current frame, or puts it back if it must wait. Returns whether the request may have been slow. */
-  #request(connection: ClientConnection, nowMs: number): boolean {
+  #processFrame(connection: ClientConnection, nowMs: number): boolean {
     const { bytes, start, end } = connection.receiveBuffer.frames;
     const reader = this.#reader;
     reader.reset(bytes, start, end);
@@ -246,16 +246,16 @@ export class RequestDispatcher {
     connection.receiveBuffer.pending.push(request);
     if (route === "write" && request.refusal === ErrorCode.OK) {
       if (connection.receiveBuffer.syncs > 0)
-        this.#hold(connection, request, this.#records.keep(bytes, reader.offset, end));
+        this.#hold(connection, request, this.#records.copy(bytes, reader.offset, end));
       else this.#host.submit(connection, request, reader);
     } else if (request.type === OpCode.sync) {
-      request.frame = this.#records.keep(bytes, reader.offset, end);
+      request.frame = this.#records.copy(bytes, reader.offset, end);
       request.isSyncing = true;
       connection.receiveBuffer.syncs++;
       // On a leader with nothing in flight, `synced` is called from within this call.
       if (!this.#host.sync(connection, request)) this.synced(connection, request);
     } else {
-      request.frame = this.#records.keep(bytes, reader.offset, end);
+      request.frame = this.#records.copy(bytes, reader.offset, end);
       if (connection.receiveBuffer.pending.length === 1) this.drainPending(connection);
     }
   }

@@ -25,7 +25,7 @@ import { TestBed } from "../service/testing/test-bed.ts";
 const SLOW_SYNC_MS = 50;
 
 /** Starts a server with a slow disk and connects clients to it. */
-async function slowBed(clients: number) {
+async function startWithSlowDisk(clients: number) {
   const bed = await TestBed.start();
   const connected = [];
   for (let i = 0; i < clients; i++) connected.push(await bed.client());
@@ -39,7 +39,7 @@ async function stop(bed: TestBed): Promise<void> {
 }
 
 test("pipelined reads and writes are answered in order, and each read sees the writes before it", async () => {
-  const { bed, clients } = await slowBed(1);
+  const { bed, clients } = await startWithSlowDisk(1);
   const [client] = clients;
   assert.ok(client);
   const requests: Request[] = [create("/a", { data: "0" })];
@@ -67,7 +67,7 @@ test("pipelined reads and writes are answered in order, and each read sees the w
 });
 
 test("a failed write is answered in order, and its reply carries the zxid that it consumed", async () => {
-  const { bed, clients } = await slowBed(1);
+  const { bed, clients } = await startWithSlowDisk(1);
   const [client] = clients;
   assert.ok(client);
   const before = bed.server.lastProcessedZxid;
@@ -84,7 +84,7 @@ test("a failed write is answered in order, and its reply carries the zxid that i
 });
 
 test("reads of one session do not wait for another's writes, and do not see them before they are on disk", async () => {
-  const { bed, clients } = await slowBed(2);
+  const { bed, clients } = await startWithSlowDisk(2);
   const [writer, reader] = clients;
   assert.ok(writer && reader);
   writer.send(create("/a"));
@@ -99,13 +99,13 @@ test("reads of one session do not wait for another's writes, and do not see them
 for (const reconnects of [1, 2]) {
   for (const reads of [[exists("/a")], [sync("/"), exists("/a")]]) {
     test(`after ${reconnects} lost connections, a session that ${reads.length === 1 ? "reads" : "syncs and reads"} sees its earlier write`, async () => {
-      const { bed, clients } = await slowBed(1);
+      const { bed, clients } = await startWithSlowDisk(1);
       let [client] = clients;
       client?.send(create("/a"));
       for (let i = 0; i < reconnects; i++) {
         await bed.settle();
-        assert.ok(client?.greeting);
-        const { sessionId, passwd } = client.greeting;
+        assert.ok(client?.connectResponse);
+        const { sessionId, passwd } = client.connectResponse;
         client.connection.destroy();
         await bed.settle();
         client = await bed.client({ sessionId, passwd });
@@ -122,7 +122,7 @@ for (const reconnects of [1, 2]) {
 }
 
 test("group commit: writes that arrive during an fsync share the next one", async () => {
-  const { bed, clients } = await slowBed(20);
+  const { bed, clients } = await startWithSlowDisk(20);
   const before = bed.server.tree.nodes.size;
   let syncs = 0;
   bed.disk.fault = (operation) => {
@@ -139,7 +139,7 @@ test("group commit: writes that arrive during an fsync share the next one", asyn
 });
 
 test("auth is answered at once, ahead of the writes before it", async () => {
-  const { bed, clients } = await slowBed(1);
+  const { bed, clients } = await startWithSlowDisk(1);
   const [client] = clients;
   assert.ok(client);
   client.send(create("/a"));
@@ -153,30 +153,30 @@ test("auth is answered at once, ahead of the writes before it", async () => {
 });
 
 test("concurrently prepared writes succeed or fail as if they had run one at a time", async () => {
-  const { bed, clients } = await slowBed(2);
-  const [one, two] = clients;
-  assert.ok(one && two);
+  const { bed, clients } = await startWithSlowDisk(2);
+  const [clientA, clientB] = clients;
+  assert.ok(clientA && clientB);
   const steps = [
-    [one, create("/a")],
-    [two, create("/a/b")],
-    [one, remove("/a")],
-    [two, remove("/a/b")],
-    [one, remove("/a")],
-    [two, multi({ type: 13, path: "/a", version: -1 })],
+    [clientA, create("/a")],
+    [clientB, create("/a/b")],
+    [clientA, remove("/a")],
+    [clientB, remove("/a/b")],
+    [clientA, remove("/a")],
+    [clientB, multi({ type: 13, path: "/a", version: -1 })],
   ] as const;
   for (const [client, request] of steps) {
     client.send(request);
     await bed.settle();
   }
-  assert.deepEqual(one.take(), [], "all of them were prepared before any was on disk");
+  assert.deepEqual(clientA.take(), [], "all of them were prepared before any was on disk");
   await bed.clock.run(10 * SLOW_SYNC_MS);
-  assert.deepEqual(summarizePackets(one.take()), ["#1 OK", "#2 NOTEMPTY", "#3 OK"]);
-  assert.deepEqual(summarizePackets(two.take()), ["#1 OK", "#2 OK", "#3 OK"]);
+  assert.deepEqual(summarizePackets(clientA.take()), ["#1 OK", "#2 NOTEMPTY", "#3 OK"]);
+  assert.deepEqual(summarizePackets(clientB.take()), ["#1 OK", "#2 OK", "#3 OK"]);
   await stop(bed);
 });
 
 test("sequential nodes of many sessions get numbers without gaps or repeats", async () => {
-  const { bed, clients } = await slowBed(8);
+  const { bed, clients } = await startWithSlowDisk(8);
   for (let n = 0; n < 10; n++) for (const client of clients) client.send(create("/n-", { mode: 2 }));
   await bed.clock.run(10 * SLOW_SYNC_MS);
   const paths = clients.flatMap((client) => (client.take() as Reply[]).map(createdPath)).sort();

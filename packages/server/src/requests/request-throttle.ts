@@ -26,7 +26,7 @@ export class RequestThrottle {
   readonly #limits: RequestLimits;
   readonly #stats: ServerStats;
   /** Connections that wait for their sockets to drain. */
-  readonly #unsent = new Set<ClientConnection>();
+  readonly #waitingForDrain = new Set<ClientConnection>();
   /** Connections that wait for capacity, in FIFO order. */
   readonly #queue = new Set<ClientConnection>();
   /** Connections that can be resumed. */
@@ -38,7 +38,7 @@ export class RequestThrottle {
   /** Writes in flight whose connections have closed. */
   #orphans = 0;
   /** A request above this many bytes counts as large. */
-  readonly #largeAbove: number;
+  readonly #largeThresholdBytes: number;
   /** Bytes of large requests that are not yet answered. */
   #largeBytes = 0;
 
@@ -46,7 +46,7 @@ export class RequestThrottle {
     this.#limits = limits;
     this.#stats = stats;
     const threshold = limits.largeRequestThresholdBytes;
-    this.#largeAbove = threshold === -1 ? Number.MAX_SAFE_INTEGER : threshold;
+    this.#largeThresholdBytes = threshold === -1 ? Number.MAX_SAFE_INTEGER : threshold;
   }
 
   /**
@@ -54,7 +54,7 @@ export class RequestThrottle {
    * @throws ProtocolError if it would exceed `largeRequestMaxBytes`
    */
   admit(connection: ClientConnection, request: PendingRequest): void {
-    if (request.size > this.#largeAbove) this.#admitLarge(request.size);
+    if (request.size > this.#largeThresholdBytes) this.#admitLarge(request.size);
     this.#inProcess++;
     connection.receiveBuffer.load.memoryBytes += request.size + REQUEST_BYTES;
     if (request.xid > 0) {
@@ -76,7 +76,7 @@ export class RequestThrottle {
 
   /** Reverses `admit` when a request is answered or its connection has closed. */
   release(connection: ClientConnection, request: PendingRequest): void {
-    if (request.size > this.#largeAbove) this.#largeBytes -= request.size;
+    if (request.size > this.#largeThresholdBytes) this.#largeBytes -= request.size;
     this.#inProcess--;
     connection.receiveBuffer.load.memoryBytes -= request.size + REQUEST_BYTES;
     invariant(this.#inProcess >= 0, "a request is answered once");
@@ -105,17 +105,17 @@ export class RequestThrottle {
 
   /** Pauses the connection if it has to wait, and returns whether it does. */
   holdsBack(connection: ClientConnection): boolean {
-    if (connection.sendBuffer.needsBackpressure()) this.#unsent.add(connection);
+    if (connection.sendBuffer.needsBackpressure()) this.#waitingForDrain.add(connection);
     else if (this.#isFullFor(connection)) this.#queue.add(connection);
     else return false;
-    this.#stop(connection.receiveBuffer.readControl);
+    this.#pause(connection.receiveBuffer.readControl);
     return true;
   }
 
-  #stop(reading: ReadControl): void {
-    if (reading.isPausedBy(PauseReason.limits)) return;
+  #pause(readControl: ReadControl): void {
+    if (readControl.isPausedBy(PauseReason.limits)) return;
     this.#stats.throttleWaits++;
-    reading.pause(PauseReason.limits);
+    readControl.pause(PauseReason.limits);
   }
 
   /** A connection with nothing pending may always send one request, unless `requestThrottleMaxRequests` is reached. */
@@ -129,12 +129,12 @@ export class RequestThrottle {
 
   /** Whether the connection is held back because its client does not read its replies. */
   waitsForClient(connection: ClientConnection): boolean {
-    return this.#unsent.has(connection);
+    return this.#waitingForDrain.has(connection);
   }
 
   /** Called when the connection's socket has drained. */
   sent(connection: ClientConnection): void {
-    if (this.#unsent.delete(connection)) this.#ready.add(connection);
+    if (this.#waitingForDrain.delete(connection)) this.#ready.add(connection);
   }
 
   /** The next connection that can be read again, if there is one. */
@@ -157,7 +157,7 @@ export class RequestThrottle {
 
   /** Removes a closed connection from all queues. */
   forget(connection: ClientConnection): void {
-    this.#unsent.delete(connection);
+    this.#waitingForDrain.delete(connection);
     this.#queue.delete(connection);
     this.#ready.delete(connection);
   }

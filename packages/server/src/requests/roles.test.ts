@@ -31,7 +31,7 @@ const roles = JSON.stringify({
 });
 
 /** Starts a server with open ACLs and three clients: the super user, alice and an unauthenticated client. */
-async function begin() {
+async function setup() {
   const bed = await TestBed.start(SUPER);
   const [root, alice, other] = [await bed.client(), await bed.client(), await bed.client()];
   await root.call(auth("digest", "super:admin"));
@@ -41,17 +41,17 @@ async function begin() {
 }
 
 async function outcomes(client: RawClient, ...requests: Request[]): Promise<string> {
-  const found: string[] = [];
-  for (const request of requests) found.push(await client.outcome(request));
-  return found.join(" ");
+  const results: string[] = [];
+  for (const request of requests) results.push(await client.outcome(request));
+  return results.join(" ");
 }
 
 test("requests that no role allows are refused at once, on existing connections and after a restart", async () => {
-  const { bed, root, alice, other } = await begin();
+  const { bed, root, alice, other } = await setup();
   assert.equal(await other.outcome(setData("/app/a", "x")), "OK");
   assert.equal(await root.outcome(create(ROLES, { data: roles })), "OK");
   const reads = ["/", "/app", "/app/a", "/app/a/open", "/else", ROLES].map((path) => getData(path));
-  const run = async (client: RawClient, all: Request[]) => outcomes(client, ...all);
+  const run = async (client: RawClient, requests: Request[]) => outcomes(client, ...requests);
   assert.equal(await run(other, reads), "OK NOAUTH NOAUTH OK NOAUTH NOAUTH");
   assert.equal(await run(alice, reads), "OK OK OK OK NOAUTH NOAUTH");
   assert.equal(await run(root, reads), "OK OK OK OK OK OK");
@@ -68,15 +68,15 @@ test("requests that no role allows are refused at once, on existing connections 
   assert.equal(await run(alice, others), "OK OK OK OK OK OK NOAUTH");
   await bed.restart();
   assert.equal(await run(await bed.client(), reads), "OK NOAUTH NOAUTH OK NOAUTH NOAUTH");
-  const again = await bed.client();
-  await again.call(auth("digest", "super:admin"));
-  assert.equal(await again.outcome(remove(ROLES)), "OK");
+  const reconnectedRoot = await bed.client();
+  await reconnectedRoot.call(auth("digest", "super:admin"));
+  assert.equal(await reconnectedRoot.outcome(remove(ROLES)), "OK");
   assert.equal(await run(await bed.client(), reads), "OK OK OK OK OK NONODE");
   await bed.stop();
 });
 
 test("a role grants nothing that the node's ACL denies", async () => {
-  const { bed, root, alice } = await begin();
+  const { bed, root, alice } = await setup();
   const rootOnly: ACL[] = [{ perms: Perms.ALL, id: { scheme: "ip", id: "1.2.3.4" } }];
   await root.call(setACL("/app/a", rootOnly));
   await root.call(create(ROLES, { data: roles }));
@@ -85,7 +85,7 @@ test("a role grants nothing that the node's ACL denies", async () => {
 });
 
 test("only the super user can create, change or delete roles, even in a multi and regardless of their ACL", async () => {
-  const { bed, root, alice } = await begin();
+  const { bed, root, alice } = await setup();
   const inMulti = multi({ type: OpCode.delete, path: ROLES, version: -1 });
   assert.equal(await alice.outcome(create(ROLES, { data: roles })), "NOAUTH");
   assert.equal(await root.outcome(create(ROLES, { data: roles })), "OK");
@@ -101,7 +101,7 @@ test("only the super user can create, change or delete roles, even in a multi an
 });
 
 test("invalid or ephemeral roles are refused and change nothing", async () => {
-  const { bed, root, other } = await begin();
+  const { bed, root, other } = await setup();
   assert.equal(await root.outcome(create(ROLES, { data: "{" })), "BADARGUMENTS");
   assert.equal(await root.outcome(create(ROLES, { data: roles, mode: CreateMode.EPHEMERAL })), "BADARGUMENTS");
   assert.equal(await other.outcome(getData("/else")), "OK");
@@ -114,7 +114,7 @@ test("invalid or ephemeral roles are refused and change nothing", async () => {
 });
 
 test("a client gets no watch events for nodes that its roles do not let it read", async () => {
-  const { bed, root, alice, other } = await begin();
+  const { bed, root, alice, other } = await setup();
   await root.call(create(ROLES, { data: roles }));
   for (const client of [alice, other]) {
     assert.equal(await client.outcome(addWatch("/", AddWatchMode.PERSISTENT_RECURSIVE)), "OK");

@@ -13,18 +13,18 @@ const jaas = `Server {
   org.apache.zookeeper.server.auth.DigestLoginModule required user_bob="secret" user_eve="e" user_super="s";
 };`;
 const random = new SeededRandom(3);
-const at = { service: "zookeeper", host: "zk-sasl-md5", random };
-const digest = (user: string, password: string) => new DigestMd5Client({ ...at, user, password });
-const scram = (user: string, password: string) => new ScramClient({ ...at, user, password });
-const only = (scheme: string, id: string): ACL[] => [{ perms: Perms.ALL, id: { scheme, id } }];
+const saslOptions = { service: "zookeeper", host: "zk-sasl-md5", random };
+const digest = (user: string, password: string) => new DigestMd5Client({ ...saslOptions, user, password });
+const scram = (user: string, password: string) => new ScramClient({ ...saslOptions, user, password });
+const aclFor = (scheme: string, id: string): ACL[] => [{ perms: Perms.ALL, id: { scheme, id } }];
 
 const saslRequest = (token: Uint8Array | null) => raw(OpCode.sasl, encode(SaslToken, { token }));
 
 /** Logs in; returns the name of the error, or OK. */
-async function login(client: RawClient, by: SaslClient): Promise<string> {
+async function login(client: RawClient, saslClient: SaslClient): Promise<string> {
   let token: Uint8Array = new Uint8Array(0);
-  while (!by.isComplete) {
-    const next = await by.respond(token);
+  while (!saslClient.isComplete) {
+    const next = await saslClient.respond(token);
     if (next === null) break;
     const reply = await client.call(saslRequest(next));
     const answer = decode(SaslToken, reply.body).token;
@@ -44,7 +44,7 @@ for (const [name, by] of Object.entries({ "DIGEST-MD5": digest, "SCRAM-SHA-256":
     assert.equal(await login(bob, by("bob", "secret")), "OK");
     assert.equal(await login(eve, by("eve", "e")), "OK");
     assert.equal(await bob.outcome(create("/a", { acl: CREATOR_ALL_ACL })), "OK");
-    assert.equal(await eve.outcome(create("/b", { acl: only("sasl", "bob") })), "OK");
+    assert.equal(await eve.outcome(create("/b", { acl: aclFor("sasl", "bob") })), "OK");
     for (const path of ["/a", "/b"]) {
       assert.equal(await bob.outcome(getData(path)), "OK");
       assert.equal(await eve.outcome(getData(path)), "NOAUTH");
@@ -74,7 +74,7 @@ test("the user super matches every sasl ACL, and a configured superUser bypasses
   await login(root, digest("super", "s"));
   await login(eve, digest("eve", "e"));
   await bob.call(create("/a", { acl: CREATOR_ALL_ACL }));
-  await bob.call(create("/b", { acl: only("ip", "1.2.3.4") }));
+  await bob.call(create("/b", { acl: aclFor("ip", "1.2.3.4") }));
   assert.deepEqual([await root.outcome(setData("/a", "x")), await root.outcome(setData("/b", "x"))], ["OK", "NOAUTH"]);
   assert.deepEqual([await eve.outcome(setData("/a", "x")), await eve.outcome(setData("/b", "x"))], ["OK", "OK"]);
   await bed.stop();
@@ -138,9 +138,9 @@ test("unhashed passwords cause one warning at startup", async () => {
   assert.equal(bed.logged("warn").filter(isWarning).length, 1);
   await bed.stop();
   const hashed = writeVerifier(createVerifier("secret", random.bytes(16)));
-  const better = await TestBed.start({}, { jaas: jaas.replace(/user_.*;/, `user_bob="${hashed}";`) });
-  assert.equal(better.logged("warn").filter(isWarning).length, 0);
-  assert.equal(await login(await better.client(), scram("bob", "secret")), "OK");
-  assert.equal(await login(await better.client(), digest("bob", "secret")), "AUTHFAILED");
-  await better.stop();
+  const hashedServer = await TestBed.start({}, { jaas: jaas.replace(/user_.*;/, `user_bob="${hashed}";`) });
+  assert.equal(hashedServer.logged("warn").filter(isWarning).length, 0);
+  assert.equal(await login(await hashedServer.client(), scram("bob", "secret")), "OK");
+  assert.equal(await login(await hashedServer.client(), digest("bob", "secret")), "AUTHFAILED");
+  await hashedServer.stop();
 });

@@ -13,8 +13,8 @@ import { TestBed } from "../service/testing/test-bed.ts";
 const curve = { namedCurve: "P-256" };
 const [issuer, untrusted] = [generateKeyPairSync("ec", curve), generateKeyPairSync("ec", curve)];
 const rsa = generateKeyPairSync("rsa", { modulusLength: 2048 });
-const part = (value: object) => Buffer.from(JSON.stringify(value)).toString("base64url");
-const only = (id: string): ACL[] => [{ perms: Perms.ALL, id: { scheme: "token", id } }];
+const encodeSegment = (value: object) => Buffer.from(JSON.stringify(value)).toString("base64url");
+const aclFor = (id: string): ACL[] => [{ perms: Perms.ALL, id: { scheme: "token", id } }];
 const SETTINGS = {
   "token.issuer": "https://id.example.com",
   "token.audience": "zookeeper, other",
@@ -34,9 +34,9 @@ async function writeKeys(file: string, ...keys: KeyObject[]): Promise<void> {
   await writeFile(file, JSON.stringify({ keys: keys.map((key) => key.export({ format: "jwk" })) }));
 }
 
-async function begin(t: TestContext, more: Record<string, string | boolean> = {}) {
+async function setup(t: TestContext, extraSettings: Record<string, string | boolean> = {}) {
   const file = await keyFile(t, issuer.publicKey, rsa.publicKey);
-  const bed = await TestBed.start({ ...SETTINGS, "token.jwks": file, ...more }, { readsFiles: true });
+  const bed = await TestBed.start({ ...SETTINGS, "token.jwks": file, ...extraSettings }, { readsFiles: true });
   t.after(() => bed.stop());
   return { bed, file };
 }
@@ -45,7 +45,7 @@ const nowSec = (bed: TestBed) => Math.floor(bed.clock.wallMs() / 1000);
 
 function sign(bed: TestBed, claims: object, key = issuer.privateKey, alg = "ES256"): string {
   const common = { iss: "https://id.example.com", aud: "zookeeper", sub: "alice", exp: nowSec(bed) + 3600 };
-  const signed = `${part({ alg })}.${part({ ...common, ...claims })}`;
+  const signed = `${encodeSegment({ alg })}.${encodeSegment({ ...common, ...claims })}`;
   const signature = signBytes(`sha${alg.slice(2)}`, Buffer.from(signed), { key, dsaEncoding: "ieee-p1363" });
   return `${signed}.${signature.toString("base64url")}`;
 }
@@ -54,7 +54,7 @@ function sign(bed: TestBed, claims: object, key = issuer.privateKey, alg = "ES25
  * Sends requests and polls for their results. Signature verification takes real time, which the virtual clock does not
  * cover.
  */
-async function answer(bed: TestBed, client: RawClient, ...requests: Request[]): Promise<string[]> {
+async function sendAndPoll(bed: TestBed, client: RawClient, ...requests: Request[]): Promise<string[]> {
   for (const request of requests) client.send(request);
   const answers: string[] = [];
   while (answers.length < requests.length && !client.isClosed) {
@@ -66,26 +66,26 @@ async function answer(bed: TestBed, client: RawClient, ...requests: Request[]): 
 }
 
 test("a token's claims become ACL identities, and requests pipelined after it wait for them", async (t) => {
-  const { bed } = await begin(t);
+  const { bed } = await setup(t);
   const [alice, other] = [await bed.client(), await bed.client()];
   const token = sign(bed, { groups: ["dev", "ops"], realm_access: { roles: "reader" } });
   const requests = [auth("token", token), create("/a", { acl: CREATOR_ALL_ACL }), getData("/a")];
-  assert.deepEqual(await answer(bed, alice, ...requests), ["OK", "OK", "OK"]);
+  assert.deepEqual(await sendAndPoll(bed, alice, ...requests), ["OK", "OK", "OK"]);
   assert.equal(await other.outcome(getData("/a")), "NOAUTH");
   for (const id of ["alice", "groups=dev", "groups=ops", "realm_access.roles=reader"]) {
-    assert.equal(await other.outcome(create(`/${id}`, { acl: only(id) })), "OK");
+    assert.equal(await other.outcome(create(`/${id}`, { acl: aclFor(id) })), "OK");
     assert.equal(await alice.outcome(getData(`/${id}`)), "OK", id);
     assert.equal(await other.outcome(getData(`/${id}`)), "NOAUTH", id);
   }
   const admin = await bed.client();
-  assert.deepEqual(await answer(bed, admin, auth("token", sign(bed, { sub: "root", groups: "admins" }))), ["OK"]);
+  assert.deepEqual(await sendAndPoll(bed, admin, auth("token", sign(bed, { sub: "root", groups: "admins" }))), ["OK"]);
   assert.equal(await admin.outcome(getData("/a")), "OK");
 });
 
 test("an invalid token gets AUTHFAILED and one log line with the reason but not the token; other clients are unaffected", async (t) => {
-  const { bed } = await begin(t);
+  const { bed } = await setup(t);
   const other = await bed.client();
-  const good = sign(bed, {});
+  const validToken = sign(bed, {});
   const cases: readonly [string, string, RegExp][] = [
     ["another issuer", sign(bed, { iss: "https://evil.example" }), /"iss"/],
     ["for another service", sign(bed, { aud: "kafka" }), /"aud"/],
@@ -94,8 +94,8 @@ test("an invalid token gets AUTHFAILED and one log line with the reason but not 
     ["not yet valid", sign(bed, { nbf: nowSec(bed) + 100 }), /"nbf"/],
     ["signed with an unknown key", sign(bed, {}, untrusted.privateKey), /signature/],
     ["an algorithm that is not allowed", sign(bed, {}, rsa.privateKey, "RS384"), /token.algorithms/],
-    ["unsigned", `${part({ alg: "none" })}.${good.split(".")[1]}.`, /token.algorithms|signature/i],
-    ["changed", good.replace(/\.[^.]+\./, `.${part({ sub: "root" })}.`), /signature/],
+    ["unsigned", `${encodeSegment({ alg: "none" })}.${validToken.split(".")[1]}.`, /token.algorithms|signature/i],
+    ["changed", validToken.replace(/\.[^.]+\./, `.${encodeSegment({ sub: "root" })}.`), /signature/],
     ["without a user", sign(bed, { sub: undefined }), /no claim sub/],
     ["an empty user", sign(bed, { sub: "" }), /no claim sub/],
     ["a user name that imitates a group", sign(bed, { sub: "groups=admins" }), /form of a group identity/],
@@ -109,7 +109,7 @@ test("an invalid token gets AUTHFAILED and one log line with the reason but not 
     other.send(getData("/"));
     const client = await bed.client();
     const before = bed.logs.records.length;
-    assert.deepEqual(await answer(bed, client, auth("token", token), create("/after")), ["AUTHFAILED"], name);
+    assert.deepEqual(await sendAndPoll(bed, client, auth("token", token), create("/after")), ["AUTHFAILED"], name);
     const lines = bed.logs.records.slice(before).filter(({ level }) => level === "warn");
     assert.equal(lines.length, 1, name);
     assert.match(String(lines[0]?.fields["reason"]), reason, name);
@@ -119,39 +119,39 @@ test("an invalid token gets AUTHFAILED and one log line with the reason but not 
 });
 
 test("a connection is closed when its token expires, unless the token is renewed first", async (t) => {
-  const { bed } = await begin(t);
+  const { bed } = await setup(t);
   const [renewing, silent] = [await bed.client({ timeOut: 20_000 }), await bed.client({ timeOut: 20_000 })];
   const short = sign(bed, { exp: nowSec(bed) + 5 });
-  for (const client of [renewing, silent]) assert.deepEqual(await answer(bed, client, auth("token", short)), ["OK"]);
-  assert.deepEqual(await answer(bed, renewing, auth("token", sign(bed, {}))), ["OK"]);
-  const live = async (ms: number) => {
+  for (const client of [renewing, silent]) assert.deepEqual(await sendAndPoll(bed, client, auth("token", short)), ["OK"]);
+  assert.deepEqual(await sendAndPoll(bed, renewing, auth("token", sign(bed, {}))), ["OK"]);
+  const keepAliveFor = async (ms: number) => {
     for (const client of [renewing, silent]) client.send(getData("/"));
     await bed.clock.run(ms);
   };
-  for (let i = 0; i < 4; i++) await live(8_500);
+  for (let i = 0; i < 4; i++) await keepAliveFor(8_500);
   assert.deepEqual([renewing.isClosed, silent.isClosed], [false, false], "clocks may differ by 30 s");
-  await live(2_000);
+  await keepAliveFor(2_000);
   assert.deepEqual([renewing.isClosed, silent.isClosed], [false, true]);
   assert.ok(await bed.client(silent.session), "the session stays alive");
 });
 
 test("token.ignoreExpired: an expired token is accepted but grants no identity", async (t) => {
-  const { bed } = await begin(t, { "token.ignoreExpired": true });
+  const { bed } = await setup(t, { "token.ignoreExpired": true });
   const client = await bed.client();
   const [expired, fresh] = [sign(bed, { exp: nowSec(bed) - 100 }), sign(bed, {})];
-  assert.deepEqual(await answer(bed, client, auth("token", expired), create("/a", { acl: CREATOR_ALL_ACL })), [
+  assert.deepEqual(await sendAndPoll(bed, client, auth("token", expired), create("/a", { acl: CREATOR_ALL_ACL })), [
     "OK",
     "INVALIDACL",
   ]);
-  assert.deepEqual(await answer(bed, client, auth("token", fresh), create("/a", { acl: CREATOR_ALL_ACL })), [
+  assert.deepEqual(await sendAndPoll(bed, client, auth("token", fresh), create("/a", { acl: CREATOR_ALL_ACL })), [
     "OK",
     "OK",
   ]);
 });
 
 test("rotated keys apply from the next token on; a corrupt key file is logged and ignored", async (t) => {
-  const { bed, file } = await begin(t);
-  const outcome = async (key: KeyObject) => answer(bed, await bed.client(), auth("token", sign(bed, {}, key)));
+  const { bed, file } = await setup(t);
+  const outcome = async (key: KeyObject) => sendAndPoll(bed, await bed.client(), auth("token", sign(bed, {}, key)));
   assert.deepEqual(await outcome(untrusted.privateKey), ["AUTHFAILED"]);
   await writeKeys(file, untrusted.publicKey);
   assert.deepEqual(await outcome(untrusted.privateKey), ["OK"]);
@@ -162,12 +162,12 @@ test("rotated keys apply from the next token on; a corrupt key file is logged an
 });
 
 test("during key rotation, a token without a key ID is verified against both keys", async (t) => {
-  const { bed, file } = await begin(t);
+  const { bed, file } = await setup(t);
   const renewed = generateKeyPairSync("ec", curve);
   await writeKeys(file, issuer.publicKey, renewed.publicKey);
   const outcomes: string[] = [];
   for (const { privateKey } of [issuer, renewed, untrusted]) {
-    outcomes.push(...(await answer(bed, await bed.client(), auth("token", sign(bed, {}, privateKey)))));
+    outcomes.push(...(await sendAndPoll(bed, await bed.client(), auth("token", sign(bed, {}, privateKey)))));
   }
   assert.deepEqual(outcomes, ["OK", "OK", "AUTHFAILED"]);
 });
@@ -181,21 +181,21 @@ test("a key file without public keys fails startup, and the error does not quote
 });
 
 test("a valid token that does not name token.superUser is subject to ACLs", async (t) => {
-  const { bed } = await begin(t);
+  const { bed } = await setup(t);
   const client = await bed.client();
-  const requests = [auth("token", sign(bed, { groups: "dev" })), create("/bob", { acl: only("bob") }), getData("/bob")];
-  assert.deepEqual(await answer(bed, client, ...requests), ["OK", "OK", "NOAUTH"]);
+  const requests = [auth("token", sign(bed, { groups: "dev" })), create("/bob", { acl: aclFor("bob") }), getData("/bob")];
+  assert.deepEqual(await sendAndPoll(bed, client, ...requests), ["OK", "OK", "NOAUTH"]);
 });
 
 test("token.ignoreExpired does not accept a forged token", async (t) => {
-  const { bed } = await begin(t, { "token.ignoreExpired": true });
+  const { bed } = await setup(t, { "token.ignoreExpired": true });
   const forged = sign(bed, {}, untrusted.privateKey);
-  assert.deepEqual(await answer(bed, await bed.client(), auth("token", forged)), ["AUTHFAILED"]);
+  assert.deepEqual(await sendAndPoll(bed, await bed.client(), auth("token", forged)), ["AUTHFAILED"]);
 });
 
 test("if a token matches several keys and one verifies its signature, an invalid claim is reported as the reason", async (t) => {
-  const { bed, file } = await begin(t);
+  const { bed, file } = await setup(t);
   await writeKeys(file, untrusted.publicKey, issuer.publicKey);
-  assert.deepEqual(await answer(bed, await bed.client(), auth("token", sign(bed, { aud: "kafka" }))), ["AUTHFAILED"]);
+  assert.deepEqual(await sendAndPoll(bed, await bed.client(), auth("token", sign(bed, { aud: "kafka" }))), ["AUTHFAILED"]);
   assert.match(String(bed.logs.records.find(({ fields }) => "reason" in fields)?.fields["reason"]), /"aud"/);
 });

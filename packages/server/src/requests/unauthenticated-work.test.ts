@@ -27,9 +27,9 @@ for (const [name, request] of [
     for (const attacker of attackers) for (let i = 0; i < 10; i++) attacker.send(request);
     await bed.settle();
     assert.equal(answered(), 8);
-    const good = await bed.client();
+    const normalClient = await bed.client();
     assert.deepEqual(
-      [await good.outcome(auth("digest", "user:secret")), await good.outcome(exists("/"))],
+      [await normalClient.outcome(auth("digest", "user:secret")), await normalClient.outcome(exists("/"))],
       ["OK", "OK"],
     );
     await bed.clock.run(2000);
@@ -40,7 +40,7 @@ for (const [name, request] of [
   });
 }
 
-for (const [name, hello] of [
+for (const [name, connectRequest] of [
   ["a wrong session password", { sessionId: 1n, passwd: new Uint8Array(16) }],
   ["a zxid from the future", { lastZxidSeen: 2 ** 40 }],
   ["a session that is left to expire", { timeOut: 2000 }],
@@ -50,7 +50,7 @@ for (const [name, hello] of [
     const before = bed.logs.records.length;
     for (let i = 0; i < 50; i++) {
       const client = await bed.connect();
-      await client.hello(hello);
+      await client.handshake(connectRequest);
       client.connection.destroy();
     }
     await bed.clock.run(4000);
@@ -65,7 +65,7 @@ test("an address that opens and abandons many sessions is refused new sessions, 
   let opened = 0;
   for (let i = 0; i < 250; i++) {
     const client = await bed.connect();
-    if ((await client.hello()) !== undefined) opened++;
+    if ((await client.handshake()) !== undefined) opened++;
     client.connection.destroy();
   }
   assert.equal(opened, 201);
@@ -77,10 +77,10 @@ test("a large login waits for one packet of a flooding address, not for all its 
   const bed = await TestBed.start({ "auth.bytesPerSecond": 100_000 });
   const request = auth("digest", `user:${"p".repeat(50_000)}`);
   for (let i = 0; i < 50; i++) (await bed.client()).send(request);
-  const good = await bed.client({ address: "10.0.0.8" });
-  good.send(request);
+  const normalClient = await bed.client({ address: "10.0.0.8" });
+  normalClient.send(request);
   await bed.clock.run(1500);
-  assert.equal(good.replies.length, 1);
+  assert.equal(normalClient.replies.length, 1);
   await bed.stop();
 });
 
@@ -89,7 +89,7 @@ test("the addresses of one IPv6 /64 share one allowance of sessions", async () =
   let opened = 0;
   for (let i = 1; i <= 250; i++) {
     const client = await bed.connect(`fd00::${i}`);
-    if ((await client.hello()) !== undefined) opened++;
+    if ((await client.handshake()) !== undefined) opened++;
     client.connection.destroy();
   }
   assert.equal(opened, 201);

@@ -47,13 +47,13 @@ const setWatches2 = (lists: Partial<SetWatches2>) =>
 const event = (type: EventType, path: string) => `event ${type} ${path}`;
 
 /** A server on which only alice may read /hers and /hers/child, and a client that is its super user. */
-async function startProtected(by: "an ACL" | "a role") {
+async function startProtected(protection: "an ACL" | "a role") {
   const bed = await TestBed.start({ "DigestAuthenticationProvider.superDigest": digestOf("super") });
   const root = await bed.client();
   await root.call(login("super"));
-  const options = by === "an ACL" ? { acl: ALICE_ONLY } : {};
+  const options = protection === "an ACL" ? { acl: ALICE_ONLY } : {};
   for (const path of ["/hers", "/hers/child"]) assert.equal(await root.outcome(create(path, options)), "OK");
-  if (by === "a role") {
+  if (protection === "a role") {
     const roles = {
       owner: { members: [`digest:${digestOf("alice")}`], paths: { "/hers/**": "cdrwa" } },
       writer: { members: [`digest:${digestOf("writer")}`], paths: { "/hers/**": "cdwa" } },
@@ -70,21 +70,21 @@ async function eventsOf(client: RawClient): Promise<string[]> {
 
 const USERS = [undefined, "mallory", "writer", "alice"];
 
-for (const by of ["an ACL", "a role"] as const) {
+for (const protection of ["an ACL", "a role"] as const) {
   for (const [name, restore] of Object.entries({ setWatches, setWatches2 })) {
-    test(`${name} replays events of nodes protected by ${by} only to a client that may read them`, async () => {
-      const { bed } = await startProtected(by);
+    test(`${name} replays events of nodes protected by ${protection} only to a client that may read them`, async () => {
+      const { bed } = await startProtected(protection);
       for (const user of USERS) {
         const client = await bed.client();
         const request = restore({ dataWatches: ["/hers"], existWatches: ["/hers/child"], childWatches: ["/hers"] });
         // A client that reconnects sends its credentials and its watches without waiting for a reply.
         client.sendBatch(...(user === undefined ? [] : [login(user)]), request);
-        const all = [
+        const allEvents = [
           event(NodeDataChanged, "/hers"),
           event(NodeCreated, "/hers/child"),
           event(NodeChildrenChanged, "/hers"),
         ];
-        assert.deepEqual(await eventsOf(client), user === "alice" ? all : [], user);
+        assert.deepEqual(await eventsOf(client), user === "alice" ? allEvents : [], user);
       }
     });
   }
@@ -92,23 +92,23 @@ for (const by of ["an ACL", "a role"] as const) {
   const future = { relativeZxid: 1000 };
   const created = event(NodeCreated, "/hers/new");
   const changed = event(NodeDataChanged, "/hers");
-  const listed = event(NodeChildrenChanged, "/hers");
+  const childrenChanged = event(NodeChildrenChanged, "/hers");
   const deleted = event(NodeDeleted, "/hers/new");
   const watches: [name: string, request: Request, events: string[]][] = [
     ["exists on a missing node", exists("/hers/new", true), [created]],
     ["getData", getData("/hers", true), [changed]],
-    ["getChildren", getChildren("/hers", true), [listed]],
+    ["getChildren", getChildren("/hers", true), [childrenChanged]],
     ["a restored data watch", setWatches({ ...future, dataWatches: ["/hers"] }), [changed]],
     ["a restored exists watch", setWatches({ ...future, existWatches: ["/hers/new"] }), [created]],
-    ["a restored child watch", setWatches({ ...future, childWatches: ["/hers"] }), [listed]],
-    ["a persistent watch", addWatch("/hers", AddWatchMode.PERSISTENT), [changed, listed, listed]],
+    ["a restored child watch", setWatches({ ...future, childWatches: ["/hers"] }), [childrenChanged]],
+    ["a persistent watch", addWatch("/hers", AddWatchMode.PERSISTENT), [changed, childrenChanged, childrenChanged]],
     ["a recursive watch", addWatch("/", AddWatchMode.PERSISTENT_RECURSIVE), [changed, created, deleted]],
-    ["a restored persistent watch", setWatches2({ persistentWatches: ["/hers"] }), [changed, listed, listed]],
+    ["a restored persistent watch", setWatches2({ persistentWatches: ["/hers"] }), [changed, childrenChanged, childrenChanged]],
     ["a restored recursive watch", setWatches2({ persistentRecursiveWatches: ["/"] }), [changed, created, deleted]],
   ];
-  test(`no kind of watch reports changes of nodes protected by ${by} to a client that may not read them`, async () => {
+  test(`no kind of watch reports changes of nodes protected by ${protection} to a client that may not read them`, async () => {
     for (const [name, request, events] of watches) {
-      const { bed, root, options } = await startProtected(by);
+      const { bed, root, options } = await startProtected(protection);
       const clients = new Map<string | undefined, RawClient>();
       for (const user of USERS) {
         const client = await bed.client();
@@ -138,21 +138,21 @@ test("a client whose READ permission was revoked gets no live and no replayed ev
 });
 
 test("a client that resumes its session learns that a protected node was deleted", async () => {
-  for (const by of ["an ACL", "a role"] as const) {
-    const { bed, root } = await startProtected(by);
+  for (const protection of ["an ACL", "a role"] as const) {
+    const { bed, root } = await startProtected(protection);
     const before = await bed.client();
     await before.call(login("alice"));
     const { zxid } = await before.call(getData("/hers/child", true));
     const after = await bed.client(before.session);
     await root.call(remove("/hers/child"));
     after.sendBatch(login("alice"), setWatches({ relativeZxid: zxid, dataWatches: ["/hers/child"] }));
-    assert.deepEqual(await eventsOf(after), [event(NodeDeleted, "/hers/child")], by);
+    assert.deepEqual(await eventsOf(after), [event(NodeDeleted, "/hers/child")], protection);
   }
 });
 
 test("a role for the children of the root does not reveal changes of the root under its empty name", async () => {
   const { bed, root } = await startProtected("a role");
-  const roles = { all: { members: ["world:anyone"], paths: { "/*": "r" } } };
+  const roles = { allEvents: { members: ["world:anyone"], paths: { "/*": "r" } } };
   assert.equal(await root.outcome(setData(ROLES_PATH, JSON.stringify(roles))), "OK");
   const client = await bed.client();
   await client.call(setWatches({ childWatches: ["", "/", "/hers"] }));

@@ -7,10 +7,10 @@ import { TestBed } from "./testing/test-bed.ts";
 
 const CHECK_MS = 60_000;
 /** Longer than any test, so that sessions do not end in the middle of it. */
-const LONG = { tickTime: 1000, maxSessionTimeout: 10 * CHECK_MS };
+const LONG_SESSION_SETTINGS = { tickTime: 1000, maxSessionTimeout: 10 * CHECK_MS };
 
 test("a container is deleted at the next check after its last child is deleted, but not if it never had a child", async () => {
-  const bed = await TestBed.start(LONG);
+  const bed = await TestBed.start(LONG_SESSION_SETTINGS);
   const client = await bed.client({ timeOut: 10 * CHECK_MS });
   await client.call(createContainer("/used"));
   await client.call(createContainer("/never"));
@@ -30,7 +30,7 @@ test("a container is deleted at the next check after its last child is deleted, 
 });
 
 test("znode.container.maxNeverUsedIntervalMs also deletes containers that never had a child", async () => {
-  const bed = await TestBed.start({ ...LONG, "znode.container.maxNeverUsedIntervalMs": 90_000 });
+  const bed = await TestBed.start({ ...LONG_SESSION_SETTINGS, "znode.container.maxNeverUsedIntervalMs": 90_000 });
   const client = await bed.client({ timeOut: 10 * CHECK_MS });
   await client.call(createContainer("/never"));
   await bed.clock.run(CHECK_MS + 1000);
@@ -41,7 +41,7 @@ test("znode.container.maxNeverUsedIntervalMs also deletes containers that never 
 });
 
 test("a TTL node is deleted once it has been childless and unchanged for its TTL", async () => {
-  const bed = await TestBed.start({ ...LONG, extendedTypesEnabled: true });
+  const bed = await TestBed.start({ ...LONG_SESSION_SETTINGS, extendedTypesEnabled: true });
   const client = await bed.client({ timeOut: 10 * CHECK_MS });
   await client.call(createTTL("/quiet", 50_000));
   await client.call(createTTL("/busy", 50_000));
@@ -50,16 +50,16 @@ test("a TTL node is deleted once it has been childless and unchanged for its TTL
   await bed.clock.run(40_000);
   await client.call(setData("/busy", "still here"));
   await bed.clock.run(21_000);
-  const after = async (path: string) => client.outcome(exists(path));
-  assert.deepEqual([await after("/quiet"), await after("/busy"), await after("/parent")], ["NONODE", "OK", "OK"]);
+  const existsOutcome = async (path: string) => client.outcome(exists(path));
+  assert.deepEqual([await existsOutcome("/quiet"), await existsOutcome("/busy"), await existsOutcome("/parent")], ["NONODE", "OK", "OK"]);
   await client.call(remove("/parent/child"));
   await bed.clock.run(CHECK_MS);
-  assert.deepEqual([await after("/busy"), await after("/parent")], ["NONODE", "NONODE"]);
+  assert.deepEqual([await existsOutcome("/busy"), await existsOutcome("/parent")], ["NONODE", "NONODE"]);
   await bed.stop();
 });
 
 test("a TTL node that expires while the server is down is deleted after the restart", async () => {
-  const bed = await TestBed.start({ ...LONG, extendedTypesEnabled: true });
+  const bed = await TestBed.start({ ...LONG_SESSION_SETTINGS, extendedTypesEnabled: true });
   const client = await bed.client();
   await client.call(createTTL("/a", 5000));
   await bed.stop();
@@ -72,14 +72,14 @@ test("a TTL node that expires while the server is down is deleted after the rest
 });
 
 test("znode.container.maxPerMinute spreads the work over time", async () => {
-  const bed = await TestBed.start({ ...LONG, extendedTypesEnabled: true, "znode.container.maxPerMinute": 1200 });
+  const bed = await TestBed.start({ ...LONG_SESSION_SETTINGS, extendedTypesEnabled: true, "znode.container.maxPerMinute": 1200 });
   const client = await bed.client({ timeOut: 10 * CHECK_MS });
   const before = bed.server.tree.nodes.size;
   for (let i = 0; i < 100; i++) client.send(createTTL(`/n${i}`, 1000));
   await bed.settle();
   await bed.clock.run(CHECK_MS - (bed.clock.monotonicMs() % CHECK_MS) + 1000);
-  const left = bed.server.tree.nodes.size - before;
-  assert.ok(left > 70 && left < 100, `${left} nodes remain one second after the check began`);
+  const remainingNodes = bed.server.tree.nodes.size - before;
+  assert.ok(remainingNodes > 70 && remainingNodes < 100, `${remainingNodes} nodes remain one second after the check began`);
   await bed.clock.run(10_000);
   assert.equal(bed.server.tree.nodes.size, before);
   await bed.stop();

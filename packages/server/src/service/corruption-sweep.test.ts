@@ -23,7 +23,7 @@ interface Case {
 }
 
 function* damagedVersions(path: string, intact: Uint8Array): Generator<Case> {
-  const flipped = (at: number): Case => {
+  const withBitFlipped = (at: number): Case => {
     const content = intact.with(at, (intact[at] as number) ^ (1 << (at % 8)));
     return { name: `${path}, bit flipped at ${at}`, path, content };
   };
@@ -32,10 +32,10 @@ function* damagedVersions(path: string, intact: Uint8Array): Generator<Case> {
     const end = Math.min(start + BLOCK_BYTES, intact.length);
     yield { name: `${path}, zeroed at ${start}`, path, content: intact.slice().fill(0, start, end) };
     yield { name: `${path}, cut at ${start}`, path, content: intact.slice(0, start) };
-    yield flipped(start + (((start / BLOCK_BYTES) * 131 + 97) % (end - start)));
+    yield withBitFlipped(start + (((start / BLOCK_BYTES) * 131 + 97) % (end - start)));
   }
   // The magic number, the first record's checksum and length, and the last seal or end mark.
-  for (const at of [0, 23, 24, 26, 27, intact.length - 6, intact.length - 1]) if (at < intact.length) yield flipped(at);
+  for (const at of [0, 23, 24, 26, 27, intact.length - 6, intact.length - 1]) if (at < intact.length) yield withBitFlipped(at);
 }
 
 /** The tree and the sessions, as a value that can be compared. */

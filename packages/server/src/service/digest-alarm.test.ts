@@ -45,11 +45,11 @@ const quarantines: readonly [about: string, plant: (bed: TestBed) => Promise<voi
   ],
 ];
 
-for (const [about, plant, reason] of quarantines) {
-  test(`a standalone server refuses data with ${about}`, async () => {
+for (const [description, writeAlarmFile, reason] of quarantines) {
+  test(`a standalone server refuses data with ${description}`, async () => {
     const bed = await TestBed.start();
     await bed.stop();
-    await bed.clock.runUntil(plant(bed));
+    await bed.clock.runUntil(writeAlarmFile(bed));
     await assert.rejects(bed.start(), reason);
   });
 }

@@ -9,7 +9,7 @@ test("a pause is logged with its duration, at the level that the thresholds sele
   const { logger, records } = collectLogs();
   const clock = new VirtualClock();
   let pausedMs = 0;
-  const seen = {
+  const pausingClock = {
     monotonicMs: () => clock.monotonicMs() + pausedMs,
     wallMs: () => clock.wallMs(),
     setTimer: clock.setTimer.bind(clock),
@@ -17,7 +17,7 @@ test("a pause is logged with its duration, at the level that the thresholds sele
   };
   const stats = new ServerStats();
   const config = defaultConfig();
-  const stop = watchForPauses({ config, clock: seen, logger, stats });
+  const stop = watchForPauses({ config, clock: pausingClock, logger, stats });
   for (const pauseMs of [0, 900, 2000, 20_000]) {
     pausedMs += pauseMs;
     clock.advance(config.pauseMonitorIntervalMs);

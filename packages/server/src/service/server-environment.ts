@@ -37,17 +37,17 @@ export interface ServerEnvironment {
 }
 
 /** Creates an environment, using the Node.js implementation for each part that is not given. */
-export function createEnvironment(given: Partial<ServerEnvironment> = {}): ServerEnvironment {
+export function createEnvironment(overrides: Partial<ServerEnvironment> = {}): ServerEnvironment {
   return {
-    clock: given.clock ?? new NodeClock(),
-    random: given.random ?? new NodeRandom(),
-    network: given.network ?? new NodeNetwork(),
-    inProcess: given.inProcess,
-    handshakes: given.handshakes ?? plainHandshakes,
-    disk: given.disk ?? new NodeDisk(),
-    memory: given.memory ?? new NodeMemoryGauge(),
-    budget: given.budget ?? new MemoryBudget(),
-    onApplied: given.onApplied,
-    traffic: given.traffic,
+    clock: overrides.clock ?? new NodeClock(),
+    random: overrides.random ?? new NodeRandom(),
+    network: overrides.network ?? new NodeNetwork(),
+    inProcess: overrides.inProcess,
+    handshakes: overrides.handshakes ?? plainHandshakes,
+    disk: overrides.disk ?? new NodeDisk(),
+    memory: overrides.memory ?? new NodeMemoryGauge(),
+    budget: overrides.budget ?? new MemoryBudget(),
+    onApplied: overrides.onApplied,
+    traffic: overrides.traffic,
   };
 }

@@ -26,9 +26,9 @@ test("stop flushes and answers proposed writes, ignores new requests, then close
   await bed.running.stopped;
   bed.disk.syncDelayMs = 0;
   await bed.start();
-  const again = await bed.client();
-  assert.equal(await again.outcome(exists("/n9")), "OK");
-  assert.equal(await again.outcome(exists("/too-late")), "NONODE");
+  const reconnectedClient = await bed.client();
+  assert.equal(await reconnectedClient.outcome(exists("/n9")), "OK");
+  assert.equal(await reconnectedClient.outcome(exists("/too-late")), "NONODE");
   await bed.stop();
 });
 
@@ -55,28 +55,28 @@ test("sessions, ephemerals, data and versions survive a restart, and zxids conti
   await bed.restart();
   assert.equal(bed.server.lastProcessedZxid, lastProcessedZxid);
   assert.deepEqual(bed.server.tree.digest, digest);
-  const again = await bed.client(client.session);
-  assert.equal(dataOf(await again.call(getData("/a"))), "10");
-  assert.equal(await again.outcome(exists("/e")), "OK");
-  const reply = await again.call(setData("/a", "11", 10));
+  const reconnectedClient = await bed.client(client.session);
+  assert.equal(dataOf(await reconnectedClient.call(getData("/a"))), "10");
+  assert.equal(await reconnectedClient.outcome(exists("/e")), "OK");
+  const reply = await reconnectedClient.call(setData("/a", "11", 10));
   assert.deepEqual([reply.err, reply.zxid], [0, lastProcessedZxid + 1]);
   await bed.stop();
 });
 
 test("acknowledged writes survive a kill at any time, and no write is partly applied", async () => {
   const bed = await TestBed.start({ snapCount: 10 });
-  let written = -1;
+  let acknowledgedValue = -1;
   for (let round = 0; round < 30; round++) {
     const client = await bed.client();
     if (round === 0) await client.call(create("/a", { data: "-1" }));
-    const found = Number(dataOf(await client.call(getData("/a"))));
-    assert.ok(found >= written, `round ${round}: ${found} after ${written} was acknowledged`);
-    written = found;
+    const storedValue = Number(dataOf(await client.call(getData("/a"))));
+    assert.ok(storedValue >= acknowledgedValue, `round ${round}: ${storedValue} after ${acknowledgedValue} was acknowledged`);
+    acknowledgedValue = storedValue;
     client.take();
     bed.disk.syncDelayMs = 3;
-    for (let i = 1; i <= 30; i++) client.send(setData("/a", String(found + i)));
+    for (let i = 1; i <= 30; i++) client.send(setData("/a", String(storedValue + i)));
     await bed.clock.run(round % 11);
-    written = found + client.take().filter((packet) => packet.kind === "reply" && packet.err === 0).length;
+    acknowledgedValue = storedValue + client.take().filter((packet) => packet.kind === "reply" && packet.err === 0).length;
     bed.disk.syncDelayMs = 0;
     if (round % 2 === 0) bed.kill();
     else bed.powerFailure();

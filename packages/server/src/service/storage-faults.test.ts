@@ -7,12 +7,12 @@ import { create, exists, getData, summarizePackets } from "@vivarium/test-suppor
 import { type Settings, TestBed } from "./testing/test-bed.ts";
 
 /** Fails one kind of operation on the files whose path matches. */
-function failing(bed: TestBed, operation: DiskOperation, path: RegExp, code: string): void {
+function injectDiskFault(bed: TestBed, operation: DiskOperation, path: RegExp, code: string): void {
   bed.disk.fault = (requested, file) => (requested === operation && path.test(file) ? code : null);
 }
 
 /** Waits for the server to fail, and returns the error. */
-async function failure(bed: TestBed): Promise<Error & { file?: string; cause?: { code?: string } }> {
+async function waitForFailure(bed: TestBed): Promise<Error & { file?: string; cause?: { code?: string } }> {
   const { stopped } = bed.running;
   return bed.clock.runUntil(
     stopped.then(
@@ -64,10 +64,10 @@ for (const { name, operation, path, code, file, advice, settings } of faults) {
     const [client, other] = [await bed.client(), await bed.client()];
     await client.call(create("/kept"));
     client.take();
-    failing(bed, operation, path, code);
+    injectDiskFault(bed, operation, path, code);
     const firstZxid = bed.server.lastProcessedZxid + 1;
     for (let i = 0; i < 100; i++) client.send(create(`/lost${i}`, { data: "x".repeat(1000) }));
-    const error = await failure(bed);
+    const error = await waitForFailure(bed);
     await bed.settle();
     assert.equal(error.name, "StorageError");
     assert.equal(error.cause?.code, code);
@@ -81,9 +81,9 @@ for (const { name, operation, path, code, file, advice, settings } of faults) {
     bed.disk.fault = () => null;
     bed.powerFailure();
     await bed.start();
-    const again = await bed.client();
-    assert.equal(await again.outcome(exists("/kept")), "OK");
-    for (let i = 0; i < acknowledged.length; i++) assert.equal(await again.outcome(exists(`/lost${i}`)), "OK");
+    const reconnectedClient = await bed.client();
+    assert.equal(await reconnectedClient.outcome(exists("/kept")), "OK");
+    for (let i = 0; i < acknowledged.length; i++) assert.equal(await reconnectedClient.outcome(exists(`/lost${i}`)), "OK");
     assert.ok(bed.server.lastProcessedZxid >= firstZxid - 1 + acknowledged.length);
     await bed.stop();
   });
@@ -101,7 +101,7 @@ test("a failed fsync is not retried, because lost pages would then appear durabl
   client.send(create("/a"));
   await bed.settle();
   client.send(create("/b"));
-  await failure(bed);
+  await waitForFailure(bed);
   await bed.settle();
   assert.deepEqual(client.take(), []);
   assert.equal(syncs, 1);
@@ -116,25 +116,25 @@ for (const { operation, path } of [
   test(`a snapshot that cannot be written (${operation}) stops the server, and acknowledged writes remain in the log`, async () => {
     const bed = await TestBed.start({ snapCount: 10 });
     const client = await bed.client();
-    failing(bed, operation, path, "ENOSPC");
+    injectDiskFault(bed, operation, path, "ENOSPC");
     let acknowledged = 0;
     for (; acknowledged < 50 && !client.isClosed; acknowledged++) {
       client.send(create(`/n${acknowledged}`));
       await bed.settle();
       if (summarizePackets(client.take()).length === 0) break;
     }
-    const error = await failure(bed);
+    const error = await waitForFailure(bed);
     assert.match(error.message, /\/data\/version-2\/snapshot\.[0-9a-f]+: writing a snapshot failed.*Free some space/);
     assert.ok(acknowledged > 3);
     bed.disk.fault = () => null;
     bed.powerFailure();
     await bed.start();
-    const again = await bed.client();
-    assert.equal(await again.outcome(exists(`/n${acknowledged - 1}`)), "OK");
-    const left = (await bed.clock.runUntil(bed.disk.readDirectory("/data/version-2"))).filter((name) =>
+    const reconnectedClient = await bed.client();
+    assert.equal(await reconnectedClient.outcome(exists(`/n${acknowledged - 1}`)), "OK");
+    const temporaryFiles = (await bed.clock.runUntil(bed.disk.readDirectory("/data/version-2"))).filter((name) =>
       name.endsWith(".tmp"),
     );
-    assert.deepEqual(left, [], "no partial snapshot remains");
+    assert.deepEqual(temporaryFiles, [], "no partial snapshot remains");
     await bed.stop();
   });
 }
@@ -182,7 +182,7 @@ for (const { name, operation, path, code, message } of [
 ] as const) {
   test(`start: ${name} (${code}) fails with the path and the fix, and leaves nothing locked`, async () => {
     const bed = new TestBed();
-    failing(bed, operation, path, code);
+    injectDiskFault(bed, operation, path, code);
     await assert.rejects(bed.start(), (error: Error) => error.name === "StorageError" && message.test(error.message));
     bed.disk.fault = () => null;
     await bed.start();
@@ -220,12 +220,12 @@ test("start: a flipped bit in the middle of the log fails startup with the file 
 
 async function damage(bed: TestBed, name: RegExp, at: number): Promise<void> {
   const names = await bed.clock.runUntil(bed.disk.readDirectory("/data/version-2"));
-  const found = names.filter((one) => name.test(one)).sort();
+  const matchingNames = names.filter((fileName) => name.test(fileName)).sort();
   const flip = async (path: string): Promise<void> => {
     const file = await bed.disk.open(path, "update");
     const byte = new Uint8Array(1);
     await file.read(byte, at);
     await file.write(Uint8Array.of((byte[0] as number) ^ 0x10), at);
   };
-  for (const one of found) await bed.clock.runUntil(flip(`/data/version-2/${one}`));
+  for (const fileName of matchingNames) await bed.clock.runUntil(flip(`/data/version-2/${fileName}`));
 }

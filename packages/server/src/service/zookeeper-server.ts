@@ -108,7 +108,7 @@ export class ZooKeeperServer implements ClientService, WriteHost {
     this.log = new LogThrottle({ logger: options.logger, now: () => clock.monotonicMs() });
     this.stats = options.stats;
     this.audit = options.audit;
-    tree.watches.onWatched = (type, watchers) => this.stats.watched(type, watchers);
+    tree.watches.onWatched = (type, watchers) => this.stats.recordWatchersNotified(type, watchers);
     this.listener = listener;
     const limitBytes = limitInBytes(config.watchMemoryLimit, options.memory.heapBytes);
     this.#watchLimit = new WatchLimit({ watches: tree.watches, limitBytes, listener, clock, log: this.log });
@@ -254,7 +254,7 @@ export class ZooKeeperServer implements ClientService, WriteHost {
     const { session } = connection;
     if (session === null) return;
     const request = { xid: 0, type: OpCode.createSession, receivedMs: connection.receiveBuffer.arrivedMs };
-    this.#count(connection, request, this.tree.lastProcessedZxid);
+    this.#recordRequestStats(connection, request, this.tree.lastProcessedZxid);
     this.#established(connection, session);
   }
 
@@ -284,7 +284,7 @@ export class ZooKeeperServer implements ClientService, WriteHost {
   /** Records statistics for an answered write, and answers the reads that waited for it. */
   answered(connection: ClientConnection, request: PendingRequest, zxid: Zxid): void {
     this.dispatcher.throttle.release(connection, request);
-    this.#count(connection, request, zxid);
+    this.#recordRequestStats(connection, request, zxid);
     this.dispatcher.drainPending(connection);
   }
 
@@ -346,7 +346,7 @@ export class ZooKeeperServer implements ClientService, WriteHost {
       closeOnProtocolError: (connection, error) => this.listener.closeOnProtocolError(connection, error),
       log: (level, message, fields) => this.log[level](message, fields),
       answered: (connection, request, zxid) => {
-        this.#count(connection, request, zxid);
+        this.#recordRequestStats(connection, request, zxid);
         // A local session closes without a transaction.
         if (request.type === OpCode.closeSession) this.sessionEnded(connection.sessionId);
         this.#watchLimit.enforce(connection);
@@ -354,10 +354,10 @@ export class ZooKeeperServer implements ClientService, WriteHost {
     });
   }
 
-  #count(connection: ClientConnection, request: { xid: number; type: number; receivedMs: number }, zxid: Zxid): void {
-    connection.stats.answered(request, zxid, this.listener.turn.monotonicMs);
+  #recordRequestStats(connection: ClientConnection, request: { xid: number; type: number; receivedMs: number }, zxid: Zxid): void {
+    connection.stats.recordResponse(request, zxid, this.listener.turn.monotonicMs);
     const { stats } = this;
-    stats.operation(request.type);
+    stats.recordOperation(request.type);
     const isUpdate = isWrite(request.type) || request.type === OpCode.createSession;
     (isUpdate ? stats.updateLatency : stats.readLatency).add(connection.stats.lastLatencyMs);
   }

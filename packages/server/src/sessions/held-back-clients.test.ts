@@ -17,7 +17,7 @@ const limits: readonly (readonly [limit: Settings, dataBytes: number])[] = [
 ];
 
 /** Creates a client with three writes, of which the server admits only the first ones until its disk has synced. */
-async function heldBack(limit: Settings, dataBytes: number) {
+async function startThrottledClient(limit: Settings, dataBytes: number) {
   const bed = await TestBed.start({ ...limit, ...SHORT_CONNECTION_TIMEOUT });
   const client = await bed.client({ timeOut: TIMEOUT_MS });
   bed.disk.syncDelayMs = SYNC_MS;
@@ -29,7 +29,7 @@ async function heldBack(limit: Settings, dataBytes: number) {
 
 for (const [limit, dataBytes] of limits) {
   test(`a client that is throttled by ${Object.keys(limit)} keeps its session and its connection`, async () => {
-    const { bed, client } = await heldBack(limit, dataBytes);
+    const { bed, client } = await startThrottledClient(limit, dataBytes);
     for (let ms = 0; ms < 2 * SYNC_MS; ms += 500) {
       client.send(ping);
       await bed.clock.run(500);
@@ -40,7 +40,7 @@ for (const [limit, dataBytes] of limits) {
   });
 
   test(`a client that dies while it is throttled by ${Object.keys(limit)} loses its session`, async () => {
-    const { bed } = await heldBack(limit, dataBytes);
+    const { bed } = await startThrottledClient(limit, dataBytes);
     await bed.clock.run(2 * SYNC_MS);
     assert.equal(bed.server.sessions.size, 0);
     await bed.stop();
@@ -51,7 +51,7 @@ test("a session does not expire while its createSession waits for the disk", asy
   const bed = await TestBed.start();
   bed.disk.syncDelayMs = SYNC_MS;
   const client = await bed.connect();
-  await client.hello({ timeOut: TIMEOUT_MS });
+  await client.handshake({ timeOut: TIMEOUT_MS });
   bed.disk.syncDelayMs = 0;
   await bed.clock.run(SYNC_MS);
   assert.equal(await client.outcome(create("/a")), "OK");

@@ -19,11 +19,11 @@ const TIME_BITS = 56n;
  * @see LeaderSessionTracker, checkSession and checkGlobalSession
  */
 export function leaderSessionCheck({ local, global, serverId }: LeaderCheckOptions) {
-  const own = BigInt.asIntN(SERVER_BITS, BigInt(serverId));
+  const ownServerId = BigInt.asIntN(SERVER_BITS, BigInt(serverId));
   return ({ sessionId, owner }: OwnedWrite, isEphemeral: boolean): number => {
     if (local.get(sessionId) !== undefined)
       return isEphemeral ? ErrorCode.EPHEMERALONLOCALSESSION : local.check(sessionId, owner);
-    const mayBeLocal = global.get(sessionId) === undefined && sessionId >> TIME_BITS !== own;
+    const mayBeLocal = global.get(sessionId) === undefined && sessionId >> TIME_BITS !== ownServerId;
     return mayBeLocal && !isEphemeral ? ErrorCode.OK : global.check(sessionId, owner);
   };
 }

@@ -56,15 +56,15 @@ export class SessionCloser {
     const { listener, sessions, nowMs } = this.#host;
     listener.budget.beginSlice(nowMs);
     let expired = 0;
-    let isMore = true;
-    while (isMore && expired < EXPIRE_LIMIT && !(expired > 0 && listener.budget.isExhausted())) {
+    let hasMore = true;
+    while (hasMore && expired < EXPIRE_LIMIT && !(expired > 0 && listener.budget.isExhausted())) {
       const due = sessions.expire(nowMs, EXPIRE_SLICE);
       for (const session of due) this.#expire(session);
       expired += due.length;
-      isMore = due.length === EXPIRE_SLICE;
+      hasMore = due.length === EXPIRE_SLICE;
     }
     listener.flush();
-    return isMore;
+    return hasMore;
   }
 
   #expire({ id, timeoutMs, isLocal }: Session): void {

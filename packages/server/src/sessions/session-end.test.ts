@@ -33,8 +33,8 @@ test("closeSession is answered, deletes ephemerals and closes the connection; la
   assert.equal(await other.outcome(exists("/before")), "OK");
   assert.equal(await other.outcome(exists("/after")), "NONODE");
   assert.equal(bed.server.sessions.size, 1);
-  const again = await bed.connect();
-  assert.equal((await again.hello(client.session))?.timeOut, 0, "a closed session cannot be resumed");
+  const reconnectedClient = await bed.connect();
+  assert.equal((await reconnectedClient.handshake(client.session))?.timeOut, 0, "a closed session cannot be resumed");
   await bed.stop();
 });
 
@@ -173,7 +173,7 @@ test("many sessions that expire together are all closed, in batches", async () =
   const clients = [];
   for (let i = 0; i < 1000; i++) {
     const client = await bed.connect();
-    client.sendHello({ timeOut: 4000 });
+    client.sendConnectRequest({ timeOut: 4000 });
     clients.push(client);
   }
   await bed.settle();
@@ -190,13 +190,13 @@ test("many sessions that expire together are all closed, in batches", async () =
 
 test("a connection without a session is closed after nio.sessionlessCnxnTimeout, even with a partial message", async () => {
   const bed = await TestBed.start({ "nio.sessionlessCnxnTimeout": 5000 });
-  const mute = await bed.connect();
-  const half = await bed.connect();
-  half.sendBytes(Uint8Array.of(0, 0, 0, 44, 0, 0));
+  const silentClient = await bed.connect();
+  const partialClient = await bed.connect();
+  partialClient.sendBytes(Uint8Array.of(0, 0, 0, 44, 0, 0));
   await bed.clock.run(4900);
-  assert.deepEqual([mute.isClosed, half.isClosed], [false, false]);
+  assert.deepEqual([silentClient.isClosed, partialClient.isClosed], [false, false]);
   await bed.clock.run(6200);
-  assert.deepEqual([mute.isClosed, half.isClosed], [true, true]);
+  assert.deepEqual([silentClient.isClosed, partialClient.isClosed], [true, true]);
   assert.equal(bed.server.listener.size, 0);
   await bed.stop();
 });
@@ -209,7 +209,7 @@ test("after a long downtime every session gets its full timeout", async () => {
   await bed.clock.run(3_600_000);
   await bed.start();
   await bed.clock.run(3900);
-  const again = await bed.client({ ...client.session, timeOut: 4000 });
-  assert.equal(await again.outcome(exists("/e")), "OK");
+  const reconnectedClient = await bed.client({ ...client.session, timeOut: 4000 });
+  assert.equal(await reconnectedClient.outcome(exists("/e")), "OK");
   await bed.stop();
 });

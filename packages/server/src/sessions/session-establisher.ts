@@ -114,23 +114,23 @@ export class SessionEstablisher {
     nowMs: number,
   ): void {
     const { sessionId, timeoutMs } = request;
-    if (!this.#host.passwords.verify(sessionId, request.passwd)) return this.#expired(connection, sessionId);
+    if (!this.#host.passwords.verify(sessionId, request.passwd)) return this.#refuseAsExpired(connection, sessionId);
     this.#host.connectionOf(sessionId)?.close("the session moved to another connection");
     this.#host.resume({ id: sessionId, timeoutMs, nowMs }, (session) => {
       if (connection.state !== "establishing") return;
-      if (session === "expired") return this.#expired(connection, sessionId);
+      if (session === "expired") return this.#refuseAsExpired(connection, sessionId);
       if (session === "unknown") return connection.close("the session cannot be validated without a quorum");
       this.#host.attach(connection, session);
       this.#host.resumed(connection, session);
     });
   }
 
-  #expired(connection: ClientConnection, sessionId: bigint): void {
+  #refuseAsExpired(connection: ClientConnection, sessionId: bigint): void {
     this.#host.log("info", "a client tried to resume an expired session or sent a wrong password", {
       client: connection.peer,
       session: `0x${sessionHex(sessionId)}`,
     });
-    this.#answer(connection, { timeOut: 0, sessionId: 0n, passwd: new Uint8Array(PASSWORD_BYTES) });
+    this.#sendConnectResponse(connection, { timeOut: 0, sessionId: 0n, passwd: new Uint8Array(PASSWORD_BYTES) });
     connection.close("session expired");
   }
 
@@ -138,14 +138,14 @@ export class SessionEstablisher {
   established(connection: ClientConnection, session: Session): void {
     if (connection.state !== "establishing") return;
     connection.state = "open";
-    this.#answer(connection, {
+    this.#sendConnectResponse(connection, {
       timeOut: session.timeoutMs,
       sessionId: session.id,
       passwd: this.#host.passwords.of(session.id),
     });
   }
 
-  #answer(connection: ClientConnection, answer: { timeOut: number; sessionId: bigint; passwd: Uint8Array }): void {
+  #sendConnectResponse(connection: ClientConnection, answer: { timeOut: number; sessionId: bigint; passwd: Uint8Array }): void {
     const record = encode(ConnectResponse, { protocolVersion: 0, ...answer });
     const tail = this.#oldClients.has(connection) ? [] : [this.#host.isReadOnly ? 1 : 0];
     if (this.#tracing.has(connection)) tail.push(TRACES_BYTE);

@@ -4,7 +4,7 @@ import { clientKeyOf } from "@vivarium/core/runtime";
 /** The memory that a session uses in the tree, the tracker and the expiry queue. */
 const SESSION_BYTES = 512;
 /** The per-address limit applies while sessions use more than this fraction of the memory budget. */
-const SCARCE_SHARE = 1 / 4;
+const MAX_BUDGET_SHARE = 1 / 4;
 /** The number of sessions that one address may open per period while the limit applies. */
 const SESSIONS_PER_ADDRESS = 100;
 
@@ -38,7 +38,7 @@ export class SessionFloodLimit {
       this.#opened.clear();
       this.#periodEndMs = nowMs + periodMs;
     }
-    if (sessionCount() * SESSION_BYTES <= SCARCE_SHARE * budget.limitBytes) return true;
+    if (sessionCount() * SESSION_BYTES <= MAX_BUDGET_SHARE * budget.limitBytes) return true;
     const client = clientKeyOf(address);
     const opened = this.#opened.get(client) ?? 0;
     if (opened >= SESSIONS_PER_ADDRESS) return false;

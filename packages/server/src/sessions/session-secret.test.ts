@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { MAX_COUNTER, sessionPassword, zxidEpoch } from "@vivarium/core/protocol";
-import type { HelloOptions } from "@vivarium/test-support";
+import type { HandshakeOptions } from "@vivarium/test-support";
 import { type Settings, TestBed } from "../service/testing/test-bed.ts";
 import { readSmallFile, writeFileAtomically } from "../storage/index.ts";
 
@@ -10,10 +10,10 @@ const SECRET_FILE = "/data/version-2/sessionSecret";
 const WITHOUT_SECRET = { "session.generateSecret": false };
 
 /** @returns the session with the password that the server has now issued; undefined if it was refused */
-async function resume(bed: TestBed, session: HelloOptions | undefined): Promise<HelloOptions | undefined> {
+async function resume(bed: TestBed, session: HandshakeOptions | undefined): Promise<HandshakeOptions | undefined> {
   assert.ok(session !== undefined, "the session was already lost in an earlier step");
   const client = await bed.connect();
-  return (await client.hello(session))?.sessionId ? client.session : undefined;
+  return (await client.handshake(session))?.sessionId ? client.session : undefined;
 }
 
 async function canTakeOver(bed: TestBed): Promise<boolean> {
@@ -50,7 +50,7 @@ test("a new server refuses computed passwords, and keeps its secret across a pow
 
 test("existing data keeps its sessions with a warning, and migrates to secret passwords without losing one", async () => {
   const bed = await TestBed.start(WITHOUT_SECRET);
-  let session: HelloOptions | undefined = (await bed.client()).session;
+  let session: HandshakeOptions | undefined = (await bed.client()).session;
   for (const [settings, isPredictable] of [
     [{}, true],
     [{ "session.passwords": "both" }, true],

@@ -5,7 +5,7 @@ import { SessionIds } from "./session-ids.ts";
 import { OWN_CLIENTS, SessionTracker } from "./session-tracker.ts";
 
 const tickTimeMs = 1000;
-const make = () => new SessionTracker({ tickTimeMs, ids: new SessionIds({ first: 0x1000n, isTaken: () => false }) });
+const createTracker = () => new SessionTracker({ tickTimeMs, ids: new SessionIds({ first: 0x1000n, isTaken: () => false }) });
 
 for (const { name, timeoutMs, touchedMs, aliveAtMs, goneByMs } of [
   { name: "never touched", timeoutMs: 4000, touchedMs: [], aliveAtMs: 4000, goneByMs: 5000 },
@@ -14,7 +14,7 @@ for (const { name, timeoutMs, touchedMs, aliveAtMs, goneByMs } of [
   { name: "touched often", timeoutMs: 2000, touchedMs: [500, 1500, 2500, 3500], aliveAtMs: 5500, goneByMs: 6500 },
 ]) {
   test(`a session expires within one tick after its timeout, counted from its last touch: ${name}`, () => {
-    const tracker = make();
+    const tracker = createTracker();
     const session = tracker.create(timeoutMs, 0);
     for (const ms of touchedMs) tracker.touch(session, timeoutMs, ms);
     assert.deepEqual(tracker.expire(aliveAtMs, 10), []);
@@ -24,7 +24,7 @@ for (const { name, timeoutMs, touchedMs, aliveAtMs, goneByMs } of [
 }
 
 test("a closing session stays known, cannot be revived by a touch, and returns SESSIONEXPIRED", () => {
-  const tracker = make();
+  const tracker = createTracker();
   const session = tracker.create(4000, 0);
   tracker.setClosing(session.id);
   assert.equal(tracker.touch(session, 4000, 100), false);
@@ -35,7 +35,7 @@ test("a closing session stays known, cannot be revived by a touch, and returns S
 });
 
 test("the first owner to be checked becomes the session's owner, and other owners get SESSIONMOVED", () => {
-  const tracker = make();
+  const tracker = createTracker();
   const { id } = tracker.create(4000, 0);
   const [first, second] = [{}, {}];
   assert.equal(tracker.check(id, first), ErrorCode.OK);
@@ -46,7 +46,7 @@ test("the first owner to be checked becomes the session's owner, and other owner
 });
 
 test("claiming a session changes its owner, unless it is closing", () => {
-  const tracker = make();
+  const tracker = createTracker();
   const { id } = tracker.create(4000, 0);
   const learner = {};
   const resumption = { id, timeoutMs: 6000, nowMs: 100 };
@@ -60,7 +60,7 @@ test("claiming a session changes its owner, unless it is closing", () => {
 });
 
 test("many sessions that are due together are returned in batches", () => {
-  const tracker = make();
+  const tracker = createTracker();
   for (let i = 0; i < 25; i++) tracker.create(1000, 0);
   const sizes = [tracker.expire(3000, 10), tracker.expire(3000, 10), tracker.expire(3000, 10)].map((s) => s.length);
   assert.deepEqual(sizes, [10, 10, 5]);

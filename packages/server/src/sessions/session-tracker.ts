@@ -113,10 +113,10 @@ export class SessionTracker implements SessionPolicy {
   touch(session: Session, timeoutMs: number, nowMs: number): boolean {
     if (session.closing) return false;
     session.timeoutMs = timeoutMs;
-    const heardMs = this.#listening.at(nowMs);
-    const detectorTimeoutMs = this.#monitors?.recordActivity(session, timeoutMs, heardMs) ?? 0;
+    const activityMs = this.#listening.at(nowMs);
+    const detectorTimeoutMs = this.#monitors?.recordActivity(session, timeoutMs, activityMs) ?? 0;
     session.maxSilenceMs = Math.max(timeoutMs, Math.min(detectorTimeoutMs, this.#maxTimeoutMs));
-    this.#expiry.touch(session, session.maxSilenceMs, heardMs);
+    this.#expiry.touch(session, session.maxSilenceMs, activityMs);
     return true;
   }
 

@@ -65,7 +65,7 @@ for (const name of readdirSync(fixtures)) {
       const rewritten = new Writer();
       const entry = new Writer();
       writeLogHeader(rewritten);
-      const seen: Omit<ExpectedTxn, "entrySizeBytes">[] = [];
+      const actualTxns: Omit<ExpectedTxn, "entrySizeBytes">[] = [];
       const end = await scanLogFile(file, (reader, zxid, offset) => {
         const size = reader.remaining;
         const txn = readTxn(reader);
@@ -75,15 +75,15 @@ for (const name of readdirSync(fixtures)) {
         writeRecord(rewritten, entry.written());
         const { clientId, cxid, time, type } = txn.header;
         const digest = txn.digest === null ? null : BigInt.asUintN(64, digestToBigInt(txn.digest)).toString();
-        seen.push({ zxid: String(zxid), clientId: hex(clientId), cxid, time, type, digest, end: offset + size + 13 });
+        actualTxns.push({ zxid: String(zxid), clientId: hex(clientId), cxid, time, type, digest, end: offset + size + 13 });
         return true;
       });
       await file.close();
       assert.equal(end.kind, "complete");
-      const wanted = log.txns.map(({ zxid, clientId, cxid, time, type, digest, end }) => {
+      const expectedTxns = log.txns.map(({ zxid, clientId, cxid, time, type, digest, end }) => {
         return { zxid, clientId, cxid, time, type, digest, end };
       });
-      assert.deepEqual(seen, wanted);
+      assert.deepEqual(actualTxns, expectedTxns);
       if (name === "no-digest-no-close-paths") continue; // Missing bodies are rewritten as empty lists, so the bytes differ.
       const written = readFileSync(join(directory, log.name)).subarray(0, rewritten.length);
       assert.deepEqual(Buffer.from(rewritten.written()), written);

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { makeZxid } from "@vivarium/core/protocol";
-import { makeWorld, start } from "./testing/memory-storage.ts";
+import { createTestEnvironment, startServer } from "./testing/memory-storage.ts";
 import { createEntry } from "./testing/test-state.ts";
 
 for (const { name, entry, found } of [
@@ -10,7 +10,7 @@ for (const { name, entry, found } of [
   { name: "no header", entry: createEntry(1).subarray(0, 20), found: "it has only 20 bytes" },
 ]) {
   test(`append refuses bytes that do not carry the given zxid: ${name}`, async () => {
-    const { storage } = await start(makeWorld());
+    const { storage } = await startServer(createTestEnvironment());
     assert.throws(() => storage.append(entry, 1), {
       name: "InvariantError",
       message: `broken invariant: an entry appended to the log carries its zxid: expected 0x1, but ${found}`,

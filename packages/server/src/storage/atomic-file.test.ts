@@ -9,8 +9,8 @@ import { writeFileAtomically } from "./atomic-file.ts";
 test("a rewritten file and its copy keep the restrictive permissions of the original", {
   skip: process.platform === "win32",
 }, async () => {
-  const home = mkdtempSync(join(tmpdir(), "vivarium-atomic-file-"));
-  const [file, copy, other] = ["zoo.cfg", "zoo.cfg.bak", "other"].map((name) => join(home, name)) as [
+  const directory = mkdtempSync(join(tmpdir(), "vivarium-atomic-file-"));
+  const [file, copy, other] = ["zoo.cfg", "zoo.cfg.bak", "other"].map((name) => join(directory, name)) as [
     string,
     string,
     string,
@@ -25,5 +25,5 @@ test("a rewritten file and its copy keep the restrictive permissions of the orig
   assert.equal(readFileSync(file, "utf8"), "ssl.keyStore.password=new");
   assert.deepEqual([permissions(file), permissions(copy)], [0o600, 0o600]);
   assert.equal(permissions(other), 0o640 & ~process.umask());
-  rmSync(home, { recursive: true });
+  rmSync(directory, { recursive: true });
 });

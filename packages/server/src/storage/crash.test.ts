@@ -8,23 +8,23 @@ import fc from "fast-check";
 import { Compression, type StorageConfig } from "./index.ts";
 import {
   contentOf,
-  makeWorld,
+  createTestEnvironment,
   putContent,
   type ServerRun,
-  start,
+  startServer,
   VERSION_DIR,
-  type World,
+  type StorageTestEnvironment,
 } from "./testing/memory-storage.ts";
 
 const RUNS = 4;
 
 async function runWithCrashes(seed: number, config: Partial<StorageConfig>): Promise<void> {
-  const world = makeWorld(seed);
-  const { random, disk } = world;
+  const env = createTestEnvironment(seed);
+  const { random, disk } = env;
   let next = 1;
   let acknowledged = 0;
   for (let number = 0; number < RUNS; number++) {
-    const server = await start(world, config);
+    const server = await startServer(env, config);
     const zxids = server.state.createdZxids().sort((a, b) => a - b);
     const last = zxids.at(-1) ?? 0;
     assert.deepEqual(
@@ -37,7 +37,7 @@ async function runWithCrashes(seed: number, config: Partial<StorageConfig>): Pro
     assert.equal(server.recovered.lastProcessedZxid, last);
     next = last + 1;
     disk.syncDelayMs = random.int(4);
-    next = await writeRandomly(server, next, random.int(30), world);
+    next = await writeRandomly(server, next, random.int(30), env);
     assert.deepEqual(server.errors, []);
     acknowledged = Math.max(acknowledged, server.flushed.at(-1) ?? 0);
     if (random.int(4) === 0) disk.kill();
@@ -45,14 +45,14 @@ async function runWithCrashes(seed: number, config: Partial<StorageConfig>): Pro
   }
 }
 
-async function writeRandomly(server: ServerRun, first: number, rounds: number, world: World): Promise<number> {
-  const int = (below: number): number => world.random.int(below);
+async function writeRandomly(server: ServerRun, first: number, rounds: number, env: StorageTestEnvironment): Promise<number> {
+  const int = (below: number): number => env.random.int(below);
   let next = first;
   for (let round = 0; round < rounds; round++) {
     for (let i = int(6); i > 0; i--) server.write(next++, int(3) === 0 ? int(3000) : int(60));
     if (int(8) === 0) server.storage.rollLog();
-    if (int(10) === 0) await world.settle(server.storage.purge());
-    if (int(2) === 0) await world.clock.run(int(4));
+    if (int(10) === 0) await env.settle(server.storage.purge());
+    if (int(2) === 0) await env.clock.run(int(4));
   }
   return next;
 }
@@ -77,39 +77,39 @@ test("a power failure at any time loses no acknowledged transaction", async () =
 const LARGER_THAN_A_GROUP_BYTES = 9_200_000;
 
 test("a torn entry larger than a group is recoverable, even as the first entry of its file", async () => {
-  const found = new Set<number>();
+  const recoveredZxids = new Set<number>();
   for (let seed = 0; seed < 8; seed++) {
-    const world = makeWorld(100 + seed);
-    const first = await start(world, { preAllocSizeKb: seed % 2 === 0 ? 4 : 0 });
+    const env = createTestEnvironment(100 + seed);
+    const first = await startServer(env, { preAllocSizeKb: seed % 2 === 0 ? 4 : 0 });
     first.write(1);
-    await world.clock.run(10);
+    await env.clock.run(10);
     if (seed % 3 === 0) first.storage.rollLog();
-    world.disk.syncDelayMs = 10;
+    env.disk.syncDelayMs = 10;
     first.write(2, LARGER_THAN_A_GROUP_BYTES);
-    await world.clock.run(seed % 3 === 0 ? 15 : 5);
+    await env.clock.run(seed % 3 === 0 ? 15 : 5);
     assert.deepEqual(first.flushed, [1]);
-    world.disk.crash();
-    const second = await start(world);
-    found.add(second.recovered.lastProcessedZxid);
+    env.disk.crash();
+    const second = await startServer(env);
+    recoveredZxids.add(second.recovered.lastProcessedZxid);
   }
-  assert.deepEqual([...found].sort(), [1, 2]);
+  assert.deepEqual([...recoveredZxids].sort(), [1, 2]);
 });
 
 test("a garbled sector followed by other records is not mistaken for the start of a large record", async () => {
-  const world = makeWorld();
-  const first = await start(world);
+  const env = createTestEnvironment();
+  const first = await startServer(env);
   for (let zxid = 1; zxid <= 12; zxid++) first.write(zxid, 1_000_000);
-  await world.clock.run(10);
+  await env.clock.run(10);
   assert.equal(first.flushed.at(-1), 12);
-  world.disk.kill();
+  env.disk.kill();
   const path = `${VERSION_DIR}/log.1`;
-  const content = await world.settle(contentOf(world.disk, path));
+  const content = await env.settle(contentOf(env.disk, path));
   for (const offset of [16, recordStart(content, 1), recordStart(content, 2)]) {
     const corrupted = content.slice();
     for (let i = 4; i < 300; i++) corrupted[offset + i] = 0x3f ^ i;
-    await world.settle(putContent(world.disk, path, corrupted));
-    await assert.rejects(start(world), /is corrupt/, `at ${offset}`);
-    world.disk.kill();
+    await env.settle(putContent(env.disk, path, corrupted));
+    await assert.rejects(startServer(env), /is corrupt/, `at ${offset}`);
+    env.disk.kill();
   }
 });
 
@@ -123,24 +123,24 @@ function recordStart(content: Uint8Array, count: number): number {
 
 async function checkRestartAfterFailedSync(dataBytes: number, seeds: number): Promise<void> {
   for (let seed = 0; seed < seeds; seed++) {
-    const world = makeWorld(seed);
-    const first = await start(world);
+    const env = createTestEnvironment(seed);
+    const first = await startServer(env);
     first.write(1);
-    await world.clock.run(10);
-    world.disk.fault = (operation) => (operation === "datasync" ? "EIO" : null);
+    await env.clock.run(10);
+    env.disk.fault = (operation) => (operation === "datasync" ? "EIO" : null);
     first.write(2, dataBytes);
-    await world.clock.run(10);
+    await env.clock.run(10);
     assert.equal(first.errors.length, 1);
-    world.disk.fault = () => null;
-    world.disk.kill();
+    env.disk.fault = () => null;
+    env.disk.kill();
 
-    const second = await start(world);
+    const second = await startServer(env);
     second.write(second.recovered.lastProcessedZxid + 1);
-    await world.clock.run(10);
+    await env.clock.run(10);
     const [flushed] = second.flushed;
-    world.disk.crash();
+    env.disk.crash();
 
-    const third = await start(world);
+    const third = await startServer(env);
     assert.equal(third.recovered.lastProcessedZxid, flushed);
   }
 }

@@ -58,15 +58,15 @@ export class DataDirectories {
   }
 
   async release(): Promise<void> {
-    for (const held of this.#locks.splice(0)) await held.release();
+    for (const directoryLock of this.#locks.splice(0)) await directoryLock.release();
   }
 }
 
 async function ensureDirectory(disk: Disk, directory: string, autoCreate: boolean): Promise<void> {
   try {
-    const found = await disk.stat(directory);
-    if (found?.kind === "directory") return;
-    if (found !== null) throw new StorageError(directory, "it is a file, not a directory", "Move it away.");
+    const info = await disk.stat(directory);
+    if (info?.kind === "directory") return;
+    if (info !== null) throw new StorageError(directory, "it is a file, not a directory", "Move it away.");
     if (!autoCreate) {
       throw new StorageError(
         directory,
@@ -95,10 +95,10 @@ async function rejectMisplacedFiles(disk: Disk, { snapshots, logs }: DataDirecto
   const [straySnapshot] = await listSnapshots(disk, logs);
   const stray = strayLog ?? straySnapshot;
   if (stray === undefined) return;
-  const [kind, home] = strayLog === undefined ? ["snapshot", snapshots] : ["log", logs];
+  const [kind, expectedDirectory] = strayLog === undefined ? ["snapshot", snapshots] : ["log", logs];
   throw new StorageError(
     stray.path,
-    `a ${kind} file outside ${home}, the location that dataDir and dataLogDir specify`,
+    `a ${kind} file outside ${expectedDirectory}, the location that dataDir and dataLogDir specify`,
     "Was dataLogDir set later or changed? Move the log files to dataLogDir and the snapshots to dataDir, or set both as before.",
   );
 }

@@ -35,8 +35,8 @@ export async function readDigestAlarm(disk: Disk, directory: string): Promise<Di
   if (text === null) return null;
   const [, state, hex = "0", cause] = /^state=(\w+)\nzxid=0x([0-9a-f]{1,14})\n(?:cause=(\w+)\n)?$/.exec(text) ?? [];
   return {
-    state: STATES.find((known) => known === state) ?? "quarantined",
-    cause: CAUSES.find((known) => known === cause),
+    state: STATES.find((candidate) => candidate === state) ?? "quarantined",
+    cause: CAUSES.find((candidate) => candidate === cause),
     zxid: Number.parseInt(hex, 16),
   };
 }

@@ -50,7 +50,7 @@ export async function namesIn(disk: Disk, directory: string): Promise<string[]> 
 
 /** Determines the compression from the file name alone, as Apache does. */
 export function compressionOf(path: string): Compression {
-  return Object.values(Compression).findLast((each) => path.endsWith(`.${each}`)) ?? Compression.none;
+  return Object.values(Compression).findLast((extensionName) => path.endsWith(`.${extensionName}`)) ?? Compression.none;
 }
 
 /** Log files, oldest first. */

@@ -63,7 +63,7 @@ export async function findCommonPoint(
 ): Promise<CommonPoint | null> {
   const file = (await listLogs(disk, directories.logs)).findLast((log) => log.zxid <= zxid);
   if (file === undefined) return null;
-  const found = { entry: new Uint8Array(0), length: 0, isLast: false, unproven: -1 };
+  const lastMatch = { entry: new Uint8Array(0), length: 0, isLast: false, unproven: -1 };
   await readTxnLog({
     disk,
     directory: directories.logs,
@@ -71,19 +71,19 @@ export async function findCommonPoint(
     through,
     continuity: await LogContinuity.read(disk, directories),
     onUnproven: ({ next }) => {
-      found.unproven = next;
+      lastMatch.unproven = next;
     },
     visit({ bytes, offset, end }, visited) {
       if (visited > zxid) {
-        found.isLast = visited !== found.unproven;
+        lastMatch.isLast = visited !== lastMatch.unproven;
         return false;
       }
-      found.length = end - offset;
-      if (found.entry.length < found.length) found.entry = new Uint8Array(2 * found.length);
-      found.entry.set(bytes.subarray(offset, end));
-      found.isLast = visited === zxid;
+      lastMatch.length = end - offset;
+      if (lastMatch.entry.length < lastMatch.length) lastMatch.entry = new Uint8Array(2 * lastMatch.length);
+      lastMatch.entry.set(bytes.subarray(offset, end));
+      lastMatch.isLast = visited === zxid;
       return visited < zxid;
     },
   });
-  return found.length === 0 ? null : { ...txnMarkOf(found.entry.subarray(0, found.length)), isLast: found.isLast };
+  return lastMatch.length === 0 ? null : { ...txnMarkOf(lastMatch.entry.subarray(0, lastMatch.length)), isLast: lastMatch.isLast };
 }

@@ -61,9 +61,9 @@ export class LogContinuity {
     const { watermark } = await readWatermark(disk, directories);
     const snapshots = (await listSnapshots(disk, directories.snapshots)).map(({ zxid }) => zxid);
     if (watermark === null) return new LogContinuity({ snapshots });
-    const found = await readEpochs(disk, directories.snapshots);
+    const storedEpochs = await readEpochs(disk, directories.snapshots);
     const hasForeignEpoch = (["acceptedEpoch", "currentEpoch"] as const).some(
-      (name) => found[name] > Math.max(watermark[name], watermark.intendedEpochs?.[name] ?? 0),
+      (name) => storedEpochs[name] > Math.max(watermark[name], watermark.intendedEpochs?.[name] ?? 0),
     );
     return new LogContinuity({ snapshots, watermark, hasForeignEpoch });
   }

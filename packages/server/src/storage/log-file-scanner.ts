@@ -170,8 +170,8 @@ class FileWindow {
   /** Buffers at least `needed` bytes. Returns false if the file ends first. */
   async fill(needed: number): Promise<boolean> {
     const left = this.#size - this.position;
-    const wanted = needed > left ? Math.min(left, internalSizes.fileChunkBytes) : needed;
-    while (this.available < wanted) {
+    const targetBytes = needed > left ? Math.min(left, internalSizes.fileChunkBytes) : needed;
+    while (this.available < targetBytes) {
       const { value: chunk } = await this.#chunks.next();
       if (chunk === undefined) break;
       this.#append(chunk);

@@ -79,15 +79,15 @@ interface PartBuilder {
  * @throws StorageError if transactions are missing or corrupt
  */
 export async function findLogParts(options: LogPartsOptions): Promise<LogPart[]> {
-  const found: PartBuilder[] = [];
+  const builders: PartBuilder[] = [];
   await readTxnLog({
     ...options,
     visit({ view, offset: at, end }, zxid, path, offset) {
       const timeMs = entryTimeMs(view, at);
-      let part = found.at(-1);
+      let part = builders.at(-1);
       if (part?.path !== path) {
         part = { path, start: offset, first: zxid, end: 0, lastAt: 0, last: 0, earliestMs: timeMs, latestMs: timeMs };
-        found.push(part);
+        builders.push(part);
       }
       part.end = offset + end - at + RECORD_OVERHEAD_BYTES;
       part.lastAt = offset;
@@ -98,7 +98,7 @@ export async function findLogParts(options: LogPartsOptions): Promise<LogPart[]>
     },
   });
   const parts: LogPart[] = [];
-  for (const { last, lastAt, ...part } of found) {
+  for (const { last, lastAt, ...part } of builders) {
     parts.push({ ...part, last: await markAt(options.disk, part.path, lastAt) });
   }
   return parts;
@@ -121,9 +121,9 @@ export async function findTransaction(
     if (candidate.zxid === zxid) return candidate;
   }
   let foundAt = -1;
-  await scanFile(disk, log.path, (_, found, offset) => {
-    if (found === zxid) foundAt = offset;
-    return found < zxid;
+  await scanFile(disk, log.path, (_, recordZxid, offset) => {
+    if (recordZxid === zxid) foundAt = offset;
+    return recordZxid < zxid;
   });
   return foundAt === -1 ? null : markAt(disk, log.path, foundAt);
 }

@@ -67,19 +67,19 @@ function reasonOf(end: Exclude<LogFileEnd, { kind: "complete" | "stopped" }>): s
 }
 
 async function findIntactRecords(disk: Disk, path: string, damagedAt: number): Promise<IntactRecords | null> {
-  const found = { from: 0, to: 0, count: 0, first: 0, last: 0 };
+  const records = { from: 0, to: 0, count: 0, first: 0, last: 0 };
   let from = await nextRecordOffset(disk, path, damagedAt);
   while (from !== null) {
     const visit = (_: unknown, zxid: Zxid, offset: number): boolean => {
-      if (found.count++ === 0) Object.assign(found, { from: offset, first: zxid });
-      found.last = zxid;
+      if (records.count++ === 0) Object.assign(records, { from: offset, first: zxid });
+      records.last = zxid;
       return true;
     };
     const end = await scanFile(disk, path, visit, from);
-    found.to = end.goodBytes;
+    records.to = end.goodBytes;
     from = end.kind === "complete" ? null : await nextRecordOffset(disk, path, end.goodBytes);
   }
-  return found.count === 0 ? null : found;
+  return records.count === 0 ? null : records;
 }
 
 async function nextRecordOffset(disk: Disk, path: string, damagedAt: number): Promise<number | null> {

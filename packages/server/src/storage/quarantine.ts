@@ -45,14 +45,14 @@ const QUARANTINE_NAME = /^(\d+)-(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d)Z-(damage|
 /** The quarantine directories of a member, oldest first. @throws StorageError */
 export async function listQuarantines(disk: Disk, { dataDir }: DataDirectories): Promise<Quarantine[]> {
   const root = join(dataDir, QUARANTINE_DIRECTORY);
-  const found: Quarantine[] = [];
+  const quarantines: Quarantine[] = [];
   for (const name of (await exists(disk, root)) ? await namesIn(disk, root) : []) {
     const [, sequence, year, month, day, hour, minute, second, kind] = QUARANTINE_NAME.exec(name) ?? [];
     if (kind === undefined) continue;
     const wallMs = Date.parse(`${year}-${month}-${day}T${hour}:${minute}:${second}Z`);
-    found.push({ name, sequence: Number(sequence), wallMs, kind: kind as QuarantineKind });
+    quarantines.push({ name, sequence: Number(sequence), wallMs, kind: kind as QuarantineKind });
   }
-  return found.sort((a, b) => a.sequence - b.sequence);
+  return quarantines.sort((a, b) => a.sequence - b.sequence);
 }
 
 /** Returns the directories of the named quarantine. */
@@ -186,8 +186,8 @@ async function moveFiles(
   to: DataDirectories,
   except: readonly string[],
 ): Promise<void> {
-  const staying = [...except, REPAIR_MARKER_FILE, `${REPAIR_MARKER_FILE}.tmp`];
-  await moveDirectoryContent(disk, from.snapshots, to.snapshots, staying);
+  const excludedNames = [...except, REPAIR_MARKER_FILE, `${REPAIR_MARKER_FILE}.tmp`];
+  await moveDirectoryContent(disk, from.snapshots, to.snapshots, excludedNames);
   if (from.logs !== from.snapshots) await moveDirectoryContent(disk, from.logs, to.logs, []);
 }
 

@@ -7,37 +7,37 @@ import { DataDirectories, type StorageConfig, writeSnapshot } from "./index.ts";
 import {
   contentOf,
   DATA_DIR,
-  makeWorld,
+  createTestEnvironment,
   putContent,
-  start,
+  startServer,
   VERSION_DIR,
-  type World,
+  type StorageTestEnvironment,
 } from "./testing/memory-storage.ts";
 import { createEntry, TestState } from "./testing/test-state.ts";
 import { writeLogHeader, writeRecord } from "./txn-log-format.ts";
 
-async function putLog(world: World, ...zxids: Zxid[]): Promise<void> {
+async function putLog(env: StorageTestEnvironment, ...zxids: Zxid[]): Promise<void> {
   const writer = new Writer();
   writeLogHeader(writer);
   for (const zxid of zxids) writeRecord(writer, createEntry(zxid));
-  await putFile(world, `log.${(zxids[0] as Zxid).toString(16)}`, writer.copy());
+  await putFile(env, `log.${(zxids[0] as Zxid).toString(16)}`, writer.copy());
 }
 
-async function putFile(world: World, name: string, content: Uint8Array): Promise<void> {
-  await world.settle(world.disk.makeDirectory(VERSION_DIR));
-  await world.settle(putContent(world.disk, `${VERSION_DIR}/${name}`, content));
+async function putFile(env: StorageTestEnvironment, name: string, content: Uint8Array): Promise<void> {
+  await env.settle(env.disk.makeDirectory(VERSION_DIR));
+  await env.settle(putContent(env.disk, `${VERSION_DIR}/${name}`, content));
 }
 
 /** A snapshot with the nodes /n1 to /n<zxid>. */
-async function putSnapshot(world: World, zxid: Zxid): Promise<string> {
-  await world.settle(world.disk.makeDirectory(VERSION_DIR));
+async function putSnapshot(env: StorageTestEnvironment, zxid: Zxid): Promise<string> {
+  await env.settle(env.disk.makeDirectory(VERSION_DIR));
   const state = new TestState();
   state.lastZxid = zxid;
   const stat = { ctime: 0, mtime: 0, version: 0, cversion: 0, aversion: 0, ephemeralOwner: 0n };
   for (let n = 1; n <= zxid; n++) {
     state.nodes.set(`/n${n}`, { data: null, aclId: -1, stat: { ...stat, czxid: n, mzxid: n, pzxid: n } });
   }
-  const { disk, clock } = world;
+  const { disk, clock } = env;
   const { signal } = new AbortController();
   const written = writeSnapshot(state.source(), {
     disk,
@@ -49,11 +49,11 @@ async function putSnapshot(world: World, zxid: Zxid): Promise<string> {
     signal,
     onComplete: () => {},
   });
-  return (await world.settle(written))?.path ?? "";
+  return (await env.settle(written))?.path ?? "";
 }
 
-async function recoverServer(world: World, config: Partial<StorageConfig> = {}) {
-  const server = await start(world, { trustEmptySnapshot: false, ...config });
+async function recoverServer(env: StorageTestEnvironment, config: Partial<StorageConfig> = {}) {
+  const server = await startServer(env, { trustEmptySnapshot: false, ...config });
   return {
     ...server,
     created: server.state.createdZxids().sort((a, b) => a - b),
@@ -62,43 +62,43 @@ async function recoverServer(world: World, config: Partial<StorageConfig> = {}) 
 }
 
 test("without files, the state is empty at zxid 0, or at -1 if db.autocreate is false", async () => {
-  const trusted = await recoverServer(makeWorld());
+  const trusted = await recoverServer(createTestEnvironment());
   assert.deepEqual([trusted.last, trusted.recovered.needsSnapshot], [0, true]);
-  const distrusted = await recoverServer(makeWorld(), { dbAutoCreate: false });
+  const distrusted = await recoverServer(createTestEnvironment(), { dbAutoCreate: false });
   assert.deepEqual([distrusted.last, distrusted.recovered.needsSnapshot], [-1, false]);
 });
 
 test("the file `initialize` makes an empty state trusted, once", async () => {
-  const world = makeWorld();
-  await world.settle(world.disk.makeDirectory(DATA_DIR));
-  await world.settle(putContent(world.disk, `${DATA_DIR}/initialize`, new Uint8Array(0)));
-  assert.equal((await recoverServer(world, { dbAutoCreate: false })).last, 0);
-  world.disk.kill();
-  assert.equal((await recoverServer(world, { dbAutoCreate: false })).last, -1);
+  const env = createTestEnvironment();
+  await env.settle(env.disk.makeDirectory(DATA_DIR));
+  await env.settle(putContent(env.disk, `${DATA_DIR}/initialize`, new Uint8Array(0)));
+  assert.equal((await recoverServer(env, { dbAutoCreate: false })).last, 0);
+  env.disk.kill();
+  assert.equal((await recoverServer(env, { dbAutoCreate: false })).last, -1);
 });
 
 test("a log without a snapshot is refused unless snapshot.trust.empty is set", async () => {
-  const world = makeWorld();
-  await putLog(world, 1, 2, 3);
-  await assert.rejects(recoverServer(world), /log\.1: there is a log, but no snapshot.*trust\.empty=true/);
-  world.disk.kill();
-  const server = await recoverServer(world, { trustEmptySnapshot: true });
+  const env = createTestEnvironment();
+  await putLog(env, 1, 2, 3);
+  await assert.rejects(recoverServer(env), /log\.1: there is a log, but no snapshot.*trust\.empty=true/);
+  env.disk.kill();
+  const server = await recoverServer(env, { trustEmptySnapshot: true });
   assert.deepEqual([server.created, server.last, server.recovered.needsSnapshot], [[1, 2, 3], 3, true]);
 });
 
 test("replays the log after the snapshot, across files and into a new epoch", async () => {
-  const world = makeWorld();
-  await putSnapshot(world, 3);
-  await putLog(world, 1, 2, 3, 4);
-  await putLog(world, 5, 6, 0x1_0000_0001);
-  const server = await recoverServer(world);
+  const env = createTestEnvironment();
+  await putSnapshot(env, 3);
+  await putLog(env, 1, 2, 3, 4);
+  await putLog(env, 5, 6, 0x1_0000_0001);
+  const server = await recoverServer(env);
   assert.deepEqual(server.created, [1, 2, 3, 4, 5, 6, 0x1_0000_0001]);
   assert.equal(server.recovered.snapshot?.zxid, 3);
   assert.equal(server.recovered.replayed, 4);
 });
 
 test("reports missing transactions after the snapshot, between files and within a file", async () => {
-  for (const [what, logs, message] of [
+  for (const [description, logs, message] of [
     ["after the snapshot", [[5, 6]], /log\.5: transactions 0x4 to 0x4 are missing before the record at offset 16/],
     ["between files", [[4, 5], [8]], /log\.8: transactions 0x6 to 0x7 are missing/],
     [
@@ -108,10 +108,10 @@ test("reports missing transactions after the snapshot, between files and within 
     ],
     ["within a file", [[4, 6]], /log\.4: transactions 0x5 to 0x5 are missing before the record at offset \d\d\d/],
   ] as const) {
-    const world = makeWorld();
-    await putSnapshot(world, 3);
-    for (const zxids of logs) await putLog(world, ...zxids);
-    await assert.rejects(recoverServer(world), message, what);
+    const env = createTestEnvironment();
+    await putSnapshot(env, 3);
+    for (const zxids of logs) await putLog(env, ...zxids);
+    await assert.rejects(recoverServer(env), message, description);
   }
 });
 
@@ -123,79 +123,79 @@ test("discards a corrupt snapshot and replays the log from the previous snapshot
     "an impossible length": (content) => content.map((byte, i) => (i === 24 ? 0x7f : byte)),
     "one byte too many before the end": (content) => Uint8Array.of(...content.slice(0, -13), 0, ...content.slice(-13)),
   };
-  for (const [what, change] of Object.entries(corruptions)) {
-    const world = makeWorld();
-    await putSnapshot(world, 3);
-    await putLog(world, 1, 2, 3, 4, 5, 6);
-    const newest = await putSnapshot(world, 5);
-    await putContentAt(world, newest, change);
-    const server = await recoverServer(world);
-    assert.deepEqual(server.created, [1, 2, 3, 4, 5, 6], what);
-    assert.equal(server.recovered.snapshot?.zxid, 3, what);
+  for (const [description, change] of Object.entries(corruptions)) {
+    const env = createTestEnvironment();
+    await putSnapshot(env, 3);
+    await putLog(env, 1, 2, 3, 4, 5, 6);
+    const newest = await putSnapshot(env, 5);
+    await putContentAt(env, newest, change);
+    const server = await recoverServer(env);
+    assert.deepEqual(server.created, [1, 2, 3, 4, 5, 6], description);
+    assert.equal(server.recovered.snapshot?.zxid, 3, description);
     assert.match(server.warnings.join(), /snapshot\.5: not usable/);
   }
 });
 
-async function putContentAt(world: World, path: string, change: (content: Uint8Array) => Uint8Array): Promise<void> {
-  const content = await world.settle(contentOf(world.disk, path));
-  await world.settle(putContent(world.disk, path, change(content)));
+async function putContentAt(env: StorageTestEnvironment, path: string, change: (content: Uint8Array) => Uint8Array): Promise<void> {
+  const content = await env.settle(contentOf(env.disk, path));
+  await env.settle(putContent(env.disk, path, change(content)));
 }
 
 test("if no snapshot can be read the server does not start empty", async () => {
-  const world = makeWorld();
-  const path = await putSnapshot(world, 3);
-  await putContentAt(world, path, (content) => content.fill(0, 20, 40));
-  await assert.rejects(recoverServer(world), /snapshot\.3: neither this snapshot nor any older one can be read/);
+  const env = createTestEnvironment();
+  const path = await putSnapshot(env, 3);
+  await putContentAt(env, path, (content) => content.fill(0, 20, 40));
+  await assert.rejects(recoverServer(env), /snapshot\.3: neither this snapshot nor any older one can be read/);
 });
 
 test("a transaction of an unknown type fails recovery with an error that names its zxid", async () => {
-  const world = makeWorld();
-  await putSnapshot(world, 3);
+  const env = createTestEnvironment();
+  await putSnapshot(env, 3);
   const entry = createEntry(4);
   entry[31] = 99;
   const writer = new Writer();
   writeLogHeader(writer);
   writeRecord(writer, entry);
-  await putFile(world, "log.4", writer.copy());
-  await assert.rejects(recoverServer(world), /transaction 4 in the log has a valid checksum but cannot be decoded/);
+  await putFile(env, "log.4", writer.copy());
+  await assert.rejects(recoverServer(env), /transaction 4 in the log has a valid checksum but cannot be decoded/);
 });
 
 test("a read error is not treated as a corrupt snapshot", async () => {
-  const world = makeWorld();
-  await putSnapshot(world, 3);
-  await putSnapshot(world, 5);
-  world.disk.fault = (operation, path) => (operation === "read" && path.includes("snapshot.5") ? "EIO" : null);
-  await assert.rejects(recoverServer(world), /snapshot\.5: reading the snapshot failed.*hardware error/);
+  const env = createTestEnvironment();
+  await putSnapshot(env, 3);
+  await putSnapshot(env, 5);
+  env.disk.fault = (operation, path) => (operation === "read" && path.includes("snapshot.5") ? "EIO" : null);
+  await assert.rejects(recoverServer(env), /snapshot\.5: reading the snapshot failed.*hardware error/);
 });
 
 test("with a separate dataLogDir, logs among the snapshots and snapshots among the logs are refused", async () => {
-  const world = makeWorld();
-  await putLog(world, 1);
-  const options = { disk: world.disk, dataDir: DATA_DIR, dataLogDir: "/logs", autoCreate: true, holder: "us" };
-  await assert.rejects(world.settle(DataDirectories.open(options)), /log\.1: a log file outside \/logs/);
+  const env = createTestEnvironment();
+  await putLog(env, 1);
+  const options = { disk: env.disk, dataDir: DATA_DIR, dataLogDir: "/logs", autoCreate: true, holder: "us" };
+  await assert.rejects(env.settle(DataDirectories.open(options)), /log\.1: a log file outside \/logs/);
   const other = { ...options, dataDir: "/logs", dataLogDir: DATA_DIR };
-  await world.settle((await world.settle(DataDirectories.open(other))).release());
-  await putSnapshot(world, 3);
-  await assert.rejects(world.settle(DataDirectories.open(other)), /snapshot\.3: a snapshot file outside \/logs/);
+  await env.settle((await env.settle(DataDirectories.open(other))).release());
+  await putSnapshot(env, 3);
+  await assert.rejects(env.settle(DataDirectories.open(other)), /snapshot\.3: a snapshot file outside \/logs/);
 });
 
 test("a locked or missing directory is refused, and closing the storage releases the lock", async () => {
-  const world = makeWorld();
-  const server = await recoverServer(world);
-  await assert.rejects(recoverServer(world), { name: "DirectoryLockedError", holder: "the test's server" });
-  await world.settle(server.storage.close());
-  await world.settle((await recoverServer(world)).storage.close());
-  const options = { disk: world.disk, dataDir: "/none", autoCreate: false, holder: "us" };
-  await assert.rejects(world.settle(DataDirectories.open(options)), /none.*does not exist.*datadir\.autocreate/);
+  const env = createTestEnvironment();
+  const server = await recoverServer(env);
+  await assert.rejects(recoverServer(env), { name: "DirectoryLockedError", holder: "the test's server" });
+  await env.settle(server.storage.close());
+  await env.settle((await recoverServer(env)).storage.close());
+  const options = { disk: env.disk, dataDir: "/none", autoCreate: false, holder: "us" };
+  await assert.rejects(env.settle(DataDirectories.open(options)), /none.*does not exist.*datadir\.autocreate/);
 });
 
 test("startup removes unfinished snapshots and keeps unrelated files", async () => {
-  const world = makeWorld();
-  await putSnapshot(world, 3);
+  const env = createTestEnvironment();
+  await putSnapshot(env, 3);
   for (const name of ["snapshot.9.tmp", "snapshot.9.gz.tmp", "snapshot.9.12ab.tmp", "notes.tmp", "currentEpoch.tmp"]) {
-    await putFile(world, name, Uint8Array.of(1));
+    await putFile(env, name, Uint8Array.of(1));
   }
-  await recoverServer(world);
-  const names = await world.settle(world.disk.readDirectory(VERSION_DIR));
+  await recoverServer(env);
+  const names = await env.settle(env.disk.readDirectory(VERSION_DIR));
   assert.deepEqual(names.sort(), ["currentEpoch.tmp", "notes.tmp", "snapshot.3", "vivarium.watermark"]);
 });

@@ -221,9 +221,9 @@ async function watermarkAfter<State>(
 ): Promise<Watermark> {
   const { continuity, scan, recovered } = inspection;
   const previous = continuity.watermark;
-  const found = await readEpochs(options.disk, options.directories.snapshots);
+  const storedEpochs = await readEpochs(options.disk, options.directories.snapshots);
   // Epoch files that contradict each other are damaged, and their values must not be remembered.
-  const epochs = found.currentEpoch <= found.acceptedEpoch ? found : { acceptedEpoch: 0, currentEpoch: 0 };
+  const epochs = storedEpochs.currentEpoch <= storedEpochs.acceptedEpoch ? storedEpochs : { acceptedEpoch: 0, currentEpoch: 0 };
   let watermark: Watermark = {
     zxid: scan.last > 0 ? scan.last : -1,
     isClean: false,

@@ -26,19 +26,19 @@ test("compression round-trips, and repetitive input compresses well", () => {
 });
 
 test("reads every kind of element", () => {
-  for (const [what, hex, plain] of [
+  for (const [description, hex, plain] of [
     ["literal", "03 08 616263", "abc"],
     ["copy with a one-byte offset", "0a 08 616263 0d 03", "abcabcabca"],
     ["copy with a two-byte offset", "06 08 616263 0a 0300", "abcabc"],
     ["copy with a four-byte offset", "06 08 616263 0b 03000000", "abcabc"],
     ["literal with a one-byte length", "03 f0 02 616263", "abc"],
   ] as const) {
-    assert.equal(text(snappyDecompress(fromHex(hex.replaceAll(" ", "")), 100)), plain, what);
+    assert.equal(text(snappyDecompress(fromHex(hex.replaceAll(" ", "")), 100)), plain, description);
   }
 });
 
 test("rejects malformed blocks", () => {
-  for (const [what, hex] of [
+  for (const [description, hex] of [
     ["nothing", ""],
     ["an unterminated length", "ffffffffff"],
     ["too large", "ffff7f"],
@@ -49,6 +49,6 @@ test("rejects malformed blocks", () => {
     ["a truncated copy", "06 08 616263 0a 03"],
     ["shorter than declared", "04 08 616263"],
   ] as const) {
-    assert.throws(() => snappyDecompress(fromHex(hex.replaceAll(" ", "")), 1000), ProtocolError, what);
+    assert.throws(() => snappyDecompress(fromHex(hex.replaceAll(" ", "")), 1000), ProtocolError, description);
   }
 });

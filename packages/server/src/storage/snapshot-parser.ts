@@ -45,18 +45,18 @@ export class SnapshotParser {
     const reader = this.#reader;
     let at = 0;
     // Complete a record that spans chunks, copying as little of the new chunk as possible.
-    for (let taken = JOINED_BYTES; reader.remaining > 0 && at < chunk.length; taken *= 2) {
-      const kept = reader.remaining;
-      const joined = new Uint8Array(kept + Math.min(taken, chunk.length - at));
+    for (let joinBytes = JOINED_BYTES; reader.remaining > 0 && at < chunk.length; joinBytes *= 2) {
+      const pendingBytes = reader.remaining;
+      const joined = new Uint8Array(pendingBytes + Math.min(joinBytes, chunk.length - at));
       joined.set(reader.bytes.subarray(reader.offset, reader.end));
-      joined.set(chunk.subarray(at, at + joined.length - kept), kept);
+      joined.set(chunk.subarray(at, at + joined.length - pendingBytes), pendingBytes);
       reader.reset(joined, 0, joined.length);
       this.#read();
-      if (reader.offset >= kept) {
-        at += reader.offset - kept;
+      if (reader.offset >= pendingBytes) {
+        at += reader.offset - pendingBytes;
         break;
       }
-      at += joined.length - kept;
+      at += joined.length - pendingBytes;
     }
     if (at === chunk.length) return;
     reader.reset(chunk, at, chunk.length);

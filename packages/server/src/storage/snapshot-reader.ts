@@ -129,9 +129,9 @@ export async function looksComplete(file: ReadableFile, compression: Compression
 }
 
 async function hasBytesAt(file: ReadableFile, position: number, expected: Uint8Array): Promise<boolean> {
-  const found = new Uint8Array(expected.length);
-  const count = await file.read(found, position);
-  return count === expected.length && expected.every((byte, i) => found[i] === byte);
+  const actual = new Uint8Array(expected.length);
+  const count = await file.read(actual, position);
+  return count === expected.length && expected.every((byte, i) => actual[i] === byte);
 }
 
 /** Whether an error means invalid content. Recovery can skip such a file, but must not ignore an I/O error. */

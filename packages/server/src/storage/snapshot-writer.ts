@@ -72,14 +72,14 @@ async function writeChunks(
   { clock, signal }: Pick<WriteSnapshotOptions, "clock" | "signal">,
 ): Promise<void> {
   const gathered = new Writer();
-  const turn = () => new Promise<void>((resolve) => clock.defer(resolve));
+  const nextTurn = () => new Promise<void>((resolve) => clock.defer(resolve));
   let position = 0;
   let synced = 0;
   for await (const chunk of chunks) {
     signal.throwIfAborted();
     gathered.raw(chunk);
     if (gathered.length < internalSizes.snapshotWriteBytes) {
-      await turn();
+      await nextTurn();
       continue;
     }
     await file.write(gathered.written(), position);

@@ -296,7 +296,7 @@ export class Storage {
 
   /** The log must be closed. The watermark is lowered first, so that a crash in between does not look like lost data. */
   async #truncateFiles(cut: { zxid: Zxid; mayEmpty: boolean }): Promise<void> {
-    const beforeChange = (kept: Zxid): Promise<void> => this.#watermark.lower(kept > 0 ? kept : -1);
+    const beforeChange = (lastKeptZxid: Zxid): Promise<void> => this.#watermark.lower(lastKeptZxid > 0 ? lastKeptZxid : -1);
     await truncateAfter({ ...cut, disk: this.#options.disk, directories: this.directories, beforeChange });
     this.#durableBase = Math.min(this.lastDurable, cut.zxid);
     this.#log = this.#newLog();
@@ -384,9 +384,9 @@ async function directorySizeBytes(disk: Disk, directory: string): Promise<number
   let total = 0;
   for (const name of await disk.readDirectory(directory)) {
     const path = join(directory, name);
-    const found = await disk.stat(path);
-    if (found === null) continue;
-    total += found.kind === "directory" ? await directorySizeBytes(disk, path) : found.sizeBytes;
+    const info = await disk.stat(path);
+    if (info === null) continue;
+    total += info.kind === "directory" ? await directorySizeBytes(disk, path) : info.sizeBytes;
   }
   return total;
 }

@@ -24,7 +24,7 @@ export interface TruncateTailOptions {
 export async function truncateTail(tail: TornTail, options: TruncateTailOptions): Promise<void> {
   const { disk, dataLogDir, onWarning } = options;
   const { path, offset } = tail;
-  const kept = await saveCopy(tail, options).then(
+  const copyNote = await saveCopy(tail, options).then(
     (copy) => (copy === null ? "" : `; the removed bytes are kept in ${copy}`),
     (error: Error) => {
       const failure = storageErrorFrom(error, join(dataLogDir, TRUNCATED_LOGS_DIRECTORY), "saving the end of the log");
@@ -34,8 +34,8 @@ export async function truncateTail(tail: TornTail, options: TruncateTailOptions)
     },
   );
   await (offset === 0 ? removeLogFile(disk, path) : shorten(disk, path, offset));
-  const done = offset === 0 ? "removed" : `cut off at offset ${offset}`;
-  onWarning(`${path}: ${done}, as after a crash during a write (${tailText(tail)})${kept}`);
+  const action = offset === 0 ? "removed" : `cut off at offset ${offset}`;
+  onWarning(`${path}: ${action}, as after a crash during a write (${tailText(tail)})${copyNote}`);
 }
 
 /** Removes a log file durably. @throws StorageError */

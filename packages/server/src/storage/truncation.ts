@@ -17,7 +17,7 @@ export interface TruncateOptions {
    */
   mayEmpty?: boolean;
   /** Awaited before any file is changed. `lastKeptZxid` is the last zxid that will remain, -1 if nothing will. */
-  beforeChange(kept: Zxid): Promise<void>;
+  beforeChange(lastKeptZxid: Zxid): Promise<void>;
 }
 
 /**
@@ -49,13 +49,13 @@ export async function truncateAfter(options: TruncateOptions): Promise<void> {
     );
   }
   const cut = await findTruncationPoint(disk, logs, zxid);
-  const kept = Math.max(base.zxid, cut?.last ?? -1);
-  const tail = cut === null || mayEmpty || kept === zxid ? null : await tailOf(disk, cut.path, cut.end);
+  const lastKeptZxid = Math.max(base.zxid, cut?.last ?? -1);
+  const tail = cut === null || mayEmpty || lastKeptZxid === zxid ? null : await tailOf(disk, cut.path, cut.end);
   if (tail !== null) {
     const problem = `the log cannot be truncated to 0x${zxidHex(zxid)}, because it is damaged before that: ${tailText(tail)}`;
     throw new DamagedDataError(Damage.corrupt, tail.path, problem);
   }
-  await beforeChange(kept);
+  await beforeChange(lastKeptZxid);
   try {
     await removeAll(
       disk,
@@ -89,7 +89,7 @@ interface TruncationPoint {
 }
 
 async function findTruncationPoint(disk: Disk, logs: readonly LogFile[], zxid: Zxid): Promise<TruncationPoint | null> {
-  const log = logs.findLast((each) => each.zxid <= zxid);
+  const log = logs.findLast((file) => file.zxid <= zxid);
   if (log === undefined) return null;
   let last = -1;
   const end = await scanFile(disk, log.path, (_, found) => {

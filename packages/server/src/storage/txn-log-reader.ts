@@ -134,7 +134,7 @@ export class LogScan {
     const step = this.#continuity.between(this.last, zxid);
     const [tail] = this.#tails;
     if (tail !== undefined) {
-      const corrupt = this.#tails.find((each) => each.offset === 0 || !each.looksInterrupted);
+      const corrupt = this.#tails.find((candidate) => candidate.offset === 0 || !candidate.looksInterrupted);
       if (corrupt !== undefined && step.kind !== "continuous") throw corruptionOf(corrupt);
       this.#tails = [];
     }

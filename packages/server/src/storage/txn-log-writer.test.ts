@@ -2,22 +2,22 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Zxid } from "@vivarium/core/protocol";
 import { readTxnLog, TxnLogWriter, type TxnLogWriterOptions } from "./index.ts";
-import { makeWorld } from "./testing/memory-storage.ts";
+import { createTestEnvironment } from "./testing/memory-storage.ts";
 import { createEntry } from "./testing/test-state.ts";
 
 function makeWriter(options: Partial<TxnLogWriterOptions> = {}) {
-  const world = makeWorld();
+  const env = createTestEnvironment();
   const flushed: Zxid[] = [];
   const errors: Error[] = [];
   const warnings: string[] = [];
   const operations: string[] = [];
-  world.disk.fault = (operation, path) => {
+  env.disk.fault = (operation, path) => {
     if (operation !== "stat") operations.push(`${operation} ${path}`);
     return null;
   };
   const writer = new TxnLogWriter({
-    disk: world.disk,
-    clock: world.clock,
+    disk: env.disk,
+    clock: env.clock,
     directory: "/",
     preAllocBytes: 0,
     forceSync: true,
@@ -34,14 +34,14 @@ function makeWriter(options: Partial<TxnLogWriterOptions> = {}) {
   const append = (...zxids: Zxid[]): void => {
     for (const zxid of zxids) writer.append(createEntry(zxid), zxid);
   };
-  const names = (): Promise<string[]> => world.settle(world.disk.readDirectory("/"));
+  const names = (): Promise<string[]> => env.settle(env.disk.readDirectory("/"));
   const readBack = async (): Promise<Zxid[]> => {
-    const seen: Zxid[] = [];
-    const visit = (_: unknown, zxid: Zxid): boolean => seen.push(zxid) > 0;
-    await world.settle(readTxnLog({ disk: world.disk, directory: "/", after: null, visit }));
-    return seen;
+    const observed: Zxid[] = [];
+    const visit = (_: unknown, zxid: Zxid): boolean => observed.push(zxid) > 0;
+    await env.settle(readTxnLog({ disk: env.disk, directory: "/", after: null, visit }));
+    return observed;
   };
-  return { ...world, writer, append, flushed, errors, warnings, operations, names, readBack };
+  return { ...env, writer, append, flushed, errors, warnings, operations, names, readBack };
 }
 
 test("appends in one event-loop turn share a write and a sync, and appends during the sync form the next group", async () => {
@@ -64,17 +64,17 @@ test("appends in one event-loop turn share a write and a sync, and appends durin
 });
 
 test("the next group is submitted to the disk before the previous one is reported as flushed", async () => {
-  const seen: (string | undefined)[] = [];
+  const observed: (string | undefined)[] = [];
   const { writer, append, operations, clock, disk, settle } = makeWriter({
     // MemoryDisk starts each operation in a deferred call, and deferred calls run in order.
-    onFlushed: (): void => clock.defer(() => seen.push(operations.at(-1))),
+    onFlushed: (): void => clock.defer(() => observed.push(operations.at(-1))),
   });
   disk.syncDelayMs = 10;
   append(1);
   await clock.run(5);
   append(2);
   await settle(writer.drained());
-  assert.equal(seen[0], "write /log.1");
+  assert.equal(observed[0], "write /log.1");
 });
 
 test("nothing is flushed before its sync has returned", async () => {
@@ -165,7 +165,7 @@ for (const [operation, code, advice] of [
 ] as const) {
   test(`${code} at ${operation}: reports one error and no further flushes`, async () => {
     const { writer, append, flushed, errors, disk, clock, settle } = makeWriter();
-    disk.fault = (what) => (what === operation ? code : null);
+    disk.fault = (attemptedOperation) => (attemptedOperation === operation ? code : null);
     append(1);
     await clock.run(10);
     disk.fault = () => null;
@@ -184,7 +184,7 @@ test("entries appended while the disk fails are not reported either", async () =
   append(1);
   await clock.run(10);
   disk.syncDelayMs = 10;
-  disk.fault = (what) => (what === "datasync" ? "EIO" : null);
+  disk.fault = (attemptedOperation) => (attemptedOperation === "datasync" ? "EIO" : null);
   append(2);
   await clock.run(5);
   append(3);

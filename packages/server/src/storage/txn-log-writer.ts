@@ -275,10 +275,10 @@ export class TxnLogWriter {
       this.#lastDurable = group.lastZxid;
       const tookMs = clock.monotonicMs() - before;
       onSynced({ tookMs, entries: group.count, waitedMs: before - group.openedMs });
-      const took = Math.round(tookMs);
-      if (took > fsyncWarningThresholdMs) {
+      const durationMs = Math.round(tookMs);
+      if (durationMs > fsyncWarningThresholdMs) {
         onWarning(
-          `syncing ${bytes.length} bytes to ${file.path} took ${took} ms, so every write waited that long; is the disk shared or failing?`,
+          `syncing ${bytes.length} bytes to ${file.path} took ${durationMs} ms, so every write waited that long; is the disk shared or failing?`,
         );
       }
     }

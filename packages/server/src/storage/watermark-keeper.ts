@@ -173,10 +173,10 @@ export class WatermarkKeeper {
   }
 
   #enqueue(task: () => Promise<void>): Promise<void> {
-    const done = this.#queue.then(task);
+    const result = this.#queue.then(task);
     // The caller receives the error, and the queue continues with the next task.
-    this.#queue = done.catch(() => {});
-    return done;
+    this.#queue = result.catch(() => {});
+    return result;
   }
 }
 

@@ -12,7 +12,7 @@ import {
   watermarkZxid,
   writeAll,
 } from "./testing/data-files.ts";
-import { DATA_DIR, makeWorld, type ServerRun, start, VERSION_DIR, type World } from "./testing/memory-storage.ts";
+import { DATA_DIR, createTestEnvironment, type ServerRun, startServer, VERSION_DIR, type StorageTestEnvironment } from "./testing/memory-storage.ts";
 import { createEntry, testStateBuilder } from "./testing/test-state.ts";
 
 const INTERVAL_MS = 1000;
@@ -22,25 +22,25 @@ const zeroSector = (content: Uint8Array) => content.fill(0, 1024, 1536);
 const endOf = (zxid: number): number => logContent(range(1, zxid)).length;
 
 /** A running server with snapshot.0 and the transactions 1 to 30 in log.1. */
-async function written(config: Partial<StorageConfig> = {}, seed = 1): Promise<{ world: World; server: ServerRun }> {
-  const world = makeWorld(seed);
-  const server = await start(world, config);
-  await world.settle(server.storage.takeSnapshot(server.state.source()));
-  await writeAll(world, server, range(1, 30));
-  return { world, server };
+async function startServerWithLog(config: Partial<StorageConfig> = {}, seed = 1): Promise<{ env: StorageTestEnvironment; server: ServerRun }> {
+  const env = createTestEnvironment(seed);
+  const server = await startServer(env, config);
+  await env.settle(server.storage.takeSnapshot(server.state.source()));
+  await writeAll(env, server, range(1, 30));
+  return { env, server };
 }
 
-async function stopped(): Promise<World> {
-  const { world, server } = await written();
-  await world.settle(server.storage.close());
-  return world;
+async function stoppedServerWithLog(): Promise<StorageTestEnvironment> {
+  const { env, server } = await startServerWithLog();
+  await env.settle(server.storage.close());
+  return env;
 }
 
-const STOPS: Record<string, (world: World, server: ServerRun) => Promise<void>> = {
-  "a clean stop": (world, server) => world.settle(server.storage.close()),
-  async "a crash after an idle interval"(world) {
-    await world.clock.run(INTERVAL_MS + 10);
-    world.disk.crash();
+const STOPS: Record<string, (env: StorageTestEnvironment, server: ServerRun) => Promise<void>> = {
+  "a clean stop": (env, server) => env.settle(server.storage.close()),
+  async "a crash after an idle interval"(env) {
+    await env.clock.run(INTERVAL_MS + 10);
+    env.disk.crash();
   },
 };
 
@@ -55,12 +55,12 @@ for (const [stop, perform] of Object.entries(STOPS)) {
   ] as [string, (content: Uint8Array) => Uint8Array | null, string, RegExp][]) {
     test(`after ${stop}, ${name} is refused and nothing is changed`, async () => {
       for (const forceSync of [true, false]) {
-        const { world, server } = await written({ forceSync });
-        await perform(world, server);
-        changeFile(world, "log.1", change);
-        const before = world.disk.contents();
-        await assert.rejects(start(world), { damage, message });
-        assert.deepEqual(world.disk.contents(), before);
+        const { env, server } = await startServerWithLog({ forceSync });
+        await perform(env, server);
+        changeFile(env, "log.1", change);
+        const before = env.disk.contents();
+        await assert.rejects(startServer(env), { damage, message });
+        assert.deepEqual(env.disk.contents(), before);
       }
     });
   }
@@ -71,16 +71,16 @@ for (const [name, change] of [
   ["a garbled record", flipBit(1100)],
 ] as const) {
   test(`beyond the watermark, ${name} is truncated, kept and reported`, async () => {
-    const { world } = await written();
-    world.disk.kill();
-    changeFile(world, "log.1", change);
-    const before = world.disk.contents();
+    const { env } = await startServerWithLog();
+    env.disk.kill();
+    changeFile(env, "log.1", change);
+    const before = env.disk.contents();
     const directories = new DataDirectories({ dataDir: DATA_DIR });
-    const check = { disk: world.disk, directories, state: testStateBuilder, onWarning: () => {} };
-    const checked = await world.settle(checkDataDirectory(check));
-    assert.deepEqual(world.disk.contents(), before, "the check changes nothing");
+    const check = { disk: env.disk, directories, state: testStateBuilder, onWarning: () => {} };
+    const checked = await env.settle(checkDataDirectory(check));
+    assert.deepEqual(env.disk.contents(), before, "the check changes nothing");
 
-    const { recovered, warnings } = await start(world);
+    const { recovered, warnings } = await startServer(env);
     assert.deepEqual(checked, recovered);
     const offset = endOf(recovered.lastProcessedZxid);
     const copy = `/data/truncated-logs/1.log.1.from-${offset}`;
@@ -89,70 +89,70 @@ for (const [name, change] of [
       new RegExp(`cut off at offset ${offset}.*intact transactions follow.*to 0x1e.*${copy}`),
     );
     const removed = before.get(`${VERSION_DIR}/log.1`)?.subarray(offset, endOf(30));
-    assert.deepEqual(world.disk.contents().get(copy)?.subarray(16), removed);
+    assert.deepEqual(env.disk.contents().get(copy)?.subarray(16), removed);
   });
 }
 
 test("only the newest copies of truncated tails are kept", async () => {
-  const world = await stopped();
+  const env = await stoppedServerWithLog();
   for (let round = 0; round < 4; round++) {
-    changeFile(world, "log.1", (content) => Uint8Array.of(...content, 1, 2, 3));
-    await world.settle((await start(world, { truncatedLogRetainCount: 2 })).storage.close());
+    changeFile(env, "log.1", (content) => Uint8Array.of(...content, 1, 2, 3));
+    await env.settle((await startServer(env, { truncatedLogRetainCount: 2 })).storage.close());
   }
-  const names = await world.settle(world.disk.readDirectory("/data/truncated-logs"));
+  const names = await env.settle(env.disk.readDirectory("/data/truncated-logs"));
   assert.deepEqual(names.sort(), [`3.log.1.from-${endOf(30)}`, `4.log.1.from-${endOf(30)}`]);
 });
 
 test("recovery from a power failure never needs an operator, even without forceSync", async () => {
   for (let seed = 0; seed < 40; seed++) {
     const config = { forceSync: seed % 4 === 0, watermarkIntervalMs: 5, txnLogSizeLimitInKb: 2 };
-    const { world, server } = await written(config, seed);
-    world.disk.syncDelayMs = 2;
-    for (const zxid of range(31, 31 + world.random.int(60))) {
+    const { env, server } = await startServerWithLog(config, seed);
+    env.disk.syncDelayMs = 2;
+    for (const zxid of range(31, 31 + env.random.int(60))) {
       server.write(zxid, 200);
-      await world.clock.run(world.random.int(3));
+      await env.clock.run(env.random.int(3));
     }
-    world.disk.crash();
+    env.disk.crash();
     server.clock.isKilled = true;
-    const durable = (await watermarkZxid(world)) as number;
-    assert.ok((await start(world, config)).recovered.lastProcessedZxid >= durable, `seed ${seed}`);
+    const durable = (await watermarkZxid(env)) as number;
+    assert.ok((await startServer(env, config)).recovered.lastProcessedZxid >= durable, `seed ${seed}`);
   }
 });
 
 for (const [name, shorten, last] of [
-  ["a truncation", (world, server) => world.settle(server.storage.truncate(10)), 10],
-  ["a SNAP sync to an earlier zxid", (world, server) => receiveSnapshot(world, server, 10), 10],
-  ["a SNAP sync to a later zxid", (world, server) => receiveSnapshot(world, server, 50), 50],
-] as [string, (world: World, server: ServerRun) => Promise<void>, number][]) {
+  ["a truncation", (env, server) => env.settle(server.storage.truncate(10)), 10],
+  ["a SNAP sync to an earlier zxid", (env, server) => receiveSnapshot(env, server, 10), 10],
+  ["a SNAP sync to a later zxid", (env, server) => receiveSnapshot(env, server, 50), 50],
+] as [string, (env: StorageTestEnvironment, server: ServerRun) => Promise<void>, number][]) {
   test(`a crash at any step of ${name} does not look like lost data`, async () => {
     for (let allowed = 0, isDone = false; !isDone; allowed++) {
-      const { world, server } = await written();
-      await world.clock.run(INTERVAL_MS + 10);
+      const { env, server } = await startServerWithLog();
+      await env.clock.run(INTERVAL_MS + 10);
       let operations = 0;
-      world.disk.fault = () => (operations++ < allowed ? null : "EIO");
-      isDone = await shorten(world, server).then(
+      env.disk.fault = () => (operations++ < allowed ? null : "EIO");
+      isDone = await shorten(env, server).then(
         () => true,
         () => false,
       );
-      world.disk.crash();
-      world.disk.fault = () => null;
-      const { lastProcessedZxid } = (await start(world)).recovered;
+      env.disk.crash();
+      env.disk.fault = () => null;
+      const { lastProcessedZxid } = (await startServer(env)).recovered;
       assert.ok((isDone ? [last] : [30, last]).includes(lastProcessedZxid), `after ${allowed} operations`);
     }
   });
 }
 
 test("a truncation does not cut the log at damage before its target", async () => {
-  const { world, server } = await written();
-  changeFile(world, "log.1", zeroSector);
-  await assert.rejects(world.settle(server.storage.truncate(25)), {
+  const { env, server } = await startServerWithLog();
+  changeFile(env, "log.1", zeroSector);
+  await assert.rejects(env.settle(server.storage.truncate(25)), {
     damage: "corrupt",
     message: /cannot be truncated/,
   });
 });
 
-function joinEpoch(world: World): void {
-  for (const name of ["acceptedEpoch", "currentEpoch"]) changeFile(world, name, text("1"));
+function joinEpoch(env: StorageTestEnvironment): void {
+  for (const name of ["acceptedEpoch", "currentEpoch"]) changeFile(env, name, text("1"));
 }
 
 function withLaterTime(zxid: number): Uint8Array {
@@ -162,109 +162,109 @@ function withLaterTime(zxid: number): Uint8Array {
 }
 
 for (const [name, run, last] of [
-  ["appended", (world) => changeFile(world, "log.1f", () => logContent([31, 32])), 32],
+  ["appended", (env) => changeFile(env, "log.1f", () => logContent([31, 32])), 32],
   [
     "truncated",
-    (world) => {
-      joinEpoch(world);
-      changeFile(world, "log.1", () => logContent(range(1, 20)));
+    (env) => {
+      joinEpoch(env);
+      changeFile(env, "log.1", () => logContent(range(1, 20)));
     },
     20,
   ],
   [
     "truncated and continued in a new epoch",
-    (world) => {
-      joinEpoch(world);
-      changeFile(world, "log.1", () => logContent(range(1, 20)));
-      changeFile(world, "log.100000001", () => logContent([makeZxid(1, 1)]));
+    (env) => {
+      joinEpoch(env);
+      changeFile(env, "log.1", () => logContent(range(1, 20)));
+      changeFile(env, "log.100000001", () => logContent([makeZxid(1, 1)]));
     },
     makeZxid(1, 1),
   ],
-  ["started a shorter history", (world) => changeFile(world, "log.1", () => logContent([withLaterTime(1)])), 1],
-  ["deleted the watermark", (world) => changeFile(world, "vivarium.watermark", () => null), 30],
-  ["damaged the watermark", (world) => changeFile(world, "vivarium.watermark", flipBit(20)), 30],
-] as [string, (world: World) => void, number][]) {
+  ["started a shorter history", (env) => changeFile(env, "log.1", () => logContent([withLaterTime(1)])), 1],
+  ["deleted the watermark", (env) => changeFile(env, "vivarium.watermark", () => null), 30],
+  ["damaged the watermark", (env) => changeFile(env, "vivarium.watermark", flipBit(20)), 30],
+] as [string, (env: StorageTestEnvironment) => void, number][]) {
   test(`the server starts after another program has ${name}, and writes a new watermark`, async () => {
-    const world = await stopped();
-    run(world);
-    assert.equal((await start(world)).recovered.lastProcessedZxid, last);
-    assert.equal(await watermarkZxid(world), last);
+    const env = await stoppedServerWithLog();
+    run(env);
+    assert.equal((await startServer(env)).recovered.lastProcessedZxid, last);
+    assert.equal(await watermarkZxid(env), last);
   });
 }
 
 test("corruption in what another program appended after a clean stop is refused", async () => {
-  const world = await stopped();
-  changeFile(world, "log.1f", () => flipBit(100)(logContent(range(31, 35))));
-  await assert.rejects(start(world), { damage: "corrupt", message: /log\.1f: the record at offset 16 is corrupt/ });
+  const env = await stoppedServerWithLog();
+  changeFile(env, "log.1f", () => flipBit(100)(logContent(range(31, 35))));
+  await assert.rejects(startServer(env), { damage: "corrupt", message: /log\.1f: the record at offset 16 is corrupt/ });
 });
 
 test("a crash at any step of storing an epoch does not make the watermark stale", async () => {
   for (let allowed = 0, isDone = false; !isDone; allowed++) {
-    const { world, server } = await written();
-    await world.clock.run(INTERVAL_MS + 10);
+    const { env, server } = await startServerWithLog();
+    await env.clock.run(INTERVAL_MS + 10);
     let operations = 0;
-    world.disk.fault = () => (operations++ < allowed ? null : "EIO");
-    isDone = await world.settle(server.storage.epochs.setAcceptedEpoch(1)).then(
+    env.disk.fault = () => (operations++ < allowed ? null : "EIO");
+    isDone = await env.settle(server.storage.epochs.setAcceptedEpoch(1)).then(
       () => true,
       () => false,
     );
-    world.disk.crash();
-    world.disk.fault = () => null;
-    changeFile(world, "log.1", () => null);
-    await assert.rejects(start(world), { damage: "missing" }, `after ${allowed} operations`);
+    env.disk.crash();
+    env.disk.fault = () => null;
+    changeFile(env, "log.1", () => null);
+    await assert.rejects(startServer(env), { damage: "missing" }, `after ${allowed} operations`);
   }
 });
 
 test("a directory that lost everything but the watermark starts empty only with the file `initialize`", async () => {
-  const world = await stopped();
-  for (const name of ["log.1", "snapshot.0"]) changeFile(world, name, () => null);
-  await assert.rejects(start(world), {
+  const env = await stoppedServerWithLog();
+  for (const name of ["log.1", "snapshot.0"]) changeFile(env, name, () => null);
+  await assert.rejects(startServer(env), {
     damage: "missing",
     message: /there is no data.*on purpose.*move vivarium\.watermark/,
   });
-  world.disk.kill();
-  world.disk.setContent("/data/initialize", new Uint8Array(0));
-  assert.equal((await start(world)).recovered.lastProcessedZxid, 0);
+  env.disk.kill();
+  env.disk.setContent("/data/initialize", new Uint8Array(0));
+  assert.equal((await startServer(env)).recovered.lastProcessedZxid, 0);
 });
 
 test("damage below the watermark is refused if a snapshot covers the damaged records but not the later transactions", async () => {
   for (const change of [zeroSector, flipBit(1100)]) {
-    const { world, server } = await written();
-    await world.settle(server.storage.takeSnapshot(server.state.source()));
-    await world.clock.run(INTERVAL_MS + 10);
-    await writeAll(world, server, [31]);
-    world.disk.crash();
-    changeFile(world, "log.1", change);
-    await assert.rejects(start(world), { damage: "corrupt", message: /intact transactions follow.*to 0x1f/ });
+    const { env, server } = await startServerWithLog();
+    await env.settle(server.storage.takeSnapshot(server.state.source()));
+    await env.clock.run(INTERVAL_MS + 10);
+    await writeAll(env, server, [31]);
+    env.disk.crash();
+    changeFile(env, "log.1", change);
+    await assert.rejects(startServer(env), { damage: "corrupt", message: /intact transactions follow.*to 0x1f/ });
   }
 });
 
 test("damage in a log that a snapshot covers loses nothing", async () => {
   for (const change of [zeroSector, flipBit(1100), flipBit(0), () => null]) {
-    const { world, server } = await written();
-    await world.settle(server.storage.takeSnapshot(server.state.source()));
-    await world.settle(server.storage.close());
-    changeFile(world, "log.1", change);
-    const next = await start(world);
-    await writeAll(world, next, [31]);
-    world.disk.crash();
-    assert.deepEqual((await start(world)).state.createdZxids(), range(1, 31));
+    const { env, server } = await startServerWithLog();
+    await env.settle(server.storage.takeSnapshot(server.state.source()));
+    await env.settle(server.storage.close());
+    changeFile(env, "log.1", change);
+    const next = await startServer(env);
+    await writeAll(env, next, [31]);
+    env.disk.crash();
+    assert.deepEqual((await startServer(env)).state.createdZxids(), range(1, 31));
   }
 });
 
 test("the watermark is written once per interval, and a failure to write it only warns", async () => {
-  const { world, server } = await written();
+  const { env, server } = await startServerWithLog();
   let attempts = 0;
-  world.disk.fault = (operation, path) =>
+  env.disk.fault = (operation, path) =>
     operation === "rename" && /watermark/.test(path) && ++attempts ? "EIO" : null;
   for (const zxid of range(31, 55)) {
-    await writeAll(world, server, [zxid]);
-    await world.clock.run(INTERVAL_MS / 10);
+    await writeAll(env, server, [zxid]);
+    await env.clock.run(INTERVAL_MS / 10);
   }
   assert.deepEqual([attempts, server.errors, server.warnings.length], [2, [], 1]);
-  world.disk.fault = () => null;
-  await world.clock.run(INTERVAL_MS);
-  assert.equal(await watermarkZxid(world), 55);
+  env.disk.fault = () => null;
+  await env.clock.run(INTERVAL_MS);
+  assert.equal(await watermarkZxid(env), 55);
 });
 
 test("a flipped bit in an epoch file is refused or leaves an epoch that is at least as high", async () => {
@@ -272,13 +272,13 @@ test("a flipped bit in an epoch file is refused or leaves an epoch that is at le
   const flips = range(0, 7).map((bit) => (content: Uint8Array) => content.map((byte) => byte ^ (1 << bit)));
   for (const name of ["acceptedEpoch", "currentEpoch"]) {
     for (const change of [...damages, ...flips]) {
-      const { world, server } = await written();
-      await world.settle(server.storage.epochs.setAcceptedEpoch(5));
-      await world.settle(server.storage.epochs.setCurrentEpoch(5));
-      await world.settle(server.storage.close());
-      changeFile(world, name, change);
-      const { epochs } = (await start(world)).storage;
-      await world.settle(epochs.load(30)).then(
+      const { env, server } = await startServerWithLog();
+      await env.settle(server.storage.epochs.setAcceptedEpoch(5));
+      await env.settle(server.storage.epochs.setCurrentEpoch(5));
+      await env.settle(server.storage.close());
+      changeFile(env, name, change);
+      const { epochs } = (await startServer(env)).storage;
+      await env.settle(epochs.load(30)).then(
         () => assert.ok(epochs.currentEpoch === 5 && epochs.acceptedEpoch >= 5, name),
         (error) => assert.equal(error.damage, "epoch"),
       );

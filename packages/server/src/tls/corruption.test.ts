@@ -20,21 +20,21 @@ test("one corrupted byte anywhere in a client's stream affects no other client",
   const proxy = createServer((client) => {
     const server = connect(port.port, "127.0.0.1");
     const isFirst = sentBytes === 0;
-    let left = isFirst ? -1 : random.int(Math.ceil(1.2 * sentBytes));
+    let bytesUntilCorruption = isFirst ? -1 : random.int(Math.ceil(1.2 * sentBytes));
     client.on("data", (chunk: Buffer) => {
-      const at = left;
+      const at = bytesUntilCorruption;
       if (at >= 0 && at < chunk.length) chunk[at] = (chunk[at] as number) ^ (1 << random.int(8));
       if (isFirst) sentBytes += chunk.length;
-      left -= chunk.length;
+      bytesUntilCorruption -= chunk.length;
       server.write(chunk);
     });
     server.on("data", (chunk) => client.write(chunk));
-    for (const [one, other] of [
+    for (const [socket, peer] of [
       [client, server],
       [server, client],
     ] as const) {
-      one.on("error", () => {});
-      one.on("close", () => other.destroy());
+      socket.on("error", () => {});
+      socket.on("close", () => peer.destroy());
     }
   }).listen(0, "127.0.0.1");
   t.after(() => proxy.close());

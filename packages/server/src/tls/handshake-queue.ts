@@ -18,8 +18,8 @@ export class HandshakeQueue {
   }
 
   /** Runs a handshake task in a later event-loop turn, in FIFO order. */
-  push(act: () => void): void {
-    this.#waiting.push(act);
+  push(task: () => void): void {
+    this.#waiting.push(task);
     this.#workSoon();
   }
 

@@ -10,8 +10,8 @@ export interface HostResolver {
 /** Resolves names with the operating system's resolver. */
 export const systemResolver: HostResolver = {
   async addressesOf(name) {
-    const found = await lookup(name, { all: true }).catch(() => []);
-    return found.map(({ address }) => address);
+    const results = await lookup(name, { all: true }).catch(() => []);
+    return results.map(({ address }) => address);
   },
 
   /**

@@ -24,45 +24,45 @@ async function openPort(t: TestContext, settings: Settings, options: Partial<Htt
   });
   const server = createServer().removeAllListeners("connection");
   server.on("connection", (socket: Socket) => socket.pipe(socket));
-  https.layUnder(server);
+  https.attachTo(server);
   await once(server.listen(0, "127.0.0.1"), "listening");
   t.after(() => {
     https.close();
     server.close();
   });
-  const to = { host: "127.0.0.1", port: (server.address() as AddressInfo).port };
-  const ask = (file: string | null) => {
-    const own = file === null ? {} : { key: readTestdata(file), cert: readTestdata(file) };
-    return echoFrom(connect({ ...to, ...own, ca: readTestdata("ca.pem") }));
+  const address = { host: "127.0.0.1", port: (server.address() as AddressInfo).port };
+  const echoWithCertificate = (file: string | null) => {
+    const credentials = file === null ? {} : { key: readTestdata(file), cert: readTestdata(file) };
+    return echoFrom(connect({ ...address, ...credentials, ca: readTestdata("ca.pem") }));
   };
-  return { to, ask };
+  return { address, echoWithCertificate };
 }
 
 test("HTTPS refuses plain connections, and missing or untrusted certificates", async (t) => {
-  const { to, ask } = await openPort(t, {});
-  const results = [ask("bob.pem"), ask(null), ask("untrusted.pem"), echoFrom(connectPlainly(to))];
+  const { address, echoWithCertificate } = await openPort(t, {});
+  const results = [echoWithCertificate("bob.pem"), echoWithCertificate(null), echoWithCertificate("untrusted.pem"), echoFrom(connectPlainly(address))];
   assert.deepEqual(await Promise.all(results), ["hello", "closed", "closed", "closed"]);
 });
 
 test("HTTPS verifies an optional certificate, and requests a required one regardless of clientAuth", async (t) => {
   const optional = await openPort(t, { "ssl.clientAuth": "want" }, { certificateRequiredBy: null });
-  assert.deepEqual([await optional.ask(null), await optional.ask("untrusted.pem")], ["hello", "closed"]);
+  assert.deepEqual([await optional.echoWithCertificate(null), await optional.echoWithCertificate("untrusted.pem")], ["hello", "closed"]);
   const required = await openPort(t, { "ssl.clientAuth": "none" });
-  assert.equal(await required.ask(null), "closed");
+  assert.equal(await required.echoWithCertificate(null), "closed");
 });
 
 test("HTTPS refuses a certificate that OCSP reports as revoked", async (t) => {
   const responder = await OcspResponder.start();
   t.after(() => responder.stop());
-  const { ask } = await openPort(t, {
+  const { echoWithCertificate } = await openPort(t, {
     "ssl.trustStore.location": testdata("ocsp/ca.pem"),
     "ssl.ocsp": true,
     "ssl.ocsp.responderUrl": responder.url,
   });
-  assert.deepEqual([await ask("ocsp/good.pem"), await ask("ocsp/bad.pem")], ["hello", "closed"]);
+  assert.deepEqual([await echoWithCertificate("ocsp/good.pem"), await echoWithCertificate("ocsp/bad.pem")], ["hello", "closed"]);
 });
 
 test("HTTPS closes a connection that never starts its handshake", { timeout: 20_000 }, async (t) => {
-  const { to } = await openPort(t, { "ssl.handshakeDetectionTimeoutMillis": 10 });
-  await once(connectPlainly(to).resume(), "close");
+  const { address } = await openPort(t, { "ssl.handshakeDetectionTimeoutMillis": 10 });
+  await once(connectPlainly(address).resume(), "close");
 });

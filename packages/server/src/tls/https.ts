@@ -38,7 +38,7 @@ export interface HttpsOptions {
  */
 export class Https {
   readonly #options: HttpsOptions;
-  readonly #current: ReloadingContext;
+  readonly #context: ReloadingContext;
   readonly #acceptor: TlsAcceptor;
   readonly #queue: HandshakeQueue;
   readonly #log: LogThrottle;
@@ -49,7 +49,7 @@ export class Https {
     const { clock, logger, certificateRequiredBy: requiredBy, prefix, config } = options;
     const requestCert = requiredBy !== null || (prefix === "ssl." && config.clientTls.clientAuth !== "none");
     this.#options = options;
-    this.#current = current;
+    this.#context = current;
     this.#acceptor = new TlsAcceptor({ context: () => current.tls, requestCert, requiredBy, clock, logger });
     this.#queue = new HandshakeQueue(clock);
     this.#log = new LogThrottle({ logger, now: () => clock.monotonicMs() });
@@ -70,7 +70,7 @@ export class Https {
    * Intercepts the connections of an HTTP server, and passes each on after its handshake. Call it before the server
    * listens.
    */
-  layUnder(server: Server): void {
+  attachTo(server: Server): void {
     const listeners = server.listeners("connection");
     this.#serveHttp = (socket) => {
       for (const listener of listeners) listener.call(server, socket);
@@ -87,7 +87,7 @@ export class Https {
 
   /** Stops reloading the files, and closes the connections whose handshake is in progress. */
   close(): void {
-    this.#current.close();
+    this.#context.close();
     for (const socket of this.#handshaking) socket.destroy();
   }
 
@@ -111,10 +111,10 @@ export class Https {
       if (this.#handshaking.has(socket)) this.#log.warn("a connection for HTTPS failed", { client, problem });
     };
     socket.on("error", onError);
-    socket.once("data", (first: Buffer) => {
+    socket.once("data", (firstChunk: Buffer) => {
       socket.pause();
-      socket.unshift(first);
-      if (first[0] === HANDSHAKE_RECORD) return this.#queue.push(() => this.#secure(socket, onReady, onError));
+      socket.unshift(firstChunk);
+      if (firstChunk[0] === HANDSHAKE_RECORD) return this.#queue.push(() => this.#secure(socket, onReady, onError));
       if (!allowsPlain) return socket.destroy(new Error(PLAIN_REFUSED));
       onPlain();
       onReady(socket);
@@ -130,13 +130,13 @@ export class Https {
         onError(error);
         return void secured.destroy();
       }
-      const { revocations } = this.#current;
+      const { revocations } = this.#context;
       const chain = revocations && chainOf(secured);
       if (revocations === null || chain === null) return onReady(secured);
-      void revocations.problemOf(chain).then((revoked) => {
+      void revocations.problemOf(chain).then((revocationProblem) => {
         if (secured.destroyed) return;
-        if (revoked === null) onReady(secured);
-        else secured.destroy(new Error(revoked));
+        if (revocationProblem === null) onReady(secured);
+        else secured.destroy(new Error(revocationProblem));
       });
     });
   }

@@ -52,7 +52,7 @@ function readEntries(content: Buffer, secret: Buffer): StoredEntries {
   };
   const keys: StoredKey[] = [];
   const trusted: X509Certificate[] = [];
-  for (let left = int(); left > 0; left--) {
+  for (let remainingEntries = int(); remainingEntries > 0; remainingEntries--) {
     const kind = int();
     skipText();
     take(8);

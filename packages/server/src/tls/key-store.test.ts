@@ -59,7 +59,7 @@ for (const name of ["roles/renewed.p12", "roles/renewed.jks"]) {
   });
 }
 
-function flipped(name: string, fromEnd: number): Buffer {
+function withBitFlipped(name: string, fromEnd: number): Buffer {
   const bytes = file(name);
   return Buffer.from(bytes.map((byte, at) => (at === bytes.length + fromEnd ? byte ^ 1 : byte)));
 }
@@ -105,16 +105,16 @@ function withForeignCertificate(): Buffer {
   return Buffer.from(`${key}${file("ca.pem")}`);
 }
 
-const damaged = (name: string) => Buffer.from(file(name)).fill(0, 300, 310);
+const withZeroedBytes = (name: string) => Buffer.from(file(name)).fill(0, 300, 310);
 const invalidStores: readonly (readonly [what: string, bytes: Buffer, password: string, message: RegExp])[] = [
   ["a PKCS12 file with the wrong password", file("server.p12"), "secret", /^its password is wrong/],
   ["a legacy PKCS12 file with the wrong password", file("server-java8.p12"), "secret", /^its password is wrong/],
   ["a JKS file with the wrong password", file("server.jks"), "secret", /^its password is wrong/],
   ["an encrypted PEM file with the wrong password", file("server-encrypted.pem"), "secret", /cannot be read/],
-  ["a damaged PKCS12 file", damaged("server.p12"), "changeit", /damaged/],
-  ["a damaged JKS file", damaged("server.jks"), "changeit", /damaged/],
-  ["a PKCS12 file with a wrong MAC", flipped("server.p12", -20), "changeit", /^its password is wrong/],
-  ["a JKS file with a wrong digest", flipped("server.jks", -1), "changeit", /^its password is wrong/],
+  ["a damaged PKCS12 file", withZeroedBytes("server.p12"), "changeit", /damaged/],
+  ["a damaged JKS file", withZeroedBytes("server.jks"), "changeit", /damaged/],
+  ["a PKCS12 file with a wrong MAC", withBitFlipped("server.p12", -20), "changeit", /^its password is wrong/],
+  ["a JKS file with a wrong digest", withBitFlipped("server.jks", -1), "changeit", /^its password is wrong/],
   ["a JKS key without its password", file("server.jks"), "", /different password/],
   ["a PKCS12 file with too many iterations", withIterations(5_000_001), "changeit", /iteration count is 5000001/],
   ["a key with another key's certificate", withForeignCertificate(), "", /key without its certificate/],
@@ -126,8 +126,8 @@ const invalidStores: readonly (readonly [what: string, bytes: Buffer, password: 
   ["nothing", Buffer.alloc(0), "changeit", /not a key store/],
 ];
 
-for (const [what, bytes, password, message] of invalidStores) {
-  test(`${what} is refused with a message that contains no secret`, async () => {
+for (const [description, bytes, password, message] of invalidStores) {
+  test(`${description} is refused with a message that contains no secret`, async () => {
     await assert.rejects(readIdentities(bytes, password), (error: Error) => {
       assert.equal(error.name, "StoreError");
       assert.match(error.message, message);

@@ -24,9 +24,9 @@ export async function readIdentities(bytes: Buffer, password: string): Promise<I
   if (keys.length === 0)
     throw new StoreError("it contains no private key", "Check that this is the key store and not the trust store.");
   return keys.map((entry) => {
-    const own = ownCertificate(entry);
-    if (own === undefined) throw new StoreError("it has a key without its certificate", "Add the certificate to it.");
-    return { key: entry.key, chain: chainOf(own, [...entry.certificates, ...trusted]) };
+    const leaf = leafCertificate(entry);
+    if (leaf === undefined) throw new StoreError("it has a key without its certificate", "Add the certificate to it.");
+    return { key: entry.key, chain: chainOf(leaf, [...entry.certificates, ...trusted]) };
   });
 }
 
@@ -38,12 +38,12 @@ export async function readIdentities(bytes: Buffer, password: string): Promise<I
  */
 export async function readTrusted(bytes: Buffer, password: string): Promise<readonly X509Certificate[]> {
   const { keys, trusted } = await readEntries(bytes, password);
-  const anchors = new Set([...trusted, ...keys.flatMap((entry) => ownCertificate(entry) ?? [])]);
+  const anchors = new Set([...trusted, ...keys.flatMap((entry) => leafCertificate(entry) ?? [])]);
   if (anchors.size === 0) throw new StoreError("it contains no certificate", "Add the CA's certificate to it.");
   return [...anchors];
 }
 
-function ownCertificate({ key, certificates }: StoredKey): X509Certificate | undefined {
+function leafCertificate({ key, certificates }: StoredKey): X509Certificate | undefined {
   return certificates.find((certificate) => certificate.checkPrivateKey(key));
 }
 
@@ -77,10 +77,10 @@ function readPem(text: string, passphrase: string): StoredEntries {
   }
 }
 
-function chainOf(own: X509Certificate, all: readonly X509Certificate[]): Identity["chain"] {
-  const chain: [X509Certificate, ...X509Certificate[]] = [own];
-  for (let last = own; !last.checkIssued(last); ) {
-    const issuer = all.find((one) => !chain.includes(one) && last.checkIssued(one));
+function chainOf(leaf: X509Certificate, candidates: readonly X509Certificate[]): Identity["chain"] {
+  const chain: [X509Certificate, ...X509Certificate[]] = [leaf];
+  for (let last = leaf; !last.checkIssued(last); ) {
+    const issuer = candidates.find((candidate) => !chain.includes(candidate) && last.checkIssued(candidate));
     if (issuer === undefined) break;
     chain.push(issuer);
     last = issuer;

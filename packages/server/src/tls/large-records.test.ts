@@ -7,7 +7,7 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import type { Connection } from "@vivarium/core/runtime";
 import { clientSettings, SecurePort } from "./testing/secure-port.ts";
 
-async function connected(t: TestContext) {
+async function openConnection(t: TestContext) {
   const port = await SecurePort.open(clientSettings);
   const client = port.connect("bob.pem");
   t.after(() => {
@@ -22,7 +22,7 @@ async function connected(t: TestContext) {
 }
 
 test("a receiver that pauses again right after it resumes keeps backpressure on the sender", async (t) => {
-  const { client, connection } = await connected(t);
+  const { client, connection } = await openConnection(t);
   // More than the socket buffers can hold.
   client.write(new Uint8Array(64 << 20));
   const pausedAtRecord = () => new Promise((resolve) => (connection.onData = () => resolve(connection.pause())));
@@ -40,7 +40,7 @@ test("a receiver that pauses again right after it resumes keeps backpressure on 
 
 for (const pauseEvery of [1, 3, 50]) {
   test(`with a pause after every ${pauseEvery} records all data arrives in order before the end, and none while paused`, async (t) => {
-    const { client, connection } = await connected(t);
+    const { client, connection } = await openConnection(t);
     const received: Uint8Array[] = [];
     let isPaused = false;
     connection.onData = (chunk) => {

@@ -35,13 +35,13 @@ const cases: readonly (readonly [title: string, own: string, other: string, expe
   ["hostnameVerification=false", "elsewhere.pem", "elsewhere.pem", /^$/, { "ssl.quorum.hostnameVerification": false }],
 ];
 
-for (const [title, own, other, expected, more] of cases) {
+for (const [title, localKeyStore, peerKeyStore, expected, extraSettings] of cases) {
   test(`checkMemberCertificates with ${title}`, async (t) => {
-    const member = await SecurePort.open(settingsWith(other), "peers");
+    const member = await SecurePort.open(settingsWith(peerKeyStore), "peers");
     t.after(() => member.close());
     const settings = {
-      ...settingsWith(own),
-      ...more,
+      ...settingsWith(localKeyStore),
+      ...extraSettings,
       dataDir: "/data",
       initLimit: 10,
       syncLimit: 5,

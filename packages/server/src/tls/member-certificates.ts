@@ -29,7 +29,7 @@ export async function checkMemberCertificates(options: MemberCertificatesOptions
   const { config, timeoutMs, resolver = systemResolver } = options;
   const { peerTls: settings, file } = config;
   if (!config.isDistributed || !config.sslQuorum) return [];
-  const own = await loadContext({ settings, prefix: "ssl.quorum.", file });
+  const localContext = await loadContext({ settings, prefix: "ssl.quorum.", file });
   const mismatch = async (id: number, certificate: X509Certificate, hosts: readonly string[]): Promise<string[]> => {
     const check = new HostCheck(certificate, { ...settings, resolver });
     if (!settings.hostnameVerification || (await check.matchesMember(hosts))) return [];
@@ -40,8 +40,8 @@ export async function checkMemberCertificates(options: MemberCertificatesOptions
     addresses.map(async ({ host, electionPort: port }) => {
       // If this server's server.N entry has a wildcard address such as 0.0.0.0, the host name that other members use
       // for it is unknown. Its local addresses are checked instead.
-      if (id === config.id) return mismatch(id, own.certificate, isWildcardAddress(host) ? localAddresses() : [host]);
-      return fetchCertificate({ host, port, own, timeoutMs }).then(
+      if (id === config.id) return mismatch(id, localContext.certificate, isWildcardAddress(host) ? localAddresses() : [host]);
+      return fetchCertificate({ host, port, localContext, timeoutMs }).then(
         (certificate) => mismatch(id, certificate, [host]),
         (error: Error) => [
           `The certificate of server ${id} could not be verified: TLS to ${host} port ${port} failed (${error.message.trim()}). Check that the server runs, and compare the ssl.quorum settings of both.`,
@@ -54,20 +54,20 @@ export async function checkMemberCertificates(options: MemberCertificatesOptions
 
 /** The addresses at which other machines can reach this one, or its loopback addresses if it has no others. */
 function localAddresses(): string[] {
-  const all = Object.values(networkInterfaces()).flatMap((addresses) => addresses ?? []);
-  const external = all.filter(({ internal }) => !internal);
-  return (external.length > 0 ? external : all).map(({ address }) => address);
+  const localInterfaces = Object.values(networkInterfaces()).flatMap((addresses) => addresses ?? []);
+  const external = localInterfaces.filter(({ internal }) => !internal);
+  return (external.length > 0 ? external : localInterfaces).map(({ address }) => address);
 }
 
 /** @throws Error if the handshake fails, or the certificate is not trusted */
-async function fetchCertificate(to: {
+async function fetchCertificate(target: {
   readonly host: string;
   readonly port: number;
-  readonly own: TlsContext;
+  readonly localContext: TlsContext;
   readonly timeoutMs: number;
 }): Promise<X509Certificate> {
-  const { host, port, own, timeoutMs } = to;
-  const trust = { secureContext: own.context, rejectUnauthorized: true, checkServerIdentity: () => undefined };
+  const { host, port, localContext, timeoutMs } = target;
+  const trust = { secureContext: localContext.context, rejectUnauthorized: true, checkServerIdentity: () => undefined };
   const socket = connect({ ...trust, host, port });
   const timer = setTimeout(() => socket.destroy(new Error(`no handshake within ${timeoutMs} ms`)), timeoutMs);
   try {

@@ -59,10 +59,10 @@ async function setUp(t: TestContext, trusted = [ca.certificate]) {
   const responder = await OcspResponder.start();
   t.after(() => responder.stop());
   const clock = { nowMs: NOW, wallMs: () => clock.nowMs };
-  const good = (request: Uint8Array) => responseFor(request, { nowMs: NOW, signer: ca });
-  responder.respond = (request, response) => void response.end(good(request));
+  const goodResponse = (request: Uint8Array) => responseFor(request, { nowMs: NOW, signer: ca });
+  responder.respond = (request, response) => void response.end(goodResponse(request));
   const revocations = new RevocationChecker({ responderUrl: responder.url, clock, trusted: () => trusted });
-  return { responder, clock, revocations, good };
+  return { responder, clock, revocations, goodResponse };
 }
 
 test("a good status is cached for five minutes at most", async (t) => {
@@ -89,13 +89,13 @@ test("a status is not cached beyond its nextUpdate", async (t) => {
 test("an HTTP error, a redirect, an oversized body and a timeout all cause the certificate to be rejected", {
   timeout: 60_000,
 }, async (t) => {
-  const { responder, revocations, good } = await setUp(t);
+  const { responder, revocations, goodResponse } = await setUp(t);
   const elsewhere = await setUp(t);
   const failures: readonly (readonly [OcspResponder["respond"], RegExp])[] = [
-    [(request, response) => void response.writeHead(500).end(good(request)), /status 500/],
+    [(request, response) => void response.writeHead(500).end(goodResponse(request)), /status 500/],
     [(_, response) => void response.writeHead(307, { location: elsewhere.responder.url }).end(), /redirect/],
     [
-      (request, response) => void response.end(Buffer.concat([good(request), Buffer.alloc(16_384)])),
+      (request, response) => void response.end(Buffer.concat([goodResponse(request), Buffer.alloc(16_384)])),
       /response is larger than/,
     ],
     [() => {}, /did not respond/],

@@ -22,10 +22,10 @@ export interface OpenHandshakesOptions {
 export async function openHandshakes(options: OpenHandshakesOptions): Promise<Handshakes> {
   const { config, clock, logger, resolver = systemResolver } = options;
   const { file, clientTls, peerTls, clientPortUnification, sslQuorum, portUnification } = config;
-  const opened: ReloadingContext[] = [];
+  const contexts: ReloadingContext[] = [];
   const open = async (settings: TlsSettings, prefix: string, reload: boolean): Promise<ReloadingContext> => {
     const current = await ReloadingContext.open({ files: { settings, prefix, file }, reload, clock, logger });
-    opened.push(current);
+    contexts.push(current);
     return current;
   };
   const acceptorFor = (current: ReloadingContext, { clientAuth }: TlsSettings): TlsAcceptor => {
@@ -39,7 +39,7 @@ export async function openHandshakes(options: OpenHandshakesOptions): Promise<Ha
     });
   };
   const close = () => {
-    for (const current of opened) current.close();
+    for (const current of contexts) current.close();
   };
   const handshakes = { ...plainHandshakes, close };
   const queue = new HandshakeQueue(clock);

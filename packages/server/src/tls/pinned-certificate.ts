@@ -38,7 +38,7 @@ export function isUsableClientCertificate(certificate: X509Certificate): boolean
 
 function hasUsableExtensions({ raw }: X509Certificate): boolean {
   try {
-    const field = elementsOf(elementsOf(decode(raw))[0]).find((one) => hasTag(one, 3));
+    const field = elementsOf(elementsOf(decode(raw))[0]).find((candidate) => hasTag(candidate, 3));
     const extensions = field === undefined ? [] : elementsOf(elementsOf(field)[0]).map(elementsOf);
     return extensions.every(([id, ...rest]) => {
       const oid = oidOf(id);

@@ -23,22 +23,22 @@ export interface KeyRequest {
 export async function pkcs12Key({ hash, password, salt, iterations, purpose, size }: KeyRequest): Promise<Buffer> {
   const blockBytes = /512|384/.test(hash) ? 128 : 64;
   const secret = Buffer.from(`${password}\0`, "utf16le").swap16();
-  const input = Buffer.concat([filled(salt, blockBytes), filled(secret, blockBytes)]);
-  const pieces: Buffer[] = [];
-  for (let length = 0; length < size; length += (pieces.at(-1) as Buffer).length) {
+  const input = Buffer.concat([repeatToBlockSize(salt, blockBytes), repeatToBlockSize(secret, blockBytes)]);
+  const digests: Buffer[] = [];
+  for (let length = 0; length < size; length += (digests.at(-1) as Buffer).length) {
     let digest = digestOf(hash, Buffer.concat([Buffer.alloc(blockBytes, purpose), input]), "buffer");
     for (let i = 1; i < iterations; i++) {
       digest = digestOf(hash, digest, "buffer");
       if (i % ITERATIONS_PER_YIELD === 0) await turn();
     }
-    pieces.push(digest);
-    addToBlocks(input, filled(digest, blockBytes).subarray(0, blockBytes));
+    digests.push(digest);
+    addToBlocks(input, repeatToBlockSize(digest, blockBytes).subarray(0, blockBytes));
   }
-  return Buffer.concat(pieces).subarray(0, size);
+  return Buffer.concat(digests).subarray(0, size);
 }
 
 /** Repeats `bytes` to fill a multiple of the block size. */
-function filled(bytes: Uint8Array, blockBytes: number): Buffer {
+function repeatToBlockSize(bytes: Uint8Array, blockBytes: number): Buffer {
   return bytes.length === 0 ? Buffer.alloc(0) : Buffer.alloc(Math.ceil(bytes.length / blockBytes) * blockBytes, bytes);
 }
 

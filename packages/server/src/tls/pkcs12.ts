@@ -186,7 +186,7 @@ function checkedIterations(iterations: number): number {
 }
 
 function lookUp<T>(table: Readonly<Record<string, T>>, oid: string): T {
-  const found = table[oid];
-  if (found !== undefined) return found;
+  const entry = table[oid];
+  if (entry !== undefined) return entry;
   throw new StoreError(`it uses an unsupported algorithm (${oid})`, CONVERT_HINT);
 }

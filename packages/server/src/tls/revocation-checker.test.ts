@@ -37,11 +37,11 @@ const rejected: readonly (readonly [name: string, answer: Uint8Array, why: RegEx
   ["nothing", new Uint8Array(0), /malformed/],
   ["truncated", file("good.der").subarray(0, 200), /malformed/],
 ];
-for (const [name, response, why, nowMs = NOW] of rejected) {
+for (const [name, response, reason, nowMs = NOW] of rejected) {
   test(`a response is rejected: ${name}`, () => {
     assert.throws(
       () => verifyOcspResponse(response, query, nowMs),
-      (error) => error instanceof OcspError && why.test(error.message),
+      (error) => error instanceof OcspError && reason.test(error.message),
     );
   });
 }
@@ -104,7 +104,7 @@ for (const maxVersion of ["TLSv1.2", "TLSv1.3"] as const) {
     const { port, responder } = await openOcspPort(t);
     const first = port.connect("ocsp/far.pem", { maxVersion });
     let session: Buffer | undefined;
-    first.on("session", (given) => (session = given));
+    first.on("session", (tlsSession) => (session = tlsSession));
     assert.equal(await echoFrom(first), "hello");
     assert.equal(await port.sendHello("ocsp/far.pem", { maxVersion, session }), "hello");
     assert.equal(responder.requestCount, 2);

@@ -51,8 +51,8 @@ export class RevocationChecker {
   async problemOf([leaf, ...presented]: Chain): Promise<string | null> {
     try {
       const trusted = this.#options.trusted();
-      const isTrusted = (one: X509Certificate) =>
-        isIssuedBy(one, one) || trusted.some(({ fingerprint256 }) => fingerprint256 === one.fingerprint256);
+      const isTrusted = (candidate: X509Certificate) =>
+        isIssuedBy(candidate, candidate) || trusted.some(({ fingerprint256 }) => fingerprint256 === candidate.fingerprint256);
       let certificate = leaf;
       for (let length = 0; !isTrusted(certificate); length++) {
         if (length === MAX_CHAIN) throw new Error(`its chain has more than ${MAX_CHAIN} certificates`);
@@ -77,7 +77,7 @@ export class RevocationChecker {
     if (oldest !== undefined && this.#cache.size >= MAX_CACHE_ENTRIES) this.#cache.delete(oldest);
     const status = this.#fetchStatus(query);
     // Concurrent checks of the same certificate share one request.
-    const entry: CacheEntry = { untilMs: Number.POSITIVE_INFINITY, isRevoked: status.then((one) => one.isRevoked) };
+    const entry: CacheEntry = { untilMs: Number.POSITIVE_INFINITY, isRevoked: status.then((candidate) => candidate.isRevoked) };
     this.#cache.set(name, entry);
     status.then(
       ({ untilMs }) => (entry.untilMs = Math.min(untilMs, this.#options.clock.wallMs() + MAX_CACHE_AGE_MS)),
@@ -99,7 +99,7 @@ function isIssuedBy(certificate: X509Certificate, issuer: X509Certificate): bool
 }
 
 function issuerOf(certificate: X509Certificate, candidates: readonly X509Certificate[]): X509Certificate {
-  const issuer = candidates.find((one) => isIssuedBy(certificate, one));
+  const issuer = candidates.find((candidate) => isIssuedBy(certificate, candidate));
   if (issuer === undefined) throw new Error(`the certificate of ${certificate.issuer} is missing`);
   return issuer;
 }

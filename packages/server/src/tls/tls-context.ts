@@ -107,16 +107,16 @@ async function forSetting<T>(
   { prefix, file }: TlsFiles,
   name: string,
   path: string | undefined,
-  act: () => Promise<T>,
+  load: () => Promise<T>,
 ): Promise<T> {
   try {
-    return await act();
+    return await load();
   } catch (error) {
     if (!(error instanceof Error) || error instanceof ConfigError) throw error;
-    const what = path === undefined ? "" : `${path} cannot be used: `;
+    const messagePrefix = path === undefined ? "" : `${path} cannot be used: `;
     const hint = error instanceof StoreError ? error.hint : "";
     throw new ConfigError([
-      { file, line: undefined, key: `${prefix}${name}`, message: `${what}${error.message}`, hint },
+      { file, line: undefined, key: `${prefix}${name}`, message: `${messagePrefix}${error.message}`, hint },
     ]);
   }
 }

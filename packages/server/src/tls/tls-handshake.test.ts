@@ -87,8 +87,8 @@ const cases: Readonly<Record<string, Case>> = {
   },
 };
 
-for (const [how, { settings, certificate, result, problem }] of Object.entries(cases)) {
-  test(`a client ${how} is ${result === "hello" ? "served" : "rejected, and the reason is logged"}`, async () => {
+for (const [description, { settings, certificate, result, problem }] of Object.entries(cases)) {
+  test(`a client ${description} is ${result === "hello" ? "served" : "rejected, and the reason is logged"}`, async () => {
     const port = await SecurePort.open({ ...clientSettings, ...settings });
     assert.equal(await port.sendHello(certificate), result);
     if (problem === undefined) assert.deepEqual(port.problems, []);
@@ -102,7 +102,7 @@ test("the connection reports the client's certificate, including when the client
     const port = await SecurePort.open(clientSettings);
     const first = port.connect("bob.pem", { maxVersion });
     let session: Buffer | undefined;
-    first.on("session", (given) => (session = given));
+    first.on("session", (tlsSession) => (session = tlsSession));
     assert.equal(await echoFrom(first), "hello");
     const second = port.connect("bob.pem", { maxVersion, session });
     assert.equal(await echoFrom(second), "hello");
@@ -123,10 +123,10 @@ test("TLS 1.1 is rejected, and TLS 1.2 is accepted only if it is enabled", async
   assert.equal(await port.sendHello("bob.pem", { minVersion: "TLSv1.3" }), "hello");
   assert.match(String(port.problems[0]), /^TLS failed \(unsupported protocol\): compare versions/);
   await port.close();
-  const wide = await SecurePort.open(clientSettings);
+  const defaultPort = await SecurePort.open(clientSettings);
   const old = { minVersion: "TLSv1.1", maxVersion: "TLSv1.1", ciphers: "DEFAULT@SECLEVEL=0" };
-  assert.equal(await wide.sendHello("bob.pem", old), "closed");
-  await wide.close();
+  assert.equal(await defaultPort.sendHello("bob.pem", old), "closed");
+  await defaultPort.close();
 });
 
 test("a plaintext client is rejected by the secure port and served by a unified port", async () => {
@@ -201,7 +201,7 @@ test("changed files are reloaded: existing connections stay open, and new ones g
   const message = (pattern: RegExp) =>
     new Promise<void>((resolve) => {
       const poll = () =>
-        port.logs.records.some((one) => pattern.test(one.message)) ? resolve() : setTimeout(poll, 50);
+        port.logs.records.some((record) => pattern.test(record.message)) ? resolve() : setTimeout(poll, 50);
       poll();
     });
   const early = port.connect("bob.pem");
@@ -289,7 +289,7 @@ test("TLS sessions are never resumed, so every connection has its certificate ve
   for (const maxVersion of ["TLSv1.2", "TLSv1.3"] as const) {
     const first = port.connect("bob.pem", { maxVersion });
     let session: Buffer | undefined;
-    first.on("session", (given) => (session = given));
+    first.on("session", (tlsSession) => (session = tlsSession));
     await echoFrom(first);
     assert.equal(await port.sendHello(null, { maxVersion, session }), "closed");
   }
@@ -298,13 +298,13 @@ test("TLS sessions are never resumed, so every connection has its certificate ve
 test("CBC cipher suites are offered only if they are configured", async (t) => {
   const client = { maxVersion: "TLSv1.2", ciphers: "ECDHE-ECDSA-AES128-SHA256:ECDHE-ECDSA-AES256-SHA" };
   const byDefault = await SecurePort.open(clientSettings);
-  const named = await SecurePort.open({
+  const cbcPort = await SecurePort.open({
     ...clientSettings,
     "ssl.ciphersuites": "TLS_ECDHE_ECDSA_WITH_AES_256_CBC_SHA",
   });
-  t.after(() => Promise.all([byDefault.close(), named.close()]));
+  t.after(() => Promise.all([byDefault.close(), cbcPort.close()]));
   assert.deepEqual(
-    [await byDefault.sendHello("bob.pem", client), await named.sendHello("bob.pem", client)],
+    [await byDefault.sendHello("bob.pem", client), await cbcPort.sendHello("bob.pem", client)],
     ["closed", "hello"],
   );
 });

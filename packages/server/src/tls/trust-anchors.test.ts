@@ -6,7 +6,7 @@ import { connect } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import { type Issued, issue } from "./testing/certificates.ts";
+import { type IssuedCertificate, issue } from "./testing/certificates.ts";
 import { clientSettings, SecurePort } from "./testing/secure-port.ts";
 
 const root = issue("root", { isCa: true });
@@ -23,7 +23,7 @@ const serverType = leafWith({ "6086480186f8420101": "03020640" });
 const unknownExtension = leafWith({ "2a0304": "0500" });
 const weakKey = issue("leaf", { issuer: intermediate, rsaBits: 768 });
 
-type Case = readonly [title: string, anchor: Issued, chain: readonly [Issued, ...Issued[]], isAccepted: boolean];
+type Case = readonly [title: string, anchor: IssuedCertificate, chain: readonly [IssuedCertificate, ...IssuedCertificate[]], isAccepted: boolean];
 
 const cases: readonly Case[] = [
   ["a leaf of a trusted intermediate CA", intermediate, [leaf], true],

@@ -33,15 +33,15 @@ const NONE: CachedNamespace = { sums: null, root: "", sum: null };
 export class NamespaceBytes {
   readonly #stats: ServerStats;
   readonly #maxNamespaces: number;
-  #read = NONE;
-  #written = NONE;
+  #lastReadNamespace = NONE;
+  #lastWriteNamespace = NONE;
 
   constructor(stats: ServerStats, maxNamespaces: number) {
     this.#stats = stats;
     this.#maxNamespaces = maxNamespaces;
   }
 
-  counting(read: Read): Read {
+  wrapRead(read: Read): Read {
     return (connection, type, reader, out) => {
       const recordAt = reader.offset;
       const bodyAt = out.length;
@@ -60,9 +60,9 @@ export class NamespaceBytes {
     const pathBytes = reader.int();
     const { bytes, offset } = reader;
     const sums = this.#stats.readBytes;
-    if (this.#read.sums !== sums || !isUnder(this.#read.root, bytes, offset, pathBytes))
-      this.#read = this.#find(sums, utf8Read(bytes, offset, offset + pathBytes));
-    this.#read.sum?.add(pathBytes + replyBytes);
+    if (this.#lastReadNamespace.sums !== sums || !isUnder(this.#lastReadNamespace.root, bytes, offset, pathBytes))
+      this.#lastReadNamespace = this.#find(sums, utf8Read(bytes, offset, offset + pathBytes));
+    this.#lastReadNamespace.sum?.add(pathBytes + replyBytes);
   }
 
   #countParts(paths: readonly string[], reply: Reader): void {
@@ -96,20 +96,20 @@ export class NamespaceBytes {
 
   #countWrite(path: string, dataBytes: number): void {
     const sums = this.#stats.writeBytes;
-    const { root } = this.#written;
+    const { root } = this.#lastWriteNamespace;
     const isSame = path.startsWith(root) && (path.length === root.length || path.charCodeAt(root.length) === SLASH);
-    if (this.#written.sums !== sums || !isSame) this.#written = this.#find(sums, path);
-    this.#written.sum?.add(path.length + dataBytes);
+    if (this.#lastWriteNamespace.sums !== sums || !isSame) this.#lastWriteNamespace = this.#find(sums, path);
+    this.#lastWriteNamespace.sum?.add(path.length + dataBytes);
   }
 
   #find(sums: Sums, path: string): CachedNamespace {
     const end = path.indexOf("/", 1);
     const root = end === -1 ? path : path.slice(0, end);
     const name = root.slice(1);
-    return name === "" ? NONE : { sums, root, sum: sums.get(name) ?? this.#begin(sums, name) };
+    return name === "" ? NONE : { sums, root, sum: sums.get(name) ?? this.#addNamespace(sums, name) };
   }
 
-  #begin(sums: Sums, name: string): Distribution {
+  #addNamespace(sums: Sums, name: string): Distribution {
     const key = sums.size < this.#maxNamespaces ? truncatedCopy(name) : OTHERS;
     const sum = sums.get(key) ?? new Distribution();
     sums.set(key, sum);

@@ -14,7 +14,7 @@ export class Rate {
   readonly #costMs: number;
   readonly #prefix: string;
   /** The GCRA theoretical arrival time of each recently active account. */
-  readonly #paidByMs = new Map<string, number>();
+  readonly #arrivalTimesMs = new Map<string, number>();
   /** Caches the account by `authInfo` array. A connection gets a new array whenever it adds an identity. */
   readonly #accounts = new WeakMap<object, { account: string | undefined }>();
   #sweptMs = 0;
@@ -28,12 +28,12 @@ export class Rate {
   /** The account to charge for a request; undefined if the rule does not apply. */
   accountOf(connection: ClientConnection, type: number): string | undefined {
     if (this.rule.of === (isWrite(type) ? "reads" : "writes")) return undefined;
-    let known = this.#accounts.get(connection.authInfo);
-    if (known === undefined) {
-      known = { account: accountFor(this.rule.identity, connection) };
-      this.#accounts.set(connection.authInfo, known);
+    let cached = this.#accounts.get(connection.authInfo);
+    if (cached === undefined) {
+      cached = { account: accountFor(this.rule.identity, connection) };
+      this.#accounts.set(connection.authInfo, cached);
     }
-    return known.account;
+    return cached.account;
   }
 
   /** Counts the paths that are in the rule's subtree. */
@@ -45,24 +45,24 @@ export class Rate {
 
   /** The time until the account may send another request. */
   waitMs(account: string, nowMs: number): number {
-    return Math.max(0, (this.#paidByMs.get(account) ?? nowMs) - nowMs + this.#costMs - BURST_MS);
+    return Math.max(0, (this.#arrivalTimesMs.get(account) ?? nowMs) - nowMs + this.#costMs - BURST_MS);
   }
 
   charge(account: string, count: number, nowMs: number): void {
-    const accounts = this.#paidByMs;
+    const accounts = this.#arrivalTimesMs;
     accounts.set(account, Math.max(nowMs, accounts.get(account) ?? nowMs) + count * this.#costMs);
     if (nowMs - this.#sweptMs < BURST_MS) return;
     this.#sweptMs = nowMs;
-    for (const [one, paidByMs] of accounts) if (paidByMs < nowMs) accounts.delete(one);
+    for (const [idleAccount, arrivalTimeMs] of accounts) if (arrivalTimeMs < nowMs) accounts.delete(idleAccount);
   }
 }
 
-function accountFor(who: RateRule["identity"], connection: ClientConnection): string | undefined {
-  if (who === undefined) return "";
-  const found =
-    who === "*"
+function accountFor(identityPattern: RateRule["identity"], connection: ClientConnection): string | undefined {
+  if (identityPattern === undefined) return "";
+  const identity =
+    identityPattern === "*"
       ? identityOf(connection)
-      : connection.authInfo.find((id) => who === `${id.scheme}:*` || who === nameOf(id));
+      : connection.authInfo.find((id) => identityPattern === `${id.scheme}:*` || identityPattern === nameOf(id));
   // Include the password hash: any client can claim to be digest:bob, and must not use up Bob's rate.
-  return found && `${found.scheme}:${found.id}`;
+  return identity && `${identity.scheme}:${identity.id}`;
 }

@@ -32,19 +32,19 @@ const RANDOM_RANGE = 2 ** 30;
  */
 export class Spans implements RequestHook {
   readonly #options: SpansOptions;
-  readonly #announced = new WeakMap<ClientConnection, { xid: number; traceParent: string }>();
+  readonly #traceContexts = new WeakMap<ClientConnection, { xid: number; traceParent: string }>();
 
   constructor(options: SpansOptions) {
     this.#options = options;
   }
 
   traced(connection: ClientConnection, xid: number, traceParent: string): void {
-    this.#announced.set(connection, { xid, traceParent: truncatedCopy(traceParent) });
+    this.#traceContexts.set(connection, { xid, traceParent: truncatedCopy(traceParent) });
   }
 
   onRequest(connection: ClientConnection, request: PendingRequest, reader: Reader) {
-    const announced = this.#announced.get(connection);
-    if (announced?.xid === request.xid) return this.#begin(connection, request, reader, announced.traceParent);
+    const traceContext = this.#traceContexts.get(connection);
+    if (traceContext?.xid === request.xid) return this.#begin(connection, request, reader, traceContext.traceParent);
     const { sampleRate, random } = this.#options;
     const isSampled =
       sampleRate > 0 && request.type !== OpCode.ping && random.int(RANDOM_RANGE) < sampleRate * RANDOM_RANGE;
@@ -58,13 +58,13 @@ export class Spans implements RequestHook {
     traceParent: string | undefined,
   ) {
     const { clock, send } = this.#options;
-    const asked = {
+    const requestFields = {
       traceParent,
       op: opName(type),
       path: truncatedCopy(pathsOf(type, reader)[0] ?? "/"),
       session: `0x${sessionHex(connection.sessionId)}`,
       clientAddress: connection.socket.remoteAddress,
     };
-    return (outcome: RequestOutcome) => send({ ...asked, ...outcome, tookMs: clock.monotonicMs() - receivedMs });
+    return (outcome: RequestOutcome) => send({ ...requestFields, ...outcome, tookMs: clock.monotonicMs() - receivedMs });
   }
 }

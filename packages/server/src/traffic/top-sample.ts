@@ -48,7 +48,7 @@ export class TopSample implements RequestHook {
   #stride: number;
   #samples = 0;
   /** The requests since the last sample, and the count at which the next sample is taken. */
-  #passed = 0;
+  #requestsSinceSample = 0;
   #gap = 1;
 
   constructor(options: TopOptions, random: Random) {
@@ -58,9 +58,9 @@ export class TopSample implements RequestHook {
   }
 
   onRequest(connection: ClientConnection, request: PendingRequest, reader: Reader) {
-    if (request.type === OpCode.ping || ++this.#passed < this.#gap) return undefined;
-    const weight = this.#passed;
-    this.#passed = 0;
+    if (request.type === OpCode.ping || ++this.#requestsSinceSample < this.#gap) return undefined;
+    const weight = this.#requestsSinceSample;
+    this.#requestsSinceSample = 0;
     if (++this.#samples % SAMPLES_PER_STRIDE === 0) this.#stride *= 2;
     this.#gap = 1 + this.#random.int(2 * Math.min(this.#stride, MAX_STRIDE) - 1);
     return this.#count(connection, request, pathsOf(request.type, reader), weight);

@@ -34,33 +34,33 @@ async function start(lines = "") {
   const network = new MemoryNetwork({ clock });
   // A separate random generator keeps the samples independent of the server's other random numbers.
   const traffic = new Traffic({ config, clock, random: new SeededRandom(1), logger });
-  const ports = createEnvironment({
+  const environment = createEnvironment({
     clock,
     random,
     disk: new MemoryDisk({ clock, random }),
     network: network.host("10.0.0.1"),
   });
   const server = await clock.runUntil(
-    startOrCleanUp(new StandaloneServer({ config, logger, environment: traffic.installIn(ports) })),
+    startOrCleanUp(new StandaloneServer({ config, logger, environment: traffic.installIn(environment) })),
   );
   const client = async (user?: string, address = "10.0.0.9") => {
-    const one = new RawClient(network.host(address).connect({ host: "10.0.0.1", port: 2181 }), () => clock.run(0));
+    const rawClient = new RawClient(network.host(address).connect({ host: "10.0.0.1", port: 2181 }), () => clock.run(0));
     await clock.run(0);
-    await one.hello({ timeOut: 4000 });
-    if (user !== undefined) await one.call(auth("digest", user));
-    one.take();
-    return one;
+    await rawClient.handshake({ timeOut: 4000 });
+    if (user !== undefined) await rawClient.call(auth("digest", user));
+    rawClient.take();
+    return rawClient;
   };
   return { clock, traffic, records, client, stats: server.status().stats };
 }
 
 const times = (count: number, request: Request) => new Array<Request>(count).fill(request);
-const served = ({ replies }: RawClient) => replies.filter(({ err }) => err !== ErrorCode.THROTTLEDOP).length;
-const creating = (...paths: string[]) => multi(...paths.map((path) => ({ type: OpCode.create, ...createBody(path) })));
+const servedCount = ({ replies }: RawClient) => replies.filter(({ err }) => err !== ErrorCode.THROTTLEDOP).length;
+const multiCreate = (...paths: string[]) => multi(...paths.map((path) => ({ type: OpCode.create, ...createBody(path) })));
 
 // Each row lists how many of 20 requests are served for: a client that impersonates Bob, Bob, Bob at another address,
 // and an unauthenticated client at Bob's address.
-for (const [rule, request, wanted] of [
+for (const [rule, request, expectedCounts] of [
   ["10", exists("/a"), [10, 0, 0, 0]],
   ["10", ping, [20, 20, 20, 20]],
   ["10", raw(OpCode.getData), [10, 0, 0, 0]],
@@ -70,20 +70,20 @@ for (const [rule, request, wanted] of [
   ["10 writes below /a", create("/a"), [10, 0, 0, 0]],
   ["10 below /a", exists("/a/b"), [10, 0, 0, 0]],
   ["10 below /a", exists("/ab"), [20, 20, 20, 20]],
-  ["10 below /a", creating("/b", "/a/1", "/a/2"), [5, 0, 0, 0]],
+  ["10 below /a", multiCreate("/b", "/a/1", "/a/2"), [5, 0, 0, 0]],
   ["10 for digest:bob", exists("/a"), [10, 10, 0, 20]],
   ["10 for *", exists("/a"), [10, 10, 0, 10]],
   ["10 for ip:*", exists("/a"), [10, 0, 10, 0]],
   ["10 for ip:10.0.0.8", exists("/a"), [20, 20, 10, 20]],
 ] as const) {
-  test(`the rule "${rule}" lets ${wanted.join(", ")} requests of type ${request.type} through`, async () => {
+  test(`the rule "${rule}" lets ${expectedCounts.join(", ")} requests of type ${request.type} through`, async () => {
     const { client, clock } = await start(`rateLimit.maxWait=0\nrateLimit.r=${rule}`);
     const all = [await client("bob:guess"), await client("bob:pw"), await client("bob:pw", "10.0.0.8"), await client()];
-    for (const one of all) {
-      one.sendBatch(...times(20, request));
+    for (const rawClient of all) {
+      rawClient.sendBatch(...times(20, request));
       await clock.run(0);
     }
-    assert.deepEqual(all.map(served), wanted);
+    assert.deepEqual(all.map(servedCount), expectedCounts);
   });
 }
 
@@ -94,13 +94,13 @@ test("an invalid rule is rejected with the expected syntax", () => {
 
 test("a client that sends one request at a time is slowed down to its rate and never refused", async () => {
   const { client, clock, stats } = await start("rateLimit.r=10");
-  const one = await client();
+  const rawClient = await client();
   let answers = 0;
-  one.onPacket = () => {
+  rawClient.onPacket = () => {
     answers++;
-    one.send(exists("/"));
+    rawClient.send(exists("/"));
   };
-  one.send(exists("/"));
+  rawClient.send(exists("/"));
   await clock.run(10_050);
   assert.deepEqual([answers, stats.rateRefusals.size, stats.rateWaits.get("r")], [110, 0, 101]);
 });
@@ -121,21 +121,21 @@ test("a client far above its rate is answered in order and keeps its session, an
     greedy.replies.map(({ xid }) => xid),
     Array.from({ length: 2000 }, (_, at) => at + 1),
   );
-  assert.ok(served(greedy) >= 100 && served(greedy) <= 120, `${served(greedy)} served`);
-  assert.equal(stats.rateRefusals.get("r"), 2000 - served(greedy));
+  assert.ok(servedCount(greedy) >= 100 && servedCount(greedy) <= 120, `${servedCount(greedy)} served`);
+  assert.equal(stats.rateRefusals.get("r"), 2000 - servedCount(greedy));
   assert.deepEqual([greedy.isClosed, stats.sessionsExpired], [false, 0]);
 });
 
 test("bytes are counted for up to metrics.maxNamespaces namespaces, and counting restarts after a reset", async () => {
   const { client, stats } = await start("metrics.perNamespace=true\nmetrics.maxNamespaces=2");
-  const one = await client();
+  const rawClient = await client();
   const sums = (all: Map<string, Distribution>) =>
     [...all].map(([name, { count, total }]) => `${name} ${count} ${total}`);
   for (const request of [
     create("/a", { data: "12345" }),
     create("/ab"),
-    creating("/a/xy", "/c"),
-    creating("/a/z", "/c"),
+    multiCreate("/a/xy", "/c"),
+    multiCreate("/a/z", "/c"),
     remove("/c"),
     getData("/a"),
     exists("/ab"),
@@ -144,11 +144,11 @@ test("bytes are counted for up to metrics.maxNamespaces namespaces, and counting
     getChildren("/"),
     { ...multi({ type: OpCode.getData, path: "/a", watch: false }), type: OpCode.multiRead },
   ])
-    await one.call(request);
+    await rawClient.call(request);
   assert.deepEqual(sums(stats.writeBytes), ["a 2 12", "ab 1 3", "_others 2 4"]);
   assert.deepEqual(sums(stats.readBytes), ["a 3 222", "ab 1 71"]);
   stats.reset();
-  for (const request of [create("/c", { mode: CreateMode.EPHEMERAL }), closeSession]) await one.call(request);
+  for (const request of [create("/c", { mode: CreateMode.EPHEMERAL }), closeSession]) await rawClient.call(request);
   assert.deepEqual(sums(stats.writeBytes), ["c 2 4"]);
 });
 

@@ -34,7 +34,7 @@ export class Traffic implements TrafficMonitor {
   readonly #options: TrafficOptions;
   #hooks: readonly RequestHook[] = [];
   /** Outcome callbacks by request. A WeakMap, because a request on a lost connection is never answered. */
-  readonly #awaited = new WeakMap<PendingRequest, ((outcome: RequestOutcome) => void)[]>();
+  readonly #outcomeCallbacks = new WeakMap<PendingRequest, ((outcome: RequestOutcome) => void)[]>();
   #stats: ServerStats | undefined;
   #rates: RateLimits | undefined;
   #namespaces: NamespaceBytes | undefined;
@@ -69,7 +69,7 @@ export class Traffic implements TrafficMonitor {
     const sample = new TopSample(options, this.#options.random);
     this.#hooks = [...this.#hooks, sample];
     return () => {
-      this.#hooks = this.#hooks.filter((one) => one !== sample);
+      this.#hooks = this.#hooks.filter((hook) => hook !== sample);
       return sample.top();
     };
   }
@@ -109,7 +109,7 @@ export class Traffic implements TrafficMonitor {
     if (config.pathStatsEnabled && this.#nextReport === undefined) this.#reportIn(config.pathStatsFirstMs);
     if (config.rateRules.length > 0) this.#rates = new RateLimits(host, this.#options);
     if (config.namespaceMetricsEnabled) this.#namespaces = new NamespaceBytes(host.stats, config.maxNamespaces);
-    return this.#namespaces?.counting(host.read) ?? host.read;
+    return this.#namespaces?.wrapRead(host.read) ?? host.read;
   }
 
   traced(connection: ClientConnection, xid: number, traceParent: string): void {
@@ -128,15 +128,15 @@ export class Traffic implements TrafficMonitor {
   #runHooks(connection: ClientConnection, request: PendingRequest, reader: Reader): void {
     for (const hook of this.#hooks) {
       const callback = hook.onRequest(connection, request, reader);
-      if (callback !== undefined) this.#awaited.set(request, [...(this.#awaited.get(request) ?? []), callback]);
+      if (callback !== undefined) this.#outcomeCallbacks.set(request, [...(this.#outcomeCallbacks.get(request) ?? []), callback]);
     }
   }
 
   #reportOutcome(request: PendingRequest, err: number, zxid: Zxid): void {
-    const waiting = this.#awaited.get(request);
-    if (waiting === undefined) return;
+    const callbacks = this.#outcomeCallbacks.get(request);
+    if (callbacks === undefined) return;
     // The dispatcher reuses the request object for the next read.
-    this.#awaited.delete(request);
-    for (const callback of waiting) callback({ err, zxid, replyBytes: this.#stats?.lastResponseBytes ?? 0 });
+    this.#outcomeCallbacks.delete(request);
+    for (const callback of callbacks) callback({ err, zxid, replyBytes: this.#stats?.lastResponseBytes ?? 0 });
   }
 }

@@ -121,15 +121,15 @@ export class AclTable {
 
 function isOpen(acl: readonly ACL[]): boolean {
   if (acl === OPEN_ACL_UNSAFE) return true;
-  const only = acl[0];
-  return acl.length === 1 && only?.perms === Perms.ALL && only.id.scheme === "world" && only.id.id === "anyone";
+  const onlyEntry = acl[0];
+  return acl.length === 1 && onlyEntry?.perms === Perms.ALL && onlyEntry.id.scheme === "world" && onlyEntry.id.id === "anyone";
 }
 
 // Two lists are the same when they have the same entries in the same order.
-function isSame(one: readonly ACL[], other: readonly ACL[]): boolean {
-  if (one.length !== other.length) return false;
-  return one.every(({ perms, id }, i) => {
-    const entry = other[i] as ACL;
+function isSame(first: readonly ACL[], second: readonly ACL[]): boolean {
+  if (first.length !== second.length) return false;
+  return first.every(({ perms, id }, i) => {
+    const entry = second[i] as ACL;
     return perms === entry.perms && id.scheme === entry.id.scheme && id.id === entry.id.id;
   });
 }

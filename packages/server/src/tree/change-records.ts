@@ -233,7 +233,7 @@ export class ChangeRecords {
   #endInTree(sessionId: bigint, zxid: Zxid): string[] {
     const { nodes, owned } = this.#tree;
     const paths: string[] = [];
-    const lost = new Map<NodeId, number>();
+    const removedChildCounts = new Map<NodeId, number>();
     // Skip the lookups if there are no records, because looking up a path costs as much as building it.
     const isAnyChanging = this.#byPath.size > 0;
     for (const node of owned.ephemerals(sessionId)) {
@@ -242,9 +242,9 @@ export class ChangeRecords {
       if (paths.push(path) % BUSY_NODES === 0) this.#tree.whileBusy();
       this.digest.subtract(nodes.digest(node));
       const parent = nodes.parent(node);
-      lost.set(parent, (lost.get(parent) ?? 0) + 1);
+      removedChildCounts.set(parent, (removedChildCounts.get(parent) ?? 0) + 1);
     }
-    for (const [parent, count] of lost) {
+    for (const [parent, count] of removedChildCounts) {
       const record = this.find(nodes.path(parent)) ?? unreachable("a node that will exist has a parent");
       this.#removeChildren(record, count, zxid);
     }

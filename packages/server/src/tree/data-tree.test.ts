@@ -139,7 +139,7 @@ test("fuzzy snapshots during random transactions replay to the same final tree",
     for (const txn of txns.slice(from)) copy.apply(txn);
     // This also compares the order of children, which is creation order in both trees.
     assert.deepEqual(describeAllNodes(copy), describeAllNodes(live), `seed ${seed}`);
-    for (const tree of [copy, live]) assertCounted(tree);
+    for (const tree of [copy, live]) assertSubtreeTotals(tree);
     assert.equal(copy.digest(), live.digest());
     assert.equal(copy.acls.size, live.acls.size);
     assert.deepEqual(new Set(copy.ephemerals(7n)), new Set(live.ephemerals(7n)));
@@ -178,7 +178,7 @@ function randomBody(tree: DataTree, below: (n: number) => number): TxnBody {
 }
 
 /** Asserts that every node has the correct descendant count and descendant data size. */
-function assertCounted({ nodes }: DataTree): void {
+function assertSubtreeTotals({ nodes }: DataTree): void {
   for (let top = ROOT; top !== NONE; top = nodes.nextInSubtree(top, ROOT)) {
     let count = 0;
     let bytes = 0;
@@ -212,8 +212,8 @@ class FuzzySnapshot {
     const loader = new SnapshotLoader(options, this.#source.zxid);
     for (const [id, timeoutMs] of this.#source.sessions) loader.session(id, timeoutMs);
     for (const [id, acl] of this.#source.acls) loader.acl(id, [...acl]);
-    const known = new Set([-1, ...Array.from(this.#source.acls, ([id]) => id)]);
-    readNodes(new Reader(this.#writer.written()), checkingAcls(loader, known));
+    const knownAclIds = new Set([-1, ...Array.from(this.#source.acls, ([id]) => id)]);
+    readNodes(new Reader(this.#writer.written()), checkingAcls(loader, knownAclIds));
     const digest = this.#source.digest();
     if (digest !== null) loader.digest(digest);
     this.#source.close();
@@ -221,13 +221,13 @@ class FuzzySnapshot {
   }
 }
 
-function checkingAcls(sink: SnapshotSink, known: ReadonlySet<number>): SnapshotSink {
+function checkingAcls(sink: SnapshotSink, knownAclIds: ReadonlySet<number>): SnapshotSink {
   return {
     session: () => undefined,
     acl: () => undefined,
     digest: () => undefined,
     node(node) {
-      assert.ok(known.has(node.aclId), `ACL ${node.aclId} of ${Buffer.from(node.path)} is not in the snapshot's table`);
+      assert.ok(knownAclIds.has(node.aclId), `ACL ${node.aclId} of ${Buffer.from(node.path)} is not in the snapshot's table`);
       sink.node(node);
     },
   };
@@ -246,8 +246,8 @@ function applier(tree: DataTree, clientId = 7n) {
   return Object.assign((body: TxnBody) => tree.apply(txn(body)), { txn });
 }
 
-function create(path: string, more: { data?: string; ephemeral?: boolean; acl?: ACL[]; parentCVersion?: number } = {}) {
-  const { data = "", ephemeral = false, acl = OPEN, parentCVersion = -1 } = more;
+function create(path: string, overrides: { data?: string; ephemeral?: boolean; acl?: ACL[]; parentCVersion?: number } = {}) {
+  const { data = "", ephemeral = false, acl = OPEN, parentCVersion = -1 } = overrides;
   return { type: OpCode.create, path, data: Buffer.from(data), acl, ephemeral, parentCVersion };
 }
 
@@ -423,8 +423,8 @@ test("the children of different parents may be interleaved, but duplicates are r
     assert.equal(nodes.path(id), path || "/");
     assert.equal(Buffer.from(nodes.data(id) ?? []).toString(), `of ${path}`);
     const numChildren = paths.filter((child) => child !== "" && child.slice(0, child.lastIndexOf("/")) === path).length;
-    const seen = { ...stat, cversion: 0 - numChildren, dataLength: 3 + path.length, numChildren };
-    assert.deepEqual(nodes.stat(id), seen);
+    const expectedStat = { ...stat, cversion: 0 - numChildren, dataLength: 3 + path.length, numChildren };
+    assert.deepEqual(nodes.stat(id), expectedStat);
   }
   assert.throws(() => load([...paths, "/b/1"]), /two nodes of one path/);
   assert.throws(() => load(["", "/a", "/b", "/b/1", "/a/1", "/a", "/a/1"]), /two nodes of one path/);
@@ -434,7 +434,7 @@ test("children are listed in creation order, including after a restart and a rep
   const live = new DataTree(options);
   const apply = applier(live);
   const txns: Txn[] = [];
-  const both = (body: TxnBody) => {
+  const recordAndApply = (body: TxnBody) => {
     txns.push(apply.txn(body));
     apply(body);
   };
@@ -442,24 +442,24 @@ test("children are listed in creation order, including after a restart and a rep
     const { nodes } = live;
     return create(`/q/${name}`, { parentCVersion: nodes.cversion(nodes.findPath("/q")) + 1 });
   };
-  const listed = (tree: DataTree) => describeNode(tree, "/q").children;
+  const childNames = (tree: DataTree) => describeNode(tree, "/q").children;
   apply(create("/q"));
   for (const name of ["n3", "n1", "n2", "n0"]) apply(child(name));
   apply({ type: OpCode.delete, path: "/q/n1" });
-  assert.deepEqual(listed(live), ["n3", "n2", "n0"]);
-  assert.deepEqual(listed(reloaded(live)), ["n3", "n2", "n0"]);
+  assert.deepEqual(childNames(live), ["n3", "n2", "n0"]);
+  assert.deepEqual(childNames(reloaded(live)), ["n3", "n2", "n0"]);
   const snapshot = new FuzzySnapshot(live);
   snapshot.step();
-  for (const name of ["b", "a"]) both(child(name));
-  both({ type: OpCode.delete, path: "/q/n3" });
-  for (const name of ["n3", "c"]) both(child(name));
+  for (const name of ["b", "a"]) recordAndApply(child(name));
+  recordAndApply({ type: OpCode.delete, path: "/q/n3" });
+  for (const name of ["n3", "c"]) recordAndApply(child(name));
   const copy = snapshot.load();
-  assert.deepEqual(listed(copy), ["n2", "n0"], "new nodes are left to log replay");
+  assert.deepEqual(childNames(copy), ["n2", "n0"], "new nodes are left to log replay");
   for (const txn of txns) copy.apply(txn);
-  for (const tree of [live, copy]) assert.deepEqual(listed(tree), ["n2", "n0", "b", "a", "n3", "c"]);
+  for (const tree of [live, copy]) assert.deepEqual(childNames(tree), ["n2", "n0", "b", "a", "n3", "c"]);
   // Replay everything again, as after a snapshot that already included these transactions.
   for (const txn of txns) copy.apply(txn);
-  assert.deepEqual(listed(copy), ["n2", "n0", "b", "a", "n3", "c"]);
+  assert.deepEqual(childNames(copy), ["n2", "n0", "b", "a", "n3", "c"]);
 });
 
 test("replaying a delete also removes descendants that a fuzzy snapshot already contains", () => {
@@ -541,12 +541,12 @@ test("a snapshot of a tree that is ahead of its replay records the zxid at which
   const walk = ahead.snapshotSource();
   assert.deepEqual(walk.digest(), { zxid: 3, treeDigest: later.digest() });
   walk.close();
-  const again = load(ahead, { zxid: 3, treeDigest: later.digest() }, 1);
+  const reloadedTree = load(ahead, { zxid: 3, treeDigest: later.digest() }, 1);
   const error: TxnBody = { type: OpCode.error, err: -101 };
-  again.apply({ header: { ...header, zxid: 2, type: OpCode.error }, body: error, digest: digestFromBigInt(5n) });
-  again.apply({ header, body, digest: digestFromBigInt(later.digest()) });
+  reloadedTree.apply({ header: { ...header, zxid: 2, type: OpCode.error }, body: error, digest: digestFromBigInt(5n) });
+  reloadedTree.apply({ header, body, digest: digestFromBigInt(later.digest()) });
   assert.deepEqual(reported, []);
-  const settled = again.snapshotSource();
+  const settled = reloadedTree.snapshotSource();
   assert.deepEqual(settled.digest(), { zxid: 3, treeDigest: later.digest() });
   settled.close();
 });

@@ -38,8 +38,8 @@ const gaps: readonly [about: string, digests: string, isGap: boolean][] = [
   ["stop matching after the boundary", "+++--", false],
 ];
 
-for (const [about, digests, isGap] of gaps) {
-  test(`digests that ${about} show ${isGap ? "a" : "no"} gap`, () => {
+for (const [description, digests, isGap] of gaps) {
+  test(`digests that ${description} show ${isGap ? "a" : "no"} gap`, () => {
     const { tree, mismatches } = replay(digests);
     assert.equal(mismatches.gapBefore(tree, [{ next: 3 }]), isGap ? 3 : undefined);
   });

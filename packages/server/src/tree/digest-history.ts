@@ -111,16 +111,16 @@ export class DigestHistory {
       this.#compareSnapshot(zxid);
       return;
     }
-    const given = digest !== null && digest.version === DIGEST_VERSION ? digest : undefined;
+    const txnDigest = digest !== null && digest.version === DIGEST_VERSION ? digest : undefined;
     if (this.#mayBeInconsistent) {
-      if (given === undefined || !this.#tree.equals(given)) return;
+      if (txnDigest === undefined || !this.#tree.equals(txnDigest)) return;
       this.#mayBeInconsistent = false;
     }
     if (zxidCounter(zxid) % HISTORY_INTERVAL === 0) {
       this.#history.push({ zxid, treeDigest: this.#tree.toBigInt() });
       if (this.#history.length > HISTORY_LIMIT) this.#history.shift();
     }
-    if (given !== undefined) this.#compare(zxid, given);
+    if (txnDigest !== undefined) this.#compare(zxid, txnDigest);
   }
 
   #compareSnapshot(zxid: Zxid): void {

@@ -6,7 +6,7 @@ import { DigestScan } from "./digest-scan.ts";
 import { NodeChanges } from "./node-changes.ts";
 import { NodeParts } from "./node-parts.ts";
 import { ROOT } from "./node-store.ts";
-import { Workbench } from "./testing/workbench.ts";
+import { PrepareFixture } from "./testing/workbench.ts";
 
 const paths = fc.constantFrom("/a", "/b", "/c", "/a/a", "/a/b", "/b/a", "/a/a/a", "/zookeeper/x", "/");
 const types = fc.constantFrom(OpCode.create, OpCode.create, OpCode.delete, OpCode.setData, OpCode.setACL);
@@ -17,21 +17,21 @@ const writes = fc.array(fc.record({ type: types, path: paths, data: fc.string(),
 
 test("a scan returns the digest at its start, regardless of concurrent writes", () => {
   const property = fc.property(writes, writes, (before, during) => {
-    const bench = new Workbench();
+    const fixture = new PrepareFixture();
     const write = ({ type, path, data }: (typeof before)[0]) => {
-      bench.err(type, { path, data });
-      bench.apply();
+      fixture.errorCodeOf(type, { path, data });
+      fixture.apply();
     };
-    for (const each of before) write(each);
-    const digest = bench.tree.digest();
-    const scan = bench.tree.scanDigest();
-    for (const each of during) {
-      write(each);
-      if (each.scans) scan.advance(1);
+    for (const request of before) write(request);
+    const digest = fixture.tree.digest();
+    const scan = fixture.tree.scanDigest();
+    for (const request of during) {
+      write(request);
+      if (request.scans) scan.advance(1);
     }
     assert.deepEqual(scan.advance(Number.POSITIVE_INFINITY), { digest, runningDigest: digest });
     scan.close();
-    assert.equal(bench.tree.scanDigest().advance(Number.POSITIVE_INFINITY)?.digest, bench.tree.digest());
+    assert.equal(fixture.tree.scanDigest().advance(Number.POSITIVE_INFINITY)?.digest, fixture.tree.digest());
   });
   fc.assert(property);
 });
@@ -46,9 +46,9 @@ test("a scan detects data that changed in memory without an update to its cached
 });
 
 test("a scan stops when its budget is spent", () => {
-  const bench = new Workbench();
-  for (const path of ["/a", "/b", "/c"]) bench.do(OpCode.create, { path, data: "x".repeat(10_000) });
-  const scan = bench.tree.scanDigest();
+  const fixture = new PrepareFixture();
+  for (const path of ["/a", "/b", "/c"]) fixture.execute(OpCode.create, { path, data: "x".repeat(10_000) });
+  const scan = fixture.tree.scanDigest();
   assert.deepEqual([scan.advance(10_000), scan.advance(10_000)], [null, null]);
-  assert.equal(scan.advance(20_000)?.digest, bench.tree.digest());
+  assert.equal(scan.advance(20_000)?.digest, fixture.tree.digest());
 });

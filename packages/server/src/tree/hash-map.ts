@@ -1,4 +1,4 @@
-const PART_BITS = 10;
+const SHARD_BITS = 10;
 
 /**
  * A sharded map keyed by a well-distributed 32-bit hash. V8 keeps deleted Map entries in their bucket chain until the
@@ -7,31 +7,31 @@ const PART_BITS = 10;
  */
 export class HashMap<V> {
   /** Contains no empty shards. */
-  readonly #parts = new Map<number, Map<number, V>>();
+  readonly #shards = new Map<number, Map<number, V>>();
 
   get isEmpty(): boolean {
-    return this.#parts.size === 0;
+    return this.#shards.size === 0;
   }
 
   get(hash: number): V | undefined {
-    return this.#parts.get(partOf(hash))?.get(hash);
+    return this.#shards.get(shardOf(hash))?.get(hash);
   }
 
   set(hash: number, value: V): void {
-    const part = this.#parts.get(partOf(hash)) ?? new Map<number, V>();
-    this.#parts.set(partOf(hash), part.set(hash, value));
+    const shard = this.#shards.get(shardOf(hash)) ?? new Map<number, V>();
+    this.#shards.set(shardOf(hash), shard.set(hash, value));
   }
 
   delete(hash: number): void {
-    const part = this.#parts.get(partOf(hash));
-    if (part?.delete(hash) && part.size === 0) this.#parts.delete(partOf(hash));
+    const shard = this.#shards.get(shardOf(hash));
+    if (shard?.delete(hash) && shard.size === 0) this.#shards.delete(shardOf(hash));
   }
 
   *values(): Iterable<V> {
-    for (const part of this.#parts.values()) yield* part.values();
+    for (const shard of this.#shards.values()) yield* shard.values();
   }
 }
 
-function partOf(hash: number): number {
-  return hash >>> (32 - PART_BITS);
+function shardOf(hash: number): number {
+  return hash >>> (32 - SHARD_BITS);
 }

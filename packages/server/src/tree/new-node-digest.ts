@@ -60,9 +60,9 @@ function fillTable(int: number, contributionOf: (value: number) => number): void
   }
 }
 
-function crcOf(places: readonly number[], half: number, value: number): number {
+function crcOf(offsets: readonly number[], half: number, value: number): number {
   const stat = new DataView(new ArrayBuffer(DIGEST_STAT_BYTES));
-  for (const place of places) stat.setInt32(place + half, value);
+  for (const offset of offsets) stat.setInt32(offset + half, value);
   return rawCrc(stat, 0);
 }
 

@@ -89,13 +89,13 @@ export class NodeDigests {
    * Updates the node's digest and the tree digest after a change. Pass the prefix checksum and the digest if they are
    * already known.
    */
-  update(id: NodeId, prefixCrc?: number, known?: number): void {
+  update(id: NodeId, prefixCrc?: number, knownDigest?: number): void {
     if (!this.isEnabled) return;
     const memory = this.#memory;
     const { records, extras } = memory;
     const extra = records.int(id, at.EXTRA);
     if (extra !== at.NO_EXTRA && (extras.int(extra, at.FLAGS) & at.UNDIGESTED) !== 0) return;
-    if (known !== undefined) return this.#set(id, known);
+    if (knownDigest !== undefined) return this.#set(id, knownDigest);
     const crc = prefixCrc ?? this.prefixCrc(id);
     if (extra === at.NO_EXTRA) {
       const r = records.start(id);

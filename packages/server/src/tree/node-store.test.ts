@@ -6,7 +6,7 @@ import { crc32, crc32OfView } from "./crc32.ts";
 import { newNodeDigest } from "./new-node-digest.ts";
 import { NodeLoader } from "./node-loader.ts";
 import { NONE, ROOT } from "./node-store.ts";
-import { NodeBed } from "./testing/node-bed.ts";
+import { NodeFixture } from "./testing/node-bed.ts";
 
 const encoder = new TextEncoder();
 
@@ -29,8 +29,8 @@ test("the digest of a new node equals the checksum over its full Stat", () => {
     [1, -1n, 1_700_000_000_000n],
   ] as const) {
     const stat = new DataView(new ArrayBuffer(60));
-    for (const place of [0, 8, 16]) stat.setBigInt64(place, czxid);
-    for (const place of [24, 32]) stat.setBigInt64(place, ctime);
+    for (const offset of [0, 8, 16]) stat.setBigInt64(offset, czxid);
+    for (const offset of [24, 32]) stat.setBigInt64(offset, ctime);
     const record = Int32Array.of(
       7,
       ...[czxid >> 32n, czxid, ctime >> 32n, ctime].map((n) => Number(BigInt.asIntN(32, n))),
@@ -40,19 +40,19 @@ test("the digest of a new node equals the checksum over its full Stat", () => {
 });
 
 test("a new tree's digest matches Apache's", () => {
-  const bed = new NodeBed();
-  const { nodes } = bed;
-  new NodeLoader(bed.parts).load(SnapshotNode.of(encoder.encode("/zookeeper"), new Uint8Array(0), -1, ZERO_STAT));
-  bed.add("/zookeeper/quota");
+  const fixture = new NodeFixture();
+  const { nodes } = fixture;
+  new NodeLoader(fixture.parts).load(SnapshotNode.of(encoder.encode("/zookeeper"), new Uint8Array(0), -1, ZERO_STAT));
+  fixture.add("/zookeeper/quota");
   assert.equal(nodes.treeDigest.toBigInt(), 1371985504n);
 });
 
 test("nodes are found only by exact path", () => {
-  const bed = new NodeBed();
-  const { nodes } = bed;
-  const a = bed.add("/a");
-  const b = bed.add("/a/b");
-  const umlaut = bed.add("/a/b/äöü");
+  const fixture = new NodeFixture();
+  const { nodes } = fixture;
+  const a = fixture.add("/a");
+  const b = fixture.add("/a/b");
+  const umlaut = fixture.add("/a/b/äöü");
   for (const [path, id] of [
     ["", ROOT],
     ["/", ROOT],
@@ -73,12 +73,12 @@ test("nodes are found only by exact path", () => {
 });
 
 test("stat returns the values that clients see", () => {
-  const bed = new NodeBed();
-  const { nodes, changes } = bed;
-  const a = bed.add("/a", "data", { zxid: 0x1_0000_0007 });
-  const session = bed.add("/a/e", null, { zxid: 9, owner: 0x1000abcdef00001n });
+  const fixture = new NodeFixture();
+  const { nodes, changes } = fixture;
+  const a = fixture.add("/a", "data", { zxid: 0x1_0000_0007 });
+  const session = fixture.add("/a/e", null, { zxid: 9, owner: 0x1000abcdef00001n });
   changes.setChildrenChanged(a, 1, 9);
-  const container = bed.add("/a/c", "", { zxid: 10, owner: -0x8000000000000000n });
+  const container = fixture.add("/a/c", "", { zxid: 10, owner: -0x8000000000000000n });
   changes.setChildrenChanged(a, 2, 10);
   assert.deepEqual(nodes.stat(a), {
     czxid: 0x1_0000_0007,
@@ -100,7 +100,7 @@ test("stat returns the values that clients see", () => {
   assert.equal(nodes.owner(session), 0x1000abcdef00001n);
   assert.equal(nodes.dataLength(session), -1);
   assert.equal(nodes.data(session), null);
-  const other = bed.add("/c", "", { zxid: 10, owner: -0x8000000000000000n });
+  const other = fixture.add("/c", "", { zxid: 10, owner: -0x8000000000000000n });
   assert.equal(nodes.stat(other).ephemeralOwner, 0n);
   assert.equal(nodes.owner(other), -0x8000000000000000n);
   assert.equal(nodes.isNormalEphemeral(other), false);
@@ -108,8 +108,8 @@ test("stat returns the values that clients see", () => {
 
 // A Map is the model. The final digest must equal that of a new store with only the remaining nodes.
 test("random creates, deletes and updates of all sizes match a Map", () => {
-  const bed = new NodeBed();
-  const { nodes, changes } = bed;
+  const fixture = new NodeFixture();
+  const { nodes, changes } = fixture;
   const expected = new Map<string, string>();
   let random = 12345;
   const next = (below: number) => {
@@ -122,7 +122,7 @@ test("random creates, deletes and updates of all sizes match a Map", () => {
     const id = nodes.findPath(path);
     assert.equal(id !== NONE, expected.has(path));
     if (id === NONE) {
-      bed.add(path, data, { zxid: 5 });
+      fixture.add(path, data, { zxid: 5 });
       expected.set(path, data);
     } else if (next(2) === 0) {
       changes.remove(id);
@@ -132,7 +132,7 @@ test("random creates, deletes and updates of all sizes match a Map", () => {
       expected.set(path, data);
     }
   }
-  const fresh = new NodeBed();
+  const fresh = new NodeFixture();
   for (const [path, data] of expected) {
     fresh.add(path, data, { zxid: 5 });
     assert.equal(new TextDecoder().decode(nodes.data(nodes.findPath(path)) ?? undefined), data);

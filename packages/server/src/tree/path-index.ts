@@ -110,9 +110,9 @@ export class PathIndex {
     const order = new Int32Array(count);
     for (let i = 0; i < count; i++) {
       const segment = (waiting[2 * i] as number) >>> 24;
-      const place = next[segment] as number;
-      next[segment] = place + 1;
-      order[place] = i;
+      const position = next[segment] as number;
+      next[segment] = position + 1;
+      order[position] = i;
     }
     return order;
   }
@@ -164,9 +164,9 @@ export class PathIndex {
       invariant(slots[hole + 1] !== 0, "a node that is removed is in the index of paths");
     }
     for (let i = (hole + 2) & mask; slots[i + 1] !== 0; i = (i + 2) & mask) {
-      const home = ((slots[i] as number) << 1) & mask;
+      const idealSlot = ((slots[i] as number) << 1) & mask;
       // An entry may fill the hole unless its ideal slot (the one that its hash selects) is after the hole.
-      if (((i - home) & mask) < ((i - hole) & mask)) continue;
+      if (((i - idealSlot) & mask) < ((i - hole) & mask)) continue;
       slots[hole] = slots[i] as number;
       slots[hole + 1] = slots[i + 1] as number;
       hole = i;

@@ -8,7 +8,7 @@ import { Reader } from "@vivarium/core/jute";
 import { CreateMode, ErrorCode, type Id, OPEN_ACL_UNSAFE, OpCode, Perms, readTxn } from "@vivarium/core/protocol";
 import fc from "fast-check";
 import { DataTree } from "./data-tree.ts";
-import { digestProvider, encodeRequest, type Fields, localIpId, Workbench } from "./testing/workbench.ts";
+import { digestProvider, encodeRequest, type Fields, localIpId, PrepareFixture } from "./testing/workbench.ts";
 
 interface Step {
   fields: Fields;
@@ -72,23 +72,23 @@ const step: fc.Arbitrary<Step> = fc.record({
   apply: fc.constantFrom(0, 0, 0, 1, 3, 100),
 });
 
-function run(steps: readonly Step[], apply: (step: Step) => number): { bench: Workbench; entries: Uint8Array[] } {
-  const bench = new Workbench();
+function run(steps: readonly Step[], apply: (step: Step) => number): { fixture: PrepareFixture; entries: Uint8Array[] } {
+  const fixture = new PrepareFixture();
   const entries: Uint8Array[] = [];
-  for (const each of steps) {
-    const type = each.fields["type"] as number;
-    const authInfo = each.sessionId === 1n ? [localIpId, bob] : [localIpId];
-    const prepared = bench.submit(type, encodeRequest(type, each.fields), { sessionId: each.sessionId, authInfo });
+  for (const currentStep of steps) {
+    const type = currentStep.fields["type"] as number;
+    const authInfo = currentStep.sessionId === 1n ? [localIpId, bob] : [localIpId];
+    const prepared = fixture.submit(type, encodeRequest(type, currentStep.fields), { sessionId: currentStep.sessionId, authInfo });
     assert.deepEqual(
       readTxn(new Reader(prepared.entry)),
       prepared.txn,
       "a transaction round-trips through its serialized form",
     );
     entries.push(prepared.entry);
-    bench.apply(apply(each));
+    fixture.apply(apply(currentStep));
   }
-  bench.apply();
-  return { bench, entries };
+  fixture.apply();
+  return { fixture, entries };
 }
 
 test("the result does not depend on the pipeline depth", () => {
@@ -96,17 +96,17 @@ test("the result does not depend on the pipeline depth", () => {
   fc.assert(
     fc.property(fc.array(step, { minLength: 25, maxLength: 60 }), (steps) => {
       const oneByOne = run(steps, () => 1);
-      const pipelined = run(steps, (each) => each.apply);
-      assert.deepEqual(pipelined.bench.digestMismatches, []);
-      assert.deepEqual(oneByOne.bench.digestMismatches, []);
-      assert.equal(pipelined.bench.prepare.outstandingChanges, 0);
+      const pipelined = run(steps, (currentStep) => currentStep.apply);
+      assert.deepEqual(pipelined.fixture.digestMismatches, []);
+      assert.deepEqual(oneByOne.fixture.digestMismatches, []);
+      assert.equal(pipelined.fixture.prepare.outstandingChanges, 0);
       for (const [i, entry] of pipelined.entries.entries()) {
         const { body } = readTxn(new Reader(entry));
         if (body.type !== OpCode.error) succeeded++;
         // The order in which a session's nodes are deleted is unspecified.
         if (body.type !== OpCode.closeSession) assert.deepEqual(entry, oneByOne.entries[i]);
       }
-      replay(pipelined.entries, pipelined.bench.tree);
+      replay(pipelined.entries, pipelined.fixture.tree);
     }),
     { numRuns: 80 },
   );
@@ -126,29 +126,29 @@ function replay(entries: readonly Uint8Array[], expected: DataTree): void {
 }
 
 test("an entry's memory is reused only after its transaction is applied", () => {
-  const bench = new Workbench({ releasesApplied: true });
-  bench.do(OpCode.create, { path: "/n" });
+  const fixture = new PrepareFixture({ releasesApplied: true });
+  fixture.execute(OpCode.create, { path: "/n" });
   const writes = (count: number) =>
     Array.from({ length: count }, (_, i) => {
       const text = `${i}`.padStart(1000, "x");
-      const { entry } = bench.submit(
+      const { entry } = fixture.submit(
         OpCode.setData,
         encodeRequest(OpCode.setData, { path: "/n", data: text, version: -1 }),
       );
       return { entry, text };
     });
   const outstanding = writes(1000);
-  const memories = new Set(outstanding.map(({ entry }) => entry.buffer));
-  assert.ok(memories.size > 10);
+  const buffers = new Set(outstanding.map(({ entry }) => entry.buffer));
+  assert.ok(buffers.size > 10);
   for (const { entry, text } of outstanding) assert.ok(Buffer.from(entry).includes(text), "an entry was overwritten");
-  bench.apply();
+  fixture.apply();
   const later = writes(1000);
-  assert.ok(later.some(({ entry }) => memories.has(entry.buffer)));
-  assert.ok(new Set([...memories, ...later.map(({ entry }) => entry.buffer)]).size <= memories.size + 1);
-  bench.apply();
-  assert.deepEqual(bench.digestMismatches, []);
+  assert.ok(later.some(({ entry }) => buffers.has(entry.buffer)));
+  assert.ok(new Set([...buffers, ...later.map(({ entry }) => entry.buffer)]).size <= buffers.size + 1);
+  fixture.apply();
+  assert.deepEqual(fixture.digestMismatches, []);
   assert.equal(
-    Buffer.from(bench.tree.nodes.data(bench.tree.nodes.findPath("/n")) ?? []).toString(),
+    Buffer.from(fixture.tree.nodes.data(fixture.tree.nodes.findPath("/n")) ?? []).toString(),
     later.at(-1)?.text,
   );
 });

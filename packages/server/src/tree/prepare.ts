@@ -177,8 +177,8 @@ export class Prepare {
 
   #prepareReconfig(request: WriteRequest): TxnBody | number {
     if (this.#reconfig === undefined) return ErrorCode.RECONFIGDISABLED;
-    const refused = this.#rules.checkSession(request, false);
-    if (refused !== ErrorCode.OK) return refused;
+    const sessionError = this.#rules.checkSession(request, false);
+    if (sessionError !== ErrorCode.OK) return sessionError;
     const config = this.#reconfig(request, this.#draft.header.zxid);
     if (typeof config === "number") return config;
     const node = this.#records.find(CONFIG_PATH);

@@ -36,7 +36,7 @@ import { AclTable } from "./acl-table.ts";
 import { AuthRegistry } from "./auth/auth-registry.ts";
 import { DigestProvider } from "./auth/digest-provider.ts";
 import { type Caller, type ReadableTree, Reads } from "./reads.ts";
-import { NodeBed } from "./testing/node-bed.ts";
+import { NodeFixture } from "./testing/node-bed.ts";
 import type { WatchEvent } from "./watch-index.ts";
 import { WatchTable } from "./watch-table.ts";
 
@@ -48,9 +48,9 @@ function setup(authInfo: Id[] = [{ scheme: "ip", id: "127.0.0.1" }]) {
   const acls = new AclTable();
   const anyoneReads: ACL = { perms: Perms.READ, id: { scheme: "world", id: "anyone" } };
   const bobDoesAll: ACL = { perms: Perms.ALL, id: bob };
-  const bed = new NodeBed({ digest: false });
-  const { nodes } = bed;
-  const add = (path: string, data: string | null, aclId = -1, zxid = 5) => bed.add(path, data, { aclId, zxid });
+  const fixture = new NodeFixture({ digest: false });
+  const { nodes } = fixture;
+  const add = (path: string, data: string | null, aclId = -1, zxid = 5) => fixture.add(path, data, { aclId, zxid });
   add("/a", "hello");
   add("/a/x", "");
   add("/a/y", null, -1, 9);
@@ -112,9 +112,9 @@ test("errors of reads: missing node, no READ, unknown ACL, unreadable request", 
     }
     assert.equal(send(op, WatchedPathRequest, path("/secret", true), StatResponse), ErrorCode.NOAUTH);
     assert.equal(send(op, WatchedPathRequest, path("/repairing", true), StatResponse), ErrorCode.NOAUTH);
-    const whole = encode(WatchedPathRequest, path("/a", true));
-    for (let end = 0; end < whole.length; end++) {
-      assert.equal(raw(op, whole.subarray(0, end)).err, ErrorCode.MARSHALLINGERROR);
+    const completeRequest = encode(WatchedPathRequest, path("/a", true));
+    for (let end = 0; end < completeRequest.length; end++) {
+      assert.equal(raw(op, completeRequest.subarray(0, end)).err, ErrorCode.MARSHALLINGERROR);
     }
     assert.equal(raw(op, Uint8Array.of(255, 255, 255, 255, 0)).err, ErrorCode.MARSHALLINGERROR);
     assert.ok(tree.watches.isEmpty, "no watch without success");
@@ -157,15 +157,15 @@ test("getChildren and getChildren2", () => {
   const { send } = setup();
   const plain = send(OpCode.getChildren, WatchedPathRequest, path("/a"), GetChildrenResponse) as GetChildrenResponse;
   assert.deepEqual(plain.children.sort(), ["x", "y"]);
-  const two = send(OpCode.getChildren2, WatchedPathRequest, path("/a/x"), GetChildren2Response) as GetChildren2Response;
-  assert.deepEqual([two.children, two.stat.czxid], [[], 5]);
+  const responseWithStat = send(OpCode.getChildren2, WatchedPathRequest, path("/a/x"), GetChildren2Response) as GetChildren2Response;
+  assert.deepEqual([responseWithStat.children, responseWithStat.stat.czxid], [[], 5]);
 });
 
 test("getACL hides hashes from callers without ADMIN", () => {
-  const asked = (ids?: Id[]) =>
+  const getAclAs = (ids?: Id[]) =>
     setup(ids).send(OpCode.getACL, PathRequest, { path: "/masked" }, GetACLResponse) as GetACLResponse;
-  assert.deepEqual(asked([bob]).acl[0]?.id, bob);
-  assert.deepEqual(asked().acl[0]?.id, { scheme: "digest", id: "bob:x" });
+  assert.deepEqual(getAclAs([bob]).acl[0]?.id, bob);
+  assert.deepEqual(getAclAs().acl[0]?.id, { scheme: "digest", id: "bob:x" });
   const { send } = setup();
   const open = send(OpCode.getACL, PathRequest, { path: "/a" }, GetACLResponse) as GetACLResponse;
   assert.deepEqual(open.acl, OPEN_ACL_UNSAFE);
@@ -264,14 +264,14 @@ test("setWatches replays missed events and restores the other watches", () => {
     ],
   );
   assert.ok(events.every((event) => event.zxid === -1 && event.aclId === -1));
-  const armed = () => [...tree.watches.data.byPath()].map(([at]) => at).sort();
-  assert.deepEqual(armed(), ["/a", "/later", "/secret"]);
+  const watchedPaths = () => [...tree.watches.data.byPath()].map(([at]) => at).sort();
+  assert.deepEqual(watchedPaths(), ["/a", "/later", "/secret"]);
   assert.deepEqual(
     [...tree.watches.child.byPath()].map(([at]) => at),
     ["/a"],
   );
   assert.equal(raw(OpCode.setWatches2, encode(SetWatches2, request)).err, ErrorCode.OK);
-  assert.deepEqual(armed(), ["/a", "/later", "/p", "/r", "/secret"]);
+  assert.deepEqual(watchedPaths(), ["/a", "/later", "/p", "/r", "/secret"]);
 });
 
 test("setWatches rejects a null list, and treats other negative lengths as empty", () => {

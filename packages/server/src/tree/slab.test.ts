@@ -33,35 +33,35 @@ test("freed slots are reused before new memory is allocated", () => {
   const slab = new Slab();
   for (const length of [8, 100, 4096, 5000]) {
     const pointers = Array.from({ length: 3000 }, () => put(slab, length));
-    const held = slab.bytes;
+    const allocatedBytes = slab.bytes;
     for (const pointer of pointers) slab.free(pointer, length);
-    const again = pointers.map(() => put(slab, length));
-    assert.deepEqual(new Set(again), new Set(pointers));
-    assert.equal(slab.bytes, held);
-    for (const pointer of again) assert.deepEqual(read(slab, pointer, length), value(length));
+    const reusedPointers = pointers.map(() => put(slab, length));
+    assert.deepEqual(new Set(reusedPointers), new Set(pointers));
+    assert.equal(slab.bytes, allocatedBytes);
+    for (const pointer of reusedPointers) assert.deepEqual(read(slab, pointer, length), value(length));
   }
 });
 
 test("unused memory is released, and live values stay in place", () => {
   const slab = new Slab();
   const lengths = [24, 100, 500, 1000, 4000];
-  const kept = lengths.map((length) => [put(slab, length), length] as const);
-  const full = () => {
-    const many = lengths.map((length) => Array.from({ length: 20_000 }, () => slab.allocate(length)));
-    const held = slab.bytes;
-    for (const [i, pointers] of many.entries())
+  const liveValues = lengths.map((length) => [put(slab, length), length] as const);
+  const allocateAndFreeMany = () => {
+    const pointersByLength = lengths.map((length) => Array.from({ length: 20_000 }, () => slab.allocate(length)));
+    const allocatedBytes = slab.bytes;
+    for (const [i, pointers] of pointersByLength.entries())
       for (const pointer of pointers) slab.free(pointer, lengths[i] as number);
-    return held;
+    return allocatedBytes;
   };
   for (let round = 0; round < 3; round++) {
-    assert.ok(full() > 110e6);
+    assert.ok(allocateAndFreeMany() > 110e6);
     // Allow one used and one empty chunk per length, plus the shared buffer pool.
     assert.ok(slab.bytes < 2 * 5 * (2 << 20) + (16 << 20), `${slab.bytes} bytes for five values`);
-    for (const [pointer, length] of kept) assert.deepEqual(read(slab, pointer, length), value(length));
+    for (const [pointer, length] of liveValues) assert.deepEqual(read(slab, pointer, length), value(length));
   }
-  for (const [pointer, length] of kept) slab.free(pointer, length);
+  for (const [pointer, length] of liveValues) slab.free(pointer, length);
   assert.ok(slab.bytes < 17 << 20, `${slab.bytes} bytes for an empty slab`);
-  for (const [pointer, length] of kept) assert.throws(() => slab.free(pointer, length), /freed once/);
+  for (const [pointer, length] of liveValues) assert.throws(() => slab.free(pointer, length), /freed once/);
 });
 
 test("a slot wastes at most an eighth of the value's size plus seven bytes", () => {

@@ -107,7 +107,7 @@ export class Slab {
     }
   }
 
-  /** Points {@link memory} and {@link at} to a value, until the next call. */
+  /** Points {@link memory} and {@link percentile} to a value, until the next call. */
   locate(pointer: number, length: number): void {
     if (length === 0 || length > MAX_SLOT_BYTES) {
       this.memory = length === 0 ? EMPTY : (this.#large[pointer] as Memory);

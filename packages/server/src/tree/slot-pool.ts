@@ -6,9 +6,9 @@ class Chunk {
   readonly number: number;
   /** The number of slots for which it has memory. */
   slots = 0;
-  taken = 0;
+  usedSlots = 0;
   /** The index of the first slot that has never been allocated. */
-  fresh = 0;
+  firstUnusedIndex = 0;
   /** The head of the free list. */
   firstFree = NO_SLOT;
   nextOpen: Chunk | undefined = undefined;
@@ -38,7 +38,7 @@ export abstract class SlotPool {
   readonly #chunks: Chunk[] = [];
   #open: Chunk | undefined = undefined;
   #keptEmpty: Chunk | undefined = undefined;
-  #taken = 0;
+  #usedSlots = 0;
   #slots = 0;
 
   /** @param shift log2 of the number of slots per chunk */
@@ -59,29 +59,29 @@ export abstract class SlotPool {
   /** Returns an uninitialized slot. */
   allocate(): number {
     const chunk = this.#open ?? this.#addChunk();
-    if (chunk.taken === chunk.slots) this.#enlarge(chunk);
+    if (chunk.usedSlots === chunk.slots) this.#enlarge(chunk);
     let slot = chunk.firstFree;
-    if (slot === NO_SLOT) slot = (chunk.number << this.shift) + chunk.fresh++;
+    if (slot === NO_SLOT) slot = (chunk.number << this.shift) + chunk.firstUnusedIndex++;
     else chunk.firstFree = this.nextFree(slot);
-    chunk.taken++;
-    this.#taken++;
+    chunk.usedSlots++;
+    this.#usedSlots++;
     if (chunk === this.#keptEmpty) this.#keptEmpty = undefined;
-    if (chunk.taken > this.mask) this.#open = chunk.nextOpen;
+    if (chunk.usedSlots > this.mask) this.#open = chunk.nextOpen;
     return slot;
   }
 
   free(slot: number): void {
     const chunk = this.#chunks[slot >>> this.shift];
-    invariant(chunk !== undefined && chunk.taken > 0, "a slot is freed once, after it was taken");
-    if (chunk.taken > this.mask) {
+    invariant(chunk !== undefined && chunk.usedSlots > 0, "a slot is freed once, after it was taken");
+    if (chunk.usedSlots > this.mask) {
       chunk.nextOpen = this.#open;
       this.#open = chunk;
     }
     this.setNextFree(slot, chunk.firstFree);
     chunk.firstFree = slot;
-    chunk.taken--;
-    this.#taken--;
-    if (chunk.taken === 0) this.#emptied(chunk);
+    chunk.usedSlots--;
+    this.#usedSlots--;
+    if (chunk.usedSlots === 0) this.#emptied(chunk);
   }
 
   /** The allocated bytes, including free slots. */
@@ -105,12 +105,12 @@ export abstract class SlotPool {
   }
 
   #emptied(chunk: Chunk): void {
-    if (this.#taken > 0 && this.#keptEmpty === undefined) {
+    if (this.#usedSlots > 0 && this.#keptEmpty === undefined) {
       this.#keptEmpty = chunk;
       return;
     }
     this.#releaseChunk(chunk);
-    if (this.#taken > 0 || this.#keptEmpty === undefined) return;
+    if (this.#usedSlots > 0 || this.#keptEmpty === undefined) return;
     this.#releaseChunk(this.#keptEmpty);
     this.#keptEmpty = undefined;
   }
@@ -121,7 +121,7 @@ export abstract class SlotPool {
     this.dropChunk(chunk.number);
     this.#slots -= chunk.slots;
     chunk.slots = 0;
-    chunk.fresh = 0;
+    chunk.firstUnusedIndex = 0;
     chunk.firstFree = NO_SLOT;
   }
 }

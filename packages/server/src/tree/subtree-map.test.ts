@@ -17,17 +17,17 @@ test("a node is in its own subtree and those of its ancestors, deepest first", (
 });
 
 test("watches on two paths with the same hash stay separate", () => {
-  const [one, other] = collision();
+  const [firstPath, other] = collision();
   const index = new WatchIndex(0);
   const [first, second] = [
     { id: 1, process() {} },
     { id: 2, process() {} },
   ];
-  index.add(one, first, WatchMode.RECURSIVE);
+  index.add(firstPath, first, WatchMode.RECURSIVE);
   index.add(other, second, WatchMode.RECURSIVE);
-  assert.deepEqual([index.take(`${one}/x`), index.take(`${other}/x`)], [[first], [second]]);
-  index.remove(one, first, WatchMode.ANY);
-  assert.deepEqual([index.take(`${one}/x`), index.take(`${other}/x`)], [[], [second]]);
+  assert.deepEqual([index.take(`${firstPath}/x`), index.take(`${other}/x`)], [[first], [second]]);
+  index.remove(firstPath, first, WatchMode.ANY);
+  assert.deepEqual([index.take(`${firstPath}/x`), index.take(`${other}/x`)], [[], [second]]);
 });
 
 /** Finds two paths with the same hash. By the birthday paradox this takes about 100,000 attempts. */

@@ -57,15 +57,15 @@ export class SubtreeMap<V> {
    * must verify `path.startsWith(top)` for the results that it uses.
    */
   candidates(path: string): Subtree<V>[] {
-    const found: Subtree<V>[] = [];
+    const matches: Subtree<V>[] = [];
     let hash = this.#seed;
     for (let length = 1; length <= path.length; length++) {
       hash = mixHash(hash, path.charCodeAt(length - 1));
       const isTop = length === 1 || length === path.length || path.charCodeAt(length) === SLASH;
       const subtrees = isTop ? this.#byHash.get(hash) : undefined;
       if (subtrees !== undefined)
-        for (const subtree of subtrees) if (subtree.top.length === length) found.push(subtree);
+        for (const subtree of subtrees) if (subtree.top.length === length) matches.push(subtree);
     }
-    return found.reverse();
+    return matches.reverse();
   }
 }

@@ -130,33 +130,33 @@ export class WatchIndex {
    * consumed, and the recursive watchers on its ancestors.
    */
   take(path: string): Watcher[] {
-    const taken: Watcher[] = [];
-    this.#takeAt(path, taken);
-    if (this.#recursive.isEmpty) return taken;
-    const seen = new Set(taken);
+    const triggered: Watcher[] = [];
+    this.#takeAt(path, triggered);
+    if (this.#recursive.isEmpty) return triggered;
+    const seen = new Set(triggered);
     for (const { top, value: watchers } of this.#recursive.candidates(path)) {
       for (const watcher of watchers) if (!seen.has(watcher) && path.startsWith(top)) seen.add(watcher);
     }
-    return seen.size === taken.length ? taken : [...seen];
+    return seen.size === triggered.length ? triggered : [...seen];
   }
 
-  #takeAt(path: string, taken: Watcher[]): void {
+  #takeAt(path: string, triggered: Watcher[]): void {
     const watchers = this.#watchers.get(path);
     if (watchers === undefined) return;
     if (!(watchers instanceof Set)) {
-      taken.push(watchers);
+      triggered.push(watchers);
       this.remove(path, watchers, WatchMode.STANDARD);
       return;
     }
     // Usually every watch is consumed, so drop the whole set instead of deleting from it one by one.
-    const staying: Watcher[] = [];
+    const remainingWatchers: Watcher[] = [];
     for (const watcher of watchers) {
-      taken.push(watcher);
-      if (!this.#consume(path, watcher)) staying.push(watcher);
+      triggered.push(watcher);
+      if (!this.#consume(path, watcher)) remainingWatchers.push(watcher);
     }
-    if (staying.length === watchers.size) return;
+    if (remainingWatchers.length === watchers.size) return;
     this.#watchers.delete(path);
-    for (const watcher of staying) this.#list(path, watcher);
+    for (const watcher of remainingWatchers) this.#list(path, watcher);
   }
 
   /**

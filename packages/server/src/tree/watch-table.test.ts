@@ -94,21 +94,21 @@ test("events on the root have the path /, and a watch on the empty path never fi
 
 test("has and remove by type of watcher", () => {
   const types = Object.entries(WatcherType);
-  const armed: Record<string, (table: WatchTable, recorder: RecordingWatcher) => void> = {
+  const addWatchByType: Record<string, (table: WatchTable, recorder: RecordingWatcher) => void> = {
     Children: (table, recorder) => table.addChild("/a", recorder),
     Data: (table, recorder) => table.addData("/a", recorder),
     Persistent: (table, recorder) => table.addPersistent("/a", recorder, AddWatchMode.PERSISTENT),
     PersistentRecursive: (table, recorder) => table.addPersistent("/a", recorder, AddWatchMode.PERSISTENT_RECURSIVE),
   };
-  for (const [kind, arm] of Object.entries(armed)) {
-    for (const [asked, type] of types) {
+  for (const [kind, addWatch] of Object.entries(addWatchByType)) {
+    for (const [requestedType, type] of types) {
       const { table, recorder } = setup();
-      arm(table, recorder);
-      const expected = asked === kind || asked === "Any";
-      assert.equal(table.has("/a", recorder, type), expected, `has ${asked} when ${kind}`);
+      addWatch(table, recorder);
+      const expected = requestedType === kind || requestedType === "Any";
+      assert.equal(table.has("/a", recorder, type), expected, `has ${requestedType} when ${kind}`);
       assert.equal(table.has("/b", recorder, type), false);
       assert.equal(table.remove("/a", new RecordingWatcher(2), type), false);
-      assert.equal(table.remove("/a", recorder, type), expected, `remove ${asked} when ${kind}`);
+      assert.equal(table.remove("/a", recorder, type), expected, `remove ${requestedType} when ${kind}`);
       assert.equal(table.isEmpty, expected);
     }
   }
@@ -125,11 +125,11 @@ test("removing a watcher removes all its watches and no others", () => {
   table.removeWatcher(other);
   assert.equal(table.size, 2);
   assert.deepEqual(
-    [...table.data.byPath()].map(([path, who]) => [path, [...who].map((w) => w.id)]),
+    [...table.data.byPath()].map(([path, watching]) => [path, [...watching].map((w) => w.id)]),
     [["/a", [1]]],
   );
   assert.deepEqual(
-    [...table.data.byWatcher()].map(([who, paths]) => [who.id, [...paths]]),
+    [...table.data.byWatcher()].map(([watching, paths]) => [watching.id, [...paths]]),
     [[1, ["/a"]]],
   );
   assert.deepEqual(fire("/a/b", EventType.NodeCreated), ["NodeCreated /a/b"]);
@@ -145,10 +145,10 @@ test("many watches are removed in batches, and events between batches are handle
   const pathOf = (i: number) => `/n${i % 100}/${i}`;
   for (let i = 0; i < 100_000; i++) table.addData(pathOf(i), recorder);
   table.addData(pathOf(7), other);
-  const left = table.removeWatcher(recorder);
-  assert.ok(left);
+  const remainingSteps = table.removeWatcher(recorder);
+  assert.ok(remainingSteps);
   let steps = 0;
-  for (let before = table.size; !left.next().done; before = table.size) {
+  for (let before = table.size; !remainingSteps.next().done; before = table.size) {
     assert.ok(before - table.size < 2000, `${before - table.size} at once`);
     table.trigger(pathOf(99_999 - steps++), EventType.NodeDataChanged, 1, -1);
   }
@@ -161,8 +161,8 @@ test("many watches are removed in batches, and events between batches are handle
 test("a watcher that removes itself during an event does not affect other watchers", () => {
   const table = new WatchTable();
   const recorder = new RecordingWatcher(2);
-  const leaver: Watcher = { id: 1, process: () => table.removeWatcher(leaver) };
-  for (const watcher of [leaver, recorder]) table.addPersistent("/a", watcher, AddWatchMode.PERSISTENT);
+  const selfRemovingWatcher: Watcher = { id: 1, process: () => table.removeWatcher(selfRemovingWatcher) };
+  for (const watcher of [selfRemovingWatcher, recorder]) table.addPersistent("/a", watcher, AddWatchMode.PERSISTENT);
   table.trigger("/a", EventType.NodeDataChanged, 1, -1);
   assert.deepEqual(recorder.take(), ["NodeDataChanged /a"]);
   assert.equal(table.data.watcherCount, 1);

@@ -110,9 +110,9 @@ export class WatchTable {
     const triggered = type === EventType.NodeChildrenChanged ? this.child.take(name) : this.data.take(name);
     this.#count(type, triggered);
     if (type === EventType.NodeDeleted) {
-      const more = this.child.take(name);
-      this.#count(type, more);
-      addMissing(triggered, more);
+      const childWatchers = this.child.take(name);
+      this.#count(type, childWatchers);
+      addMissing(triggered, childWatchers);
     }
     if (triggered.length === 0) return 0;
     const event: WatchEvent = { type, path: name, zxid, aclId };
@@ -131,10 +131,10 @@ function clientPath(path: string): string {
 }
 
 /** A deletion triggers both tables, but a watcher that is in both is notified once. */
-function addMissing(watchers: Watcher[], more: readonly Watcher[]): void {
-  if (more.length === 0) return;
+function addMissing(watchers: Watcher[], childWatchers: readonly Watcher[]): void {
+  if (childWatchers.length === 0) return;
   const seen = new Set(watchers);
-  for (const watcher of more) if (!seen.has(watcher)) watchers.push(watcher);
+  for (const watcher of childWatchers) if (!seen.has(watcher)) watchers.push(watcher);
 }
 
 const NONE = 0 as WatchMode;

@@ -130,7 +130,7 @@ class Connection {
   readonly id = 1;
   readonly server: MiniServer;
   readonly sessionId: bigint;
-  readonly arrived: string[] = [];
+  readonly receivedFrames: string[] = [];
   authInfo: readonly Id[] = [{ scheme: "ip", id: "127.0.0.1" }];
 
   constructor(server: MiniServer, sessionId: bigint) {
@@ -147,7 +147,7 @@ class Connection {
     const writer = new Writer();
     ReplyHeader.write(writer, { xid: SpecialXid.notification, zxid: event.zxid, err: 0 });
     WatcherEvent.write(writer, { type: event.type, state: 3, path: event.path });
-    this.arrived.push(Buffer.from(writer.written()).toString("hex"));
+    this.receivedFrames.push(Buffer.from(writer.written()).toString("hex"));
   }
 
   send(type: number, bytes: Uint8Array): void {
@@ -158,12 +158,12 @@ class Connection {
     const reader = new Reader(Buffer.concat(parts));
     const { xid, type } = RequestHeader.read(reader);
     const body = new Writer();
-    const { zxid, err } = this.#answer(xid, type, reader, body);
+    const { zxid, err } = this.#handleRequest(xid, type, reader, body);
     const header = encode(ReplyHeader, { xid, zxid, err });
-    this.arrived.push(Buffer.concat([header, body.written()]).toString("hex"));
+    this.receivedFrames.push(Buffer.concat([header, body.written()]).toString("hex"));
   }
 
-  #answer(xid: number, type: number, reader: Reader, body: Writer): { zxid: number; err: number } {
+  #handleRequest(xid: number, type: number, reader: Reader, body: Writer): { zxid: number; err: number } {
     const { tree, reads, auth } = this.server;
     if (type === OpCode.auth) {
       const { scheme, auth: credential } = AuthPacket.read(reader);
@@ -184,7 +184,7 @@ class Connection {
 }
 
 /** The requests of the recording's second connection, whose frames were not recorded. */
-const others: Record<string, [number, Uint8Array][]> = {
+const secondConnectionRequests: Record<string, [number, Uint8Array][]> = {
   "notifications created and children changed": [
     [OpCode.create, encode(CreateRequest, { path: "/w", data: new Uint8Array(0), acl: OPEN_ACL_UNSAFE, flags: 0 })],
   ],
@@ -221,14 +221,14 @@ test("reproduces the recorded conversation byte for byte", () => {
       current.request(Buffer.from(entry.hex, "hex"));
       continue;
     }
-    if (entry.direction === "event" && entry.name in others && !done.has(entry.name)) {
+    if (entry.direction === "event" && entry.name in secondConnectionRequests && !done.has(entry.name)) {
       done.add(entry.name);
-      for (const [type, bytes] of others[entry.name] ?? []) other.send(type, bytes);
+      for (const [type, bytes] of secondConnectionRequests[entry.name] ?? []) other.send(type, bytes);
     }
-    assert.deepEqual(comparable(entry.op, current.arrived.shift() ?? ""), comparable(entry.op, entry.hex), entry.name);
+    assert.deepEqual(comparable(entry.op, current.receivedFrames.shift() ?? ""), comparable(entry.op, entry.hex), entry.name);
     compared++;
   }
-  assert.deepEqual(client.arrived, []);
+  assert.deepEqual(client.receivedFrames, []);
   assert.deepEqual(server.mismatches, [], "every predicted digest was correct");
   assert.ok(compared > 90);
 });

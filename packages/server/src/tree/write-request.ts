@@ -71,13 +71,13 @@ export function isSingleWrite(type: number): boolean {
 export function readWriteOp(type: number, reader: Reader): WriteOp {
   const { bytes } = reader;
   const pathAt = reader.offset + LENGTH_BYTES;
-  const given = reader.nullableUstring();
+  const nullablePath = reader.nullableUstring();
   const pathEnd = reader.offset;
   // All types share one object shape, which keeps the validation code monomorphic.
   const op = {
     type,
-    path: given ?? "",
-    nullPath: given === null,
+    path: nullablePath ?? "",
+    nullPath: nullablePath === null,
     bytes,
     pathAt,
     pathEnd,

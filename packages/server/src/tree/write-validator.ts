@@ -100,8 +100,8 @@ export class WriteValidator {
   }
 
   #create(op: WriteOp, request: WriteRequest, draft: TxnDraft): TxnBody | number {
-    const refused = this.#checkCreateMode(op) || this.#rules.checkSession(request, isEphemeral(op.flags));
-    if (refused !== ErrorCode.OK) return refused;
+    const errorCode = this.#checkCreateMode(op) || this.#rules.checkSession(request, isEphemeral(op.flags));
+    if (errorCode !== ErrorCode.OK) return errorCode;
     if (op.nullPath) return ErrorCode.MARSHALLINGERROR;
     if (!hasParent(op.path)) return ErrorCode.BADARGUMENTS;
     const aclBytesBefore = draft.aclBytes;
@@ -165,8 +165,8 @@ export class WriteValidator {
   }
 
   #delete(op: WriteOp, request: WriteRequest, draft: TxnDraft): TxnBody | number {
-    const refused = this.#rules.checkSession(request, false);
-    if (refused !== ErrorCode.OK) return refused;
+    const errorCode = this.#rules.checkSession(request, false);
+    if (errorCode !== ErrorCode.OK) return errorCode;
     if (op.nullPath) return ErrorCode.MARSHALLINGERROR;
     if (!hasParent(op.path) || isSpecialPath(op.path)) return ErrorCode.BADARGUMENTS;
     const parent = this.#records.parentOf(op.path);
@@ -211,8 +211,8 @@ export class WriteValidator {
   }
 
   #setData(op: WriteOp, request: WriteRequest, draft: TxnDraft): TxnBody | number {
-    const refused = this.#rules.checkSession(request, false);
-    if (refused !== ErrorCode.OK) return refused;
+    const errorCode = this.#rules.checkSession(request, false);
+    if (errorCode !== ErrorCode.OK) return errorCode;
     const node = this.#records.find(op.path, op);
     // The path of an existing node is always valid, except for "" as an alias of the root.
     if (node === undefined || op.path === "") {
@@ -250,8 +250,8 @@ export class WriteValidator {
   }
 
   #setACL(op: WriteOp, request: WriteRequest, draft: TxnDraft): TxnBody | number {
-    const refused = this.#rules.checkSession(request, false);
-    if (refused !== ErrorCode.OK) return refused;
+    const errorCode = this.#rules.checkSession(request, false);
+    if (errorCode !== ErrorCode.OK) return errorCode;
     if (pathProblem(op.path) !== undefined) return ErrorCode.BADARGUMENTS;
     const acl = this.#aclOf(op, request, draft);
     if (typeof acl === "number") return acl;
@@ -281,8 +281,8 @@ export class WriteValidator {
   }
 
   #check(op: WriteOp, request: WriteRequest, draft: TxnDraft): TxnBody | number {
-    const refused = this.#rules.checkSession(request, false);
-    if (refused !== ErrorCode.OK) return refused;
+    const errorCode = this.#rules.checkSession(request, false);
+    if (errorCode !== ErrorCode.OK) return errorCode;
     if (pathProblem(op.path) !== undefined) return ErrorCode.BADARGUMENTS;
     const node = this.#records.find(op.path);
     if (node === undefined) return ErrorCode.NONODE;
@@ -303,8 +303,8 @@ export class WriteValidator {
    */
   #checkRolesChange({ type, flags, data }: WriteOp, request: WriteRequest): number {
     if (type === OpCode.check) return ErrorCode.OK;
-    const refused = this.#rules.checkSession(request, false);
-    if (refused !== ErrorCode.OK) return refused;
+    const errorCode = this.#rules.checkSession(request, false);
+    if (errorCode !== ErrorCode.OK) return errorCode;
     if (!this.#auth.isUnlimited(request.authInfo)) return ErrorCode.NOAUTH;
     if (type === OpCode.delete || type === OpCode.setACL) return ErrorCode.OK;
     // The roles node must be a plain persistent node, so that it is never deleted automatically.
@@ -341,10 +341,10 @@ export class WriteValidator {
  * @param hintedRecord the record of the node that the hints point to: the changed node, or the parent of a created node
  * @param node the pending state of the changed node
  */
-function hintsOf(known: ChangeRecord, node: ChangeRecord, parentDigest: number): Hints {
+function hintsOf(hintedRecord: ChangeRecord, node: ChangeRecord, parentDigest: number): Hints {
   return {
-    node: known.node,
-    removals: known.removals,
+    node: hintedRecord.node,
+    removals: hintedRecord.removals,
     prefixCrc: node.prefixCrc | 0,
     digest: node.digest | 0,
     parentDigest: parentDigest | 0,

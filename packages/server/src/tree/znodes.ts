@@ -119,8 +119,8 @@ export class Znodes {
     const { zxid } = header;
     const pathEnd = this.#writePath(path);
     const nameStart = this.#path.lastIndexOf(SLASH, pathEnd - 1) + 1;
-    const known = this.#hintedNode(hints);
-    const parent = known === NONE ? nodes.find(this.#path, 0, Math.max(0, nameStart - 1)) : known;
+    const hintedId = this.#hintedNode(hints);
+    const parent = hintedId === NONE ? nodes.find(this.#path, 0, Math.max(0, nameStart - 1)) : hintedId;
     if (parent === NONE) return { type, err: ErrorCode.NONODE, path, node: NONE };
     const aclId = acls.acquire(body.acl);
     // Hints mean that this server prepared the transaction and verified that the node does not exist.
@@ -233,17 +233,17 @@ export class Znodes {
     this.#loader = undefined;
   }
 
-  setData(body: SetDataTxn, when: ChangeStamp, hints?: Hints): TxnResult {
+  setData(body: SetDataTxn, stamp: ChangeStamp, hints?: Hints): TxnResult {
     const { nodes } = this;
     const { type, path, data, version } = body;
-    const known = this.#hintedNode(hints);
-    const node = known === NONE ? nodes.find(this.#path, 0, this.#writePath(path)) : known;
+    const hintedId = this.#hintedNode(hints);
+    const node = hintedId === NONE ? nodes.find(this.#path, 0, this.#writePath(path)) : hintedId;
     if (node === NONE) return { type, err: ErrorCode.NONODE, path, node };
     const before = Math.max(0, nodes.dataLength(node));
-    this.#changes.setData(node, data, version, when, hints);
+    this.#changes.setData(node, data, version, stamp, hints);
     this.quotas.resized(path, (data === null ? 0 : data.length) - before);
     if (path === ROLES_PATH) this.#readRoles();
-    this.watches.trigger(path, EventType.NodeDataChanged, when.zxid, nodes.aclId(node));
+    this.watches.trigger(path, EventType.NodeDataChanged, stamp.zxid, nodes.aclId(node));
     return { type, err: ErrorCode.OK, path, node };
   }
 

@@ -11,25 +11,25 @@ const { LOOKING, FOLLOWING, LEADING, OBSERVING } = ServerState;
 type Received = readonly [from: number, state: ServerState, leader: number];
 
 /** The abstaining member is server 1 of three. */
-const cases: { name: string; heard: Received[]; leader?: number }[] = [
+const cases: { name: string; notifications: Received[]; leader?: number }[] = [
   {
     name: "does not support a candidate",
-    heard: [
+    notifications: [
       [2, LOOKING, 2],
       [3, LOOKING, 3],
     ],
   },
-  { name: "does not complete a leader's quorum", heard: [[3, LEADING, 3]] },
+  { name: "does not complete a leader's quorum", notifications: [[3, LEADING, 3]] },
   {
     name: "does not become leader when other servers still follow it",
-    heard: [
+    notifications: [
       [2, FOLLOWING, 1],
       [3, FOLLOWING, 1],
     ],
   },
   {
     name: "forgets a follower that has lost its leader",
-    heard: [
+    notifications: [
       [2, FOLLOWING, 3],
       [2, LOOKING, 2],
       [3, LEADING, 3],
@@ -37,7 +37,7 @@ const cases: { name: string; heard: Received[]; leader?: number }[] = [
   },
   {
     name: "finds the elected leader, and does not report it to a LOOKING server",
-    heard: [
+    notifications: [
       [2, FOLLOWING, 3],
       [3, LEADING, 3],
       [2, LOOKING, 2],
@@ -46,11 +46,11 @@ const cases: { name: string; heard: Received[]; leader?: number }[] = [
   },
 ];
 
-for (const { name, heard, leader } of cases) {
+for (const { name, notifications, leader } of cases) {
   test(`an abstaining member ${name}`, () => {
     const machine = new FastLeaderElection({ id: 1, participant: true, membership: membershipOf([1, 2, 3]) });
     const outputs: ElectionOutput[] = machine.step({ type: "look", zxid: 5, peerEpoch: 1, abstains: true }, 0);
-    for (const [from, state, candidate] of heard) {
+    for (const [from, state, candidate] of notifications) {
       const vote = { leader: candidate, zxid: 9, electionEpoch: 1, peerEpoch: 1 };
       const notification = { ...vote, state, version: NOTIFICATION_VERSION, config: null };
       outputs.push(...machine.step({ type: "notification", from, notification }, 0));

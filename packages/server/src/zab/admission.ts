@@ -58,10 +58,10 @@ export function identityRefusal(cluster: ClusterId | null, learner: LearnerLink,
  * @returns the reason for refusal, worded to follow "server N", or null if the learner passes
  */
 function laterHistoryRefusal({ extension }: LearnerLink, history: History, leaderZxid: Zxid): string | null {
-  const own = extension?.clusterId;
-  if (!own?.isConfirmed || history.lastZxid <= 0) return null;
-  const conflict = identityConflict(own, { clusterId: null, lastZxid: leaderZxid });
-  return conflict === null ? null : `belongs to cluster ${own.id}, in whose view the leader ${conflict}`;
+  const learnerClusterId = extension?.clusterId;
+  if (!learnerClusterId?.isConfirmed || history.lastZxid <= 0) return null;
+  const conflict = identityConflict(learnerClusterId, { clusterId: null, lastZxid: leaderZxid });
+  return conflict === null ? null : `belongs to cluster ${learnerClusterId.id}, in whose view the leader ${conflict}`;
 }
 
 export interface LeaderAdmissionDependencies {
@@ -74,22 +74,22 @@ export interface LeaderAdmissionDependencies {
 }
 
 export class LeaderAdmission implements Admission {
-  readonly #parts: LeaderAdmissionDependencies;
+  readonly #dependencies: LeaderAdmissionDependencies;
   /** By server ID: the later epoch that the server reported, and the first PING round sent after that. */
-  readonly #ahead = new Map<number, { readonly epoch: number; readonly round: number }>();
+  readonly #laterEpochReports = new Map<number, { readonly epoch: number; readonly round: number }>();
   /** Only an established leader can detect a foreign history. */
   isEstablished = false;
 
-  constructor(parts: LeaderAdmissionDependencies) {
-    this.#parts = parts;
+  constructor(dependencies: LeaderAdmissionDependencies) {
+    this.#dependencies = dependencies;
   }
 
   get clusterId(): ClusterId | null {
-    return this.#parts.agreement?.clusterId ?? null;
+    return this.#dependencies.agreement?.clusterId ?? null;
   }
 
   onLearnerInfo(learner: LearnerLink, acceptedEpoch: number): Refusal | null {
-    const { discovery, options, agreement } = this.#parts;
+    const { discovery, options, agreement } = this.#dependencies;
     const { serverId, extension } = learner;
     const history = extension?.history ?? options.historyOf?.(serverId);
     const refusal = history === undefined ? null : this.#refusal(learner, history);
@@ -105,7 +105,7 @@ export class LeaderAdmission implements Admission {
   }
 
   #refusal(learner: LearnerLink, history: History): Refusal | null {
-    const { discovery, options, proposals, rules } = this.#parts;
+    const { discovery, options, proposals, rules } = this.#dependencies;
     if (!rules.foreignHistoryStaysOut) return null;
     const lastZxid = Math.max(proposals.last, options.committedLog.last);
     const conflict =
@@ -114,11 +114,11 @@ export class LeaderAdmission implements Admission {
     if (!this.isEstablished) return null;
     const epoch = discovery.epoch ?? 0;
     if (!isForeign(history, { epoch, epochBefore: options.currentEpoch, lastZxid })) return null;
-    const itsEpoch = Math.max(history.currentEpoch, zxidEpoch(history.lastZxid));
-    const its = `epoch ${itsEpoch} and zxid 0x${zxidHex(history.lastZxid)}`;
+    const learnerEpoch = Math.max(history.currentEpoch, zxidEpoch(history.lastZxid));
+    const historyText = `epoch ${learnerEpoch} and zxid 0x${zxidHex(history.lastZxid)}`;
     return {
-      reason: `has data up to ${its}, which this ensemble, at epoch ${epoch} and zxid 0x${zxidHex(lastZxid)}, has never had`,
-      isFinal: itsEpoch <= epoch || this.#isStillLeaderSince(learner.serverId, itsEpoch),
+      reason: `has data up to ${historyText}, which this ensemble, at epoch ${epoch} and zxid 0x${zxidHex(lastZxid)}, has never had`,
+      isFinal: learnerEpoch <= epoch || this.#isStillLeaderSince(learner.serverId, learnerEpoch),
     };
   }
 
@@ -127,23 +127,23 @@ export class LeaderAdmission implements Admission {
    * out once a quorum has answered a PING sent after the server first reported that epoch.
    */
   #isStillLeaderSince(serverId: number, epoch: number): boolean {
-    const pings = this.#parts.pings();
-    const seen = this.#ahead.get(serverId);
-    if (seen?.epoch === epoch) return pings.isAnswered(seen.round);
-    if (this.#parts.options.membership.members.has(serverId))
-      this.#ahead.set(serverId, { epoch, round: pings.round + 1 });
+    const pings = this.#dependencies.pings();
+    const earlierReport = this.#laterEpochReports.get(serverId);
+    if (earlierReport?.epoch === epoch) return pings.isAnswered(earlierReport.round);
+    if (this.#dependencies.options.membership.members.has(serverId))
+      this.#laterEpochReports.set(serverId, { epoch, round: pings.round + 1 });
     return false;
   }
 
   shouldYieldTo(serverId: number): boolean {
-    const { discovery, options, rules } = this.#parts;
+    const { discovery, options, rules } = this.#dependencies;
     if (!rules.foreignHistoryStaysOut) return true;
     const history = options.historyOf?.(serverId);
     return history !== undefined && (this.isEstablished || !discovery.isMoreRecent(history));
   }
 
   onAckEpoch(learner: LearnerLink, history: History): string | null {
-    const { discovery, rules } = this.#parts;
+    const { discovery, rules } = this.#dependencies;
     const { serverId } = learner;
     const refusal = this.#refusal(learner, history);
     if (refusal !== null) return `server ${serverId} ${refusal.reason}`;

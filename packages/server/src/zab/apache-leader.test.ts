@@ -42,9 +42,9 @@ const learnerPacketTypes: readonly number[] = [
 const describePacket = ({ type, zxid }: QuorumPacket): string => `${quorumPacketName(type)} ${zxid.toString(16)}`;
 
 function learnerFor(connection: Connection): Learner {
-  const own = connection.messages.filter(({ from, hex }) => from === connection.dialer && hex !== undefined);
-  const info = packetOf(own[0]?.hex as string);
-  const ack = packetOf(own[1]?.hex as string);
+  const learnerMessages = connection.messages.filter(({ from, hex }) => from === connection.dialer && hex !== undefined);
+  const info = packetOf(learnerMessages[0]?.hex as string);
+  const ack = packetOf(learnerMessages[1]?.hex as string);
   const { serverid, configVersion } = readLearnerInfo(info.data as Uint8Array);
   const currentEpoch = decode(int, ack.data as Uint8Array);
   return new Learner({
@@ -62,14 +62,14 @@ function learnerFor(connection: Connection): Learner {
 }
 
 /** Feeds the learner every packet that the leader sent. Disk operations complete immediately. */
-function replay(connection: Connection): { said: string[]; served: boolean } {
+function replay(connection: Connection): { sentPackets: string[]; isServing: boolean } {
   const learner = learnerFor(connection);
-  const said: string[] = [];
+  const sentPackets: string[] = [];
   const step = (input: LearnerInput): void => {
     for (const output of learner.step(input, 0)) {
       switch (output.type) {
         case "send":
-          if (learnerPacketTypes.includes(output.packet.type)) said.push(describePacket(output.packet));
+          if (learnerPacketTypes.includes(output.packet.type)) sentPackets.push(describePacket(output.packet));
           break;
         case "storeAcceptedEpoch":
           step({ type: "acceptedEpochStored", epoch: output.epoch });
@@ -99,7 +99,7 @@ function replay(connection: Connection): { said: string[]; served: boolean } {
     if (kind === "snapshot") step({ type: "snapshotReceived" });
     else step({ type: "packet", packet: packetOf(hex) });
   }
-  return { said, served: learner.isServing };
+  return { sentPackets, isServing: learner.isServing };
 }
 
 for (const [index, connection] of connections.entries()) {
@@ -109,9 +109,9 @@ for (const [index, connection] of connections.entries()) {
     .filter(({ type }) => learnerPacketTypes.includes(type));
   if (recorded.length < 2) continue;
   test(`connection ${index} of server ${connection.dialer}: ${connection.scene}`, () => {
-    const { said, served } = replay(connection);
-    assert.ok(served);
+    const { sentPackets, isServing } = replay(connection);
+    assert.ok(isServing);
     // The capture may lack the last packets of a learner that was killed.
-    assert.deepEqual(said.slice(0, recorded.length), recorded.map(describePacket));
+    assert.deepEqual(sentPackets.slice(0, recorded.length), recorded.map(describePacket));
   });
 }

@@ -23,7 +23,7 @@ export class ClusterIdAgreement {
   readonly #isBootstrap: boolean;
   readonly #storedBy = new Set<number>();
   #clusterId: ClusterId | null;
-  #offered: ClusterId | null = null;
+  #learnerClusterId: ClusterId | null = null;
 
   constructor({ clusterId, freshId }: LeaderIdentity, { isBootstrap }: { isBootstrap: boolean }) {
     this.#freshId = freshId;
@@ -38,14 +38,14 @@ export class ClusterIdAgreement {
 
   /** Records a learner's cluster ID, so that the cluster keeps its ID under a leader that has lost it. */
   offer(clusterId: ClusterId | undefined): void {
-    if (clusterId !== undefined && this.#offered?.isConfirmed !== true) this.#offered = clusterId;
+    if (clusterId !== undefined && this.#learnerClusterId?.isConfirmed !== true) this.#learnerClusterId = clusterId;
   }
 
   /** Chooses the cluster ID for the term of this epoch. */
   propose(epoch: number): void {
     this.#clusterId ??= this.#isBootstrap
       ? { id: this.#freshId, isConfirmed: false, origin: { baseZxid: 0, epoch } }
-      : { id: this.#offered?.id ?? this.#freshId, isConfirmed: false, origin: null };
+      : { id: this.#learnerClusterId?.id ?? this.#freshId, isConfirmed: false, origin: null };
   }
 
   /**

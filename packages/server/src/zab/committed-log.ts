@@ -122,8 +122,8 @@ export class CommittedLog {
   /** Returns the entry with this zxid, or undefined if the log does not hold it. */
   entryAt(zxid: Zxid): Uint8Array | undefined {
     const index = this.#indexAfter(zxid) - 1;
-    const found = index < this.#first ? undefined : this.#entries[index];
-    return found?.zxid === zxid ? found.entry : undefined;
+    const candidate = index < this.#first ? undefined : this.#entries[index];
+    return candidate?.zxid === zxid ? candidate.entry : undefined;
   }
 
   /** Entries after `zxid`, in order. */

@@ -8,26 +8,26 @@ const quorums = (voters: number[], next?: number[]) => ({
   committed: majority(voters),
   proposed: next === undefined ? null : majority(next),
 });
-const three = quorums([1, 2, 3]);
+const threeVoters = quorums([1, 2, 3]);
 
 /** Verdicts from the view of server 1, whose digest is 7. `digests` is keyed by server ID. */
 const verdicts: readonly [string, ReturnType<typeof quorums>, digests: Record<number, number>, DigestVerdict][] = [
-  ["all agree", three, { 1: 7, 2: 7, 3: 7 }, "confirmed"],
-  ["a quorum agrees with this server", three, { 1: 7, 2: 7, 3: 8 }, "confirmed"],
-  ["a quorum agrees on a different digest", three, { 1: 7, 2: 8, 3: 8 }, "outvoted"],
-  ["a quorum agreed before this server reported", three, { 2: 8, 3: 8 }, "outvoted"],
-  ["all differ", three, { 1: 7, 2: 8, 3: 9 }, "disputed"],
-  ["one other server differs and the third does not report", three, { 1: 7, 2: 8 }, "disputed"],
-  ["only an observer agrees with the differing server", three, { 1: 7, 2: 8, 4: 8 }, "disputed"],
-  ["the leader misreports its digest", three, { 1: 8, 2: 8 }, "disputed"],
-  ["one member is listed twice", three, { 2: 8 }, "disputed"],
-  ["no other server reports", three, { 1: 7 }, "unknown"],
+  ["all agree", threeVoters, { 1: 7, 2: 7, 3: 7 }, "confirmed"],
+  ["a quorum agrees with this server", threeVoters, { 1: 7, 2: 7, 3: 8 }, "confirmed"],
+  ["a quorum agrees on a different digest", threeVoters, { 1: 7, 2: 8, 3: 8 }, "outvoted"],
+  ["a quorum agreed before this server reported", threeVoters, { 2: 8, 3: 8 }, "outvoted"],
+  ["all differ", threeVoters, { 1: 7, 2: 8, 3: 9 }, "disputed"],
+  ["one other server differs and the third does not report", threeVoters, { 1: 7, 2: 8 }, "disputed"],
+  ["only an observer agrees with the differing server", threeVoters, { 1: 7, 2: 8, 4: 8 }, "disputed"],
+  ["the leader misreports its digest", threeVoters, { 1: 8, 2: 8 }, "disputed"],
+  ["one member is listed twice", threeVoters, { 2: 8 }, "disputed"],
+  ["no other server reports", threeVoters, { 1: 7 }, "unknown"],
   ["this server is the only voter", quorums([1]), { 1: 7 }, "unknown"],
   ["only the old membership has a quorum", quorums([1, 2, 3], [1, 2, 3, 4, 5]), { 1: 7, 2: 8, 3: 8 }, "disputed"],
 ];
 
-for (const [about, membership, digests, expected] of verdicts) {
-  test(`the verdict is ${expected} when ${about}`, () => {
+for (const [description, membership, digests, expected] of verdicts) {
+  test(`the verdict is ${expected} when ${description}`, () => {
     const reports = Object.entries(digests).map(([id, digest]) => ({ serverId: Number(id), digest: BigInt(digest) }));
     assert.equal(digestVerdict(7n, [...reports, ...reports], membership), expected);
   });
@@ -37,8 +37,8 @@ const request = { type: "request", zxid: 5, witnesses: [1, 2, 3] } as const;
 const report = (serverId: number, digest: bigint | null, zxid = 5) =>
   ({ type: "report", serverId, zxid, digest }) as const;
 
-function started(): DigestComparison {
-  const machine = new DigestComparison({ membership: three, intervalMs: 100, timeoutMs: 1000 });
+function startComparison(): DigestComparison {
+  const machine = new DigestComparison({ membership: threeVoters, intervalMs: 100, timeoutMs: 1000 });
   assert.deepEqual(machine.step(request, 0), [{ type: "start", zxid: 5 }]);
   return machine;
 }
@@ -55,9 +55,9 @@ const endings = [
   ],
 ] as const;
 
-for (const [about, inputs, tickMs, reporters] of endings) {
-  test(`a comparison ends when ${about}`, () => {
-    const machine = started();
+for (const [description, inputs, tickMs, reporters] of endings) {
+  test(`a comparison ends when ${description}`, () => {
+    const machine = startComparison();
     const outputs = [report(1, 7n), ...inputs].flatMap((input) => machine.step(input, 0));
     outputs.push(...machine.step({ type: "tick" }, tickMs));
     assert.deepEqual(
@@ -72,7 +72,7 @@ for (const [scanMs, pauseMs] of [
   [50, 500],
 ] as const) {
   test(`after a scan of ${scanMs} ms the next comparison waits ${pauseMs} ms`, () => {
-    const machine = started();
+    const machine = startComparison();
     machine.step(report(1, 7n), scanMs);
     machine.step(report(2, 7n), scanMs);
     assert.deepEqual(machine.step(request, scanMs + pauseMs - 1), []);
@@ -81,7 +81,7 @@ for (const [scanMs, pauseMs] of [
 }
 
 test("a member not yet queried ends the pause, but a reconnecting member does not", () => {
-  const machine = new DigestComparison({ membership: three, intervalMs: 100, timeoutMs: 1000 });
+  const machine = new DigestComparison({ membership: threeVoters, intervalMs: 100, timeoutMs: 1000 });
   const isCompared = (other: number) => {
     const outputs = machine.step({ ...request, witnesses: [1, other] }, 0);
     machine.step(report(1, 7n), 0);

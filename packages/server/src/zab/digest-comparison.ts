@@ -20,14 +20,14 @@ type Quorums = Pick<Membership, "id" | "committed" | "proposed">;
 export type DigestVerdict = "outvoted" | "confirmed" | "disputed" | "unknown";
 
 /** Returns the verdict for this member, which recomputed `localDigest` at the same zxid as `reports`. */
-export function digestVerdict(own: bigint, reports: readonly DigestReport[], membership: Quorums): DigestVerdict {
+export function digestVerdict(localDigest: bigint, reports: readonly DigestReport[], membership: Quorums): DigestVerdict {
   // The member trusts its own result over the copy that the leader reports.
-  const table = reports.map((report) => (report.serverId === membership.id ? { ...report, digest: own } : report));
+  const table = reports.map((report) => (report.serverId === membership.id ? { ...report, digest: localDigest } : report));
   const others = table.filter(({ serverId }) => serverId !== membership.id);
-  const agreed = quorumDigest(table, membership);
-  if (agreed !== undefined && agreed !== own) return "outvoted";
-  if (agreed === undefined && others.some(({ digest }) => digest !== own)) return "disputed";
-  return others.some(({ digest }) => digest === own) ? "confirmed" : "unknown";
+  const agreedDigest = quorumDigest(table, membership);
+  if (agreedDigest !== undefined && agreedDigest !== localDigest) return "outvoted";
+  if (agreedDigest === undefined && others.some(({ digest }) => digest !== localDigest)) return "disputed";
+  return others.some(({ digest }) => digest === localDigest) ? "confirmed" : "unknown";
 }
 
 /** The digest that a quorum reported. The oracle is not consulted: it knows which member is up, not which is right. */
@@ -62,7 +62,7 @@ export type DigestComparisonOutput =
 interface Round {
   readonly zxid: Zxid;
   readonly startedMs: number;
-  readonly awaited: Set<number>;
+  readonly pendingServers: Set<number>;
   readonly reports: DigestReport[];
   /** How long the leader took to recompute its own digest; 0 until it has. */
   ownScanMs: number;
@@ -81,7 +81,7 @@ export class DigestComparison {
   #round: Round | null = null;
   #pausedUntilMs = Number.NEGATIVE_INFINITY;
   /** The servers queried since the last full pause. */
-  readonly #asked = new Set<number>();
+  readonly #queriedServers = new Set<number>();
 
   constructor(options: DigestComparisonOptions) {
     this.#options = options;
@@ -97,19 +97,19 @@ export class DigestComparison {
     if (round === null) {
       if (input.type !== "request") return [];
       const { zxid, witnesses } = input;
-      if (nowMs >= this.#pausedUntilMs) this.#asked.clear();
-      if (witnesses.every((serverId) => this.#asked.has(serverId))) return [];
-      for (const serverId of witnesses) this.#asked.add(serverId);
-      this.#round = { zxid, startedMs: nowMs, awaited: new Set(witnesses), reports: [], ownScanMs: 0 };
+      if (nowMs >= this.#pausedUntilMs) this.#queriedServers.clear();
+      if (witnesses.every((serverId) => this.#queriedServers.has(serverId))) return [];
+      for (const serverId of witnesses) this.#queriedServers.add(serverId);
+      this.#round = { zxid, startedMs: nowMs, pendingServers: new Set(witnesses), reports: [], ownScanMs: 0 };
       return [{ type: "start", zxid }];
     }
-    if (input.type === "disconnected") round.awaited.delete(input.serverId);
-    if (input.type === "report" && input.zxid === round.zxid && round.awaited.delete(input.serverId)) {
+    if (input.type === "disconnected") round.pendingServers.delete(input.serverId);
+    if (input.type === "report" && input.zxid === round.zxid && round.pendingServers.delete(input.serverId)) {
       const { serverId, digest } = input;
       if (digest !== null) round.reports.push({ serverId, digest });
       if (serverId === this.#options.membership.id) round.ownScanMs = nowMs - round.startedMs;
     }
-    if (round.awaited.size > 0 && nowMs < this.deadlineMs && !this.#isDecided(round)) return [];
+    if (round.pendingServers.size > 0 && nowMs < this.deadlineMs && !this.#isDecided(round)) return [];
     this.#round = null;
     this.#pausedUntilMs = nowMs + Math.max(this.#options.intervalMs, PAUSE_FACTOR * round.ownScanMs);
     return [{ type: "results", zxid: round.zxid, reports: round.reports }];
@@ -119,10 +119,10 @@ export class DigestComparison {
    * Whether further reports cannot change any verdict: a quorum agrees, and each of its members is confirmed by
    * another.
    */
-  #isDecided({ reports, awaited }: Round): boolean {
+  #isDecided({ reports, pendingServers }: Round): boolean {
     const { membership } = this.#options;
-    const agreed = quorumDigest(reports, membership);
+    const agreedDigest = quorumDigest(reports, membership);
     // Always wait for the leader's own report, because the length of the pause depends on it.
-    return !awaited.has(membership.id) && reports.filter(({ digest }) => digest === agreed).length > 1;
+    return !pendingServers.has(membership.id) && reports.filter(({ digest }) => digest === agreedDigest).length > 1;
   }
 }

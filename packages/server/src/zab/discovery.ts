@@ -16,22 +16,22 @@ import type { Rules } from "./rules.ts";
  */
 export class Discovery {
   readonly #id: number;
-  readonly #own: History;
+  readonly #ownHistory: History;
   readonly #membership: Membership;
   readonly #rules: Rules;
-  readonly #reported: Set<number>;
-  readonly #acked: Set<number>;
+  readonly #reportedServers: Set<number>;
+  readonly #ackedServers: Set<number>;
   #highestAccepted: number;
   #epoch: number | null = null;
 
-  constructor(id: number, own: History & { acceptedEpoch: number }, membership: Membership, rules: Rules) {
+  constructor(id: number, ownHistory: History & { acceptedEpoch: number }, membership: Membership, rules: Rules) {
     this.#id = id;
-    this.#own = own;
+    this.#ownHistory = ownHistory;
     this.#membership = membership;
     this.#rules = rules;
-    this.#reported = new Set([id]);
-    this.#acked = new Set([id]);
-    this.#highestAccepted = own.acceptedEpoch;
+    this.#reportedServers = new Set([id]);
+    this.#ackedServers = new Set([id]);
+    this.#highestAccepted = ownHistory.acceptedEpoch;
   }
 
   /** The new epoch, or null until a quorum has reported its accepted epochs. */
@@ -47,7 +47,7 @@ export class Discovery {
   recordAcceptedEpoch(id: number, acceptedEpoch: number): void {
     if (this.#epoch !== null) return;
     if (this.#rules.epochAboveAllAccepted) this.#highestAccepted = Math.max(this.#highestAccepted, acceptedEpoch);
-    this.#reported.add(id);
+    this.#reportedServers.add(id);
     this.decide();
   }
 
@@ -56,10 +56,10 @@ export class Discovery {
    * permits it.
    */
   decide(): void {
-    if (this.#epoch !== null || !this.#isQuorum(this.#reported)) return;
+    if (this.#epoch !== null || !this.#isQuorum(this.#reportedServers)) return;
     const next = this.#highestAccepted + 1;
     const { oracle, voters } = this.#membership;
-    const isAlone = voters.every((id) => id === this.#id || !this.#reported.has(id));
+    const isAlone = voters.every((id) => id === this.#id || !this.#reportedServers.has(id));
     this.#epoch = isAlone && oracle !== null ? oracle.epochAlone(next, voters, this.#id) : next;
   }
 
@@ -69,18 +69,18 @@ export class Discovery {
    */
   ack(id: number, history: History): boolean {
     if (this.isMoreRecent(history) && this.#rules.leaderHasLongestHistory) return false;
-    if (history.lastZxid !== -1) this.#acked.add(id);
+    if (history.lastZxid !== -1) this.#ackedServers.add(id);
     return true;
   }
 
   /** Whether this history would win an election against the leader's initial history. */
   isMoreRecent({ currentEpoch, lastZxid }: History): boolean {
-    const own = this.#own;
-    return currentEpoch > own.currentEpoch || (currentEpoch === own.currentEpoch && lastZxid > own.lastZxid);
+    const ownHistory = this.#ownHistory;
+    return currentEpoch > ownHistory.currentEpoch || (currentEpoch === ownHistory.currentEpoch && lastZxid > ownHistory.lastZxid);
   }
 
   get acknowledged(): boolean {
-    return this.#isQuorum(this.#acked);
+    return this.#isQuorum(this.#ackedServers);
   }
 
   #isQuorum(ids: ReadonlySet<number>): boolean {

@@ -8,7 +8,7 @@ import type { Rules } from "./rules.ts";
 import { Ensemble } from "./testing/ensemble.ts";
 
 const SEEDS = Number(process.env["ZAB_SEEDS"] ?? 60);
-const FIRST = Number(process.env["ZAB_FIRST_SEED"] ?? 1);
+const FIRST_SEED = Number(process.env["ZAB_FIRST_SEED"] ?? 1);
 
 for (const { voters, observers, observerMasters } of [
   { voters: 1, observers: 1 },
@@ -17,9 +17,9 @@ for (const { voters, observers, observerMasters } of [
   { voters: 5, observers: 0 },
   { voters: 3, observers: 2, observerMasters: true },
 ]) {
-  const which = `${observers} observers${observerMasters ? " of followers" : ""}`;
-  test(`${voters} voters and ${which} stay consistent under faults, and recover: ${SEEDS} seeds`, () => {
-    for (let seed = FIRST; seed < FIRST + SEEDS; seed++) {
+  const observerText = `${observers} observers${observerMasters ? " of followers" : ""}`;
+  test(`${voters} voters and ${observerText} stay consistent under faults, and recover: ${SEEDS} seeds`, () => {
+    for (let seed = FIRST_SEED; seed < FIRST_SEED + SEEDS; seed++) {
       try {
         new Ensemble({ seed, voters, observers, observerMasters: observerMasters ?? false }).run();
       } catch (error) {
@@ -34,9 +34,9 @@ for (const { voters, observers, observerMasters } of [
   { voters: 5, observers: 1, observerMasters: false },
   { voters: 3, observers: 3, observerMasters: true },
 ]) {
-  const which = `${observers} observers${observerMasters ? " of followers" : ""}`;
-  test(`${voters} voters and ${which} stay consistent during reconfigurations: ${SEEDS} seeds`, () => {
-    for (let seed = FIRST; seed < FIRST + SEEDS; seed++) {
+  const observerText = `${observers} observers${observerMasters ? " of followers" : ""}`;
+  test(`${voters} voters and ${observerText} stay consistent during reconfigurations: ${SEEDS} seeds`, () => {
+    for (let seed = FIRST_SEED; seed < FIRST_SEED + SEEDS; seed++) {
       try {
         new Ensemble({ seed, voters, observers, observerMasters, changes: true }).run();
       } catch (error) {
@@ -51,23 +51,23 @@ const MUTANT_SEEDS = 500;
 /**
  * Rules whose absence causes a failure within `MUTANT_SEEDS` runs with three voters. Transcripts cover the other rules.
  */
-const mutants: readonly { off: readonly (keyof Rules)[]; changes?: boolean }[] = [
-  { off: ["newLeaderCompletesChange"], changes: true },
-  { off: ["epochAfterData"] },
-  { off: ["newLeaderAckAfterFlush"] },
-  { off: ["ackAfterFlush"] },
-  { off: ["acceptedEpochFirst"] },
-  { off: ["noAckBeforeNewLeader"] },
-  { off: ["keepUncommittedAtNewLeader"] },
-  { off: ["syncJoinsCommittedLog"] },
-  { off: ["discardUnstoredSnapshot"] },
+const mutants: readonly { disabledRules: readonly (keyof Rules)[]; changes?: boolean }[] = [
+  { disabledRules: ["newLeaderCompletesChange"], changes: true },
+  { disabledRules: ["epochAfterData"] },
+  { disabledRules: ["newLeaderAckAfterFlush"] },
+  { disabledRules: ["ackAfterFlush"] },
+  { disabledRules: ["acceptedEpochFirst"] },
+  { disabledRules: ["noAckBeforeNewLeader"] },
+  { disabledRules: ["keepUncommittedAtNewLeader"] },
+  { disabledRules: ["syncJoinsCommittedLog"] },
+  { disabledRules: ["discardUnstoredSnapshot"] },
   // Either rule alone is enough: with `continuity`, the learner detects the missing proposals.
-  { off: ["forwardFromDecision", "continuity"] },
+  { disabledRules: ["forwardFromDecision", "continuity"] },
 ];
 
-for (const { off, changes = false } of mutants) {
-  test(`disabling ${off.join(" and ")} causes a failure within ${MUTANT_SEEDS} seeds`, () => {
-    const rules = Object.fromEntries(off.map((rule) => [rule, false]));
+for (const { disabledRules, changes = false } of mutants) {
+  test(`disabling ${disabledRules.join(" and ")} causes a failure within ${MUTANT_SEEDS} seeds`, () => {
+    const rules = Object.fromEntries(disabledRules.map((rule) => [rule, false]));
     for (let seed = 1; seed <= MUTANT_SEEDS; seed++) {
       try {
         new Ensemble({ seed, observers: changes ? 2 : 0, changes, rules }).run();

@@ -25,9 +25,9 @@ export function maxLearnerEpoch(leaderEpoch: number, maxJump: number): number {
  * The highest epoch that a server accepts in a vote or in LEADERINFO. It allows two jumps, so that servers can still
  * follow a leader that has just accepted the maximum jump from a learner.
  */
-export function maxLeaderEpoch(own: History & { epoch: number }, maxJump: number): number {
-  const isEmpty = own.lastZxid <= 0 && own.currentEpoch === 0;
-  const epoch = isEmpty ? Math.max(own.epoch, EMPTY_SERVER_EPOCH) : own.epoch;
+export function maxLeaderEpoch(ownHistory: History & { epoch: number }, maxJump: number): number {
+  const isEmpty = ownHistory.lastZxid <= 0 && ownHistory.currentEpoch === 0;
+  const epoch = isEmpty ? Math.max(ownHistory.epoch, EMPTY_SERVER_EPOCH) : ownHistory.epoch;
   return Math.min(epoch + 2 * maxJump, MAX_EPOCH);
 }
 

@@ -15,7 +15,7 @@ const MAX_NOTIFICATION_INTERVAL_MS = 60_000;
  */
 const MAX_ABSTAINING_BACKOFF = 4;
 
-const never = Number.POSITIVE_INFINITY;
+const NEVER = Number.POSITIVE_INFINITY;
 
 /**
  * Leader election. Each server broadcasts its vote in a notification, adopts any better vote that it receives, and
@@ -54,15 +54,15 @@ export class FastLeaderElection {
   /** The vote that this server sends: its proposal during the election, and the result afterwards. */
   #vote: Vote;
   /** The votes of this round, by server ID (Apache's `recvset`). */
-  #received = new Map<number, ReceivedVote>();
+  #receivedVotes = new Map<number, ReceivedVote>();
   /** The votes of FOLLOWING and LEADING servers, from any round (Apache's `outofelection`). */
   #outOfElection = new Map<number, ReceivedVote>();
   /** Voters that have sent no notification yet and may still be starting. Empty after this server's first election. */
-  readonly #starting: Set<number>;
+  readonly #startingVoters: Set<number>;
   /** The history that each voter reported in its last vote for itself. */
   readonly #histories = new Map<number, History>();
   /** The servers to which the current vote has been resent. */
-  readonly #repeatedTo = new Set<number>();
+  readonly #resentTo = new Set<number>();
   /** When this server may next return to an earlier round of each voter; see `#returnsToRoundOf`. */
   readonly #nextReturnMs = new Map<number, number>();
   #abstains = false;
@@ -73,14 +73,14 @@ export class FastLeaderElection {
   /** The last leader that this server joined through `#offer`. */
   #lastOffer: Vote | null = null;
   #intervalMs = 0;
-  #resendAtMs = never;
-  #finalAtMs = never;
+  #resendAtMs = NEVER;
+  #finalAtMs = NEVER;
   #outputs: ElectionOutput[] = [];
 
   constructor(options: ElectionOptions) {
     this.#options = options;
     this.#rules = options.rules ?? allRules;
-    this.#starting = new Set(options.membership.voters);
+    this.#startingVoters = new Set(options.membership.voters);
     this.#initial = { leader: NO_VOTE, zxid: NO_VOTE, electionEpoch: 0, peerEpoch: NO_VOTE };
     this.#vote = this.#initial;
   }
@@ -101,7 +101,7 @@ export class FastLeaderElection {
 
   /** When to accept `#offer`. An election that already has a quorum finishes normally instead. */
   get #offerAtMs(): number {
-    return this.#offer === null || this.#finalAtMs !== never ? never : this.#offer.atMs;
+    return this.#offer === null || this.#finalAtMs !== NEVER ? NEVER : this.#offer.atMs;
   }
 
   /** Whether this server votes. Observers, non-members and abstaining members only listen. */
@@ -116,7 +116,7 @@ export class FastLeaderElection {
       case "look":
         this.#abstains = input.abstains ?? false;
         this.#reportedLeaders.clear();
-        this.#look(input, nowMs);
+        this.#startElection(input, nowMs);
         break;
       case "notification":
         this.#onNotification(input.from, input.notification, nowMs);
@@ -126,7 +126,7 @@ export class FastLeaderElection {
         this.#tick(nowMs);
         break;
       case "disconnected":
-        if (this.#finalAtMs !== never && !this.#mayReceiveBetterVote()) this.#conclude(this.#vote);
+        if (this.#finalAtMs !== NEVER && !this.#mayReceiveBetterVote()) this.#conclude(this.#vote);
         break;
       case "oracle":
         if (this.#looking && this.#isVoting) this.#checkQuorum(nowMs);
@@ -146,17 +146,17 @@ export class FastLeaderElection {
     return this.#outputs;
   }
 
-  #look(basis: { zxid: number; peerEpoch: number }, nowMs: number): void {
+  #startElection(basis: { zxid: number; peerEpoch: number }, nowMs: number): void {
     const { zxid, peerEpoch } = basis;
     this.#basis = basis;
     const { id, minNotificationIntervalMs, membership } = this.#options;
     if (membership.oracle !== null) membership.oracle.isAlone = true;
     this.#state = ServerState.LOOKING;
     this.#looking = true;
-    this.#received.clear();
+    this.#receivedVotes.clear();
     this.#outOfElection.clear();
     this.#offer = null;
-    this.#finalAtMs = never;
+    this.#finalAtMs = NEVER;
     this.#intervalMs = minNotificationIntervalMs ?? MIN_NOTIFICATION_INTERVAL_MS;
     this.#resendAtMs = nowMs + this.#intervalMs;
     this.#round++;
@@ -192,14 +192,14 @@ export class FastLeaderElection {
   #onNotification(from: number, notification: Notification, nowMs: number): void {
     const { membership, id } = this.#options;
     if (from === id) return;
-    this.#starting.delete(from);
+    this.#startingVoters.delete(from);
     if (from === this.#offer?.vote.leader && notification.state !== ServerState.LEADING) this.#offer = null;
     this.#recordHistory(from, notification);
     this.#updateMembership(from, notification, nowMs);
     const voter = membership.isVoter(from);
     if (this.#abstains) return voter ? this.#onNotificationWhileAbstaining(from, notification, nowMs) : undefined;
     if (this.#needsResponse(voter, notification)) this.#sendNotification(from);
-    if (!this.#looking || !voter || !membership.electorate.includes(notification.leader)) return;
+    if (!this.#looking || !voter || !membership.allKnownVoters.includes(notification.leader)) return;
     // A server that sends a worse vote may have missed this server's vote, so its notification must not postpone the
     // resend.
     if (!this.#isNewer(this.#vote, notification)) this.#resendAtMs = nowMs + this.#intervalMs;
@@ -217,7 +217,7 @@ export class FastLeaderElection {
     // The others may still follow this server's previous process.
     if (!hasLeader || leader === this.#options.id) {
       this.#reportedLeaders.delete(from);
-      this.#received.delete(from);
+      this.#receivedVotes.delete(from);
       this.#outOfElection.delete(from);
       return;
     }
@@ -239,7 +239,7 @@ export class FastLeaderElection {
     const { membership } = this.#options;
     if (!this.#looking || config === null || !membership.members.has(from)) return;
     membership.recordPeerProposal(config);
-    if (membership.adoptIfNewer(config)) this.#look(this.#basis, nowMs);
+    if (membership.adoptIfNewer(config)) this.#startElection(this.#basis, nowMs);
   }
 
   /** Records the sender's history. Every voter starts by voting for itself, and that vote carries its history. */
@@ -272,14 +272,14 @@ export class FastLeaderElection {
     if (notification.electionEpoch < this.#round && !this.#returnsToRoundOf(from, nowMs)) return;
     if (notification.electionEpoch !== this.#round) {
       this.#round = notification.electionEpoch;
-      this.#received.clear();
-      this.#received.set(from, receivedVote(notification));
+      this.#receivedVotes.clear();
+      this.#receivedVotes.set(from, receivedVote(notification));
       this.#propose(this.#isNewer(notification, this.#initial) ? notification : this.#initial, nowMs);
       return;
     }
-    this.#received.set(from, receivedVote(notification));
+    this.#receivedVotes.set(from, receivedVote(notification));
     if (this.#isNewer(notification, this.#vote)) return this.#propose(notification, nowMs);
-    if (this.#isNewer(this.#vote, notification)) this.#repeat(from);
+    if (this.#isNewer(this.#vote, notification)) this.#resendVote(from);
     this.#checkQuorum(nowMs);
   }
 
@@ -300,9 +300,9 @@ export class FastLeaderElection {
    * Resends the vote to a server that may still have had a leader when the vote first arrived. It is resent only once,
    * because a server that does not count this vote would respond every time.
    */
-  #repeat(to: number): void {
-    if (!this.#isVoting || this.#repeatedTo.has(to)) return;
-    this.#repeatedTo.add(to);
+  #resendVote(to: number): void {
+    if (!this.#isVoting || this.#resentTo.has(to)) return;
+    this.#resentTo.add(to);
     this.#sendNotification(to);
   }
 
@@ -313,8 +313,8 @@ export class FastLeaderElection {
   #onFollowingOrLeading(from: number, notification: Notification, nowMs: number): void {
     const vote = receivedVote(notification);
     if (notification.electionEpoch === this.#round) {
-      this.#received.set(from, vote);
-      if (this.#hasEstablishedLeader(this.#received, vote)) return this.#conclude(vote);
+      this.#receivedVotes.set(from, vote);
+      if (this.#hasEstablishedLeader(this.#receivedVotes, vote)) return this.#conclude(vote);
     }
     this.#outOfElection.set(from, vote);
     if (this.#hasEstablishedLeader(this.#outOfElection, vote)) return this.#join(vote);
@@ -343,10 +343,10 @@ export class FastLeaderElection {
 
   /** False for a leader that lacks part of this server's history, or in whose membership this server is not a voter. */
   #wouldVoteFor({ peerEpoch, zxid, config }: Notification): boolean {
-    const own = this.#initial;
-    if (!this.#isVoting || own.zxid === -1) return false;
-    const hasOurHistory = peerEpoch > own.peerEpoch || (peerEpoch === own.peerEpoch && zxid >= own.zxid);
-    return hasOurHistory && this.#options.membership.isVoterIn(config);
+    const ownVote = this.#initial;
+    if (!this.#isVoting || ownVote.zxid === -1) return false;
+    const includesLocalHistory = peerEpoch > ownVote.peerEpoch || (peerEpoch === ownVote.peerEpoch && zxid >= ownVote.zxid);
+    return includesLocalHistory && this.#options.membership.isVoterIn(config);
   }
 
   /**
@@ -359,10 +359,10 @@ export class FastLeaderElection {
     const others = this.#supporters(votes, vote);
     const supporters: ServerSet = (server) => others(server) || (withOwnVote && server === id && vote.leader !== id);
     const isEnough = vote.leader === id ? membership.hasQuorum(supporters) : membership.hasOneQuorum(supporters);
-    return isEnough && this.#leads(votes, vote);
+    return isEnough && this.#isLeaderConfirmed(votes, vote);
   }
 
-  #leads(votes: ReadonlyMap<number, ReceivedVote>, vote: ReceivedVote): boolean {
+  #isLeaderConfirmed(votes: ReadonlyMap<number, ReceivedVote>, vote: ReceivedVote): boolean {
     if (vote.leader === this.#options.id) return vote.electionEpoch === this.#round;
     return !this.#rules.leaderMustLead || votes.get(vote.leader)?.state === ServerState.LEADING;
   }
@@ -384,20 +384,20 @@ export class FastLeaderElection {
 
   #propose({ leader, zxid, peerEpoch }: Omit<Vote, "electionEpoch">, nowMs: number): void {
     this.#vote = { leader, zxid, peerEpoch, electionEpoch: this.#round };
-    this.#repeatedTo.clear();
-    this.#finalAtMs = never;
-    if (this.#isVoting) this.#received.set(this.#options.id, this.#ownVote());
+    this.#resentTo.clear();
+    this.#finalAtMs = NEVER;
+    if (this.#isVoting) this.#receivedVotes.set(this.#options.id, this.#ownVote());
     this.#broadcast();
     this.#checkQuorum(nowMs);
   }
 
   /** Starts, continues or cancels the finalize wait, depending on whether the current vote has a quorum. */
   #checkQuorum(nowMs: number): void {
-    if (!this.#hasQuorum(this.#received, this.#ownVote())) {
-      this.#finalAtMs = never;
+    if (!this.#hasQuorum(this.#receivedVotes, this.#ownVote())) {
+      this.#finalAtMs = NEVER;
     } else if (!this.#rules.finalizeWait || !this.#mayReceiveBetterVote()) {
       this.#conclude(this.#vote);
-    } else if (this.#finalAtMs === never) {
+    } else if (this.#finalAtMs === NEVER) {
       this.#finalAtMs = nowMs + (this.#options.finalizeWaitMs ?? FINALIZE_WAIT_MS);
     }
   }
@@ -405,11 +405,11 @@ export class FastLeaderElection {
   /** Whether a reachable or starting voter has not yet agreed with this server's vote. */
   #mayReceiveBetterVote(): boolean {
     const { id, membership, isReachable = () => true } = this.#options;
-    const own = this.#ownVote();
+    const ownVote = this.#ownVote();
     return membership.voters.some((voter) => {
-      const vote = this.#received.get(voter);
-      const agrees = vote !== undefined && supports(own, vote, this.#rules.settledVotesByLeaderAndEpoch);
-      return voter !== id && !agrees && (isReachable(voter) || this.#starting.has(voter));
+      const vote = this.#receivedVotes.get(voter);
+      const agrees = vote !== undefined && supports(ownVote, vote, this.#rules.settledVotesByLeaderAndEpoch);
+      return voter !== id && !agrees && (isReachable(voter) || this.#startingVoters.has(voter));
     });
   }
 
@@ -420,17 +420,17 @@ export class FastLeaderElection {
     this.#vote = { leader, zxid, peerEpoch, electionEpoch: this.#round };
     this.#state = state;
     this.#looking = false;
-    this.#starting.clear();
-    this.#resendAtMs = never;
-    this.#finalAtMs = never;
-    this.#received.clear();
+    this.#startingVoters.clear();
+    this.#resendAtMs = NEVER;
+    this.#finalAtMs = NEVER;
+    this.#receivedVotes.clear();
     this.#outOfElection.clear();
     this.#offer = null;
     this.#outputs.push({ type: "elected", state, vote: this.#vote });
   }
 
   #broadcast(): void {
-    for (const id of this.#options.membership.electorate) if (id !== this.#options.id) this.#sendNotification(id);
+    for (const id of this.#options.membership.allKnownVoters) if (id !== this.#options.id) this.#sendNotification(id);
   }
 
   #sendNotification(to: number): void {

@@ -6,8 +6,8 @@ const OPTIONS = { backlogBytes: 1000, tickTimeMs: 100, initLimit: 10 };
 const NOW_MS = 5000;
 const STALLED = { progressMs: NOW_MS - 100 };
 
-function learner(link: number, bytes: number, more: Partial<LearnerBacklog> = {}): LearnerBacklog {
-  return { link, bytes, isVoter: true, maySyncSilently: false, progressMs: NOW_MS, ...more };
+function learner(link: number, bytes: number, overrides: Partial<LearnerBacklog> = {}): LearnerBacklog {
+  return { link, bytes, isVoter: true, maySyncSilently: false, progressMs: NOW_MS, ...overrides };
 }
 
 for (const { title, learners, hasHeldCommit = true, holds, shed } of [

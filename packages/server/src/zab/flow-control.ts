@@ -64,10 +64,10 @@ export class FlowControl {
     this.#waitsForNonVoter = false;
     const shed: { link: Link; reason: string }[] = [];
     let totalBytes = learners.reduce((sum, { bytes }) => sum + bytes, 0);
-    for (const learner of [...learners].sort((one, other) => other.bytes - one.bytes)) {
+    for (const learner of [...learners].sort((first, second) => second.bytes - first.bytes)) {
       if (totalBytes <= backlogBytes) break;
       if (!hasHeldCommit) return { holdsCommits: true, shed };
-      const problem = this.#problemOf(learner, nowMs);
+      const problem = this.#reasonToShed(learner, nowMs);
       if (problem === null) {
         this.#waitsForNonVoter = !learner.isVoter;
         if (this.#waitsForNonVoter) this.#credit = { leftMs: this.#creditMs(nowMs), atMs: nowMs };
@@ -81,7 +81,7 @@ export class FlowControl {
   }
 
   /** Returns the reason to shed this learner, or null if the leader should wait for it. */
-  #problemOf(learner: LearnerBacklog, nowMs: number): string | null {
+  #reasonToShed(learner: LearnerBacklog, nowMs: number): string | null {
     const silentMs = nowMs - learner.progressMs;
     if (silentMs >= this.#options.tickTimeMs && !learner.maySyncSilently) {
       return `it has made no progress for ${Math.round(silentMs)} ms`;

@@ -155,14 +155,14 @@ export class Leader {
    * Whether a change to that membership can be committed now: a quorum of its voters, and the leader that it names, are
    * synced, responsive and able to acknowledge it.
    */
-  canCommit(asked: RequestedMembership, nowMs: number): boolean {
-    const { id: own, membership } = this.#options;
+  canCommit(requestedMembership: RequestedMembership, nowMs: number): boolean {
+    const { id: ownId, membership } = this.#options;
     const links = this.#links;
     // A follower that was just demoted may still be connected as one, but logs nothing more.
     const canAcknowledge = (id: number): boolean =>
-      id === own ||
+      id === ownId ||
       (membership.isObserver(id) ? links.isPromotableObserver(id, nowMs) : links.isResponsiveFollower(id, nowMs));
-    return this.isActive && quorumVerifier(asked).hasQuorum(canAcknowledge) && canAcknowledge(asked.leader ?? own);
+    return this.isActive && quorumVerifier(requestedMembership).hasQuorum(canAcknowledge) && canAcknowledge(requestedMembership.leader ?? ownId);
   }
 
   get learnerCounts(): LearnerCounts {
@@ -231,7 +231,7 @@ export class Leader {
         this.#currentStored = true;
         return this.#advance();
       case "propose":
-        if (input.successor !== undefined) this.#succession.name(input.successor);
+        if (input.successor !== undefined) this.#succession.setNamedLeader(input.successor);
         return this.#propose(input.zxid, input.entry);
       case "flushed":
         invariant(input.zxid <= this.#lastProposed, "a leader logs only what it has proposed");
@@ -315,8 +315,8 @@ export class Leader {
     if (this.#phase === LeaderPhase.newLeaderAcks && this.#currentStored) {
       const links = this.#links;
       links.syncAll();
-      const { id: own, membership } = this.#options;
-      if (membership.hasQuorum((id) => id === own || links.isSynced(id))) this.#activate();
+      const { id: ownId, membership } = this.#options;
+      if (membership.hasQuorum((id) => id === ownId || links.isSynced(id))) this.#activate();
     }
   }
 
@@ -333,8 +333,8 @@ export class Leader {
   }
 
   #confirmClusterId(): void {
-    const { id: own, membership } = this.#options;
-    const clusterId = this.#agreement?.confirm(membership, (id) => id === own || this.#links.hasStoredClusterId(id));
+    const { id: ownId, membership } = this.#options;
+    const clusterId = this.#agreement?.confirm(membership, (id) => id === ownId || this.#links.hasStoredClusterId(id));
     if (clusterId) this.#outputs.push({ type: "clusterIdConfirmed", clusterId });
     this.#links.announceClusterId();
   }
@@ -365,9 +365,9 @@ export class Leader {
   #commitAcknowledged(): void {
     const { committedLog, membership } = this.#options;
     while (this.#phase === LeaderPhase.active) {
-      const waits = this.#succession.waits(this.#nowMs) || this.#holdsCommits;
+      const waits = this.#succession.shouldDelayCommit(this.#nowMs) || this.#holdsCommits;
       const next = waits ? undefined : this.#proposals.nextCommitted();
-      if (next === undefined) return this.#answerSyncs(this.#proposals.first);
+      if (next === undefined) return this.#completeSyncs(this.#proposals.first);
       const { zxid, entry } = next;
       const isNext = isSuccessor(zxid, committedLog.last) || this.#options.initialCounter !== undefined;
       invariant(isNext, "a leader commits without gaps");
@@ -375,7 +375,7 @@ export class Leader {
       if (membership.proposed?.version === zxid) this.#commitMembership(next);
       else this.#links.feed.commit(zxid, entry);
       this.#outputs.push({ type: "commit", zxid, entry });
-      this.#answerSyncs(zxid + 1);
+      this.#completeSyncs(zxid + 1);
     }
   }
 
@@ -419,11 +419,11 @@ export class Leader {
     if (this.#phase === LeaderPhase.leaving) return;
     const round = this.#rules.syncAsksQuorum ? this.#links.pings.round + 1 : 0;
     this.#syncs.push({ zxid: this.#lastProposed, round, link, id });
-    this.#answerSyncs(this.#proposals.first);
+    this.#completeSyncs(this.#proposals.first);
   }
 
   /** @param outstanding the first zxid that is not committed */
-  #answerSyncs(outstanding: Zxid): void {
+  #completeSyncs(outstanding: Zxid): void {
     if (this.#syncs.needsRound()) this.#links.ping(this.#lastProposed);
     for (let sync = this.#syncs.next(outstanding); sync !== undefined; sync = this.#syncs.next(outstanding)) {
       if (sync.link === null) this.#outputs.push({ type: "synced", id: sync.id });
@@ -449,9 +449,9 @@ export class Leader {
     this.#updateOracle({ alone: !this.#hasSyncedPeer });
     if (this.isActive) this.#confirmClusterId();
     if (this.#halfTicks % 2 !== 0 || this.#phase !== LeaderPhase.active) return;
-    const { id: own, membership } = this.#options;
+    const { id: ownId, membership } = this.#options;
     if (this.#nowMs < this.#reconnectingUntilMs) return;
-    if (!membership.hasQuorum((id) => id === own || this.#links.isLiveFollower(id))) {
+    if (!membership.hasQuorum((id) => id === ownId || this.#links.isLiveFollower(id))) {
       this.#stepDown("too few followers are left for a quorum");
     }
   }
@@ -459,7 +459,7 @@ export class Leader {
   /** Whether the ensemble has an oracle and another voter is synced. */
   get #hasSyncedPeer(): boolean {
     const { id, membership } = this.#options;
-    return membership.oracle !== null && membership.voters.some((one) => one !== id && this.#links.isSynced(one));
+    return membership.oracle !== null && membership.voters.some((voterId) => voterId !== id && this.#links.isSynced(voterId));
   }
 
   /**

@@ -20,8 +20,8 @@ export class LearnerHistory {
   #pending = new Fifo<LogEntry>();
   /** The designated leader of each committed reconfiguration that is not delivered yet. */
   readonly #leaders = new Map<Zxid, number>();
-  #committed = 0;
-  #logged = 0;
+  #committedCount = 0;
+  #loggedCount = 0;
   #last: Zxid;
   #delivered: Zxid;
 
@@ -41,8 +41,8 @@ export class LearnerHistory {
   reset(last: Zxid): void {
     this.#pending = new Fifo();
     this.#leaders.clear();
-    this.#committed = 0;
-    this.#logged = 0;
+    this.#committedCount = 0;
+    this.#loggedCount = 0;
     this.#last = last;
     this.#delivered = last;
     // Reloading the tree from disk may already have refilled the committed log.
@@ -62,19 +62,19 @@ export class LearnerHistory {
 
   /** @param designatedLeader the next leader, if the transaction is a reconfiguration */
   commit(zxid: Zxid, designatedLeader?: number): void {
-    const next = this.#pending.at(this.#committed);
+    const next = this.#pending.at(this.#committedCount);
     if (next?.zxid !== zxid) {
       const oldest = next === undefined ? "no proposal is pending" : `${zxidHex(next.zxid)} is next`;
       throw new ProtocolError(`received COMMIT of ${zxidHex(zxid)}, but ${oldest}`);
     }
-    this.#committed++;
+    this.#committedCount++;
     if (designatedLeader !== undefined) this.#leaders.set(zxid, designatedLeader);
   }
 
   /** Discards the uncommitted proposals. */
   dropUncommitted(): void {
     const committed = new Fifo<LogEntry>();
-    for (let index = 0; index < this.#committed; index++) committed.push(this.#pending.at(index) as LogEntry);
+    for (let index = 0; index < this.#committedCount; index++) committed.push(this.#pending.at(index) as LogEntry);
     this.#pending = committed;
   }
 
@@ -82,11 +82,11 @@ export class LearnerHistory {
    * Emits `append` for the transactions that are not logged yet: only the committed ones, or all.
    * @returns the last appended zxid, or -1 if there was none
    */
-  append(which: "committed" | "all", outputs: LearnerOutput[]): Zxid {
+  append(scope: "committed" | "all", outputs: LearnerOutput[]): Zxid {
     let last = -1;
-    const end = which === "committed" ? this.#committed : this.#pending.length;
-    for (; this.#logged < end; this.#logged++) {
-      const { zxid, entry } = this.#pending.at(this.#logged) ?? unreachable("every logged transaction was proposed");
+    const end = scope === "committed" ? this.#committedCount : this.#pending.length;
+    for (; this.#loggedCount < end; this.#loggedCount++) {
+      const { zxid, entry } = this.#pending.at(this.#loggedCount) ?? unreachable("every logged transaction was proposed");
       outputs.push({ type: "append", zxid, entry });
       last = zxid;
     }
@@ -95,9 +95,9 @@ export class LearnerHistory {
 
   /** Emits `commit` for each committed transaction. */
   deliver(outputs: LearnerOutput[], duringSync: boolean): void {
-    for (; this.#committed > 0; this.#committed--) {
+    for (; this.#committedCount > 0; this.#committedCount--) {
       const { zxid, entry } = this.#pending.shift() ?? unreachable("every committed transaction was proposed");
-      this.#logged = Math.max(0, this.#logged - 1);
+      this.#loggedCount = Math.max(0, this.#loggedCount - 1);
       invariant(zxid > this.#delivered, "a learner delivers transactions in zxid order");
       this.#delivered = zxid;
       const checked = this.#rules.syncJoinsCommittedLog;

@@ -60,8 +60,8 @@ export class LearnerLink {
    * The unacknowledged proposal that is being timed, and the newest proposal, which is timed next. See Apache's
    * SyncLimitCheck.
    */
-  #watched: Zxid = -1;
-  #watchedSinceMs = 0;
+  #timedZxid: Zxid = -1;
+  #timedSinceMs = 0;
   #newest: Zxid = -1;
   #newestSinceMs = 0;
   /** When the first PING since the learner's last packet was sent, or Infinity. */
@@ -86,7 +86,7 @@ export class LearnerLink {
   }
 
   /** Records the start of a PING round. A learner answers PING only after UPTODATE. */
-  pinged(nowMs: number): void {
+  onPingSent(nowMs: number): void {
     if (this.phase === LinkPhase.active) this.#pingedMs = Math.min(this.#pingedMs, nowMs);
     this.liveness?.recordPing(nowMs);
   }
@@ -100,9 +100,9 @@ export class LearnerLink {
   }
 
   proposed(zxid: Zxid, nowMs: number): void {
-    if (this.#watched === -1) {
-      this.#watched = zxid;
-      this.#watchedSinceMs = nowMs;
+    if (this.#timedZxid === -1) {
+      this.#timedZxid = zxid;
+      this.#timedSinceMs = nowMs;
     } else {
       this.#newest = zxid;
       this.#newestSinceMs = nowMs;
@@ -113,17 +113,17 @@ export class LearnerLink {
    * Records that UPTODATE was sent. The learner acknowledges no proposal before that, so the proposal timers restart
    * here.
    */
-  activated(round: number, nowMs: number): void {
+  onUpToDateSent(round: number, nowMs: number): void {
     this.phase = LinkPhase.active;
     this.roundBefore = round;
-    this.#watchedSinceMs = nowMs;
+    this.#timedSinceMs = nowMs;
     this.#newestSinceMs = nowMs;
   }
 
   acked(zxid: Zxid): void {
-    if (this.#watched === -1 || zxid < this.#watched) return;
-    this.#watched = this.#newest > zxid ? this.#newest : -1;
-    this.#watchedSinceMs = this.#newestSinceMs;
+    if (this.#timedZxid === -1 || zxid < this.#timedZxid) return;
+    this.#timedZxid = this.#newest > zxid ? this.#newest : -1;
+    this.#timedSinceMs = this.#newestSinceMs;
     this.#newest = -1;
   }
 
@@ -134,6 +134,6 @@ export class LearnerLink {
 
   /** Whether a proposal has been unacknowledged for longer than `limitMs`. */
   lags(nowMs: number, limitMs: number): boolean {
-    return this.#watched !== -1 && nowMs - this.#watchedSinceMs > limitMs;
+    return this.#timedZxid !== -1 && nowMs - this.#timedSinceMs > limitMs;
   }
 }

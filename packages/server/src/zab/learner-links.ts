@@ -35,7 +35,7 @@ import { PingRounds } from "./ping-rounds.ts";
 import type { Proposals } from "./proposals.ts";
 import type { Rules } from "./rules.ts";
 
-const never = Number.POSITIVE_INFINITY;
+const NEVER = Number.POSITIVE_INFINITY;
 
 /**
  * The learner connections of a leader or an observer master. Runs the protocol with each learner and detects timeouts.
@@ -218,7 +218,7 @@ export class LearnerLinks {
     const { tickTimeMs, syncLimit } = this.#options;
     const synced = learner.phase >= LinkPhase.synced;
     learner.onPacket(this.#outbox.nowMs);
-    if (learner.deadlineMs !== never) {
+    if (learner.deadlineMs !== NEVER) {
       learner.deadlineMs = this.#outbox.nowMs + (synced ? syncLimit * tickTimeMs : this.#syncTimeoutMs());
     }
     switch (packet.type) {
@@ -252,7 +252,7 @@ export class LearnerLinks {
     const { membership } = this.#options;
     const serverid = validateLearnerInfo(packet, this.#options);
     learner.extension = readLearnerExtension(packet.data);
-    this.#replace(serverid);
+    this.#replacePreviousLink(serverid);
     learner.serverId = serverid;
     learner.follower = packet.type === QuorumPacketType.FOLLOWERINFO;
     learner.phase = LinkPhase.infoReceived;
@@ -266,8 +266,8 @@ export class LearnerLinks {
     }
     if (!this.#isEpochAnnounced) return;
     this.#sendLeaderInfo(learner);
-    const isShutOut = learner.follower && membership.isVoter(serverid) && acceptedEpoch > this.#epoch;
-    if (isShutOut && admission.shouldYieldTo(serverid)) this.#higherEpoch = acceptedEpoch;
+    const hasAcceptedLaterEpoch = learner.follower && membership.isVoter(serverid) && acceptedEpoch > this.#epoch;
+    if (hasAcceptedLaterEpoch && admission.shouldYieldTo(serverid)) this.#higherEpoch = acceptedEpoch;
   }
 
   /** Disconnects a refused learner. Only a voter can do harm, so only a voter raises an alarm. */
@@ -281,15 +281,15 @@ export class LearnerLinks {
    * connection delivered a packet within the last tick, two servers are using the same ID, and the new connection is
    * rejected instead.
    */
-  #replace(serverId: number): void {
-    const older = this.#byServer.get(serverId);
-    if (older === undefined) return;
-    if (older.phase === LinkPhase.active && this.#outbox.nowMs - older.lastReceivedMs < this.#options.tickTimeMs) {
+  #replacePreviousLink(serverId: number): void {
+    const previousLink = this.#byServer.get(serverId);
+    if (previousLink === undefined) return;
+    if (previousLink.phase === LinkPhase.active && this.#outbox.nowMs - previousLink.lastReceivedMs < this.#options.tickTimeMs) {
       throw new ProtocolError(
         `server ${serverId} is connected already: if two servers share this ID, give each a unique myid`,
       );
     }
-    this.#close(older.link, `server ${serverId} has connected again`);
+    this.#close(previousLink.link, `server ${serverId} has connected again`);
   }
 
   /** Sends LEADERINFO to the waiting learners. Call once acceptedEpoch is durable. */
@@ -399,7 +399,7 @@ export class LearnerLinks {
   #activate(learner: LearnerLink): void {
     const { tickTimeMs, syncLimit, learnerDetector } = this.#options;
     learner.liveness = learnerDetector && new LivenessMonitor(learnerDetector, tickTimeMs / 2);
-    learner.activated(this.pings.round, this.#outbox.nowMs);
+    learner.onUpToDateSent(this.pings.round, this.#outbox.nowMs);
     learner.deadlineMs = this.#outbox.nowMs + syncLimit * tickTimeMs;
     this.send(learner.link, quorumPacket(QuorumPacketType.UPTODATE, -1));
   }
@@ -432,7 +432,7 @@ export class LearnerLinks {
   /** Starts a PING round (the leader's heartbeat). */
   ping(lastProposed: Zxid): void {
     this.pings.begin();
-    for (const learner of this.#links.values()) learner.pinged(this.#outbox.nowMs);
+    for (const learner of this.#links.values()) learner.onPingSent(this.#outbox.nowMs);
     const to = [...this.#links.values()].filter(({ phase }) => phase >= LinkPhase.syncing).map(({ link }) => link);
     if (to.length > 0) this.#outbox.send(to, quorumPacket(QuorumPacketType.PING, lastProposed));
   }
@@ -442,7 +442,7 @@ export class LearnerLinks {
     const { tickTimeMs, syncLimit } = this.#options;
     for (const learner of [...this.#links.values()]) {
       if (this.#outbox.nowMs >= learner.deadlineMs) this.#close(learner.link, `server ${learner.serverId} is silent`);
-      else if (this.#outbox.nowMs >= (learner.liveness?.deadlineMs ?? never)) {
+      else if (this.#outbox.nowMs >= (learner.liveness?.deadlineMs ?? NEVER)) {
         this.#close(learner.link, `server ${learner.serverId} is silent, and failureDetector.learners suspects it`);
       } else if (learner.phase >= LinkPhase.active && learner.lags(this.#outbox.nowMs, syncLimit * tickTimeMs)) {
         this.#close(learner.link, `server ${learner.serverId} did not log a proposal within ${syncLimit} ticks`);

@@ -80,8 +80,8 @@ export class LearnerSync {
     const limit = (concurrentSyncs ?? CONCURRENT_SYNCS)[kind];
     const inProgress = [...learners()].filter((other) => other !== learner && other.sync === kind).length;
     if (!learner.follower && inProgress >= limit) {
-      const what = kind === "snap" ? "SNAP" : "DIFF";
-      return `the limit of ${limit} concurrent ${what} syncs is reached: observer ${learner.serverId} must retry`;
+      const syncName = kind === "snap" ? "SNAP" : "DIFF";
+      return `the limit of ${limit} concurrent ${syncName} syncs is reached: observer ${learner.serverId} must retry`;
     }
     learner.sync = kind;
     return null;

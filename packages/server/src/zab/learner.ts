@@ -47,7 +47,7 @@ const LearnerPhase = {
 } as const;
 type LearnerPhase = (typeof LearnerPhase)[keyof typeof LearnerPhase];
 
-const never = Number.POSITIVE_INFINITY;
+const NEVER = Number.POSITIVE_INFINITY;
 
 /**
  * A ZAB follower or observer. It syncs with the leader's history and then receives the leader's new transactions.
@@ -73,7 +73,7 @@ export class Learner {
   #leaderExtension: QuorumExtension | null = null;
   /** The input that must arrive before queued packets are processed. */
   #busy: LearnerInput["type"] | null = null;
-  readonly #waiting = new Fifo<QuorumPacket>();
+  readonly #queuedPackets = new Fifo<QuorumPacket>();
   /** The zxid of the TRUNC or SNAP packet. */
   #target: Zxid = -1;
   /** True from SNAP until the snapshot is stored. Memory and disk hold different histories during that time. */
@@ -86,7 +86,7 @@ export class Learner {
   readonly #unacked = new Fifo<Zxid>();
   readonly #syncs = new Fifo<number>();
   readonly #liveness: LivenessMonitor | undefined;
-  #deadlineMs = never;
+  #deadlineMs = NEVER;
   #nowMs = 0;
   #outputs: LearnerOutput[] = [];
 
@@ -98,7 +98,7 @@ export class Learner {
     this.#acknowledges = options.role !== Role.observer;
     this.#history = new LearnerHistory(lastZxid, committedLog, this.#rules);
     this.#liveness = options.leaderDetector && new LivenessMonitor(options.leaderDetector, options.tickTimeMs / 2);
-    committedLog.keepAfter = never;
+    committedLog.keepAfter = NEVER;
   }
 
   /** The leader's epoch, or 0 before LEADERINFO. */
@@ -117,7 +117,7 @@ export class Learner {
 
   /** Whether packets are queued behind a disk operation of the sync. */
   get hasWaitingPackets(): boolean {
-    return this.#waiting.length > 0;
+    return this.#queuedPackets.length > 0;
   }
 
   /** The last zxid emitted as `commit`, or the tree's initial zxid. */
@@ -130,7 +130,7 @@ export class Learner {
    * enforces the read timeout.
    */
   get deadlineMs(): number {
-    return this.#busy === null ? this.#deadlineMs : never;
+    return this.#busy === null ? this.#deadlineMs : NEVER;
   }
 
   step(input: LearnerInput, nowMs: number): LearnerOutput[] {
@@ -139,7 +139,7 @@ export class Learner {
     this.#outputs = [];
     try {
       this.#handle(input);
-      while (this.#busy === null && this.#waiting.length > 0) this.#packet(this.#waiting.shift() as QuorumPacket);
+      while (this.#busy === null && this.#queuedPackets.length > 0) this.#packet(this.#queuedPackets.shift() as QuorumPacket);
     } catch (error) {
       if (!(error instanceof ProtocolError)) throw error;
       this.#stepDown(error.message);
@@ -158,7 +158,7 @@ export class Learner {
       case "leaderVerified":
         return this.#acceptEpoch();
       case "packet":
-        this.#waiting.push(input.packet);
+        this.#queuedPackets.push(input.packet);
         return this.#resetTimeout();
       case "alive":
         return this.#resetTimeout();
@@ -229,7 +229,7 @@ export class Learner {
 
   // Discovery.
 
-  #sendLearnerInfo({ fields, maxReportedEpoch = never }: LearnerInput & { type: "start" }): void {
+  #sendLearnerInfo({ fields, maxReportedEpoch = NEVER }: LearnerInput & { type: "start" }): void {
     const { id, role, acceptedEpoch, currentEpoch, lastZxid, configVersion } = this.#options;
     const type = role === Role.observer ? QuorumPacketType.OBSERVERINFO : QuorumPacketType.FOLLOWERINFO;
     const info = { serverid: id, protocolVersion: QUORUM_PROTOCOL_VERSION, configVersion };
@@ -401,7 +401,7 @@ export class Learner {
         this.#outputs.push({ type: "answerPing", zxid });
         return;
       case QuorumPacketType.SYNC:
-        return this.#synced();
+        return this.#completeSync();
       case QuorumPacketType.REVALIDATE:
         this.#outputs.push({ type: "revalidated", ...packetData(RevalidateReply, packet) });
         return;
@@ -421,16 +421,16 @@ export class Learner {
     this.#history.deliver(this.#outputs, false);
   }
 
-  #synced(): void {
+  #completeSync(): void {
     const id = this.#syncs.shift();
     if (id === undefined) throw new ProtocolError("received SYNC without a pending sync request");
     this.#outputs.push({ type: "synced", id });
   }
 
   /** Appends transactions to the log. Each is acknowledged once it is durable. */
-  #log(which: "committed" | "all"): void {
+  #log(scope: "committed" | "all"): void {
     const from = this.#outputs.length;
-    this.#history.append(which, this.#outputs);
+    this.#history.append(scope, this.#outputs);
     const to = this.#outputs.length;
     if (!this.#acknowledges) return;
     for (let i = from; i < to; i++) {
@@ -456,7 +456,7 @@ export class Learner {
     const reload = (this.#memoryOnly && this.#rules.discardUnstoredSnapshot) || this.#busy === "truncated";
     this.#phase = LearnerPhase.ended;
     this.#busy = null;
-    this.#deadlineMs = never;
+    this.#deadlineMs = NEVER;
     this.#outputs.push({ type: "stepDown", reason, reload });
   }
 }

@@ -57,7 +57,7 @@ export class Membership {
   #active: VersionedMembership;
   #committed: QuorumVerifier;
   /** This server's entry in the last active membership that listed it, or its entry at startup. */
-  #own: Member | undefined;
+  #ownEntry: Member | undefined;
   #next: VersionedMembership | null = null;
   #proposed: QuorumVerifier | null = null;
   /**
@@ -76,7 +76,7 @@ export class Membership {
     this.oracle = hasOracle ? new Oracle() : null;
     this.#active = active;
     this.#committed = quorumVerifier(active);
-    this.#own = joiner;
+    this.#ownEntry = joiner;
     this.#rebuildMembers();
     invariant(this.members.has(id), "a member is in its ensemble: the configuration was checked");
     if (next !== undefined && mayChange && next.version > active.version) this.#setProposed(next);
@@ -110,7 +110,7 @@ export class Membership {
   /**
    * The servers with which this server exchanges votes: `voters`, plus the voters of a proposal that a peer reported.
    */
-  get electorate(): number[] {
+  get allKnownVoters(): number[] {
     return [...new Set([...this.voters, ...votersOf(this.#peerProposal)])];
   }
 
@@ -139,10 +139,10 @@ export class Membership {
 
   /** Whether `set` is a quorum of the active membership and of the proposed one, if any. */
   hasQuorum(set: ServerSet): boolean {
-    return this.#decides(this.#committed, set) && (this.#proposed === null || this.#decides(this.#proposed, set));
+    return this.#isQuorumOf(this.#committed, set) && (this.#proposed === null || this.#isQuorumOf(this.#proposed, set));
   }
 
-  #decides({ voters, hasQuorum }: QuorumVerifier, set: ServerSet): boolean {
+  #isQuorumOf({ voters, hasQuorum }: QuorumVerifier, set: ServerSet): boolean {
     return hasQuorum(set) || (set(this.id) && (this.oracle?.allowsSoloQuorum(voters, this.id) ?? false));
   }
 
@@ -191,7 +191,7 @@ export class Membership {
 
   /** Records a proposed reconfiguration. From now on, decisions also need a quorum of the new membership. */
   propose(text: string): void {
-    const membership = this.#read(text);
+    const membership = this.#parse(text);
     if (membership !== null && membership.version > this.lastSeen.version) this.#setProposed(membership);
   }
 
@@ -207,9 +207,9 @@ export class Membership {
    */
   keepsLeader(id: number): boolean {
     const next = this.lastSeen.members.find((member) => member.id === id);
-    const now = id === this.id ? this.self : this.#active.members.find((member) => member.id === id);
-    if (next === undefined || now === undefined || next.role === Role.observer) return false;
-    return quorumAddressKey(next) === quorumAddressKey(now);
+    const current = id === this.id ? this.self : this.#active.members.find((member) => member.id === id);
+    if (next === undefined || current === undefined || next.role === Role.observer) return false;
+    return quorumAddressKey(next) === quorumAddressKey(current);
   }
 
   // Leader terms
@@ -237,7 +237,7 @@ export class Membership {
 
   /** Records the membership from the leader's NEWLEADER. It may or may not be committed. */
   onNewLeader(text: string): void {
-    const membership = this.#read(text);
+    const membership = this.#parse(text);
     this.#leaderMembership = membership;
     // A conflicting proposal cannot have reached a quorum, or the leader would know it.
     const isNext = membership !== null && membership.version > this.version;
@@ -266,7 +266,7 @@ export class Membership {
   recordPeerProposal(text: string): void {
     const lines = text.split("\n").filter((line) => line.startsWith(PROPOSED_PREFIX));
     const membership =
-      lines.length === 0 ? null : this.#read(lines.map((line) => line.slice(PROPOSED_PREFIX.length)).join("\n"));
+      lines.length === 0 ? null : this.#parse(lines.map((line) => line.slice(PROPOSED_PREFIX.length)).join("\n"));
     if (membership === null || membership.version <= (this.#peerProposal ?? this.lastSeen).version) return;
     this.#peerProposal = membership;
     this.#rebuildMembers();
@@ -274,7 +274,7 @@ export class Membership {
 
   /** Whether the active membership is newer than the one in `text`. */
   isLaterThan(text: string | null): boolean {
-    const membership = text === null ? null : this.#read(text);
+    const membership = text === null ? null : this.#parse(text);
     return membership !== null && membership.version < this.version;
   }
 
@@ -283,16 +283,16 @@ export class Membership {
    * @returns whether it was adopted
    */
   adoptIfNewer(text: string): boolean {
-    const membership = text === this.text ? null : this.#read(text);
+    const membership = text === this.text ? null : this.#parse(text);
     if (membership === null || membership.version <= this.version) return false;
-    const later = this.#next !== null && this.#next.version > membership.version ? this.#next : null;
+    const laterProposal = this.#next !== null && this.#next.version > membership.version ? this.#next : null;
     this.#activate(membership);
     // The later proposal may also be committed, possibly with this server's ACK.
-    if (later !== null) this.#setProposed(later);
+    if (laterProposal !== null) this.#setProposed(laterProposal);
     return true;
   }
 
-  #read(text: string): VersionedMembership | null {
+  #parse(text: string): VersionedMembership | null {
     const membership = this.mayChange ? parseMembership(text) : null;
     return membership === null || "problem" in membership || membership.members.length === 0 ? null : membership;
   }
@@ -320,16 +320,16 @@ export class Membership {
   #rebuildMembers(): void {
     this.members.clear();
     for (const member of this.#active.members) this.members.set(member.id, member);
-    this.#own = this.members.get(this.id) ?? this.#own;
-    if (this.#own !== undefined && !this.members.has(this.id)) {
+    this.#ownEntry = this.members.get(this.id) ?? this.#ownEntry;
+    if (this.#ownEntry !== undefined && !this.members.has(this.id)) {
       // Peers know a joining server only from the proposal and may elect it, so it must use the proposed addresses.
-      const { addresses } = this.#next?.members.find(({ id }) => id === this.id) ?? this.#own;
-      this.members.set(this.id, { ...this.#own, addresses });
+      const { addresses } = this.#next?.members.find(({ id }) => id === this.id) ?? this.#ownEntry;
+      this.members.set(this.id, { ...this.#ownEntry, addresses });
     }
     for (const member of [...(this.#next?.members ?? []), ...(this.#peerProposal?.members ?? [])]) {
-      const now = this.members.get(member.id);
-      if (now === undefined) this.members.set(member.id, member);
-      else if (member.id !== this.id) this.members.set(member.id, { ...now, addresses: mergeAddresses(now, member) });
+      const current = this.members.get(member.id);
+      if (current === undefined) this.members.set(member.id, member);
+      else if (member.id !== this.id) this.members.set(member.id, { ...current, addresses: mergeAddresses(current, member) });
     }
   }
 }
@@ -344,9 +344,9 @@ const addressKey = ({ host, quorumPort, electionPort }: MemberAddress): string =
   `${host} ${quorumPort} ${electionPort}`;
 
 /** The member may or may not have moved yet, so peers try both its current and its proposed addresses. */
-function mergeAddresses(now: Member, next: Member): MemberAddress[] {
-  const known = new Set(now.addresses.map(addressKey));
-  return [...now.addresses, ...next.addresses.filter((address) => !known.has(addressKey(address)))];
+function mergeAddresses(current: Member, next: Member): MemberAddress[] {
+  const knownAddresses = new Set(current.addresses.map(addressKey));
+  return [...current.addresses, ...next.addresses.filter((address) => !knownAddresses.has(addressKey(address)))];
 }
 
 function quorumAddressKey({ addresses }: Member): string {

@@ -6,15 +6,15 @@ import type { Membership } from "./membership.ts";
  * learner responds in order. So the number of its responses identifies the last round that it has answered.
  */
 export class PingRounds {
-  readonly #own: number;
+  readonly #ownId: number;
   readonly #membership: Membership;
   readonly #linkOf: (serverId: number) => LearnerLink | undefined;
   #round = 0;
-  #answered = 0;
+  #lastAnsweredRound = 0;
 
   /** @param linkOf returns a server's connection, if it has one */
-  constructor(own: number, membership: Membership, linkOf: (serverId: number) => LearnerLink | undefined) {
-    this.#own = own;
+  constructor(ownId: number, membership: Membership, linkOf: (serverId: number) => LearnerLink | undefined) {
+    this.#ownId = ownId;
     this.#membership = membership;
     this.#linkOf = linkOf;
   }
@@ -30,14 +30,14 @@ export class PingRounds {
 
   /** Whether a quorum has answered that round, or a later one. */
   isAnswered(round: number): boolean {
-    if (round <= this.#answered) return true;
+    if (round <= this.#lastAnsweredRound) return true;
     const isAnswered = round <= this.#round && this.#membership.hasQuorum((id) => this.#hasAnswered(id, round));
-    if (isAnswered) this.#answered = round;
+    if (isAnswered) this.#lastAnsweredRound = round;
     return isAnswered;
   }
 
   #hasAnswered(serverId: number, round: number): boolean {
-    if (serverId === this.#own) return true;
+    if (serverId === this.#ownId) return true;
     const link = this.#linkOf(serverId);
     return link?.follower === true && link.answeredRound >= round;
   }

@@ -49,19 +49,19 @@ export function hierarchical(
   const weight = (id: number): number => (voters.includes(id) ? (weights.get(id) ?? 1) : 0);
   const sum = (ids: readonly number[]): number => ids.reduce((total, id) => total + weight(id), 0);
   // Groups with a total weight of 0, such as groups of observers, do not count.
-  const deciding = [...groups.values()].map((ids) => ({ ids, total: sum(ids) })).filter(({ total }) => total > 0);
+  const weightedGroups = [...groups.values()].map((ids) => ({ ids, total: sum(ids) })).filter(({ total }) => total > 0);
   return {
     version,
     voters,
     weight,
     hasQuorum(set) {
       let satisfied = 0;
-      for (const { ids, total } of deciding) {
+      for (const { ids, total } of weightedGroups) {
         let acked = 0;
         for (const id of ids) if (set(id)) acked += weight(id);
         if (acked * 2 > total) satisfied++;
       }
-      return satisfied * 2 > deciding.length;
+      return satisfied * 2 > weightedGroups.length;
     },
   };
 }

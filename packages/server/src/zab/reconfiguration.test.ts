@@ -18,22 +18,22 @@ function membership(...lines: string[]): VersionedMembership {
   return parsed;
 }
 
-const three = membership(line(1), line(2), line(3));
+const threeServers = membership(line(1), line(2), line(3));
 const grouped = membership(line(1), line(2), line(3), "group.1=1:2", "group.2=3", "weight.2=0");
 
-const given: ReconfigurationContext = {
-  lastSeen: three,
+const defaultContext: ReconfigurationContext = {
+  lastSeen: threeServers,
   isInProgress: false,
   zxid: 0x100000007,
   standaloneEnabled: true,
-  severalAddresses: false,
+  multiAddressEnabled: false,
   hasSyncedQuorum: () => true,
 };
 
-const nothing = { joiningServers: null, leavingServers: null, newMembers: null, curConfigId: -1 };
+const emptyRequest = { joiningServers: null, leavingServers: null, newMembers: null, curConfigId: -1 };
 
-function answer(request: Partial<ReconfigRequest>, context: Partial<ReconfigurationContext> = {}): string {
-  const result = applyReconfig({ ...nothing, ...request }, { ...given, ...context });
+function reconfigResult(request: Partial<ReconfigRequest>, context: Partial<ReconfigurationContext> = {}): string {
+  const result = applyReconfig({ ...emptyRequest, ...request }, { ...defaultContext, ...context });
   if (typeof result !== "number") return formatMembership(result);
   return Object.entries(ErrorCode).find(([, code]) => code === result)?.[0] ?? `${result}`;
 }
@@ -63,7 +63,7 @@ test("servers leave and join", () => {
       text(participant(7), participant(8), "group.1=7:8", "weight.7=2", "weight.8=1"),
     ],
   ] as const) {
-    assert.equal(answer(request), expected, JSON.stringify(request));
+    assert.equal(reconfigResult(request), expected, JSON.stringify(request));
   }
 });
 
@@ -84,28 +84,28 @@ test("a server line that cannot be parsed again or has an unreachable address is
     "s4:2888:3888;s4:3888",
     "s4:2888:3888;[::]:2888",
   ]) {
-    assert.equal(answer({ joiningServers: `server.4=${rest}` }), "BADARGUMENTS", rest);
+    assert.equal(reconfigResult({ joiningServers: `server.4=${rest}` }), "BADARGUMENTS", rest);
   }
   for (const rest of ["s4:2888:3888;10.0.0.4:2888", "[fe80::4%eth0]:2888:3888;2181", "zk_4.日本:2888:3888;2181"]) {
-    assert.match(answer({ joiningServers: `server.4=${rest}` }), /server\.4=/, rest);
+    assert.match(reconfigResult({ joiningServers: `server.4=${rest}` }), /server\.4=/, rest);
   }
 });
 
 test("if a server is listed twice, its last line is used", () => {
   assert.equal(
-    answer({ newMembers: `${line(1)},${line(2)},server.1=new:1:2` }),
+    reconfigResult({ newMembers: `${line(1)},${line(2)},server.1=new:1:2` }),
     text("server.1=new:1:2:participant", participant(2)),
   );
 });
 
 test("invalid requests get Apache's error codes, in Apache's order of checks", () => {
-  const none = { hasSyncedQuorum: () => false };
+  const noSyncedQuorum = { hasSyncedQuorum: () => false };
   for (const [request, context, expected] of [
     [{ curConfigId: 5 }, { isInProgress: true }, "RECONFIGINPROGRESS"],
     [{ curConfigId: 5, newMembers: "invalid" }, {}, "BADVERSION"],
     [{ leavingServers: "3" }, { zxid: 0x100000001 }, "BADVERSION"],
     [{ curConfigId: 0x100000001, newMembers: "invalid" }, {}, "BADARGUMENTS"],
-    [{ newMembers: "" }, none, "BADARGUMENTS"],
+    [{ newMembers: "" }, noSyncedQuorum, "BADARGUMENTS"],
     [{ newMembers: "" }, { standaloneEnabled: false }, "MARSHALLINGERROR"],
     [{ newMembers: "server.x=a:1:2" }, {}, "MARSHALLINGERROR"],
     [{ newMembers: `${line(1)},server.2=a:1:70000` }, {}, "MARSHALLINGERROR"],
@@ -117,9 +117,9 @@ test("invalid requests get Apache's error codes, in Apache's order of checks", (
     [{ newMembers: `${line(1)},server.2=s1:2888:9` }, {}, "BADARGUMENTS"],
     [{ newMembers: `${line(1)},server.2=a:1:2|b:1:2` }, {}, "BADARGUMENTS"],
     [{ leavingServers: "x" }, {}, "MARSHALLINGERROR"],
-    [{ leavingServers: "1,2" }, none, "BADARGUMENTS"],
+    [{ leavingServers: "1,2" }, noSyncedQuorum, "BADARGUMENTS"],
     [{ leavingServers: "1,2,3" }, { standaloneEnabled: false }, "BADARGUMENTS"],
-    [{ leavingServers: "3" }, none, "NEWCONFIGNOQUORUM"],
+    [{ leavingServers: "3" }, noSyncedQuorum, "NEWCONFIGNOQUORUM"],
     [{ leavingServers: "3" }, { lastSeen: grouped }, "BADARGUMENTS"],
     [{ joiningServers: line(4) }, {}, "BADARGUMENTS"],
     [{ joiningServers: "server.4" }, {}, "BADARGUMENTS"],
@@ -137,10 +137,10 @@ test("invalid requests get Apache's error codes, in Apache's order of checks", (
       "NEWCONFIGNOQUORUM",
     ],
   ] as const) {
-    assert.equal(answer(request, context), expected, JSON.stringify(request));
+    assert.equal(reconfigResult(request, context), expected, JSON.stringify(request));
   }
   const members = text(participant(1), participant(2), participant(3));
-  assert.equal(answer({ joiningServers: "leader=2" }), members);
-  assert.notEqual(answer({ joiningServers: "server.4=127.0.0.1:1:2;3,server.5=127.0.0.1:1:2;3" }), "BADARGUMENTS");
-  assert.notEqual(answer({ leavingServers: "2,3" }, { standaloneEnabled: false }), "BADARGUMENTS");
+  assert.equal(reconfigResult({ joiningServers: "leader=2" }), members);
+  assert.notEqual(reconfigResult({ joiningServers: "server.4=127.0.0.1:1:2;3,server.5=127.0.0.1:1:2;3" }), "BADARGUMENTS");
+  assert.notEqual(reconfigResult({ leavingServers: "2,3" }, { standaloneEnabled: false }), "BADARGUMENTS");
 });

@@ -30,7 +30,7 @@ export interface ReconfigurationContext {
   /** `standaloneEnabled`: if true, an ensemble must keep at least two voters. */
   readonly standaloneEnabled: boolean;
   /** `multiAddress.enabled` */
-  readonly severalAddresses: boolean;
+  readonly multiAddressEnabled: boolean;
   /** Whether a quorum of this membership, and the leader that it names, are connected and synced. */
   hasSyncedQuorum(membership: RequestedMembership): boolean;
 }
@@ -85,7 +85,7 @@ function mayLead(id: number, membership: VersionedMembership): boolean {
   return voters.includes(id) && weight(id) > 0;
 }
 
-const listed = (text: string | null): string[] =>
+const splitList = (text: string | null): string[] =>
   (text ?? "")
     .split(",")
     .map((part) => part.trim())
@@ -95,18 +95,18 @@ const HAND_OVER = /^leader\s*=\s*(\d+)$/;
 
 function changed(request: ReconfigRequest, context: ReconfigurationContext): RequestedMembership {
   const { lastSeen, zxid: version } = context;
-  const requested = listed(request.joiningServers);
-  const [leader, another] = requested.flatMap((part) => HAND_OVER.exec(part)?.[1] ?? []);
-  if (another !== undefined) throw badArguments();
+  const requested = splitList(request.joiningServers);
+  const [leader, secondLeader] = requested.flatMap((part) => HAND_OVER.exec(part)?.[1] ?? []);
+  if (secondLeader !== undefined) throw badArguments();
   const joiners = requested.filter((part) => !HAND_OVER.test(part));
-  const leavers = listed(request.leavingServers);
+  const leavers = splitList(request.leavingServers);
   const isOnlyHandOver = leader !== undefined && joiners.length + leavers.length === 0;
   if (lastSeen.groups.size > 0 && !isOnlyHandOver) throw badArguments();
   const members = new Map(lastSeen.members.map((member) => [member.id, member]));
   for (const leaving of leavers) members.delete(idOf(leaving));
   for (const joining of joiners) {
-    const [name, line, ...more] = joining.split("=").filter((part) => part.trim() !== "");
-    if (name === undefined || line === undefined || more.length > 0) throw badArguments();
+    const [name, line, ...extraParts] = joining.split("=").filter((part) => part.trim() !== "");
+    if (name === undefined || line === undefined || extraParts.length > 0) throw badArguments();
     const member = memberOf(idOf(name.slice(name.lastIndexOf(".") + 1).trim()), line, context);
     // A server can set its client port in its own zoo.cfg, but the other servers need to know it too.
     if (member.client === undefined) throw badArguments();
@@ -146,13 +146,13 @@ function idOf(text: string): number {
 
 const MAX_PORT = 65_535;
 
-function memberOf(id: number, line: string, { severalAddresses }: ReconfigurationContext): Member {
+function memberOf(id: number, line: string, { multiAddressEnabled }: ReconfigurationContext): Member {
   const member = parseServerLine(id, line.trim());
   if ("problem" in member) {
-    const hasSuchPort = line.split(/[:;|]/).some((part) => (parseNonNegativeInteger(part.trim()) ?? 0) > MAX_PORT);
-    throw hasSuchPort ? marshallingError() : badArguments();
+    const hasPortOutOfRange = line.split(/[:;|]/).some((part) => (parseNonNegativeInteger(part.trim()) ?? 0) > MAX_PORT);
+    throw hasPortOutOfRange ? marshallingError() : badArguments();
   }
-  if (member.addresses.length > 1 && !severalAddresses) throw badArguments();
+  if (member.addresses.length > 1 && !multiAddressEnabled) throw badArguments();
   if (!canBeReached(member)) throw badArguments();
   return member;
 }

@@ -51,7 +51,7 @@ export class RepairSync {
    * @param lastCommitted the last transaction that this member has received as committed
    * @returns true if the member may vote again once the received transactions are durable
    */
-  pinged(lastProposed: Zxid, lastCommitted: Zxid, nowMs: number): boolean {
+  onPing(lastProposed: Zxid, lastCommitted: Zxid, nowMs: number): boolean {
     this.#target ??= lastProposed;
     // (epoch, 0) is not a transaction: the leader has proposed nothing yet.
     if (zxidCounter(this.#target) > 0 && lastCommitted < this.#target) return false;

@@ -22,7 +22,7 @@ export class Succession {
   readonly #links: LearnerLinks;
   readonly #proposals: Proposals;
   /** The leader that the pending change names, if any. */
-  #named: number | undefined;
+  #namedLeader: number | undefined;
   #deadlineMs = NEVER;
 
   constructor(options: LeaderOptions, links: LearnerLinks, proposals: Proposals) {
@@ -37,15 +37,15 @@ export class Succession {
   }
 
   /** Records the next leader named by the reconfiguration that is being proposed. */
-  name(serverId: number): void {
-    this.#named = serverId;
+  setNamedLeader(serverId: number): void {
+    this.#namedLeader = serverId;
   }
 
   /** Whether the oldest proposal is a change that a quorum has acknowledged, and that must wait for the named follower. */
-  waits(nowMs: number): boolean {
-    const named = this.#named;
-    if (named === undefined) return false;
-    if (!this.#lacksOnly(named, nowMs)) {
+  shouldDelayCommit(nowMs: number): boolean {
+    const namedLeader = this.#namedLeader;
+    if (namedLeader === undefined) return false;
+    if (!this.#isWaitingOnlyFor(namedLeader, nowMs)) {
       // The quorum can be lost during the wait, and then no commit clears the deadline. Clear it here, or the timer
       // would fire continuously.
       this.#deadlineMs = NEVER;
@@ -56,10 +56,10 @@ export class Succession {
   }
 
   /** Whether the oldest proposal is a change that a quorum has acknowledged, and this responsive follower has not. */
-  #lacksOnly(named: number, nowMs: number): boolean {
+  #isWaitingOnlyFor(namedLeader: number, nowMs: number): boolean {
     const zxid = this.#proposals.first;
     if (this.#options.membership.proposed?.version !== zxid || !this.#proposals.isAcknowledged(zxid)) return false;
-    return this.#proposals.ackedBy(named) < zxid && this.#links.isResponsiveFollower(named, nowMs);
+    return this.#proposals.ackedBy(namedLeader) < zxid && this.#links.isResponsiveFollower(namedLeader, nowMs);
   }
 
   /**
@@ -70,14 +70,14 @@ export class Succession {
    */
   choose(zxid: Zxid, nowMs: number): number | null {
     const { id, membership } = this.#options;
-    const named = this.#named;
-    this.#named = undefined;
+    const namedLeader = this.#namedLeader;
+    this.#namedLeader = undefined;
     this.#deadlineMs = NEVER;
     const next = membership.proposed ?? membership.committed;
     const acked = (voter: number): Zxid => this.#proposals.ackedBy(voter);
     const candidates = next.voters.filter((voter) => voter !== id && next.weight(voter) > 0 && acked(voter) >= zxid);
     const responsive = candidates.filter((voter) => this.#links.isResponsiveFollower(voter, nowMs));
-    if (named !== undefined && responsive.includes(named)) return named;
+    if (namedLeader !== undefined && responsive.includes(namedLeader)) return namedLeader;
     if (membership.keepsLeader(id)) return null;
     // The follower with the longest log loses the fewest writes that are in flight.
     const [best] = (responsive.length > 0 ? responsive : candidates).sort((a, b) => acked(b) - acked(a) || b - a);

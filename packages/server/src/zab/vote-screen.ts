@@ -44,35 +44,35 @@ export class VoteScreen {
     this.#declined.set(leader, { zxid, untilMs });
   }
 
-  screen(from: number, notification: Notification, own: Voter, nowMs: number): ScreenedVote {
+  screen(from: number, notification: Notification, voter: Voter, nowMs: number): ScreenedVote {
     const { state, leader, zxid, peerEpoch, electionEpoch, extension } = notification;
     if (extension?.clusterId === undefined) this.#clusterIds.delete(from);
     else this.#clusterIds.set(from, extension.clusterId);
     const epoch = Math.max(peerEpoch, zxidEpoch(zxid));
     if (epoch > MAX_EPOCH || electionEpoch > MAX_ROUND) {
       const problem = `server ${from} votes with an invalid epoch (${epoch}) or round (${electionEpoch})`;
-      return { notification: blank(notification), isSuspect: true, problem };
+      return { notification: withoutHistory(notification), isSuspect: true, problem };
     }
-    const problem = this.#conflict(from, own) ?? this.#conflict(leader, own);
+    const problem = this.#conflict(from, voter) ?? this.#conflict(leader, voter);
     const declined = this.#declined.get(leader);
     const isDeclined = declined?.zxid === zxid && nowMs < declined.untilMs;
-    const isTooFar = epoch > own.maxEpoch;
+    const isTooFar = epoch > voter.maxEpoch;
     const isSuspect = problem !== null || isDeclined || isTooFar;
     if (!isSuspect) return { notification, isSuspect, problem };
     // Pass on the votes of servers that already have a leader. That leader then admits or refuses this server.
     if (state !== ServerState.LOOKING) {
       return { notification: problem === null ? notification : { ...notification, config: null }, isSuspect, problem };
     }
-    const jump = `server ${from} votes with epoch ${epoch}, but this server accepts at most ${own.maxEpoch} (see maxEpochJump)`;
-    return { notification: blank(notification), isSuspect, problem: problem ?? (isTooFar ? jump : null) };
+    const epochJumpProblem = `server ${from} votes with epoch ${epoch}, but this server accepts at most ${voter.maxEpoch} (see maxEpochJump)`;
+    return { notification: withoutHistory(notification), isSuspect, problem: problem ?? (isTooFar ? epochJumpProblem : null) };
   }
 
-  #conflict(server: number, own: Voter): string | null {
-    const conflict = identityConflict(this.#clusterIds.get(server) ?? null, own);
+  #conflict(server: number, voter: Voter): string | null {
+    const conflict = identityConflict(this.#clusterIds.get(server) ?? null, voter);
     return conflict === null ? null : `in the view of server ${server}, this server ${conflict}`;
   }
 }
 
-function blank(notification: Notification): Notification {
+function withoutHistory(notification: Notification): Notification {
   return { ...notification, state: ServerState.LOOKING, zxid: -1, peerEpoch: 0, config: null };
 }

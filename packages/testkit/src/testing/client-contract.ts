@@ -26,7 +26,7 @@ interface Contract {
   sessionCases: ContractCase[];
   exampleCases: ContractCase[];
   /** Runs one case over real sockets. */
-  runCase(each: ContractCase, server: string): Promise<void>;
+  runCase(contractCase: ContractCase, server: string): Promise<void>;
 }
 
 /** Loads the client's contract tests from its build output, because the client package does not export them. */

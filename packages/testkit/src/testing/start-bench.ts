@@ -10,10 +10,10 @@ const importMs = performance.now() - beforeImport;
 
 const times: Record<string, number[]> = { start: [], "first write": [], stop: [] };
 
-async function timed<T>(what: string, action: () => Promise<T>): Promise<T> {
+async function timed<T>(phase: string, action: () => Promise<T>): Promise<T> {
   const startMs = performance.now();
   const outcome = await action();
-  times[what]?.push(performance.now() - startMs);
+  times[phase]?.push(performance.now() - startMs);
   return outcome;
 }
 
@@ -23,13 +23,13 @@ for (let i = 0; i < count; i++) {
   await timed("stop", () => server.stop());
 }
 
-const at = (sorted: number[], part: number): string =>
-  `${(sorted[Math.min(sorted.length - 1, Math.floor(part * sorted.length))] ?? 0).toFixed(2)} ms`;
+const percentile = (sorted: number[], fraction: number): string =>
+  `${(sorted[Math.min(sorted.length - 1, Math.floor(fraction * sorted.length))] ?? 0).toFixed(2)} ms`;
 console.log(`import ${importMs.toFixed(0)} ms; ${count} servers, one after the other:`);
-for (const [what, list] of Object.entries(times)) {
+for (const [phase, list] of Object.entries(times)) {
   const [first] = list;
   const sorted = list.toSorted((a, b) => a - b);
   console.log(
-    `${what.padEnd(12)} first ${first?.toFixed(2)} ms, median ${at(sorted, 0.5)}, 99% ${at(sorted, 0.99)}, longest ${at(sorted, 1)}`,
+    `${phase.padEnd(12)} first ${first?.toFixed(2)} ms, median ${percentile(sorted, 0.5)}, 99% ${percentile(sorted, 0.99)}, longest ${percentile(sorted, 1)}`,
   );
 }

@@ -45,7 +45,7 @@ export class Attacker {
 
   /** Like `send`, but first opens a new session on the client port. */
   session(...chunks: Uint8Array[]): Socket {
-    return this.send(this.target.port, hello(0n), ...chunks);
+    return this.send(this.target.port, connectFrame(0n), ...chunks);
   }
 
   endRound(): void {
@@ -65,7 +65,7 @@ export interface Attack {
   round(attacker: Attacker): unknown;
 }
 
-function hello(sessionId: bigint): Uint8Array {
+function connectFrame(sessionId: bigint): Uint8Array {
   const request = { protocolVersion: 0, lastZxidSeen: 0, timeOut: 10_000, sessionId, passwd: new Uint8Array(16) };
   const record = encode(ConnectRequest, request);
   const length = Buffer.alloc(4);
@@ -123,7 +123,7 @@ export function allAttacks(): Attack[] {
     {
       name: "wrong session passwords",
       holdMs: 500,
-      round: (a) => times(40, () => a.send(a.target.port, hello(BigInt(++serial))).resume()),
+      round: (a) => times(40, () => a.send(a.target.port, connectFrame(BigInt(++serial))).resume()),
     },
     {
       name: "event streams",

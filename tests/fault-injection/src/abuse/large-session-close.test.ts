@@ -18,18 +18,18 @@ const SETTINGS = { tickTime: 2000, preAllocSize: 0, forceSync: "no" };
 test("closing a session with 100,000 ephemeral znodes does not trigger a leader election", {
   timeout: 240_000,
 }, async () => {
-  const home = mkdtempSync(join(tmpdir(), "vivarium-session-end-"));
-  const ensemble = await EnsembleProcesses.create(home);
+  const directory = mkdtempSync(join(tmpdir(), "vivarium-session-end-"));
+  const ensemble = await EnsembleProcesses.create(directory);
   try {
     for (const member of ensemble.members) ensemble.start(member, SETTINGS);
-    for (const { process } of ensemble.members) await process?.serving();
+    for (const { process } of ensemble.members) await process?.waitUntilServing();
     const leader = await ensemble.leader();
     const [follower, other] = ensemble.members.filter((member) => member !== leader);
     const owner = await CheckingClient.connect({ port: follower?.port ?? 0 });
     const body = { data: null, acl: OPEN_ACL_UNSAFE, flags: CreateMode.EPHEMERAL };
-    for (let made = 0; made < EPHEMERALS; made += BATCH_SIZE) {
+    for (let createdCount = 0; createdCount < EPHEMERALS; createdCount += BATCH_SIZE) {
       const ops = Array.from({ length: BATCH_SIZE }, (_, i) => {
-        return { type: OpCode.create, ...body, path: `/an-ephemeral-with-a-name-of-some-length-${made + i}` } as const;
+        return { type: OpCode.create, ...body, path: `/an-ephemeral-with-a-name-of-some-length-${createdCount + i}` } as const;
       });
       assert.equal((await owner.request(OpCode.multi, MultiRequest, ops)).err, ErrorCode.OK);
     }
@@ -46,6 +46,6 @@ test("closing a session with 100,000 ephemeral znodes does not trigger a leader 
     throw error;
   } finally {
     for (const member of ensemble.running) await ensemble.kill(member);
-    rmSync(home, { recursive: true, force: true });
+    rmSync(directory, { recursive: true, force: true });
   }
 });

@@ -29,13 +29,13 @@ test("idle connections to the quorum and election ports do not block writes, ele
   skip: process.platform !== "linux",
   timeout: 240_000,
 }, async () => {
-  const home = mkdtempSync(join(tmpdir(), "vivarium-connection-flood-"));
-  const ensemble = await EnsembleProcesses.create(home);
+  const directory = mkdtempSync(join(tmpdir(), "vivarium-connection-flood-"));
+  const ensemble = await EnsembleProcesses.create(directory);
   const idleConnections: IdleConnection[] = [];
   const start = (member: Member) => ensemble.start(member, SETTINGS, { openFiles: OPEN_FILES });
   try {
     for (const member of ensemble.members) start(member);
-    for (const { process } of ensemble.members) await process?.serving();
+    for (const { process } of ensemble.members) await process?.waitUntilServing();
     for (const { quorumPort, electionPort } of ensemble.members) {
       for (let i = 0; i < IDLE_CONNECTIONS; i++)
         idleConnections.push(new IdleConnection(quorumPort), new IdleConnection(electionPort));
@@ -46,7 +46,7 @@ test("idle connections to the quorum and election ports do not block writes, ele
     const second = await ensemble.leader();
     await write(second.port, "between", 60);
     start(first);
-    await first.process?.serving();
+    await first.process?.waitUntilServing();
     await write(first.port, "after", 60);
     for (const { id, process } of ensemble.members) {
       assert.equal(process?.ended, false, `server ${id}`);
@@ -58,6 +58,6 @@ test("idle connections to the quorum and election ports do not block writes, ele
   } finally {
     for (const idle of idleConnections) idle.close();
     for (const member of ensemble.running) await ensemble.kill(member);
-    rmSync(home, { recursive: true, force: true });
+    rmSync(directory, { recursive: true, force: true });
   }
 });

@@ -70,24 +70,24 @@ interface Cluster {
  *   times out.
  */
 export async function runAbuseTest(options: AbuseOptions): Promise<AbuseReport> {
-  const home = mkdtempSync(join(tmpdir(), "vivarium-abuse-"));
+  const directory = mkdtempSync(join(tmpdir(), "vivarium-abuse-"));
   const started: ServerProcess[] = [];
   try {
-    return await attack(await startCluster(home, options, started), options);
+    return await attack(await startCluster(directory, options, started), options);
   } catch (error) {
     const logs = started.map(({ port, output }) => `server on port ${port}:\n${output.slice(-3000)}`);
     throw new Error([(error as Error).message, ...logs].join("\n\n"), { cause: error });
   } finally {
     await Promise.all(started.map((server) => server.kill()));
-    rmSync(home, { recursive: true, force: true });
+    rmSync(directory, { recursive: true, force: true });
   }
 }
 
-async function startCluster(home: string, options: AbuseOptions, started: ServerProcess[]): Promise<Cluster> {
+async function startCluster(directory: string, options: AbuseOptions, started: ServerProcess[]): Promise<Cluster> {
   const targets = new Map<ServerProcess, Target>();
   const dataDirs: string[] = [];
-  const start = async (place: { port: number; dataDir: string; configFile?: string }) => {
-    const target = { port: place.port, adminPort: await freePort(), gatewayPort: await freePort() };
+  const start = async (location: { port: number; dataDir: string; configFile?: string }) => {
+    const target = { port: location.port, adminPort: await freePort(), gatewayPort: await freePort() };
     const settings = {
       memoryLimit: options.limitBytes,
       "4lw.commands.whitelist": "*",
@@ -98,21 +98,21 @@ async function startCluster(home: string, options: AbuseOptions, started: Server
       "gateway.console": "write",
       snapSizeLimitInKb: 512 << 10,
     };
-    const server = new ServerProcess({ ...place, settings });
+    const server = new ServerProcess({ ...location, settings });
     started.push(server);
-    dataDirs.push(place.dataDir);
+    dataDirs.push(location.dataDir);
     targets.set(server, target);
     return server;
   };
   let leaderPort: number;
   if (options.isEnsemble) {
-    const ensemble = await EnsembleProcesses.create(home);
+    const ensemble = await EnsembleProcesses.create(directory);
     for (const member of ensemble.members) member.process = await start(member);
-    for (const server of started) await server.serving();
+    for (const server of started) await server.waitUntilServing();
     leaderPort = (await ensemble.leader()).port;
   } else {
     leaderPort = await freePort();
-    await (await start({ port: leaderPort, dataDir: home })).serving();
+    await (await start({ port: leaderPort, dataDir: directory })).waitUntilServing();
   }
   for (const [server, target] of targets) {
     if (server.port !== leaderPort) continue;
@@ -134,9 +134,9 @@ async function attack({ target, dataDirs, servers }: Cluster, options: AbuseOpti
       `the tree is full at ${megabytes(treeBytes)}; the server uses ${megabytes(server.residentBytes ?? 0)}`,
     );
     const linesBefore = server.outputLines;
-    const peaks = () => servers.map((one) => peakOf(one, limitBytes));
-    const attackers = allAttacks().map((abuse, i) => {
-      return { abuse, attacker: new Attacker(target, abuse.sharesAddress ? "127.0.0.1" : `127.0.1.${i + 1}`) };
+    const peaks = () => servers.map((serverProcess) => checkPeakMemory(serverProcess, limitBytes));
+    const attackers = allAttacks().map((attackSpec, i) => {
+      return { attackSpec, attacker: new Attacker(target, attackSpec.sharesAddress ? "127.0.0.1" : `127.0.1.${i + 1}`) };
     });
     const clients = wellBehavedClients(client, target, deadlineMs).map((client) => ({
       ...client,
@@ -145,8 +145,8 @@ async function attack({ target, dataDirs, servers }: Cluster, options: AbuseOpti
     }));
     const stalled = isEnsemble ? servers.slice(-1) : [];
     const rounds: (() => Promise<unknown>)[] = [
-      ...attackers.map(({ abuse, attacker }) => attackRound(abuse, attacker, finished.signal)),
-      ...clients.map((client) => () => serve(client, deadlineMs)),
+      ...attackers.map(({ attackSpec, attacker }) => attackRound(attackSpec, attacker, finished.signal)),
+      ...clients.map((client) => () => runClientRound(client, deadlineMs)),
       ...stalled.map((follower) => () => stall(follower, finished.signal)),
       async () => sleep(200, peaks()),
       async () => {
@@ -162,7 +162,7 @@ async function attack({ target, dataDirs, servers }: Cluster, options: AbuseOpti
     await Promise.all(loops).finally(() => clearTimeout(timer));
 
     const idle = attackers.find(({ attacker }) => attacker.connections === 0);
-    if (idle !== undefined) throw new Error(`the attack "${idle.abuse.name}" never reached the server`);
+    if (idle !== undefined) throw new Error(`the attack "${idle.attackSpec.name}" never reached the server`);
     const counts = (await metricsOf(target, deadlineMs)).matchAll(/^zk_memory_budget_\w+_shed_count\t(\d+)$/gm);
     const shed = [...counts].reduce((sum, [, count]) => sum + Number(count), 0);
     if (shed === 0)
@@ -259,7 +259,7 @@ async function expectHttpOk(url: string, headers: Record<string, string>): Promi
   if (!response.ok) throw new Error(`status ${response.status}: ${text}`);
 }
 
-async function serve(
+async function runClientRound(
   client: WellBehavedClient & { rounds: number; longestMs: number },
   deadlineMs: number,
 ): Promise<void> {
@@ -283,10 +283,10 @@ async function serve(
   await sleep(200);
 }
 
-function attackRound(abuse: Attack, attacker: Attacker, finished: AbortSignal): () => Promise<void> {
+function attackRound(attackSpec: Attack, attacker: Attacker, finished: AbortSignal): () => Promise<void> {
   return async () => {
-    await abuse.round(attacker);
-    await pause(abuse.holdMs, finished);
+    await attackSpec.round(attacker);
+    await pause(attackSpec.holdMs, finished);
     attacker.endRound();
   };
 }
@@ -303,7 +303,7 @@ async function stall(follower: ServerProcess, finished: AbortSignal): Promise<vo
  *
  * @throws Error if the server has exited or has ever exceeded the limit.
  */
-function peakOf(server: ServerProcess, limitBytes: number): number {
+function checkPeakMemory(server: ServerProcess, limitBytes: number): number {
   const { ended, port, peakResidentBytes: peak } = server;
   if (ended) throw new Error(`the server on port ${port} has exited`);
   if (peak === undefined)

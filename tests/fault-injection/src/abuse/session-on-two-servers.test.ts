@@ -34,7 +34,7 @@ const create = (client: CheckingClient, path: string, xid?: number): Promise<Rep
  * Returns the replies received before the connection closed. A server closes the connection of a session that has
  * moved.
  */
-async function answers(requests: readonly Promise<Reply>[]): Promise<Reply[]> {
+async function collectReplies(requests: readonly Promise<Reply>[]): Promise<Reply[]> {
   const settled = await Promise.allSettled(requests);
   for (const one of settled) if (one.status === "rejected") assert.ok(one.reason instanceof ConnectionLost, one.reason);
   return settled.flatMap((one) => (one.status === "fulfilled" ? [one.value] : []));
@@ -43,19 +43,19 @@ async function answers(requests: readonly Promise<Reply>[]): Promise<Reply[]> {
 test("a session connected to two servers with the same xids never receives the wrong reply", {
   timeout: 240_000,
 }, async () => {
-  const home = mkdtempSync(join(tmpdir(), "vivarium-doubled-session-"));
-  const ensemble = await EnsembleProcesses.create(home);
+  const directory = mkdtempSync(join(tmpdir(), "vivarium-doubled-session-"));
+  const ensemble = await EnsembleProcesses.create(directory);
   try {
     for (const member of ensemble.members) ensemble.start(member, SETTINGS);
     const leader = await ensemble.leader();
-    for (const { process } of ensemble.members) await process?.serving();
+    for (const { process } of ensemble.members) await process?.waitUntilServing();
     const [one, two] = ensemble.members.filter((member) => member !== leader).map(({ port }) => port) as [
       number,
       number,
     ];
     const writer = await CheckingClient.connect({ port: leader.port });
     const { session } = await CheckingClient.connect({ port: one });
-    const places = [
+    const portPairs = [
       [one, leader.port],
       [leader.port, two],
       [one, two],
@@ -63,19 +63,19 @@ test("a session connected to two servers with the same xids never receives the w
     let created = 0;
     for (let round = 0; round < ROUNDS; round++) {
       const names = Array.from({ length: DELETES }, (_, i) => `/n${i}`);
-      await answers(names.map((name) => create(writer, name)));
-      const [first, second] = places[round % places.length] as (typeof places)[number];
+      await collectReplies(names.map((name) => create(writer, name)));
+      const [first, second] = portPairs[round % portPairs.length] as (typeof portPairs)[number];
       const creator = await CheckingClient.connect({ port: first, session });
       const deleter = await CheckingClient.connect({ port: second, session });
       const deletes = names.map((path) => deleter.request(OpCode.delete, DeleteRequest, { path, version: -1 }));
       const path = `/round${round}`;
-      const [reply] = await answers([create(creator, path, 1 + (round % DELETES))]);
+      const [reply] = await collectReplies([create(creator, path, 1 + (round % DELETES))]);
       if (reply !== undefined) {
         assert.equal(reply.err, ErrorCode.OK);
         assert.equal(decode(Create2Response, reply.body).path, path);
         created++;
       }
-      for (const { err } of await answers(deletes)) assert.equal(err, ErrorCode.OK);
+      for (const { err } of await collectReplies(deletes)) assert.equal(err, ErrorCode.OK);
       for (const client of [creator, deleter]) client.destroy();
       assert.ok(
         ensemble.members.every(({ process }) => process?.ended === false),
@@ -89,6 +89,6 @@ test("a session connected to two servers with the same xids never receives the w
     throw error;
   } finally {
     for (const member of ensemble.running) await ensemble.kill(member);
-    rmSync(home, { recursive: true, force: true });
+    rmSync(directory, { recursive: true, force: true });
   }
 });

@@ -26,8 +26,8 @@ export class AvailabilityProbe {
   #stopped = false;
   #version = 0;
   #attempt = 0;
-  #next: ((atMs: number) => void)[] = [];
-  lastMs = 0;
+  #ackWaiters: ((atMs: number) => void)[] = [];
+  lastAckMs = 0;
 
   /** @param ports Returns the client ports of the running servers. It is called before each connection attempt. */
   constructor(ports: () => readonly number[]) {
@@ -55,8 +55,8 @@ export class AvailabilityProbe {
   }
 
   /** Resolves with the time of the next acknowledged write. */
-  next(): Promise<number> {
-    return new Promise((resolve) => this.#next.push(resolve));
+  waitForNextAck(): Promise<number> {
+    return new Promise((resolve) => this.#ackWaiters.push(resolve));
   }
 
   async #writeUntilDisconnected(): Promise<void> {
@@ -90,7 +90,7 @@ export class AvailabilityProbe {
     const { version } = decode(StatResponse, reply.body).stat;
     if (version <= this.#version) throw new InvariantViolation(`${PATH} has version ${version} after ${this.#version}`);
     this.#version = version;
-    this.lastMs = performance.now();
-    for (const resolve of this.#next.splice(0)) resolve(this.lastMs);
+    this.lastAckMs = performance.now();
+    for (const resolve of this.#ackWaiters.splice(0)) resolve(this.lastAckMs);
   }
 }

@@ -46,13 +46,13 @@ const POLL_MS = 10;
 export function runBackupCrashTest(options: CrashOptions<BackupCrashReport>): Promise<BackupCrashReport> {
   return runInTempDirectory(
     { name: "backup-crash", seed: options.seed },
-    async (home) => new BackupCrashTest(options, home, await freePort()),
+    async (directory) => new BackupCrashTest(options, directory, await freePort()),
   );
 }
 
 class BackupCrashTest implements CrashTest<BackupCrashReport> {
   readonly #options: CrashOptions<BackupCrashReport>;
-  readonly #home: string;
+  readonly #directory: string;
   readonly #harness: StandaloneHarness;
   readonly #random: SeededRandom;
   /** Each writer's history, by the root of its subtree. */
@@ -67,10 +67,10 @@ class BackupCrashTest implements CrashTest<BackupCrashReport> {
     interrupted: 0,
   };
 
-  constructor(options: CrashOptions<BackupCrashReport>, home: string, port: number) {
+  constructor(options: CrashOptions<BackupCrashReport>, directory: string, port: number) {
     this.#options = options;
-    this.#home = home;
-    this.#harness = new StandaloneHarness(join(home, "data"), port);
+    this.#directory = directory;
+    this.#harness = new StandaloneHarness(join(directory, "data"), port);
     this.#random = new SeededRandom(options.seed);
   }
 
@@ -82,15 +82,15 @@ class BackupCrashTest implements CrashTest<BackupCrashReport> {
     await this.#start();
     await this.#addWriters();
     // Create the first backups, so that every round has one to restore.
-    await this.#vivarium("backup", this.#harness.dataDir, "--to", join(this.#home, "command"));
-    while ((newestBackup(join(this.#home, "archive"))?.last ?? 0) < this.#createdZxid) await delay(POLL_MS);
+    await this.#vivarium("backup", this.#harness.dataDir, "--to", join(this.#directory, "command"));
+    while ((newestBackup(join(this.#directory, "archive"))?.last ?? 0) < this.#createdZxid) await delay(POLL_MS);
     while (this.report.rounds < this.#options.rounds) {
       await this.#round();
       this.report.rounds++;
       this.#options.onRound?.(this.report);
     }
     await this.#harness.server?.stop();
-    for (const folder of ["archive", "command"]) await this.#vivarium("backup", "verify", join(this.#home, folder));
+    for (const folder of ["archive", "command"]) await this.#vivarium("backup", "verify", join(this.#directory, folder));
   }
 
   end(): Promise<void> {
@@ -110,12 +110,12 @@ class BackupCrashTest implements CrashTest<BackupCrashReport> {
       maxClientCnxns: 0,
       "autopurge.purgeInterval": 1,
       "snapshot.compression.method": pickOne(random, "", "", "gz", "snappy"),
-      "archive.folder": join(this.#home, "archive"),
+      "archive.folder": join(this.#directory, "archive"),
       "archive.interval": pickOne(random, 10, 10, 50),
       "archive.renewal": pickOne(random, 10, 500, 86_400_000),
       "archive.keep": pickOne(random, 2, 5),
     });
-    await server.serving();
+    await server.waitUntilServing();
   }
 
   async #addWriters(): Promise<void> {
@@ -133,7 +133,7 @@ class BackupCrashTest implements CrashTest<BackupCrashReport> {
     await this.#harness.writeUntilKilled(() =>
       Promise.all([source === "command" && this.#runBackupCommand(withinMs), delay(this.#random.int(withinMs))]),
     );
-    const folder = join(this.#home, source);
+    const folder = join(this.#directory, source);
     if (isInterrupted(folder)) this.report.interrupted++;
     const restored = await this.#restore(folder);
     await this.#start();
@@ -147,7 +147,7 @@ class BackupCrashTest implements CrashTest<BackupCrashReport> {
   /** Runs `vivarium backup` while the server is writing, and kills it in half of the runs. */
   async #runBackupCommand(withinMs: number): Promise<void> {
     const full = this.#random.int(3) === 0 ? ["--full"] : [];
-    const folder = join(this.#home, "command");
+    const folder = join(this.#directory, "command");
     const run = runVivarium("backup", this.#harness.dataDir, "--to", folder, "--keep", "3", ...full);
     if (this.#random.int(2) === 0) {
       await delay(this.#random.int(4 * withinMs));
@@ -166,7 +166,7 @@ class BackupCrashTest implements CrashTest<BackupCrashReport> {
     const first = Math.max(guarantees.first, this.#createdZxid);
     const through = this.#random.int(2) === 0 ? last : first + this.#random.int(last - first + 1);
     if (through < last) this.report.earlier++;
-    const dataDir = join(this.#home, "restored");
+    const dataDir = join(this.#directory, "restored");
     rmSync(dataDir, { recursive: true, force: true });
     // Expiring the sessions would delete their ephemeral nodes, which the comparison includes.
     await this.#vivarium("restore", folder, "--to", dataDir, "--at", `0x${through.toString(16)}`, "--keep-sessions");
@@ -181,13 +181,13 @@ class BackupCrashTest implements CrashTest<BackupCrashReport> {
   async #checkRestored({ directory, checkedMs, last, through, dataDir }: RestoredBackup): Promise<void> {
     const server = new ServerProcess({ dataDir, port: await freePort() });
     try {
-      await server.serving();
+      await server.waitUntilServing();
       const client = await CheckingClient.connect({ port: server.port });
       for (const [root, history] of this.#histories) {
-        const needed = history.acknowledgedBefore(checkedMs);
-        if (needed > last) {
+        const requiredZxid = history.acknowledgedBefore(checkedMs);
+        if (requiredZxid > last) {
           throw new InvariantViolation(
-            `${directory} ends at zxid 0x${last.toString(16)}, but 0x${needed.toString(16)} was acknowledged before its timestamp`,
+            `${directory} ends at zxid 0x${last.toString(16)}, but 0x${requiredZxid.toString(16)} was acknowledged before its timestamp`,
           );
         }
         history.check(await observe(client, root), through);

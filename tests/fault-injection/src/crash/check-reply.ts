@@ -20,7 +20,7 @@ const NOTHING = record({});
  *
  * @throws InvariantViolation at the first difference.
  */
-export function checkReply({ action }: Operation, answer: ExpectedReply, reply: Reply): void {
+export function checkReply({ action }: Operation, expected: ExpectedReply, reply: Reply): void {
   if (action.kind === "closeSession") {
     decode(NOTHING, reply.body);
     return;
@@ -32,18 +32,18 @@ export function checkReply({ action }: Operation, answer: ExpectedReply, reply: 
     for (const [index, result] of results.entries()) {
       checkResult(
         action.changes[index] as Change,
-        answer.outcomes[index] as Outcome,
+        expected.outcomes[index] as Outcome,
         result,
-        answer.err !== ErrorCode.OK,
+        expected.err !== ErrorCode.OK,
       );
     }
     return;
   }
-  if (reply.err !== answer.err) {
-    throw new InvariantViolation(`${action.kind} ${action.path}: error ${reply.err}, expected ${answer.err}`);
+  if (reply.err !== expected.err) {
+    throw new InvariantViolation(`${action.kind} ${action.path}: error ${reply.err}, expected ${expected.err}`);
   }
   if (reply.err !== ErrorCode.OK) return;
-  checkSuccess(action, answer.outcomes[0] as Outcome, readSuccess(action, reply));
+  checkSuccess(action, expected.outcomes[0] as Outcome, readSuccess(action, reply));
 }
 
 interface Success {
@@ -70,10 +70,10 @@ function checkResult(change: Change, outcome: Outcome, result: MultiResult, fail
 
 function checkSuccess(change: Change, outcome: Outcome, { path, stat }: Success): void {
   if (!("node" in outcome)) return;
-  const what = `${change.kind} ${change.path}`;
+  const label = `${change.kind} ${change.path}`;
   if (path !== undefined && path !== outcome.path)
-    throw new InvariantViolation(`${what}: ${path}, expected ${outcome.path}`);
+    throw new InvariantViolation(`${label}: ${path}, expected ${outcome.path}`);
   if (stat === undefined) return;
-  const wrong = statDifference(stat, outcome.node, outcome.numChildren, new Map());
-  if (wrong !== undefined) throw new InvariantViolation(`${what}: ${wrong}`);
+  const mismatch = statDifference(stat, outcome.node, outcome.numChildren, new Map());
+  if (mismatch !== undefined) throw new InvariantViolation(`${label}: ${mismatch}`);
 }

@@ -2,21 +2,21 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ErrorCode } from "@vivarium/core/protocol";
 import { Model } from "./model.ts";
-import type { Observation, SeenNode } from "./observation.ts";
+import type { Observation, ObservedNode } from "./observation.ts";
 import type { Action, Operation } from "./operation.ts";
 import { InvariantViolation, reconcile } from "./reconcile.ts";
 import { runCrashTest } from "./standalone-crash.ts";
 
 const SESSION = 7n;
 const bytes = (text: string) => new Uint8Array(Buffer.from(text));
-const create = (path: string, more = {}): Action & { kind: "create" } => ({
+const create = (path: string, overrides = {}): Action & { kind: "create" } => ({
   kind: "create",
   path,
   data: bytes(path),
   ephemeral: false,
   sequential: false,
   withStat: false,
-  ...more,
+  ...overrides,
 });
 const operation = (action: Action, zxid?: number): Operation => ({ action, stamp: { zxid }, sessionId: SESSION });
 const model = (...actions: Action[]) => {
@@ -28,9 +28,9 @@ const model = (...actions: Action[]) => {
 };
 
 /** Returns the tree that a client would observe in this state. */
-function seen(state: Model): Map<string, SeenNode> {
+function observationOf(state: Model): Map<string, ObservedNode> {
   const unknown = 99;
-  const entries = [...state.nodes].map(([path, node]): [string, SeenNode] => {
+  const entries = [...state.nodes].map(([path, node]): [string, ObservedNode] => {
     const numChildren = node.children.size;
     const stat = {
       czxid: node.created.zxid ?? unknown,
@@ -53,48 +53,48 @@ function seen(state: Model): Map<string, SeenNode> {
 const a = create("/w/a");
 const setA: Action = { kind: "setData", path: "/w/a", data: bytes("new"), version: -1 };
 const deleteA: Action = { kind: "delete", path: "/w/a", version: -1 };
-const both: Action = { kind: "multi", changes: [create("/w/b"), create("/w/c")] };
+const createTwo: Action = { kind: "multi", changes: [create("/w/b"), create("/w/c")] };
 
-const explained: { name: string; kept: Action[]; inDoubt: Action[]; applied: Action[] }[] = [
-  { name: "nothing in doubt", kept: [a], inDoubt: [], applied: [] },
-  { name: "none applied", kept: [a], inDoubt: [setA, deleteA], applied: [] },
-  { name: "a prefix applied", kept: [a], inDoubt: [setA, deleteA], applied: [setA] },
-  { name: "all applied", kept: [a], inDoubt: [setA, deleteA], applied: [setA, deleteA] },
-  { name: "a complete multi", kept: [a], inDoubt: [both], applied: [both] },
+const validCases: { name: string; acknowledged: Action[]; inDoubt: Action[]; applied: Action[] }[] = [
+  { name: "nothing in doubt", acknowledged: [a], inDoubt: [], applied: [] },
+  { name: "none applied", acknowledged: [a], inDoubt: [setA, deleteA], applied: [] },
+  { name: "a prefix applied", acknowledged: [a], inDoubt: [setA, deleteA], applied: [setA] },
+  { name: "all applied", acknowledged: [a], inDoubt: [setA, deleteA], applied: [setA, deleteA] },
+  { name: "a complete multi", acknowledged: [a], inDoubt: [createTwo], applied: [createTwo] },
 ];
-for (const { name, kept, inDoubt, applied } of explained) {
+for (const { name, acknowledged, inDoubt, applied } of validCases) {
   test(`reconcile accepts the state after a crash: ${name}`, () => {
-    const observation = seen(model(...kept, ...applied));
-    const found = reconcile(
+    const observation = observationOf(model(...acknowledged, ...applied));
+    const appliedCount = reconcile(
       observation,
-      model(...kept),
+      model(...acknowledged),
       inDoubt.map((action) => operation(action)),
     );
-    assert.equal(found, applied.length);
+    assert.equal(appliedCount, applied.length);
   });
 }
 
-const broken: { name: string; kept: Action[]; inDoubt: Action[]; observation: Observation }[] = [
-  { name: "an acknowledged create is lost", kept: [a], inDoubt: [], observation: seen(model()) },
-  { name: "an acknowledged set is lost", kept: [a, setA], inDoubt: [], observation: seen(model(a)) },
-  { name: "an acknowledged delete is lost", kept: [a, deleteA], inDoubt: [], observation: seen(model(a)) },
-  { name: "half a multi", kept: [a], inDoubt: [both], observation: seen(model(a, create("/w/b"))) },
-  { name: "a later write without an earlier one", kept: [], inDoubt: [a, both], observation: seen(model(both)) },
+const invalidCases: { name: string; acknowledged: Action[]; inDoubt: Action[]; observation: Observation }[] = [
+  { name: "an acknowledged create is lost", acknowledged: [a], inDoubt: [], observation: observationOf(model()) },
+  { name: "an acknowledged set is lost", acknowledged: [a, setA], inDoubt: [], observation: observationOf(model(a)) },
+  { name: "an acknowledged delete is lost", acknowledged: [a, deleteA], inDoubt: [], observation: observationOf(model(a)) },
+  { name: "half a multi", acknowledged: [a], inDoubt: [createTwo], observation: observationOf(model(a, create("/w/b"))) },
+  { name: "a later write without an earlier one", acknowledged: [], inDoubt: [a, createTwo], observation: observationOf(model(createTwo)) },
   {
     name: "an ephemeral without its owner",
-    kept: [create("/w/e", { ephemeral: true })],
+    acknowledged: [create("/w/e", { ephemeral: true })],
     inDoubt: [],
-    observation: seen(model(create("/w/e"))),
+    observation: observationOf(model(create("/w/e"))),
   },
 ];
-for (const { name, kept, inDoubt, observation } of broken) {
+for (const { name, acknowledged, inDoubt, observation } of invalidCases) {
   test(`reconcile rejects the state after a crash: ${name}`, () => {
-    const doubts = inDoubt.map((action) => operation(action));
-    assert.throws(() => reconcile(observation, model(...kept), doubts), InvariantViolation);
+    const inDoubtOperations = inDoubt.map((action) => operation(action));
+    assert.throws(() => reconcile(observation, model(...acknowledged), inDoubtOperations), InvariantViolation);
   });
 }
 
-const answers: { name: string; before: Action[]; action: Action; errs: number[] }[] = [
+const rejectionCases: { name: string; before: Action[]; action: Action; errs: number[] }[] = [
   { name: "a create without a parent", before: [], action: create("/w/x/y"), errs: [ErrorCode.NONODE] },
   { name: "a create of an existing znode", before: [a], action: a, errs: [ErrorCode.NODEEXISTS] },
   {
@@ -112,13 +112,13 @@ const answers: { name: string; before: Action[]; action: Action; errs: number[] 
     errs: [ErrorCode.OK, ErrorCode.NODEEXISTS, ErrorCode.RUNTIMEINCONSISTENCY],
   },
 ];
-for (const { name, before, action, errs } of answers) {
+for (const { name, before, action, errs } of rejectionCases) {
   test(`the model rejects ${name}`, () => {
     const state = model(...before);
     const paths = [...state.nodes.keys()];
-    const answer = state.apply(operation(action));
+    const reply = state.apply(operation(action));
     assert.deepEqual(
-      answer.outcomes.map(({ err }) => err),
+      reply.outcomes.map(({ err }) => err),
       errs,
     );
     assert.deepEqual([...state.nodes.keys()], paths);

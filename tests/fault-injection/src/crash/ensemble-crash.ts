@@ -27,7 +27,7 @@ type Role = "leader" | "follower";
 export function runEnsembleCrashTest(options: CrashOptions<EnsembleCrashReport>): Promise<EnsembleCrashReport> {
   return runInTempDirectory(
     { name: "ensemble-crash", seed: options.seed },
-    async (home) => new EnsembleCrashTest(options, await EnsembleProcesses.create(home)),
+    async (directory) => new EnsembleCrashTest(options, await EnsembleProcesses.create(directory)),
   );
 }
 
@@ -59,7 +59,7 @@ class EnsembleCrashTest implements CrashTest<EnsembleCrashReport> {
 
   async run(): Promise<void> {
     for (const member of this.#ensemble.members) this.#ensemble.start(member, this.#settings());
-    await Promise.all(this.#ensemble.members.map(({ process }) => process?.serving()));
+    await Promise.all(this.#ensemble.members.map(({ process }) => process?.waitUntilServing()));
     await this.#load.prepare(this.#random);
     // A violation in the workload fails the test immediately, even in the middle of a round.
     await Promise.all([this.#rounds(), this.#load.run()]);
@@ -88,11 +88,11 @@ class EnsembleCrashTest implements CrashTest<EnsembleCrashReport> {
     const role: Role = this.#random.int(2) === 0 ? "leader" : "follower";
     const victim = role === "leader" ? leader : (others[this.#random.int(others.length)] as Member);
     await this.#ensemble.kill(victim);
-    const beforeMs = this.#load.lastMs;
-    this.report.gapsMs[role].push((await this.#load.next(`the ${role} was killed`)) - beforeMs);
+    const beforeMs = this.#load.lastAckMs;
+    this.report.gapsMs[role].push((await this.#load.waitForNextAck(`the ${role} was killed`)) - beforeMs);
     await delay(this.#random.int(200));
     this.#ensemble.start(victim, this.#settings());
-    this.report.rejoinMs.push((await victim.process?.serving()) ?? 0);
+    this.report.rejoinMs.push((await victim.process?.waitUntilServing()) ?? 0);
     for (const { process, id } of this.#ensemble.members) {
       if (process?.ended === true) throw new InvariantViolation(`server ${id} exited unexpectedly`);
       const errorLine = / ERROR .*/.exec(process?.output ?? "");

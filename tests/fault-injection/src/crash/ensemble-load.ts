@@ -3,7 +3,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { OpCode, PathRequest } from "@vivarium/core/protocol";
 import type { SeededRandom } from "@vivarium/core/runtime";
 import { countWrites, createWriters, type WriteCounts } from "../crash/harness.ts";
-import { type Observation, observe, type SeenNode } from "../crash/observation.ts";
+import { type Observation, observe, type ObservedNode } from "../crash/observation.ts";
 import { InvariantViolation } from "../crash/reconcile.ts";
 import type { Writer } from "../crash/writer.ts";
 import { CheckingClient, ConnectionLost } from "../support/checking-client.ts";
@@ -75,8 +75,8 @@ export class EnsembleLoad {
   }
 
   /** When the last write was acknowledged. */
-  get lastMs(): number {
-    return this.#probe.lastMs;
+  get lastAckMs(): number {
+    return this.#probe.lastAckMs;
   }
 
   /**
@@ -84,13 +84,13 @@ export class EnsembleLoad {
    *
    * @throws InvariantViolation if no write succeeds within the deadline.
    */
-  async next(after: string): Promise<number> {
+  async waitForNextAck(after: string): Promise<number> {
     let timer: NodeJS.Timeout | undefined;
-    const late = new Promise<never>((_, reject) => {
+    const timeout = new Promise<never>((_, reject) => {
       const violation = new InvariantViolation(`no write for ${GAP_DEADLINE_MS} ms after ${after}`);
       timer = setTimeout(() => reject(violation), GAP_DEADLINE_MS);
     });
-    return Promise.race([this.#probe.next(), late]).finally(() => clearTimeout(timer));
+    return Promise.race([this.#probe.waitForNextAck(), timeout]).finally(() => clearTimeout(timer));
   }
 
   /**
@@ -127,7 +127,7 @@ export class EnsembleLoad {
    */
   async finish(servers: readonly FinishingServer[]): Promise<number> {
     const trees = await Promise.all(servers.map(({ port }) => this.#treeAt(port)));
-    const [expected = new Map<string, SeenNode>()] = trees;
+    const [expected = new Map<string, ObservedNode>()] = trees;
     for (const writer of this.#writers) {
       writer.reconcile(new Map([...expected].filter(([path]) => `${path}/`.startsWith(`${writer.root}/`))));
     }

@@ -49,20 +49,20 @@ export interface CrashTest<Report extends BaseReport> {
  */
 export async function runInTempDirectory<Report extends BaseReport>(
   { name, seed }: { name: string; seed: number },
-  create: (home: string) => Promise<CrashTest<Report>>,
+  create: (directory: string) => Promise<CrashTest<Report>>,
 ): Promise<Report> {
-  const home = mkdtempSync(join(tmpdir(), `vivarium-${name}-`));
-  const test = await create(home);
+  const directory = mkdtempSync(join(tmpdir(), `vivarium-${name}-`));
+  const test = await create(directory);
   try {
     await test.run();
   } catch (error) {
     if (!(error instanceof Error)) throw error;
-    const where = `seed ${seed}, round ${test.report.rounds + 1}, data in ${home}`;
+    const where = `seed ${seed}, round ${test.report.rounds + 1}, data in ${directory}`;
     throw new InvariantViolation(`${error.message}\n${where}\n${test.diagnostics}`, { cause: error });
   } finally {
     await test.end();
   }
-  rmSync(home, { recursive: true, force: true });
+  rmSync(directory, { recursive: true, force: true });
   return test.report;
 }
 
@@ -77,8 +77,8 @@ export function countWrites(writers: readonly Writer[]): WriteCounts {
   const sum = (value: (writer: Writer) => number) => writers.reduce((total, writer) => total + value(writer), 0);
   return {
     acknowledged: sum((writer) => writer.acknowledged),
-    inDoubt: sum((writer) => writer.doubts.total),
-    applied: sum((writer) => writer.doubts.applied),
+    inDoubt: sum((writer) => writer.inDoubtCounts.total),
+    applied: sum((writer) => writer.inDoubtCounts.applied),
   };
 }
 

@@ -8,7 +8,7 @@ import { History } from "./history.ts";
 const data = (text: string) => new Uint8Array(Buffer.from(text));
 
 /** Returns the tree of a restored server whose root was last set to `text` at `zxid`. */
-function seen(text: string, { zxid, version }: { zxid: number; version: number }): Observation {
+function observationOf(text: string, { zxid, version }: { zxid: number; version: number }): Observation {
   const stat = {
     czxid: 1,
     mzxid: zxid,
@@ -37,12 +37,12 @@ test("a restored tree is compared with the state right after the restored transa
   history.add(set("c", 30), 300);
   history.add(set("d", undefined), null);
   const states = [
-    { through: 10, observation: seen("a", { zxid: 10, version: 1 }) },
-    { through: 19, observation: seen("a", { zxid: 10, version: 1 }) },
-    { through: 20, observation: seen("b", { zxid: 20, version: 2 }) },
-    { through: 29, observation: seen("b", { zxid: 20, version: 2 }) },
-    { through: 30, observation: seen("c", { zxid: 30, version: 3 }) },
-    { through: 35, observation: seen("d", { zxid: 31, version: 4 }) },
+    { through: 10, observation: observationOf("a", { zxid: 10, version: 1 }) },
+    { through: 19, observation: observationOf("a", { zxid: 10, version: 1 }) },
+    { through: 20, observation: observationOf("b", { zxid: 20, version: 2 }) },
+    { through: 29, observation: observationOf("b", { zxid: 20, version: 2 }) },
+    { through: 30, observation: observationOf("c", { zxid: 30, version: 3 }) },
+    { through: 35, observation: observationOf("d", { zxid: 31, version: 4 }) },
   ];
   for (const { through, observation } of states) history.check(observation, through);
   for (const [through, index] of [

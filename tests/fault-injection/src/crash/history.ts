@@ -16,7 +16,7 @@ interface Checkpoint {
  * with an unknown zxid left no trace in the tree, so it may have happened at any time between its neighbors.
  */
 export class History {
-  readonly #done: Operation[] = [];
+  readonly #operations: Operation[] = [];
   readonly #checkpoints: Checkpoint[];
   /** The time and zxid of each acknowledged write, oldest first. */
   readonly #acknowledged: { readonly ms: number; readonly zxid: number }[] = [];
@@ -30,7 +30,7 @@ export class History {
    *   prevented the reply.
    */
   add(operation: Operation, acknowledgedMs: number | null): void {
-    this.#done.push(operation);
+    this.#operations.push(operation);
     const { zxid } = operation.stamp;
     if (acknowledgedMs !== null && zxid !== undefined) this.#acknowledged.push({ ms: acknowledgedMs, zxid });
   }
@@ -38,13 +38,13 @@ export class History {
   /** Saves a checkpoint, so that `check` does not have to replay the earlier operations. */
   saveCheckpoint(): void {
     const { count, zxid, model } = this.#checkpoints.at(-1) as Checkpoint;
-    const next = { count: this.#done.length, zxid: this.#lastKnown() ?? zxid, model: model.clone() };
-    for (const operation of this.#done.slice(count)) next.model.apply(operation);
+    const next = { count: this.#operations.length, zxid: this.#lastKnownZxid() ?? zxid, model: model.clone() };
+    for (const operation of this.#operations.slice(count)) next.model.apply(operation);
     this.#checkpoints.push(next);
   }
 
-  #lastKnown(): number | undefined {
-    return this.#done.findLast(({ stamp }) => stamp.zxid !== undefined)?.stamp.zxid;
+  #lastKnownZxid(): number | undefined {
+    return this.#operations.findLast(({ stamp }) => stamp.zxid !== undefined)?.stamp.zxid;
   }
 
   /** Returns the last zxid that a backup taken at this time must contain. */
@@ -57,12 +57,12 @@ export class History {
     const checkpoint = this.#checkpoints.findLast(({ zxid }) => zxid <= through);
     if (checkpoint === undefined)
       throw new InvariantViolation(`zxid 0x${through.toString(16)} is before the start of the history`);
-    const later = this.#done.slice(checkpoint.count);
+    const later = this.#operations.slice(checkpoint.count);
     const end = later.findIndex(({ stamp }) => stamp.zxid !== undefined && stamp.zxid > through);
     const past = end === -1 ? later : later.slice(0, end);
-    const certain = past.findLastIndex(({ stamp }) => stamp.zxid !== undefined) + 1;
+    const certainCount = past.findLastIndex(({ stamp }) => stamp.zxid !== undefined) + 1;
     const model = checkpoint.model.clone();
-    for (const operation of past.slice(0, certain)) model.apply(operation);
-    reconcile(observation, model, past.slice(certain));
+    for (const operation of past.slice(0, certainCount)) model.apply(operation);
+    reconcile(observation, model, past.slice(certainCount));
   }
 }

@@ -6,7 +6,7 @@ import {
   type VersionedMembership,
 } from "@vivarium/core/protocol";
 import type { SeededRandom } from "@vivarium/core/runtime";
-import { lineOf, type ReconfigurableServer } from "./reconfigurable-ensemble.ts";
+import { memberEntryOf, type ReconfigurableServer } from "./reconfigurable-ensemble.ts";
 
 export interface Change {
   readonly kind: ChangeKind;
@@ -44,28 +44,28 @@ const nonMembersOf = ({ membership, servers }: EnsembleState) =>
   servers.filter(({ id }) => !membership.members.some((member) => member.id === id));
 
 /** Returns the servers that the quorum does not need: writes still commit if any one of them stops logging. */
-export function dispensableIn(state: EnsembleState): ReconfigurableServer[] {
+export function nonEssentialServers(state: EnsembleState): ReconfigurableServer[] {
   const voters = votersOf(state).map(({ id }) => id);
   return state.servers.filter(({ id }) => voters.length > 2 || !voters.includes(id));
 }
 
 /** Returns the ports that a member is not currently using. */
 function unusedPorts({ servers }: EnsembleState, member: Member) {
-  const place = servers.find(({ id }) => id === member.id);
-  if (place === undefined) return null;
-  const now = place.portSets.findIndex(({ quorum }) => quorum === member.addresses[0]?.quorumPort);
-  const client = place.portSets.findIndex((ports) => ports.client === member.client?.port);
+  const server = servers.find(({ id }) => id === member.id);
+  if (server === undefined) return null;
+  const currentIndex = server.portSets.findIndex(({ quorum }) => quorum === member.addresses[0]?.quorumPort);
+  const client = server.portSets.findIndex((ports) => ports.client === member.client?.port);
   return {
-    place,
-    others: place.portSets[1 - now] ?? place.portSets[1],
-    client: place.portSets[1 - client] ?? place.portSets[1],
+    server,
+    peerPorts: server.portSets[1 - currentIndex] ?? server.portSets[1],
+    client: server.portSets[1 - client] ?? server.portSets[1],
   };
 }
 
 const CHANGES = {
   add(state, pick) {
     const server = pick(nonMembersOf(state));
-    return server === undefined ? null : { id: server.id, request: joining(lineOf(server)) };
+    return server === undefined ? null : { id: server.id, request: joining(memberEntryOf(server)) };
   },
   remove(state, pick) {
     const voters = votersOf(state);
@@ -75,7 +75,7 @@ const CHANGES = {
   replace(state, pick) {
     const [leaving, server] = [pick(votersOf(state)), pick(nonMembersOf(state))];
     if (leaving === undefined || server === undefined) return null;
-    return { id: leaving.id, request: { ...joining(lineOf(server)), leavingServers: `${leaving.id}` } };
+    return { id: leaving.id, request: { ...joining(memberEntryOf(server)), leavingServers: `${leaving.id}` } };
   },
   promote(state, pick) {
     const member = pick(observersOf(state));
@@ -106,7 +106,7 @@ const CHANGES = {
     const unused = member && unusedPorts(state, member);
     const [address] = member?.addresses ?? [];
     if (!member || !unused || !address) return null;
-    const { quorum: quorumPort, election: electionPort } = unused.others;
+    const { quorum: quorumPort, election: electionPort } = unused.peerPorts;
     return { id: member.id, request: joining({ ...member, addresses: [{ ...address, quorumPort, electionPort }] }) };
   },
 } satisfies Record<string, ChangeGenerator>;
@@ -119,7 +119,7 @@ export function randomChange(state: EnsembleState, random: SeededRandom): Change
   const pick = <T>(all: readonly T[]): T | undefined => all[random.int(Math.max(1, all.length))];
   for (;;) {
     const kind = pick(KINDS) ?? "add";
-    const drawn = CHANGES[kind](state, pick);
-    if (drawn !== null) return { kind, ...drawn };
+    const change = CHANGES[kind](state, pick);
+    if (change !== null) return { kind, ...change };
   }
 }

@@ -95,7 +95,7 @@ export class Model {
       node.data = change.data;
       node.version++;
       node.modified = stamp;
-      return done(change.path, node);
+      return successOutcome(change.path, node);
     }
     if (change.kind === "delete") {
       if (node.children.size > 0) return { err: ErrorCode.NOTEMPTY };
@@ -115,7 +115,7 @@ export class Model {
     parent.children.add(nameOf(path));
     const node = newNode(change.data, change.ephemeral ? sessionId : 0n, stamp);
     this.#nodes.set(path, node);
-    return done(path, node);
+    return successOutcome(path, node);
   }
 
   #remove(path: string, stamp: Stamp): void {
@@ -147,7 +147,7 @@ function newNode(data: Uint8Array, owner: bigint, stamp: Stamp): ModelNode {
 }
 
 /** Returns a successful outcome with a copy of the node, because later operations mutate the original. */
-function done(path: string, node: ModelNode): Outcome {
+function successOutcome(path: string, node: ModelNode): Outcome {
   return { err: ErrorCode.OK, path, node: { ...node }, numChildren: node.children.size };
 }
 
@@ -174,16 +174,16 @@ export function statDifference(
     numChildren,
   };
   for (const [name, value] of Object.entries(expected)) {
-    const seen = stat[name as keyof typeof expected];
-    if (seen !== value) return `${name} is ${seen}, expected ${value}`;
+    const actual = stat[name as keyof typeof expected];
+    if (actual !== value) return `${name} is ${actual}, expected ${value}`;
   }
   if (stat.mtime < stat.ctime) return `mtime ${stat.mtime} is before ctime ${stat.ctime}`;
   const zxids = { czxid: node.created, mzxid: node.modified, pzxid: node.childrenChanged };
   for (const [name, stamp] of Object.entries(zxids)) {
-    const seen = stat[name as keyof typeof zxids];
-    const known = stamp.zxid ?? inferred.get(stamp);
-    if (known === undefined) inferred.set(stamp, seen);
-    else if (seen !== known) return `${name} is 0x${seen.toString(16)}, expected 0x${known.toString(16)}`;
+    const actual = stat[name as keyof typeof zxids];
+    const expectedZxid = stamp.zxid ?? inferred.get(stamp);
+    if (expectedZxid === undefined) inferred.set(stamp, actual);
+    else if (actual !== expectedZxid) return `${name} is 0x${actual.toString(16)}, expected 0x${expectedZxid.toString(16)}`;
   }
   return undefined;
 }

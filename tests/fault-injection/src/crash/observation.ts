@@ -11,51 +11,51 @@ import {
 import type { CheckingClient } from "../support/checking-client.ts";
 import { type InferredZxids, type Model, statDifference } from "./model.ts";
 
-export interface SeenNode {
+export interface ObservedNode {
   readonly data: Uint8Array;
   readonly stat: Stat;
 }
-export type Observation = ReadonlyMap<string, SeenNode>;
+export type Observation = ReadonlyMap<string, ObservedNode>;
 
 /** Reads a znode and all its descendants. */
 export async function observe(client: CheckingClient, root: string): Promise<Observation> {
-  const seen = new Map<string, SeenNode>();
+  const nodes = new Map<string, ObservedNode>();
   let level = [root];
   while (level.length > 0) {
     const read = await Promise.all(level.map((path) => observeNode(client, path)));
     level = [];
     for (const { path, data, stat, children } of read) {
-      seen.set(path, { data, stat });
+      nodes.set(path, { data, stat });
       for (const child of children) level.push(`${path}/${child}`);
     }
   }
-  return seen;
+  return nodes;
 }
 
 async function observeNode(client: CheckingClient, path: string) {
   const request = { path, watch: false };
-  const [got, listed] = await Promise.all([
+  const [dataReply, childrenReply] = await Promise.all([
     client.request(OpCode.getData, WatchedPathRequest, request),
     client.request(OpCode.getChildren2, WatchedPathRequest, request),
   ]);
-  if (got.err !== ErrorCode.OK || listed.err !== ErrorCode.OK) {
+  if (dataReply.err !== ErrorCode.OK || childrenReply.err !== ErrorCode.OK) {
     throw new Error(
-      `${path} is listed by its parent, but getData returned ${got.err} and getChildren returned ${listed.err}`,
+      `${path} is listed by its parent, but getData returned ${dataReply.err} and getChildren returned ${childrenReply.err}`,
     );
   }
-  const { data, stat } = decode(GetDataResponse, got.body);
-  const { children } = decode(GetChildren2Response, listed.body);
+  const { data, stat } = decode(GetDataResponse, dataReply.body);
+  const { children } = decode(GetChildren2Response, childrenReply.body);
   return { path, data: data ?? new Uint8Array(0), stat, children };
 }
 
 /** Returns a description of the first difference from the model, or undefined if there is none. */
 export function difference(observation: Observation, model: Model, inferred: InferredZxids): string | undefined {
   for (const [path, node] of model.nodes) {
-    const seen = observation.get(path);
-    if (seen === undefined) return `${path} is missing`;
-    const wrong = statDifference(seen.stat, node, node.children.size, inferred);
-    if (wrong !== undefined) return `${path}: ${wrong}`;
-    if (Buffer.compare(seen.data, node.data) !== 0) return `${path}: the data differs (${seen.data.length} bytes)`;
+    const actual = observation.get(path);
+    if (actual === undefined) return `${path} is missing`;
+    const mismatch = statDifference(actual.stat, node, node.children.size, inferred);
+    if (mismatch !== undefined) return `${path}: ${mismatch}`;
+    if (Buffer.compare(actual.data, node.data) !== 0) return `${path}: the data differs (${actual.data.length} bytes)`;
   }
   for (const path of observation.keys()) if (!model.nodes.has(path)) return `${path} should not exist`;
   return undefined;

@@ -11,21 +11,21 @@ export class InvariantViolation extends Error {
  * Determines which in-doubt operations (sent but not acknowledged before a crash) were applied. A session's writes are
  * applied atomically and in order, so the tree must reflect the acknowledged operations plus a prefix of `inDoubt`.
  *
- * @param kept The state after all acknowledged operations. It is advanced to the observed state.
+ * @param model The state after all acknowledged operations. It is advanced to the observed state.
  * @returns The length of the prefix. The observed zxids are stored in the operations' stamps.
  * @throws InvariantViolation if no prefix matches. The message lists the difference for each prefix.
  */
-export function reconcile(observation: Observation, kept: Model, inDoubt: readonly Operation[]): number {
+export function reconcile(observation: Observation, model: Model, inDoubt: readonly Operation[]): number {
   const differences: string[] = [];
   for (const next of [...inDoubt, undefined]) {
     const inferred: InferredZxids = new Map();
-    const wrong = difference(observation, kept, inferred);
-    if (wrong === undefined) {
+    const mismatch = difference(observation, model, inferred);
+    if (mismatch === undefined) {
       for (const [stamp, zxid] of inferred) stamp.zxid = zxid;
       return differences.length;
     }
-    differences.push(`with ${differences.length} of ${inDoubt.length} in-doubt operations applied: ${wrong}`);
-    if (next !== undefined) kept.apply(next);
+    differences.push(`with ${differences.length} of ${inDoubt.length} in-doubt operations applied: ${mismatch}`);
+    if (next !== undefined) model.apply(next);
   }
-  throw new InvariantViolation(`${kept.root} does not match any prefix of its writes\n${differences.join("\n")}`);
+  throw new InvariantViolation(`${model.root} does not match any prefix of its writes\n${differences.join("\n")}`);
 }

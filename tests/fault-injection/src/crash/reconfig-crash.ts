@@ -18,7 +18,7 @@ import { InvariantViolation } from "../crash/reconcile.ts";
 import { CheckingClient, ConnectionLost } from "../support/checking-client.ts";
 import { fourLetterWord } from "../support/four-letter-word.ts";
 import { EnsembleLoad } from "./ensemble-load.ts";
-import { type Change, dispensableIn, type EnsembleState, NO_CHANGE, randomChange } from "./membership-changes.ts";
+import { type Change, nonEssentialServers, type EnsembleState, NO_CHANGE, randomChange } from "./membership-changes.ts";
 import { clientPorts, ReconfigurableEnsemble, type ReconfigurableServer } from "./reconfigurable-ensemble.ts";
 import { verifyLogs } from "./standalone-recovery.ts";
 
@@ -61,7 +61,7 @@ const REJECTIONS: readonly number[] = [ErrorCode.NEWCONFIGNOQUORUM, ErrorCode.RE
 export function runReconfigCrashTest(options: CrashOptions<ReconfigCrashReport>): Promise<ReconfigCrashReport> {
   return runInTempDirectory(
     { name: "reconfig-crash", seed: options.seed },
-    async (home) => new ReconfigCrashTest(options, await ReconfigurableEnsemble.create(home)),
+    async (directory) => new ReconfigCrashTest(options, await ReconfigurableEnsemble.create(directory)),
   );
 }
 
@@ -101,7 +101,7 @@ class ReconfigCrashTest implements CrashTest<ReconfigCrashReport> {
     for (const member of this.members.all) this.#start(member);
     await this.#waitUntilServing();
     await this.#load.prepare(this.#random);
-    const changing = async (): Promise<void> => {
+    const runRounds = async (): Promise<void> => {
       while (this.report.rounds < rounds) {
         await delay(this.#random.int(secondsPerRound * 1000));
         await this.#round();
@@ -111,7 +111,7 @@ class ReconfigCrashTest implements CrashTest<ReconfigCrashReport> {
       }
       await this.#load.drain();
     };
-    await Promise.all([changing(), this.#load.run()]);
+    await Promise.all([runRounds(), this.#load.run()]);
     const ports = await this.#waitUntilServing();
     const servers = this.members.running.map((member, index) => ({ ...member, port: ports[index] ?? 0 }));
     this.report.znodes = await this.#load.finish(servers);
@@ -138,22 +138,22 @@ class ReconfigCrashTest implements CrashTest<ReconfigCrashReport> {
     const names = isAll ? "all" : victims.map(({ id }) => `server ${id}`).join();
     this.description = `${change.kind} server ${change.id}, led by ${state.leaderId}, ${names} killed after ${delayMs} ms`;
     const flood = await this.#beginFlood(state);
-    const answer = this.#request(change, running[random.int(running.length)] as ReconfigurableServer);
+    const acknowledgedVersion = this.#request(change, running[random.int(running.length)] as ReconfigurableServer);
     // Prevent an unhandled rejection. The promise is awaited at the end of the round.
-    answer.catch(() => {});
+    acknowledgedVersion.catch(() => {});
     await delay(delayMs);
-    const beforeMs = this.#load.lastMs;
+    const beforeMs = this.#load.lastAckMs;
     this.#checkOutput();
     await Promise.all(victims.map((victim) => this.members.kill(victim)));
     await flood.end();
-    const written = this.#load.next(this.description);
-    written.catch(() => {});
+    const nextAck = this.#load.waitForNextAck(this.description);
+    nextAck.catch(() => {});
     await delay(random.int(300));
     for (const victim of victims) this.#start(victim);
-    this.report.gapsMs.push((await written) - beforeMs);
+    this.report.gapsMs.push((await nextAck) - beforeMs);
     this.report.kills[isAll ? "all" : "one"]++;
     this.report.changes[change.kind] = (this.report.changes[change.kind] ?? 0) + 1;
-    await this.#waitForAgreement(state.membership, await answer);
+    await this.#waitForAgreement(state.membership, await acknowledgedVersion);
   }
 
   /**
@@ -163,11 +163,11 @@ class ReconfigCrashTest implements CrashTest<ReconfigCrashReport> {
    */
   async #beginFlood(state: EnsembleState): Promise<{ end(): Promise<void> }> {
     const { flood } = this.#load;
-    const leader = this.members.of(state.leaderId);
+    const leader = this.members.serverById(state.leaderId);
     const { client } = await this.#until("the leader accepts a session", () => connect(leader));
-    const dispensable = dispensableIn(state);
-    const slow = dispensable[this.#random.int(Math.max(1, dispensable.length))];
-    const endStall = slow && this.members.stall(slow);
+    const dispensable = nonEssentialServers(state);
+    const stalledServer = dispensable[this.#random.int(Math.max(1, dispensable.length))];
+    const endStall = stalledServer && this.members.stall(stalledServer);
     let isDone = false;
     const reconfig = client.request(OpCode.reconfig, ReconfigRequest, NO_CHANGE).then(
       ({ err }) => err,
@@ -179,8 +179,8 @@ class ReconfigCrashTest implements CrashTest<ReconfigCrashReport> {
     void Promise.allSettled([writing]).then(() => {
       isDone = true;
     });
-    const enough = flood.acknowledged + FLOOD_HEAD_START;
-    while (!isDone && flood.acknowledged < enough) await delay(RETRY_MS);
+    const targetCount = flood.acknowledged + FLOOD_HEAD_START;
+    while (!isDone && flood.acknowledged < targetCount) await delay(RETRY_MS);
     endStall?.();
     const err = await reconfig;
     if (err !== ErrorCode.OK && !REJECTIONS.includes(err))
@@ -207,7 +207,7 @@ class ReconfigCrashTest implements CrashTest<ReconfigCrashReport> {
   #victim({ leaderId }: EnsembleState, { id }: Change): ReconfigurableServer {
     const { running } = this.members;
     const randomServer = running[this.#random.int(running.length)] as ReconfigurableServer;
-    return [this.members.of(leaderId), this.members.of(id), randomServer][this.#random.int(3)] ?? randomServer;
+    return [this.members.serverById(leaderId), this.members.serverById(id), randomServer][this.#random.int(3)] ?? randomServer;
   }
 
   /**
@@ -249,12 +249,12 @@ class ReconfigCrashTest implements CrashTest<ReconfigCrashReport> {
       this.#checkOutput();
       await this.members.kill(member);
       await verifyLogs(`server ${member.id}`, member.dataDir);
-      this.members.empty(member, membership.members);
+      this.members.wipeDataDir(member, membership.members);
       this.#start(member);
     }
     await this.#waitUntilServing();
     await this.#until("all servers agree on the membership", async () => {
-      const versions = await Promise.all(this.members.running.map(async (member) => (await read(member)).version));
+      const versions = await Promise.all(this.members.running.map(async (member) => (await readMembership(member)).version));
       return new Set(versions).size === 1 ? true : undefined;
     });
     this.#checkOutput();
@@ -277,23 +277,23 @@ class ReconfigCrashTest implements CrashTest<ReconfigCrashReport> {
       const { running } = this.members;
       const leading = await Promise.all(running.map((member) => isLeader(member).catch(() => false)));
       const leader = running[leading.indexOf(true)];
-      return leader && { membership: await read(leader), leaderId: leader.id, servers: running };
+      return leader && { membership: await readMembership(leader), leaderId: leader.id, servers: running };
     });
   }
 
   /** Retries `attempt` until it returns a value or the deadline passes. */
-  async #until<T>(what: string, attempt: () => Promise<T | undefined>): Promise<T> {
+  async #until<T>(description: string, attempt: () => Promise<T | undefined>): Promise<T> {
     const deadline = performance.now() + DEADLINE_MS;
     while (performance.now() < deadline) {
       try {
-        const found = await attempt();
-        if (found !== undefined) return found;
+        const result = await attempt();
+        if (result !== undefined) return result;
       } catch (error) {
         if (error instanceof InvariantViolation) throw error;
       }
       await delay(RETRY_MS);
     }
-    throw new InvariantViolation(`timed out after ${DEADLINE_MS} ms waiting until ${what}`);
+    throw new InvariantViolation(`timed out after ${DEADLINE_MS} ms waiting until ${description}`);
   }
 }
 
@@ -320,7 +320,7 @@ async function isLeader(member: ReconfigurableServer): Promise<boolean> {
 }
 
 /** Reads the membership from a server, after a sync. */
-async function read(member: ReconfigurableServer): Promise<VersionedMembership> {
+async function readMembership(member: ReconfigurableServer): Promise<VersionedMembership> {
   const { client } = await connect(member);
   try {
     await client.request(OpCode.sync, PathRequest, { path: "/" });

@@ -14,14 +14,14 @@ export interface PortSet {
 export interface ReconfigurableServer {
   readonly id: number;
   readonly portSets: readonly [PortSet, PortSet];
-  readonly home: string;
+  readonly directory: string;
   readonly dataDir: string;
   process: ServerProcess | null;
 }
 
 const STALL = new URL("./stall-membership-file.js", import.meta.url);
 const SIZE = 5;
-const FIRST = 3;
+const INITIAL_MEMBER_COUNT = 3;
 const HOST = "127.0.0.1";
 const SETTINGS = [
   "tickTime=1000",
@@ -51,19 +51,19 @@ export class ReconfigurableEnsemble {
   }
 
   /** Creates the server directories under `directory`, without starting any server. */
-  static async create(home: string): Promise<ReconfigurableEnsemble> {
+  static async create(directory: string): Promise<ReconfigurableEnsemble> {
     const all: ReconfigurableServer[] = [];
     const ports = new Set<number>();
     while (ports.size < SIZE * 6) ports.add(await freePort());
     const free = [...ports];
     const nextPorts = (): PortSet => ({ client: free.pop() ?? 0, quorum: free.pop() ?? 0, election: free.pop() ?? 0 });
     for (let id = 1; id <= SIZE; id++) {
-      const own = join(home, `server-${id}`);
-      all.push({ id, portSets: [nextPorts(), nextPorts()], home: own, dataDir: join(own, "data"), process: null });
+      const serverDirectory = join(directory, `server-${id}`);
+      all.push({ id, portSets: [nextPorts(), nextPorts()], directory: serverDirectory, dataDir: join(serverDirectory, "data"), process: null });
     }
     const members = new ReconfigurableEnsemble(all);
-    const first = all.slice(0, FIRST).map((member) => lineOf(member));
-    for (const member of all) members.empty(member, first);
+    const first = all.slice(0, INITIAL_MEMBER_COUNT).map((member) => memberEntryOf(member));
+    for (const member of all) members.wipeDataDir(member, first);
     return members;
   }
 
@@ -76,8 +76,8 @@ export class ReconfigurableEnsemble {
     return this.all.flatMap(clientPorts);
   }
 
-  of(id: number): ReconfigurableServer {
-    const member = this.all.find((one) => one.id === id);
+  serverById(id: number): ReconfigurableServer {
+    const member = this.all.find((server) => server.id === id);
     if (member === undefined) throw new Error(`there is no server ${id}`);
     return member;
   }
@@ -86,25 +86,25 @@ export class ReconfigurableEnsemble {
    * Wipes a server's data and writes a new zoo.cfg that lists `currentMembers`. A server that is not among them is
    * listed as an observer, so that it can join.
    */
-  empty(member: ReconfigurableServer, others: VersionedMembership["members"]): void {
-    const { home, dataDir, id, portSets } = member;
-    rmSync(home, { recursive: true, force: true });
+  wipeDataDir(member: ReconfigurableServer, currentMembers: VersionedMembership["members"]): void {
+    const { directory, dataDir, id, portSets } = member;
+    rmSync(directory, { recursive: true, force: true });
     mkdirSync(dataDir, { recursive: true });
     writeFileSync(join(dataDir, "myid"), `${id}\n`);
-    const isFirst = others.some((other) => other.id === id);
-    const lines = isFirst ? others : [...others, lineOf(member, { role: Role.observer, ports: portSets[0] })];
+    const isMember = currentMembers.some((other) => other.id === id);
+    const lines = isMember ? currentMembers : [...currentMembers, memberEntryOf(member, { role: Role.observer, ports: portSets[0] })];
     const servers = lines.map((line) => `server.${line.id}=${formatServerLine(line)}`);
-    writeFileSync(join(home, "zoo.cfg"), `${[...SETTINGS, `dataDir=${dataDir}`, ...servers].join("\n")}\n`);
+    writeFileSync(join(directory, "zoo.cfg"), `${[...SETTINGS, `dataDir=${dataDir}`, ...servers].join("\n")}\n`);
   }
 
   start(member: ReconfigurableServer, settings: Settings): void {
     const port = member.portSets[0].client;
-    member.process = new ServerProcess({ port, configFile: join(member.home, "zoo.cfg"), settings, preload: STALL });
+    member.process = new ServerProcess({ port, configFile: join(member.directory, "zoo.cfg"), settings, preload: STALL });
   }
 
   /** Prevents the server from persisting a proposed membership until the returned function is called. */
-  stall({ home }: ReconfigurableServer): () => void {
-    const flag = join(home, "zoo.cfg.dynamic.next.stalled");
+  stall({ directory }: ReconfigurableServer): () => void {
+    const flag = join(directory, "zoo.cfg.dynamic.next.stalled");
     writeFileSync(flag, "");
     return () => rmSync(flag);
   }
@@ -126,7 +126,7 @@ export function clientPorts({ portSets }: ReconfigurableServer): number[] {
 }
 
 /** Returns the server's entry in the membership. */
-export function lineOf(
+export function memberEntryOf(
   { id, portSets: [first] }: Pick<ReconfigurableServer, "id" | "portSets">,
   { role = Role.participant, ports = first }: { role?: Role; ports?: PortSet } = {},
 ): Member {

@@ -107,7 +107,7 @@ class StandaloneCrashTest implements CrashTest<CrashReport> {
 
   async #start(): Promise<void> {
     const server = this.#harness.start(this.#settings());
-    this.report.recoveryMs.push(await server.serving());
+    this.report.recoveryMs.push(await server.waitUntilServing());
     const errorLine = / ERROR .*/.exec(server.output);
     if (errorLine !== null) throw new InvariantViolation(`the server logged an error at startup: ${errorLine[0]}`);
   }
@@ -126,7 +126,7 @@ class StandaloneCrashTest implements CrashTest<CrashReport> {
 
   async #killWhileRecovering(): Promise<void> {
     const server = this.#harness.start(this.#settings());
-    await Promise.race([server.serving(), delay(this.#random.int(RECOVERY_MS))]);
+    await Promise.race([server.waitUntilServing(), delay(this.#random.int(RECOVERY_MS))]);
     await server.kill();
   }
 }

@@ -32,7 +32,7 @@ export async function checkStandaloneRecovery({ name, dataDir, compare }: Standa
   try {
     cpSync(join(dataDir, "version-2"), join(copy, "version-2"), { recursive: true });
     server = new ServerProcess({ dataDir: copy, port: await freePort() });
-    await server.serving();
+    await server.waitUntilServing();
     await compare(server.port);
     // A digest mismatch during the replay, for example.
     const errorLine = / ERROR .*/.exec(server.output);
@@ -65,6 +65,6 @@ export async function verifyLogs(name: string, dataDir: string): Promise<void> {
  * @throws InvariantViolation if the exit code is not 0.
  */
 export async function stopCleanly(name: string, server: ServerProcess | null): Promise<void> {
-  const ended = await server?.stop();
-  if (ended !== "exit code 0") throw new InvariantViolation(`${name} did not exit cleanly on SIGTERM: ${ended}`);
+  const exitStatus = await server?.stop();
+  if (exitStatus !== "exit code 0") throw new InvariantViolation(`${name} did not exit cleanly on SIGTERM: ${exitStatus}`);
 }

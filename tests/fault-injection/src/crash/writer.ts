@@ -31,13 +31,13 @@ export class Writer {
   #client: CheckingClient | null = null;
   #closing = false;
   #draining = false;
-  #lost: () => void = () => {};
+  #onDisconnect: () => void = () => {};
   /** The first violation detected. */
   #violation: Error | null = null;
   /** Number of replies received, including errors. */
   acknowledged = 0;
   /** Number of operations that were in doubt after a crash, and how many of them were applied. */
-  readonly doubts = { total: 0, applied: 0 };
+  readonly inDoubtCounts = { total: 0, applied: 0 };
   highestZxid = 0;
   /** The zxid at which the root of this subtree was created. */
   readonly createdZxid: number;
@@ -68,7 +68,7 @@ export class Writer {
   async write(port: number): Promise<void> {
     try {
       await this.#connect(port);
-      while (!this.#draining && !(await this.#untilLost())) {
+      while (!this.#draining && !(await this.#writeUntilDisconnected())) {
         this.#session = null;
         await this.#connect(port);
       }
@@ -121,7 +121,7 @@ export class Writer {
   disconnect(): void {
     this.#client?.destroy();
     this.#client = null;
-    this.#lost();
+    this.#onDisconnect();
   }
 
   /**
@@ -131,8 +131,8 @@ export class Writer {
    */
   reconcile(observation: Observation): void {
     const applied = reconcile(observation, this.#kept, this.#inDoubt);
-    this.doubts.total += this.#inDoubt.length;
-    this.doubts.applied += applied;
+    this.inDoubtCounts.total += this.#inDoubt.length;
+    this.inDoubtCounts.applied += applied;
     for (const operation of this.#inDoubt.slice(0, applied)) this.onDone(operation, false);
     if (this.#inDoubt.slice(0, applied).some(isClose)) this.#session = null;
     this.#inDoubt = this.#inDoubt.slice(applied).filter(isClose);
@@ -164,15 +164,15 @@ export class Writer {
   }
 
   /** Writes until the writer closes its session (false) or the connection is lost (true). */
-  #untilLost(): Promise<boolean> {
+  #writeUntilDisconnected(): Promise<boolean> {
     return new Promise<boolean>((resolve) => {
-      this.#lost = () => resolve(true);
-      this.#fill(() => resolve(false));
+      this.#onDisconnect = () => resolve(true);
+      this.#fillWindow(() => resolve(false));
     });
   }
 
-  #fill(closed: () => void): void {
-    const { client, session } = this.#running();
+  #fillWindow(onSessionClosed: () => void): void {
+    const { client, session } = this.#requireConnection();
     while (!this.#closing && !this.#draining && this.#inDoubt.length < WINDOW) {
       const action = this.#generator.action(this.#predicted);
       const operation: Operation = { action, stamp: { zxid: undefined }, sessionId: session.id };
@@ -181,23 +181,23 @@ export class Writer {
       this.#predicted.apply(operation);
       const { type, codec, body } = wireRequest(action);
       client.request(type, codec, body).then(
-        (reply) => this.#acknowledged(operation, reply, closed),
+        (reply) => this.#handleReply(operation, reply, onSessionClosed),
         (error: Error) => this.#stop(error instanceof ConnectionLost ? null : error),
       );
     }
   }
 
-  #running(): { client: CheckingClient; session: Session } {
+  #requireConnection(): { client: CheckingClient; session: Session } {
     if (this.#client === null || this.#session === null) throw new Error("not connected");
     return { client: this.#client, session: this.#session };
   }
 
   #stop(violation: Error | null): void {
     this.#violation ??= violation;
-    this.#lost();
+    this.#onDisconnect();
   }
 
-  #acknowledged(operation: Operation, reply: Reply, closed: () => void): void {
+  #handleReply(operation: Operation, reply: Reply, onSessionClosed: () => void): void {
     try {
       if (this.#inDoubt.shift() !== operation) throw new InvariantViolation("replies out of order");
       if (reply.zxid <= this.highestZxid) {
@@ -212,7 +212,7 @@ export class Writer {
       this.#stop(error as Error);
       return;
     }
-    if (operation.action.kind === "closeSession") closed();
-    else this.#fill(closed);
+    if (operation.action.kind === "closeSession") onSessionClosed();
+    else this.#fillWindow(onSessionClosed);
   }
 }

@@ -13,6 +13,6 @@ export const stores = {
 
 /** Returns the TLS options for an identity in the test data, such as "bob". */
 export function certificates(owner: string) {
-  const own = readFileSync(path(owner));
-  return { key: own, cert: own, ca: readFileSync(path("ca")) };
+  const pem = readFileSync(path(owner));
+  return { key: pem, cert: pem, ca: readFileSync(path("ca")) };
 }

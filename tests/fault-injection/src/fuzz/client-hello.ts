@@ -46,5 +46,5 @@ export function helloBody(random: SeededRandom): Uint8Array {
   );
 }
 
-export const hello = (body: Uint8Array) => tlsRecord(handshakeMessage(1, body));
-export const clientHello = (random: SeededRandom) => hello(helloBody(random));
+export const helloRecord = (body: Uint8Array) => tlsRecord(handshakeMessage(1, body));
+export const clientHello = (random: SeededRandom) => helloRecord(helloBody(random));

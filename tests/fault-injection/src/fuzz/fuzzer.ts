@@ -67,8 +67,8 @@ export class FrameFuzzer implements Fuzzer {
 
   /** Resolves when the server has closed the connection, or when the connection is deliberately left hanging. */
   async fuzz(limit: number): Promise<string[]> {
-    const early = this.#isSecure ? "hello" : "new";
-    const stage = this.#isSecure || this.#random.int(5) === 0 ? early : "open";
+    const initialStage = this.#isSecure ? "hello" : "new";
+    const stage = this.#isSecure || this.#random.int(5) === 0 ? initialStage : "open";
     const count = Math.min(limit, stage === "open" ? 1 + this.#random.int(MAX_FRAMES) : 1);
     const frames: Malformed[] = [];
     while (frames.length < count && !frames.at(-1)?.hangs) frames.push(malformed(this.#random, stage));
@@ -86,17 +86,17 @@ export class FrameFuzzer implements Fuzzer {
         reject(new Error(`the server did not close a half-closed connection within ${RESPONSE_DEADLINE_MS} ms`));
       }, RESPONSE_DEADLINE_MS);
       const frames = new FrameBuffer(1 << 24);
-      let answered = !session;
+      let hasResponse = !session;
       connection.onConnect = () => {
         connection.write(bytes);
         if (!hangs) connection.end();
       };
       connection.onData = (chunk) => {
-        if (answered) return;
+        if (hasResponse) return;
         frames.append(chunk);
         if (!frames.next()) return;
-        answered = true;
-        this.#connected(frames.bytes.slice(frames.start, frames.end));
+        hasResponse = true;
+        this.#handleConnectResponse(frames.bytes.slice(frames.start, frames.end));
         if (hangs) finish();
       };
       const finish = () => {
@@ -110,7 +110,7 @@ export class FrameFuzzer implements Fuzzer {
     });
   }
 
-  #connected(payload: Uint8Array): void {
+  #handleConnectResponse(payload: Uint8Array): void {
     const { timeOut, sessionId, passwd } = ConnectResponse.read(new Reader(payload));
     this.#session = timeOut > 0 && passwd !== null ? { id: sessionId, password: passwd } : NEW_SESSION;
   }

@@ -20,19 +20,19 @@ export class HttpFuzzer implements Fuzzer {
       const names: string[] = [];
       const socket = connect({ port, host: "127.0.0.1", noDelay: true }).setEncoding("latin1");
       let request: ReturnType<typeof mutatedRequest>;
-      let answer = "";
-      const fail = (what: string) => {
-        reject(new Error(`${what}: ${JSON.stringify(Buffer.from(request.bytes).toString("latin1").slice(0, 600))}`));
+      let response = "";
+      const fail = (message: string) => {
+        reject(new Error(`${message}: ${JSON.stringify(Buffer.from(request.bytes).toString("latin1").slice(0, 600))}`));
         socket.destroy();
       };
       const send = () => {
         request = mutatedRequest(random);
-        answer = "";
+        response = "";
         if (request.isHttp) socket.write(request.bytes);
         else socket.end(request.bytes);
       };
       const checkResponse = () => {
-        const status = /^HTTP\/1.1 (\d{3}) /.exec(answer)?.[1] ?? "closed";
+        const status = /^HTTP\/1.1 (\d{3}) /.exec(response)?.[1] ?? "closed";
         if (status === "500" || (status === "closed" && request.isHttp))
           fail(`unexpected response from the gateway: ${status}`);
         names.push(`http: ${request.name}: ${status}`);
@@ -40,8 +40,8 @@ export class HttpFuzzer implements Fuzzer {
       socket.setTimeout(RESPONSE_DEADLINE_MS, () => fail("no response"));
       socket.on("error", () => {});
       socket.on("data", (text: string) => {
-        answer += text;
-        const state = request.isHttp ? stateOf(answer, request.bytes) : "partial";
+        response += text;
+        const state = request.isHttp ? stateOf(response, request.bytes) : "partial";
         if (state === "partial") return;
         if (state === "last" || names.length + 1 === limit) return void socket.destroy();
         checkResponse();
@@ -59,12 +59,12 @@ export class HttpFuzzer implements Fuzzer {
 /**
  * Returns how much of a response has arrived. "last" means that the connection is closing or the response is chunked.
  */
-function stateOf(answer: string, request: Uint8Array): "partial" | "complete" | "last" {
-  const end = answer.indexOf("\r\n\r\n");
+function stateOf(response: string, request: Uint8Array): "partial" | "complete" | "last" {
+  const end = response.indexOf("\r\n\r\n");
   if (end === -1) return "partial";
-  const head = answer.slice(0, end);
+  const head = response.slice(0, end);
   if (/^(connection: close|transfer-encoding)/im.test(head)) return "last";
   const isHead = String.fromCharCode(...request.subarray(0, 4)) === "HEAD";
   const length = isHead ? 0 : Number(/^content-length: (\d+)/im.exec(head)?.[1] ?? 0);
-  return answer.length < end + 4 + length ? "partial" : "complete";
+  return response.length < end + 4 + length ? "partial" : "complete";
 }

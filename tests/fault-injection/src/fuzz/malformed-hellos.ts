@@ -1,6 +1,6 @@
 import type { SeededRandom } from "@vivarium/core/runtime";
-import { clientHello, handshakeMessage, hello, helloBody, tlsRecord } from "./client-hello.ts";
-import { extended, flipped, join, type Kind, pick, truncated } from "./mutations.ts";
+import { clientHello, handshakeMessage, helloRecord, helloBody, tlsRecord } from "./client-hello.ts";
+import { extended, flipBits, join, type MalformedInputKind, pick, truncated } from "./mutations.ts";
 
 const BOUNDARY_LENGTHS = [0, 1, 0x3fff, 0x4001, 0x7fff, 0xffff];
 /** Handshake types that are invalid as a first message: server messages, later messages and unknown types. */
@@ -29,13 +29,13 @@ function fragmentedHello(random: SeededRandom): Uint8Array {
 }
 
 /** Malformed TLS ClientHello messages. Length fields are correct unless they are the target of the mutation. */
-export const malformedHellos: readonly Kind[] = [
-  ["flipped bits", (r) => flipped(r, clientHello(r))],
-  ["flipped bits after the record header", (r) => hello(flipped(r, helloBody(r)))],
+export const malformedHellos: readonly MalformedInputKind[] = [
+  ["flipped bits", (r) => flipBits(r, clientHello(r))],
+  ["flipped bits after the record header", (r) => helloRecord(flipBits(r, helloBody(r)))],
   ["an invalid length", (r) => withBoundaryLength(r, 3)],
   ["an invalid length in the extensions", (r) => withBoundaryLength(r, 90)],
-  ["a short hello", (r) => hello(truncated(r, helloBody(r)))],
-  ["a long hello", (r) => hello(extended(r, helloBody(r)))],
+  ["a short hello", (r) => helloRecord(truncated(r, helloBody(r)))],
+  ["a long hello", (r) => helloRecord(extended(r, helloBody(r)))],
   ["a fragmented hello", fragmentedHello],
   ["two hellos", (r) => join(clientHello(r), clientHello(r))],
   ["a valid hello followed by garbage", (r) => join(clientHello(r), r.bytes(1 + r.int(2000)))],

@@ -2,7 +2,7 @@
  * Gateway requests with one mutated part. Most are still valid HTTP and reach a route. The others test the HTTP parser.
  */
 import type { SeededRandom } from "@vivarium/core/runtime";
-import { flipped, pick, truncated } from "./mutations.ts";
+import { flipBits, pick, truncated } from "./mutations.ts";
 import { BAD_ROOT } from "./valid-requests.ts";
 
 interface Request {
@@ -14,7 +14,7 @@ interface Request {
 
 const node = `${BAD_ROOT}/http`;
 const acl = '[{"scheme":"world","id":"anyone","perms":"rwcda"}]';
-const good: readonly Request[] = [
+const validRequests: readonly Request[] = [
   ...[
     `/v1/nodes${node}?consistency=sync`,
     `/v1/children${node}?recursive=true&limit=5&include=acl&after=a`,
@@ -118,25 +118,25 @@ function bytesOf({ method, address, header, body = "" }: Request): Uint8Array {
 }
 
 /** Replaces a random match of `pattern` with one of `others`. If there is no match, appends the replacement. */
-function swapped(random: SeededRandom, text: string, pattern: RegExp, others: readonly string[]): string {
+function replaceRandomMatch(random: SeededRandom, text: string, pattern: RegExp, replacements: readonly string[]): string {
   const parts = [...text.matchAll(pattern)];
-  if (parts.length === 0) return text + pick(random, others);
+  if (parts.length === 0) return text + pick(random, replacements);
   const { index, 0: part } = pick(random, parts);
-  return text.slice(0, index) + pick(random, others) + text.slice(index + part.length);
+  return text.slice(0, index) + pick(random, replacements) + text.slice(index + part.length);
 }
 
 type Mutation<T> = (random: SeededRandom, request: Request) => T;
 
 const semanticMutations: Readonly<Record<string, Mutation<Partial<Request>>>> = {
   method: (random) => ({ method: pick(random, METHODS) }),
-  path: (random, { address }) => ({ address: swapped(random, address, /(?<=\/)[\w.-]+(?=\?|$)/g, TOKENS) }),
-  query: (random, { address }) => ({ address: swapped(random, address, /(?<=[?&=])\w+/g, TOKENS) }),
+  path: (random, { address }) => ({ address: replaceRandomMatch(random, address, /(?<=\/)[\w.-]+(?=\?|$)/g, TOKENS) }),
+  query: (random, { address }) => ({ address: replaceRandomMatch(random, address, /(?<=[?&=])\w+/g, TOKENS) }),
   header: (random) => ({ header: pick(random, HEADERS) + pick(random, TOKENS) }),
-  body: (random, { body = "" }) => ({ body: swapped(random, body, /"[^"]*"|\d+/g, VALUES) }),
+  body: (random, { body = "" }) => ({ body: replaceRandomMatch(random, body, /"[^"]*"|\d+/g, VALUES) }),
 };
 
 const byteMutations: Readonly<Record<string, Mutation<Uint8Array>>> = {
-  "flipped bits": (random, request) => flipped(random, bytesOf(request)),
+  "flipped bits": (random, request) => flipBits(random, bytesOf(request)),
   truncated: (random, request) => truncated(random, bytesOf(request)),
   framing: (random, request) => bytesOf({ ...request, header: pick(random, FRAMINGS) }),
   noise: (random) => random.bytes(1 + random.int(200)),
@@ -147,7 +147,7 @@ const BYTE_MUTATION_ONE_IN = 6;
 
 /** Returns a mutated request. If `isHttp` is true, it is valid HTTP and the server must respond. */
 export function mutatedRequest(random: SeededRandom): { name: string; bytes: Uint8Array; isHttp: boolean } {
-  const request = pick(random, good);
+  const request = pick(random, validRequests);
   if (random.int(BYTE_MUTATION_ONE_IN) === 0) {
     const [name, mutation] = pick(random, Object.entries(byteMutations));
     return { name, bytes: mutation(random, request), isHttp: false };

@@ -8,7 +8,7 @@ import type { SeededRandom } from "@vivarium/core/runtime";
 import { framed } from "@vivarium/test-support";
 import type { Session } from "../support/checking-client.ts";
 import { malformedHellos } from "./malformed-hellos.ts";
-import { extended, flipped, join, type Kind, pick, truncated } from "./mutations.ts";
+import { extended, flipBits, join, type MalformedInputKind, pick, truncated } from "./mutations.ts";
 import { BAD_ROOT, connectRequest, validRequest } from "./valid-requests.ts";
 
 /** "hello" is before the TLS handshake, "new" is before the ConnectRequest, and "open" is within a session. */
@@ -81,7 +81,7 @@ function createAt(random: SeededRandom, path: Uint8Array): Uint8Array {
   return request(random.int(1000), OpCode.create, join(int(path.length), path, int(0), acl, int(0)));
 }
 
-const kinds: Record<Stage, readonly Kind[]> = {
+const kinds: Record<Stage, readonly MalformedInputKind[]> = {
   hello: malformedHellos,
   new: [
     ["random bytes", (r) => r.bytes(1 + r.int(300))],
@@ -93,7 +93,7 @@ const kinds: Record<Stage, readonly Kind[]> = {
     ["HTTP", () => text("GET / HTTP/1.1\r\nHost: localhost\r\n\r\n")],
     ["TLS", (r) => join(new Uint8Array([22, 3, 1, 2, 0, 1, 0, 1, 252, 3, 3]), r.bytes(200))],
     ["four letters", (r) => text(pick(r, ["ruok", "dump", "kill", "quit", "stmk", "abcd", "srvr", "mntr"]))],
-    ["a ConnectRequest with flipped bits", (r) => framed(flipped(r, connectRequest(NEW_SESSION)))],
+    ["a ConnectRequest with flipped bits", (r) => framed(flipBits(r, connectRequest(NEW_SESSION)))],
     ["a ConnectRequest with a boundary integer", (r) => framed(withBoundaryInt(r, connectRequest(NEW_SESSION), 0))],
     ["a short ConnectRequest", (r) => framed(truncated(r, connectRequest(NEW_SESSION)))],
     ["a long ConnectRequest", (r) => framed(extended(r, connectRequest(NEW_SESSION)))],
@@ -101,7 +101,7 @@ const kinds: Record<Stage, readonly Kind[]> = {
     ["a password of the wrong length", (r) => framed(connectRequest({ id: 1n, password: r.bytes(r.int(40)) }))],
   ],
   open: [
-    ["flipped bits", (r) => framed(flipped(r, validRequest(r)))],
+    ["flipped bits", (r) => framed(flipBits(r, validRequest(r)))],
     ["a boundary integer", (r) => framed(withBoundaryInt(r, validRequest(r), 8))],
     ["a short request", (r) => framed(truncated(r, validRequest(r)))],
     ["a long request", (r) => framed(extended(r, validRequest(r)))],

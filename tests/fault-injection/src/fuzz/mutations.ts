@@ -2,13 +2,13 @@
 import type { SeededRandom } from "@vivarium/core/runtime";
 
 /** One kind of malformed input. "hangs" marks incomplete input, for which the server keeps waiting. */
-export type Kind = readonly [name: string, make: (random: SeededRandom) => Uint8Array, hangs?: "hangs"];
+export type MalformedInputKind = readonly [name: string, make: (random: SeededRandom) => Uint8Array, hangs?: "hangs"];
 
 export const pick = <T>(random: SeededRandom, items: readonly T[]): T => items[random.int(items.length)] as T;
 export const join = (...parts: Uint8Array[]) => new Uint8Array(Buffer.concat(parts));
 
 /** Returns a copy with one to four random bit flips. */
-export function flipped(random: SeededRandom, payload: Uint8Array): Uint8Array {
+export function flipBits(random: SeededRandom, payload: Uint8Array): Uint8Array {
   const copy = payload.slice();
   for (let flips = 1 + random.int(4); flips > 0 && copy.length > 0; flips--) {
     const at = random.int(copy.length);

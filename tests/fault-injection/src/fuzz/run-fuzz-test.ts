@@ -78,11 +78,11 @@ export async function runFuzzTest(options: FuzzOptions): Promise<FuzzReport> {
     settings: { ...settings, "audit.file": join(dataDir, "audit.log") },
   });
   try {
-    await server.serving();
+    await server.waitUntilServing();
     await server.waitForOutput("gateway: listening");
     const report = await fuzzServer(server, { port, securePort, httpPort }, options);
-    const ended = await server.stop();
-    if (ended !== "exit code 0") throw new Error(`the server did not exit cleanly on SIGTERM: ${ended}`);
+    const exitStatus = await server.stop();
+    if (exitStatus !== "exit code 0") throw new Error(`the server did not exit cleanly on SIGTERM: ${exitStatus}`);
     return report;
   } catch (error) {
     const cause = error as Error;
@@ -101,7 +101,7 @@ async function fuzzServer(server: ServerProcess, ports: Ports, options: FuzzOpti
   await client.request(OpCode.create, CreateRequest, { path: BAD_ROOT, data: null, acl: OPEN_ACL_UNSAFE, flags: 0 });
   client.destroy();
 
-  const good = [
+  const wellBehavedClients = [
     await WellBehavedClient.connect("/good", { port }),
     await WellBehavedClient.connect("/good-by-tls", { port: securePort, tls: certificates("bob") }),
     new WellBehavedHttpClient("/good-by-http", httpPort),
@@ -118,20 +118,20 @@ async function fuzzServer(server: ServerProcess, ports: Ports, options: FuzzOpti
     serverLogLines: 0,
   };
   const sample = () => {
-    report.answered = good.reduce((sum, { answered }) => sum + answered, 0);
-    report.longestMs = Math.max(...good.map(({ longestMs }) => longestMs));
+    report.answered = wellBehavedClients.reduce((sum, { answered }) => sum + answered, 0);
+    report.longestMs = Math.max(...wellBehavedClients.map(({ longestMs }) => longestMs));
     report.residentBytesMax = Math.max(report.residentBytesMax, server.residentBytes ?? 0);
     report.serverLogLines = server.outputLines;
     options.onProgress?.(report);
   };
   const sampling = setInterval(sample, SAMPLE_MS);
   try {
-    const working = Promise.all(good.map((client) => client.work()));
+    const working = Promise.all(wellBehavedClients.map((client) => client.run()));
     await Promise.race([
       sendAll(ports, options, report),
       working.then(() => Promise.reject(new Error("the well-behaved clients stopped early"))),
     ]);
-    for (const client of good) client.stop();
+    for (const client of wellBehavedClients) client.stop();
     await working;
   } finally {
     clearInterval(sampling);
@@ -189,7 +189,7 @@ function createFuzzer(
   if (subject === "http") return new HttpFuzzer({ port: httpPort, random });
   if (subject === "logins") return new SaslFuzzer({ port, random });
   if (subject === "frames") return new FrameFuzzer({ port, random, hanging, isSecure: false });
-  const hellos = new FrameFuzzer({ port: securePort, random, hanging, isSecure: true });
-  const unmodified = new TlsFuzzer({ port: securePort, random });
-  return { fuzz: (limit) => (random.int(REAL_TLS_CLIENT_ONE_IN) === 0 ? unmodified : hellos).fuzz(limit) };
+  const helloFuzzer = new FrameFuzzer({ port: securePort, random, hanging, isSecure: true });
+  const tlsFuzzer = new TlsFuzzer({ port: securePort, random });
+  return { fuzz: (limit) => (random.int(REAL_TLS_CLIENT_ONE_IN) === 0 ? tlsFuzzer : helloFuzzer).fuzz(limit) };
 }

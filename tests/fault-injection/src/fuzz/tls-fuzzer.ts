@@ -4,7 +4,7 @@ import { connect, createSecureContext } from "node:tls";
 import type { SeededRandom } from "@vivarium/core/runtime";
 import { certificates } from "./certificates.ts";
 import type { Fuzzer, Target } from "./fuzzer.ts";
-import { extended, flipped, pick, truncated } from "./mutations.ts";
+import { extended, flipBits, pick, truncated } from "./mutations.ts";
 
 const RESPONSE_DEADLINE_MS = 20_000;
 /** Covers the handshake and the first application records. */
@@ -14,7 +14,7 @@ const FRAME = new Uint8Array(4000);
 FRAME.set([0, 1]);
 
 const mutations = {
-  "flipped bits": flipped,
+  "flipped bits": flipBits,
   truncated: truncated,
   "inserted bytes": extended,
   "a duplicated packet": (_random: SeededRandom, bytes: Uint8Array) => new Uint8Array(Buffer.concat([bytes, bytes])),
@@ -58,7 +58,7 @@ export class TlsFuzzer implements Fuzzer {
         client.destroy();
         resolve([`${version}: ${name}`]);
       });
-      const client = connect({ secureContext, socket: wire(tcp, mutation), servername: "localhost" });
+      const client = connect({ secureContext, socket: corruptingStream(tcp, mutation), servername: "localhost" });
       client.on("error", () => tcp.destroy());
       client.on("secureConnect", () => client.end(FRAME));
     });
@@ -66,9 +66,9 @@ export class TlsFuzzer implements Fuzzer {
 }
 
 /** Wraps a socket so that the outgoing stream is corrupted from byte `at` to the end of that write, and then ended. */
-function wire(tcp: Socket, { at, by }: { at: number; by: (bytes: Uint8Array) => Uint8Array }): Duplex {
+function corruptingStream(tcp: Socket, { at, by }: { at: number; by: (bytes: Uint8Array) => Uint8Array }): Duplex {
   let sent = 0;
-  const side = new Duplex({
+  const stream = new Duplex({
     read: () => void tcp.resume(),
     write(chunk: Buffer, _encoding, done) {
       const from = at - sent;
@@ -82,7 +82,7 @@ function wire(tcp: Socket, { at, by }: { at: number; by: (bytes: Uint8Array) => 
       tcp.end(done);
     },
   });
-  tcp.on("data", (chunk) => void (side.push(chunk) || tcp.pause()));
-  tcp.on("end", () => side.push(null));
-  return side;
+  tcp.on("data", (chunk) => void (stream.push(chunk) || tcp.pause()));
+  tcp.on("end", () => stream.push(null));
+  return stream;
 }

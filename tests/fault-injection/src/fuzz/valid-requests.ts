@@ -34,8 +34,8 @@ type Body = (path: string, data: Uint8Array) => [codec: Codec<unknown>, value: u
 const body = <T>(codec: Codec<T>, value: (path: string, data: Uint8Array) => T): Body => {
   return (path, data) => [codec as Codec<unknown>, value(path, data)];
 };
-const watched = body(WatchedPathRequest, (path) => ({ path, watch: true }));
-const created = body(CreateRequest, (path, data) => ({ path, data, acl: OPEN, flags: 0 }));
+const watchedPathBody = body(WatchedPathRequest, (path) => ({ path, watch: true }));
+const createBody = body(CreateRequest, (path, data) => ({ path, data, acl: OPEN, flags: 0 }));
 const onlyPath = body(PathRequest, (path) => ({ path }));
 const watcher = body(WatcherRequest, (path) => ({ path, type: 3 }));
 const watches = (path: string) => ({
@@ -56,17 +56,17 @@ const multiRead = body(MultiRequest, (path) => [
 ]);
 
 const requests: readonly [type: number, body: Body][] = [
-  [OpCode.create, created],
-  [OpCode.create2, created],
+  [OpCode.create, createBody],
+  [OpCode.create2, createBody],
   [OpCode.createContainer, body(CreateRequest, (path, data) => ({ path, data, acl: OPEN, flags: 4 }))],
   [OpCode.createTTL, body(CreateTTLRequest, (path, data) => ({ path, data, acl: OPEN, flags: 5, ttl: 1000n }))],
   [OpCode.delete, body(DeleteRequest, (path) => ({ path, version: -1 }))],
   [OpCode.setData, body(SetDataRequest, (path, data) => ({ path, data, version: -1 }))],
   [OpCode.setACL, body(SetACLRequest, (path) => ({ path, acl: OPEN, version: -1 }))],
-  [OpCode.exists, watched],
-  [OpCode.getData, watched],
-  [OpCode.getChildren, watched],
-  [OpCode.getChildren2, watched],
+  [OpCode.exists, watchedPathBody],
+  [OpCode.getData, watchedPathBody],
+  [OpCode.getChildren, watchedPathBody],
+  [OpCode.getChildren2, watchedPathBody],
   [OpCode.getACL, onlyPath],
   [OpCode.sync, onlyPath],
   [OpCode.getAllChildrenNumber, onlyPath],

@@ -36,7 +36,7 @@ export class WellBehavedClient {
    *
    * @throws Error at the first incorrect response.
    */
-  async work(): Promise<void> {
+  async run(): Promise<void> {
     const path = this.#path;
     for (let iteration = 0; !this.#stopped; iteration++) {
       const data = new Uint8Array(Buffer.from(`iteration ${iteration}`));
@@ -86,7 +86,7 @@ export class WellBehavedHttpClient {
    *
    * @throws Error at the first incorrect response.
    */
-  async work(): Promise<void> {
+  async run(): Promise<void> {
     for (let iteration = 0; !this.#stopped; iteration++) {
       const body = `iteration ${iteration}`;
       await this.#request({ method: "PUT", body }, "201 ");
@@ -103,8 +103,8 @@ export class WellBehavedHttpClient {
   async #request(request: RequestInit, expected: string): Promise<string> {
     const startMs = performance.now();
     const response = await fetch(this.#address, request);
-    const answer = `${response.status} ${await response.text()}`;
-    if (answer !== expected) throw new Error(`the well-behaved HTTP client got ${answer}, expected ${expected}`);
+    const actual = `${response.status} ${await response.text()}`;
+    if (actual !== expected) throw new Error(`the well-behaved HTTP client got ${actual}, expected ${expected}`);
     this.longestMs = Math.max(this.longestMs, performance.now() - startMs);
     this.answered++;
     return response.headers.get("etag") ?? "";

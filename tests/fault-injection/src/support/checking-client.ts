@@ -65,7 +65,7 @@ export class CheckingClient {
     connection.onData = (chunk) => {
       try {
         onData(chunk);
-        if (this.#client.greeting !== undefined) this.#onHandshake();
+        if (this.#client.connectResponse !== undefined) this.#onHandshake();
       } catch (error) {
         this.#end(error as Error);
       }
@@ -86,10 +86,10 @@ export class CheckingClient {
     await new Promise<void>((resolve, reject) => {
       client.#onHandshake = (error) => (error === undefined ? resolve() : reject(error));
       const { connection } = raw;
-      const begin = () => raw.sendHello({ timeOut: sessionTimeoutMs, ...resumed });
+      const begin = () => raw.sendConnectRequest({ timeOut: sessionTimeoutMs, ...resumed });
       connection.onConnect = tls === undefined ? begin : () => secure(connection, tls, begin);
     });
-    if ((raw.greeting?.timeOut ?? 0) <= 0) {
+    if ((raw.connectResponse?.timeOut ?? 0) <= 0) {
       client.destroy();
       throw new SessionExpired("the server reports that the session has expired");
     }

@@ -29,11 +29,11 @@ export class EnsembleProcesses {
   }
 
   /** Creates the server directories under `home`, without starting any server. */
-  static async create(home: string): Promise<EnsembleProcesses> {
+  static async create(directory: string): Promise<EnsembleProcesses> {
     const members: Member[] = [];
     const lines = [...CONFIG];
     for (let id = 1; id <= SIZE; id++) {
-      const dataDir = join(home, `server-${id}`);
+      const dataDir = join(directory, `server-${id}`);
       const [port, quorumPort, electionPort] = [await freePort(), await freePort(), await freePort()];
       const configFile = join(dataDir, "zoo.cfg");
       members.push({ id, port, quorumPort, electionPort, dataDir, configFile, process: null });

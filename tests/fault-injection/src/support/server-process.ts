@@ -36,11 +36,11 @@ export class ServerProcess {
 
   constructor({ dataDir, port, configFile, settings = {}, openFiles, preload }: ServerOptions) {
     this.port = port;
-    const sets = Object.entries(settings).flatMap(([name, value]) => ["--set", `${name}=${value}`]);
+    const settingArgs = Object.entries(settings).flatMap(([name, value]) => ["--set", `${name}=${value}`]);
     const file = configFile === undefined ? [] : [configFile];
-    const place = dataDir === undefined ? [] : ["--port", String(port), "--data-dir", dataDir];
+    const locationArgs = dataDir === undefined ? [] : ["--port", String(port), "--data-dir", dataDir];
     const imports = preload === undefined ? [] : ["--import", preload.href];
-    const args = [...imports, COMMAND, "server", ...file, ...place, ...sets];
+    const args = [...imports, COMMAND, "server", ...file, ...locationArgs, ...settingArgs];
     const command = openFiles === undefined ? [] : ["sh", "-c", `ulimit -n ${openFiles}; exec "$0" "$@"`];
     const [program, ...rest] = [...command, process.execPath, ...args] as [string, ...string[]];
     this.#child = spawn(program, rest, { stdio: ["ignore", "pipe", "pipe"] });
@@ -60,7 +60,7 @@ export class ServerProcess {
   }
 
   /** Waits until the server accepts a session. Returns the milliseconds since the process started. */
-  async serving(): Promise<number> {
+  async waitUntilServing(): Promise<number> {
     while (performance.now() - this.#startedMs < START_DEADLINE_MS) {
       if (this.#ended) throw new Error(`the server exited (${await this.#exit}) before it was ready:\n${this.#output}`);
       try {

@@ -59,7 +59,7 @@ export async function runBatch(options: BatchOptions): Promise<Tally> {
   const total = emptyTally();
   const startMs = performance.now();
   let next = 0;
-  const take = (): Job | null => {
+  const nextJob = (): Job | null => {
     const isFinished = next >= count || performance.now() - startMs > limitSeconds * 1000;
     if (isFinished || (options.stopAtFailure === true && total.failures.length > 0)) return null;
     const from = next;
@@ -70,8 +70,8 @@ export async function runBatch(options: BatchOptions): Promise<Tally> {
     addTally(total, tally);
     options.onProgress?.(total);
   };
-  const needed = Math.max(1, Math.min(workers, Math.ceil(count / SEEDS_PER_JOB)));
-  await Promise.all(Array.from({ length: needed }, () => runWorker(take, add)));
+  const workerCount = Math.max(1, Math.min(workers, Math.ceil(count / SEEDS_PER_JOB)));
+  await Promise.all(Array.from({ length: workerCount }, () => runWorker(nextJob, add)));
   total.failures.sort((a, b) => a.seed - b.seed);
   return total;
 }
@@ -90,13 +90,13 @@ function createJob(
 }
 
 /** Feeds jobs to one worker until none are left, and replaces the worker if it exits. */
-async function runWorker(take: () => Job | null, add: (tally: Tally) => void): Promise<void> {
+async function runWorker(nextJob: () => Job | null, add: (tally: Tally) => void): Promise<void> {
   let worker: ChildProcess | null = null;
-  for (let next = take(); next !== null; next = take()) {
+  for (let next = nextJob(); next !== null; next = nextJob()) {
     worker ??= fork(fileURLToPath(new URL("./worker.js", import.meta.url)), { execArgv: WORKER_FLAGS });
-    const answer = await runJob(worker, next);
-    if (answer.failures.some(({ rule }) => rule === WORKER_DIED)) worker = null;
-    add(answer);
+    const tally = await runJob(worker, next);
+    if (tally.failures.some(({ rule }) => rule === WORKER_DIED)) worker = null;
+    add(tally);
   }
   worker?.disconnect();
 }
@@ -106,20 +106,20 @@ const WORKER_DIED = "a worker exited";
 function runJob(worker: ChildProcess, { seeds }: Job): Promise<Tally> {
   return new Promise((resolve) => {
     const timeout = setTimeout(() => worker.kill("SIGKILL"), JOB_TIMEOUT_MS);
-    const died = (code: number | null, signal: string | null): void => {
+    const onExit = (code: number | null, signal: string | null): void => {
       clearTimeout(timeout);
-      const why = `its worker process exited with ${signal ?? code}`;
+      const reason = `its worker process exited with ${signal ?? code}`;
       const failures = seeds.map((seed) => ({
         ...seed,
         rule: WORKER_DIED,
-        story: `seed ${seed.seed}: ${why}\nreplay: ${replayCommand(seed)}`,
+        story: `seed ${seed.seed}: ${reason}\nreplay: ${replayCommand(seed)}`,
       }));
       resolve({ ...emptyTally(), seeds: seeds.length, failures });
     };
-    worker.once("exit", died);
+    worker.once("exit", onExit);
     worker.once("message", (tally) => {
       clearTimeout(timeout);
-      worker.off("exit", died);
+      worker.off("exit", onExit);
       resolve(tally as Tally);
     });
     worker.send({ seeds } satisfies Job);

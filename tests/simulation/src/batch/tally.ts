@@ -12,7 +12,7 @@ export interface Tally {
   /** The number of runs for each number of voters. */
   readonly sizes: Record<string, number>;
   /** The number of runs that also had observers. */
-  observed: number;
+  runsWithObservers: number;
   simulatedMs: number;
   events: number;
   operations: number;
@@ -26,7 +26,7 @@ export function emptyTally(): Tally {
   return {
     seeds: 0,
     sizes: {},
-    observed: 0,
+    runsWithObservers: 0,
     simulatedMs: 0,
     events: 0,
     operations: 0,
@@ -47,7 +47,7 @@ export function tallyOf(report: SeedReport): Tally {
   return {
     seeds: 1,
     sizes: { [servers]: 1 },
-    observed: observers > 0 ? 1 : 0,
+    runsWithObservers: observers > 0 ? 1 : 0,
     simulatedMs,
     events,
     operations,
@@ -58,35 +58,35 @@ export function tallyOf(report: SeedReport): Tally {
   };
 }
 
-export function addTally(total: Tally, more: Tally): void {
-  total.seeds += more.seeds;
-  addCounts(total.sizes, more.sizes);
-  total.observed += more.observed;
-  total.simulatedMs += more.simulatedMs;
-  total.events += more.events;
-  total.operations += more.operations;
-  total.acknowledged += more.acknowledged;
-  total.committed += more.committed;
-  addCounts(total.faults, more.faults);
-  total.failures.push(...more.failures);
+export function addTally(total: Tally, addend: Tally): void {
+  total.seeds += addend.seeds;
+  addCounts(total.sizes, addend.sizes);
+  total.runsWithObservers += addend.runsWithObservers;
+  total.simulatedMs += addend.simulatedMs;
+  total.events += addend.events;
+  total.operations += addend.operations;
+  total.acknowledged += addend.acknowledged;
+  total.committed += addend.committed;
+  addCounts(total.faults, addend.faults);
+  total.failures.push(...addend.failures);
 }
 
-function addCounts(total: Record<string, number>, more: Readonly<Record<string, number>>): void {
-  for (const [name, count] of Object.entries(more)) total[name] = (total[name] ?? 0) + count;
+function addCounts(total: Record<string, number>, addend: Readonly<Record<string, number>>): void {
+  for (const [name, count] of Object.entries(addend)) total[name] = (total[name] ?? 0) + count;
 }
 
 const HOUR_MS = 3_600_000;
 
 /** Formats the summary printed at the end of a batch. */
 export function describeTally(tally: Tally, seconds: number): string {
-  const { seeds, sizes, observed, simulatedMs, events, operations, acknowledged, committed, faults, failures } = tally;
+  const { seeds, sizes, runsWithObservers, simulatedMs, events, operations, acknowledged, committed, faults, failures } = tally;
   const faultCounts = Object.entries(faults).sort(([a], [b]) => (a < b ? -1 : 1));
   const count = (value: number): string => value.toLocaleString("en");
-  const sized = Object.entries(sizes).map(([servers, runs]) => `${count(runs)} runs with ${servers}`);
+  const runsBySize = Object.entries(sizes).map(([servers, runs]) => `${count(runs)} runs with ${servers}`);
   const total = faultCounts.reduce((sum, [, times]) => sum + times, 0);
   const lines = [
     `seeds            ${count(seeds)} in ${seconds.toFixed(1)} s, ${(seeds / seconds).toFixed(1)} per second`,
-    `servers          ${sized.join(", ")}; ${count(observed)} runs also had observers`,
+    `servers          ${runsBySize.join(", ")}; ${count(runsWithObservers)} runs also had observers`,
     `simulated        ${(simulatedMs / HOUR_MS).toFixed(2)} hours, ${count(events)} events`,
     `calls            ${count(operations)}, of which ${count(acknowledged)} succeeded; ${count(committed)} transactions committed`,
     `faults           ${count(total)}: ${faultCounts.map(([kind, times]) => `${count(times)} ${kind}`).join(", ") || "none"}`,

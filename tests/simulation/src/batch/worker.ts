@@ -21,9 +21,9 @@ async function runOne(options: SeedOptions): Promise<SeedReport> {
   const report = await runSeed(options);
   if (report.stack === "") return report;
   Error.stackTraceLimit = STACK_LINES;
-  const again = await runSeed(options);
+  const rerun = await runSeed(options);
   Error.stackTraceLimit = 0;
-  return again;
+  return rerun;
 }
 
 async function run({ seeds }: Job) {

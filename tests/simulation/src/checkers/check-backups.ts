@@ -30,7 +30,7 @@ const RULE = "a restore gives the committed state";
 /** Checks that a restore produces exactly the committed state at the requested point, unless it fails or warns. */
 export async function checkBackups(check: BackupCheck): Promise<void> {
   const { name, backups, reported, committedHistory, rng } = check;
-  const fail = (what: string): void => committedHistory.report(violation(RULE, `${name}: ${what}`, "backup"));
+  const fail = (message: string): void => committedHistory.report(violation(RULE, `${name}: ${message}`, "backup"));
   try {
     for (const backup of backups) await loadBackup(backup, endOf(backup.manifest));
     const latest = await restore(check, undefined);
@@ -50,54 +50,54 @@ export async function checkBackups(check: BackupCheck): Promise<void> {
   }
 }
 
-async function checkAtZxid(check: BackupCheck, zxid: Zxid, fail: (what: string) => void): Promise<void> {
-  const found = await restore(check, { zxid });
-  const asked = `--at 0x${zxidHex(zxid)}`;
-  if (found !== null && found.through !== zxid) fail(`${asked} ends at 0x${zxidHex(found.through)}`);
-  if (found !== null || check.committedHistory.get(zxid) === undefined) return;
-  const holder = check.backups.find(
+async function checkAtZxid(check: BackupCheck, zxid: Zxid, fail: (message: string) => void): Promise<void> {
+  const result = await restore(check, { zxid });
+  const option = `--at 0x${zxidHex(zxid)}`;
+  if (result !== null && result.through !== zxid) fail(`${option} ends at 0x${zxidHex(result.through)}`);
+  if (result !== null || check.committedHistory.get(zxid) === undefined) return;
+  const coveringBackup = check.backups.find(
     ({ manifest }) =>
       manifest.snapshot.wholeFrom <= zxid && zxid <= (manifest.committed ?? -1) && zxid <= endOf(manifest),
   );
-  if (holder !== undefined) fail(`${asked} is refused, but ${holder.path} lists it in its range`);
+  if (coveringBackup !== undefined) fail(`${option} is refused, but ${coveringBackup.path} lists it in its range`);
 }
 
 /**
  * A point-in-time restore must contain every transaction that clients could see by that time, and none created later.
  */
-async function checkAtTime(check: BackupCheck, fail: (what: string) => void): Promise<void> {
+async function checkAtTime(check: BackupCheck, fail: (message: string) => void): Promise<void> {
   const { committedHistory, rng, wallOffsetMs } = check;
   if (wallOffsetMs === null) return;
   const timeMs = rng.pick(committedHistory.transactions).time + rng.pick([0, 1, 100]);
-  const found = await restore(check, { timeMs });
-  if (found === null || found.warnings.length > 0) return;
+  const result = await restore(check, { timeMs });
+  if (result === null || result.warnings.length > 0) return;
   const misplaced = committedHistory.transactions.find(({ zxid, time, atMs }) =>
-    zxid <= found.through ? time > timeMs : atMs + wallOffsetMs < timeMs,
+    zxid <= result.through ? time > timeMs : atMs + wallOffsetMs < timeMs,
   );
   if (misplaced === undefined) return;
-  const at = `--at ${timeMs} ends at 0x${zxidHex(found.through)}`;
+  const at = `--at ${timeMs} ends at 0x${zxidHex(result.through)}`;
   fail(`${at}, but 0x${zxidHex(misplaced.zxid)} was created at ${misplaced.time}`);
 }
 
 /** Restores as the command does, and compares the tree with the model. Null: the restore was refused. */
 async function restore({ name, backups, committedHistory }: BackupCheck, restorePoint: RestorePoint | undefined) {
-  const found = await findRestorePoint(backups, restorePoint).catch((error: Error) => {
+  const result = await findRestorePoint(backups, restorePoint).catch((error: Error) => {
     if (error instanceof BackupError) return null;
     throw error;
   });
-  if (found === null) return null;
-  const { tree } = await loadBackup(found.backup, found.through);
+  if (result === null) return null;
+  const { tree } = await loadBackup(result.backup, result.through);
   // A copy of a data directory may end with proposals that were never committed; the restore must then warn.
-  if (found.warnings.length > 0 && !committedHistory.isCommitted(found.through)) return found;
-  const label = `${found.backup.path} at 0x${zxidHex(found.through)}`;
-  if (committedHistory.isCommitted(found.through)) {
-    const isSameTransaction = (committedHistory.get(found.through)?.digest ?? tree.digest()) === tree.digest();
+  if (result.warnings.length > 0 && !committedHistory.isCommitted(result.through)) return result;
+  const label = `${result.backup.path} at 0x${zxidHex(result.through)}`;
+  if (committedHistory.isCommitted(result.through)) {
+    const isSameTransaction = (committedHistory.get(result.through)?.digest ?? tree.digest()) === tree.digest();
     // After a power failure, a standalone server gives the zxids of lost proposals to other transactions.
-    if (isSameTransaction || found.warnings.length === 0) checkTree(label, tree, committedHistory.until(found.through));
+    if (isSameTransaction || result.warnings.length === 0) checkTree(label, tree, committedHistory.copyUpTo(result.through));
   } else {
     committedHistory.report(
       violation(RULE, `${name}: ${label} was never committed, and there is no warning`, "backup"),
     );
   }
-  return found;
+  return result;
 }

@@ -16,10 +16,10 @@ export function checkDuplicateSessions(
       const changedPaths = committedHistory.get(reply.zxid)?.effects.map(({ path }) => path) ?? [];
       const isRight = reply.err === probe.err && (probe.creates === null || changedPaths.includes(probe.creates));
       if (isRight || SESSION_ERRORS.includes(reply.err)) continue;
-      const wanted = probe.creates === null ? errorName(probe.err) : `the creation of ${probe.creates}`;
-      const got = `${errorName(reply.err)} at 0x${zxidHex(reply.zxid)}, which is ${changedPaths.join(", ") || "no change"}`;
+      const expected = probe.creates === null ? errorName(probe.err) : `the creation of ${probe.creates}`;
+      const actual = `${errorName(reply.err)} at 0x${zxidHex(reply.zxid)}, which is ${changedPaths.join(", ") || "no change"}`;
       committedHistory.report(
-        violation("a reply matches its request", `${name} got ${got}, instead of ${wanted}`, name),
+        violation("a reply matches its request", `${name} got ${actual}, instead of ${expected}`, name),
       );
     }
   }

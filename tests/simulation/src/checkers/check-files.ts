@@ -39,7 +39,7 @@ const RULE = "a member recovers from its files alone";
 export async function checkFiles(member: MemberFiles, committedHistory: CommittedHistory): Promise<void> {
   const { name } = member;
   try {
-    checkRecovered(name, await recoverAlone(member), committedHistory);
+    checkRecovered(name, await recoverFromFiles(member), committedHistory);
     if (!member.isDamaged) await checkLogs(member, committedHistory);
   } catch (error) {
     if (member.isDamaged && error instanceof DamagedDataError) return;
@@ -61,12 +61,12 @@ export async function checkDamagedFiles(
 ): Promise<void> {
   const damage = drawDamage(rng, member.files);
   if (damage === null || member.isDamaged) return;
-  const name = `${member.name} with ${damage.what}`;
+  const name = `${member.name} with ${damage.description}`;
   const files = new Map(member.files);
   if (damage.content === null) files.delete(damage.path);
   else files.set(damage.path, damage.content);
   try {
-    const tree = await recoverAlone({ ...member, files });
+    const tree = await recoverFromFiles({ ...member, files });
     const { watermark } = await readWatermark(offlineDisk(member.files), new DataDirectories(member.config));
     const mayBeShort = watermark?.isClean !== true && (await isBeyondWatermark(damage, member.files));
     if (mayBeShort) checkReaches(name, tree, committedHistory.last(watermark?.zxid ?? 0), committedHistory);
@@ -84,7 +84,7 @@ export async function checkDamagedFiles(
  *
  * @throws Error if recovery fails or logs an error.
  */
-async function recoverAlone({ config, files }: MemberFiles): Promise<DataTree> {
+async function recoverFromFiles({ config, files }: MemberFiles): Promise<DataTree> {
   const errors: string[] = [];
   const database = await Database.open({
     config,
@@ -124,8 +124,8 @@ function checkReaches(
   committedHistory: CommittedHistory,
 ): void {
   if (lastProcessedZxid >= required) return;
-  const what = `the files of ${name} end at 0x${zxidHex(lastProcessedZxid)}, but 0x${zxidHex(required)} was committed`;
-  committedHistory.report(violation("committed transactions survive", what, name.split(" ")[0] as string));
+  const message = `the files of ${name} end at 0x${zxidHex(lastProcessedZxid)}, but 0x${zxidHex(required)} was committed`;
+  committedHistory.report(violation("committed transactions survive", message, name.split(" ")[0] as string));
 }
 
 /** Recovery skips the logs before the newest snapshot, but backups, learners and a fallback to an older snapshot read them. */

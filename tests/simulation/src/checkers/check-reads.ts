@@ -1,6 +1,6 @@
 import { ErrorCode, type Stat, type Zxid, zxidHex } from "@vivarium/core/protocol";
 import type { History, Operation } from "../workload/history.ts";
-import { describeOperation, isWrite, type Placement } from "./check-writes.ts";
+import { describeOperation, isWrite, type TxnByOperation } from "./check-writes.ts";
 import type { CommittedHistory } from "./committed-history.ts";
 import type { ModelNode, State } from "./model.ts";
 import { violation } from "./violation.ts";
@@ -24,13 +24,13 @@ export function checkReads(
   {
     history,
     committedHistory,
-    placement,
-  }: { history: History; committedHistory: CommittedHistory; placement: Placement },
+    txnByOperation,
+  }: { history: History; committedHistory: CommittedHistory; txnByOperation: TxnByOperation },
   options: ReadOptions,
 ): ReadStates {
   const states: ReadStates = new Map();
   for (const session of history.sessions) {
-    const reader = new SessionReader(committedHistory, placement, states, options);
+    const reader = new SessionReader(committedHistory, txnByOperation, states, options);
     for (const operation of session.operations) reader.check(operation);
   }
   return states;
@@ -38,15 +38,15 @@ export function checkReads(
 
 class SessionReader {
   readonly #committedHistory: CommittedHistory;
-  readonly #placement: Placement;
+  readonly #txnByOperation: TxnByOperation;
   readonly #states: ReadStates;
   readonly #options: ReadOptions;
   /** The latest transaction that the session has seen or must have seen. */
-  #seen: Zxid = 0;
+  #minZxid: Zxid = 0;
 
-  constructor(committedHistory: CommittedHistory, placement: Placement, states: ReadStates, options: ReadOptions) {
+  constructor(committedHistory: CommittedHistory, txnByOperation: TxnByOperation, states: ReadStates, options: ReadOptions) {
     this.#committedHistory = committedHistory;
-    this.#placement = placement;
+    this.#txnByOperation = txnByOperation;
     this.#states = states;
     this.#options = options;
   }
@@ -54,30 +54,30 @@ class SessionReader {
   check(operation: Operation): void {
     const { outcome, kind } = operation;
     if (outcome !== "ok" && outcome !== "refused") return;
-    if (this.#options.linearizable || isWrite(operation)) this.#seen = Math.max(this.#seen, operation.maxSeenBefore);
-    if (outcome === "refused") return this.#refused(operation);
+    if (this.#options.linearizable || isWrite(operation)) this.#minZxid = Math.max(this.#minZxid, operation.maxSeenBefore);
+    if (outcome === "refused") return this.#checkErrorReply(operation);
     switch (kind) {
       case "sync":
-        this.#seen = Math.max(this.#seen, operation.maxSeenBefore);
+        this.#minZxid = Math.max(this.#minZxid, operation.maxSeenBefore);
         return;
       case "getData":
-        return this.#read(
+        return this.#checkRead(
           operation,
-          (node) => node !== null && matchesStat(node, operation.stat) && node.data === operation.found,
+          (node) => node !== null && matchesStat(node, operation.stat) && node.data === operation.returnedData,
         );
       case "exists": {
         const { stat } = operation;
-        return this.#read(operation, (node) => (node === null ? stat === null : matchesStat(node, stat)));
+        return this.#checkRead(operation, (node) => (node === null ? stat === null : matchesStat(node, stat)));
       }
       case "getChildren":
-        return this.#read(
+        return this.#checkRead(
           operation,
           (node, from) => node !== null && matchesStat(node, operation.stat) && this.#hasChildren(operation, from),
         );
       case "multiRead":
-        return this.#readMany(operation);
+        return this.#checkMultiRead(operation);
       default:
-        this.#seen = Math.max(this.#seen, this.#placement.get(operation)?.zxid ?? 0);
+        this.#minZxid = Math.max(this.#minZxid, this.#txnByOperation.get(operation)?.zxid ?? 0);
     }
   }
 
@@ -86,30 +86,30 @@ class SessionReader {
     return expected.length === children.length && expected.every((name, at) => name === children[at]);
   }
 
-  #read(operation: Operation, matches: (node: ModelNode | null, from: Zxid) => boolean): void {
-    const found = this.#find(operation.path, operation.seen, matches);
+  #checkRead(operation: Operation, matches: (node: ModelNode | null, from: Zxid) => boolean): void {
+    const found = this.#find(operation.path, operation.lastSeenZxid, matches);
     if (found !== undefined) {
       this.#states.set(operation, found.from);
-      this.#seen = Math.max(this.#seen, found.from);
+      this.#minZxid = Math.max(this.#minZxid, found.from);
       return;
     }
     const matchingStates = this.#committedHistory.model
       .states(operation.path)
       .filter(({ node, from }) => matches(node, from));
     const [first] = matchingStates;
-    const what =
+    const message =
       first === undefined
         ? "read a state that never existed"
-        : first.from > operation.seen
-          ? `read 0x${zxidHex(first.from)}, which is newer than the 0x${zxidHex(operation.seen)} of its reply`
-          : `read the state of 0x${zxidHex(first.from)}, which is stale because the session had already seen 0x${zxidHex(this.#seen)}`;
-    this.#report(operation, `${what}: ${foundText(operation)}`);
+        : first.from > operation.lastSeenZxid
+          ? `read 0x${zxidHex(first.from)}, which is newer than the 0x${zxidHex(operation.lastSeenZxid)} of its reply`
+          : `read the state of 0x${zxidHex(first.from)}, which is stale because the session had already seen 0x${zxidHex(this.#minZxid)}`;
+    this.#report(operation, `${message}: ${describeResult(operation)}`);
   }
 
   /** The oldest matching state that the session may still see. */
   #find(path: string, newest: Zxid, matches: (node: ModelNode | null, from: Zxid) => boolean): State | undefined {
     const states = this.#committedHistory.model.states(path);
-    for (let at = Math.max(0, indexAt(states, this.#seen)); at < states.length; at++) {
+    for (let at = Math.max(0, indexAt(states, this.#minZxid)); at < states.length; at++) {
       const state = states[at] as State;
       if (state.from > newest) return undefined;
       if (matches(state.node, state.from)) return state;
@@ -118,10 +118,10 @@ class SessionReader {
   }
 
   /** A multiRead must be atomic: the zxid ranges of the states that it read must overlap. */
-  #readMany(operation: Operation): void {
-    const { paths, reads, seen } = operation;
+  #checkMultiRead(operation: Operation): void {
+    const { paths, reads, lastSeenZxid } = operation;
     const { model } = this.#committedHistory;
-    let from: Zxid = this.#seen;
+    let from: Zxid = this.#minZxid;
     let before = Number.POSITIVE_INFINITY;
     for (const [at, path] of paths.entries()) {
       const read = reads[at] ?? null;
@@ -134,33 +134,33 @@ class SessionReader {
       from = Math.max(from, state.from);
       before = Math.min(before, states[index + 1]?.from ?? Number.POSITIVE_INFINITY);
     }
-    if (from >= before || from > seen) {
+    if (from >= before || from > lastSeenZxid) {
       return this.#report(
         operation,
         `did not read from a single visible state: it must be at or after 0x${zxidHex(from)}, but also before 0x${zxidHex(before)}`,
       );
     }
     this.#states.set(operation, from);
-    this.#seen = from;
+    this.#minZxid = from;
   }
 
-  #refused(operation: Operation): void {
-    const { code, kind, path, version, seen } = operation;
+  #checkErrorReply(operation: Operation): void {
+    const { code, kind, path, version, lastSeenZxid } = operation;
     if (kind === "multi" || kind === "multiRead" || operation.sequential) return;
-    const refuses = conditionForError(kind, code, version);
-    if (refuses === undefined) return;
-    if (this.#find(path, seen, refuses) !== undefined) return;
+    const errorCondition = conditionForError(kind, code, version);
+    if (errorCondition === undefined) return;
+    if (this.#find(path, lastSeenZxid, errorCondition) !== undefined) return;
     const last = this.#committedHistory.model.states(path).at(-1);
     this.#report(
       operation,
-      `failed with an error that no visible state explains; the last state is ${JSON.stringify(last?.node ?? null, bigints)}`,
+      `failed with an error that no visible state explains; the last state is ${JSON.stringify(last?.node ?? null, bigintReplacer)}`,
     );
   }
 
-  #report(operation: Operation, what: string): void {
+  #report(operation: Operation, message: string): void {
     const { path, session } = operation;
     const rule = "reads are consistent";
-    this.#committedHistory.report(violation(rule, `${describeOperation(operation)} ${what}`, path, session.name));
+    this.#committedHistory.report(violation(rule, `${describeOperation(operation)} ${message}`, path, session.name));
   }
 }
 
@@ -212,10 +212,10 @@ export function indexAt(states: readonly State[], zxid: Zxid): number {
   return low - 1;
 }
 
-function foundText({ stat, found, children }: Operation): string {
-  return JSON.stringify({ stat, found: found.slice(0, 60), children }, bigints);
+function describeResult({ stat, returnedData, children }: Operation): string {
+  return JSON.stringify({ stat, found: returnedData.slice(0, 60), children }, bigintReplacer);
 }
 
-function bigints(_: string, value: unknown): unknown {
+function bigintReplacer(_: string, value: unknown): unknown {
   return typeof value === "bigint" ? `0x${BigInt.asUintN(64, value).toString(16)}` : value;
 }

@@ -26,17 +26,17 @@ export function checkExpiry({ sessionId, session, committedHistory, leaderLagMs 
   if (!session.alive || session.closing) return;
   const remainingMs = session.remainingMs();
   if (remainingMs <= TOLERANCE_MS + leaderLagMs) return;
-  const what = `0x${hex(sessionId)} expired although ${session.name} may rely on it for another ${remainingMs} ms`;
-  committedHistory.report(violation("no session expires early", what, session.name, hex(sessionId)));
+  const message = `0x${hex(sessionId)} expired although ${session.name} may rely on it for another ${remainingMs} ms`;
+  committedHistory.report(violation("no session expires early", message, session.name, hex(sessionId)));
 }
 
-export function checkLockExclusion(holdings: readonly LockInterval[], committedHistory: CommittedHistory): void {
-  const sorted = holdings.filter(({ fromMs, toMs }) => fromMs < toMs).sort((a, b) => a.fromMs - b.fromMs);
+export function checkLockExclusion(intervals: readonly LockInterval[], committedHistory: CommittedHistory): void {
+  const sorted = intervals.filter(({ fromMs, toMs }) => fromMs < toMs).sort((a, b) => a.fromMs - b.fromMs);
   for (const [at, { toMs, session, path }] of sorted.entries()) {
     const next = sorted[at + 1];
     if (next === undefined || next.fromMs >= toMs) continue;
-    const what = `${session} holds ${path} until ${toMs}, and ${next.session} holds ${next.path} from ${next.fromMs} on`;
-    committedHistory.report(violation("one holder of a lock", what, session, next.session));
+    const message = `${session} holds ${path} until ${toMs}, and ${next.session} holds ${next.path} from ${next.fromMs} on`;
+    committedHistory.report(violation("one holder of a lock", message, session, next.session));
   }
 }
 
@@ -44,26 +44,26 @@ export function checkLockExclusion(holdings: readonly LockInterval[], committedH
  * Checks that no session or ephemeral node remains. Call it more than the longest session timeout after all clients
  * have exited.
  */
-export function checkNothingLeft(committedHistory: CommittedHistory): void {
+export function checkNoSessionsRemain(committedHistory: CommittedHistory): void {
   for (const session of committedHistory.model.sessions.values()) {
     const ephemerals = committedHistory.model.ephemeralsOf(session.id);
     if (session.closedAt === null) {
-      const what = `session 0x${hex(session.id)} is open, though its client is gone; its ephemerals: ${ephemerals.join(" ") || "none"}`;
-      committedHistory.report(violation("dead sessions expire", what, hex(session.id)));
+      const message = `session 0x${hex(session.id)} is open, though its client is gone; its ephemerals: ${ephemerals.join(" ") || "none"}`;
+      committedHistory.report(violation("dead sessions expire", message, hex(session.id)));
     } else if (ephemerals.length > 0) {
-      const what = `session 0x${hex(session.id)} is closed and owns ${ephemerals.join(" ")}`;
-      committedHistory.report(violation("closing a session deletes its ephemerals", what, ...ephemerals));
+      const message = `session 0x${hex(session.id)} is closed and owns ${ephemerals.join(" ")}`;
+      committedHistory.report(violation("closing a session deletes its ephemerals", message, ...ephemerals));
     }
   }
 }
 
-/** Like `checkNothingLeft`, for the local sessions of one server. */
-export function checkNoLocalLeft(
+/** Like `checkNoSessionsRemain`, for the local sessions of one server. */
+export function checkNoLocalSessionsRemain(
   server: string,
   local: { readonly size: number } | null,
   committedHistory: CommittedHistory,
 ): void {
   if (local === null || local.size === 0) return;
-  const what = `${server} keeps ${local.size} local sessions, though all clients are gone`;
-  committedHistory.report(violation("dead sessions expire", what, server));
+  const message = `${server} keeps ${local.size} local sessions, though all clients are gone`;
+  committedHistory.report(violation("dead sessions expire", message, server));
 }

@@ -17,25 +17,25 @@ export function checkTree(
 ): void {
   const { nodes: expected } = committedHistory.model;
   let count = 0;
-  const wrong = (what: string, path: string): void =>
+  const reportMismatch = (what: string, path: string): void =>
     committedHistory.report(violation("every server has the complete tree", `${server}: ${what}`, server, path));
   const visit = (node: number, path: string): void => {
     if (path === "/zookeeper") return;
     count++;
     const model = expected.get(path === "" ? "/" : path);
-    if (model === undefined) return wrong(`${path} should not exist`, path);
+    if (model === undefined) return reportMismatch(`${path} should not exist`, path);
     const problem = difference(tree, node, model);
-    if (problem !== undefined) wrong(`${path || "/"}: ${problem}`, path);
+    if (problem !== undefined) reportMismatch(`${path || "/"}: ${problem}`, path);
     for (let child = tree.nodes.firstChild(node); child !== NONE; child = tree.nodes.nextSibling(child)) {
       visit(child, `${path}/${tree.nodes.name(child)}`);
     }
   };
   visit(ROOT, "");
-  const wanted = [...expected.keys()].filter((path) => !path.startsWith("/zookeeper"));
-  if (count !== wanted.length) wrong(`${count} nodes instead of ${wanted.length}`, "/");
+  const expectedPaths = [...expected.keys()].filter((path) => !path.startsWith("/zookeeper"));
+  if (count !== expectedPaths.length) reportMismatch(`${count} nodes instead of ${expectedPaths.length}`, "/");
   const sessions = [...committedHistory.model.sessions.values()].filter(({ closedAt }) => closedAt === null);
   if (tree.sessions.size !== sessions.length) {
-    wrong(`${tree.sessions.size} sessions instead of ${sessions.length}`, "/");
+    reportMismatch(`${tree.sessions.size} sessions instead of ${sessions.length}`, "/");
   }
 }
 
@@ -51,6 +51,6 @@ function difference(tree: Tree, node: number, model: ModelNode): string | undefi
     ["ephemeralOwner", stat.ephemeralOwner, model.owner],
     ["numChildren", stat.numChildren, model.childCount],
   ];
-  const wrong = pairs.find(([, found, expected]) => found !== expected);
-  return wrong === undefined ? undefined : `${wrong[0]} is ${wrong[1]} instead of ${wrong[2]}`;
+  const mismatch = pairs.find(([, actual, expected]) => actual !== expected);
+  return mismatch === undefined ? undefined : `${mismatch[0]} is ${mismatch[1]} instead of ${mismatch[2]}`;
 }

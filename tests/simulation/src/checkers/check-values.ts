@@ -23,8 +23,8 @@ function checkCounters(acknowledged: readonly Operation[], committedHistory: Com
     const key = `${operation.path} = ${numberIn(operation.data)}`;
     const other = setters.get(key);
     if (other !== undefined) {
-      const what = `${key} was set by ${describeOperation(other)} and by ${describeOperation(operation)}`;
-      committedHistory.report(violation("no update is lost", what, operation.path));
+      const message = `${key} was set by ${describeOperation(other)} and by ${describeOperation(operation)}`;
+      committedHistory.report(violation("no update is lost", message, operation.path));
     }
     setters.set(key, operation);
   }
@@ -36,8 +36,8 @@ function checkSums(acknowledged: readonly Operation[], committedHistory: Committ
     if (!isAudit || operation.reads.some((read) => read === null)) continue;
     const sum = operation.reads.reduce((total, read) => total + numberIn(read?.data ?? ""), 0);
     if (sum === ACCOUNTS.length * FIRST_BALANCE) continue;
-    const what = `${describeOperation(operation)} found ${sum} instead of ${ACCOUNTS.length * FIRST_BALANCE}`;
-    committedHistory.report(violation("a multi is atomic", what, ...ACCOUNTS));
+    const message = `${describeOperation(operation)} found ${sum} instead of ${ACCOUNTS.length * FIRST_BALANCE}`;
+    committedHistory.report(violation("a multi is atomic", message, ...ACCOUNTS));
   }
 }
 
@@ -47,8 +47,8 @@ function checkSequences(acknowledged: readonly Operation[], committedHistory: Co
   for (const operation of creates) {
     const other = creators.get(operation.createdPath);
     if (other !== undefined) {
-      const what = `${operation.createdPath} was given to ${describeOperation(other)} and to ${describeOperation(operation)}`;
-      committedHistory.report(violation("sequence numbers are unique", what, operation.createdPath));
+      const message = `${operation.createdPath} was given to ${describeOperation(other)} and to ${describeOperation(operation)}`;
+      committedHistory.report(violation("sequence numbers are unique", message, operation.createdPath));
     }
     creators.set(operation.createdPath, operation);
   }
@@ -69,7 +69,7 @@ function checkIncreasing(creates: readonly Operation[], committedHistory: Commit
     }
     const before = highest.get(operation.path);
     if (before === undefined || before.createdPath < operation.createdPath) continue;
-    const what = `${describeOperation(operation)} was given ${operation.createdPath} after ${before.createdPath} had been given`;
-    committedHistory.report(violation("sequence numbers increase", what, operation.createdPath));
+    const message = `${describeOperation(operation)} was given ${operation.createdPath} after ${before.createdPath} had been given`;
+    committedHistory.report(violation("sequence numbers increase", message, operation.createdPath));
   }
 }

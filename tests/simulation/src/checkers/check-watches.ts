@@ -2,7 +2,7 @@ import { type Stat, type Zxid, zxidHex } from "@vivarium/core/protocol";
 import type { History, Operation, SessionRecord, WatchRecord } from "../workload/history.ts";
 import type { ReadStates } from "./check-reads.ts";
 import { indexAt } from "./check-reads.ts";
-import { describeOperation, type Placement } from "./check-writes.ts";
+import { describeOperation, type TxnByOperation } from "./check-writes.ts";
 import type { CommittedHistory } from "./committed-history.ts";
 import type { ModelNode, State } from "./model.ts";
 import { violation } from "./violation.ts";
@@ -10,7 +10,7 @@ import { violation } from "./violation.ts";
 export interface WatchCheck {
   history: History;
   committedHistory: CommittedHistory;
-  placement: Placement;
+  txnByOperation: TxnByOperation;
   states: ReadStates;
 }
 
@@ -20,9 +20,9 @@ export interface WatchCheck {
  */
 export function checkWatches(check: WatchCheck): void {
   for (const session of check.history.sessions) {
-    const shown = observationsOf(session, check);
+    const observations = observationsOf(session, check);
     for (const operation of session.operations) {
-      if (operation.watch !== null && operation.outcome === "ok") checkWatch(operation, operation.watch, shown, check);
+      if (operation.watch !== null && operation.outcome === "ok") checkWatch(operation, operation.watch, observations, check);
     }
   }
 }
@@ -36,24 +36,24 @@ export interface Observation {
   readonly connection: number;
 }
 
-export function observationsOf({ operations }: SessionRecord, { placement, states }: WatchCheck): Observation[] {
-  const shown: Observation[] = [];
+export function observationsOf({ operations }: SessionRecord, { txnByOperation, states }: WatchCheck): Observation[] {
+  const observations: Observation[] = [];
   for (const operation of operations) {
     if (operation.outcome !== "ok") continue;
-    const zxid = states.get(operation) ?? placement.get(operation)?.zxid;
-    if (zxid !== undefined) shown.push({ order: operation.order, zxid, connection: operation.connection });
+    const zxid = states.get(operation) ?? txnByOperation.get(operation)?.zxid;
+    if (zxid !== undefined) observations.push({ order: operation.order, zxid, connection: operation.connection });
   }
-  return shown.sort((a, b) => a.order - b.order);
+  return observations.sort((a, b) => a.order - b.order);
 }
 
-function checkWatch(operation: Operation, watch: WatchRecord, shown: readonly Observation[], check: WatchCheck): void {
+function checkWatch(operation: Operation, watch: WatchRecord, observations: readonly Observation[], check: WatchCheck): void {
   const { session, path } = operation;
   const { committedHistory } = check;
-  const fail = (what: string): void =>
+  const fail = (message: string): void =>
     committedHistory.report(
       violation(
         "watch events precede data",
-        `the watch of ${describeOperation(operation)} ${what}`,
+        `the watch of ${describeOperation(operation)} ${message}`,
         path,
         session.name,
       ),
@@ -61,12 +61,12 @@ function checkWatch(operation: Operation, watch: WatchRecord, shown: readonly Ob
   const change = firstChange(operation, watch, check);
   const { event } = watch;
   if (event?.type === "lost") return;
-  if (watch.extra > 0) fail(`received ${watch.extra + 1} events`);
+  if (watch.extraEventCount > 0) fail(`received ${watch.extraEventCount + 1} events`);
   if (event !== null && change === undefined) return fail(`received ${event.type}, but nothing changed`);
   if (change === undefined) return;
   // If a node was created and deleted while the session was disconnected, the server cannot detect the change.
   if (operation.stat === null && session.connections > watch.connection) return;
-  const early = shown.find(({ order, zxid }) => zxid >= change.from && (event === null || order < event.order));
+  const early = observations.find(({ order, zxid }) => zxid >= change.from && (event === null || order < event.order));
   if (early !== undefined) {
     const problem = event === null ? "never fired" : "fired too late";
     return fail(
@@ -89,10 +89,10 @@ interface Change {
 function firstChange(
   operation: Operation,
   watch: WatchRecord,
-  { committedHistory, states: found }: WatchCheck,
+  { committedHistory, states: readStates }: WatchCheck,
 ): Change | undefined {
   const states = committedHistory.model.states(operation.path);
-  const reads = operation.stat === null ? absences(operation, states, found) : [stateRead(operation.stat, states)];
+  const reads = operation.stat === null ? statesWithoutNode(operation, states, readStates) : [stateRead(operation.stat, states)];
   const changes = reads.map((read) => changeAfter(read, watch, states));
   return changes.find((change) => change?.from === watch.event?.zxid) ?? changes[0];
 }
@@ -122,9 +122,9 @@ function stateRead(stat: Stat, states: readonly State[]): number {
  * The range is needed because the client processes all replies that arrive together before it resolves any of the
  * calls.
  */
-function absences(operation: Operation, states: readonly State[], found: ReadStates): number[] {
-  const newest = indexAt(states, operation.seen);
-  const oldest = Math.max(0, indexAt(states, found.get(operation) ?? operation.seen));
+function statesWithoutNode(operation: Operation, states: readonly State[], readStates: ReadStates): number[] {
+  const newest = indexAt(states, operation.lastSeenZxid);
+  const oldest = Math.max(0, indexAt(states, readStates.get(operation) ?? operation.lastSeenZxid));
   const absent: number[] = [];
   for (let at = newest; at >= oldest; at--) if (states[at]?.node === null) absent.push(at);
   return absent;

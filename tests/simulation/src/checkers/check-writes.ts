@@ -1,7 +1,7 @@
 import { errorName, OpCode, type Zxid, zxidHex } from "@vivarium/core/protocol";
 import { DUPLICATE_PREFIX } from "../workload/duplicate-session.ts";
 import type { History, Operation } from "../workload/history.ts";
-import { isSafeWriteTxn } from "./check-safe-writes.ts";
+import { isIdempotentWriteTxn } from "./check-safe-writes.ts";
 import type { CommittedTxn, Effect } from "./committed.ts";
 import type { CommittedHistory } from "./committed-history.ts";
 import { hex } from "./model.ts";
@@ -10,7 +10,7 @@ import { violation } from "./violation.ts";
 const WRITES: readonly string[] = ["create", "setData", "delete", "multi"];
 
 /** The transaction of each write that was committed. */
-export type Placement = ReadonlyMap<Operation, CommittedTxn>;
+export type TxnByOperation = ReadonlyMap<Operation, CommittedTxn>;
 
 export function isWrite({ kind }: Operation): boolean {
   return WRITES.includes(kind);
@@ -25,20 +25,20 @@ export function describeOperation({ index, session, kind, path, outcome }: Opera
  * effect, ordered between its call and its return, and in its session's request order. The history contains no rejected
  * or unsent write, and no transaction that was not requested.
  */
-export function checkWrites(history: History, committedHistory: CommittedHistory): Placement {
-  const placement = place(history, committedHistory);
+export function checkWrites(history: History, committedHistory: CommittedHistory): TxnByOperation {
+  const txnByOperation = matchWritesToTxns(history, committedHistory);
   for (const operation of history.operations) {
     if (!isWrite(operation)) continue;
-    const txn = placement.get(operation);
+    const txn = txnByOperation.get(operation);
     if (operation.outcome === "ok") checkAcknowledged(operation, txn, committedHistory);
     else if (txn !== undefined) checkUnacknowledged(operation, txn, committedHistory);
   }
-  for (const session of history.sessions) checkOrder(session.operations, placement, committedHistory);
-  checkPhantoms(history, placement, committedHistory);
-  return placement;
+  for (const session of history.sessions) checkOrder(session.operations, txnByOperation, committedHistory);
+  checkPhantoms(history, txnByOperation, committedHistory);
+  return txnByOperation;
 }
 
-function place(history: History, committedHistory: CommittedHistory): Map<Operation, CommittedTxn> {
+function matchWritesToTxns(history: History, committedHistory: CommittedHistory): Map<Operation, CommittedTxn> {
   const byData = new Map<string, CommittedTxn>();
   const deletes = new Map<string, CommittedTxn[]>();
   for (const txn of committedHistory.transactions) {
@@ -54,35 +54,35 @@ function place(history: History, committedHistory: CommittedHistory): Map<Operat
       deletes.set(key, list);
     }
   }
-  const placement = new Map<Operation, CommittedTxn>();
+  const txnByOperation = new Map<Operation, CommittedTxn>();
   for (const operation of history.operations) {
     const data = operation.kind === "multi" ? operation.parts.find((part) => part.data !== "")?.data : operation.data;
     const txn = data === undefined || data === "" ? undefined : byData.get(data);
-    if (isWrite(operation) && txn !== undefined) placement.set(operation, txn);
+    if (isWrite(operation) && txn !== undefined) txnByOperation.set(operation, txn);
   }
-  placeDeletes(history, deletes, placement);
-  return placement;
+  matchDeletesToTxns(history, deletes, txnByOperation);
+  return txnByOperation;
 }
 
 /**
  * A delete has no data that identifies it. Acknowledged deletes are matched to transactions first, then those with an
  * unknown outcome.
  */
-function placeDeletes(
+function matchDeletesToTxns(
   history: History,
   deletes: Map<string, CommittedTxn[]>,
-  placement: Map<Operation, CommittedTxn>,
+  txnByOperation: Map<Operation, CommittedTxn>,
 ): void {
   for (const outcomes of [["ok"], ["unknown", "pending"]]) {
     for (const operation of history.operations) {
       if (operation.kind !== "delete" || !outcomes.includes(operation.outcome)) continue;
-      const left = deletes.get(`${hex(operation.session.id)} ${operation.path}`) ?? [];
-      const at = left.findIndex(
-        ({ zxid }) => zxid > operation.maxSeenBefore && (operation.outcome !== "ok" || zxid <= operation.seen),
+      const unmatchedTxns = deletes.get(`${hex(operation.session.id)} ${operation.path}`) ?? [];
+      const at = unmatchedTxns.findIndex(
+        ({ zxid }) => zxid > operation.maxSeenBefore && (operation.outcome !== "ok" || zxid <= operation.lastSeenZxid),
       );
       if (at === -1) continue;
-      placement.set(operation, left[at] as CommittedTxn);
-      left.splice(at, 1);
+      txnByOperation.set(operation, unmatchedTxns[at] as CommittedTxn);
+      unmatchedTxns.splice(at, 1);
     }
   }
 }
@@ -92,9 +92,9 @@ function checkAcknowledged(
   txn: CommittedTxn | undefined,
   committedHistory: CommittedHistory,
 ): void {
-  const { session, maxSeenBefore, seen, path } = operation;
-  const fail = (rule: string, what: string): void =>
-    committedHistory.report(violation(rule, `${describeOperation(operation)} ${what}`, path, session.name));
+  const { session, maxSeenBefore, lastSeenZxid, path } = operation;
+  const fail = (rule: string, message: string): void =>
+    committedHistory.report(violation(rule, `${describeOperation(operation)} ${message}`, path, session.name));
   if (txn === undefined) return fail("acknowledged writes are committed", "is not in the committed history");
   if (txn.sessionId !== session.id)
     fail("writes belong to their session", `was applied for session 0x${hex(txn.sessionId)}`);
@@ -104,8 +104,8 @@ function checkAcknowledged(
       `is 0x${zxidHex(txn.zxid)}, but 0x${zxidHex(maxSeenBefore)} was visible before the call`,
     );
   }
-  if (txn.zxid > seen) {
-    fail("a reply carries its zxid", `is 0x${zxidHex(txn.zxid)}, but its reply carried only 0x${zxidHex(seen)}`);
+  if (txn.zxid > lastSeenZxid) {
+    fail("a reply carries its zxid", `is 0x${zxidHex(txn.zxid)}, but its reply carried only 0x${zxidHex(lastSeenZxid)}`);
   }
   const problem = effectProblem(operation, txn);
   if (problem !== undefined) fail("a write has the requested effect", `${problem}: ${effectsText(txn)}`);
@@ -140,9 +140,9 @@ function hasSequenceSuffix(path: string, prefix: string): boolean {
 }
 
 function multiProblem(parts: Operation["parts"], effects: readonly Effect[]): string | undefined {
-  const wanted = parts.filter((part) => part.kind !== "check");
-  if (effects.length !== wanted.length) return "was partially applied";
-  for (const [at, part] of wanted.entries()) {
+  const expectedWrites = parts.filter((part) => part.kind !== "check");
+  if (effects.length !== expectedWrites.length) return "was partially applied";
+  for (const [at, part] of expectedWrites.entries()) {
     const effect = effects[at] as Effect;
     if (effect.kind !== part.kind || effect.path !== part.path) return "had a different effect";
     if (effect.kind !== "delete" && effect.data !== part.data) return "wrote different data";
@@ -155,23 +155,23 @@ function multiProblem(parts: Operation["parts"], effects: readonly Effect[]): st
 
 function checkUnacknowledged(operation: Operation, { zxid }: CommittedTxn, committedHistory: CommittedHistory): void {
   if (operation.outcome !== "refused" && operation.outcome !== "unsent") return;
-  const why = operation.outcome === "refused" ? errorName(operation.code) : "never sent";
-  const what = `${describeOperation(operation)} was ${why}, but it is committed as 0x${zxidHex(zxid)}`;
-  committedHistory.report(violation("rejected writes are not applied", what, operation.path, operation.session.name));
+  const reason = operation.outcome === "refused" ? errorName(operation.code) : "never sent";
+  const message = `${describeOperation(operation)} was ${reason}, but it is committed as 0x${zxidHex(zxid)}`;
+  committedHistory.report(violation("rejected writes are not applied", message, operation.path, operation.session.name));
 }
 
 /** Checks that a session's writes are applied in the order in which it sent them. */
-function checkOrder(operations: readonly Operation[], placement: Placement, committedHistory: CommittedHistory): void {
+function checkOrder(operations: readonly Operation[], txnByOperation: TxnByOperation, committedHistory: CommittedHistory): void {
   let last: Zxid = 0;
   for (const operation of operations) {
-    const txn = placement.get(operation);
+    const txn = txnByOperation.get(operation);
     if (txn === undefined) continue;
     // If two deletes have an unknown outcome, there is no way to know which one was applied.
     if (operation.kind === "delete" && operation.outcome !== "ok") continue;
     if (txn.zxid <= last) {
-      const what = `${describeOperation(operation)} is 0x${zxidHex(txn.zxid)}, after 0x${zxidHex(last)} of an earlier call`;
+      const message = `${describeOperation(operation)} is 0x${zxidHex(txn.zxid)}, after 0x${zxidHex(last)} of an earlier call`;
       committedHistory.report(
-        violation("writes of a session keep their order", what, operation.path, operation.session.name),
+        violation("writes of a session keep their order", message, operation.path, operation.session.name),
       );
     }
     last = Math.max(last, txn.zxid);
@@ -179,19 +179,19 @@ function checkOrder(operations: readonly Operation[], placement: Placement, comm
 }
 
 /** Checks that every committed change was requested by a client and applied only once. */
-function checkPhantoms(history: History, placement: Placement, committedHistory: CommittedHistory): void {
-  const placed = new Set(placement.values());
+function checkPhantoms(history: History, txnByOperation: TxnByOperation, committedHistory: CommittedHistory): void {
+  const matchedTxns = new Set(txnByOperation.values());
   const ids = new Set(history.sessions.map((session) => session.id));
-  if (placed.size !== placement.size) {
+  if (matchedTxns.size !== txnByOperation.size) {
     committedHistory.report(violation("a write is applied once", "two calls map to the same transaction"));
   }
   for (const txn of committedHistory.transactions) {
-    if (txn.type === OpCode.deleteContainer || placed.has(txn) || isSafeWriteTxn(txn)) continue;
+    if (txn.type === OpCode.deleteContainer || matchedTxns.has(txn) || isIdempotentWriteTxn(txn)) continue;
     if (txn.effects.every(({ path }) => path.startsWith(DUPLICATE_PREFIX))) continue;
     const reason = ids.has(txn.sessionId)
       ? "but its session never requested it, or it was applied twice"
       : "but belongs to no known session";
-    const what = `0x${zxidHex(txn.zxid)} is committed, ${reason}: ${effectsText(txn)}`;
-    committedHistory.report(violation("a write is applied once", what, hex(txn.sessionId)));
+    const message = `0x${zxidHex(txn.zxid)} is committed, ${reason}: ${effectsText(txn)}`;
+    committedHistory.report(violation("a write is applied once", message, hex(txn.sessionId)));
   }
 }

@@ -3,7 +3,7 @@ import { type CommittedTxn, isSameTxn } from "./committed.ts";
 import { hex, Model } from "./model.ts";
 import { type Report, violation } from "./violation.ts";
 
-interface Seen {
+interface AppliedTxn {
   readonly txn: CommittedTxn;
   readonly after: Zxid | null;
 }
@@ -21,11 +21,11 @@ export class CommittedHistory {
   readonly transactions: CommittedTxn[] = [];
   readonly model: Model;
   readonly report: Report;
-  readonly #at = new Map<Zxid, number>();
+  readonly #indexByZxid = new Map<Zxid, number>();
   /**
    * Transactions that any server has applied, committed or not. Another server may have received them in a snapshot.
    */
-  readonly #seen = new Map<Zxid, Seen>();
+  readonly #appliedTxns = new Map<Zxid, AppliedTxn>();
   readonly #onCommitted: (txn: CommittedTxn, server: string) => void;
 
   constructor(report: Report, onCommitted: (txn: CommittedTxn, server: string) => void = () => {}) {
@@ -40,16 +40,16 @@ export class CommittedHistory {
 
   /** Undefined if nothing is committed under this zxid. */
   get(zxid: Zxid): CommittedTxn | undefined {
-    return this.transactions[this.#at.get(zxid) ?? -1];
+    return this.transactions[this.#indexByZxid.get(zxid) ?? -1];
   }
 
   /** True for a committed transaction, and for the start of an epoch, which is a state but not a transaction. */
   isCommitted(zxid: Zxid): boolean {
-    return zxidCounter(zxid) === 0 || this.#at.has(zxid);
+    return zxidCounter(zxid) === 0 || this.#indexByZxid.has(zxid);
   }
 
   /** A copy of the history and the model as they were at `zxid`. */
-  until(zxid: Zxid): CommittedHistory {
+  copyUpTo(zxid: Zxid): CommittedHistory {
     const past = new CommittedHistory(this.report);
     for (const txn of this.transactions) if (txn.zxid <= zxid) past.#append("-", { ...txn });
     return past;
@@ -60,7 +60,7 @@ export class CommittedHistory {
    *
    * @param proposed Uncommitted transactions that become part of the new history.
    */
-  forked({
+  fork({
     base,
     keepSessions,
     proposed = [],
@@ -69,14 +69,14 @@ export class CommittedHistory {
     keepSessions: boolean;
     proposed?: readonly CommittedTxn[];
   }): CommittedHistory {
-    const next = this.until(base);
+    const next = this.copyUpTo(base);
     for (const txn of proposed) next.#append("-", txn);
     const last = next.transactions.at(-1);
     if (keepSessions || last === undefined) return next;
     for (const { id, closedAt } of next.model.sessions.values()) {
       if (closedAt !== null) continue;
-      const closes = next.model.ephemeralsOf(id);
-      next.model.apply({ ...last, zxid: base, type: OpCode.closeSession, sessionId: id, effects: [], closes });
+      const deletedEphemerals = next.model.ephemeralsOf(id);
+      next.model.apply({ ...last, zxid: base, type: OpCode.closeSession, sessionId: id, effects: [], deletedEphemerals });
       last.digest = null;
     }
     return next;
@@ -84,7 +84,7 @@ export class CommittedHistory {
 
   /** The transaction that any server has applied under this zxid, committed or not. */
   seen(zxid: Zxid): CommittedTxn | undefined {
-    return this.get(zxid) ?? this.#seen.get(zxid)?.txn;
+    return this.get(zxid) ?? this.#appliedTxns.get(zxid)?.txn;
   }
 
   /** Returns the highest committed zxid that is not greater than `zxid`, or 0 if there is none. */
@@ -97,7 +97,7 @@ export class CommittedHistory {
 
   /** The committed zxid that precedes `zxid`. If `zxid` is not committed yet, the last committed zxid. */
   before(zxid: Zxid): Zxid {
-    const index = this.#at.get(zxid);
+    const index = this.#indexByZxid.get(zxid);
     return index === undefined ? this.lastZxid : (this.transactions[index - 1]?.zxid ?? 0);
   }
 
@@ -106,51 +106,51 @@ export class CommittedHistory {
    * null. The transaction may be uncommitted and lost in a power failure. A standalone server then reuses its zxid.
    */
   recordPending(txn: CommittedTxn, after: Zxid | null): void {
-    const known = this.#seen.get(txn.zxid);
-    if (known === undefined || known.after === null || !isSameTxn(known.txn, txn))
-      this.#seen.set(txn.zxid, { txn, after });
+    const existing = this.#appliedTxns.get(txn.zxid);
+    if (existing === undefined || existing.after === null || !isSameTxn(existing.txn, txn))
+      this.#appliedTxns.set(txn.zxid, { txn, after });
   }
 
   /** Commits `last` and its predecessors, because a server now serves them to clients. */
-  adopt(server: string, last: Zxid): void {
+  commitUpTo(server: string, last: Zxid): void {
     const chain: CommittedTxn[] = [];
     for (let at = last; at > this.lastZxid; ) {
-      const seen = this.#seen.get(at);
+      const seen = this.#appliedTxns.get(at);
       if (seen === undefined) {
-        const what = `${server} serves from 0x${zxidHex(last)} on, but no server has applied 0x${zxidHex(at)}`;
-        return this.report(violation("committed prefixes agree", what, server));
+        const message = `${server} serves from 0x${zxidHex(last)} on, but no server has applied 0x${zxidHex(at)}`;
+        return this.report(violation("committed prefixes agree", message, server));
       }
       chain.push(seen.txn);
-      at = seen.after ?? (this.#seen.has(at - 1) ? at - 1 : this.lastZxid);
+      at = seen.after ?? (this.#appliedTxns.has(at - 1) ? at - 1 : this.lastZxid);
     }
-    for (const txn of chain.reverse()) this.applied(server, txn, this.lastZxid);
+    for (const txn of chain.reverse()) this.recordApplied(server, txn, this.lastZxid);
   }
 
   /** Returns the last zxid, up to `upTo`, after which the tree had this digest. */
-  lastWith(digest: bigint, upTo: Zxid): Zxid {
+  lastZxidWithDigest(digest: bigint, upTo: Zxid): Zxid {
     const committed = this.last(upTo);
     if (this.get(committed)?.digest === digest) return committed;
-    let found = committed;
-    for (const [zxid, { txn }] of this.#seen) if (zxid <= upTo && zxid > found && txn.digest === digest) found = zxid;
-    return found;
+    let latestZxid = committed;
+    for (const [zxid, { txn }] of this.#appliedTxns) if (zxid <= upTo && zxid > latestZxid && txn.digest === digest) latestZxid = zxid;
+    return latestZxid;
   }
 
   /** A serving server has applied `txn` directly after the transaction `after`. */
-  applied(server: string, txn: CommittedTxn, after: Zxid): void {
-    const known = this.get(txn.zxid);
+  recordApplied(server: string, txn: CommittedTxn, after: Zxid): void {
+    const existing = this.get(txn.zxid);
     const expectedAfter = this.before(txn.zxid);
-    if (known !== undefined && !isSameTxn(known, txn)) {
-      const what = `at 0x${zxidHex(txn.zxid)} ${server} has ${describe(txn)}, and others had ${describe(known)}`;
-      this.report(violation("committed prefixes agree", what, server));
+    if (existing !== undefined && !isSameTxn(existing, txn)) {
+      const message = `at 0x${zxidHex(txn.zxid)} ${server} has ${describe(txn)}, and others had ${describe(existing)}`;
+      this.report(violation("committed prefixes agree", message, server));
     } else if (after !== expectedAfter) {
-      const what = `${server} applied 0x${zxidHex(txn.zxid)} after 0x${zxidHex(after)}, but it comes after 0x${zxidHex(expectedAfter)}`;
-      this.report(violation("committed prefixes agree", what, server));
-    } else if (known === undefined) this.#append(server, txn);
+      const message = `${server} applied 0x${zxidHex(txn.zxid)} after 0x${zxidHex(after)}, but it comes after 0x${zxidHex(expectedAfter)}`;
+      this.report(violation("committed prefixes agree", message, server));
+    } else if (existing === undefined) this.#append(server, txn);
     else this.compareDigest(server, txn.zxid, txn.digest);
   }
 
   #append(server: string, txn: CommittedTxn): void {
-    this.#at.set(txn.zxid, this.transactions.length);
+    this.#indexByZxid.set(txn.zxid, this.transactions.length);
     this.transactions.push(txn);
     this.model.apply(txn);
     this.#onCommitted(txn, server);
@@ -162,8 +162,8 @@ export class CommittedHistory {
     txn.digest ??= digest;
     const expected = txn.digest;
     if (expected === digest) return;
-    const what = `at 0x${zxidHex(zxid)} ${server} has the digest ${digest}, and others had ${expected}`;
-    this.report(violation("equal zxid, equal digest", what, server));
+    const message = `at 0x${zxidHex(zxid)} ${server} has the digest ${digest}, and others had ${expected}`;
+    this.report(violation("equal zxid, equal digest", message, server));
   }
 }
 

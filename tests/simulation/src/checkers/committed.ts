@@ -16,7 +16,7 @@ export interface CommittedTxn {
   /** In order. Empty for failed transactions and those that change no node. */
   readonly effects: readonly Effect[];
   /** The ephemeral nodes that a closeSession lists for deletion. */
-  readonly closes: readonly string[];
+  readonly deletedEphemerals: readonly string[];
   /** The tree digest after this transaction, from the first server that applied it. Null while unknown. */
   digest: bigint | null;
   /** The simulated time at which a server first made it visible to clients. */
@@ -26,8 +26,8 @@ export interface CommittedTxn {
 export function committedFrom(txn: Txn, digest: bigint | null, atMs: number): CommittedTxn {
   const { zxid, clientId: sessionId, cxid, type, time } = txn.header;
   const { body } = txn;
-  const closes = body.type === OpCode.closeSession ? body.paths2Delete : [];
-  return { zxid, sessionId, cxid, type, time, effects: effectsOf(body, sessionId), closes, digest, atMs };
+  const deletedEphemerals = body.type === OpCode.closeSession ? body.paths2Delete : [];
+  return { zxid, sessionId, cxid, type, time, effects: effectsOf(body, sessionId), deletedEphemerals, digest, atMs };
 }
 
 function effectsOf(body: TxnBody, sessionId: bigint): Effect[] {

@@ -9,11 +9,11 @@ export class LeaderChecker {
     this.#report = report;
   }
 
-  established(server: string, epoch: number): void {
+  recordLeader(server: string, epoch: number): void {
     const other = this.#byEpoch.get(epoch);
     if (other !== undefined && other !== server) {
-      const what = `${server} leads epoch ${epoch}, which ${other} has led`;
-      this.#report(violation("one leader per epoch", what, server, other));
+      const message = `${server} leads epoch ${epoch}, which ${other} has led`;
+      this.#report(violation("one leader per epoch", message, server, other));
     }
     this.#byEpoch.set(epoch, server);
   }

@@ -22,7 +22,7 @@ export class MembershipChecker {
   }
 
   /** Records that a server has activated this membership. */
-  activated(server: string, text: string): void {
+  recordActivation(server: string, text: string): void {
     const membership = parseMembership(text);
     if ("problem" in membership) return this.#fail(server, `${server} uses an invalid membership: ${text}`);
     const { version } = membership;
@@ -37,22 +37,22 @@ export class MembershipChecker {
    *
    * @param holders The ids of the servers that have the transaction.
    */
-  committed(server: string, zxid: Zxid, holders: readonly number[]): void {
+  checkCommit(server: string, zxid: Zxid, holders: readonly number[]): void {
     const last = this.#last;
     if (last === null || zxid < last.version || isQuorum(last, holders)) return;
-    const what = `0x${zxidHex(zxid)} is committed with servers ${holders.join()}`;
-    this.#fail(server, `${what}, which form no quorum of version ${zxidHex(last.version)}`);
+    const message = `0x${zxidHex(zxid)} is committed with servers ${holders.join()}`;
+    this.#fail(server, `${message}, which form no quorum of version ${zxidHex(last.version)}`);
   }
 
   /** Checks that a server that has had time to sync uses the latest membership. */
-  settled(server: string, text: string): void {
+  checkFinalMembership(server: string, text: string): void {
     const last = this.#texts.get(this.#last?.version ?? -1) ?? text;
     if (text !== last)
       this.#fail(server, `at the end of the run ${server} uses ${text}, but other servers use ${last}`);
   }
 
-  #fail(server: string, what: string): void {
-    this.#report(violation(RULE, what.replaceAll("\n", " "), server));
+  #fail(server: string, message: string): void {
+    this.#report(violation(RULE, message.replaceAll("\n", " "), server));
   }
 }
 
@@ -63,7 +63,7 @@ function isQuorum({ members, groups, weights }: VersionedMembership, holders: re
   const voters = members.filter(({ role }) => role === Role.participant).map(({ id }) => id);
   const weigh = (ids: readonly number[]): number =>
     ids.reduce((sum, id) => sum + (voters.includes(id) ? (weights.get(id) ?? 1) : 0), 0);
-  const deciding = (groups.size === 0 ? [voters] : [...groups.values()]).filter((ids) => weigh(ids) > 0);
-  const agreeing = deciding.filter((ids) => 2 * weigh(ids.filter((id) => holders.includes(id))) > weigh(ids));
-  return 2 * agreeing.length > deciding.length;
+  const votingGroups = (groups.size === 0 ? [voters] : [...groups.values()]).filter((ids) => weigh(ids) > 0);
+  const groupsWithMajority = votingGroups.filter((ids) => 2 * weigh(ids.filter((id) => holders.includes(id))) > weigh(ids));
+  return 2 * groupsWithMajority.length > votingGroups.length;
 }

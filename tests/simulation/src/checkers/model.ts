@@ -48,7 +48,7 @@ export class Model {
   readonly sessions = new Map<bigint, ModelSession>();
   readonly #states = new Map<string, State[]>();
   readonly #children = new Map<string, ChildChange[]>();
-  readonly #owned = new Map<bigint, Set<string>>();
+  readonly #ephemeralsBySession = new Map<bigint, Set<string>>();
   readonly #report: Report;
 
   constructor(report: Report) {
@@ -75,7 +75,7 @@ export class Model {
   }
 
   ephemeralsOf(sessionId: bigint): string[] {
-    return [...(this.#owned.get(sessionId) ?? [])].sort();
+    return [...(this.#ephemeralsBySession.get(sessionId) ?? [])].sort();
   }
 
   apply(txn: CommittedTxn): void {
@@ -91,7 +91,7 @@ export class Model {
     this.sessions.set(id, { id, openedAt: zxid, closedAt: null, closedMs: 0, expired: false });
   }
 
-  #closeSession({ sessionId, zxid, closes, cxid, atMs }: CommittedTxn): void {
+  #closeSession({ sessionId, zxid, deletedEphemerals, cxid, atMs }: CommittedTxn): void {
     const session = this.sessions.get(sessionId);
     if (session !== undefined && session.closedAt === null) {
       session.closedAt = zxid;
@@ -99,9 +99,9 @@ export class Model {
       session.expired = cxid === 0;
     }
     for (const path of this.ephemeralsOf(sessionId)) {
-      if (!closes.includes(path)) {
-        const what = `closeSession of 0x${hex(sessionId)} at 0x${zxidHex(zxid)} does not name its ephemeral ${path}`;
-        this.#fail("closing a session deletes its ephemerals", what, path, hex(sessionId));
+      if (!deletedEphemerals.includes(path)) {
+        const message = `closeSession of 0x${hex(sessionId)} at 0x${zxidHex(zxid)} does not name its ephemeral ${path}`;
+        this.#fail("closing a session deletes its ephemerals", message, path, hex(sessionId));
       }
       this.#delete(path, zxid);
     }
@@ -115,30 +115,30 @@ export class Model {
 
   #create({ path, data, owner }: Effect & { kind: "create" }, zxid: Zxid): void {
     const parent = this.nodes.get(parentOf(path));
-    if (this.nodes.has(path)) return this.#impossible(`create of ${path}, which exists`, zxid, path);
-    if (parent === undefined) return this.#impossible(`create of ${path} without a parent`, zxid, path);
-    if (owner !== 0n) this.#own(owner, path, zxid);
+    if (this.nodes.has(path)) return this.#reportInvalidTxn(`create of ${path}, which exists`, zxid, path);
+    if (parent === undefined) return this.#reportInvalidTxn(`create of ${path} without a parent`, zxid, path);
+    if (owner !== 0n) this.#addEphemeral(owner, path, zxid);
     this.nodes.set(path, newNode({ zxid, data, owner }));
     this.#changeChild(path, zxid, true);
     this.#recordState(path, zxid);
   }
 
-  #own(owner: bigint, path: string, zxid: Zxid): void {
+  #addEphemeral(owner: bigint, path: string, zxid: Zxid): void {
     const session = this.sessions.get(owner);
     if (session === undefined || session.closedAt !== null) {
-      const what = `${path} is created at 0x${zxidHex(zxid)} by session 0x${hex(owner)}, which is not open`;
-      this.#fail("a closed session creates nothing", what, path, hex(owner));
+      const message = `${path} is created at 0x${zxidHex(zxid)} by session 0x${hex(owner)}, which is not open`;
+      this.#fail("a closed session creates nothing", message, path, hex(owner));
     }
-    const owned = this.#owned.get(owner) ?? new Set();
+    const owned = this.#ephemeralsBySession.get(owner) ?? new Set();
     owned.add(path);
-    this.#owned.set(owner, owned);
+    this.#ephemeralsBySession.set(owner, owned);
   }
 
   #setData({ path, data, version }: Effect & { kind: "setData" }, zxid: Zxid): void {
     const node = this.nodes.get(path);
-    if (node === undefined) return this.#impossible(`setData of ${path}, which does not exist`, zxid, path);
+    if (node === undefined) return this.#reportInvalidTxn(`setData of ${path}, which does not exist`, zxid, path);
     if (version !== node.version + 1) {
-      return this.#impossible(`setData of ${path} from version ${node.version} to ${version}`, zxid, path);
+      return this.#reportInvalidTxn(`setData of ${path} from version ${node.version} to ${version}`, zxid, path);
     }
     this.nodes.set(path, { ...node, data, version, mzxid: zxid });
     this.#recordState(path, zxid);
@@ -146,10 +146,10 @@ export class Model {
 
   #delete(path: string, zxid: Zxid): void {
     const node = this.nodes.get(path);
-    if (node === undefined) return this.#impossible(`delete of ${path}, which does not exist`, zxid, path);
-    if (node.childCount > 0) return this.#impossible(`delete of ${path}, which has children`, zxid, path);
+    if (node === undefined) return this.#reportInvalidTxn(`delete of ${path}, which does not exist`, zxid, path);
+    if (node.childCount > 0) return this.#reportInvalidTxn(`delete of ${path}, which has children`, zxid, path);
     this.nodes.delete(path);
-    this.#owned.get(node.owner)?.delete(path);
+    this.#ephemeralsBySession.get(node.owner)?.delete(path);
     this.#changeChild(path, zxid, false);
     this.#recordState(path, zxid);
   }
@@ -172,12 +172,12 @@ export class Model {
     this.#states.set(path, states);
   }
 
-  #impossible(what: string, zxid: Zxid, path: string): void {
-    this.#fail("committed transactions can be applied", `0x${zxidHex(zxid)} is a ${what}`, path);
+  #reportInvalidTxn(message: string, zxid: Zxid, path: string): void {
+    this.#fail("committed transactions can be applied", `0x${zxidHex(zxid)} is a ${message}`, path);
   }
 
-  #fail(rule: string, what: string, ...about: string[]): void {
-    this.#report(violation(rule, what, ...about));
+  #fail(rule: string, message: string, ...about: string[]): void {
+    this.#report(violation(rule, message, ...about));
   }
 }
 

@@ -40,7 +40,7 @@ export class ServerView {
     return this.#position;
   }
 
-  applied(txn: Txn, tree: ObservedTree): void {
+  recordApplied(txn: Txn, tree: ObservedTree): void {
     const isNew = tree !== this.#tree;
     if (isNew) {
       this.#tree = tree;
@@ -48,7 +48,7 @@ export class ServerView {
       this.#serving = false;
     }
     if (this.#serving) {
-      this.#committedHistory.applied(this.#name, committedFrom(txn, tree.digest(), this.#nowMs()), this.#position);
+      this.#committedHistory.recordApplied(this.#name, committedFrom(txn, tree.digest(), this.#nowMs()), this.#position);
       this.#position = txn.header.zxid;
       return;
     }
@@ -60,28 +60,28 @@ export class ServerView {
   }
 
   /**
-   * Records that the server has started serving clients. It must have every committed transaction up to `knowsUpTo`.
+   * Records that the server has started serving clients. It must have every committed transaction up to `requiredUpTo`.
    */
-  startedServing(tree: ObservedTree, { knowsUpTo }: { knowsUpTo: Zxid }): void {
+  recordServingStart(tree: ObservedTree, { requiredUpTo }: { requiredUpTo: Zxid }): void {
     const committedHistory = this.#committedHistory;
     const name = this.#name;
     const pending = tree === this.#tree ? this.#pending : [];
     const last = this.#lastOf(tree, pending);
-    const required = committedHistory.last(knowsUpTo);
+    const required = committedHistory.last(requiredUpTo);
     if (last < required) {
-      const what = `${name} serves from 0x${zxidHex(last)} on, but 0x${zxidHex(required)} was committed`;
-      committedHistory.report(violation("committed transactions survive", what, name));
+      const message = `${name} serves from 0x${zxidHex(last)} on, but 0x${zxidHex(required)} was committed`;
+      committedHistory.report(violation("committed transactions survive", message, name));
       return;
     }
-    committedHistory.adopt(name, last);
+    committedHistory.commitUpTo(name, last);
     this.#comparePending(pending);
     this.#tree = tree;
     this.#pending = [];
     this.#position = last;
     this.#serving = true;
     if (last > 0 && committedHistory.get(last) === undefined) {
-      const what = `${name} serves from 0x${zxidHex(last)} on, which was never committed`;
-      committedHistory.report(violation("committed prefixes agree", what, name));
+      const message = `${name} serves from 0x${zxidHex(last)} on, which was never committed`;
+      committedHistory.report(violation("committed prefixes agree", message, name));
     }
     committedHistory.compareDigest(name, last, tree.digest());
   }
@@ -90,7 +90,7 @@ export class ServerView {
   #lastOf(tree: ObservedTree, pending: readonly CommittedTxn[]): Zxid {
     const { lastProcessedZxid } = tree;
     if (zxidCounter(lastProcessedZxid) > 0) return lastProcessedZxid;
-    return pending.at(-1)?.zxid ?? this.#committedHistory.lastWith(tree.digest(), lastProcessedZxid);
+    return pending.at(-1)?.zxid ?? this.#committedHistory.lastZxidWithDigest(tree.digest(), lastProcessedZxid);
   }
 
   /** Replay may start at any zxid, depending on the snapshot. The transactions after the first must have no gaps. */
@@ -98,13 +98,13 @@ export class ServerView {
     const committedHistory = this.#committedHistory;
     let after = pending[0] === undefined ? 0 : committedHistory.before(pending[0].zxid);
     for (const txn of pending) {
-      committedHistory.applied(this.#name, txn, after);
+      committedHistory.recordApplied(this.#name, txn, after);
       after = txn.zxid;
     }
   }
 
   /** Records that the server has stopped serving. Transactions that it applies from now on are pending again. */
-  stoppedServing(): void {
+  recordServingStop(): void {
     this.#serving = false;
   }
 }

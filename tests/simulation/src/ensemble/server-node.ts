@@ -76,14 +76,14 @@ export class ServerNode {
   #staysDown = false;
   #serving = false;
   #role: string | null = null;
-  #reached: Zxid = 0;
+  #highestZxid: Zxid = 0;
   starts = 0;
   /** True once a storage fault was injected into the server's files. The server may log errors from then on. */
   isDamaged = false;
   /** Called when a start has succeeded. */
   onUp: () => void = () => {};
   /** Called when the server fails to start because of its files. Returns whether the failure is expected. */
-  onRefusal: (error: StorageError) => boolean = () => false;
+  onStartRefused: (error: StorageError) => boolean = () => false;
 
   constructor(options: ServerNodeOptions) {
     const { sim, id, address, clockRate, configText } = options;
@@ -151,10 +151,10 @@ export class ServerNode {
   }
 
   /** The highest zxid that this member has had on disk or in its tree, across restarts. */
-  get reached(): Zxid {
-    if (this.#running === null || this.#options.isStandalone) return this.#reached;
+  get highestZxid(): Zxid {
+    if (this.#running === null || this.#options.isStandalone) return this.#highestZxid;
     const { storage, tree } = (this.#running as QuorumPeer).database;
-    return Math.max(this.#reached, storage.lastFlushed, tree.lastProcessedZxid);
+    return Math.max(this.#highestZxid, storage.lastFlushed, tree.lastProcessedZxid);
   }
 
   /**
@@ -236,7 +236,7 @@ export class ServerNode {
    * needed.
    */
   async withDisk<T>(act: () => Promise<T>): Promise<T> {
-    if (this.machine.runs) return act();
+    if (this.machine.isRunning) return act();
     this.machine.boot();
     const result = await act();
     this.machine.kill();
@@ -257,7 +257,7 @@ export class ServerNode {
     const options = {
       logger: createLogger({
         now: () => this.machine.clock.wallMs(),
-        write: (record) => this.#logged(record, serverProcess),
+        write: (record) => this.#onLog(record, serverProcess),
       }),
       ports: {
         clock: this.machine.clock,
@@ -265,7 +265,7 @@ export class ServerNode {
         disk: this.machine.disk,
         memory: unlimitedMemory,
         random: sim.stream("programs").fork(serverProcess.name),
-        onApplied: (txn: Txn, tree: DataTree) => view.applied(txn, tree),
+        onApplied: (txn: Txn, tree: DataTree) => view.recordApplied(txn, tree),
       },
     };
     this.#startWith((parsed) => {
@@ -273,8 +273,8 @@ export class ServerNode {
       this.#config = commitLogCount === undefined ? parsed : { ...parsed, commitLogCount };
       return startServerWithRules({ ...options, config: this.#config }, rules);
     }).then(
-      (running) => this.#started(running, serverProcess),
-      (error: unknown) => this.#notStarted(error, serverProcess),
+      (running) => this.#onStarted(running, serverProcess),
+      (error: unknown) => this.#onStartFailed(error, serverProcess),
     );
   }
 
@@ -302,45 +302,45 @@ export class ServerNode {
     return (await loadConfig({ file: ZOO_CFG, disk })).config;
   }
 
-  #started(running: RunningServer, serverProcess: Process): void {
+  #onStarted(running: RunningServer, serverProcess: Process): void {
     this.#running = running;
     this.#state = "up";
     running.stopped.then(
-      () => this.#exited("stopped", serverProcess),
-      (error: Error) => this.#exited(error.message, serverProcess),
+      () => this.#onExit("stopped", serverProcess),
+      (error: Error) => this.#onExit(error.message, serverProcess),
     );
     this.onUp();
   }
 
-  #notStarted(error: unknown, serverProcess: Process): void {
+  #onStartFailed(error: unknown, serverProcess: Process): void {
     const message = errorMessage(error);
-    const isExpected = error instanceof StorageError && this.onRefusal(error);
+    const isExpected = error instanceof StorageError && this.onStartRefused(error);
     if (!this.#errorsAllowed && !isExpected) {
       this.#options.committedHistory.report(
         violation("a server starts from its own files", `${this.name}: ${message}`, this.name),
       );
     }
-    this.#exited(message, serverProcess);
+    this.#onExit(message, serverProcess);
   }
 
   /** Handles the exit of the process. The supervisor restarts it unless it was shut down on purpose. */
-  #exited(why: string, serverProcess: Process): void {
+  #onExit(reason: string, serverProcess: Process): void {
     if (this.machine.process !== serverProcess || !serverProcess.alive) return;
     const { sim, restartMs } = this.#options;
-    sim.trace.add(this.name, "server", `exits: ${why}`);
-    this.#down();
+    sim.trace.add(this.name, "server", `exits: ${reason}`);
+    this.#markDown();
     this.machine.kill();
     if (!this.#staysDown) sim.loop.after(restartMs(), null, () => this.start());
   }
 
-  #down(): void {
-    this.#reached = this.reached;
+  #markDown(): void {
+    this.#highestZxid = this.highestZxid;
     this.#state = "down";
     this.#serving = false;
     this.#running = null;
   }
 
-  #logged({ level, message, fields }: LogRecord, serverProcess: Process): void {
+  #onLog({ level, message, fields }: LogRecord, serverProcess: Process): void {
     const { sim, committedHistory } = this.#options;
     const text = `${level} ${message}${fieldsText(fields)}`;
     sim.trace.add(this.name, "log", text);
@@ -349,25 +349,25 @@ export class ServerNode {
     }
     if (message === "local session expired") this.#options.onLocalExpiry?.(BigInt(String(fields["session"])));
     if (message === "a new membership is active") this.#options.onMembership?.(this.membership);
-    if (message === "serving clients") sim.loop.after(0, null, () => this.#serves(fields, serverProcess));
+    if (message === "serving clients") sim.loop.after(0, null, () => this.#onServing(fields, serverProcess));
     if (message === "looking for a leader again") {
       this.#serving = false;
-      this.#view.stoppedServing();
+      this.#view.recordServingStop();
     }
   }
 
-  #serves(fields: LogRecord["fields"], serverProcess: Process): void {
+  #onServing(fields: LogRecord["fields"], serverProcess: Process): void {
     // The server may have stopped serving since it logged the message.
     if (this.machine.process !== serverProcess || !serverProcess.alive || !this.#isInService) return;
     const { leaders, isStandalone } = this.#options;
     const { role, epoch = 0 } = fields as { role?: string; epoch?: number };
-    if (role === "leader") leaders.established(this.name, epoch);
+    if (role === "leader") leaders.recordLeader(this.name, epoch);
     // A leader may lack transactions of later epochs: it can start serving on delayed acknowledgements from followers
     // that have already moved to a newer leader.
-    const knowsUpTo = isStandalone ? Number.POSITIVE_INFINITY : role === "leader" ? makeZxid(epoch + 1, 0) : 0;
+    const requiredUpTo = isStandalone ? Number.POSITIVE_INFINITY : role === "leader" ? makeZxid(epoch + 1, 0) : 0;
     this.#serving = true;
     this.#role = role ?? null;
-    this.#view.startedServing(this.running.server.tree, { knowsUpTo });
+    this.#view.recordServingStart(this.running.server.tree, { requiredUpTo });
   }
 
   get #isInService(): boolean {
@@ -407,12 +407,12 @@ export class ServerNode {
   }
 
   kill(): void {
-    this.#down();
+    this.#markDown();
     this.machine.kill();
   }
 
   powerOff(): void {
-    this.#down();
+    this.#markDown();
     this.machine.powerOff();
   }
 }

@@ -22,12 +22,12 @@ function start() {
 
 clockContract("a machine's clock", () => {
   const { sim, machine } = start();
-  const pass = async (ms: number): Promise<void> => {
+  const advance = async (ms: number): Promise<void> => {
     const untilMs = sim.loop.nowMs + ms;
     sim.loop.schedule(untilMs, null, () => undefined);
     await sim.loop.run(() => sim.loop.nowMs >= untilMs);
   };
-  return { clock: machine.clock, pass };
+  return { clock: machine.clock, advance };
 });
 
 for (const zeroCopyReads of [false, true]) {

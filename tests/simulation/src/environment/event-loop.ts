@@ -7,7 +7,7 @@ export class Process {
   alive = true;
   frozen = false;
   /** The tasks that became due while the process was frozen, in order. */
-  readonly held: Task[] = [];
+  readonly deferredTasks: Task[] = [];
 
   constructor(name: string) {
     this.name = name;
@@ -57,8 +57,8 @@ export class EventLoop {
   /** A binary min-heap. */
   readonly #heap: Task[] = [];
   /** Tasks that were due immediately when scheduled. They are already in order and bypass the heap. */
-  #soon: Task[] = [];
-  #soonAt = 0;
+  #readyTasks: Task[] = [];
+  #readyIndex = 0;
 
   get elapsedMs(): number {
     return this.nowMs - START_MS;
@@ -75,13 +75,13 @@ export class EventLoop {
   }
 
   #insert(task: Task): void {
-    if (task.dueMs === this.nowMs) this.#soon.push(task);
+    if (task.dueMs === this.nowMs) this.#readyTasks.push(task);
     else push(this.#heap, task);
   }
 
   thaw(frozen: Process): void {
     frozen.frozen = false;
-    for (const task of frozen.held.splice(0)) {
+    for (const task of frozen.deferredTasks.splice(0)) {
       task.dueMs = this.nowMs;
       task.sequence = this.#sequence++;
       this.#insert(task);
@@ -99,15 +99,15 @@ export class EventLoop {
         try {
           if (done()) resolve(true);
           else if (!this.#runNext()) resolve(false);
-          else void settled.then(later);
+          else void settled.then(scheduleStep);
         } catch (error) {
           reject(error);
         }
       };
       // A nextTick callback scheduled from a microtask runs after all microtasks, without costing a real event-loop
       // turn.
-      const later = (): void => process.nextTick(step);
-      void settled.then(later);
+      const scheduleStep = (): void => process.nextTick(step);
+      void settled.then(scheduleStep);
     });
   }
 
@@ -118,7 +118,7 @@ export class EventLoop {
       const { callback, process: owner } = task;
       if (callback === null || owner?.alive === false) continue;
       if (owner?.frozen === true) {
-        owner.held.push(task);
+        owner.deferredTasks.push(task);
         continue;
       }
       this.nowMs = task.dueMs;
@@ -134,16 +134,16 @@ export class EventLoop {
   }
 
   #next(): Task | undefined {
-    const soon = this.#soon[this.#soonAt];
-    const timed = this.#heap[0];
-    if (soon === undefined) return timed === undefined ? undefined : pop(this.#heap);
-    if (timed !== undefined && isBefore(timed, soon)) return pop(this.#heap);
-    this.#soonAt++;
-    if (this.#soonAt === this.#soon.length) {
-      this.#soon = [];
-      this.#soonAt = 0;
+    const readyTask = this.#readyTasks[this.#readyIndex];
+    const timerTask = this.#heap[0];
+    if (readyTask === undefined) return timerTask === undefined ? undefined : pop(this.#heap);
+    if (timerTask !== undefined && isBefore(timerTask, readyTask)) return pop(this.#heap);
+    this.#readyIndex++;
+    if (this.#readyIndex === this.#readyTasks.length) {
+      this.#readyTasks = [];
+      this.#readyIndex = 0;
     }
-    return soon;
+    return readyTask;
   }
 }
 

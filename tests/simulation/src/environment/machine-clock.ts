@@ -14,7 +14,7 @@ export class MachineClock implements Clock {
   #wallOffsetMs = WALL_START_MS;
   #fault: { clockReads: number; readonly onThrow: () => void; readonly process: Process } | null = null;
   /** A lower bound for the clock, so that rounding never makes a timer appear to fire early. */
-  #shownMs = 0;
+  #minReadingMs = 0;
 
   constructor(machine: MachineHandle, loop: EventLoop, rate: number) {
     this.#machine = machine;
@@ -47,7 +47,7 @@ export class MachineClock implements Clock {
   }
 
   get #localMs(): number {
-    return Math.max(this.#shownMs, this.#loop.nowMs * this.rate);
+    return Math.max(this.#minReadingMs, this.#loop.nowMs * this.rate);
   }
 
   wallMs(): number {
@@ -63,7 +63,7 @@ export class MachineClock implements Clock {
     if (this.rate === 1) return this.#loop.after(Math.max(0, delayMs), process, callback);
     const localMs = this.#localMs + Math.max(0, delayMs);
     return this.#loop.schedule(localMs / this.rate, process, () => {
-      this.#shownMs = Math.max(this.#shownMs, localMs);
+      this.#minReadingMs = Math.max(this.#minReadingMs, localMs);
       callback();
     });
   }

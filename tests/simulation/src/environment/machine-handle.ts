@@ -8,7 +8,7 @@ export interface MachineHandle {
   readonly clock: Clock;
   /** The current process, which owns newly scheduled tasks. */
   readonly process: Process;
-  readonly runs: boolean;
+  readonly isRunning: boolean;
   readonly hasPower: boolean;
   powerOff(): void;
 }

@@ -45,13 +45,13 @@ export class Machine {
     this.network = this.#net.attach(this);
   }
 
-  get runs(): boolean {
+  get isRunning(): boolean {
     return this.process.alive;
   }
 
   /** Starts a process, which owns all I/O on this machine from now on. */
   boot(): Process {
-    if (this.runs) throw new Error(`${this.name} is already running`);
+    if (this.isRunning) throw new Error(`${this.name} is already running`);
     this.#boots++;
     this.hasPower = true;
     this.process = new Process(`${this.name}#${this.#boots}`);
@@ -70,12 +70,12 @@ export class Machine {
     this.#end();
     this.hasPower = false;
     this.disk.crash();
-    this.#net.silence(this);
+    this.#net.dropAllSilently(this);
   }
 
   #end(): void {
     this.process.alive = false;
-    this.process.held.length = 0;
+    this.process.deferredTasks.length = 0;
   }
 
   freeze(): void {

@@ -8,11 +8,11 @@ export interface Link {
   readonly trace: Trace;
   readonly rng: { int(below: number): number };
   delivered: number;
-  readonly passes: ((to: SimConnection, bytes: Uint8Array) => number) | null;
+  readonly deliveryFilter: ((to: SimConnection, bytes: Uint8Array) => number) | null;
   latencyMs(): number;
   isPartitioned(from: string, to: string): boolean;
   hasPower(address: string): boolean;
-  forget(connection: SimConnection): void;
+  removeConnection(connection: SimConnection): void;
 }
 
 type Segment =
@@ -26,7 +26,7 @@ type Segment =
 
 /** The combined kernel buffer size of both ends. Beyond it, `write` returns false. */
 const KERNEL_BYTES = 256 * 1024;
-const nothing = (): void => {};
+const noop = (): void => {};
 
 /**
  * One end of a connection between two machines. Written data travels as segments, each with its own latency but always
@@ -37,11 +37,11 @@ export class SimConnection implements Connection {
   remotePort = 0;
   readonly localAddress: string;
   readonly localPort: number;
-  onConnect: () => void = nothing;
-  onData: (chunk: Uint8Array) => void = nothing;
-  onDrain: () => void = nothing;
+  onConnect: () => void = noop;
+  onData: (chunk: Uint8Array) => void = noop;
+  onDrain: () => void = noop;
   onEnd: () => void = () => this.end();
-  onClose: (error: Error | null) => void = nothing;
+  onClose: (error: Error | null) => void = noop;
   isClosed = false;
   isConnected = false;
   readonly #link: Link;
@@ -52,7 +52,7 @@ export class SimConnection implements Connection {
   #orphaned = false;
   #lastArrivalMs = 0;
   /** Written before the connection was established. */
-  readonly #early: Segment[] = [];
+  readonly #preConnectSegments: Segment[] = [];
   /** Segments that have arrived but have not been passed to the process. */
   readonly #inbox: Segment[] = [];
   /** Segments held back by a network partition. */
@@ -88,7 +88,7 @@ export class SimConnection implements Connection {
     }
   }
 
-  accepted(): void {
+  markAccepted(): void {
     this.#isAccepted = true;
     this.#scheduleRead();
   }
@@ -139,7 +139,7 @@ export class SimConnection implements Connection {
 
   #send(segment: Segment): void {
     if (this.isConnected) this.#transmit(segment);
-    else this.#early.push(segment);
+    else this.#preConnectSegments.push(segment);
   }
 
   #transmit(segment: Segment): void {
@@ -163,13 +163,13 @@ export class SimConnection implements Connection {
       this.#heldBack.push(segment);
       return;
     }
-    if (this.#link.passes !== null && segment.kind === "data")
-      return this.#arriveInPart(segment.bytes, this.#link.passes);
+    if (this.#link.deliveryFilter !== null && segment.kind === "data")
+      return this.#arriveInPart(segment.bytes, this.#link.deliveryFilter);
     this.#deliver(segment);
   }
 
-  #arriveInPart(bytes: Uint8Array, passes: NonNullable<Link["passes"]>): void {
-    const count = passes(this, bytes);
+  #arriveInPart(bytes: Uint8Array, deliveryFilter: NonNullable<Link["deliveryFilter"]>): void {
+    const count = deliveryFilter(this, bytes);
     if (count < bytes.length) this.#heldBack.push({ kind: "data", bytes: bytes.subarray(count) });
     if (count > 0) this.#deliver({ kind: "data", bytes: bytes.subarray(0, count) });
   }
@@ -191,7 +191,7 @@ export class SimConnection implements Connection {
   #resetFromOrphan(segment: Segment): void {
     const peer = this.#peer;
     if (peer === null || segment.kind === "reset" || !this.#link.hasPower(this.localAddress)) return;
-    this.#link.forget(this);
+    this.#link.removeConnection(this);
     const { loop } = this.#link;
     const error = failure("ECONNRESET", "the other end does not know this connection");
     loop.after(this.#link.latencyMs(), null, () => peer.#arrive({ kind: "reset", error }));
@@ -224,7 +224,7 @@ export class SimConnection implements Connection {
         break;
       case "established":
         this.isConnected = true;
-        for (const early of this.#early.splice(0)) this.#transmit(early);
+        for (const early of this.#preConnectSegments.splice(0)) this.#transmit(early);
         this.onConnect();
         break;
       case "end":
@@ -280,7 +280,7 @@ export class SimConnection implements Connection {
     if (this.isClosed) return;
     if (notifyPeer) {
       this.#sendReset("the other end's program ended");
-      this.#link.forget(this);
+      this.#link.removeConnection(this);
     }
     this.#orphaned = true;
     this.isClosed = true;
@@ -292,7 +292,7 @@ export class SimConnection implements Connection {
     this.isClosed = true;
     this.#inbox.length = 0;
     this.#heldBack.length = 0;
-    this.#link.forget(this);
+    this.#link.removeConnection(this);
     this.#link.loop.after(0, this.#process, () => this.onClose(error));
   }
 }

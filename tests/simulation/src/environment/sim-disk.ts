@@ -12,7 +12,7 @@ export interface CrashPoint {
   after: boolean;
   crash: () => void;
   /** Selects the operations that count towards `operationsLeft`. Default: all. */
-  counts?: (operation: DiskOperation, path: string) => boolean;
+  matches?: (operation: DiskOperation, path: string) => boolean;
 }
 
 /**
@@ -60,16 +60,16 @@ export class SimDisk extends MemoryDisk {
   /** Triggers the crash point if it is due. Returns true if the calling process is now dead. */
   #crashesHere(process: Process, at: { operation: DiskOperation; path: string; act: () => unknown }): boolean {
     const point = this.crashPoint;
-    if (point === null || point.counts?.(at.operation, at.path) === false) return false;
+    if (point === null || point.matches?.(at.operation, at.path) === false) return false;
     if (point.operationsLeft-- > 0) return false;
     this.crashPoint = null;
-    if (point.after) tryTo(at.act);
+    if (point.after) ignoreErrors(at.act);
     point.crash();
     return !process.alive;
   }
 }
 
-function tryTo(act: () => unknown): void {
+function ignoreErrors(act: () => unknown): void {
   try {
     act();
   } catch {

@@ -12,7 +12,7 @@ interface Endpoint {
 }
 
 /** The retry interval of an unanswered connection attempt. */
-const CONNECT_AGAIN_MS = 1000;
+const CONNECT_RETRY_MS = 1000;
 const FIRST_EPHEMERAL_PORT = 32768;
 const LAST_PORT = 65535;
 
@@ -41,7 +41,7 @@ export class SimNetwork implements Link {
    * Returns how many of the arriving bytes to deliver. The rest is held until the partition heals. Null delivers
    * everything.
    */
-  passes: ((to: SimConnection, bytes: Uint8Array) => number) | null = null;
+  deliveryFilter: ((to: SimConnection, bytes: Uint8Array) => number) | null = null;
 
   constructor(loop: EventLoop, rng: Rng, trace: Trace) {
     this.loop = loop;
@@ -99,7 +99,7 @@ export class SimNetwork implements Link {
   }
 
   /** Drops the listeners and connections of a machine that has lost power, without notifying the peers. */
-  silence(machine: MachineHandle): void {
+  dropAllSilently(machine: MachineHandle): void {
     this.#forgetListeners(machine);
     for (const connection of [...this.#connections]) {
       if (connection.localAddress === machine.address) connection.orphan(false);
@@ -118,7 +118,7 @@ export class SimNetwork implements Link {
     return this.#machines.get(address)?.hasPower ?? false;
   }
 
-  forget(connection: SimConnection): void {
+  removeConnection(connection: SimConnection): void {
     this.#connections.delete(connection);
   }
 
@@ -149,42 +149,42 @@ export class SimNetwork implements Link {
   #connect(machine: MachineHandle, options: ConnectOptions): Connection {
     const { host, port, timeoutMs } = options;
     const local = { address: machine.address, port: this.#port() };
-    const near = new SimConnection(this, machine.process, local, options.zeroCopyReads);
-    this.#connections.add(near);
-    this.loop.after(this.latencyMs(), null, () => this.#attemptConnect(near, host, port));
+    const clientEnd = new SimConnection(this, machine.process, local, options.zeroCopyReads);
+    this.#connections.add(clientEnd);
+    this.loop.after(this.latencyMs(), null, () => this.#attemptConnect(clientEnd, host, port));
     if (timeoutMs !== undefined) {
       machine.clock.setTimer(timeoutMs, () => {
-        if (!near.isConnected) near.fail("ETIMEDOUT", `not connected after ${timeoutMs} ms`);
+        if (!clientEnd.isConnected) clientEnd.fail("ETIMEDOUT", `not connected after ${timeoutMs} ms`);
       });
     }
-    return near;
+    return clientEnd;
   }
 
   /** Handles a connection attempt, and retries it while the host is unreachable. */
-  #attemptConnect(near: SimConnection, host: string, port: number): void {
-    if (near.isClosed) return;
+  #attemptConnect(clientEnd: SimConnection, host: string, port: number): void {
+    if (clientEnd.isClosed) return;
     if (
-      this.isPartitioned(near.localAddress, host) ||
-      this.isPartitioned(host, near.localAddress) ||
+      this.isPartitioned(clientEnd.localAddress, host) ||
+      this.isPartitioned(host, clientEnd.localAddress) ||
       !this.hasPower(host)
     ) {
-      this.loop.after(CONNECT_AGAIN_MS, null, () => this.#attemptConnect(near, host, port));
+      this.loop.after(CONNECT_RETRY_MS, null, () => this.#attemptConnect(clientEnd, host, port));
       return;
     }
     const endpoint = this.#endpoints.get(`${host} ${port}`);
     if (endpoint === undefined) {
-      this.loop.after(this.latencyMs(), null, () => near.fail("ECONNREFUSED", `connect ECONNREFUSED ${host}:${port}`));
+      this.loop.after(this.latencyMs(), null, () => clientEnd.fail("ECONNREFUSED", `connect ECONNREFUSED ${host}:${port}`));
       return;
     }
-    const far = new SimConnection(this, endpoint.process, { address: host, port }, endpoint.zeroCopyReads);
-    this.#connections.add(far);
-    far.join(near);
-    near.join(far);
+    const serverEnd = new SimConnection(this, endpoint.process, { address: host, port }, endpoint.zeroCopyReads);
+    this.#connections.add(serverEnd);
+    serverEnd.join(clientEnd);
+    clientEnd.join(serverEnd);
     // The operating system accepts the connection even if the process is frozen.
     this.loop.after(0, endpoint.process, () => {
-      endpoint.onConnection(far);
-      far.accepted();
+      endpoint.onConnection(serverEnd);
+      serverEnd.markAccepted();
     });
-    near.establish();
+    clientEnd.establish();
   }
 }

@@ -27,17 +27,17 @@ export class Timeline {
     return this.#violation;
   }
 
-  report(found: Violation): void {
-    this.#violation ??= found;
-    this.#sim.trace.add("-", "check", `${found.rule}: ${found.what}`);
+  report(newViolation: Violation): void {
+    this.#violation ??= newViolation;
+    this.#sim.trace.add("-", "check", `${newViolation.rule}: ${newViolation.description}`);
   }
 
   throwIfViolated(): void {
-    if (this.#violation !== null) throw new ViolationError(`${this.#violation.rule}: ${this.#violation.what}`);
+    if (this.#violation !== null) throw new ViolationError(`${this.#violation.rule}: ${this.#violation.description}`);
   }
 
   /** Advances time by `ms`, or until `done` returns true. */
-  async pass(ms: number, done = (): boolean => false): Promise<void> {
+  async advance(ms: number, done = (): boolean => false): Promise<void> {
     const { loop } = this.#sim;
     const endMs = loop.nowMs + ms;
     loop.schedule(endMs, null, () => {});
@@ -49,7 +49,7 @@ export class Timeline {
 
   /** Advances time until `done` returns true. Reports a violation if that takes longer than `limitMs`. */
   async until(what: string, limitMs: number, done: () => boolean): Promise<void> {
-    await this.pass(limitMs, done);
+    await this.advance(limitMs, done);
     if (!done()) this.report(violation("the system makes progress", `${what}: not within ${limitMs} ms`));
     this.throwIfViolated();
   }
@@ -58,7 +58,7 @@ export class Timeline {
    * Advances time until `work`, an operator's command on a simulated machine, completes. Reports a violation if it
    * fails.
    */
-  async finish<T>(what: string, work: Promise<T>): Promise<T> {
+  async waitFor<T>(what: string, work: Promise<T>): Promise<T> {
     let isDone = false;
     work.then(
       () => {

@@ -19,9 +19,9 @@ export type EventKind =
 
 export interface TraceLine {
   readonly atMs: number;
-  readonly who: string;
+  readonly source: string;
   readonly kind: EventKind;
-  readonly what: string;
+  readonly message: string;
 }
 
 const FNV_OFFSET = 0x811c9dc5;
@@ -45,11 +45,11 @@ export class Trace {
     this.#print = print;
   }
 
-  add(who: string, kind: EventKind, what: string): void {
-    const line = { atMs: this.#loop.elapsedMs, who, kind, what };
+  add(source: string, kind: EventKind, message: string): void {
+    const line = { atMs: this.#loop.elapsedMs, source, kind, message };
     this.lines.push(line);
     this.mix(line.atMs);
-    for (let i = 0; i < what.length; i++) this.#mixInt(what.charCodeAt(i));
+    for (let i = 0; i < message.length; i++) this.#mixInt(message.charCodeAt(i));
     this.#print?.(formatLine(line));
   }
 
@@ -73,6 +73,6 @@ function hex(value: number): string {
   return (value >>> 0).toString(16).padStart(8, "0");
 }
 
-export function formatLine({ atMs, who, kind, what }: TraceLine): string {
-  return `t=${(atMs / 1000).toFixed(4).padStart(8, "0")} ${who.padEnd(3)} ${kind.padEnd(7)} ${what}`;
+export function formatLine({ atMs, source, kind, message }: TraceLine): string {
+  return `t=${(atMs / 1000).toFixed(4).padStart(8, "0")} ${source.padEnd(3)} ${kind.padEnd(7)} ${message}`;
 }

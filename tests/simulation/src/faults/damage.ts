@@ -12,7 +12,7 @@ export interface FileDamage {
   /** The file's contents after the damage, or null if the file is deleted. */
   readonly content: Uint8Array | null;
   /** For traces: "bit 3 of byte 17 flipped in log.1". */
-  readonly what: string;
+  readonly description: string;
 }
 
 const SECTOR_BYTES = 512;
@@ -24,7 +24,7 @@ type Corruption = (content: Uint8Array, offset: number, rng: Rng) => Omit<FileDa
 const flipBit: Corruption = (original, offset, rng) => {
   const bit = rng.int(8);
   const content = original.with(offset, (original[offset] as number) ^ (1 << bit));
-  return { content, what: `bit ${bit} of byte ${offset} flipped in` };
+  return { content, description: `bit ${bit} of byte ${offset} flipped in` };
 };
 
 const zeroSector: Corruption = (original, within) => {
@@ -32,16 +32,16 @@ const zeroSector: Corruption = (original, within) => {
   const content = original.slice().fill(0, offset, offset + SECTOR_BYTES);
   return {
     content,
-    what: `the sector at ${offset} zeroed in`,
+    description: `the sector at ${offset} zeroed in`,
   };
 };
 
 const loseTail: Corruption = (original, within) => {
   const offset = within - (within % SECTOR_BYTES);
-  return { content: original.slice(0, offset), what: `the sectors from ${offset} on lost in` };
+  return { content: original.slice(0, offset), description: `the sectors from ${offset} on lost in` };
 };
 
-const loseFile: Corruption = () => ({ content: null, what: "no" });
+const loseFile: Corruption = () => ({ content: null, description: "no" });
 
 const CORRUPTIONS = [flipBit, zeroSector, loseTail, loseFile];
 
@@ -69,8 +69,8 @@ export function drawDamage(rng: Rng, files: Files): FileDamage | null {
   const original = files.get(path) as Uint8Array;
   const usedBytes = usedPart(original).length;
   const corrupt = usedBytes === 0 ? loseFile : rng.pick(CORRUPTIONS);
-  const { what, ...damage } = corrupt(original, rng.int(Math.max(usedBytes, 1)), rng);
-  return { ...damage, path, what: `${what} ${basename(path)}` };
+  const { description, ...damage } = corrupt(original, rng.int(Math.max(usedBytes, 1)), rng);
+  return { ...damage, path, description: `${description} ${basename(path)}` };
 }
 
 /**

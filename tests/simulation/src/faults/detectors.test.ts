@@ -15,7 +15,7 @@ async function warmCluster(setting: string): Promise<TestCluster> {
     rules: {},
     config: () => ["tickTime=200", "maxSessionTimeout=12000", setting],
   });
-  await cluster.pass(2000);
+  await cluster.advance(2000);
   return cluster;
 }
 
@@ -32,7 +32,7 @@ async function happensWithin(
 
 /** Connects a client with a 9 s timeout to a follower, and partitions it from the follower right after a reply. */
 async function partitionedClient(cluster: TestCluster, options: ClientOptions = {}, pauseMs = 0) {
-  const [server] = cluster.three;
+  const [server] = cluster.firstThree;
   const machine = new Machine(cluster.sim, { name: "c1", address: clientAddress(1), clockRate: 1 });
   machine.boot();
   const ports = { clock: machine.clock, network: machine.network, random: cluster.sim.stream("programs") };
@@ -44,9 +44,9 @@ async function partitionedClient(cluster: TestCluster, options: ClientOptions = 
   const { network } = cluster.sim;
   await cluster.waitFor(zk.exists("/"));
   network.partition(machine, server.machine);
-  await cluster.pass(pauseMs);
+  await cluster.advance(pauseMs);
   network.heal(machine, server.machine);
-  await cluster.pass(4000);
+  await cluster.advance(4000);
   await cluster.waitFor(zk.exists("/"));
   network.partition(machine, server.machine);
   const { id } = zk.session;
@@ -67,7 +67,7 @@ for (const [setting, within] of [
 ] as const) {
   test(`${setting}: silence is noticed after ${within.join(" to ")} ms`, async () => {
     const cluster = await warmCluster(`failureDetector.${setting}`);
-    const [follower, , leader] = cluster.three;
+    const [follower, , leader] = cluster.firstThree;
     cluster.partition(follower, leader);
     await happensWithin(
       cluster,
@@ -93,7 +93,7 @@ for (const { marginMs, hasRequest, within } of [
 test("the client's detector stays armed after the first of two pending replies arrives", async () => {
   const cluster = await warmCluster("");
   const { zk, heal } = await partitionedClient(cluster, { failureDetector: { kind: "phi", marginMs: 300, warmUp: 1 } });
-  const [follower, , leader] = cluster.three;
+  const [follower, , leader] = cluster.firstThree;
   heal();
   cluster.partition(follower, leader);
   const read = zk.exists("/");
@@ -105,10 +105,10 @@ test("the client's detector stays armed after the first of two pending replies a
 test("a suspected client loses its connection early, but keeps its session until the timeout", async () => {
   const cluster = await warmCluster("failureDetector.connections=phi marginMs=300 warmUp=1");
   const { isClosed, isExpired } = await partitionedClient(cluster);
-  const cutMs = cluster.sim.loop.nowMs;
+  const partitionedAtMs = cluster.sim.loop.nowMs;
   await happensWithin(cluster, [3290, 4500], isClosed);
   await cluster.until("the session expires", isExpired);
-  assert.ok(cluster.sim.loop.nowMs - cutMs >= 9000);
+  assert.ok(cluster.sim.loop.nowMs - partitionedAtMs >= 9000);
 });
 
 for (const { what, marginMs, pauseMs, within } of [
@@ -137,7 +137,7 @@ test("randomly chosen detectors raise suspicions without violating any guarantee
     const report = await runSeed({ seed, servers: 3, runSize: "short", detectors: "random" });
     assert.equal(report.violation, null, failureReport(report));
     assert.match(replayCommand(report), /--detectors random/);
-    if (report.trace.some(({ what }) => what.includes("suspects"))) return;
+    if (report.trace.some(({ message }) => message.includes("suspects"))) return;
   }
   assert.fail("no detector raised a suspicion");
 });

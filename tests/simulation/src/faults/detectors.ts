@@ -10,9 +10,9 @@ import type { SwarmOptions } from "./swarm.ts";
 export const DETECTORS = ["none", "random", ...DETECTOR_KINDS] as const;
 export type DetectorsChoice = (typeof DETECTORS)[number];
 
-const USES = ["leader", "learners", "connections", "sessions"];
+const DETECTOR_TARGETS = ["leader", "learners", "connections", "sessions"];
 /** With "random", the share of settings that get no detector. Servers with and without detectors must interoperate. */
-const WITHOUT_SHARE = 1 / 6;
+const NO_DETECTOR_SHARE = 1 / 6;
 const TIMERS_MS = 10;
 
 /** Chooses failure detectors for the servers and clients of a run, with settings from aggressive to conservative. */
@@ -34,9 +34,9 @@ export class Detectors {
 
   /** Lines for the zoo.cfg of one server. */
   ofServer(name: string): string[] {
-    return USES.flatMap((place) => {
-      const text = this.#draw(`${name} for ${place}`, this.#pingMs);
-      return text === undefined ? [] : [`failureDetector.${place}=${text}`];
+    return DETECTOR_TARGETS.flatMap((target) => {
+      const text = this.#draw(`${name} for ${target}`, this.#pingMs);
+      return text === undefined ? [] : [`failureDetector.${target}=${text}`];
     });
   }
 
@@ -52,7 +52,7 @@ export class Detectors {
   #draw(owner: string, healthyMs: number): string | undefined {
     if (this.#choice === "none") return undefined;
     const rng = this.#sim.rng("detectors");
-    if (this.#choice === "random" && rng.chance(WITHOUT_SHARE)) return undefined;
+    if (this.#choice === "random" && rng.chance(NO_DETECTOR_SHARE)) return undefined;
     const kind = this.#choice === "random" ? rng.pick(DETECTOR_KINDS) : this.#choice;
     const text = [
       `${kind} marginMs=${healthyMs * rng.pick([1, 1, 2, 16])} warmUp=${rng.pick([1, 3, 10])}`,

@@ -20,7 +20,7 @@ export interface NemesisOptions {
   backups: Backups | null;
 }
 
-const CRASH_POINT_REACH = 60;
+const MAX_OPERATIONS_BEFORE_CRASH = 60;
 /** Upper bounds for the first xid of a duplicate session, to match both new and long-running clients. */
 const XIDS = [1, 20, 400];
 const SNAPSHOT_FILE = /snapshot\./;
@@ -36,7 +36,7 @@ const MEMBERSHIP_FILES = /^\/conf/;
 /** Logs, snapshots, epoch files, membership files, and everything but logs and snapshots. */
 const SLOW_FILES = [/\/log\./, /\/snapshot\./, /Epoch/, MEMBERSHIP_FILES, /^(?!.*\/(log|snapshot)\.)/];
 const ENVIRONMENT_KINDS: ReadonlySet<FaultKind> = new Set(ENVIRONMENT_FAULTS);
-const WRITING: readonly DiskOperation[] = ["write", "datasync", "syncDirectory", "rename", "open"];
+const WRITE_OPERATIONS: readonly DiskOperation[] = ["write", "datasync", "syncDirectory", "rename", "open"];
 
 /**
  * Injects the faults that the swarm configuration selects, each kind at its own rate, and reverts them when the fault
@@ -103,10 +103,10 @@ export class Nemesis {
   end(): void {
     this.#active = false;
     for (const undo of [...this.#undo]) undo();
-    this.#operator.leave();
+    this.#operator.exit();
     this.resetEnvironment();
     for (const server of this.#servers) server.start();
-    for (const client of this.#clients) if (!client.machine.runs) client.start();
+    for (const client of this.#clients) if (!client.machine.isRunning) client.start();
   }
 
   #schedule(kind: FaultKind, meanMs: number): void {
@@ -118,8 +118,8 @@ export class Nemesis {
     });
   }
 
-  #note(who: string, what: string): void {
-    this.#sim.trace.add(who, "fault", what);
+  #traceFault(source: string, message: string): void {
+    this.#sim.trace.add(source, "fault", message);
   }
 
   /** Draws the duration of a temporary fault, scaled by the run's pace. */
@@ -165,7 +165,7 @@ export class Nemesis {
       case "slowNetwork":
         return this.#slowNetwork();
       case "wallJump":
-        return this.#onServer((server) => this.#jump(server));
+        return this.#onServer((server) => this.#jumpWallClock(server));
       case "clientKill":
         return this.#killClient();
       case "memberChange":
@@ -178,7 +178,7 @@ export class Nemesis {
         void this.#damageFile();
         return false;
       case "backup":
-        return this.#backups?.takeOne() === true;
+        return this.#backups?.startRandomBackup() === true;
       case "internalError":
         return this.#injectError(this.#programRng.pick(this.#servers));
       case "duplicateSession":
@@ -197,8 +197,8 @@ export class Nemesis {
     this.#sim.loop.after(this.#durationMs(100, 5000), null, () => server.start());
   }
 
-  #powerOff(server: ServerNode, why: string): void {
-    this.#note(server.name, why);
+  #powerOff(server: ServerNode, reason: string): void {
+    this.#traceFault(server.name, reason);
     server.powerOff();
     server.machine.disk.crashPoint = null;
     this.#startLater(server);
@@ -206,9 +206,9 @@ export class Nemesis {
 
   #setCrashPoint(server: ServerNode): void {
     const { disk } = server.machine;
-    const operationsLeft = this.#rng.int(CRASH_POINT_REACH);
+    const operationsLeft = this.#rng.int(MAX_OPERATIONS_BEFORE_CRASH);
     const after = this.#rng.chance(0.5);
-    this.#note(
+    this.#traceFault(
       server.name,
       `the power will fail ${after ? "after" : "before"} disk operation ${operationsLeft} from now`,
     );
@@ -220,20 +220,20 @@ export class Nemesis {
   }
 
   #kill(server: ServerNode): void {
-    this.#note(server.name, "is killed");
+    this.#traceFault(server.name, "is killed");
     server.kill();
     this.#startLater(server);
   }
 
   #restart(server: ServerNode): void {
-    this.#note(server.name, "is asked to stop");
+    this.#traceFault(server.name, "is asked to stop");
     server.stop();
   }
 
   #freeze(machine: Machine): boolean {
-    if (!machine.runs || machine.process.frozen) return false;
+    if (!machine.isRunning || machine.process.frozen) return false;
     const ms = this.#rng.pick([this.#durationMs(10, 300), this.#durationMs(500, 8000)]);
-    this.#note(machine.name, `is paused for ${ms} ms`);
+    this.#traceFault(machine.name, `is paused for ${ms} ms`);
     machine.freeze();
     this.#revertAfter(ms, () => machine.thaw());
     return true;
@@ -244,8 +244,8 @@ export class Nemesis {
     const ms = this.#durationMs(500, 5000);
     const worstMs = this.#rng.pick([100, 1000, 4000]) * this.#swarm.pace;
     const snapshotMs = this.#rng.chance(0.5) ? this.#rng.pick([1000, 8000]) * this.#swarm.pace : 0;
-    const what = snapshotMs > 0 ? `snapshots take ${snapshotMs} ms` : `syncs take up to ${worstMs} ms`;
-    this.#note(server.name, `${what}, for ${ms} ms`);
+    const message = snapshotMs > 0 ? `snapshots take ${snapshotMs} ms` : `syncs take up to ${worstMs} ms`;
+    this.#traceFault(server.name, `${message}, for ${ms} ms`);
     const rng = this.#sim.rng("disk");
     const { fromMs, toMs } = this.#swarm.syncMs;
     server.machine.disk.latencyMs = (operation, path) => {
@@ -291,7 +291,7 @@ export class Nemesis {
     const chance = rng.pick([0.2, 1, 1]);
     const worstMs = rng.pick([100, 300, 1000]) * pace;
     const ms = rng.ms(1000 * pace, 10_000 * pace);
-    this.#note(name, `operations on ${files} stall for up to ${worstMs} ms with chance ${chance}, for ${ms} ms`);
+    this.#traceFault(name, `operations on ${files} stall for up to ${worstMs} ms with chance ${chance}, for ${ms} ms`);
     const stallMs = (operation: DiskOperation, path: string): number =>
       operation !== "read" && files.test(path) && rng.chance(chance) ? rng.ms(0, worstMs) : 0;
     machine.disk.stallMs = stallMs;
@@ -304,8 +304,8 @@ export class Nemesis {
   #failingDisk(server: ServerNode): void {
     const ms = this.#durationMs(1, 2000);
     const chance = this.#rng.pick([0.02, 0.2, 1]);
-    const operations = this.#rng.chance(0.5) ? WRITING : [this.#rng.pick(WRITING)];
-    this.#note(server.name, `${operations.join(", ")} fail with chance ${chance}, for ${ms} ms`);
+    const operations = this.#rng.chance(0.5) ? WRITE_OPERATIONS : [this.#rng.pick(WRITE_OPERATIONS)];
+    this.#traceFault(server.name, `${operations.join(", ")} fail with chance ${chance}, for ${ms} ms`);
     const rng = this.#sim.rng("disk");
     server.machine.disk.fault = (operation) => {
       if (!operations.includes(operation) || !rng.chance(chance)) return null;
@@ -319,7 +319,7 @@ export class Nemesis {
     const ms = this.#durationMs(100, 5000);
     const leftBytes = this.#rng.pick([0, 100, 5000]);
     const { disk } = server.machine;
-    this.#note(server.name, `its disk has only ${leftBytes} bytes free, for ${ms} ms`);
+    this.#traceFault(server.name, `its disk has only ${leftBytes} bytes free, for ${ms} ms`);
     server.allowErrors();
     disk.capacityBytes = disk.usedBytes + leftBytes;
     this.#revertAfter(ms, () => this.#resetDisk(server.machine));
@@ -339,7 +339,7 @@ export class Nemesis {
   #oneWayPartition(): boolean {
     const [from, to] = this.#pair();
     const ms = this.#durationMs(50, 8000);
-    this.#note(from.name, `cannot send to ${to.name}, for ${ms} ms`);
+    this.#traceFault(from.name, `cannot send to ${to.name}, for ${ms} ms`);
     this.#sim.network.partition(from, to);
     this.#revertAfter(ms, () => this.#sim.network.heal(from, to));
     return true;
@@ -347,7 +347,7 @@ export class Nemesis {
 
   #isolate(machine: Machine): boolean {
     const ms = this.#durationMs(100, 10_000);
-    this.#note(machine.name, `is partitioned from all other machines, for ${ms} ms`);
+    this.#traceFault(machine.name, `is partitioned from all other machines, for ${ms} ms`);
     const others = this.#machines().filter((other) => other !== machine);
     const { network } = this.#sim;
     for (const other of others) {
@@ -366,14 +366,14 @@ export class Nemesis {
   #reset(): boolean {
     const [a, b] = this.#pair();
     const count = this.#sim.network.reset(a, b);
-    if (count > 0) this.#note(a.name, `${count} connections with ${b.name} are reset`);
+    if (count > 0) this.#traceFault(a.name, `${count} connections with ${b.name} are reset`);
     return count > 0;
   }
 
   #slowNetwork(): boolean {
     const ms = this.#durationMs(500, 4000);
     const toMs = this.#rng.pick([50, 500, 2000]) * this.#swarm.pace;
-    this.#note("-", `network latency is up to ${toMs} ms, for ${ms} ms`);
+    this.#traceFault("-", `network latency is up to ${toMs} ms, for ${ms} ms`);
     this.#sim.network.latency = { fromMs: 0, toMs };
     this.#revertAfter(ms, () => {
       this.#sim.network.latency = this.#swarm.latencyMs;
@@ -381,16 +381,16 @@ export class Nemesis {
     return true;
   }
 
-  #jump(server: ServerNode): void {
+  #jumpWallClock(server: ServerNode): void {
     const byMs = this.#rng.pick([-86_400_000, -5000, -1, 1, 5000, 3_600_000]);
-    this.#note(server.name, `its wall clock jumps by ${byMs} ms`);
+    this.#traceFault(server.name, `its wall clock jumps by ${byMs} ms`);
     server.machine.clock.jumpWall(byMs);
   }
 
   #injectError(server: ServerNode): boolean {
     if (server.isDown) return false;
     const clockReads = 1 + this.#programRng.int(this.#programRng.pick([10, 100, 1000]));
-    this.#note(server.name, `will throw an injected error on clock read number ${clockReads}`);
+    this.#traceFault(server.name, `will throw an injected error on clock read number ${clockReads}`);
     server.injectError(clockReads, EXITS_WITHIN_MS);
     return true;
   }
@@ -423,17 +423,17 @@ export class Nemesis {
       firstXid: client.firstXid,
     });
     duplicates.push(duplicate);
-    this.#note(client.name, `${duplicate.name} duplicates its session on ${server.name}`);
+    this.#traceFault(client.name, `${duplicate.name} duplicates its session on ${server.name}`);
     this.#revertAfter(this.#programRng.ms(10, 2000 * this.#swarm.pace), () => duplicate.end());
   }
 
   #killClient(): boolean {
     const client = this.#rng.pick(this.#clients);
-    if (!client.machine.runs) return false;
-    this.#note(client.name, "is killed");
+    if (!client.machine.isRunning) return false;
+    this.#traceFault(client.name, "is killed");
     client.kill();
     this.#sim.loop.after(this.#durationMs(0, 3000), null, () => {
-      if (!client.machine.runs) client.start();
+      if (!client.machine.isRunning) client.start();
     });
     return true;
   }

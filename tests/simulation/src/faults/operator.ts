@@ -14,7 +14,7 @@ const SESSION_TIMEOUT_MS = 4000;
 
 type Change = (rng: Rng, servers: readonly ServerNode[]) => ReconfigOptions;
 
-function lineOf(rng: Rng, { id, machine }: ServerNode): string {
+function serverLineOf(rng: Rng, { id, machine }: ServerNode): string {
   const role = rng.chance(0.7) ? "participant" : "observer";
   const peerPorts = id === 1 ? rng.pick(PEER_PORTS) : PEER_PORTS[0];
   return `server.${id}=${machine.address}:${peerPorts}:${role};${machine.address}:${CLIENT_PORT}`;
@@ -23,7 +23,7 @@ function lineOf(rng: Rng, { id, machine }: ServerNode): string {
 /** Adds servers. For an existing member, this changes its role or ports. */
 const join: Change = (rng, servers) => {
   const joiners = servers.filter(() => rng.chance(0.4));
-  return { joining: joiners.map((server) => lineOf(rng, server)).join() };
+  return { joining: joiners.map((server) => serverLineOf(rng, server)).join() };
 };
 
 /** Removes a server. It keeps running without a vote and may be added again. */
@@ -34,7 +34,7 @@ const handOver: Change = (rng, servers) => ({ leader: rng.pick(servers).id });
 /** Replaces the entire membership, sometimes with groups and weights. */
 const replaceAll: Change = (rng, servers) => {
   const members = servers.filter(() => rng.chance(0.8));
-  const lines = members.map((server) => lineOf(rng, server));
+  const lines = members.map((server) => serverLineOf(rng, server));
   const voters = members.filter((_, at) => lines[at]?.includes("participant")).map(({ id }) => id);
   const groups = rng.chance(0.3) ? Math.min(rng.pick([1, 3]), voters.length) : 0;
   for (let group = 0; group < groups; group++) {
@@ -44,11 +44,11 @@ const replaceAll: Change = (rng, servers) => {
   return { newMembers: lines.join() };
 };
 
-const together =
-  (one: Change, other: Change): Change =>
-  (rng, servers) => ({ ...one(rng, servers), ...other(rng, servers) });
+const combine =
+  (first: Change, second: Change): Change =>
+  (rng, servers) => ({ ...first(rng, servers), ...second(rng, servers) });
 
-const CHANGES = [join, join, leave, handOver, replaceAll, together(join, leave), together(join, handOver)];
+const CHANGES = [join, join, leave, handOver, replaceAll, combine(join, leave), combine(join, handOver)];
 
 /**
  * Changes members, roles, the leader and peer ports while the workload and other faults run. Whatever the outcome of a
@@ -87,7 +87,7 @@ export class Operator {
 
   get #client(): ZooKeeper {
     if (this.#zk !== null && this.#zk.state !== "expired") return this.#zk;
-    if (!this.#machine.runs) this.#machine.boot();
+    if (!this.#machine.isRunning) this.#machine.boot();
     this.#zk = new ZooKeeper(this.#servers.map(({ machine }) => `${machine.address}:${CLIENT_PORT}`).join(), {
       sessionTimeoutMs: SESSION_TIMEOUT_MS,
       backoff: { maxMs: 100 },
@@ -100,7 +100,7 @@ export class Operator {
   }
 
   /** Exits without closing the session, which then expires. */
-  leave(): void {
-    if (this.#machine.runs) this.#machine.kill();
+  exit(): void {
+    if (this.#machine.isRunning) this.#machine.kill();
   }
 }

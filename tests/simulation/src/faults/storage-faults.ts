@@ -18,7 +18,7 @@ import type { Rng } from "../environment/rng.ts";
 import type { Simulation } from "../environment/simulation.ts";
 import { drawDamage, type FileDamage, isBeyondWatermark, logsOf, usedPart } from "./damage.ts";
 
-interface Injected extends FileDamage {
+interface InjectedDamage extends FileDamage {
   readonly original: Uint8Array;
 }
 
@@ -30,7 +30,7 @@ export class StorageFaults {
   readonly #sim: Simulation;
   readonly #rng: Rng;
   /** The damage done to each server that may be affected, oldest first. */
-  readonly #injected = new Map<ServerNode, Injected[]>();
+  readonly #injected = new Map<ServerNode, InjectedDamage[]>();
 
   /** @param voters The number of voters. They are the first entries of `servers`. */
   constructor(sim: Simulation, servers: readonly ServerNode[], voters: number) {
@@ -41,8 +41,8 @@ export class StorageFaults {
     for (const [at, server] of servers.entries()) {
       if (at < voters && (at + first) % voters >= minority) continue;
       this.#injected.set(server, []);
-      server.onRefusal = (error) =>
-        error instanceof DamagedDataError ? this.#refused(server, error) : this.#vanishedWhileRead(server, error);
+      server.onStartRefused = (error) =>
+        error instanceof DamagedDataError ? this.#onStartRefused(server, error) : this.#wasDeletedDuringRecovery(server, error);
     }
   }
 
@@ -62,7 +62,7 @@ export class StorageFaults {
     if (paths.length > 1 && paths.includes(WATERMARK_FILE)) return null;
     // The decision relied on this watermark, so a power failure must not bring an older one back.
     for (const [path, content] of files) if (basename(path) === WATERMARK_FILE) disk.setContent(path, content);
-    this.#sim.trace.add(server.name, "fault", `now has ${damage.what}`);
+    this.#sim.trace.add(server.name, "fault", `now has ${damage.description}`);
     injected.push({ ...damage, original: files.get(damage.path) as Uint8Array });
     server.isDamaged = true;
     disk.setContent(damage.path, damage.content);
@@ -73,7 +73,7 @@ export class StorageFaults {
    * Whether a start failed because an injected fault deleted a file after recovery had listed it. That causes an I/O
    * error; the next start detects the missing file.
    */
-  #vanishedWhileRead(server: ServerNode, { file, message }: StorageError): boolean {
+  #wasDeletedDuringRecovery(server: ServerNode, { file, message }: StorageError): boolean {
     const injected = this.#injected.get(server) ?? [];
     return message.includes("ENOENT") && injected.some(({ path, content }) => path === file && content === null);
   }
@@ -85,7 +85,7 @@ export class StorageFaults {
    * @returns false if the server should have repaired itself. Everything except its epoch files can be recovered from
    *   peers.
    */
-  #refused(server: ServerNode, { damage }: DamagedDataError): boolean {
+  #onStartRefused(server: ServerNode, { damage }: DamagedDataError): boolean {
     const { disk } = server.machine;
     const files = disk.contents();
     const injected = this.#injected.get(server) ?? [];

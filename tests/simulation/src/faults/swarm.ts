@@ -82,7 +82,7 @@ const CHANGING_SHARE = 1 / 4;
 const FILE_FAULT_SHARES = { slowFile: 1 / 2, purge: 1 / 4, damagedFile: 1 / 3, backup: 1 / 3 } as const;
 
 /** The options drawn from the "swarm" stream. The others have separate streams. */
-type Drawn = Omit<SwarmOptions, "ending" | "localSessions" | "readers" | "knobs">;
+type BaseSwarmOptions = Omit<SwarmOptions, "ending" | "localSessions" | "readers" | "knobs">;
 
 export interface SwarmRequest {
   readonly servers: number;
@@ -134,7 +134,7 @@ function drawEnding(rng: Rng, servers: number, faults: SwarmOptions["faults"]): 
 }
 
 /** Restricts a configuration to one kind of fault, made rare and long so that its effects are easy to follow. */
-export function withOnly(fault: FaultKind, swarm: SwarmOptions): SwarmOptions {
+export function withSingleFault(fault: FaultKind, swarm: SwarmOptions): SwarmOptions {
   const faults = { [fault]: swarm.chaosMs };
   return { ...swarm, faults, pace: 1, observers: 0, ending: "plain", knobs: NO_KNOBS };
 }
@@ -156,7 +156,7 @@ function drawProgramFaults(rng: Rng, chaosMs: number, forcedFaults: readonly Pro
   return faults;
 }
 
-function drawLong(rng: Rng, servers: number): Drawn {
+function drawLong(rng: Rng, servers: number): BaseSwarmOptions {
   const tickTimeMs = rng.pick([50, 200, 500, 2000]);
   const chaosMs = rng.between(5, 40) * 1000;
   const slowest = rng.pick([0.5, 2, 10, 40]);
@@ -191,7 +191,7 @@ function drawLong(rng: Rng, servers: number): Drawn {
 }
 
 /** A short run needs frequent faults, and short timeouts so that their consequences fit into the run. */
-function drawShort(rng: Rng, servers: number): Drawn {
+function drawShort(rng: Rng, servers: number): BaseSwarmOptions {
   const tickTimeMs = rng.pick([100, 200]);
   const chaosMs = rng.between(1000, 4000);
   const slowest = rng.pick([0.5, 2, 10, 20]);
@@ -242,9 +242,9 @@ function drawDenseFaults(rng: Rng): SwarmOptions["faults"] {
   const severe = rng.pick(SEVERE_FAULTS);
   const faults: Partial<Record<FaultKind, number>> = {};
   for (const kind of ENVIRONMENT_FAULTS) {
-    const wanted = rng.chance(0.4) || kind === severe;
+    const isEnabled = rng.chance(0.4) || kind === severe;
     const meanMs = rng.pick([500, 1000, 3000]);
-    if (wanted) faults[kind] = kind === severe ? Math.min(meanMs, 1000) : meanMs;
+    if (isEnabled) faults[kind] = kind === severe ? Math.min(meanMs, 1000) : meanMs;
   }
   return faults;
 }
@@ -252,9 +252,9 @@ function drawDenseFaults(rng: Rng): SwarmOptions["faults"] {
 function drawFaults(rng: Rng, chaosMs: number): SwarmOptions["faults"] {
   const faults: Partial<Record<FaultKind, number>> = {};
   for (const kind of ENVIRONMENT_FAULTS) {
-    const wanted = rng.chance(0.4);
+    const isEnabled = rng.chance(0.4);
     const meanMs = rng.pick([2000, 5000, 10_000, chaosMs]);
-    if (wanted) faults[kind] = meanMs;
+    if (isEnabled) faults[kind] = meanMs;
   }
   return faults;
 }

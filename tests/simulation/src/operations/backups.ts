@@ -49,7 +49,7 @@ export class Backups {
   /** The disk of the operator's machine. */
   readonly #store = offlineDisk(new Map());
   /** The server process that the running backup reads from. */
-  #reading: Process | null = null;
+  #sourceProcess: Process | null = null;
   #isArchiving = true;
   /** The last zxid in the operator's latest backup. `#archived` is the same for the archive. */
   #backedUp: Zxid = -1;
@@ -93,9 +93,9 @@ export class Backups {
   }
 
   /** Starts a backup from a random member. Returns false if the member is down or a backup is still running. */
-  takeOne(): boolean {
+  startRandomBackup(): boolean {
     const server = this.#rng.pick(this.#options.servers);
-    return this.#take(server, { isLive: this.#rng.chance(0.7), isFull: this.#rng.chance(0.2) });
+    return this.#startBackup(server, { isLive: this.#rng.chance(0.7), isFull: this.#rng.chance(0.2) });
   }
 
   /**
@@ -107,24 +107,24 @@ export class Backups {
     const { committedHistory, servers } = this.#options;
     const isBackedUp = this.#backedUp >= committedHistory.lastZxid;
     const source = servers.find(({ isDamaged }) => !isDamaged);
-    if (!isBackedUp && source !== undefined) this.#take(source, { isLive: true, isFull: false });
+    if (!isBackedUp && source !== undefined) this.#startBackup(source, { isLive: true, isFull: false });
     return (
       (isBackedUp || source === undefined) && (this.#archived >= committedHistory.lastZxid || this.#archiver.isDamaged)
     );
   }
 
-  #take(server: ServerNode, { isLive, isFull }: { isLive: boolean; isFull: boolean }): boolean {
-    if (!server.isUp || this.#reading?.alive === true) return false;
+  #startBackup(server: ServerNode, { isLive, isFull }: { isLive: boolean; isFull: boolean }): boolean {
+    if (!server.isUp || this.#sourceProcess?.alive === true) return false;
     const { running, config, machine } = server;
     const origin = isLive
       ? originOfServer(machine.disk, config, () => running.status())
       : originOf(machine.disk, config);
     if (origin === null) return false;
     // A backup whose server died never continues. Treat it as a power failure of the operator's machine.
-    if (this.#reading !== null) this.#store.crash();
-    this.#reading = machine.process;
+    if (this.#sourceProcess !== null) this.#store.crash();
+    this.#sourceProcess = machine.process;
     const { sim, committedHistory } = this.#options;
-    const note = (what: string): void => sim.trace.add(server.name, "backup", what);
+    const note = (message: string): void => sim.trace.add(server.name, "backup", message);
     note(`${isFull ? "full" : "incremental"} backup from ${isLive ? "the server" : "its data directory"}`);
     const required = isLive ? committedHistory.last(running.status().lastSafe) : 0;
     this.#run(origin, { isFull, note, nowMs: () => machine.clock.wallMs() })
@@ -132,8 +132,8 @@ export class Backups {
         note(`backed up to 0x${zxidHex(end)}`);
         if (isLive) this.#backedUp = end;
         if (end >= required) return;
-        const what = `a backup from ${server.name} ends at 0x${zxidHex(end)}, but the server had 0x${zxidHex(required)}`;
-        committedHistory.report(violation("a successful backup is up to date", what, server.name));
+        const message = `a backup from ${server.name} ends at 0x${zxidHex(end)}, but the server had 0x${zxidHex(required)}`;
+        committedHistory.report(violation("a successful backup is up to date", message, server.name));
       })
       .catch((error: Error) => {
         note(`failed: ${error.message}`);
@@ -141,16 +141,16 @@ export class Backups {
           committedHistory.report(violation("programs do not throw", `backup: ${error.message}`, server.name));
       })
       .finally(() => {
-        this.#reading = null;
+        this.#sourceProcess = null;
       });
     return true;
   }
 
-  async #run(origin: Origin, how: { isFull: boolean; note: (what: string) => void; nowMs: () => number }) {
+  async #run(origin: Origin, options: { isFull: boolean; note: (message: string) => void; nowMs: () => number }) {
     const folder = folderOn(this.#store, BACKUPS);
     const lock = await folder.lock("the simulator");
     try {
-      const { backup } = await takeBackup({ folder, origin, isFull: how.isFull, nowMs: how.nowMs, onNotice: how.note });
+      const { backup } = await takeBackup({ folder, origin, isFull: options.isFull, nowMs: options.nowMs, onNotice: options.note });
       return endOf(backup.manifest);
     } finally {
       await lock.release();

@@ -9,7 +9,7 @@ import { createLogger } from "@vivarium/core/runtime";
 import { endOf, findRestorePoint, loadBackup, restoreDirectory } from "@vivarium/server/internal/backup";
 import { withOnlyServer } from "@vivarium/server/internal/config";
 import { recoverMember } from "@vivarium/server/internal/ensemble";
-import { checkNothingLeft } from "../checkers/check-sessions.ts";
+import { checkNoSessionsRemain } from "../checkers/check-sessions.ts";
 import { checkTree } from "../checkers/check-tree.ts";
 import { type CommittedTxn, committedFrom } from "../checkers/committed.ts";
 import type { CommittedHistory } from "../checkers/committed-history.ts";
@@ -61,22 +61,22 @@ export async function restoreFromBackup(options: DisasterOptions, sets: readonly
   const { backup, through } = await findRestorePoint(backups, { zxid: rng.pick(points).zxid });
   const lastEpoch = Math.max(...backups.map(({ manifest }) => zxidEpoch(endOf(manifest))));
   const keepSessions = rng.chance(KEEP_SESSIONS_SHARE);
-  const forgotten = servers.length > 1 && rng.chance(0.5) ? [rng.pick(servers)] : [];
-  const restored = servers.filter((server) => !forgotten.includes(server));
+  const unrestoredServers = servers.length > 1 && rng.chance(0.5) ? [rng.pick(servers)] : [];
+  const restored = servers.filter((server) => !unrestoredServers.includes(server));
   const names = restored.map(({ name }) => name).join(", ");
   sim.trace.add("-", "phase", `${names} are restored to 0x${zxidHex(through)} from ${backup.path}`);
   for (const server of servers) server.kill();
   for (const server of restored) {
     const { disk, clock } = server.machine;
     const { tree } = await loadBackup(backup, through);
-    await time.finish(`${server.name} is emptied`, server.wipe());
+    await time.waitFor(`${server.name} is emptied`, server.wipe());
     const restore = () =>
       restoreDirectory({ disk, clock, dataDir: server.config.dataDir, tree, lastEpoch, keepSessions });
-    await time.finish(`${server.name} is restored`, server.withDisk(restore));
+    await time.waitFor(`${server.name} is restored`, server.withDisk(restore));
     server.powerOff();
   }
-  const next = committedHistory.forked({ base: through, keepSessions });
-  await serveNewHistory(options, { servers: restored, committedHistory: next }, forgotten);
+  const next = committedHistory.fork({ base: through, keepSessions });
+  await serveNewHistory(options, { servers: restored, committedHistory: next }, unrestoredServers);
   return { servers: restored, committedHistory: next };
 }
 
@@ -87,15 +87,15 @@ export async function restoreFromBackup(options: DisasterOptions, sets: readonly
 export async function recoverFromOne(options: DisasterOptions): Promise<Survivors> {
   const { sim, time, servers, committedHistory } = options;
   const rng = sim.rng("disaster");
-  const listed = servers.filter(({ id, membership }) => membership.includes(`server.${id}=`));
-  const survivor = rng.pick(listed);
+  const members = servers.filter(({ id, membership }) => membership.includes(`server.${id}=`));
+  const survivor = rng.pick(members);
   const probe = new ProbeClient(sim, 1, servers);
   probe.write(4 * WRITES);
-  await time.until("a client writes", LIMIT_MS, () => probe.created.length > 0);
-  await time.pass(rng.ms(0, 50));
+  await time.until("a client writes", LIMIT_MS, () => probe.createdPaths.length > 0);
+  await time.advance(rng.ms(0, 50));
   const required = committedHistory.last(survivor.running.status().lastSafe);
   survivor.powerOff();
-  await time.pass(rng.ms(0, 100));
+  await time.advance(rng.ms(0, 100));
   probe.kill();
   for (const server of servers) server.kill();
   sim.trace.add("-", "phase", `all servers are lost, and ${survivor.name} is recovered`);
@@ -119,11 +119,11 @@ export async function recoverFromOne(options: DisasterOptions): Promise<Survivor
     }
     return recoverMember({ config, logger, environment, keepSessions });
   };
-  const { baseZxid, isFuzzy } = await time.finish(`${survivor.name} is recovered`, survivor.withDisk(recover));
+  const { baseZxid, isFuzzy } = await time.waitFor(`${survivor.name} is recovered`, survivor.withDisk(recover));
   survivor.powerOff();
   if (baseZxid < required) {
-    const what = `${survivor.name} is recovered at 0x${zxidHex(baseZxid)}, but it had 0x${zxidHex(required)}`;
-    committedHistory.report(violation("committed transactions survive", what, survivor.name));
+    const message = `${survivor.name} is recovered at 0x${zxidHex(baseZxid)}, but it had 0x${zxidHex(required)}`;
+    committedHistory.report(violation("committed transactions survive", message, survivor.name));
   }
   // The server has only fuzzy snapshots, so the recovered state is inexact and the command prints a warning. The result
   // cannot be compared with the model.
@@ -133,7 +133,7 @@ export async function recoverFromOne(options: DisasterOptions): Promise<Survivor
     .sort((a, b) => a.zxid - b.zxid);
   const survivors = {
     servers: [survivor],
-    committedHistory: committedHistory.forked({ base: baseZxid, keepSessions, proposed }),
+    committedHistory: committedHistory.fork({ base: baseZxid, keepSessions, proposed }),
   };
   const returning = servers.filter((server) => server !== survivor && rng.chance(0.5));
   await serveNewHistory(options, survivors, returning);
@@ -149,7 +149,7 @@ export async function recoverFromOne(options: DisasterOptions): Promise<Survivor
 async function serveNewHistory(
   { sim, time, quietMs }: DisasterOptions,
   { servers, committedHistory }: Survivors,
-  old: readonly ServerNode[],
+  staleServers: readonly ServerNode[],
 ): Promise<void> {
   const leaders = new LeaderChecker(committedHistory.report);
   const areServing = (): boolean => servers.every(({ isServing }) => isServing);
@@ -160,26 +160,26 @@ async function serveNewHistory(
   }
   await time.until("the new history is served", LIMIT_MS, areServing);
   for (const { name, running } of servers) {
-    const kept = closed.find(({ id }) => running.server.tree.sessions.has(id));
-    if (kept === undefined) continue;
+    const survivingSession = closed.find(({ id }) => running.server.tree.sessions.has(id));
+    if (survivingSession === undefined) continue;
     committedHistory.report(
-      violation("a new history expires the old sessions", `${name} has session 0x${hex(kept.id)}`, name),
+      violation("a new history expires the old sessions", `${name} has session 0x${hex(survivingSession.id)}`, name),
     );
   }
-  for (const server of old) server.start();
+  for (const server of staleServers) server.start();
   // Both sides log errors about each other.
-  if (old.length > 0) for (const server of [...servers, ...old]) server.allowErrors();
+  if (staleServers.length > 0) for (const server of [...servers, ...staleServers]) server.allowErrors();
   const probe = new ProbeClient(sim, 2, servers);
   probe.write(WRITES);
-  await time.until("the new history accepts writes", LIMIT_MS, () => probe.created.length === WRITES);
+  await time.until("the new history accepts writes", LIMIT_MS, () => probe.createdPaths.length === WRITES);
   probe.kill();
-  await time.pass(quietMs);
-  for (const server of old) server.kill();
+  await time.advance(quietMs);
+  for (const server of staleServers) server.kill();
   await time.until("the new history is still served", LIMIT_MS, areServing);
-  const lost = probe.created.find((path) => !committedHistory.model.nodes.has(path));
+  const lost = probe.createdPaths.find((path) => !committedHistory.model.nodes.has(path));
   if (lost !== undefined)
     committedHistory.report(violation("acknowledged writes are committed", `${lost} does not exist`, lost));
-  checkNothingLeft(committedHistory);
+  checkNoSessionsRemain(committedHistory);
   for (const { name, running } of servers) checkTree(name, running.server.tree, committedHistory);
   time.throwIfViolated();
 }

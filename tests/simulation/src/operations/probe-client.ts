@@ -9,7 +9,7 @@ const SESSION_TIMEOUT_MS = 4000;
 /** A client that creates nodes one after another, for the phases after the workload's clients have left. */
 export class ProbeClient {
   /** The persistent nodes whose creation was acknowledged. */
-  readonly created: string[] = [];
+  readonly createdPaths: string[] = [];
   readonly #machine: Machine;
   readonly #zk: ZooKeeper;
 
@@ -30,8 +30,8 @@ export class ProbeClient {
   write(count: number): void {
     const write = async (): Promise<void> => {
       await this.#zk.create("/probe-session-", "", { mode: CreateMode.EPHEMERAL_SEQUENTIAL });
-      while (this.created.length < count) {
-        this.created.push((await this.#zk.create("/probe-", "", { mode: CreateMode.PERSISTENT_SEQUENTIAL })).path);
+      while (this.createdPaths.length < count) {
+        this.createdPaths.push((await this.#zk.create("/probe-", "", { mode: CreateMode.PERSISTENT_SEQUENTIAL })).path);
       }
     };
     write().catch(() => {});

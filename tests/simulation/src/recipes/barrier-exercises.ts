@@ -2,28 +2,28 @@
 import { Barrier, CountdownLatch, DoubleBarrier } from "@vivarium/recipes";
 import type { CommittedHistory } from "../checkers/committed-history.ts";
 import { violation } from "../checkers/violation.ts";
-import type { Exercise, ExerciseContext } from "./exercise.ts";
+import type { RecipeTest, RecipeTestContext } from "./exercise.ts";
 import { drawTimeout } from "./holders.ts";
 
 /** Draws a finite timeout, because the other participants may never arrive. */
-const drawWaitMs = ({ rng }: ExerciseContext): number => rng.ms(0, rng.pick([50, 500, 3000]));
+const drawWaitMs = ({ rng }: RecipeTestContext): number => rng.ms(0, rng.pick([50, 500, 3000]));
 
 const GATE = "/play/gate";
 const STAMP = "/play/gate-stamp";
 
-export const barrier: Exercise = {
+export const barrier: RecipeTest = {
   setupPaths: [STAMP],
   run: async (context) => {
-    const { zk, rng, note } = context;
+    const { zk, rng, recordResult } = context;
     const gate = new Barrier(zk, GATE);
     if (rng.chance(0.3)) return gate.set();
     if (rng.chance(0.4)) return gate.remove();
     const { mzxid } = await zk.setData(STAMP, "");
     await gate.wait({ timeoutMs: drawWaitMs(context) });
-    note(`gate ${mzxid} ${zk.session.lastZxid}`);
+    recordResult(`gate ${mzxid} ${zk.session.lastZxid}`);
   },
   /** The barrier node must have been absent at some point in the zxid range of each successful wait. */
-  check: (committedHistory, notes) => {
+  check: (committedHistory, results) => {
     const closedRanges: { from: number; to: number }[] = [];
     for (const { zxid, effects } of committedHistory.transactions) {
       for (const effect of effects) {
@@ -33,10 +33,10 @@ export const barrier: Exercise = {
         if (effect.kind === "delete" && last !== undefined) last.to = zxid;
       }
     }
-    for (const entry of notes) {
-      const [what, from, to] = entry.split(" ");
-      const held = closedRanges.some((each) => each.from <= Number(from) && Number(to) < each.to);
-      if (what === "gate" && held) committedHistory.report(violation("no barrier is passed early", entry, GATE));
+    for (const entry of results) {
+      const [kind, from, to] = entry.split(" ");
+      const wasClosed = closedRanges.some((item) => item.from <= Number(from) && Number(to) < item.to);
+      if (kind === "gate" && wasClosed) committedHistory.report(violation("no barrier is passed early", entry, GATE));
     }
   },
 };
@@ -44,19 +44,19 @@ export const barrier: Exercise = {
 const ROUNDS = "/play/rounds";
 const MEMBERS = 2;
 
-export const doubleBarrier: Exercise = {
+export const doubleBarrier: RecipeTest = {
   run: async (context) => {
     const rounds = new DoubleBarrier(context.zk, ROUNDS, { members: MEMBERS, holder: context.name });
-    const inside = await rounds.enter({ timeoutMs: drawWaitMs(context) });
-    context.note(`inside ${inside.path}`);
+    const participation = await rounds.enter({ timeoutMs: drawWaitMs(context) });
+    context.recordResult(`inside ${participation.path}`);
     await context.sleep(context.rng.ms(0, 20));
-    await inside.leave({ timeoutMs: drawTimeout(context) });
+    await participation.leave({ timeoutMs: drawTimeout(context) });
   },
-  check: (committedHistory, notes) => {
+  check: (committedHistory, results) => {
     const admitted = admittedMembers(committedHistory);
-    for (const entry of notes) {
-      const [what, path = ""] = entry.split(" ");
-      if (what !== "inside" || admitted.has(path)) continue;
+    for (const entry of results) {
+      const [kind, path = ""] = entry.split(" ");
+      if (kind !== "inside" || admitted.has(path)) continue;
       committedHistory.report(
         violation(
           "no barrier is passed early",
@@ -84,9 +84,9 @@ function admittedMembers(committedHistory: CommittedHistory): Set<string> {
           violation("no barrier is passed early", `only ${group.length} of ${MEMBERS} members were admitted`, ROUNDS),
         );
       }
-      for (const each of group) {
-        admitted.add(each);
-        waiting.delete(each);
+      for (const item of group) {
+        admitted.add(item);
+        waiting.delete(item);
       }
     }
   }
@@ -96,7 +96,7 @@ function admittedMembers(committedHistory: CommittedHistory): Set<string> {
 const LATCH = "/play/latch";
 const COUNT = 10;
 
-export const countdownLatch: Exercise = {
+export const countdownLatch: RecipeTest = {
   run: async (context) => {
     const latch = new CountdownLatch(context.zk, LATCH, { count: COUNT });
     if (context.rng.chance(0.3)) {
@@ -104,19 +104,19 @@ export const countdownLatch: Exercise = {
       return;
     }
     await latch.wait({ timeoutMs: drawWaitMs(context) });
-    context.note("open latch");
+    context.recordResult("open latch");
   },
-  check: (committedHistory, notes) => {
-    const counted = committedHistory.transactions.flatMap(({ effects }) =>
+  check: (committedHistory, results) => {
+    const counts = committedHistory.transactions.flatMap(({ effects }) =>
       // Skip empty nodes: the recipe creates and deletes one in a single transaction to assert that the node is absent.
       effects.flatMap((effect) =>
         effect.path === LATCH && effect.kind !== "delete" && effect.data !== "" ? [Number(effect.data)] : [],
       ),
     );
-    const countsDownByOne = counted.every((left, at) => left === Math.max(0, (counted[at - 1] ?? COUNT) - 1));
-    if (!countsDownByOne) committedHistory.report(violation("no count is lost", counted.join(" "), LATCH));
-    if (notes.has("open latch") && !counted.includes(0)) {
-      committedHistory.report(violation("no barrier is passed early", `open after ${counted.join(" ")}`, LATCH));
+    const countsDownByOne = counts.every((left, at) => left === Math.max(0, (counts[at - 1] ?? COUNT) - 1));
+    if (!countsDownByOne) committedHistory.report(violation("no count is lost", counts.join(" "), LATCH));
+    if (results.has("open latch") && !counts.includes(0)) {
+      committedHistory.report(violation("no barrier is passed early", `open after ${counts.join(" ")}`, LATCH));
     }
   },
 };

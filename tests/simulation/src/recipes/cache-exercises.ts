@@ -4,7 +4,7 @@ import { zxidHex } from "@vivarium/core/protocol";
 import { TreeCache } from "@vivarium/recipes";
 import type { CommittedHistory } from "../checkers/committed-history.ts";
 import { violation } from "../checkers/violation.ts";
-import type { Exercise, ExerciseContext } from "./exercise.ts";
+import type { RecipeTest, RecipeTestContext } from "./exercise.ts";
 
 const PATH = "/play/cached";
 const NODES = ["a", "b", "c"].flatMap((name) => [`${PATH}/${name}`, `${PATH}/${name}/below`]);
@@ -12,7 +12,7 @@ const VIEW = "cached ";
 const LONGEST_MS = 3000;
 
 /** One write, or two in one transaction. */
-async function write({ zk, rng }: ExerciseContext): Promise<void> {
+async function write({ zk, rng }: RecipeTestContext): Promise<void> {
   const tx = zk.multi();
   for (let left = rng.between(1, 2); left > 0; left--) {
     const path = rng.pick(NODES);
@@ -29,11 +29,11 @@ async function write({ zk, rng }: ExerciseContext): Promise<void> {
   }
 }
 
-async function follow({ zk, rng, sleep, note }: ExerciseContext): Promise<void> {
+async function follow({ zk, rng, sleep, recordResult }: RecipeTestContext): Promise<void> {
   const cache = new TreeCache(zk, PATH, { codec: text, maxReads: rng.between(1, 3) });
   const recordView = (): void => {
     const nodes = Array.from(cache.nodes(), ({ path, data }) => `${path}=${data}`);
-    note(`${VIEW}${cache.zxid} ${nodes.sort().join(" ")}`);
+    recordResult(`${VIEW}${cache.zxid} ${nodes.sort().join(" ")}`);
   };
   cache.onChange(recordView);
   try {
@@ -53,17 +53,17 @@ function treeAt({ model }: CommittedHistory, zxid: number): string {
   return nodes.sort().join(" ");
 }
 
-export const treeCache: Exercise = {
+export const treeCache: RecipeTest = {
   setupPaths: [PATH],
   run: (context) => (context.rng.chance(0.2) ? follow(context) : write(context)),
-  check: (committedHistory, notes) => {
-    for (const entry of notes) {
+  check: (committedHistory, results) => {
+    for (const entry of results) {
       if (!entry.startsWith(VIEW)) continue;
       const [zxid = "", ...nodes] = entry.slice(VIEW.length).split(" ");
       const expected = treeAt(committedHistory, Number(zxid));
       if (expected === nodes.join(" ")) continue;
-      const what = `at 0x${zxidHex(Number(zxid))} the tree has ${expected}, but a cache had ${nodes.join(" ")}`;
-      committedHistory.report(violation("a cache matches the tree at its zxid", what, PATH));
+      const message = `at 0x${zxidHex(Number(zxid))} the tree has ${expected}, but a cache had ${nodes.join(" ")}`;
+      committedHistory.report(violation("a cache matches the tree at its zxid", message, PATH));
     }
   },
 };

@@ -3,13 +3,13 @@ import { NodeExistsError, NoNodeError } from "@vivarium/client";
 import { zxidHex } from "@vivarium/core/protocol";
 import { changes as changesOf } from "@vivarium/recipes";
 import { violation } from "../checkers/violation.ts";
-import type { Exercise, ExerciseContext } from "./exercise.ts";
+import type { RecipeTest, RecipeTestContext } from "./exercise.ts";
 
 const PATH = "/play/tree";
 const VIEW = "view ";
 const LONGEST_MS = 3000;
 
-async function writeSomething({ zk, rng }: ExerciseContext): Promise<void> {
+async function writeRandomNode({ zk, rng }: RecipeTestContext): Promise<void> {
   const path = `${PATH}/${rng.int(5)}`;
   try {
     await rng.pick([() => zk.create(path), () => zk.delete(path), () => zk.setData(path, "")])();
@@ -19,13 +19,13 @@ async function writeSomething({ zk, rng }: ExerciseContext): Promise<void> {
 }
 
 /** Follows the feed for a random time, and records the resulting view whenever the feed has caught up. */
-async function follow({ zk, rng, sleep, note, fail }: ExerciseContext): Promise<void> {
+async function follow({ zk, rng, sleep, recordResult, fail }: RecipeTestContext): Promise<void> {
   const controller = new AbortController();
   void sleep(rng.ms(0, LONGEST_MS)).then(() => controller.abort());
   const view = new Set<string>();
   for await (const change of changesOf(zk, PATH, { since: 0, signal: controller.signal })) {
     const name = change.path?.slice(PATH.length + 1) ?? "";
-    if (change.type === "caughtUp") note(`${VIEW}${change.zxid} ${[...view].sort().join(" ")}`);
+    if (change.type === "waitForCatchUp") recordResult(`${VIEW}${change.zxid} ${[...view].sort().join(" ")}`);
     else if (change.type === "gap") fail("the change feed reported a gap although it started from zxid 0");
     else if (name === "") continue;
     else if (view.has(name) === (change.type === "created")) fail(`${change.type} ${change.path} was reported twice`);
@@ -34,17 +34,17 @@ async function follow({ zk, rng, sleep, note, fail }: ExerciseContext): Promise<
   }
 }
 
-export const changes: Exercise = {
+export const changes: RecipeTest = {
   setupPaths: [PATH],
-  run: (context) => (context.rng.chance(0.2) ? follow(context) : writeSomething(context)),
-  check: (committedHistory, notes) => {
-    for (const note of notes) {
+  run: (context) => (context.rng.chance(0.2) ? follow(context) : writeRandomNode(context)),
+  check: (committedHistory, results) => {
+    for (const note of results) {
       if (!note.startsWith(VIEW)) continue;
       const [zxid = "", ...names] = note.slice(VIEW.length).trimEnd().split(" ");
       const expected = committedHistory.model.childrenAt(PATH, Number(zxid));
       if (expected.join(" ") === names.join(" ")) continue;
-      const what = `at 0x${zxidHex(Number(zxid))} ${PATH} has ${expected.join(" ")}, but the change feed implies ${names.join(" ")}`;
-      committedHistory.report(violation("changes add up to the tree", what, PATH));
+      const message = `at 0x${zxidHex(Number(zxid))} ${PATH} has ${expected.join(" ")}, but the change feed implies ${names.join(" ")}`;
+      committedHistory.report(violation("changes add up to the tree", message, PATH));
     }
   },
 };

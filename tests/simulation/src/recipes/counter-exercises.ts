@@ -3,24 +3,24 @@ import { text } from "@vivarium/client";
 import { zxidHex } from "@vivarium/core/protocol";
 import { AtomicValue, IdBlocks } from "@vivarium/recipes";
 import { violation } from "../checkers/violation.ts";
-import type { Exercise } from "./exercise.ts";
+import type { RecipeTest } from "./exercise.ts";
 import { drawTimeout } from "./holders.ts";
 
 /** Each update appends a unique word to this node. */
 const WORDS = "/play/words";
 
-export const atomicValue: Exercise = {
+export const atomicValue: RecipeTest = {
   run: async (context) => {
-    const { zk, rng, name, note } = context;
+    const { zk, rng, name, recordResult } = context;
     const value = new AtomicValue(zk, WORDS, { codec: text, initial: "" });
     const add = async (): Promise<void> => {
       const word = `${name}-${rng.int(2 ** 31)}`;
       await value.update((before) => `${before}${word} `, { timeoutMs: drawTimeout(context) });
-      note(`added ${word}`);
+      recordResult(`added ${word}`);
     };
     await Promise.all(Array.from({ length: rng.between(1, 3) }, add));
   },
-  check: (committedHistory, notes) => {
+  check: (committedHistory, results) => {
     let before = "";
     for (const { zxid, effects } of committedHistory.transactions) {
       for (const effect of effects) {
@@ -34,7 +34,7 @@ export const atomicValue: Exercise = {
       }
     }
     const words = new Set(before.split(" "));
-    for (const entry of notes) {
+    for (const entry of results) {
       const [what, word = ""] = entry.split(" ");
       if (what !== "added" || words.has(word)) continue;
       committedHistory.report(
@@ -44,24 +44,24 @@ export const atomicValue: Exercise = {
   },
 };
 
-export const idBlocks: Exercise = {
+export const idBlocks: RecipeTest = {
   run: async (context) => {
-    const { zk, rng, name, note } = context;
+    const { zk, rng, name, recordResult } = context;
     const blocks = new IdBlocks(zk, "/play/ids", { size: rng.between(1, 4) });
     const requests = Array.from({ length: rng.between(1, 6) }, async () => {
       const id = await blocks.next({ timeoutMs: drawTimeout(context) });
-      note(`id ${id} for ${name}-${rng.int(2 ** 31)}`);
+      recordResult(`id ${id} for ${name}-${rng.int(2 ** 31)}`);
     });
     await Promise.all(requests);
   },
-  check: (committedHistory, notes) => {
+  check: (committedHistory, results) => {
     const owners = new Map<string, string>();
-    for (const entry of notes) {
+    for (const entry of results) {
       const [what, id = "", , owner = ""] = entry.split(" ");
       if (what !== "id") continue;
       const other = owners.get(id);
-      const twice = `${other} and ${owner} both got ${id}`;
-      if (other !== undefined) committedHistory.report(violation("no id is issued twice", twice, "/play/ids"));
+      const message = `${other} and ${owner} both got ${id}`;
+      if (other !== undefined) committedHistory.report(violation("no id is issued twice", message, "/play/ids"));
       owners.set(id, owner);
     }
   },

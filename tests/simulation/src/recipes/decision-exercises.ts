@@ -1,7 +1,7 @@
 /** Workloads for decisions that are made exactly once: two-phase commit, scheduled jobs and rate limiter permits. */
 import { ClusterJob, RateLimiter, TwoPhaseCommit } from "@vivarium/recipes";
 import { violation } from "../checkers/violation.ts";
-import type { Exercise } from "./exercise.ts";
+import type { RecipeTest } from "./exercise.ts";
 import { drawTimeout } from "./holders.ts";
 
 const COMMITS = "/play/commits";
@@ -9,10 +9,10 @@ const SITES = ["a", "b"];
 /** Small, so that several clients take part in each commit. */
 const MAX_COMMITS = 6;
 
-export const twoPhaseCommit: Exercise = {
+export const twoPhaseCommit: RecipeTest = {
   setupPaths: [COMMITS],
   run: async (context) => {
-    const { zk, rng, note } = context;
+    const { zk, rng, recordResult } = context;
     const path = `${COMMITS}/${rng.int(MAX_COMMITS)}`;
     const commit = new TwoPhaseCommit(zk, path);
     const timeoutMs = rng.ms(0, rng.pick([50, 2000]));
@@ -21,9 +21,9 @@ export const twoPhaseCommit: Exercise = {
       await commit.proposal({ timeoutMs });
       return rng.chance(0.1) ? commit.abort() : commit.vote(rng.pick(SITES), { timeoutMs });
     };
-    note(`decided ${path} ${await act()}`);
+    recordResult(`decided ${path} ${await act()}`);
   },
-  check: (committedHistory, notes) => {
+  check: (committedHistory, results) => {
     const votes = new Map<string, number>();
     const decisions = new Map<string, string>();
     for (const effect of committedHistory.transactions.flatMap(({ effects }) => effects)) {
@@ -38,7 +38,7 @@ export const twoPhaseCommit: Exercise = {
         );
       }
     }
-    for (const entry of notes) {
+    for (const entry of results) {
       const [what, path = "", decision] = entry.split(" ");
       if (what !== "decided" || decisions.get(path) === decision) continue;
       const message = `a client received ${decision}, but the decision is ${decisions.get(path)}`;
@@ -50,41 +50,41 @@ export const twoPhaseCommit: Exercise = {
 const JOB = "/play/job";
 const EVERY_MS = 50;
 
-export const clusterJob: Exercise = {
+export const clusterJob: RecipeTest = {
   run: async (context) => {
-    const { zk, rng, name, note, sleep } = context;
+    const { zk, rng, name, recordResult, sleep } = context;
     const controller = new AbortController();
-    const job = (tick: Date): void => note(`ran ${tick.getTime()} by ${name}-${rng.int(2 ** 31)}`);
+    const job = (tick: Date): void => recordResult(`ran ${tick.getTime()} by ${name}-${rng.int(2 ** 31)}`);
     const running = new ClusterJob(zk, JOB, { everyMs: EVERY_MS }).run(job, controller);
     await Promise.race([running, sleep(rng.ms(0, 1000))]);
     controller.abort();
     return running;
   },
-  check: (committedHistory, notes) => {
-    const ran = [...notes].flatMap((entry) => /^ran (\d+) /.exec(entry)?.[1] ?? []);
-    const twice = ran.filter((tick, at) => ran.indexOf(tick) !== at);
-    if (twice.length > 0)
-      committedHistory.report(violation("a job runs once per tick", `it ran again at ${twice.join(" ")}`, JOB));
+  check: (committedHistory, results) => {
+    const executedTicks = [...results].flatMap((entry) => /^ran (\d+) /.exec(entry)?.[1] ?? []);
+    const repeatedTicks = executedTicks.filter((tick, at) => executedTicks.indexOf(tick) !== at);
+    if (repeatedTicks.length > 0)
+      committedHistory.report(violation("a job runs once per tick", `it ran again at ${repeatedTicks.join(" ")}`, JOB));
   },
 };
 
 const RATE = "/play/rate";
 
-export const rateLimiter: Exercise = {
+export const rateLimiter: RecipeTest = {
   run: async (context) => {
     const limiter = new RateLimiter(context.zk, RATE, { limit: 10, perMs: 100, burst: 1 });
     await limiter.acquire(1, { timeoutMs: Math.min(drawTimeout(context), 2000) });
-    context.note(`permit ${context.name}-${context.rng.int(2 ** 31)}`);
+    context.recordResult(`permit ${context.name}-${context.rng.int(2 ** 31)}`);
   },
   /** Every permit advances the shared clock by at least one step of 10 ms (10,000 µs). */
-  check: (committedHistory, notes) => {
+  check: (committedHistory, results) => {
     const steps = committedHistory.transactions.flatMap(({ effects }) =>
       effects.flatMap((effect) => (effect.path === RATE && effect.kind !== "delete" ? [Number(effect.data)] : [])),
     );
     const first = steps.find((step) => step > 0) ?? 0;
-    const permits = [...notes].filter((entry) => entry.startsWith("permit ")).length;
-    const passed = ((steps.at(-1) ?? 0) - first) / 10_000 + 1;
-    if (permits > passed + 0.5)
-      committedHistory.report(violation("no more permits than the rate", `${permits} of ${passed}`, RATE));
+    const permits = [...results].filter((entry) => entry.startsWith("permit ")).length;
+    const elapsedSteps = ((steps.at(-1) ?? 0) - first) / 10_000 + 1;
+    if (permits > elapsedSteps + 0.5)
+      committedHistory.report(violation("no more permits than the rate", `${permits} of ${elapsedSteps}`, RATE));
   },
 };

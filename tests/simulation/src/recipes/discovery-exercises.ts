@@ -4,15 +4,15 @@ import { zxidHex } from "@vivarium/core/protocol";
 import { Configuration, ServiceDiscovery } from "@vivarium/recipes";
 import type { CommittedHistory } from "../checkers/committed-history.ts";
 import { violation } from "../checkers/violation.ts";
-import type { Exercise, ExerciseContext } from "./exercise.ts";
+import type { RecipeTest, RecipeTestContext } from "./exercise.ts";
 import { drawTimeout } from "./holders.ts";
 
 const SERVICES = "/play/services";
-const GONE = "gone ";
+const CLOSED_PREFIX = "gone ";
 
-export const discovery: Exercise = {
+export const discovery: RecipeTest = {
   run: async (context) => {
-    const { zk, rng, name, note, sleep } = context;
+    const { zk, rng, name, recordResult, sleep } = context;
     const id = `${name}-${rng.int(2 ** 31)}`;
     const options = { timeoutMs: drawTimeout(context) };
     const registration = await new ServiceDiscovery<number>(zk, SERVICES).register(
@@ -31,25 +31,25 @@ export const discovery: Exercise = {
       }
     } finally {
       await registration.close();
-      if (zk.state === "connected") note(`${GONE}${SERVICES}/api/${id}`);
+      if (zk.state === "connected") recordResult(`${CLOSED_PREFIX}${SERVICES}/api/${id}`);
     }
   },
-  check: (committedHistory, notes) => {
+  check: (committedHistory, results) => {
     const last = new Map<string, number>();
     for (const { zxid, effects } of committedHistory.transactions) {
       for (const effect of effects) {
         if (!effect.path.startsWith(`${SERVICES}/api/`) || effect.kind === "delete") continue;
         const { payload } = JSON.parse(effect.data) as { payload: number };
         const before = last.get(effect.path) ?? 0;
-        const what = `0x${zxidHex(zxid)} writes ${payload} to ${effect.path}, after ${before}`;
+        const message = `0x${zxidHex(zxid)} writes ${payload} to ${effect.path}, after ${before}`;
         if (payload < before)
-          committedHistory.report(violation("old data never replaces newer data", what, effect.path));
+          committedHistory.report(violation("old data never replaces newer data", message, effect.path));
         last.set(effect.path, payload);
       }
     }
-    for (const entry of notes) {
-      const path = entry.slice(GONE.length);
-      if (!entry.startsWith(GONE) || !committedHistory.model.nodes.has(path)) continue;
+    for (const entry of results) {
+      const path = entry.slice(CLOSED_PREFIX.length);
+      if (!entry.startsWith(CLOSED_PREFIX) || !committedHistory.model.nodes.has(path)) continue;
       committedHistory.report(violation("a closed node stays deleted", `${path} exists again`, path));
     }
   },
@@ -57,11 +57,11 @@ export const discovery: Exercise = {
 
 const CONFIG = "/play/config";
 const OBSERVED = "configured ";
-const MADE = "made ";
+const SET_PREFIX = "made ";
 const LONGEST_MS = 2000;
 
-async function follow({ zk, rng, sleep, note }: ExerciseContext, config: Configuration<number>): Promise<void> {
-  const recordValue = (): void => note(`${OBSERVED}${config.zxid} ${config.value}`);
+async function follow({ zk, rng, sleep, recordResult }: RecipeTestContext, config: Configuration<number>): Promise<void> {
+  const recordValue = (): void => recordResult(`${OBSERVED}${config.zxid} ${config.value}`);
   config.onChange(recordValue);
   try {
     await config.ready({ timeoutMs: LONGEST_MS });
@@ -79,9 +79,9 @@ function configuredAt({ model }: CommittedHistory, zxid: number): number {
   return Number(percent === "100" ? value : (dataOf(CONFIG) ?? 0));
 }
 
-export const configuration: Exercise = {
+export const configuration: RecipeTest = {
   run: async (context) => {
-    const { zk, rng, note } = context;
+    const { zk, rng, recordResult } = context;
     const config = new Configuration<number>(zk, CONFIG, { codec: json<number>(), initial: 0, unit: "any" });
     if (rng.chance(0.4)) return follow(context, config);
     const timeoutMs = drawTimeout(context);
@@ -90,23 +90,23 @@ export const configuration: Exercise = {
     const percent = rng.pick([0, 100]);
     const isForAll = rng.chance(0.5);
     await (isForAll ? config.set(value, { timeoutMs }) : config.rollOut(value, { percent, timeoutMs }));
-    if (isForAll || percent === 100) note(`${MADE}${value}`);
+    if (isForAll || percent === 100) recordResult(`${SET_PREFIX}${value}`);
   },
-  check: (committedHistory, notes) => {
-    const ever = new Set(committedHistory.transactions.map(({ zxid }) => configuredAt(committedHistory, zxid)));
-    for (const entry of notes) {
-      if (!entry.startsWith(MADE) || ever.has(Number(entry.slice(MADE.length)))) continue;
+  check: (committedHistory, results) => {
+    const effectiveValues = new Set(committedHistory.transactions.map(({ zxid }) => configuredAt(committedHistory, zxid)));
+    for (const entry of results) {
+      if (!entry.startsWith(SET_PREFIX) || effectiveValues.has(Number(entry.slice(SET_PREFIX.length)))) continue;
       committedHistory.report(
         violation("a value that was set takes effect", `${entry}, but that value was never in effect`, CONFIG),
       );
     }
-    for (const entry of notes) {
+    for (const entry of results) {
       if (!entry.startsWith(OBSERVED)) continue;
       const [zxid = 0, value = 0] = entry.slice(OBSERVED.length).split(" ").map(Number);
       const expected = configuredAt(committedHistory, zxid);
-      const what = `at 0x${zxidHex(zxid)} the value is ${expected}, but a client received ${value}`;
+      const message = `at 0x${zxidHex(zxid)} the value is ${expected}, but a client received ${value}`;
       if (value !== expected)
-        committedHistory.report(violation("all clients see the current configuration", what, CONFIG));
+        committedHistory.report(violation("all clients see the current configuration", message, CONFIG));
     }
   },
 };

@@ -5,14 +5,14 @@ import { changes } from "./changes-exercise.ts";
 import { atomicValue, idBlocks } from "./counter-exercises.ts";
 import { clusterJob, rateLimiter, twoPhaseCommit } from "./decision-exercises.ts";
 import { configuration, discovery } from "./discovery-exercises.ts";
-import type { Exercise } from "./exercise.ts";
+import type { RecipeTest } from "./exercise.ts";
 import { persistentNode, setPartitioner } from "./group-exercises.ts";
 import { leaderLatch, leaderSelector } from "./leadership-exercises.ts";
 import { multiLock, mutex, readWriteLock, semaphore } from "./lock-exercises.ts";
 import { queue, shardedQueue } from "./queue-exercises.ts";
 import { transact } from "./transact-exercise.ts";
 
-export const EXERCISES: Readonly<Record<string, Exercise>> = {
+export const RECIPE_TESTS: Readonly<Record<string, RecipeTest>> = {
   mutex,
   readWriteLock,
   multiLock,

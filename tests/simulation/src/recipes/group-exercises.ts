@@ -1,16 +1,16 @@
 /** Group membership workloads: a closed node is never recreated, and no item has two writers at once. */
 import { PersistentNode, SetPartitioner } from "@vivarium/recipes";
 import { violation } from "../checkers/violation.ts";
-import type { Exercise } from "./exercise.ts";
+import type { RecipeTest } from "./exercise.ts";
 import { checkHolders, drawTimeout, writeAsHolder } from "./holders.ts";
 
 const MEMBERS = "/play/members";
 const CLOSED = "closed ";
 const LONGEST_MS = 2000;
 
-export const persistentNode: Exercise = {
+export const persistentNode: RecipeTest = {
   run: async (context) => {
-    const { zk, rng, name, note } = context;
+    const { zk, rng, name, recordResult } = context;
     const path = `${MEMBERS}/${name}-${rng.int(2 ** 31)}`;
     const node = new PersistentNode(zk, path, "1");
     try {
@@ -19,11 +19,11 @@ export const persistentNode: Exercise = {
       if (rng.chance(0.3)) await zk.delete(path);
     } finally {
       await node.close();
-      if (zk.state === "connected") note(`${CLOSED}${path}`);
+      if (zk.state === "connected") recordResult(`${CLOSED}${path}`);
     }
   },
-  check: (committedHistory, notes) => {
-    for (const entry of notes) {
+  check: (committedHistory, results) => {
+    for (const entry of results) {
       if (!entry.startsWith(CLOSED)) continue;
       const path = entry.slice(CLOSED.length);
       if (!committedHistory.model.nodes.has(path)) continue;
@@ -33,20 +33,20 @@ export const persistentNode: Exercise = {
 };
 
 const ITEMS = ["a", "b", "c"];
-const written = (item: string): string => `/play/written-${item}`;
+const outputPathOf = (item: string): string => `/play/written-${item}`;
 
-export const setPartitioner: Exercise = {
-  setupPaths: ITEMS.map(written),
+export const setPartitioner: RecipeTest = {
+  setupPaths: ITEMS.map(outputPathOf),
   run: async (context) => {
     const { zk, rng, sleep, name } = context;
     const partitioner = new SetPartitioner(zk, "/play/partitioned", ITEMS, { name: `${name}-${rng.int(2 ** 31)}` });
     const controller = new AbortController();
-    const running = partitioner.run((item, lock) => writeAsHolder(lock, [written(item)], context), controller);
+    const running = partitioner.run((item, lock) => writeAsHolder(lock, [outputPathOf(item)], context), controller);
     await Promise.race([running, sleep(rng.ms(0, LONGEST_MS))]);
     controller.abort();
     return running;
   },
   check: (committedHistory) => {
-    for (const item of ITEMS) checkHolders(committedHistory, written(item));
+    for (const item of ITEMS) checkHolders(committedHistory, outputPathOf(item));
   },
 };

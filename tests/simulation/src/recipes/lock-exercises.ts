@@ -1,16 +1,16 @@
 /** Lock workloads: conflicting holders never write concurrently, however their sessions end. */
 import { MultiLock, Mutex, ReadWriteLock, Semaphore } from "@vivarium/recipes";
-import type { Exercise, ExerciseContext } from "./exercise.ts";
+import type { RecipeTest, RecipeTestContext } from "./exercise.ts";
 import { checkHolders, checkLimit, drawTimeout, evict, writeAsHolder } from "./holders.ts";
 
-const optionsOf = ({ name, rng }: ExerciseContext) => ({
+const optionsOf = ({ name, rng }: RecipeTestContext) => ({
   holder: name,
   stopAt: rng.pick(["loss", "suspicion"] as const),
 });
 
 const MUTEX = "/play/mutex-written";
 
-export const mutex: Exercise = {
+export const mutex: RecipeTest = {
   setupPaths: [MUTEX],
   run: async (context) => {
     const { zk, rng } = context;
@@ -24,13 +24,13 @@ export const mutex: Exercise = {
 
 const TABLE = "/play/table-written";
 
-export const readWriteLock: Exercise = {
+export const readWriteLock: RecipeTest = {
   setupPaths: [TABLE],
   run: async (context) => {
     const { zk, rng } = context;
     const lock = new ReadWriteLock(zk, "/play/table", optionsOf(context));
     const timeoutMs = drawTimeout(context);
-    if (rng.chance(0.6)) return lock.read.run((held) => writeAsHolder(held, [TABLE], context, "reader"), { timeoutMs });
+    if (rng.chance(0.6)) return lock.read.run((handle) => writeAsHolder(handle, [TABLE], context, "reader"), { timeoutMs });
     return lock.write.run(
       async (writer) => {
         await writeAsHolder(writer, [TABLE], context);
@@ -48,15 +48,15 @@ export const readWriteLock: Exercise = {
   check: (committedHistory) => checkHolders(committedHistory, TABLE),
 };
 
-const SHELVES = ["a", "b", "c"];
-const shelf = (name: string): string => `/play/shelf-${name}-written`;
+const RESOURCES = ["a", "b", "c"];
+const outputPathOf = (name: string): string => `/play/shelf-${name}-written`;
 
-export const multiLock: Exercise = {
-  setupPaths: SHELVES.map(shelf),
+export const multiLock: RecipeTest = {
+  setupPaths: RESOURCES.map(outputPathOf),
   run: async (context) => {
     const { zk, rng } = context;
-    const left = rng.pick(SHELVES);
-    const names = SHELVES.filter((name) => name !== left);
+    const omittedName = rng.pick(RESOURCES);
+    const names = RESOURCES.filter((name) => name !== omittedName);
     if (rng.chance(0.5)) names.reverse();
     const lock = new MultiLock(
       zk,
@@ -67,21 +67,21 @@ export const multiLock: Exercise = {
       async (all) => {
         for (const [at, name] of [...names].sort().entries()) {
           const token = all.handles[at]?.token ?? 0;
-          await writeAsHolder({ token, guard: (build) => all.guard(build) }, [shelf(name)], context);
+          await writeAsHolder({ token, guard: (build) => all.guard(build) }, [outputPathOf(name)], context);
         }
       },
       { timeoutMs: drawTimeout(context) },
     );
   },
   check: (committedHistory) => {
-    for (const name of SHELVES) checkHolders(committedHistory, shelf(name));
+    for (const name of RESOURCES) checkHolders(committedHistory, outputPathOf(name));
   },
 };
 
 const POOL = "/play/pool-written";
 const LEASES = 2;
 
-export const semaphore: Exercise = {
+export const semaphore: RecipeTest = {
   setupPaths: [POOL],
   run: (context) => {
     const pool = new Semaphore(context.zk, "/play/pool", { ...optionsOf(context), limit: LEASES });

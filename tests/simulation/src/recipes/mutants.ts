@@ -339,7 +339,7 @@ export const scenarios: readonly Scenario[] = [
   {
     about: ["CURATOR-688"],
     title: "values can still be updated when their version wraps around to -1",
-    given: [
+    setupEdits: [
       {
         file: "tree/write-validator.ts",
         from: "const version = (node.version + 1) | 0; if",

@@ -3,27 +3,27 @@ import { text } from "@vivarium/client";
 import { zxidHex } from "@vivarium/core/protocol";
 import { Queue, ShardedQueue } from "@vivarium/recipes";
 import { violation } from "../checkers/violation.ts";
-import type { Exercise, ExerciseContext } from "./exercise.ts";
+import type { RecipeTest, RecipeTestContext } from "./exercise.ts";
 
 interface QueueSpec {
   readonly path: string;
-  readonly make: (context: ExerciseContext) => Pick<Queue<string>, "put" | "take">;
+  readonly make: (context: RecipeTestContext) => Pick<Queue<string>, "put" | "take">;
 }
 
 /** A consumer writes each value to another node, in the same transaction that removes it from the queue. */
-function queueExercise({ path, make }: QueueSpec): Exercise {
+function createQueueTest({ path, make }: QueueSpec): RecipeTest {
   const done = `${path}-done`;
   return {
     setupPaths: [done],
     run: async (context) => {
-      const { rng, name, note, sleep } = context;
+      const { rng, name, recordResult, sleep } = context;
       const queue = make(context);
       if (rng.chance(0.5)) {
         const put = async (): Promise<void> => {
           const value = `${name}-${rng.int(2 ** 31)}`;
           // Use a finite timeout, because a full queue may never drain.
           await queue.put(value, { timeoutMs: rng.ms(0, rng.pick([50, 5000])) });
-          note(`${path} ${value}`);
+          recordResult(`${path} ${value}`);
         };
         await Promise.all(Array.from({ length: rng.between(1, 3) }, put));
         return;
@@ -37,7 +37,7 @@ function queueExercise({ path, make }: QueueSpec): Exercise {
         await item.release();
       }
     },
-    check: (committedHistory, notes) => {
+    check: (committedHistory, results) => {
       const queued = new Map<string, string>();
       const finished = new Set<string>();
       for (const { zxid, effects } of committedHistory.transactions) {
@@ -48,23 +48,23 @@ function queueExercise({ path, make }: QueueSpec): Exercise {
             queued.set(effect.path, /c\d+-\d+/.exec(effect.data)?.[0] ?? effect.data);
           } else if (effect.kind === "delete") queued.delete(effect.path);
           else if (effect.kind === "setData" && effect.path === done && effect.data !== "") {
-            const what = `0x${zxidHex(zxid)} processes ${effect.data} again`;
-            if (finished.has(effect.data)) committedHistory.report(violation("no item is processed twice", what, path));
+            const message = `0x${zxidHex(zxid)} processes ${effect.data} again`;
+            if (finished.has(effect.data)) committedHistory.report(violation("no item is processed twice", message, path));
             finished.add(effect.data);
           }
         }
       }
-      const left = new Set(queued.values());
-      if (left.size < queued.size)
+      const remainingValues = new Set(queued.values());
+      if (remainingValues.size < queued.size)
         committedHistory.report(violation("no item is enqueued twice", [...queued.values()].join(" "), path));
-      for (const entry of notes) {
-        const [where, value = ""] = entry.split(" ");
-        if (where !== path || left.has(value) || finished.has(value)) continue;
+      for (const entry of results) {
+        const [queuePath, value = ""] = entry.split(" ");
+        if (queuePath !== path || remainingValues.has(value) || finished.has(value)) continue;
         committedHistory.report(
           violation("a queue loses no item", `${value} was neither processed nor left in the queue`, path),
         );
       }
-      for (const value of left) {
+      for (const value of remainingValues) {
         if (finished.has(value))
           committedHistory.report(
             violation("no item is enqueued twice", `${value} was processed but is still in the queue`, path),
@@ -75,13 +75,13 @@ function queueExercise({ path, make }: QueueSpec): Exercise {
 }
 
 const QUEUE = "/play/queue";
-export const queue = queueExercise({
+export const queue = createQueueTest({
   path: QUEUE,
   make: ({ zk, name }) => new Queue(zk, QUEUE, { codec: text, holder: name, maxItems: 20 }),
 });
 
 const SHARDS = "/play/shards";
-export const shardedQueue = queueExercise({
+export const shardedQueue = createQueueTest({
   path: SHARDS,
   make: ({ zk, name }) => new ShardedQueue(zk, SHARDS, { codec: text, holder: name, shardItems: 3 }),
 });

@@ -2,18 +2,18 @@ import { RequestError, ZooKeeper } from "@vivarium/client";
 import { RecipeError } from "@vivarium/recipes";
 import { Machine } from "../environment/machine.ts";
 import type { ClientIdentity, WorkloadClient, WorkloadOptions } from "../workload/workload.ts";
-import type { Exercise, ExerciseContext } from "./exercise.ts";
+import type { RecipeTest, RecipeTestContext } from "./exercise.ts";
 
 export interface RecipeClientOptions extends ClientIdentity, WorkloadOptions {
-  readonly exercises: readonly Exercise[];
+  readonly recipeTests: readonly RecipeTest[];
   /** Called after each run of a recipe test. */
-  readonly onExerciseEnd: (succeeded: boolean) => void;
-  readonly note: ExerciseContext["note"];
-  readonly fail: ExerciseContext["fail"];
+  readonly onRecipeTestEnd: (succeeded: boolean) => void;
+  readonly recordResult: RecipeTestContext["recordResult"];
+  readonly fail: RecipeTestContext["fail"];
 }
 
-const OPEN_AGAIN_MS = 200;
-const SYNC_AGAIN_MS = 100;
+const REOPEN_DELAY_MS = 200;
+const SYNC_RETRY_MS = 100;
 
 /**
  * A client machine that runs recipe tests, up to three at a time. It opens a new session when the current one expires.
@@ -46,7 +46,7 @@ export class RecipeClient implements WorkloadClient {
   start(): void {
     this.machine.boot();
     this.#options.sim.trace.add(this.name, "session", "the client starts");
-    this.#drive().catch((error) => this.#options.threw(error, this.name));
+    this.#drive().catch((error) => this.#options.onUncaughtError(error, this.name));
   }
 
   kill(): void {
@@ -73,8 +73,8 @@ export class RecipeClient implements WorkloadClient {
         await zk.connected();
         if (this.#isPreparing) await this.#prepare(zk);
         const { thinkMs } = this.#options.swarm;
-        const atOnce = this.#options.sim.rng("workload").between(1, 3);
-        await Promise.all(Array.from({ length: atOnce }, () => this.#runExercises(zk, thinkMs)));
+        const concurrency = this.#options.sim.rng("workload").between(1, 3);
+        await Promise.all(Array.from({ length: concurrency }, () => this.#runRecipeTests(zk, thinkMs)));
         if (this.#isFinishing) this.finished = await this.#finalSync(zk);
       } catch (error) {
         if (!isExpected(error)) throw error;
@@ -82,7 +82,7 @@ export class RecipeClient implements WorkloadClient {
         // them.
         await zk.close();
       }
-      if (!this.finished) await this.#sleep(OPEN_AGAIN_MS);
+      if (!this.finished) await this.#sleep(REOPEN_DELAY_MS);
     }
   }
 
@@ -108,25 +108,25 @@ export class RecipeClient implements WorkloadClient {
   }
 
   async #prepare(zk: ZooKeeper): Promise<void> {
-    for (const { setupPaths = [] } of this.#options.exercises) {
+    for (const { setupPaths = [] } of this.#options.recipeTests) {
       for (const path of setupPaths) await zk.ensurePath(path);
     }
     this.prepared = true;
     this.#isPreparing = false;
   }
 
-  async #runExercises(zk: ZooKeeper, thinkMs: number): Promise<void> {
-    const { sim, exercises, onExerciseEnd, note, fail } = this.#options;
+  async #runRecipeTests(zk: ZooKeeper, thinkMs: number): Promise<void> {
+    const { sim, recipeTests, onRecipeTestEnd, recordResult, fail } = this.#options;
     const rng = sim.rng("workload");
-    const context: ExerciseContext = { zk, name: this.name, rng, sleep: (ms) => this.#sleep(ms), note, fail };
+    const context: RecipeTestContext = { zk, name: this.name, rng, sleep: (ms) => this.#sleep(ms), recordResult, fail };
     while (!this.#isFinishing && !isSessionEnded(zk)) {
       try {
-        await rng.pick(exercises).run(context);
-        onExerciseEnd(true);
+        await rng.pick(recipeTests).run(context);
+        onRecipeTestEnd(true);
       } catch (error) {
         if (!isExpected(error)) throw error;
         sim.trace.add(this.name, "reply", `${(error as Error).message}`);
-        onExerciseEnd(false);
+        onRecipeTestEnd(false);
       }
       await this.#sleep(rng.waitMs(thinkMs));
     }
@@ -140,7 +140,7 @@ export class RecipeClient implements WorkloadClient {
         return true;
       } catch (error) {
         if (!isExpected(error)) throw error;
-        await this.#sleep(SYNC_AGAIN_MS);
+        await this.#sleep(SYNC_RETRY_MS);
       }
     }
     return false;

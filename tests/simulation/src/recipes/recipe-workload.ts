@@ -7,11 +7,11 @@ import type {
   WorkloadClient,
   WorkloadOptions,
 } from "../workload/workload.ts";
-import type { Exercise } from "./exercise.ts";
-import { EXERCISES } from "./exercises.ts";
+import type { RecipeTest } from "./exercise.ts";
+import { RECIPE_TESTS } from "./exercises.ts";
 import { RecipeClient } from "./recipe-client.ts";
 
-const MAX_EXERCISES = 3;
+const MAX_RECIPES = 3;
 /** Transaction markers in the journal remain until their session ends. */
 const JOURNAL = "/vivarium/journal/";
 
@@ -21,21 +21,21 @@ function namesIn(choice: WorkloadChoice): string[] | undefined {
 }
 
 function drawNames(rng: Rng): string[] {
-  return Array.from({ length: rng.between(1, MAX_EXERCISES) }, () => rng.pick(Object.keys(EXERCISES)));
+  return Array.from({ length: rng.between(1, MAX_RECIPES) }, () => rng.pick(Object.keys(RECIPE_TESTS)));
 }
 
 export function isWorkload(text: string): text is WorkloadChoice {
   if (text === "calls" || text === "recipes") return true;
-  return text.startsWith("recipes:") && namesIn(text as WorkloadChoice)?.every((name) => name in EXERCISES) === true;
+  return text.startsWith("recipes:") && namesIn(text as WorkloadChoice)?.every((name) => name in RECIPE_TESTS) === true;
 }
 
 /** A workload of clients that use recipes. It checks each recipe's guarantees, and that no recipe leaks nodes. */
 export class RecipeWorkload implements Workload {
   readonly #options: WorkloadOptions;
   /** Only a few per run, so that clients contend with each other. */
-  readonly #exercises: readonly Exercise[];
+  readonly #recipeTests: readonly RecipeTest[];
   readonly #clients: RecipeClient[] = [];
-  readonly #notes = new Set<string>();
+  readonly #results = new Set<string>();
   #attempted = 0;
   #succeeded = 0;
 
@@ -43,39 +43,39 @@ export class RecipeWorkload implements Workload {
     this.#options = options;
     const chosen = new Set(namesIn(choice) ?? drawNames(options.sim.rng("workload")));
     options.sim.trace.add("-", "seed", `recipes: ${[...chosen].join(" ")}`);
-    this.#exercises = [...chosen].map((name) => EXERCISES[name] as Exercise);
+    this.#recipeTests = [...chosen].map((name) => RECIPE_TESTS[name] as RecipeTest);
   }
 
-  makeClient(place: ClientIdentity): WorkloadClient {
+  makeClient(identity: ClientIdentity): WorkloadClient {
     const client = new RecipeClient({
       ...this.#options,
-      ...place,
-      exercises: this.#exercises,
-      onExerciseEnd: (succeeded) => {
+      ...identity,
+      recipeTests: this.#recipeTests,
+      onRecipeTestEnd: (succeeded) => {
         this.#attempted++;
         if (succeeded) this.#succeeded++;
       },
-      note: (entry) => this.#notes.add(entry),
+      recordResult: (entry) => this.#results.add(entry),
       fail: (what) =>
-        this.#options.committedHistory.report(violation("recipes keep their guarantees", what, place.name)),
+        this.#options.committedHistory.report(violation("recipes keep their guarantees", what, identity.name)),
     });
     this.#clients.push(client);
     return client;
   }
 
-  expired(): void {}
+  onSessionExpired(): void {}
 
   /** Canceled operations clean up in the background, so nodes may remain for a short time. */
-  leftovers(): string | null {
+  leakedPaths(): string | null {
     const { model } = this.#options.committedHistory;
-    const left = this.#clients
+    const leakedPaths = this.#clients
       .flatMap(({ sessionId }) => model.ephemeralsOf(sessionId))
       .filter((path) => !path.startsWith(JOURNAL));
-    return left.length === 0 ? null : left.join(" ");
+    return leakedPaths.length === 0 ? null : leakedPaths.join(" ");
   }
 
   check(): void {
-    for (const { check } of this.#exercises) check(this.#options.committedHistory, this.#notes);
+    for (const { check } of this.#recipeTests) check(this.#options.committedHistory, this.#results);
   }
 
   counts(): { operations: number; acknowledged: number } {

@@ -2,41 +2,41 @@
 import { zxidHex } from "@vivarium/core/protocol";
 import { transact as transactOn } from "@vivarium/recipes";
 import { violation } from "../checkers/violation.ts";
-import type { Exercise } from "./exercise.ts";
+import type { RecipeTest } from "./exercise.ts";
 import { drawTimeout } from "./holders.ts";
 
 const PATH = "/play/count";
 
-export const transact: Exercise = {
+export const transact: RecipeTest = {
   setupPaths: [PATH],
   run: async (context) => {
-    const { zk, rng, note } = context;
+    const { zk, rng, recordResult } = context;
     const id = `${context.name}-${rng.int(2 ** 31)}`;
     await transactOn(
       zk,
       async (tx) => {
-        const found = await tx.get(PATH);
-        tx.set(PATH, `${(Number.parseInt(String(found?.data ?? "0"), 10) || 0) + 1} ${id}`);
+        const node = await tx.get(PATH);
+        tx.set(PATH, `${(Number.parseInt(String(node?.data ?? "0"), 10) || 0) + 1} ${id}`);
       },
       { timeoutMs: drawTimeout(context) },
     );
-    note(id);
+    recordResult(id);
   },
-  check: (committedHistory, notes) => {
+  check: (committedHistory, results) => {
     const applied = new Set<string>();
     let last = 0;
     for (const { zxid, effects } of committedHistory.transactions) {
       for (const effect of effects) {
         if (effect.kind !== "setData" || effect.path !== PATH) continue;
         const [count = "", id = ""] = effect.data.split(" ");
-        const what = `0x${zxidHex(zxid)} counts ${count} for ${id}, after ${last}`;
-        if (Number(count) !== last + 1) committedHistory.report(violation("no count is lost", what, PATH));
-        if (applied.has(id)) committedHistory.report(violation("nothing is counted twice", what, PATH));
+        const message = `0x${zxidHex(zxid)} counts ${count} for ${id}, after ${last}`;
+        if (Number(count) !== last + 1) committedHistory.report(violation("no count is lost", message, PATH));
+        if (applied.has(id)) committedHistory.report(violation("nothing is counted twice", message, PATH));
         applied.add(id);
         last = Number(count);
       }
     }
-    for (const id of notes) {
+    for (const id of results) {
       // Skip the results of other recipe tests, which do not start with a client name.
       if (!/^c\d/.test(id) || applied.has(id)) continue;
       committedHistory.report(

@@ -32,10 +32,10 @@ export const scenarios: readonly Scenario[] = [
   {
     about: ["ZOOKEEPER-1277", "ZOOKEEPER-4883", "ZOOKEEPER-2789"],
     title: "the zxids of an epoch are used up under pipelined writes",
-    given: [shortEpochs],
+    setupEdits: [shortEpochs],
     async run(rules) {
       const cluster = await TestCluster.open({ rules });
-      const [s1, s2, s3] = cluster.three;
+      const [s1, s2, s3] = cluster.firstThree;
       for (const server of [s1, s2, s3]) await cluster.write(server, `/first-of-${server.name}`);
       for (const server of [s1, s2, s3]) await cluster.writeWithoutWaiting(server, ...names(`/${server.name}-`, 20));
       await cluster.until(
@@ -43,7 +43,7 @@ export const scenarios: readonly Scenario[] = [
         () => cluster.servers.some((server) => cluster.countLogs(server, "epoch=2") > 0),
         5000,
       );
-      await cluster.serving();
+      await cluster.waitUntilServing();
       await cluster.write(s1, "/after");
       const counters = cluster.committedHistory.transactions.map(({ zxid }) => zxidCounter(zxid));
       assert.ok(
@@ -67,7 +67,7 @@ export const scenarios: readonly Scenario[] = [
     title: "one session pipelines reads and writes while others write",
     async run(rules) {
       const cluster = await TestCluster.open({ rules });
-      const [s1, , s3] = cluster.three;
+      const [s1, , s3] = cluster.firstThree;
       await pipeline(cluster, s1);
       await pipeline(cluster, s3);
       await cluster.assertConverges();
@@ -94,7 +94,7 @@ export const scenarios: readonly Scenario[] = [
     title: "a check request arrives outside a multi",
     async run(rules) {
       const cluster = await TestCluster.open({ rules });
-      const [s1] = cluster.three;
+      const [s1] = cluster.firstThree;
       const client = await cluster.rawSession(s1);
       const xid = client.send(check("/"));
       await cluster.until("a reply", () => client.replyTo(xid) !== undefined || client.isClosed);
@@ -121,10 +121,10 @@ export const scenarios: readonly Scenario[] = [
   {
     about: ["ZOOKEEPER-3598"],
     title: "a leader steps down with many transactions still to apply",
-    given: slowToApply,
+    setupEdits: slowToApply,
     async run(rules) {
       const cluster = await TestCluster.open({ rules });
-      const [s1, s2, s3] = cluster.three;
+      const [s1, s2, s3] = cluster.firstThree;
       await cluster.write(s3, "/before");
       await cluster.writeWithoutWaiting(s3, ...names("/n", 60));
       const before = cluster.committedHistory.lastZxid;
@@ -132,10 +132,10 @@ export const scenarios: readonly Scenario[] = [
       cluster.reset(s1, s3);
       cluster.reset(s2, s3);
       cluster.isolate(s3);
-      await cluster.stopsServing(s3);
+      await cluster.waitUntilNotServing(s3);
       cluster.heal();
-      await cluster.serving(s1, s2, s3);
-      await cluster.pass(500);
+      await cluster.waitUntilServing(s1, s2, s3);
+      await cluster.advance(500);
       await cluster.assertConverges();
     },
     mutants: [
@@ -153,7 +153,7 @@ export const scenarios: readonly Scenario[] = [
     title: "malformed creates are interleaved with valid ones",
     async run(rules) {
       const cluster = await TestCluster.open({ rules });
-      const [s1] = cluster.three;
+      const [s1] = cluster.firstThree;
       const good = await cluster.rawSession(s1);
       const bad = await cluster.rawSession(s1);
       const xids: number[] = [];
@@ -181,13 +181,13 @@ export const scenarios: readonly Scenario[] = [
     title: "a paused leader receives a sync and a read before it learns of its successor",
     async run(rules) {
       const cluster = await TestCluster.open({ rules });
-      const [s1, s2, s3] = cluster.three;
+      const [s1, s2, s3] = cluster.firstThree;
       await cluster.write(s3, "/n", "old");
       const { zk } = await cluster.connect(s3);
       s3.machine.freeze();
       const synced = zk.sync("/n").then(() => zk.getData("/n"));
       await cluster.until("another server leads", () => [s1, s2].some(({ role }) => role === "leader"));
-      await cluster.serving(s1, s2);
+      await cluster.waitUntilServing(s1, s2);
       await cluster.write(s2, "/n", "new");
       s3.machine.thaw();
       const data = await cluster.waitFor(
@@ -206,13 +206,13 @@ export const scenarios: readonly Scenario[] = [
     title: "a session moves while a write on its old connection is in flight",
     async run(rules) {
       const cluster = await TestCluster.open({ rules });
-      const [s1, s2, s3] = cluster.three;
+      const [s1, s2, s3] = cluster.firstThree;
       const { zk } = await cluster.connect(s2);
       await cluster.waitFor(zk.create("/n", "0"));
       const old = await cluster.rawSession(s1);
       cluster.partitionOneWay(s1, s3);
       old.send(setData("/n", "old"));
-      await cluster.pass(20);
+      await cluster.advance(20);
       const moved = await cluster.rawSession(s2, old.session);
       const xid = moved.send(setData("/n", "new"), 100);
       await cluster.until("the new write is done", () => moved.replyTo(xid) !== undefined);
@@ -239,10 +239,10 @@ export const scenarios: readonly Scenario[] = [
     async run(rules) {
       // S1 times out before its leader does.
       const cluster = await TestCluster.open({ rules, config: (id) => [`syncLimit=${id === 1 ? 2 : 10}`] });
-      const [s1, s2, s3] = cluster.three;
+      const [s1, s2, s3] = cluster.firstThree;
       cluster.kill(s2);
       cluster.partitionOneWay(s3, s1);
-      await cluster.stopsServing(s1);
+      await cluster.waitUntilNotServing(s1);
       await cluster.until("the leader detects the loss of its quorum", () => !s3.isServing, 450);
       await cluster.assertConverges();
     },
@@ -264,15 +264,15 @@ async function pipeline(cluster: TestCluster, server: TestCluster["leader"]): Pr
   const xids: number[] = [];
   for (let round = 0; round < 10; round++) {
     const path = `/${server.name}-${round}`;
-    await cluster.writeWithoutWaiting(cluster.three[1], `${path}-other`);
+    await cluster.writeWithoutWaiting(cluster.firstThree[1], `${path}-other`);
     xids.push(client.send(create(path)));
     xids.push(client.send(exists(path)));
     xids.push(client.send(sync("/")));
     xids.push(client.send(exists(path)));
   }
   await cluster.until("all are answered", () => client.replies.length >= xids.length || client.isClosed);
-  const answered = client.replies.map(({ xid }) => xid);
-  assert.deepEqual(answered, xids, "replies arrive in request order");
+  const replyXids = client.replies.map(({ xid }) => xid);
+  assert.deepEqual(replyXids, xids, "replies arrive in request order");
   assert.ok(
     client.replies.every(({ err }) => err === 0),
     "each read sees the writes before it",

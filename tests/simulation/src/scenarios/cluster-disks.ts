@@ -24,7 +24,7 @@ export class ClusterDisks {
   ): void {
     const { disk } = server.machine;
     const crash = (): void => this.#cluster.powerOff(server);
-    disk.crashPoint = { operationsLeft: 0, after: when === "after", crash, counts: matches };
+    disk.crashPoint = { operationsLeft: 0, after: when === "after", crash, matches: matches };
   }
 
   /** Cuts the power right after the rename of this file has become durable. */
@@ -47,7 +47,7 @@ export class ClusterDisks {
   }
 
   /** Sets the sync latency of matching files. */
-  slow(server: ServerNode, ms: number, file = /./): void {
+  setSyncLatency(server: ServerNode, ms: number, file = /./): void {
     server.machine.disk.latencyMs = (operation, path) => (operation === "datasync" && file.test(path) ? ms : 0);
   }
 
@@ -59,7 +59,7 @@ export class ClusterDisks {
 
   /** Runs `act` on the machine. A disk responds only to a running process, so one is started if needed. */
   async withDisk<T>({ machine }: ServerNode, act: () => Promise<T>): Promise<T> {
-    if (machine.runs) return act();
+    if (machine.isRunning) return act();
     machine.boot();
     const result = await act();
     machine.kill();

@@ -12,20 +12,20 @@ export const scenarios: readonly Scenario[] = [
     title: "a follower loses power between storing the epoch and the transactions of its sync",
     async run(rules) {
       const cluster = await TestCluster.open({ rules });
-      const [s1, s2, s3] = cluster.three;
+      const [s1, s2, s3] = cluster.firstThree;
       await cluster.write(s3, "/before");
       cluster.kill(s1);
       await cluster.write(s3, "/committed");
       cluster.kill(s2);
-      await cluster.stopsServing(s3);
+      await cluster.waitUntilNotServing(s3);
       cluster.disks.crashWhenStored(s1, /currentEpoch/);
-      cluster.disks.slow(s1, 300, LOG);
+      cluster.disks.setSyncLatency(s1, 300, LOG);
       cluster.start(s1);
       await cluster.until("the server crashes", () => s1.isDown);
-      cluster.disks.slow(s1, 0);
+      cluster.disks.setSyncLatency(s1, 0);
       cluster.kill(s3);
       cluster.start(s1, s2);
-      await cluster.serving(s1, s2);
+      await cluster.waitUntilServing(s1, s2);
       await cluster.write(s2, "/after");
       await cluster.assertConverges();
     },
@@ -36,19 +36,19 @@ export const scenarios: readonly Scenario[] = [
     title: "a follower loses power after its leader starts serving a transaction that only the leader had logged",
     async run(rules) {
       const cluster = await TestCluster.open({ rules });
-      const [s1, s2, s3] = cluster.three;
+      const [s1, s2, s3] = cluster.firstThree;
       await cluster.write(s3, "/before");
       await cluster.logUncommitted(s3, "/logged-alone");
-      await cluster.stopsServing(s3);
+      await cluster.waitUntilNotServing(s3);
       cluster.kill(s1, s2);
       cluster.heal();
-      cluster.disks.slow(s1, 500, LOG);
+      cluster.disks.setSyncLatency(s1, 500, LOG);
       cluster.start(s1);
-      await cluster.serving(s3);
+      await cluster.waitUntilServing(s3);
       assert.equal(await cluster.read(s3, "/logged-alone"), "");
       cluster.powerOff(s1, s3);
       cluster.start(s1, s2);
-      await cluster.serving(s1, s2);
+      await cluster.waitUntilServing(s1, s2);
       assert.equal(await cluster.read(s2, "/logged-alone"), "", "what a client has read survives");
       await cluster.assertConverges();
     },
@@ -59,13 +59,13 @@ export const scenarios: readonly Scenario[] = [
     title: "a follower loses power before a proposal is on its disk",
     async run(rules) {
       const cluster = await TestCluster.open({ rules });
-      const [s1, s2, s3] = cluster.three;
+      const [s1, s2, s3] = cluster.firstThree;
       cluster.kill(s2);
-      cluster.disks.slow(s1, 300, LOG);
+      cluster.disks.setSyncLatency(s1, 300, LOG);
       await cluster.write(s3, "/acknowledged");
       cluster.powerOff(s1, s3);
       cluster.start(s1, s2);
-      await cluster.serving(s1, s2);
+      await cluster.waitUntilServing(s1, s2);
       await cluster.assertConverges();
     },
     mutants: [{ without: "ackAfterFlush", fails: /committed transactions survive/ }],
@@ -75,7 +75,7 @@ export const scenarios: readonly Scenario[] = [
     title: "a proposal in flight needs the acknowledgement of a follower that is joining",
     async run(rules) {
       const cluster = await TestCluster.open({ rules });
-      const [s1, s2, s3] = cluster.three;
+      const [s1, s2, s3] = cluster.firstThree;
       cluster.kill(s1);
       await cluster.write(s3, "/before");
       cluster.partitionOneWay(s2, s3);
@@ -92,20 +92,20 @@ export const scenarios: readonly Scenario[] = [
     title: "a proposal sent before NEWLEADER is committed between NEWLEADER and UPTODATE",
     async run(rules) {
       const cluster = await TestCluster.open({ rules });
-      const [s1, s2, s3] = cluster.three;
+      const [s1, s2, s3] = cluster.firstThree;
       cluster.kill(s1);
       await cluster.write(s3, "/before");
       const isAckOfProposal = ({ type, zxid }: { type: number; zxid: number }): boolean =>
         type === QuorumPacketType.ACK && zxidCounter(zxid) > 0;
-      const proposal = cluster.holdingBefore(s2, s3, isAckOfProposal);
+      const proposal = cluster.startHoldingBefore(s2, s3, isAckOfProposal);
       await cluster.writeWithoutWaiting(s3, "/under-way");
       await cluster.until("only the leader has acknowledged the proposal", () => proposal() !== null);
       cluster.start(s1);
       await cluster.holdBefore(s1, s3, ({ type }) => type === QuorumPacketType.ACK);
       cluster.sim.network.heal(s2.machine, s3.machine);
-      await cluster.pass(20);
+      await cluster.advance(20);
       cluster.heal();
-      await cluster.serving(s1);
+      await cluster.waitUntilServing(s1);
       assert.equal(cluster.countLogs(s1, "looking for a leader again"), 0, "the sync succeeds at the first try");
       await cluster.assertConverges();
     },
@@ -123,15 +123,15 @@ export const scenarios: readonly Scenario[] = [
       cluster.kill(s4);
       await cluster.writeMany(s5, "/second", 5);
       cluster.start(s4);
-      await cluster.serving(s4);
+      await cluster.waitUntilServing(s4);
       // S4 now receives live proposals. Without the rule, its committed log would have a gap where the synced
       // transactions belong.
       await cluster.writeMany(s5, "/third", 5);
       cluster.kill(s5);
-      await cluster.serving(s2, s3, s4);
+      await cluster.waitUntilServing(s2, s3, s4);
       assert.equal(cluster.leader, s4);
       cluster.start(s1);
-      await cluster.serving(s1);
+      await cluster.waitUntilServing(s1);
       await cluster.assertConverges();
     },
     mutants: [{ without: "syncJoinsCommittedLog", fails: /committed prefixes agree|serve: not within/ }],
@@ -141,11 +141,11 @@ export const scenarios: readonly Scenario[] = [
     title: "a follower loses power between storing a new epoch's transactions and the epoch itself",
     async run(rules) {
       const cluster = await TestCluster.open({ rules });
-      const [s1, , s3] = cluster.three;
+      const [s1, , s3] = cluster.firstThree;
       cluster.kill(s1);
       cluster.kill(s3);
       cluster.start(s3);
-      await cluster.serving(s3);
+      await cluster.waitUntilServing(s3);
       await cluster.write(s3, "/of-epoch-2");
       cluster.disks.crashAt(s1, "before", (operation, path) => operation === "rename" && /currentEpoch/.test(path));
       cluster.start(s1);
@@ -168,21 +168,21 @@ export const scenarios: readonly Scenario[] = [
     title: "a follower loses power before the epoch that it acknowledges is on its disk",
     async run(rules) {
       const cluster = await TestCluster.open({ rules });
-      const [s1, s2, s3] = cluster.three;
+      const [s1, s2, s3] = cluster.firstThree;
       await cluster.write(s3, "/before");
       cluster.kill(s1, s2, s3);
       cluster.start(s2, s3);
-      await cluster.serving(s2, s3);
+      await cluster.waitUntilServing(s2, s3);
       await cluster.write(s3, "/of-both");
       cluster.partitionOneWay(s3, s2);
-      cluster.disks.slow(s1, 500, /currentEpoch/);
+      cluster.disks.setSyncLatency(s1, 500, /currentEpoch/);
       cluster.start(s1);
       await cluster.write(s3, "/of-epoch-2");
       cluster.powerOff(s1, s3);
-      await cluster.stopsServing(s2);
+      await cluster.waitUntilNotServing(s2);
       cluster.heal();
       cluster.start(s1);
-      await cluster.serving(s1, s2);
+      await cluster.waitUntilServing(s1, s2);
       await cluster.assertConverges();
     },
     mutants: [
@@ -201,17 +201,17 @@ export const scenarios: readonly Scenario[] = [
     title: "a former leader with an uncommitted transaction rejoins without restarting",
     async run(rules) {
       const cluster = await TestCluster.open({ rules });
-      const [, , s3] = cluster.three;
+      const [, , s3] = cluster.firstThree;
       await cluster.write(s3, "/before");
       await cluster.logUncommitted(s3, "/alone");
-      await cluster.stopsServing(s3);
+      await cluster.waitUntilNotServing(s3);
       await cluster.advanceEpochWithout(s3);
-      await cluster.serving(s3);
+      await cluster.waitUntilServing(s3);
       assert.equal(await cluster.read(s3, "/alone"), null);
       assert.deepEqual(await cluster.disks.filesWith(s3, "/alone"), []);
       cluster.kill(s3);
       cluster.start(s3);
-      await cluster.serving(s3);
+      await cluster.waitUntilServing(s3);
       assert.equal(await cluster.read(s3, "/alone"), null);
       await cluster.assertConverges();
     },
@@ -230,17 +230,17 @@ export const scenarios: readonly Scenario[] = [
     title: "a sync of a follower's log hangs and then fails, once",
     async run(rules) {
       const cluster = await TestCluster.open({ rules });
-      const [s1, , s3] = cluster.three;
+      const [s1, , s3] = cluster.firstThree;
       await cluster.write(s3, "/before");
-      cluster.disks.slow(s1, 300, LOG);
+      cluster.disks.setSyncLatency(s1, 300, LOG);
       await cluster.writeMany(s3, "/meanwhile", 10);
       let failures = 1;
       cluster.disks.fail(s1, (operation, path) => {
         return operation === "datasync" && LOG.test(path) && failures-- > 0 ? "EIO" : null;
       });
-      await cluster.pass(1000);
-      cluster.disks.slow(s1, 0);
-      await cluster.serving();
+      await cluster.advance(1000);
+      cluster.disks.setSyncLatency(s1, 0);
+      await cluster.waitUntilServing();
       assert.equal(await cluster.read(s1, "/meanwhile9"), "");
       await cluster.writeMany(s3, "/after", 10);
       cluster.kill(s1);
@@ -262,7 +262,7 @@ export const scenarios: readonly Scenario[] = [
     title: "another server takes over when the leader cannot write its log",
     async run(rules) {
       const cluster = await TestCluster.open({ rules });
-      const [s1, s2, s3] = cluster.three;
+      const [s1, s2, s3] = cluster.firstThree;
       await cluster.write(s2, "/before");
       await cluster.write(s3, "/before-too");
       cluster.disks.fail(s3, (operation, path) => (operation === "write" && LOG.test(path) ? "ENOSPC" : null));
@@ -286,15 +286,15 @@ export const scenarios: readonly Scenario[] = [
     title: "a log cannot be truncated",
     async run(rules) {
       const cluster = await TestCluster.open({ rules });
-      const [s1, s2, s3] = cluster.three;
+      const [s1, s2, s3] = cluster.firstThree;
       await cluster.write(s3, "/before");
       await cluster.logUncommitted(s3, "/alone");
-      await cluster.stopsServing(s3);
-      await cluster.serving(s1, s2);
+      await cluster.waitUntilNotServing(s3);
+      await cluster.waitUntilServing(s1, s2);
       await cluster.write(s2, "/of-epoch-2");
       cluster.disks.fail(s3, (operation) => (operation === "truncate" ? "ENOSPC" : null));
       cluster.heal();
-      await cluster.pass(5000);
+      await cluster.advance(5000);
       assert.ok(!s3.isServing, "a server that could not truncate its log does not serve");
       await cluster.assertConverges();
       assert.equal(await cluster.read(s3, "/alone"), null);

@@ -15,11 +15,11 @@ export const scenarios: readonly Scenario[] = [
       const cluster = new TestCluster({ rules });
       cluster.start(...cluster.servers);
       for (let ms = 0; ms < 40; ms++) {
-        await cluster.pass(0.5);
+        await cluster.advance(0.5);
         for (const a of cluster.servers) for (const b of cluster.servers) if (a.id < b.id) cluster.reset(a, b);
       }
       await cluster.until("a leader is elected", () => cluster.servers.some(({ role }) => role === "leader"), 5000);
-      await cluster.serving();
+      await cluster.waitUntilServing();
       await cluster.assertConverges();
     },
     mutants: [
@@ -37,15 +37,15 @@ export const scenarios: readonly Scenario[] = [
     title: "a peer sends malformed election notifications",
     async run(rules) {
       const cluster = await TestCluster.open({ rules });
-      const [s1, s2, s3] = cluster.three;
+      const [s1, s2, s3] = cluster.firstThree;
       for (const length of [0, 1, 28, 40, 44, 500]) {
         const attacker = cluster.rawClient(s1, ELECTION_PORT);
         attacker.sendBytes(encodeElectionGreeting({ serverId: 9, addresses: [{ host: "10.0.1.1", port: 1 }] }));
         attacker.sendFrame(new Uint8Array(length).fill(0x7f));
       }
-      await cluster.pass(50);
+      await cluster.advance(50);
       cluster.kill(s3);
-      await cluster.serving(s1, s2);
+      await cluster.waitUntilServing(s1, s2);
       await cluster.assertConverges();
     },
     mutants: [
@@ -64,7 +64,7 @@ export const scenarios: readonly Scenario[] = [
     async run(rules) {
       const hostOf = (id: number, inConfigOf: number): string => (id === inConfigOf ? "0.0.0.0" : serverAddress(id));
       const cluster = await TestCluster.open({ rules, hostOf });
-      const [s1, , s3] = cluster.three;
+      const [s1, , s3] = cluster.firstThree;
       await cluster.write(s3, "/before");
       cluster.kill(s1);
       await cluster.write(s3, "/meanwhile");
@@ -94,7 +94,7 @@ export const scenarios: readonly Scenario[] = [
     title: "a server restarts while another one drops all packets",
     async run(rules) {
       const cluster = await TestCluster.open({ rules, servers: 5 });
-      const [s1, s2, s3] = cluster.three;
+      const [s1, s2, s3] = cluster.firstThree;
       await cluster.write(s3, "/before");
       cluster.powerOff(s2);
       cluster.kill(s1);
@@ -117,11 +117,11 @@ export const scenarios: readonly Scenario[] = [
     title: "an elected leader gets no followers",
     async run(rules) {
       const cluster = new TestCluster({ rules });
-      const [s1, s2, s3] = cluster.three;
+      const [s1, s2, s3] = cluster.firstThree;
       cluster.start(s1, s2, s3);
       await cluster.until("it is elected", () => cluster.countLogs(s3, "elected server=3 leader=3") > 0);
       cluster.isolate(s3);
-      await cluster.serving(s1, s2);
+      await cluster.waitUntilServing(s1, s2);
       await cluster.write(s2, "/of-others");
       cluster.heal();
       await cluster.until("it follows the others", () => s3.role === "follower", 10_000);

@@ -83,14 +83,14 @@ export const scenarios: readonly Scenario[] = Object.entries(POINTS).map(
   ([where, { operation, file, provoke, ignoreFailure }]): Scenario => ({
     about: ["full-disk"],
     title: `the disk of a follower is full ${where}`,
-    given: [shortCommittedLog],
+    setupEdits: [shortCommittedLog],
     async run(rules) {
       const cluster = await TestCluster.open({
         rules,
         servers: 5,
         config: () => ["preAllocSize=4", NO_SYNC_FROM_DISK],
       });
-      const [victim] = cluster.three;
+      const [victim] = cluster.firstThree;
       await cluster.writeMany(cluster.leader, "/before", 5);
       let failures = 0;
       cluster.disks.fail(victim, (what, path) =>
@@ -98,9 +98,9 @@ export const scenarios: readonly Scenario[] = Object.entries(POINTS).map(
       );
       await provoke(cluster, victim);
       await cluster.until("the follower attempts the write", () => failures > 0, 5000);
-      await cluster.pass(1500);
+      await cluster.advance(1500);
       cluster.disks.fail(victim, null);
-      await cluster.serving(...cluster.servers);
+      await cluster.waitUntilServing(...cluster.servers);
       await cluster.writeMany(cluster.leader, "/after", 3);
       await cluster.assertConverges();
     },

@@ -39,19 +39,19 @@ export class FuzzySnapshot {
   }
 
   create(path: string, { acl = OPEN_ACL_UNSAFE, owner = 0n, type = OpCode.create as CreateType } = {}): void {
-    this.write(this.creation(path, { acl, type, ephemeral: owner !== 0n }), owner === 0n ? 1n : owner);
+    this.write(this.buildCreateTxn(path, { acl, type, ephemeral: owner !== 0n }), owner === 0n ? 1n : owner);
   }
 
   /** Builds a create transaction as the leader does, including the parent's new cversion. */
-  creation(
+  buildCreateTxn(
     path: string,
     { acl = OPEN_ACL_UNSAFE as ACL[], type = OpCode.create as CreateType, ephemeral = false } = {},
   ): TxnBody {
     const parent = this.tree.nodes.findPath(path.slice(0, path.lastIndexOf("/")));
-    const common = { path, data: new Uint8Array([1]), acl, parentCVersion: this.tree.nodes.cversion(parent) + 1 };
-    if (type === OpCode.createContainer) return { ...common, type };
-    if (type === OpCode.createTTL) return { ...common, type, ttl: 1000 };
-    return { ...common, type, ephemeral };
+    const fields = { path, data: new Uint8Array([1]), acl, parentCVersion: this.tree.nodes.cversion(parent) + 1 };
+    if (type === OpCode.createContainer) return { ...fields, type };
+    if (type === OpCode.createTTL) return { ...fields, type, ttl: 1000 };
+    return { ...fields, type, ephemeral };
   }
 
   delete(path: string): void {
@@ -130,10 +130,10 @@ function* recordsIn(nodes: Writer): Generator<NodeRecord> {
 
 function contentOf(tree: DataTree) {
   const { nodes } = tree;
-  const found: Record<string, unknown> = {};
+  const nodesByPath: Record<string, unknown> = {};
   for (let id = 0; id !== NONE; id = nodes.nextInSubtree(id, 0)) {
     const acl = [...tree.acls.get(nodes.aclId(id))];
-    found[nodes.path(id)] = { stat: nodes.stat(id), data: nodes.data(id), acl };
+    nodesByPath[nodes.path(id)] = { stat: nodes.stat(id), data: nodes.data(id), acl };
   }
-  return { nodes: found, sessions: new Map(tree.sessions), zxid: tree.lastProcessedZxid };
+  return { nodes: nodesByPath, sessions: new Map(tree.sessions), zxid: tree.lastProcessedZxid };
 }

@@ -15,14 +15,14 @@ export const scenarios: readonly Scenario[] = [
     title: "a former leader with uncommitted transactions joins late, with the highest zxid of its epoch",
     async run(rules) {
       const cluster = await TestCluster.open({ rules });
-      const [, , s3] = cluster.three;
+      const [, , s3] = cluster.firstThree;
       await cluster.writeMany(s3, "/before", 3);
       await cluster.logUncommitted(s3, "/alone1", "/alone2", "/alone3");
-      await cluster.pass(50);
+      await cluster.advance(50);
       cluster.kill(s3);
       await cluster.advanceEpochWithout(s3);
       cluster.start(s3);
-      await cluster.serving(s3);
+      await cluster.waitUntilServing(s3);
       assert.equal(cluster.countLogs(s3, "this server's log then ends at"), 0, "the truncation is exact");
       assert.equal(await cluster.read(s3, "/alone1"), null);
       assert.deepEqual(await cluster.disks.filesWith(s3, "/alone"), []);
@@ -50,18 +50,18 @@ export const scenarios: readonly Scenario[] = [
     title: "a process keeps appending to its log after a truncation",
     async run(rules) {
       const cluster = await TestCluster.open({ rules });
-      const [s1, s2, s3] = cluster.three;
+      const [s1, s2, s3] = cluster.firstThree;
       await cluster.write(s3, "/before");
       await cluster.logUncommitted(s3, "/alone1", "/alone2", "/alone3");
-      await cluster.stopsServing(s3);
-      await cluster.serving(s1, s2);
+      await cluster.waitUntilNotServing(s3);
+      await cluster.waitUntilServing(s1, s2);
       cluster.heal();
-      await cluster.serving(s3);
+      await cluster.waitUntilServing(s3);
       cluster.kill(s1);
       await cluster.writeMany(s3, "/after", 3);
       cluster.powerOff(s2, s3);
       cluster.start(s1, s3);
-      await cluster.serving(s1, s3);
+      await cluster.waitUntilServing(s1, s3);
       await cluster.assertConverges();
     },
     mutants: [
@@ -80,14 +80,14 @@ export const scenarios: readonly Scenario[] = [
     title: "a write is proposed and committed while a follower is between its sync and its acknowledgement",
     async run(rules) {
       const cluster = await TestCluster.open({ rules });
-      const [s1, s2, s3] = cluster.three;
+      const [s1, s2, s3] = cluster.firstThree;
       cluster.kill(s1);
       await cluster.writeMany(s3, "/before", 3);
       cluster.start(s1);
       await cluster.holdBefore(s1, s3, ({ type }) => type === QuorumPacketType.ACK);
       await cluster.write(s2, "/between");
       cluster.heal();
-      await cluster.serving(s1);
+      await cluster.waitUntilServing(s1);
       await cluster.write(s2, "/after");
       assert.equal(await cluster.read(s1, "/between"), "");
       assert.equal(cluster.countLogs(s1, "looking for a leader again"), 0, "the sync succeeds at the first try");
@@ -100,15 +100,15 @@ export const scenarios: readonly Scenario[] = [
     title: "a follower that lags joins a leader whose epoch has no transactions yet",
     async run(rules) {
       const cluster = await TestCluster.open({ rules });
-      const [s1, s2, s3] = cluster.three;
+      const [s1, s2, s3] = cluster.firstThree;
       await cluster.write(s3, "/before");
       cluster.kill(s1);
       await cluster.writeMany(s3, "/missed", 3);
       cluster.kill(s2, s3);
       cluster.start(s2, s3);
-      await cluster.serving(s2, s3);
+      await cluster.waitUntilServing(s2, s3);
       cluster.start(s1);
-      await cluster.serving(s1);
+      await cluster.waitUntilServing(s1);
       assert.equal(await cluster.read(s1, "/missed2"), "");
       await cluster.assertConverges();
     },
@@ -125,17 +125,17 @@ export const scenarios: readonly Scenario[] = [
   {
     about: ["ZOOKEEPER-2418"],
     title: "a leader whose disk is behind its memory syncs a follower from both",
-    given: [shortCommittedLog],
+    setupEdits: [shortCommittedLog],
     async run(rules) {
       const cluster = await TestCluster.open({ rules, servers: 5 });
       const [s1, s2, , , s5] = cluster.servers as [Server, Server, Server, Server, Server];
       await cluster.writeMany(s2, "/before", 3);
       cluster.kill(s1);
       await cluster.writeMany(s2, "/on-disk", 10);
-      cluster.disks.slow(s5, 900, LOG);
+      cluster.disks.setSyncLatency(s5, 900, LOG);
       await cluster.writeMany(s2, "/in-memory", 20);
       cluster.start(s1);
-      await cluster.serving(s1);
+      await cluster.waitUntilServing(s1);
       assert.equal(cluster.countLogs(s1, "looking for a leader again"), 0, "the sync succeeds at the first try");
       await cluster.assertConverges();
     },
@@ -153,21 +153,21 @@ export const scenarios: readonly Scenario[] = [
   {
     about: ["getProposalsFromTxnLog"],
     title: "a leader whose log starts after a follower's last zxid sends a snapshot",
-    given: [shortCommittedLog],
+    setupEdits: [shortCommittedLog],
     async run(rules) {
       const cluster = await TestCluster.open({ rules });
-      const [s1, s2, s3] = cluster.three;
+      const [s1, s2, s3] = cluster.firstThree;
       await cluster.write(s2, "/before");
       cluster.kill(s1);
       await cluster.writeMany(s2, "/in-the-snapshot", 5);
       cluster.kill(s3);
       await cluster.disks.wipe(s3);
       cluster.start(s3);
-      await cluster.serving(s2, s3);
+      await cluster.waitUntilServing(s2, s3);
       await cluster.writeMany(s2, "/in-the-log", 5);
       cluster.kill(s2, s3);
       cluster.start(s1, s3);
-      await cluster.serving(s1, s3);
+      await cluster.waitUntilServing(s1, s3);
       assert.equal(cluster.leader, s3);
       assert.equal(await cluster.read(s1, "/in-the-snapshot0"), "");
       await cluster.assertConverges();
@@ -195,20 +195,20 @@ export const scenarios: readonly Scenario[] = [
     title: "the connection breaks between DIFF and the closeSession that follows it",
     async run(rules) {
       const cluster = await TestCluster.open({ rules });
-      const [s1, s2, s3] = cluster.three;
+      const [s1, s2, s3] = cluster.firstThree;
       const owner = await cluster.connect(s2);
       await cluster.waitFor(owner.zk.create("/ephemeral", "", { mode: CreateMode.EPHEMERAL }));
-      await cluster.pass(20);
+      await cluster.advance(20);
       cluster.isolate(s1);
-      await cluster.stopsServing(s1);
+      await cluster.waitUntilNotServing(s1);
       await cluster.waitFor(owner.zk.close());
       cluster.heal();
       await cluster.holdBefore(s3, s1, ({ type }) => type === QuorumPacketType.PROPOSAL);
-      await cluster.pass(5);
+      await cluster.advance(5);
       cluster.reset(s1, s3);
-      await cluster.pass(20);
+      await cluster.advance(20);
       cluster.heal();
-      await cluster.serving(s1);
+      await cluster.waitUntilServing(s1);
       assert.equal(await cluster.read(s1, "/ephemeral"), null);
       await cluster.assertConverges();
     },
@@ -232,18 +232,18 @@ export const scenarios: readonly Scenario[] = [
   {
     about: ["ZOOKEEPER-4352"],
     title: "an empty server joins a leader that no longer has the first transactions in memory",
-    given: [shortCommittedLog],
+    setupEdits: [shortCommittedLog],
     async run(rules) {
       const cluster = await TestCluster.open({ rules });
-      const [s1, s2, s3] = cluster.three;
+      const [s1, s2, s3] = cluster.firstThree;
       await cluster.writeMany(s2, "/before", 3);
       cluster.kill(s1, s2, s3);
       await cluster.disks.wipe(s1);
       cluster.start(s2, s3);
-      await cluster.serving(s2, s3);
+      await cluster.waitUntilServing(s2, s3);
       await cluster.write(s2, "/after");
       cluster.start(s1);
-      await cluster.serving(s1);
+      await cluster.waitUntilServing(s1);
       assert.equal(await cluster.read(s1, "/before0"), "");
       await cluster.assertConverges();
     },
@@ -269,17 +269,17 @@ export const scenarios: readonly Scenario[] = [
     title: "a learner that has already accepted the epoch still has its uncommitted transactions truncated",
     async run(rules) {
       const cluster = await TestCluster.open({ rules });
-      const [, , s3] = cluster.three;
+      const [, , s3] = cluster.firstThree;
       await cluster.write(s3, "/before");
       await cluster.logUncommitted(s3, "/alone");
-      await cluster.pass(50);
+      await cluster.advance(50);
       cluster.kill(s3);
       await cluster.advanceEpochWithout(s3);
       cluster.disks.crashWhenStored(s3, /acceptedEpoch/);
       cluster.start(s3);
       await cluster.until("it has accepted the epoch", () => s3.isDown);
       cluster.start(s3);
-      await cluster.serving(s3);
+      await cluster.waitUntilServing(s3);
       assert.equal(await cluster.read(s3, "/alone"), null);
       await cluster.assertConverges();
     },

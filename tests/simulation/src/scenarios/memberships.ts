@@ -13,16 +13,16 @@ export const scenarios: readonly Scenario[] = [
     title: "an observer loses power right after storing the epoch of its sync",
     async run(rules) {
       const cluster = await TestCluster.open({ rules, observers: 1 });
-      const [s1, s2, s3] = cluster.three;
+      const [s1, s2, s3] = cluster.firstThree;
       const observer = cluster.servers[3] as typeof s1;
       await cluster.write(s3, "/before");
       cluster.kill(observer);
       await cluster.write(s3, "/missed");
       cluster.kill(s1, s2, s3);
       cluster.start(s1, s2, s3);
-      await cluster.serving(s1, s2, s3);
+      await cluster.waitUntilServing(s1, s2, s3);
       cluster.disks.crashWhenStored(observer, /currentEpoch/);
-      cluster.disks.slow(observer, 200, /log\./);
+      cluster.disks.setSyncLatency(observer, 200, /log\./);
       cluster.start(observer);
       await cluster.until("the server crashes", () => observer.isDown);
       // If it is promoted to a voter now, it votes with this epoch, so it must have the epoch's initial history.
@@ -43,20 +43,20 @@ export const scenarios: readonly Scenario[] = [
       const [s1, s2, s3, s4] = cluster.servers as [Server, Server, Server, Server];
       for (const server of [s1, s2, s3]) server.configText = zooCfg(server, [1, 2, 3]);
       cluster.start(s1, s2, s3);
-      await cluster.serving(s1, s2, s3);
+      await cluster.waitUntilServing(s1, s2, s3);
       await cluster.write(s3, "/of-three");
       cluster.start(s4);
-      await cluster.serving(s4);
+      await cluster.waitUntilServing(s4);
       for (const server of [s1, s2, s3]) {
         cluster.kill(server);
         server.configText = zooCfg(server, [1, 2, 3, 4]);
         cluster.start(server);
-        await cluster.serving(server);
+        await cluster.waitUntilServing(server);
         await cluster.write(server, `/through-${server.name}`);
       }
       await cluster.write(s4, "/of-four");
       cluster.kill(s3, s4);
-      await cluster.pass(3000);
+      await cluster.advance(3000);
       assert.ok(!s1.isServing && !s2.isServing, "two of four are no quorum");
       await cluster.assertConverges();
     },
@@ -77,18 +77,18 @@ export const scenarios: readonly Scenario[] = [
     about: ["ZOOKEEPER-2172"],
     title: "the membership changes while a follower is syncing",
     async run(rules) {
-      const cluster = await TestCluster.open({ rules, config: changing });
-      const [s1, s2, s3] = cluster.three;
+      const cluster = await TestCluster.open({ rules, config: reconfigSettings });
+      const [s1, s2, s3] = cluster.firstThree;
       cluster.kill(s1);
       await cluster.write(s3, "/missed");
-      cluster.disks.slow(s1, 500, /currentEpoch/);
+      cluster.disks.setSyncLatency(s1, 500, /currentEpoch/);
       cluster.start(s1);
       // The follower has received NEWLEADER, and its acknowledgement is waiting for the slow disk.
-      await cluster.pass(100);
-      await change(cluster, s2, "");
+      await cluster.advance(100);
+      await reconfigure(cluster, s2, "");
       assert.ok(!s1.isServing);
-      await cluster.serving();
-      await cluster.pass(100);
+      await cluster.waitUntilServing();
+      await cluster.advance(100);
       assert.deepEqual(
         await dynamicConfigOf(cluster, s1),
         await dynamicConfigOf(cluster, s3),
@@ -102,18 +102,18 @@ export const scenarios: readonly Scenario[] = [
     about: ["ZOOKEEPER-1324"],
     title: "a leader dies when a reconfiguration is in all logs, but only the leader knows that it is committed",
     async run(rules) {
-      const cluster = await TestCluster.open({ rules, config: changing });
-      const [s1, s2, s3] = cluster.three;
-      const held = [s1, s2].map((to) =>
-        cluster.holdingBefore(s3, to, ({ type }) => type === QuorumPacketType.COMMITANDACTIVATE),
+      const cluster = await TestCluster.open({ rules, config: reconfigSettings });
+      const [s1, s2, s3] = cluster.firstThree;
+      const heldPackets = [s1, s2].map((to) =>
+        cluster.startHoldingBefore(s3, to, ({ type }) => type === QuorumPacketType.COMMITANDACTIVATE),
       );
-      change(cluster, s3, lineOf(s3, "observer")).catch(() => {});
-      await cluster.until("it is committed", () => held.every((packet) => packet() !== null));
+      reconfigure(cluster, s3, serverLineOf(s3, "observer")).catch(() => {});
+      await cluster.until("it is committed", () => heldPackets.every((packet) => packet() !== null));
       for (const other of [s1, s2]) cluster.reset(s3, other);
       cluster.kill(s3);
       cluster.heal();
-      await cluster.serving(s1, s2);
-      await cluster.pass(100);
+      await cluster.waitUntilServing(s1, s2);
+      await cluster.advance(100);
       assert.match(
         (await dynamicConfigOf(cluster, s1))[1] ?? "",
         /^server\.3=.*:observer/m,
@@ -129,17 +129,17 @@ export const scenarios: readonly Scenario[] = [
     title:
       "three of five servers are partitioned while two of them become observers, and only one of the three has the proposal",
     async run(rules) {
-      const cluster = await TestCluster.open({ rules, servers: 5, config: changing });
+      const cluster = await TestCluster.open({ rules, servers: 5, config: reconfigSettings });
       const [s1, s2, s3, s4, s5] = cluster.servers as [Server, Server, Server, Server, Server];
       const { PROPOSAL, COMMITANDACTIVATE } = QuorumPacketType;
-      for (const other of [s2, s3]) cluster.holdingBefore(s5, other, ({ type }) => type === PROPOSAL);
-      cluster.holdingBefore(s5, s1, ({ type }) => type === COMMITANDACTIVATE);
-      await change(cluster, s5, `${lineOf(s1, "observer")},${lineOf(s2, "observer")}`);
+      for (const other of [s2, s3]) cluster.startHoldingBefore(s5, other, ({ type }) => type === PROPOSAL);
+      cluster.startHoldingBefore(s5, s1, ({ type }) => type === COMMITANDACTIVATE);
+      await reconfigure(cluster, s5, `${serverLineOf(s1, "observer")},${serverLineOf(s2, "observer")}`);
       for (const old of [s1, s2, s3]) for (const other of [s4, s5]) cluster.partition(old, other);
       await cluster.write(s4, "/of-two-of-three");
       // Servers 1 to 3 are a quorum of the old membership. If they started an epoch, it would override the writes of
       // servers 4 and 5.
-      await cluster.pass(20_000);
+      await cluster.advance(20_000);
       cluster.kill(s4, s5);
       await cluster.assertConverges();
     },
@@ -164,11 +164,11 @@ export const scenarios: readonly Scenario[] = [
     about: ["ZOOKEEPER-2778", "ZOOKEEPER-2080"],
     title: "a follower's new election port is in use, and the membership changes again",
     async run(rules) {
-      const cluster = await TestCluster.open({ rules, config: changing });
-      const [s1, s2, s3] = cluster.three;
+      const cluster = await TestCluster.open({ rules, config: reconfigSettings });
+      const [s1, s2, s3] = cluster.firstThree;
       const other = await cluster.waitFor(s1.machine.network.listen({ port: 3999 }, () => {}));
-      await change(cluster, s3, lineOf(s1, "participant").replace("3888", "3999"));
-      await change(cluster, s3, lineOf(s2, "observer"));
+      await reconfigure(cluster, s3, serverLineOf(s1, "participant").replace("3888", "3999"));
+      await reconfigure(cluster, s3, serverLineOf(s2, "observer"));
       await cluster.write(s3, "/with-it");
       await cluster.waitFor(other.close());
       await cluster.assertConverges();
@@ -187,14 +187,14 @@ export const scenarios: readonly Scenario[] = [
     about: ["ZOOKEEPER-2865"],
     title: "members become observers and voters again, and all servers keep the same files",
     async run(rules) {
-      const cluster = await TestCluster.open({ rules, config: changing });
+      const cluster = await TestCluster.open({ rules, config: reconfigSettings });
       const { servers } = cluster;
       for (const server of servers) {
         for (const role of ["observer", "participant"]) {
-          await change(cluster, cluster.leader, lineOf(server, role));
-          await cluster.serving();
-          await cluster.pass(100);
-          const [first, ...others] = await Promise.all(servers.map((each) => dynamicConfigOf(cluster, each)));
+          await reconfigure(cluster, cluster.leader, serverLineOf(server, role));
+          await cluster.waitUntilServing();
+          await cluster.advance(100);
+          const [first, ...others] = await Promise.all(servers.map((member) => dynamicConfigOf(cluster, member)));
           for (const other of others) assert.deepEqual(other, first, "the same file on all servers");
         }
       }
@@ -214,22 +214,22 @@ export const scenarios: readonly Scenario[] = [
     about: ["reconfiguration-on-full-disks"],
     title: "the disks of two servers are full while the third becomes an observer, and they restart",
     async run(rules) {
-      const cluster = await TestCluster.open({ rules, config: changing });
-      const [s1, s2, s3] = cluster.three;
+      const cluster = await TestCluster.open({ rules, config: reconfigSettings });
+      const [s1, s2, s3] = cluster.firstThree;
       let failures = 0;
       const isFull = (operation: string, path: string) => operation === "write" && path.startsWith("/conf/");
       for (const server of [s2, s3]) {
         cluster.disks.fail(server, (operation, path) => (isFull(operation, path) && ++failures > 0 ? "ENOSPC" : null));
       }
-      change(cluster, s1, lineOf(s1, "observer")).catch(() => {});
+      reconfigure(cluster, s1, serverLineOf(s1, "observer")).catch(() => {});
       await cluster.until("both servers try to write the membership", () => failures > 1);
-      await cluster.pass(100);
+      await cluster.advance(100);
       cluster.disks.clearFaults();
       cluster.isolate(s1);
-      await cluster.stopsServing(s1);
+      await cluster.waitUntilNotServing(s1);
       cluster.kill(s2, s3);
       cluster.start(s2, s3);
-      await cluster.serving(s2, s3);
+      await cluster.waitUntilServing(s2, s3);
       await cluster.assertConverges();
     },
     mutants: [
@@ -249,12 +249,12 @@ export const scenarios: readonly Scenario[] = [
       const cluster = await TestCluster.open({
         rules,
         servers: 2,
-        config: () => [...changing(), "standaloneEnabled=false"],
+        config: () => [...reconfigSettings(), "standaloneEnabled=false"],
       });
       const [s1, s2] = cluster.servers as [Server, Server];
-      cluster.holdingBefore(s2, s1, ({ type }) => type === QuorumPacketType.COMMITANDACTIVATE);
-      await change(cluster, s2, "", "2");
-      await cluster.pass(100);
+      cluster.startHoldingBefore(s2, s1, ({ type }) => type === QuorumPacketType.COMMITANDACTIVATE);
+      await reconfigure(cluster, s2, "", "2");
+      await cluster.advance(100);
       assert.doesNotMatch((await dynamicConfigOf(cluster, s2))[1] ?? "", /server\.2/);
       cluster.kill(s1, s2);
       // Server 1 still uses the old membership, so it needs the vote of server 2.
@@ -272,16 +272,16 @@ export const scenarios: readonly Scenario[] = [
   },
 ];
 
-const changing = (): string[] => [
+const reconfigSettings = (): string[] => [
   "reconfigEnabled=true",
   `DigestAuthenticationProvider.superDigest=${OPERATOR.digest}`,
 ];
 
-const lineOf = ({ id, machine: { address } }: Server, role: string): string =>
+const serverLineOf = ({ id, machine: { address } }: Server, role: string): string =>
   `server.${id}=${address}:2888:3888:${role};${address}:${CLIENT_PORT}`;
 
-async function change(cluster: TestCluster, by: Server, joining: string, leaving = ""): Promise<void> {
-  const { zk } = await cluster.connect(by);
+async function reconfigure(cluster: TestCluster, server: Server, joining: string, leaving = ""): Promise<void> {
+  const { zk } = await cluster.connect(server);
   await cluster.waitFor(zk.addAuth("digest", OPERATOR.password));
   // The reply may be lost if the change replaces the leader.
   await cluster.waitFor(

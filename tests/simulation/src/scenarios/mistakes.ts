@@ -11,18 +11,18 @@ export const scenarios: readonly Scenario[] = [
     about: ["late-member-with-old-data"],
     title: "two of three servers lose their data directories and keep serving, and the third returns with the old data",
     async run(rules) {
-      const before = await ensembleOfLaterEpoch(rules);
+      const oldCluster = await ensembleOfLaterEpoch(rules);
       const cluster = new TestCluster({ rules });
-      const [s1, s2, s3] = cluster.three;
-      await cluster.disks.putFiles(s3, await before.disks.filesOf(before.three[2]));
+      const [s1, s2, s3] = cluster.firstThree;
+      await cluster.disks.putFiles(s3, await oldCluster.disks.filesOf(oldCluster.firstThree[2]));
       cluster.start(s1, s2);
-      await cluster.serving(s1, s2);
+      await cluster.waitUntilServing(s1, s2);
       await cluster.write(s2, "/since");
       const { leader } = cluster;
       startWithForeignData(cluster, s3);
       await cluster.until("the server is rejected", () => cluster.countLogs(s3, REFUSED) > 0, 10_000);
       await cluster.write(s1, "/meanwhile");
-      await cluster.pass(10_000);
+      await cluster.advance(10_000);
       assert.equal(cluster.leader, leader, "the others keep their leader");
       assert.ok(cluster.countLogs(s3, "looking for a leader again") > 5, "it keeps retrying");
       assert.equal(await cluster.read(s1, "/since"), "");
@@ -48,9 +48,9 @@ async function ensembleOfLaterEpoch(rules: Rules): Promise<TestCluster> {
     await cluster.write(cluster.leader, `/of-epoch-${epoch}`);
     const { leader } = cluster;
     cluster.kill(leader);
-    await cluster.serving();
+    await cluster.waitUntilServing();
     cluster.start(leader);
-    await cluster.serving();
+    await cluster.waitUntilServing();
   }
   await cluster.write(cluster.leader, "/last");
   cluster.kill(...cluster.servers);
@@ -60,5 +60,5 @@ async function ensembleOfLaterEpoch(rules: Rules): Promise<TestCluster> {
 /** Starts a server with data from another history, and allows the errors that this causes. */
 function startWithForeignData(cluster: TestCluster, server: ServerNode): void {
   cluster.start(server);
-  for (const one of cluster.servers) one.allowErrors();
+  for (const member of cluster.servers) member.allowErrors();
 }

@@ -9,7 +9,7 @@ const QUORUM_PORT = 2888;
 interface Gate {
   readonly from: string;
   readonly to: string;
-  readonly isWanted: (packet: QuorumPacket) => boolean;
+  readonly matches: (packet: QuorumPacket) => boolean;
   readonly onHeld: (packet: QuorumPacket) => void;
 }
 
@@ -23,23 +23,23 @@ export class PacketGate {
   }
 
   /** Holds the next matching packet. `onHeld` must partition the network in that direction. */
-  closeBefore(direction: { from: Machine; to: Machine }, isWanted: Gate["isWanted"], onHeld: Gate["onHeld"]): void {
-    this.#gates = [...this.#gates, { from: direction.from.address, to: direction.to.address, isWanted, onHeld }];
-    this.#network.passes = (to, bytes) => this.#passes(to, bytes);
+  closeBefore(direction: { from: Machine; to: Machine }, matches: Gate["matches"], onHeld: Gate["onHeld"]): void {
+    this.#gates = [...this.#gates, { from: direction.from.address, to: direction.to.address, matches, onHeld }];
+    this.#network.deliveryFilter = (to, bytes) => this.#deliverableBytes(to, bytes);
   }
 
   /** Stops inspecting traffic. */
   open(): void {
     this.#gates = [];
-    this.#network.passes = null;
+    this.#network.deliveryFilter = null;
   }
 
-  #passes({ localAddress, localPort, remoteAddress, remotePort }: SimConnection, bytes: Uint8Array): number {
+  #deliverableBytes({ localAddress, localPort, remoteAddress, remotePort }: SimConnection, bytes: Uint8Array): number {
     if (localPort !== QUORUM_PORT && remotePort !== QUORUM_PORT) return bytes.length;
     const gates = this.#gates.filter(({ from, to }) => from === remoteAddress && to === localAddress);
     if (gates.length === 0) return bytes.length;
     for (const { packet, start } of packetsIn(bytes)) {
-      const gate = gates.find(({ isWanted }) => isWanted(packet));
+      const gate = gates.find(({ matches }) => matches(packet));
       if (gate === undefined) continue;
       this.#gates = this.#gates.filter((other) => other !== gate);
       gate.onHeld(packet);

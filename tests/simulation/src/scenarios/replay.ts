@@ -157,7 +157,7 @@ export const scenarios: readonly Scenario[] = [
         fixture.finish();
       };
       fixture.tree.watches.addData("/a", { id: 1, process: begin });
-      fixture.write({ type: OpCode.multi, txns: [fixture.creation("/a"), fixture.creation("/b")] });
+      fixture.write({ type: OpCode.multi, txns: [fixture.buildCreateTxn("/a"), fixture.buildCreateTxn("/b")] });
       fixture.assertReloads();
     },
     mutants: [

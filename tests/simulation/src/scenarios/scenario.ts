@@ -4,7 +4,7 @@ import type { Rules as AllRules } from "@vivarium/server/internal/ensemble";
 export type Rules = Partial<AllRules>;
 
 /** A variant of the server with one deliberate bug. */
-export type Mutant = SwitchedOff | Rewritten;
+export type Mutant = DisabledRuleMutant | SourceEditMutant;
 
 interface MutantBase {
   /** The expected error. A mutant that fails for another reason proves nothing. */
@@ -12,12 +12,12 @@ interface MutantBase {
 }
 
 /** A mutant with one ZAB rule switched off. */
-interface SwitchedOff extends MutantBase {
+interface DisabledRuleMutant extends MutantBase {
   readonly without: keyof Rules;
 }
 
 /** A mutant with edited source code. */
-interface Rewritten extends MutantBase, Edit {
+interface SourceEditMutant extends MutantBase, Edit {
   /** A description of the bug. */
   readonly bug: string;
   /** Further edits, to disable safeguards that would mask the bug. */
@@ -41,7 +41,7 @@ export interface Scenario {
   readonly about: readonly string[];
   readonly title: string;
   /** Edits applied both with and without a mutant, for example to lower a limit that would take too long to reach. */
-  readonly given?: readonly Edit[];
+  readonly setupEdits?: readonly Edit[];
   /**
    * Runs the scenario.
    *

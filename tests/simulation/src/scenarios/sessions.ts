@@ -13,16 +13,16 @@ export const scenarios: readonly Scenario[] = [
     title: "a new leader learned of a session in a sync, and its client never reconnects",
     async run(rules) {
       const cluster = await TestCluster.open({ rules });
-      const [s1, s2, s3] = cluster.three;
+      const [s1, s2, s3] = cluster.firstThree;
       await cluster.write(s3, "/before");
       cluster.kill(s2);
       const client = await cluster.rawSession(s1, null, 2000);
       createEphemeral(client, "/ephemeral");
       await cluster.until("it is created", () => client.replies.length > 0);
       cluster.start(s2);
-      await cluster.serving(s2);
+      await cluster.waitUntilServing(s2);
       cluster.kill(s3);
-      await cluster.serving(s1, s2);
+      await cluster.waitUntilServing(s1, s2);
       assert.equal(cluster.leader, s2);
       const isGone = (): boolean => s2.running.server.tree.nodes.findPath("/ephemeral") === NONE;
       await cluster.until("the session has expired", isGone, 5000);
@@ -43,12 +43,12 @@ export const scenarios: readonly Scenario[] = [
     title: "a session creates an ephemeral while its expiry is being committed",
     async run(rules) {
       const cluster = await TestCluster.open({ rules });
-      const [s1, , s3] = cluster.three;
+      const [s1, , s3] = cluster.firstThree;
       const client = await cluster.rawSession(s1, null, 800);
-      for (const server of cluster.servers) cluster.disks.slow(server, 100, /log\./);
+      for (const server of cluster.servers) cluster.disks.setSyncLatency(server, 100, /log\./);
       await cluster.until("it expires", () => cluster.countLogs(s3, "session expired") > 0, 5000);
       createEphemeral(client, "/ephemeral");
-      await cluster.pass(500);
+      await cluster.advance(500);
       await cluster.assertConverges();
       assert.equal(await cluster.read(s1, "/ephemeral"), null);
     },
@@ -75,7 +75,7 @@ export const scenarios: readonly Scenario[] = [
     async run(rules) {
       const config = (): string[] => ["localSessionsEnabled=true", "localSessionsUpgradingEnabled=true"];
       const cluster = await TestCluster.open({ rules, config });
-      const [s1, s2] = cluster.three;
+      const [s1, s2] = cluster.firstThree;
       const client = await cluster.rawSession(s1, null, 800);
       createEphemeral(client, "/ephemeral");
       await cluster.until("it is created", () => client.replies[0]?.err === 0);
@@ -134,18 +134,18 @@ export const scenarios: readonly Scenario[] = [
     title: "a client sets a watch, loses its connection, and misses the next change",
     async run(rules) {
       const cluster = await TestCluster.open({ rules });
-      const [s1, s2] = cluster.three;
+      const [s1, s2] = cluster.firstThree;
       const writer = await cluster.connect(s2);
       await cluster.waitFor(writer.zk.create("/n", "old"));
       const { zk, machine } = await cluster.connect(s1);
-      await cluster.pass(20);
+      await cluster.advance(20);
       let events = 0;
       await cluster.waitFor(zk.getData("/n", { watch: () => events++ }));
       const { network } = cluster.sim;
       network.partition(machine, s1.machine);
       network.reset(machine, s1.machine);
       await cluster.waitFor(writer.zk.setData("/n", "new"));
-      await cluster.pass(20);
+      await cluster.advance(20);
       network.heal(machine, s1.machine);
       await cluster.until("the watch fires", () => events > 0, 5000);
       await cluster.assertConverges();
@@ -165,14 +165,14 @@ export const scenarios: readonly Scenario[] = [
     title: "a watch waits for a node that its client may not read",
     async run(rules) {
       const cluster = await TestCluster.open({ rules });
-      const [s1, s2] = cluster.three;
+      const [s1, s2] = cluster.firstThree;
       const unauthorized = await cluster.connect(s1);
       let events = 0;
       await cluster.waitFor(unauthorized.zk.exists("/secret", { watch: () => events++ }));
       const owner = await cluster.connect(s2);
       await cluster.waitFor(owner.zk.addAuth("digest", "me:secret"));
       await cluster.waitFor(owner.zk.create("/secret", "", { acl: CREATOR_ALL_ACL }));
-      await cluster.pass(100);
+      await cluster.advance(100);
       assert.equal(events, 0, "no event is sent for an unreadable node");
       await cluster.assertConverges();
     },
@@ -191,17 +191,17 @@ export const scenarios: readonly Scenario[] = [
     title: "a leader without TTL support mistakes a TTL node for an orphaned ephemeral",
     async run(rules) {
       const cluster = new TestCluster({ rules, config: (id) => (id === 3 ? [] : ["extendedTypesEnabled=true"]) });
-      const [s1, s2, s3] = cluster.three;
+      const [s1, s2, s3] = cluster.firstThree;
       cluster.start(s1, s2);
-      await cluster.serving(s1, s2);
+      await cluster.waitUntilServing(s1, s2);
       const { zk } = await cluster.connect(s2);
       await cluster.waitFor(zk.create("/ttl", "", { mode: CreateMode.PERSISTENT_WITH_TTL, ttlMs: 1_000_000 }));
       cluster.start(s3);
-      await cluster.serving(s3);
+      await cluster.waitUntilServing(s3);
       cluster.kill(s1, s2);
-      await cluster.stopsServing(s3);
+      await cluster.waitUntilNotServing(s3);
       cluster.start(s1);
-      await cluster.serving(s1, s3);
+      await cluster.waitUntilServing(s1, s3);
       assert.equal(cluster.leader, s3);
       await cluster.write(s1, "/after");
       const [one, other] = [s1, s3].map(({ running }) => running.server.tree.digest());
@@ -220,9 +220,9 @@ export const scenarios: readonly Scenario[] = [
 ];
 
 async function stayAlive(cluster: TestCluster, client: RawClient, ms: number): Promise<void> {
-  for (let passed = 0; passed < ms; passed += 200) {
+  for (let elapsedMs = 0; elapsedMs < ms; elapsedMs += 200) {
     client.send(ping);
-    await cluster.pass(200);
+    await cluster.advance(200);
   }
 }
 

@@ -23,14 +23,14 @@ export const scenarios: readonly Scenario[] = [
     title: "a leader dies while the others write snapshots to slow disks",
     async run(rules) {
       const cluster = await TestCluster.open({ rules, config: () => ["snapCount=10"] });
-      const [s1, s2, s3] = cluster.three;
-      const written = () => cluster.countLogs(s1, "snapshot written") + cluster.countLogs(s2, "snapshot written");
-      for (const server of cluster.three) cluster.disks.slow(server, 60_000, /snapshot/);
-      const before = written();
+      const [s1, s2, s3] = cluster.firstThree;
+      const countSnapshots = () => cluster.countLogs(s1, "snapshot written") + cluster.countLogs(s2, "snapshot written");
+      for (const server of cluster.firstThree) cluster.disks.setSyncLatency(server, 60_000, /snapshot/);
+      const before = countSnapshots();
       await cluster.writeMany(s3, "/n", 12);
       cluster.kill(s3);
       await cluster.until("the others serve", () => s1.isServing && s2.role === "leader", 3000);
-      assert.equal(written(), before, "the snapshots were still being written");
+      assert.equal(countSnapshots(), before, "the snapshots were still being written");
       await cluster.write(s1, "/next");
       await cluster.assertConverges();
     },
@@ -49,16 +49,16 @@ export const scenarios: readonly Scenario[] = [
     title: "a server has a snapshot of an uncommitted transaction",
     async run(rules) {
       const cluster = await TestCluster.open({ rules });
-      const [, , s3] = cluster.three;
+      const [, , s3] = cluster.firstThree;
       await cluster.write(s3, "/before");
       await cluster.logUncommitted(s3, "/alone");
-      await cluster.pass(50);
+      await cluster.advance(50);
       cluster.kill(s3);
-      await cluster.disks.withDisk(s3, () => snapshotOfAll(cluster, s3));
+      await cluster.disks.withDisk(s3, () => snapshotEntireLog(cluster, s3));
       assert.equal((await cluster.disks.filesWith(s3, "/alone")).length, 2);
       await cluster.advanceEpochWithout(s3);
       cluster.start(s3);
-      await cluster.serving(s3);
+      await cluster.waitUntilServing(s3);
       assert.deepEqual(await cluster.disks.filesWith(s3, "/alone"), []);
       await cluster.assertConverges();
     },
@@ -75,19 +75,19 @@ export const scenarios: readonly Scenario[] = [
   {
     about: ["ZOOKEEPER-3104", "ZOOKEEPER-3589"],
     title: "a write is committed but not yet applied when a snapshot for a follower starts",
-    given: [shortCommittedLog, slowToApply],
+    setupEdits: [shortCommittedLog, slowToApply],
     async run(rules) {
       const cluster = await TestCluster.open({ rules, config: () => [NO_SYNC_FROM_DISK] });
-      const [s1, , s3] = cluster.three;
+      const [s1, , s3] = cluster.firstThree;
       cluster.kill(s1);
       await cluster.disks.wipe(s1);
       await cluster.writeMany(s3, "/before", 3);
       cluster.start(s1);
       await cluster.holdBefore(s1, s3, ({ type }) => type === QuorumPacketType.ACKEPOCH);
       await cluster.writeWithoutWaiting(s3, "/committed");
-      await cluster.pass(APPLY_MS / 2);
+      await cluster.advance(APPLY_MS / 2);
       cluster.heal();
-      await cluster.serving(s1);
+      await cluster.waitUntilServing(s1);
       assert.equal(await cluster.read(s1, "/committed"), "");
       await cluster.assertConverges();
     },
@@ -104,25 +104,25 @@ export const scenarios: readonly Scenario[] = [
   {
     about: ["ZOOKEEPER-3642"],
     title: "the connection breaks between a snapshot and NEWLEADER",
-    given: [shortCommittedLog],
+    setupEdits: [shortCommittedLog],
     async run(rules) {
       const cluster = await TestCluster.open({ rules, config: () => [NO_SYNC_FROM_DISK] });
-      const [s1, s2, s3] = cluster.three;
+      const [s1, s2, s3] = cluster.firstThree;
       cluster.kill(s1);
       await cluster.disks.wipe(s1);
       await cluster.writeMany(s3, "/before", 3);
       cluster.start(s1);
       await cluster.holdBefore(s3, s1, ({ type }) => type === QuorumPacketType.NEWLEADER);
-      await cluster.pass(5);
+      await cluster.advance(5);
       cluster.reset(s1, s3);
-      await cluster.pass(20);
+      await cluster.advance(20);
       cluster.heal();
-      await cluster.serving(s1);
+      await cluster.waitUntilServing(s1);
       cluster.kill(s2);
       await cluster.write(s3, "/after");
       cluster.powerOff(s1, s3);
       cluster.start(s1, s2);
-      await cluster.serving(s1, s2);
+      await cluster.waitUntilServing(s1, s2);
       await cluster.assertConverges();
     },
     mutants: [{ without: "discardUnstoredSnapshot", fails: /a transaction follows the one before it/ }],
@@ -130,19 +130,19 @@ export const scenarios: readonly Scenario[] = [
   {
     about: ["ZOOKEEPER-2872"],
     title: "the power fails after transactions that follow a leader's snapshot",
-    given: [shortCommittedLog],
+    setupEdits: [shortCommittedLog],
     async run(rules) {
       const cluster = await TestCluster.open({ rules, config: () => [NO_SYNC_FROM_DISK] });
-      const [s1, s2, s3] = cluster.three;
+      const [s1, s2, s3] = cluster.firstThree;
       cluster.kill(s1);
       await cluster.writeMany(s3, "/in-the-snapshot", 5);
       cluster.start(s1);
-      await cluster.serving(s1);
+      await cluster.waitUntilServing(s1);
       cluster.kill(s2);
       await cluster.write(s3, "/in-the-log");
       cluster.powerOff(s1, s3);
       cluster.start(s1, s2);
-      await cluster.serving(s1, s2);
+      await cluster.waitUntilServing(s1, s2);
       await cluster.assertConverges();
     },
     mutants: [
@@ -160,7 +160,7 @@ export const scenarios: readonly Scenario[] = [
     title: "a new ensemble restarts before its first periodic snapshot",
     async run(rules) {
       const cluster = await TestCluster.open({ rules });
-      const [s1, s2, s3] = cluster.three;
+      const [s1, s2, s3] = cluster.firstThree;
       await cluster.write(s3, "/n");
       cluster.kill(s1, s2, s3);
       await cluster.assertConverges();
@@ -178,7 +178,7 @@ export const scenarios: readonly Scenario[] = [
 ];
 
 /** Snapshots everything in the log, committed or not, as Apache's server used to do when it became leader. */
-async function snapshotOfAll(cluster: TestCluster, { machine }: ServerNode): Promise<void> {
+async function snapshotEntireLog(cluster: TestCluster, { machine }: ServerNode): Promise<void> {
   const storage = await cluster.waitFor(
     Storage.open({
       disk: machine.disk,

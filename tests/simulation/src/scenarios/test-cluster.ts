@@ -31,8 +31,8 @@ const DEFAULT_TIMEOUT_MS = 130_000;
  */
 export class TestCluster {
   readonly sim = new LossySimulation(1, debugPrint);
-  readonly #time = new Timeline(this.sim);
-  readonly committedHistory = new CommittedHistory((found) => this.#time.report(found));
+  readonly #timeline = new Timeline(this.sim);
+  readonly committedHistory = new CommittedHistory((newViolation) => this.#timeline.report(newViolation));
   readonly servers: readonly ServerNode[];
   readonly disks = new ClusterDisks(this);
   readonly #gate = new PacketGate(this.sim.network);
@@ -45,7 +45,7 @@ export class TestCluster {
 
   /** Creates the cluster with all servers down. */
   constructor(options: TestClusterOptions) {
-    this.sim.loop.onError = (error) => this.#time.report(violation("programs do not throw", textOf(error)));
+    this.sim.loop.onError = (error) => this.#timeline.report(violation("programs do not throw", textOf(error)));
     this.servers = createServers(this.sim, this.committedHistory, options);
   }
 
@@ -53,14 +53,14 @@ export class TestCluster {
   static async open(options: TestClusterOptions): Promise<TestCluster> {
     const cluster = new TestCluster(options);
     cluster.start(...cluster.servers);
-    await cluster.serving();
+    await cluster.waitUntilServing();
     return cluster;
   }
 
   // --- Servers
 
   /** The first three servers. The last is the initial leader, because the highest id wins a tie. */
-  get three(): [ServerNode, ServerNode, ServerNode] {
+  get firstThree(): [ServerNode, ServerNode, ServerNode] {
     return this.servers.slice(0, 3) as [ServerNode, ServerNode, ServerNode];
   }
 
@@ -77,12 +77,12 @@ export class TestCluster {
 
   // --- Time
 
-  pass(ms: number): Promise<void> {
-    return this.#time.pass(ms);
+  advance(ms: number): Promise<void> {
+    return this.#timeline.advance(ms);
   }
 
   async until(what: string, condition: () => boolean, timeoutMs = DEFAULT_TIMEOUT_MS): Promise<void> {
-    await this.#time.pass(timeoutMs, condition);
+    await this.#timeline.advance(timeoutMs, condition);
     assert.ok(condition(), `${what}: not within ${timeoutMs} ms`);
   }
 
@@ -98,11 +98,11 @@ export class TestCluster {
   }
 
   /** Waits until there is a leader and these servers are serving. Default: all servers that are not down. */
-  serving(...servers: readonly ServerNode[]): Promise<void> {
-    const wanted = servers.length > 0 ? servers : this.servers.filter(({ isDown }) => !isDown);
-    const names = wanted.map(({ name }) => name).join(" and ");
-    const leads = (): boolean => this.servers.some(({ role }) => role === "leader");
-    return this.until(`${names} serve`, () => leads() && wanted.every(({ isServing }) => isServing));
+  waitUntilServing(...servers: readonly ServerNode[]): Promise<void> {
+    const targetServers = servers.length > 0 ? servers : this.servers.filter(({ isDown }) => !isDown);
+    const names = targetServers.map(({ name }) => name).join(" and ");
+    const hasLeader = (): boolean => this.servers.some(({ role }) => role === "leader");
+    return this.until(`${names} serve`, () => hasLeader() && targetServers.every(({ isServing }) => isServing));
   }
 
   // --- Starting and stopping
@@ -121,15 +121,15 @@ export class TestCluster {
     for (const server of servers) this.#takeDown(server, () => server.powerOff());
   }
 
-  #takeDown(server: ServerNode, how: () => void): void {
+  #takeDown(server: ServerNode, stop: () => void): void {
     this.sim.trace.add(server.name, "fault", "goes down");
     server.machine.disk.crashPoint = null;
-    how();
+    stop();
   }
 
   /** Counts the server's trace lines that contain `text`. */
   countLogs(server: ServerNode, text: string): number {
-    return this.sim.trace.lines.filter(({ who, what }) => who === server.name && what.includes(text)).length;
+    return this.sim.trace.lines.filter(({ source, message }) => source === server.name && message.includes(text)).length;
   }
 
   // --- Network
@@ -151,7 +151,7 @@ export class TestCluster {
   }
 
   /** Waits until a partitioned server stops serving. */
-  stopsServing(server: ServerNode): Promise<void> {
+  waitUntilNotServing(server: ServerNode): Promise<void> {
     return this.until(`${server.name} stops serving`, () => !server.isServing);
   }
 
@@ -164,7 +164,7 @@ export class TestCluster {
   /** Waits until the other servers commit a write in a later epoch, then heals the network. */
   async advanceEpochWithout(server: ServerNode): Promise<void> {
     const others = this.servers.filter((other) => other !== server);
-    await this.serving(...others);
+    await this.waitUntilServing(...others);
     await this.write(others.at(-1) as ServerNode, "/of-epoch-2");
     this.heal();
   }
@@ -187,21 +187,21 @@ export class TestCluster {
   async holdBefore(
     from: ServerNode,
     to: ServerNode,
-    isWanted: (packet: QuorumPacket) => boolean,
+    matches: (packet: QuorumPacket) => boolean,
   ): Promise<QuorumPacket> {
-    const held = this.holdingBefore(from, to, isWanted);
+    const held = this.startHoldingBefore(from, to, matches);
     await this.until(`${from.name} sends the expected packet to ${to.name}`, () => held() !== null);
     return held() as QuorumPacket;
   }
 
   /** Like `holdBefore`, but does not wait. The returned function gives the packet once it is held. */
-  holdingBefore(
+  startHoldingBefore(
     from: ServerNode,
     to: ServerNode,
-    isWanted: (packet: QuorumPacket) => boolean,
+    matches: (packet: QuorumPacket) => boolean,
   ): () => QuorumPacket | null {
     let held: QuorumPacket | null = null;
-    this.#gate.closeBefore({ from: from.machine, to: to.machine }, isWanted, (packet) => {
+    this.#gate.closeBefore({ from: from.machine, to: to.machine }, matches, (packet) => {
       held = packet;
       this.partitionOneWay(from, to);
     });
@@ -229,7 +229,7 @@ export class TestCluster {
     const machine = new Machine(this.sim, { name: `c${number}`, address: clientAddress(number), clockRate: 1 });
     machine.boot();
     const connection = machine.network.connect({ host: server.machine.address, port });
-    return new RawClient(connection, () => this.pass(PROPAGATION_MS));
+    return new RawClient(connection, () => this.advance(PROPAGATION_MS));
   }
 
   /** Opens a raw connection and establishes or resumes a session. */
@@ -239,15 +239,15 @@ export class TestCluster {
     timeOut = 600_000,
   ): Promise<RawClient> {
     const client = this.rawClient(server);
-    client.sendHello({ ...session, timeOut });
-    await this.until("a session", () => client.greeting !== undefined);
+    client.sendConnectRequest({ ...session, timeOut });
+    await this.until("a session", () => client.connectResponse !== undefined);
     return client;
   }
 
   /** Returns the server's client, creating a new one after each restart of the server. */
   async #clientOf(server: ServerNode): Promise<ClusterClient> {
-    const known = this.#clients.get(server);
-    const client = known?.startCount === server.starts ? known.client : await this.connect(server);
+    const cached = this.#clients.get(server);
+    const client = cached?.startCount === server.starts ? cached.client : await this.connect(server);
     this.#clients.set(server, { client, startCount: server.starts });
     await this.until(`${server.name} has its client`, () => client.zk.state === "connected");
     return client;
@@ -256,11 +256,11 @@ export class TestCluster {
   /** Creates or updates a node through a server, and waits for the acknowledgement. */
   async write(server: ServerNode, path: string, data = ""): Promise<void> {
     const { zk } = await this.#clientOf(server);
-    await this.waitFor(this.#written(zk, path, data));
-    await this.pass(PROPAGATION_MS);
+    await this.waitFor(this.#createOrUpdate(zk, path, data));
+    await this.advance(PROPAGATION_MS);
   }
 
-  async #written(zk: ZooKeeper, path: string, data: string): Promise<void> {
+  async #createOrUpdate(zk: ZooKeeper, path: string, data: string): Promise<void> {
     await zk.create(path, data).catch((error) => {
       if (!/NODEEXISTS/.test(String(error))) throw error;
       return zk.setData(path, data);
@@ -275,7 +275,7 @@ export class TestCluster {
   /** Sends writes without waiting. Any that are acknowledged later must survive. */
   async writeWithoutWaiting(server: ServerNode, ...paths: string[]): Promise<void> {
     const { zk } = await this.#clientOf(server);
-    for (const path of paths) this.#written(zk, path, "").catch(() => {});
+    for (const path of paths) this.#createOrUpdate(zk, path, "").catch(() => {});
   }
 
   /** Reads a node through a server. Returns null if the node does not exist. */
@@ -302,7 +302,7 @@ export class TestCluster {
   }
 
   async #assertSameState(): Promise<void> {
-    await this.serving(...this.servers);
+    await this.waitUntilServing(...this.servers);
     const positions = (): Set<number> =>
       new Set(this.servers.map((server) => positionOf(server, this.committedHistory)));
     await this.until(
@@ -313,13 +313,13 @@ export class TestCluster {
       checkTree(name, running.server.tree, this.committedHistory);
       for (const [path, data] of this.#acknowledged) this.#assertHasNode(name, running.server.tree, path, data);
     }
-    this.#time.throwIfViolated();
+    this.#timeline.throwIfViolated();
   }
 
   #assertHasNode(name: string, tree: ServerNode["running"]["server"]["tree"], path: string, data: string): void {
     const node = tree.nodes.findPath(path);
     if (node !== NONE && Buffer.from(tree.nodes.data(node) ?? []).toString() === data) return;
-    this.#time.report(
+    this.#timeline.report(
       violation("acknowledged writes survive", `${name} lacks ${path} at 0x${zxidHex(tree.lastProcessedZxid)}`),
     );
   }

@@ -11,7 +11,7 @@ export interface Search {
   readonly limit: number;
   readonly optionsOf: (seed: number) => SeedOptions;
   /** Returns false for seeds to skip, because they lack the faults that trigger the bug. */
-  readonly suits?: ((swarm: SwarmOptions) => boolean) | undefined;
+  readonly isSuitable?: ((swarm: SwarmOptions) => boolean) | undefined;
   readonly run: (options: SeedOptions) => Promise<SeedReport>;
   /** The violation to look for, as "rule: description". Default: any. */
   readonly fails?: RegExp;
@@ -22,13 +22,13 @@ export interface Search {
  * search continues past the recorded seed and prints the new one to record.
  */
 export async function findSeed(t: TestContext, search: Search): Promise<SeedOptions> {
-  const { from, limit, optionsOf, suits = () => true, run, fails = /./ } = search;
+  const { from, limit, optionsOf, isSuitable = () => true, run, fails = /./ } = search;
   for (let seed = from, tried = 0; tried < limit; seed++) {
     const options = optionsOf(seed);
-    if (!suits(drawSwarm(new Simulation(seed), { servers: 1, runSize: "mixed", ...options }))) continue;
+    if (!isSuitable(drawSwarm(new Simulation(seed), { servers: 1, runSize: "mixed", ...options }))) continue;
     tried++;
     const { violation } = await run(options);
-    if (violation === null || !fails.test(`${violation.rule}: ${violation.what}`)) continue;
+    if (violation === null || !fails.test(`${violation.rule}: ${violation.description}`)) continue;
     if (seed !== from)
       t.diagnostic(`found after ${tried} seeds; to make this test fast again, change ${from} to ${seed}`);
     return options;

@@ -1,7 +1,7 @@
 import { OpCode, type Stat, type Zxid } from "@vivarium/core/protocol";
 import { checkReads } from "../checkers/check-reads.ts";
-import { checkSafeWrites } from "../checkers/check-safe-writes.ts";
-import { checkLockExclusion, checkNothingLeft } from "../checkers/check-sessions.ts";
+import { checkIdempotentWrites } from "../checkers/check-safe-writes.ts";
+import { checkLockExclusion, checkNoSessionsRemain } from "../checkers/check-sessions.ts";
 import { checkSubtrees } from "../checkers/check-subtrees.ts";
 import { checkValues } from "../checkers/check-values.ts";
 import { checkWatches } from "../checkers/check-watches.ts";
@@ -27,7 +27,7 @@ export class HistoryBuilder {
       connections: 1,
       operations: [],
       subtreeWatches: [],
-      safeNodes: [],
+      idempotentlyCreatedPaths: [],
       guaranteedDeletes: [],
       closing: false,
       alive: true,
@@ -38,7 +38,7 @@ export class HistoryBuilder {
     return session;
   }
 
-  commit(zxid: Zxid, given: Partial<CommittedTxn> = {}): void {
+  commit(zxid: Zxid, overrides: Partial<CommittedTxn> = {}): void {
     const txn: CommittedTxn = {
       zxid,
       sessionId: 1n,
@@ -46,16 +46,16 @@ export class HistoryBuilder {
       type: OpCode.setData,
       time: 0,
       effects: [],
-      closes: [],
+      deletedEphemerals: [],
       digest: BigInt(zxid),
       atMs: this.#nowMs,
-      ...given,
+      ...overrides,
     };
-    this.committedHistory.applied("s1", txn, this.committedHistory.before(zxid));
+    this.committedHistory.recordApplied("s1", txn, this.committedHistory.before(zxid));
   }
 
   /** Records a completed call that overlaps no other call. It succeeds unless `outcome` is given. */
-  call(session: SessionRecord, given: Partial<Operation>): Operation {
+  call(session: SessionRecord, overrides: Partial<Operation>): Operation {
     const operation: Operation = {
       kind: "sync",
       path: "/",
@@ -75,22 +75,22 @@ export class HistoryBuilder {
       returnedMs: ++this.#nowMs,
       order: this.history.nextOrder(),
       connection: session.connections,
-      seen: this.committedHistory.lastZxid,
+      lastSeenZxid: this.committedHistory.lastZxid,
       stat: null,
-      found: "",
+      returnedData: "",
       children: [],
       createdPath: "",
       reads: [],
-      ...given,
+      ...overrides,
     };
     session.operations.push(operation);
     this.history.operations.push(operation);
-    this.history.maxSeen = Math.max(this.history.maxSeen, operation.seen);
+    this.history.maxSeen = Math.max(this.history.maxSeen, operation.lastSeenZxid);
     return operation;
   }
 
   /** A write that is committed and acknowledged. */
-  write(session: SessionRecord, effect: Effect, given: Partial<Operation> = {}): Operation {
+  write(session: SessionRecord, effect: Effect, overrides: Partial<Operation> = {}): Operation {
     const zxid = this.committedHistory.lastZxid + 1;
     const type = { create: OpCode.create2, setData: OpCode.setData, delete: OpCode.delete }[effect.kind];
     const maxSeenBefore = this.history.maxSeen;
@@ -101,7 +101,7 @@ export class HistoryBuilder {
       data: effect.kind === "delete" ? "" : effect.data,
       createdPath: effect.kind === "create" ? effect.path : "",
       maxSeenBefore,
-      ...given,
+      ...overrides,
     });
   }
 
@@ -109,9 +109,9 @@ export class HistoryBuilder {
     return this.write(session, { kind: "create", path, data, owner });
   }
 
-  setData(session: SessionRecord, path: string, data: string, given: Partial<Operation> = {}): Operation {
+  setData(session: SessionRecord, path: string, data: string, overrides: Partial<Operation> = {}): Operation {
     const version = (this.committedHistory.model.nodes.get(path)?.version ?? 0) + 1;
-    return this.write(session, { kind: "setData", path, data, version }, given);
+    return this.write(session, { kind: "setData", path, data, version }, overrides);
   }
 
   /** The node's current Stat. */
@@ -134,26 +134,26 @@ export class HistoryBuilder {
     };
   }
 
-  getData(session: SessionRecord, path: string, given: Partial<Operation> = {}): Operation {
-    const found = this.committedHistory.model.nodes.get(path)?.data ?? "";
-    return this.call(session, { kind: "getData", path, stat: this.stat(path), found, ...given });
+  getData(session: SessionRecord, path: string, overrides: Partial<Operation> = {}): Operation {
+    const returnedData = this.committedHistory.model.nodes.get(path)?.data ?? "";
+    return this.call(session, { kind: "getData", path, stat: this.stat(path), returnedData, ...overrides });
   }
 
   /** Runs the checkers and returns the distinct rules that were violated. */
   check({ linearizable = false }: { linearizable?: boolean } = {}): string[] {
     const { history, committedHistory } = this;
-    const placement = checkWrites(history, committedHistory);
-    const states = checkReads({ history, committedHistory, placement }, { linearizable });
-    checkWatches({ history, committedHistory, placement, states });
-    checkSubtrees({ history, committedHistory, placement, states });
+    const txnByOperation = checkWrites(history, committedHistory);
+    const states = checkReads({ history, committedHistory, txnByOperation }, { linearizable });
+    checkWatches({ history, committedHistory, txnByOperation, states });
+    checkSubtrees({ history, committedHistory, txnByOperation, states });
     checkValues(history, committedHistory);
-    checkSafeWrites(history, committedHistory);
+    checkIdempotentWrites(history, committedHistory);
     checkLockExclusion(history.lockIntervals, committedHistory);
     return this.rules();
   }
 
   checkLeftovers(): string[] {
-    checkNothingLeft(this.committedHistory);
+    checkNoSessionsRemain(this.committedHistory);
     return this.rules();
   }
 

@@ -48,8 +48,8 @@ interface Mutant {
 let mutants: readonly Mutant[] = [];
 const sources = new Map<string, Promise<string>>();
 
-export function initialize(given: readonly (readonly Edit[])[]): void {
-  mutants = given.map((edits) => ({
+export function initialize(editSets: readonly (readonly Edit[])[]): void {
+  mutants = editSets.map((edits) => ({
     edits,
     modules: new Set(edits.flatMap(({ file }) => AFFECTED_MODULES[moduleOf(file)] ?? [])),
   }));
@@ -76,14 +76,14 @@ export async function load(url: string, context: Context, next: Next<unknown>) {
   const number = numberOf(url);
   if (number === undefined) return next(url, context);
   const path = fileURLToPath(url);
-  const here = mutants[Number(number)]?.edits.filter(({ file }) => file === sourceName(url)) ?? [];
-  return { format: "module", source: here.reduce(edited, await sourceOf(path)), shortCircuit: true };
+  const fileEdits = mutants[Number(number)]?.edits.filter(({ file }) => file === sourceName(url)) ?? [];
+  return { format: "module", source: fileEdits.reduce(applyEdit, await sourceOf(path)), shortCircuit: true };
 }
 
 /** Reads a file and drops its source map reference, because loading source maps would dominate the run time. */
 function sourceOf(path: string): Promise<string> {
-  const known = sources.get(path);
-  if (known !== undefined) return known;
+  const cached = sources.get(path);
+  if (cached !== undefined) return cached;
   const source = readFile(path, "utf8").then((text) => text.replace(/^\/\/# sourceMappingURL=.*$/m, ""));
   sources.set(path, source);
   return source;
@@ -94,9 +94,9 @@ function sourceOf(path: string): Promise<string> {
  *
  * @throws Error unless the pattern matches exactly once
  */
-export function edited(text: string, { file, from, to }: Edit): string {
-  const words = from.trim().split(/\s+/);
-  const pattern = new RegExp(words.map((word) => word.replace(/[$()*+.?[\\\]^{|}]/g, "\\$&")).join("\\s+"), "g");
+export function applyEdit(text: string, { file, from, to }: Edit): string {
+  const tokens = from.trim().split(/\s+/);
+  const pattern = new RegExp(tokens.map((token) => token.replace(/[$()*+.?[\\\]^{|}]/g, "\\$&")).join("\\s+"), "g");
   const count = [...text.matchAll(pattern)].length;
   if (count !== 1)
     throw new Error(`${file} has ${count} matches for ${JSON.stringify(from)}, expected 1: update the mutant`);

@@ -26,7 +26,7 @@ export async function testScenarios(testUrl: string): Promise<void> {
   }
   register("./mutant-hooks.js", import.meta.url, { data: editSets });
 
-  function add(scenario: Scenario, title: string, mutant: Mutant | null, act: (it: Scenario) => unknown): void {
+  function add(scenario: Scenario, title: string, mutant: Mutant | null, act: (loadedScenario: Scenario) => unknown): void {
     const edits = editsOf(scenario, mutant);
     if (edits.length === 0) {
       test(title, async () => void (await act(scenario)));
@@ -40,8 +40,8 @@ export async function testScenarios(testUrl: string): Promise<void> {
   }
 }
 
-function editsOf({ given = [] }: Scenario, mutant: Mutant | null): Edit[] {
-  const edits = [...given];
+function editsOf({ setupEdits = [] }: Scenario, mutant: Mutant | null): Edit[] {
+  const edits = [...setupEdits];
   if (mutant !== null && "file" in mutant) edits.push(mutant, ...(mutant.also ?? []));
   return edits.map(({ file, from, to }) => ({ file, from, to }));
 }

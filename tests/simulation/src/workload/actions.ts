@@ -5,31 +5,31 @@
 import { CreateMode } from "@vivarium/client";
 import type { Action, Actor } from "./actor.ts";
 import type { Operation } from "./history.ts";
-import { guaranteedDeletesDone, SAFE, safeWrite } from "./safe-writes.ts";
+import { guaranteedDeletesDone, IDEMPOTENT_WRITES_ROOT, safeWrite } from "./safe-writes.ts";
 
 const REGISTERS = "/reg";
 export const KEYS = ["/reg/k0", "/reg/k1", "/reg/k2", "/reg/k3"];
 export const COUNTERS = ["/ctr/c0", "/ctr/c1"];
 export const ACCOUNTS = ["/bank/a0", "/bank/a1", "/bank/a2"];
 export const FIRST_BALANCE = 100;
-export const DIRECTORIES = ["/reg", "/ctr", "/bank", "/seq", "/eph", "/lock", SAFE];
+export const DIRECTORIES = ["/reg", "/ctr", "/bank", "/seq", "/eph", "/lock", IDEMPOTENT_WRITES_ROOT];
 const SEQUENCES = "/seq/n-";
 const EPHEMERALS = "/eph";
 const LOCKS = "/lock";
 
 /** Creates the nodes that the actions use, `atOnce` at a time. Returns true once all of them exist. */
-export async function prepare({ caller }: Actor, atOnce: number): Promise<boolean> {
-  const wanted = [
+export async function prepare({ caller }: Actor, batchSize: number): Promise<boolean> {
+  const initialNodes = [
     ...DIRECTORIES.map((path) => ({ path, value: "" })),
     ...COUNTERS.map((path) => ({ path, value: "0" })),
     ...ACCOUNTS.map((path) => ({ path, value: String(FIRST_BALANCE) })),
   ];
-  for (let from = 0; from < wanted.length; from += atOnce) {
-    const some = wanted.slice(from, from + atOnce);
-    const before = await Promise.all(some.map(({ path }) => caller.exists(path)));
-    const missing = some.filter((_, at) => before[at]?.outcome === "ok" && before[at]?.stat === null);
+  for (let from = 0; from < initialNodes.length; from += batchSize) {
+    const batch = initialNodes.slice(from, from + batchSize);
+    const before = await Promise.all(batch.map(({ path }) => caller.exists(path)));
+    const missing = batch.filter((_, at) => before[at]?.outcome === "ok" && before[at]?.stat === null);
     await Promise.all(missing.map(({ path, value }) => caller.create(path, { value })));
-    const after = await Promise.all(some.map(({ path }) => caller.exists(path)));
+    const after = await Promise.all(batch.map(({ path }) => caller.exists(path)));
     if (after.some(({ stat }) => stat === null)) return false;
   }
   return true;
@@ -88,7 +88,7 @@ const count: Action = async ({ caller, rng }) => {
   const path = rng.pick(COUNTERS);
   const read = await caller.getData(path);
   if (read.stat === null) return;
-  await caller.setData(path, { value: String(numberIn(read.found) + 1), version: read.stat.version });
+  await caller.setData(path, { value: String(numberIn(read.returnedData) + 1), version: read.stat.version });
 };
 
 const transfer: Action = async ({ caller, rng }) => {
@@ -100,7 +100,7 @@ const transfer: Action = async ({ caller, rng }) => {
   const part = (read: Operation, change: number) => ({
     kind: "setData" as const,
     path: read.path,
-    data: String(numberIn(read.found) + change),
+    data: String(numberIn(read.returnedData) + change),
     version: read.stat?.version ?? -1,
   });
   const parts = [part(source, -amount), part(target, amount)];
@@ -144,14 +144,14 @@ const lock: Action = async (actor) => {
   // The node may have been created, and would never be released.
   if (created.outcome === "unknown") return actor.abandonSession();
   if (created.outcome !== "ok") return;
-  const own = created.createdPath.slice(LOCKS.length + 1);
+  const ownName = created.createdPath.slice(LOCKS.length + 1);
   for (let round = 0; round < LOCK_ROUNDS; round++) {
     const remainingMs = caller.session.remainingMs();
     const list = await caller.getChildren(LOCKS);
-    if (list.outcome !== "ok" || !list.children.includes(own)) break;
-    const before = list.children[list.children.indexOf(own) - 1];
+    if (list.outcome !== "ok" || !list.children.includes(ownName)) break;
+    const before = list.children[list.children.indexOf(ownName) - 1];
     if (before === undefined) {
-      await hold(actor, created.createdPath, remainingMs);
+      await holdLock(actor, created.createdPath, remainingMs);
       break;
     }
     const watched = await caller.exists(`${LOCKS}/${before}`, { watch: true });
@@ -162,13 +162,13 @@ const lock: Action = async (actor) => {
 };
 
 /** @param remainingMs how long the session was guaranteed to last when the client listed the lock nodes */
-async function hold(actor: Actor, path: string, remainingMs: number): Promise<void> {
+async function holdLock(actor: Actor, path: string, remainingMs: number): Promise<void> {
   const { caller, rng, nowMs } = actor;
   const fromMs = nowMs();
   const safeUntilMs =
     fromMs + Math.min(remainingMs, caller.session.remainingMs()) * (1 - CLOCK_TOLERANCE) - actor.leaderLagMs;
   await actor.sleep(rng.ms(0, 30));
-  actor.held({ session: caller.session.name, path, fromMs, toMs: Math.min(nowMs(), safeUntilMs) });
+  actor.recordLockInterval({ session: caller.session.name, path, fromMs, toMs: Math.min(nowMs(), safeUntilMs) });
 }
 
 /** Watches the registers while performing a few reads and writes. */

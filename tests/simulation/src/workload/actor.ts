@@ -13,7 +13,7 @@ export interface Actor {
   readonly watchOrSleep: (ms: number) => Promise<void>;
   /** Closes the session, so that the client opens a new one. */
   readonly abandonSession: () => Promise<void>;
-  readonly held: (holding: LockInterval) => void;
+  readonly recordLockInterval: (interval: LockInterval) => void;
   /**
    * How long a partitioned follower keeps serving, in milliseconds. The leader may expire its clients' sessions
    * meanwhile.

@@ -17,7 +17,7 @@ import { errorName, zxidHex } from "@vivarium/core/protocol";
 import type { Simulation } from "../environment/simulation.ts";
 import type { History, Operation, Part, Request, SessionRecord, SubtreeWatch, WatchRecord } from "./history.ts";
 
-const PLAIN: Request = {
+const DEFAULT_REQUEST: Request = {
   kind: "sync",
   path: "/",
   data: "",
@@ -63,7 +63,7 @@ export class Caller {
     const sequential = mode === CreateMode.EPHEMERAL_SEQUENTIAL || mode === CreateMode.PERSISTENT_SEQUENTIAL;
     const ephemeral = mode === CreateMode.EPHEMERAL || mode === CreateMode.EPHEMERAL_SEQUENTIAL;
     return this.#call(
-      { ...PLAIN, kind: "create", path, data, sequential, ephemeral },
+      { ...DEFAULT_REQUEST, kind: "create", path, data, sequential, ephemeral },
       () => this.zk.create(path, data, { mode }),
       (operation, result: CreateResult) => {
         operation.createdPath = result.path;
@@ -76,30 +76,30 @@ export class Caller {
     const { value = "", version = -1 } = options;
     const data = this.#unique(value);
     return this.#call(
-      { ...PLAIN, kind: "setData", path, data, version },
+      { ...DEFAULT_REQUEST, kind: "setData", path, data, version },
       () => this.zk.setData(path, data, { version }),
-      takeStat,
+      storeStat,
     );
   }
 
   delete(path: string, { version = -1 }: { version?: number } = {}): Promise<Operation> {
     return this.#call(
-      { ...PLAIN, kind: "delete", path, version },
+      { ...DEFAULT_REQUEST, kind: "delete", path, version },
       () => this.zk.delete(path, { version }),
       () => {},
     );
   }
 
   /** A unique suffix is appended to the `data` of each part. */
-  multi(given: readonly Part[]): Promise<Operation> {
-    const parts = given.map((part) => ({ ...part, data: part.kind === "check" ? "" : this.#unique(part.data) }));
+  multi(requestedParts: readonly Part[]): Promise<Operation> {
+    const parts = requestedParts.map((part) => ({ ...part, data: part.kind === "check" ? "" : this.#unique(part.data) }));
     const send = (): Promise<unknown> => {
       let transaction = this.zk.multi() as Transaction<readonly unknown[]>;
       for (const part of parts) transaction = addPart(transaction, part);
       return transaction.commit();
     };
     return this.#call(
-      { ...PLAIN, kind: "multi", path: parts.map((part) => part.path).join(" "), parts },
+      { ...DEFAULT_REQUEST, kind: "multi", path: parts.map((part) => part.path).join(" "), parts },
       send,
       () => {},
     );
@@ -110,10 +110,10 @@ export class Caller {
   getData(path: string, { watch = false }: { watch?: boolean } = {}): Promise<Operation> {
     const { record, listener } = this.#watch(watch, "data", path);
     return this.#call(
-      { ...PLAIN, kind: "getData", path, watch: record },
+      { ...DEFAULT_REQUEST, kind: "getData", path, watch: record },
       () => this.zk.getData(path, { ...listener }),
       (operation, { data, stat }: GetDataResult) => {
-        operation.found = data?.toString("latin1") ?? "";
+        operation.returnedData = data?.toString("latin1") ?? "";
         operation.stat = stat;
       },
     );
@@ -122,16 +122,16 @@ export class Caller {
   exists(path: string, { watch = false }: { watch?: boolean } = {}): Promise<Operation> {
     const { record, listener } = this.#watch(watch, "exist", path);
     return this.#call(
-      { ...PLAIN, kind: "exists", path, watch: record },
+      { ...DEFAULT_REQUEST, kind: "exists", path, watch: record },
       () => this.zk.exists(path, { ...listener }),
-      takeStat,
+      storeStat,
     );
   }
 
   getChildren(path: string, { watch = false }: { watch?: boolean } = {}): Promise<Operation> {
     const { record, listener } = this.#watch(watch, "child", path);
     return this.#call(
-      { ...PLAIN, kind: "getChildren", path, watch: record },
+      { ...DEFAULT_REQUEST, kind: "getChildren", path, watch: record },
       () => this.zk.getChildren(path, { ...listener }),
       (operation, { children, stat }: GetChildrenResult) => {
         operation.children = [...children].sort();
@@ -148,7 +148,7 @@ export class Caller {
       return transaction.commit() as Promise<unknown>;
     };
     return this.#call(
-      { ...PLAIN, kind: "multiRead", path: paths.join(" "), paths },
+      { ...DEFAULT_REQUEST, kind: "multiRead", path: paths.join(" "), paths },
       send,
       (operation, results: Read[]) => {
         operation.reads = results.map((read) =>
@@ -162,7 +162,7 @@ export class Caller {
 
   sync(): Promise<Operation> {
     return this.#call(
-      PLAIN,
+      DEFAULT_REQUEST,
       () => this.zk.sync("/"),
       () => {},
     );
@@ -213,16 +213,16 @@ export class Caller {
   }
 
   #watch(
-    wanted: boolean,
+    isEnabled: boolean,
     kind: WatchRecord["kind"],
     path: string,
   ): { record: WatchRecord | null; listener: { watch?: WatchListener } } {
-    if (!wanted) return { record: null, listener: {} };
+    if (!isEnabled) return { record: null, listener: {} };
     const { session } = this;
-    const record: WatchRecord = { kind, path, connection: session.connections, event: null, extra: 0 };
+    const record: WatchRecord = { kind, path, connection: session.connections, event: null, extraEventCount: 0 };
     const watch: WatchListener = ({ type, zxid }) => {
       this.#sim.trace.add(session.name, "watch", `${type} ${path}${zxid === null ? "" : ` 0x${zxidHex(zxid)}`}`);
-      if (record.event !== null) record.extra++;
+      if (record.event !== null) record.extraEventCount++;
       record.event ??= { type, zxid, order: this.#history.nextOrder(), connection: session.connections };
       this.onWatch();
     };
@@ -232,11 +232,11 @@ export class Caller {
   async #call<T>(
     request: Request,
     send: () => Promise<unknown>,
-    take: (operation: Operation, result: T) => void,
+    storeResult: (operation: Operation, result: T) => void,
   ): Promise<Operation> {
     const operation = this.#begin(request);
     try {
-      take(operation, (await send()) as T);
+      storeResult(operation, (await send()) as T);
       operation.outcome = "ok";
     } catch (error) {
       if (!(error instanceof RequestError)) throw error;
@@ -262,17 +262,17 @@ export class Caller {
       returnedMs: 0,
       order: 0,
       connection: 0,
-      seen: 0,
+      lastSeenZxid: 0,
       stat: null,
-      found: "",
+      returnedData: "",
       children: [],
       createdPath: "",
       reads: [],
     };
     history.operations.push(operation);
     session.operations.push(operation);
-    const more = `${version === -1 ? "" : ` version ${version}`}${request.watch === null ? "" : " watch"}`;
-    this.#sim.trace.add(session.name, "call", `#${operation.index} ${kind} ${path}${more}`);
+    const suffix = `${version === -1 ? "" : ` version ${version}`}${request.watch === null ? "" : " watch"}`;
+    this.#sim.trace.add(session.name, "call", `#${operation.index} ${kind} ${path}${suffix}`);
     return operation;
   }
 
@@ -281,9 +281,9 @@ export class Caller {
     operation.returnedMs = loop.nowMs;
     operation.order = this.#history.nextOrder();
     operation.connection = this.session.connections;
-    operation.seen = this.zk.session.lastZxid ?? 0;
+    operation.lastSeenZxid = this.zk.session.lastZxid ?? 0;
     if (operation.outcome !== "unknown" && operation.outcome !== "unsent") {
-      this.#history.maxSeen = Math.max(this.#history.maxSeen, operation.seen);
+      this.#history.maxSeen = Math.max(this.#history.maxSeen, operation.lastSeenZxid);
     }
     trace.add(this.session.name, "reply", `#${operation.index} ${outcomeText(operation)}`);
   }
@@ -291,7 +291,7 @@ export class Caller {
 
 type Read = { status: "fulfilled"; value: GetDataResult } | { status: "rejected" };
 
-function takeStat(operation: Operation, stat: Stat | null): void {
+function storeStat(operation: Operation, stat: Stat | null): void {
   operation.stat = stat;
 }
 
@@ -317,10 +317,10 @@ function outcomeOf(error: RequestError): Operation["outcome"] {
   return isUnsent ? "unsent" : "refused";
 }
 
-function outcomeText({ outcome, code, kind, stat, found, children, createdPath, seen }: Operation): string {
-  const at = `0x${zxidHex(seen)}`;
+function outcomeText({ outcome, code, kind, stat, returnedData, children, createdPath, lastSeenZxid }: Operation): string {
+  const at = `0x${zxidHex(lastSeenZxid)}`;
   if (outcome !== "ok") return `${outcome} ${errorName(code)} ${at}`;
-  if (kind === "getData") return `ok ${at} mzxid 0x${zxidHex(stat?.mzxid ?? 0)} ${found.slice(0, 40)}`;
+  if (kind === "getData") return `ok ${at} mzxid 0x${zxidHex(stat?.mzxid ?? 0)} ${returnedData.slice(0, 40)}`;
   if (kind === "exists") return `ok ${at} ${stat === null ? "no node" : `mzxid 0x${zxidHex(stat.mzxid)}`}`;
   if (kind === "getChildren") return `ok ${at} ${children.length} children`;
   return `ok ${at} ${createdPath}`.trimEnd();

@@ -1,5 +1,5 @@
 import { checkReads } from "../checkers/check-reads.ts";
-import { checkSafeWrites } from "../checkers/check-safe-writes.ts";
+import { checkIdempotentWrites } from "../checkers/check-safe-writes.ts";
 import { checkExpiry, checkLockExclusion } from "../checkers/check-sessions.ts";
 import { checkSubtrees } from "../checkers/check-subtrees.ts";
 import { checkValues } from "../checkers/check-values.ts";
@@ -18,11 +18,11 @@ export class CallsWorkload implements Workload {
     this.#options = options;
   }
 
-  makeClient(place: ClientIdentity): WorkloadClient {
-    const { sim, swarm, connectString, detectors, leaderLagMs, threw } = this.#options;
+  makeClient(identity: ClientIdentity): WorkloadClient {
+    const { sim, swarm, connectString, detectors, leaderLagMs, onUncaughtError } = this.#options;
     const { sessionTimeoutMs, thinkMs, preparedAtOnce, actions } = swarm;
     return new SimClient({
-      ...place,
+      ...identity,
       sim,
       history: this.#history,
       connectString,
@@ -32,11 +32,11 @@ export class CallsWorkload implements Workload {
       leaderLagMs,
       preparedAtOnce,
       actions,
-      onError: (error) => threw(error, place.name),
+      onError: (error) => onUncaughtError(error, identity.name),
     });
   }
 
-  expired(sessionId: bigint, { isLocal }: { readonly isLocal: boolean }): void {
+  onSessionExpired(sessionId: bigint, { isLocal }: { readonly isLocal: boolean }): void {
     const session = this.#history.sessions.find(({ id }) => id === sessionId);
     const { committedHistory, leaderLagMs } = this.#options;
     if (session !== undefined)
@@ -44,19 +44,19 @@ export class CallsWorkload implements Workload {
   }
 
   /** These clients leave their nodes in place on purpose. */
-  leftovers(): null {
+  leakedPaths(): null {
     return null;
   }
 
   check(): void {
     const { committedHistory, swarm } = this.#options;
     const history = this.#history;
-    const placement = checkWrites(history, committedHistory);
-    const states = checkReads({ history, committedHistory, placement }, { linearizable: swarm.servers === 1 });
-    checkWatches({ history, committedHistory, placement, states });
-    checkSubtrees({ history, committedHistory, placement, states });
+    const txnByOperation = checkWrites(history, committedHistory);
+    const states = checkReads({ history, committedHistory, txnByOperation }, { linearizable: swarm.servers === 1 });
+    checkWatches({ history, committedHistory, txnByOperation, states });
+    checkSubtrees({ history, committedHistory, txnByOperation, states });
     checkValues(history, committedHistory);
-    checkSafeWrites(history, committedHistory);
+    checkIdempotentWrites(history, committedHistory);
     checkLockExclusion(history.lockIntervals, committedHistory);
   }
 

@@ -47,7 +47,7 @@ export class DuplicateSession {
     this.#machine = new Machine(sim, { name: this.name, address, clockRate: 1 });
     this.#machine.boot();
     this.#client = new RawClient(this.#machine.network.connect({ host, port: CLIENT_PORT }));
-    this.#client.sendHello({ sessionId, passwd: sessionPassword(sessionId), timeOut: timeoutMs });
+    this.#client.sendConnectRequest({ sessionId, passwd: sessionPassword(sessionId), timeOut: timeoutMs });
     for (let xid = firstXid; xid < firstXid + BURST; xid++) {
       const probe = drawProbe(rng, `${DUPLICATE_PREFIX}${number}-${xid}`);
       this.#sent.set(xid, probe);

@@ -37,7 +37,7 @@ export interface Request {
   readonly watch: WatchRecord | null;
 }
 
-export interface FoundNode {
+export interface ReadResult {
   readonly data: string;
   readonly stat: Stat;
 }
@@ -61,15 +61,15 @@ export interface Operation extends Request {
   /** The session's connection count when the call returned. */
   connection: number;
   /** The highest zxid that the session had seen when the call returned. */
-  seen: Zxid;
+  lastSeenZxid: Zxid;
   /** The Stat that the call returned. Null if there is none, as for exists on a missing node. */
   stat: Stat | null;
   /** The data that getData returned. */
-  found: string;
+  returnedData: string;
   children: readonly string[];
   createdPath: string;
   /** The multiRead result for each of `paths`. Null for a missing node. */
-  reads: readonly (FoundNode | null)[];
+  reads: readonly (ReadResult | null)[];
 }
 
 export interface WatchRecord {
@@ -79,7 +79,7 @@ export interface WatchRecord {
   readonly connection: number;
   event: WatchEventRecord | null;
   /** Events after the first: there must be none. */
-  extra: number;
+  extraEventCount: number;
 }
 
 export interface WatchEventRecord {
@@ -107,7 +107,7 @@ export interface SubtreeWatch {
 }
 
 /** A protected or idempotent write, which the client retries automatically. */
-export interface SafeWrite {
+export interface IdempotentWrite {
   readonly index: number;
   readonly kind: "protectedCreate" | "idempotentCreate" | "idempotentSetData";
   readonly session: SessionRecord;
@@ -130,7 +130,7 @@ export interface SessionRecord {
    * The nodes created by the session's idempotent creates. `guaranteedDeletes` lists the nodes passed to its guaranteed
    * deletes.
    */
-  readonly safeNodes: string[];
+  readonly idempotentlyCreatedPaths: string[];
   readonly guaranteedDeletes: string[];
   /** True once the client has called close. */
   closing: boolean;
@@ -151,7 +151,7 @@ export interface LockInterval {
 /** The requests and results of all clients. The checkers read it after the run. */
 export class History {
   readonly operations: Operation[] = [];
-  readonly safeWrites: SafeWrite[] = [];
+  readonly idempotentWrites: IdempotentWrite[] = [];
   readonly sessions: SessionRecord[] = [];
   readonly lockIntervals: LockInterval[] = [];
   /** The highest zxid that any client has seen. */

@@ -39,7 +39,7 @@ export class ReaderClient implements WorkloadClient {
   }
 
   start(): void {
-    const { sim, connectString, threw } = this.#options;
+    const { sim, connectString, onUncaughtError } = this.#options;
     const { sessionTimeoutMs } = this.#options.swarm;
     this.machine.boot();
     const zk = new ZooKeeper(connectString, {
@@ -58,7 +58,7 @@ export class ReaderClient implements WorkloadClient {
       },
     });
     this.#zk = zk;
-    this.#read(zk).catch((error) => threw(error, this.name));
+    this.#read(zk).catch((error) => onUncaughtError(error, this.name));
   }
 
   kill(): void {
@@ -94,8 +94,8 @@ export class ReaderClient implements WorkloadClient {
     const names = (await resultOf(zk.getChildren("/")))?.children ?? [];
     if (names.length === 0) return;
     const path = `/${this.#rng.pick(names)}`;
-    const found = await resultOf(zk.getData(path));
-    if (found !== undefined) this.#checkRead(path, found);
+    const result = await resultOf(zk.getData(path));
+    if (result !== undefined) this.#checkRead(path, result);
   }
 
   #checkRead(path: string, { data, stat }: { data: Uint8Array | null; stat: Stat }): void {
@@ -104,8 +104,8 @@ export class ReaderClient implements WorkloadClient {
     const value = text(data);
     const effects = committedHistory.seen(stat.mzxid)?.effects ?? [];
     if (effects.some((effect) => effect.kind !== "delete" && effect.path === path && effect.data === value)) return;
-    const what = `${this.name} read "${value.slice(0, 60)}" at ${path}, which was not written at 0x${stat.mzxid.toString(16)}`;
-    committedHistory.report(violation("read-only clients read data that was written", what, this.name, path));
+    const message = `${this.name} read "${value.slice(0, 60)}" at ${path}, which was not written at 0x${stat.mzxid.toString(16)}`;
+    committedHistory.report(violation("read-only clients read data that was written", message, this.name, path));
   }
 
   /** Writes to a missing node. A server with a quorum must return NoNode, and one without must return NotReadOnly. */
@@ -119,8 +119,8 @@ export class ReaderClient implements WorkloadClient {
     if (this.#events !== events) return;
     const isWrong = state === "readOnly" ? error instanceof NoNodeError : error instanceof NotReadOnlyError;
     if (error !== null && !isWrong) return;
-    const what = `${this.name} is ${state}, and a write of ${MISSING_PATH} is answered with ${error ?? "success"}`;
-    this.#options.committedHistory.report(violation("a server accepts writes only with a quorum", what, this.name));
+    const message = `${this.name} is ${state}, and a write of ${MISSING_PATH} is answered with ${error ?? "success"}`;
+    this.#options.committedHistory.report(violation("a server accepts writes only with a quorum", message, this.name));
   }
 }
 

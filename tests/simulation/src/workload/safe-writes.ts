@@ -7,23 +7,23 @@
  */
 import { CreateMode, NoNodeError, RequestError } from "@vivarium/client";
 import type { Action, Actor } from "./actor.ts";
-import type { SafeWrite } from "./history.ts";
+import type { IdempotentWrite } from "./history.ts";
 
-export const SAFE = "/safe";
-const REGISTER = `${SAFE}/register`;
+export const IDEMPOTENT_WRITES_ROOT = "/safe";
+const REGISTER = `${IDEMPOTENT_WRITES_ROOT}/register`;
 
-type Send = (actor: Actor, write: SafeWrite, timeoutMs: number) => Promise<string>;
+type Send = (actor: Actor, write: IdempotentWrite, timeoutMs: number) => Promise<string>;
 
 /** Each function returns the path of the node that it wrote. */
-const SENDS: Readonly<Record<SafeWrite["kind"], Send>> = {
+const SENDS: Readonly<Record<IdempotentWrite["kind"], Send>> = {
   protectedCreate: async ({ caller, rng }, { data }, timeoutMs) => {
     const mode = rng.pick([CreateMode.EPHEMERAL_SEQUENTIAL, CreateMode.PERSISTENT, CreateMode.PERSISTENT_SEQUENTIAL]);
-    const { path } = await caller.zk.create(`${SAFE}/p-`, data, { mode, protected: true, timeoutMs });
+    const { path } = await caller.zk.create(`${IDEMPOTENT_WRITES_ROOT}/p-`, data, { mode, protected: true, timeoutMs });
     return path;
   },
   idempotentCreate: async ({ caller }, { index, data }, timeoutMs) => {
-    const { path } = await caller.zk.create(`${SAFE}/i${index}`, data, { idempotent: true, timeoutMs });
-    caller.session.safeNodes.push(path);
+    const { path } = await caller.zk.create(`${IDEMPOTENT_WRITES_ROOT}/i${index}`, data, { idempotent: true, timeoutMs });
+    caller.session.idempotentlyCreatedPaths.push(path);
     return path;
   },
   idempotentSetData: async ({ caller }, { data }, timeoutMs) => {
@@ -37,10 +37,10 @@ const SENDS: Readonly<Record<SafeWrite["kind"], Send>> = {
 
 const write: Action = async (actor) => {
   const { caller, rng, history } = actor;
-  const index = history.safeWrites.length;
-  const kind = rng.pick(Object.keys(SENDS) as SafeWrite["kind"][]);
-  const safeWrite: SafeWrite = { index, kind, session: caller.session, data: `safe#${index}`, path: null };
-  history.safeWrites.push(safeWrite);
+  const index = history.idempotentWrites.length;
+  const kind = rng.pick(Object.keys(SENDS) as IdempotentWrite["kind"][]);
+  const safeWrite: IdempotentWrite = { index, kind, session: caller.session, data: `safe#${index}`, path: null };
+  history.idempotentWrites.push(safeWrite);
   try {
     safeWrite.path = await SENDS[kind](actor, safeWrite, rng.pick([200, 1000, 5000]));
   } catch (error) {
@@ -49,7 +49,7 @@ const write: Action = async (actor) => {
 };
 
 const remove: Action = async ({ caller, rng }) => {
-  const path = caller.session.safeNodes.pop();
+  const path = caller.session.idempotentlyCreatedPaths.pop();
   if (path === undefined) return;
   caller.session.guaranteedDeletes.push(path);
   try {
@@ -63,6 +63,6 @@ export const safeWrite: Action = (actor) => (actor.rng.chance(0.7) ? write(actor
 
 /** Whether all guaranteed deletes of this session have completed. */
 export async function guaranteedDeletesDone({ caller }: Actor): Promise<boolean> {
-  const found = await Promise.all(caller.session.guaranteedDeletes.map((path) => caller.exists(path)));
-  return found.every(({ outcome, stat }) => outcome === "ok" && stat === null);
+  const results = await Promise.all(caller.session.guaranteedDeletes.map((path) => caller.exists(path)));
+  return results.every(({ outcome, stat }) => outcome === "ok" && stat === null);
 }

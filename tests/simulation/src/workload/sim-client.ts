@@ -31,7 +31,7 @@ export interface SimClientOptions {
 }
 
 const REQUEST_TIMEOUT_MS = 15_000;
-const OPEN_AGAIN_MS = 200;
+const REOPEN_DELAY_MS = 200;
 
 /**
  * A client machine that runs random actions one after another. It opens a new session when the current one is abandoned
@@ -111,7 +111,7 @@ export class SimClient implements WorkloadClient {
   async #drive(): Promise<void> {
     while (!this.finished) {
       await this.#runSession();
-      await this.#sleep(OPEN_AGAIN_MS);
+      await this.#sleep(REOPEN_DELAY_MS);
     }
   }
 
@@ -163,7 +163,7 @@ export class SimClient implements WorkloadClient {
       connections: 0,
       operations: [],
       subtreeWatches: [],
-      safeNodes: [],
+      idempotentlyCreatedPaths: [],
       guaranteedDeletes: [],
       closing: false,
       alive: true,
@@ -182,8 +182,8 @@ export class SimClient implements WorkloadClient {
     if (event.type === "expired" || event.type === "closed") session.alive = false;
     const { trace } = this.#options.sim;
     const id = zk.session.id === 0n ? "" : ` 0x${zk.session.id.toString(16)}`;
-    const why = "error" in event ? `: ${event.error.message}` : "";
-    trace.add(session.name, "session", `${event.type}${id}${why}`);
+    const reason = "error" in event ? `: ${event.error.message}` : "";
+    trace.add(session.name, "session", `${event.type}${id}${reason}`);
   }
 
   #actorOf(caller: Caller): Actor {
@@ -203,7 +203,7 @@ export class SimClient implements WorkloadClient {
         caller.session.closing = true;
         await caller.zk.close();
       },
-      held: (holding) => history.lockIntervals.push(holding),
+      recordLockInterval: (interval) => history.lockIntervals.push(interval),
       leaderLagMs: this.#options.leaderLagMs,
     };
   }

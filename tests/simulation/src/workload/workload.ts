@@ -48,16 +48,16 @@ export interface WorkloadOptions {
    */
   readonly leaderLagMs: number;
   /** Called when a client throws an unexpected error. */
-  readonly threw: (error: unknown, who: string) => void;
+  readonly onUncaughtError: (error: unknown, source: string) => void;
 }
 
 /** The interface between a run and its clients, which use either plain calls (`calls.ts`) or recipes (`../recipes`). */
 export interface Workload {
-  makeClient(place: ClientIdentity): WorkloadClient;
+  makeClient(identity: ClientIdentity): WorkloadClient;
   /** Called when a server expires a session. `isLocal` is true for a local session. */
-  expired(sessionId: bigint, how: { readonly isLocal: boolean }): void;
+  onSessionExpired(sessionId: bigint, options: { readonly isLocal: boolean }): void;
   /** Returns the paths of nodes that clients failed to delete before they finished, or null if there are none. */
-  leftovers(): string | null;
+  leakedPaths(): string | null;
   /** Checks the history at the end of the run. */
   check(): void;
   /** The number of operations attempted, and how many succeeded. */

@@ -3,48 +3,48 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Clock } from "@vivarium/core/runtime";
 
-export function clockContract(name: string, make: () => { clock: Clock; pass: (ms: number) => Promise<void> }): void {
+export function clockContract(name: string, create: () => { clock: Clock; advance: (ms: number) => Promise<void> }): void {
   test(`${name}: monotonic time advances`, async () => {
-    const { clock, pass } = make();
+    const { clock, advance } = create();
     const before = clock.monotonicMs();
-    await pass(5);
+    await advance(5);
     assert.ok(clock.monotonicMs() >= before + 4);
     assert.ok(Number.isInteger(clock.wallMs()));
   });
 
   test(`${name}: timers run in deadline order, and never synchronously`, async () => {
-    const { clock, pass } = make();
+    const { clock, advance } = create();
     const ran: string[] = [];
     clock.setTimer(30, () => ran.push("later"));
     clock.setTimer(0, () => ran.push("now"));
     clock.setTimer(10, () => ran.push("soon"));
     clock.defer(() => ran.push("deferred"));
     assert.equal(ran.length, 0);
-    await pass(60);
+    await advance(60);
     assert.deepEqual([...ran].sort(), ["deferred", "later", "now", "soon"]);
     const timers = ran.filter((name) => name !== "deferred");
     assert.deepEqual(timers, ["now", "soon", "later"]);
   });
 
   test(`${name}: a cancelled timer does not run, and cancelling twice is harmless`, async () => {
-    const { clock, pass } = make();
+    const { clock, advance } = create();
     let ran = 0;
     const timer = clock.setTimer(5, () => ran++);
     timer.cancel();
     timer.cancel();
     const done = clock.setTimer(1, () => ran++);
-    await pass(20);
+    await advance(20);
     done.cancel();
     assert.equal(ran, 1);
   });
 
   test(`${name}: a delay of a month does not overflow to zero`, async () => {
-    const { clock, pass } = make();
+    const { clock, advance } = create();
     let ran = false;
     const timer = clock.setTimer(30 * 24 * 3600 * 1000, () => {
       ran = true;
     });
-    await pass(10);
+    await advance(10);
     timer.cancel();
     assert.equal(ran, false);
   });

@@ -19,10 +19,10 @@ async function contentOf(disk: Disk, path: string): Promise<number[]> {
 }
 
 /** Contract tests for Disk implementations. */
-export function diskContract(name: string, make: () => DiskUnderTest): void {
-  const check = (what: string, body: (disk: Disk, directory: string) => Promise<void>): void => {
-    test(`${name}: ${what}`, async () => {
-      const { disk, directory, settle } = make();
+export function diskContract(name: string, create: () => DiskUnderTest): void {
+  const check = (title: string, body: (disk: Disk, directory: string) => Promise<void>): void => {
+    test(`${name}: ${title}`, async () => {
+      const { disk, directory, settle } = create();
       await settle(body(disk, directory));
     });
   };
@@ -68,9 +68,9 @@ export function diskContract(name: string, make: () => DiskUnderTest): void {
       for (const mode of ["read", "update"] as const) {
         await assert.rejects(disk.open(path, mode), { code: "ENOENT" });
       }
-      const made = await disk.open(path, "create");
-      await made.write(Uint8Array.of(1, 2), 0);
-      await made.close();
+      const newFile = await disk.open(path, "create");
+      await newFile.write(Uint8Array.of(1, 2), 0);
+      await newFile.close();
       const updated = await disk.open(path, "update");
       await updated.write(Uint8Array.of(7), 1);
       await updated.close();
@@ -81,23 +81,23 @@ export function diskContract(name: string, make: () => DiskUnderTest): void {
   );
 
   check("directories can be created recursively, listed, inspected, synced and removed", async (disk, directory) => {
-    const below = join(directory, "x", "y");
-    await disk.makeDirectory(below);
-    await disk.makeDirectory(below);
-    await (await disk.open(join(below, "f"), "create")).close();
-    await disk.syncDirectory(below);
-    assert.deepEqual(await disk.readDirectory(below), ["f"]);
+    const nestedDirectory = join(directory, "x", "y");
+    await disk.makeDirectory(nestedDirectory);
+    await disk.makeDirectory(nestedDirectory);
+    await (await disk.open(join(nestedDirectory, "f"), "create")).close();
+    await disk.syncDirectory(nestedDirectory);
+    assert.deepEqual(await disk.readDirectory(nestedDirectory), ["f"]);
     assert.deepEqual(await disk.readDirectory(join(directory, "x")), ["y"]);
-    assert.equal((await disk.stat(below))?.kind, "directory");
-    const found = await disk.stat(join(below, "f"));
-    assert.equal(found?.kind, "file");
-    assert.equal(found?.sizeBytes, 0);
-    assert.equal(await disk.stat(join(below, "none")), null);
+    assert.equal((await disk.stat(nestedDirectory))?.kind, "directory");
+    const fileInfo = await disk.stat(join(nestedDirectory, "f"));
+    assert.equal(fileInfo?.kind, "file");
+    assert.equal(fileInfo?.sizeBytes, 0);
+    assert.equal(await disk.stat(join(nestedDirectory, "none")), null);
     await assert.rejects(disk.readDirectory(join(directory, "none")), { code: "ENOENT" });
-    await assert.rejects(disk.removeDirectory(below));
-    await disk.unlink(join(below, "f"));
-    await disk.removeDirectory(below);
-    assert.equal(await disk.stat(below), null);
+    await assert.rejects(disk.removeDirectory(nestedDirectory));
+    await disk.unlink(join(nestedDirectory, "f"));
+    await disk.removeDirectory(nestedDirectory);
+    assert.equal(await disk.stat(nestedDirectory), null);
   });
 
   check(

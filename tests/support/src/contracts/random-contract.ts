@@ -3,9 +3,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Random } from "@vivarium/core/runtime";
 
-export function randomContract(name: string, make: () => Random): void {
+export function randomContract(name: string, create: () => Random): void {
   test(`${name}: int covers the full range below its limit`, () => {
-    const random = make();
+    const random = create();
     const seen = new Set<number>();
     for (let i = 0; i < 2000; i++) seen.add(random.int(7));
     assert.deepEqual(
@@ -20,7 +20,7 @@ export function randomContract(name: string, make: () => Random): void {
   });
 
   test(`${name}: bytes returns the requested number of varied bytes`, () => {
-    const random = make();
+    const random = create();
     assert.equal(random.bytes(0).length, 0);
     const bytes = random.bytes(1000);
     assert.equal(bytes.length, 1000);

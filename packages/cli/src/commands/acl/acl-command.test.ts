@@ -15,27 +15,27 @@ const aclCommand = cliCommand("acl");
 
 const SUPER = { "DigestAuthenticationProvider.superDigest": digestId("super", "admin") };
 
-async function begin(t: TestContext) {
+async function setUp(t: TestContext) {
   const directory = await mkdtemp(join(tmpdir(), "vivarium-acl-"));
   t.after(() => rm(directory, { recursive: true }));
   const server = await startLiveServer(SUPER);
   t.after(() => server.stop());
   const hosts = `127.0.0.1:${server.address.port}`;
-  const file = async (name: string, text: string) => {
+  const writeTestFile = async (name: string, text: string) => {
     await writeFile(join(directory, name), text);
     return join(directory, name);
   };
-  const auth = await file("super.txt", "super:admin\n");
+  const auth = await writeTestFile("super.txt", "super:admin\n");
   const acl = async (...args: string[]) => {
     const terminal = new FakeTerminal();
     const code = await aclCommand({ args: [...args, "--server", hosts, "--auth-file", auth], terminal });
     return { code, out: terminal.printed, err: terminal.errors };
   };
-  return { hosts, file, acl };
+  return { hosts, writeTestFile, acl };
 }
 
 test("acl load applies roles, acl check explains them, and an invalid file changes nothing", async (t) => {
-  const { hosts, file, acl } = await begin(t);
+  const { hosts, writeTestFile, acl } = await setUp(t);
   const zk = await connect(hosts);
   t.after(() => zk.close());
   await zk.create("/app", "");
@@ -48,7 +48,7 @@ test("acl load applies roles, acl check explains them, and an invalid file chang
       bobs: { members: [bob], paths: { "/app/own": "w" } },
     });
   const bob = `digest:${digestId("bob", "secret")}`;
-  const roles = await file("roles.json", text(bob));
+  const roles = await writeTestFile("roles.json", text(bob));
   const before = await acl("check", "bob", "/app/own", "--json", "--roles", roles);
   assert.deepEqual(await acl("load", roles), {
     code: 0,
@@ -81,16 +81,16 @@ test("acl load applies roles, acl check explains them, and an invalid file chang
   await zk.addAuth("digest", "bob:secret");
   await zk.setData("/app/own", "x");
 
-  const bad = await acl("load", await file("bad.json", text("bob")));
+  const bad = await acl("load", await writeTestFile("bad.json", text("bob")));
   assert.equal(bad.code, 2);
   assert.match(bad.err, /bad\.json: role bobs: member "bob" is not a valid identity/);
   await zk.setData("/app/own", "y");
-  assert.equal((await acl("load", await file("none.json", "{}"))).code, 0);
+  assert.equal((await acl("load", await writeTestFile("none.json", "{}"))).code, 0);
   await assert.rejects(zk.setData("/app/own", "z"), NoAuthError);
 });
 
 test("a missing node is checked against its parent, and invalid arguments are rejected", async (t) => {
-  const { acl } = await begin(t);
+  const { acl } = await setUp(t);
   const missing = await acl("check", "ip:10.0.0.7", "/new");
   assert.match(missing.out, /^create \(checked on \/\) +yes/m);
   assert.match(missing.err, /^\/new does not exist/);

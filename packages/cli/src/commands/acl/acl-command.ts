@@ -17,12 +17,12 @@ import type { Terminal } from "../../terminal.ts";
 import { readAuth, readIdentity } from "../client-options.ts";
 import { type Decision, decide, OPERATIONS } from "./explain-access.ts";
 
-type ChangeRequest =
+type AclRequest =
   | { readonly action: "check"; readonly ids: readonly Id[]; readonly path: string; readonly roles: Roles | undefined }
   | { readonly action: "load"; readonly text: Uint8Array; readonly roles: Roles };
 
 interface Plan {
-  readonly request: ChangeRequest;
+  readonly request: AclRequest;
   readonly hosts: string;
   readonly client: ClientOptions;
   readonly asJson: boolean;
@@ -49,11 +49,11 @@ export async function aclCommand({ line, terminal }: Invocation): Promise<ExitCo
 
 async function check(
   zk: ZooKeeper,
-  { ids, path, roles: wanted }: ChangeRequest & { readonly action: "check" },
+  { ids, path, roles: rolesOverride }: AclRequest & { readonly action: "check" },
   asJson: boolean,
   terminal: Terminal,
 ): Promise<void> {
-  const roles = wanted ?? (await rolesOf(zk));
+  const roles = rolesOverride ?? (await rolesOf(zk));
   const acl = await aclOf(zk, path);
   const parent = parentPath(path) || "/";
   const parentAcl = path === "/" ? undefined : await aclOf(zk, parent);
@@ -68,7 +68,7 @@ async function check(
   }
   // Only a superuser may change the roles, regardless of ACLs and roles.
   if (path === ROLES_PATH)
-    decisions = decisions.map((one) => (one.operation === "read" ? one : { ...one, isAllowed: false }));
+    decisions = decisions.map((decision) => (decision.operation === "read" ? decision : { ...decision, isAllowed: false }));
   if (asJson) return terminal.print(`${JSON.stringify(decisions, null, 2)}\n`);
   if (acl === undefined) terminal.printError(`${path} does not exist.\n`);
   const rows = decisions.map(({ operation, isAllowed, acl, role }) => [
@@ -101,7 +101,7 @@ async function rolesOf(zk: ZooKeeper): Promise<Roles | null> {
 
 async function load(
   zk: ZooKeeper,
-  { text, roles }: ChangeRequest & { readonly action: "load" },
+  { text, roles }: AclRequest & { readonly action: "load" },
   terminal: Terminal,
 ): Promise<void> {
   // Keep digest hashes unreadable: an attacker could use them for offline password guessing.
@@ -130,7 +130,7 @@ async function readPlan(line: CommandLine): Promise<Plan> {
   };
 }
 
-function readRequest(line: CommandLine): ChangeRequest {
+function readRequest(line: CommandLine): AclRequest {
   const [first = "", path = ""] = line.operands;
   if (line.command[1] === "load") return { action: "load", ...readRoles(first) };
   const problem = pathProblem(path);

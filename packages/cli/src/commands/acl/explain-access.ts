@@ -36,9 +36,9 @@ export function decide(operation: string, perm: number, { path, acl, roles, ids 
     ...acl.map(({ id }) => id),
     ...(roles?.rulesFor(path) ?? []).flatMap(({ members }) => members),
   ]);
-  const entry = acl.find((one) => registry.checkACL([one], perm, ids));
-  const rule = roles?.rulesFor(path).find((one) => {
-    const asAcl = one.members.map((id) => ({ perms: one.perms, id }));
+  const entry = acl.find((candidate) => registry.checkACL([candidate], perm, ids));
+  const rule = roles?.rulesFor(path).find((candidate) => {
+    const asAcl = candidate.members.map((id) => ({ perms: candidate.perms, id }));
     return asAcl.length > 0 && registry.checkACL(asAcl, perm, ids);
   });
   return {
@@ -52,11 +52,11 @@ export function decide(operation: string, perm: number, { path, acl, roles, ids 
 /** Builds providers for the schemes in `ids`. Server plugins are assumed to compare IDs literally, as most do. */
 function registryFor(ids: readonly Id[]): AuthRegistry {
   const schemes = new Set(ids.map(({ scheme }) => scheme ?? ""));
-  const own = [new IpProvider(), new SaslProvider({ isName: () => true })];
-  return new AuthRegistry([...schemes].map((scheme) => own.find((one) => one.scheme === scheme) ?? literal(scheme)));
+  const builtInProviders = [new IpProvider(), new SaslProvider({ isName: () => true })];
+  return new AuthRegistry([...schemes].map((scheme) => builtInProviders.find((provider) => provider.scheme === scheme) ?? literalProvider(scheme)));
 }
 
-function literal(scheme: string): AuthProvider {
+function literalProvider(scheme: string): AuthProvider {
   return {
     scheme,
     isAuthenticated: true,

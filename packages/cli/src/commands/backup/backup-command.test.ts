@@ -15,10 +15,10 @@ import { FakeTerminal } from "../../testing/fake-terminal.ts";
 const backupCommand = cliCommand("backup");
 const restoreCommand = cliCommand("restore");
 
-const apache = fileURLToPath(new URL("../../../../server/src/storage/testdata/apache-3.9.5/rolled", import.meta.url));
+const apacheDataDir = fileURLToPath(new URL("../../../../server/src/storage/testdata/apache-3.9.5/rolled", import.meta.url));
 const scratch = await mkdtemp(join(tmpdir(), "vivarium-backup-"));
 after(() => rm(scratch, { recursive: true }));
-const at = (name: string) => join(scratch, name);
+const scratchPath = (name: string) => join(scratch, name);
 
 async function run(command: "backup" | "restore", ...args: string[]) {
   const terminal = new FakeTerminal();
@@ -34,9 +34,9 @@ async function run(command: "backup" | "restore", ...args: string[]) {
 test("invalid arguments exit with code 2 and an explanation", async () => {
   for (const [command, args, expected] of [
     ["backup", [], /missing required argument 'source'/],
-    ["backup", [apache], /--to FOLDER is required/],
-    ["backup", [apache, "here", "--to", "x"], /too many arguments/],
-    ["backup", [apache, "--to", "x", "--keep", "all"], /--keep all: expected a number of backups/],
+    ["backup", [apacheDataDir], /--to FOLDER is required/],
+    ["backup", [apacheDataDir, "here", "--to", "x"], /too many arguments/],
+    ["backup", [apacheDataDir, "--to", "x", "--keep", "all"], /--keep all: expected a number of backups/],
     ["backup", ["verify"], /missing required argument 'folder'/],
     ["backup", ["verify", "x", "--max-age", "5"], /--max-age 5: expected a number and a unit/],
     ["backup", ["list", "x", "--max-age", "5m"], /unknown option '--max-age'/],
@@ -53,16 +53,16 @@ test("invalid arguments exit with code 2 and an explanation", async () => {
 });
 
 test("a missing or unusable source, key or folder is reported with advice", async () => {
-  await mkdir(at("empty"));
-  await writeFile(at("short.key"), "secret\n");
+  await mkdir(scratchPath("empty"));
+  await writeFile(scratchPath("short.key"), "secret\n");
   for (const [command, args, expected] of [
-    ["backup", [at("nowhere"), "--to", at("x")], /nowhere is not a data directory.*http:/],
-    ["backup", [at("empty"), "--to", at("x")], /version-2/],
-    ["backup", ["http://127.0.0.1:1", "--to", at("x")], /is unreachable.*admin\.enableServer/],
-    ["backup", [apache, "--to", at("x"), "--key-file", at("short.key")], /has 6 bytes.*openssl rand/],
-    ["backup", ["verify", at("nowhere")], /cannot be read/],
-    ["backup", ["verify", at("empty")], /contains no backups/],
-    ["restore", [at("empty"), "--to", at("y")], /There is no backup/],
+    ["backup", [scratchPath("nowhere"), "--to", scratchPath("x")], /nowhere is not a data directory.*http:/],
+    ["backup", [scratchPath("empty"), "--to", scratchPath("x")], /version-2/],
+    ["backup", ["http://127.0.0.1:1", "--to", scratchPath("x")], /is unreachable.*admin\.enableServer/],
+    ["backup", [apacheDataDir, "--to", scratchPath("x"), "--key-file", scratchPath("short.key")], /has 6 bytes.*openssl rand/],
+    ["backup", ["verify", scratchPath("nowhere")], /cannot be read/],
+    ["backup", ["verify", scratchPath("empty")], /contains no backups/],
+    ["restore", [scratchPath("empty"), "--to", scratchPath("y")], /There is no backup/],
   ] as const) {
     const { code, err } = await run(command, ...args);
     assert.notEqual(code, 0, expected.source);
@@ -73,12 +73,12 @@ test("a missing or unusable source, key or folder is reported with advice", asyn
 
 test("--keep limits the backups in a folder, and --to - writes a tar archive to standard output", async () => {
   for (let i = 0; i < 3; i++) {
-    assert.equal((await run("backup", apache, "--to", `${at("all")}/`, "--full", "--keep", "2")).code, 0);
+    assert.equal((await run("backup", apacheDataDir, "--to", `${scratchPath("all")}/`, "--full", "--keep", "2")).code, 0);
   }
-  assert.equal((await readdir(at("all"))).length, 2);
-  assert.match((await run("backup", "list", at("all"))).out, /0x20 to 0x27/);
+  assert.equal((await readdir(scratchPath("all"))).length, 2);
+  assert.match((await run("backup", "list", scratchPath("all"))).out, /0x20 to 0x27/);
 
-  const { written, code } = await run("backup", apache, "--to", "-");
+  const { written, code } = await run("backup", apacheDataDir, "--to", "-");
   assert.equal(code, 0);
   const names: string[] = [];
   const tar = extract();
@@ -91,23 +91,23 @@ test("--keep limits the backups in a folder, and --to - writes a tar archive to 
 });
 
 test("a damaged backup does not prevent restoring another one", async () => {
-  for (let i = 0; i < 2; i++) await run("backup", apache, "--to", at("two"), "--full");
-  const [, newest = ""] = (await readdir(at("two"))).sort();
-  await writeFile(join(at("two"), newest, "backup.json"), "{");
-  const verified = await run("backup", "verify", at("two"));
+  for (let i = 0; i < 2; i++) await run("backup", apacheDataDir, "--to", scratchPath("two"), "--full");
+  const [, newest = ""] = (await readdir(scratchPath("two"))).sort();
+  await writeFile(join(scratchPath("two"), newest, "backup.json"), "{");
+  const verified = await run("backup", "verify", scratchPath("two"));
   assert.deepEqual([verified.code, verified.out.split("\n").length], [1, 2]);
   assert.match(verified.err, /backup.json is damaged/);
-  assert.match((await run("restore", at("two"), "--to", at("new"))).err, /This is the newest backup/);
-  const restored = await run("restore", at("two"), "--to", at("new"), "--at", "0x25");
+  assert.match((await run("restore", scratchPath("two"), "--to", scratchPath("new"))).err, /This is the newest backup/);
+  const restored = await run("restore", scratchPath("two"), "--to", scratchPath("new"), "--at", "0x25");
   assert.deepEqual(
-    [restored.code, await readdir(join(at("new"), "version-2"))],
+    [restored.code, await readdir(join(scratchPath("new"), "version-2"))],
     [0, ["acceptedEpoch", "clusterId", "currentEpoch", "snapshot.3e800000000"]],
   );
 });
 
 test("a dataDir without its separate dataLogDir is not backed up", async () => {
-  await cp(apache, at("half"), { recursive: true, filter: (path) => !/log\.\w+$/.test(path) });
-  const { code, err } = await run("backup", at("half"), "--to", at("of-half"));
+  await cp(apacheDataDir, scratchPath("half"), { recursive: true, filter: (path) => !/log\.\w+$/.test(path) });
+  const { code, err } = await run("backup", scratchPath("half"), "--to", scratchPath("of-half"));
   assert.match(`${code} ${err}`, /^1 .*no transaction log.*zoo\.cfg/);
 });
 
@@ -115,18 +115,18 @@ test("a broken pipe exits with code 1 instead of crashing", async () => {
   const output = new Writable({
     write: (_chunk, _encoding, done) => done(Object.assign(new Error("EPIPE"), { code: "EPIPE" })),
   });
-  assert.equal(await backupCommand({ args: [apache, "--to", "-"], terminal: new FakeTerminal(), output }), 1);
+  assert.equal(await backupCommand({ args: [apacheDataDir, "--to", "-"], terminal: new FakeTerminal(), output }), 1);
 });
 
 test("verify has three outcomes, and a fresh backup of a long-stopped server is too old", async () => {
-  await writeFile(at("verify.key"), "k".repeat(32));
-  const key = ["--key-file", at("verify.key")];
-  assert.match((await run("backup", apache, "--to", at("aged"), ...key)).err, /covers only the time up to its last/);
+  await writeFile(scratchPath("verify.key"), "k".repeat(32));
+  const key = ["--key-file", scratchPath("verify.key")];
+  assert.match((await run("backup", apacheDataDir, "--to", scratchPath("aged"), ...key)).err, /covers only the time up to its last/);
   for (const [args, code, expected] of [
-    [[at("aged"), ...key, "--max-age", "36500d"], 0, /^$/],
-    [[at("aged"), ...key, "--max-age", "1h"], 1, /latest backup is too old/],
-    [[at("aged")], 5, /could not check.*is encrypted/],
-    [[at("no-folder")], 5, /could not check.*cannot be read/],
+    [[scratchPath("aged"), ...key, "--max-age", "36500d"], 0, /^$/],
+    [[scratchPath("aged"), ...key, "--max-age", "1h"], 1, /latest backup is too old/],
+    [[scratchPath("aged")], 5, /could not check.*is encrypted/],
+    [[scratchPath("no-folder")], 5, /could not check.*cannot be read/],
   ] as const) {
     const verified = await run("backup", "verify", ...args);
     assert.equal(verified.code, code, verified.err);
@@ -135,11 +135,11 @@ test("verify has three outcomes, and a fresh backup of a long-stopped server is 
 });
 
 test("backup purge applies --keep without a server, and restore --backup selects one backup", async () => {
-  for (let i = 0; i < 3; i++) await run("backup", apache, "--to", at("three"), "--full");
-  assert.equal((await run("backup", "purge", at("three"), "--keep", "2")).code, 0);
-  const [older = "", ...others] = (await readdir(at("three"))).sort();
+  for (let i = 0; i < 3; i++) await run("backup", apacheDataDir, "--to", scratchPath("three"), "--full");
+  assert.equal((await run("backup", "purge", scratchPath("three"), "--keep", "2")).code, 0);
+  const [older = "", ...others] = (await readdir(scratchPath("three"))).sort();
   assert.equal(others.length, 1);
-  const restore = (name: string) => run("restore", at("three"), "--to", at("chosen"), "--backup", name);
+  const restore = (name: string) => run("restore", scratchPath("three"), "--to", scratchPath("chosen"), "--backup", name);
   assert.match((await restore("other")).err, /has no backup other/);
   assert.equal((await restore(older)).code, 0);
 });

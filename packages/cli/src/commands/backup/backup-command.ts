@@ -48,7 +48,7 @@ export async function backupCommand({ line, terminal, output = process.stdout }:
     const key = await readKey(plan.keyFile);
     const folderAt = (path: string) => new BackupFolder({ disk: new NodeDisk(), path, key });
     if (plan.action === "take" && plan.to === "-") return await takeToStream(plan, folderAt, progress, output);
-    if (plan.action === "take") return await take(plan, folderAt(plan.to), progress);
+    if (plan.action === "take") return await takeToFolder(plan, folderAt(plan.to), progress);
     const folder = folderAt(plan.folder);
     if (plan.action === "purge") return await purge(folder, plan.retention, progress);
     if (plan.action === "list") return await list(folder, terminal, progress);
@@ -92,9 +92,9 @@ function readPlan(line: CommandLine): Plan {
 
 function readRetention(text: string | undefined): Retention | undefined {
   if (text === undefined) return undefined;
-  const read = retention.parse(text);
-  if ("problem" in read) throw new UsageError(`--keep ${text}: expected ${read.problem}.`);
-  return read.value;
+  const parsed = retention.parse(text);
+  if ("problem" in parsed) throw new UsageError(`--keep ${text}: expected ${parsed.problem}.`);
+  return parsed.value;
 }
 
 const MS_BY_UNIT: Readonly<Record<string, number>> = { ms: 1, s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000 };
@@ -108,7 +108,7 @@ function readAgeMs(text: string | undefined): number | undefined {
   return Number(number) * unitMs;
 }
 
-async function take(plan: TakeBackupPlan, folder: BackupFolder, progress: ProgressLine): Promise<ExitCode> {
+async function takeToFolder(plan: TakeBackupPlan, folder: BackupFolder, progress: ProgressLine): Promise<ExitCode> {
   const origin = await readOrigin(plan.from, plan.auth);
   try {
     // Backups contain all data, regardless of ACLs.
@@ -124,8 +124,8 @@ async function take(plan: TakeBackupPlan, folder: BackupFolder, progress: Progre
         onProgress: (file, done, total) => progress.bar(file, total === 0 ? 1 : done / total),
       });
       if (origin.notice !== null) progress.note(origin.notice);
-      const what = isNew ? "New full backup" : "Incremental backup";
-      progress.note(`${what}, ${sizeText(bytes)} written:\n${rangeOf(backup)}`);
+      const backupKind = isNew ? "New full backup" : "Incremental backup";
+      progress.note(`${backupKind}, ${sizeText(bytes)} written:\n${rangeOf(backup)}`);
       if (!isCurrent) {
         progress.note(
           `No running server confirmed that ${origin.name} is up to date, so the backup covers only the time up to its last transaction. To cover the present, name the zoo.cfg or the admin server of a member that is in sync.`,
@@ -154,7 +154,7 @@ async function takeToStream(
 ): Promise<ExitCode> {
   const directory = await mkdtemp(join(tmpdir(), "vivarium-backup-"));
   try {
-    await take(plan, folderAt(directory), progress);
+    await takeToFolder(plan, folderAt(directory), progress);
     const { pack } = (await import("tar-stream")).default;
     const tar = pack();
     const fill = async () => {

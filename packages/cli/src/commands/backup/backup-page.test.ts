@@ -14,13 +14,13 @@ const page = await readFile(new URL("../../../../../docs/backup.md", import.meta
 const bin = fileURLToPath(new URL("../../../bin/vivarium.js", import.meta.url));
 
 /** Runs the commands under a heading, after replacing the page's paths and addresses with those of a test server. */
-async function run(heading: string, places: Readonly<Record<string, string>>, cwd: string): Promise<string> {
-  const section = page.split(/^## /m).find((one) => one.startsWith(heading)) ?? "";
+async function run(heading: string, replacements: Readonly<Record<string, string>>, cwd: string): Promise<string> {
+  const section = page.split(/^## /m).find((text) => text.startsWith(heading)) ?? "";
   const commands = [...section.matchAll(/^```sh\n(.*?)^```/gms)].map(([, lines = ""]) => lines).join("");
   assert.notEqual(commands, "", heading);
-  const here = Object.entries(places).reduce((text, [from, to]) => text.replaceAll(from, to), commands);
+  const localCommands = Object.entries(replacements).reduce((text, [from, to]) => text.replaceAll(from, to), commands);
   const vivarium = `vivarium() { "${process.execPath}" "${bin}" "$@"; }`;
-  const { stdout, stderr } = await promisify(execFile)("sh", ["-ec", `${vivarium}\n${here}`], { cwd });
+  const { stdout, stderr } = await promisify(execFile)("sh", ["-ec", `${vivarium}\n${localCommands}`], { cwd });
   return stdout + stderr;
 }
 
@@ -36,7 +36,7 @@ test("the commands in docs/backup.md work", { skip: process.platform === "win32"
   const settings = `admin.enableServer=true\nadmin.serverPort=${adminPort}\narchive.interval=50\n${archive}`;
   await writeFile(first, `${await readFile(first, "utf8")}${settings}`);
   await writeFile(join(directory, "super.txt"), "super:secret\n");
-  const placesOf = (id: number) => ({
+  const replacementsFor = (id: number) => ({
     "/etc/zookeeper/zoo.cfg": servers.configFile(id),
     "/var/lib/zookeeper": servers.dataDirectory(id),
     "/backups": join(directory, "backups"),
@@ -45,27 +45,27 @@ test("the commands in docs/backup.md work", { skip: process.platform === "win32"
   });
   const startAll = () => Promise.all([1, 2, 3].map((id) => servers.start(id)));
 
-  const asClient = async <T>(work: (zk: ZooKeeper) => Promise<T>): Promise<T> => {
+  const withClient = async <T>(work: (zk: ZooKeeper) => Promise<T>): Promise<T> => {
     const zk = await connect(servers.hosts(1, 2, 3));
     return work(zk).finally(() => zk.close());
   };
-  const part = () => asClient(async (zk) => String((await zk.getData("/app/part")).data));
+  const readPart = () => withClient(async (zk) => String((await zk.getData("/app/part")).data));
 
   await startAll();
-  await asClient(async (zk) => {
+  await withClient(async (zk) => {
     await zk.create("/app", "all of it");
     await zk.create("/app/part", "a part");
   });
-  assert.match(await run("Taking backups", placesOf(1), directory), /New full backup.*New full backup/s);
-  await asClient((zk) => zk.setData("/app/part", "changed"));
-  assert.match(await run("Taking backups", placesOf(1), directory), /Incremental backup.*Incremental backup/s);
-  assert.match(await run("Archiving all the time", placesOf(1), directory), /archive\/[\w-]+: 0x0 to 0x1/);
-  await run("Encryption", placesOf(2), directory);
-  assert.match(await run("Proving backups", placesOf(1), directory), /: intact, 7 znodes at 0x1/);
+  assert.match(await run("Taking backups", replacementsFor(1), directory), /New full backup.*New full backup/s);
+  await withClient((zk) => zk.setData("/app/part", "changed"));
+  assert.match(await run("Taking backups", replacementsFor(1), directory), /Incremental backup.*Incremental backup/s);
+  assert.match(await run("Archiving all the time", replacementsFor(1), directory), /archive\/[\w-]+: 0x0 to 0x1/);
+  await run("Encryption", replacementsFor(2), directory);
+  assert.match(await run("Proving backups", replacementsFor(1), directory), /: intact, 7 znodes at 0x1/);
 
-  await asClient((zk) => zk.delete("/app/part"));
-  assert.match(await run("Restoring a part", placesOf(1), directory), /\+ \/app\/part.*Nothing was changed.*changed/s);
-  assert.equal(await part(), "changed");
+  await withClient((zk) => zk.delete("/app/part"));
+  assert.match(await run("Restoring a part", replacementsFor(1), directory), /\+ \/app\/part.*Nothing was changed.*changed/s);
+  assert.equal(await readPart(), "changed");
 
   // A server's initial empty snapshot has no membership, so take a new one.
   const headers = { authorization: "digest super:secret" };
@@ -77,10 +77,10 @@ test("the commands in docs/backup.md work", { skip: process.platform === "win32"
   await writeFile(otherEnsemble, `dataDir=${join(directory, "other")}\nserver.1=elsewhere:2888:3888;2181\n`);
   const refused = await command("restore", join(directory, "later"), "--to", otherEnsemble);
   assert.match(`${refused.code} ${refused.err}`, /^1 .*appears to be from a different ensemble/);
-  for (const id of [1, 2, 3]) await run("Restoring an ensemble", placesOf(id), directory);
+  for (const id of [1, 2, 3]) await run("Restoring an ensemble", replacementsFor(id), directory);
   await startAll();
-  assert.equal(await part(), "changed");
-  await asClient(async (zk) => {
+  assert.equal(await readPart(), "changed");
+  await withClient(async (zk) => {
     await zk.create("/later");
     assert.ok(((await zk.exists("/later"))?.czxid ?? 0) > 0x2_0000_0000, "a later epoch");
   });

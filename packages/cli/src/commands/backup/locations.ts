@@ -14,10 +14,10 @@ import { serverOf } from "./server-status.ts";
  * @param optionName the option or setting that specified the file, for error messages
  * @throws UsageError, BackupError
  */
-export async function readKey(file: string | undefined, named = "--key-file"): Promise<BackupKey | null> {
+export async function readKey(file: string | undefined, optionName = "--key-file"): Promise<BackupKey | null> {
   if (file === undefined) return null;
   const content = await readFile(file).catch((error: Error) => {
-    throw new UsageError(`${named}: ${error.message}.`);
+    throw new UsageError(`${optionName}: ${error.message}.`);
   });
   return new BackupKey(content, file);
 }
@@ -37,28 +37,28 @@ export async function readDataLocation(path: string): Promise<DataLocation> {
 
 /** Undefined if the path is not a file. */
 async function readConfig(path: string): Promise<ServerConfig | undefined> {
-  const found = await stat(path).catch(() => null);
-  return found?.isFile() === true ? (await loadServerConfig({ file: path })).config : undefined;
+  const stats = await stat(path).catch(() => null);
+  return stats?.isFile() === true ? (await loadServerConfig({ file: path })).config : undefined;
 }
 
 /** @param from a data directory, a zoo.cfg, or the address of an admin server */
 export async function readOrigin(from: string, auth: string | undefined): Promise<LiveOrigin> {
   if (/^https?:\/\//.test(from)) return liveOrigin(from, auth === undefined ? null : `digest ${auth}`);
   const config = await readConfig(from);
-  const place: DataLocation = config ?? { dataDir: from, dataLogDir: from };
-  const origin = originOf(new NodeDisk(), place);
+  const location: DataLocation = config ?? { dataDir: from, dataLogDir: from };
+  const origin = originOf(new NodeDisk(), location);
   if ((await stat(origin.snapshots).catch(() => null)) === null) {
     throw new BackupError(
       `${from} is not a data directory: ${origin.snapshots} does not exist`,
       "Pass a data directory, a zoo.cfg, or an admin server URL such as http://zk1:8080.",
     );
   }
-  if (place.membership === undefined && (await listLogs(origin.disk, origin.logs)).length === 0) {
+  if (location.membership === undefined && (await listLogs(origin.disk, origin.logs)).length === 0) {
     throw new BackupError(
       `${from} has no transaction log. If the log is in a separate dataLogDir, the backup would miss all writes since the last snapshot`,
       "Pass the server's zoo.cfg instead.",
     );
   }
-  const server = await serverOf(place.dataDir, config);
+  const server = await serverOf(location.dataDir, config);
   return { ...origin, ...server, isSnapshotOnly: false, notice: null, close: async () => {} };
 }

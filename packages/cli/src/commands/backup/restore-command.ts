@@ -54,11 +54,11 @@ export async function restoreCommand({ line, terminal }: Invocation): Promise<Ex
       const { restoreSubtree } = await import("./restore-subtree.ts");
       return await restoreSubtree({ ...plan.to, allowsOtherEnsemble: plan.allowsOtherEnsemble, tree, terminal });
     }
-    const place = await readDataLocation(plan.to);
-    if (!plan.allowsOtherEnsemble) requireSameEnsemble(tree, place.membership?.members ?? []);
+    const location = await readDataLocation(plan.to);
+    if (!plan.allowsOtherEnsemble) requireSameEnsemble(tree, location.membership?.members ?? []);
     const { nodes, lastProcessedZxid } = tree;
     const environment = { disk: new NodeDisk(), clock: new NodeClock() };
-    const history = await restoreDirectory({ ...environment, ...place, ...plan.history, tree, lastEpoch });
+    const history = await restoreDirectory({ ...environment, ...location, ...plan.history, tree, lastEpoch });
     const znodes = `${nodes.size.toLocaleString("en-US")} znodes`;
     progress.note(`Restored ${znodes} as of transaction 0x${zxidHex(lastProcessedZxid)}: ${history.snapshotPath}`);
     progress.note(describeNewHistory(history));
@@ -71,11 +71,11 @@ export async function restoreCommand({ line, terminal }: Invocation): Promise<Ex
 /** Checks that the membership in the backup's /zookeeper/config shares at least one address with the target's. */
 function requireSameEnsemble({ nodes }: DataTree, members: readonly Member[]): void {
   const node = nodes.findPath(CONFIG_PATH);
-  const noted = parseMembership(node === NONE ? "" : Buffer.from(nodes.data(node) ?? []).toString());
-  const [then, now] = [addressesOf("problem" in noted ? [] : noted.members), addressesOf(members)];
-  if (then.length === 0 || now.length === 0 || then.some((address) => now.includes(address))) return;
+  const backupMembership = parseMembership(node === NONE ? "" : Buffer.from(nodes.data(node) ?? []).toString());
+  const [backupAddresses, targetAddresses] = [addressesOf("problem" in backupMembership ? [] : backupMembership.members), addressesOf(members)];
+  if (backupAddresses.length === 0 || targetAddresses.length === 0 || backupAddresses.some((address) => targetAddresses.includes(address))) return;
   throw new BackupError(
-    `The backup appears to be from a different ensemble, whose servers were ${then.join(", ")}`,
+    `The backup appears to be from a different ensemble, whose servers were ${backupAddresses.join(", ")}`,
     "Nothing was changed. If this is intended, for example on new machines, add --another-ensemble.",
   );
 }
@@ -97,11 +97,11 @@ async function load({ folder: path, restorePoint, backupName, keyFile }: Plan, p
       );
     progress.note(`${problem}. Trying the other backups.`);
   });
-  const chosen = backups.filter(({ name }) => backupName === undefined || name === basename(backupName));
-  if (chosen.length === 0 && backupName !== undefined) {
+  const candidates = backups.filter(({ name }) => backupName === undefined || name === basename(backupName));
+  if (candidates.length === 0 && backupName !== undefined) {
     throw new BackupError(`${path} has no backup ${backupName}`, "`vivarium backup list` shows the names.");
   }
-  const { backup, through, warnings } = await findRestorePoint(chosen, restorePoint);
+  const { backup, through, warnings } = await findRestorePoint(candidates, restorePoint);
   for (const warning of warnings) progress.note(`Warning: ${warning}`);
   const { tree } = await loadBackup(backup, through, (file) => progress.bar(`reading ${file}`, 0));
   progress.clear();

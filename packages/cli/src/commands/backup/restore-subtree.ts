@@ -53,7 +53,7 @@ export async function restoreSubtree(options: RestoreSubtreeOptions): Promise<Ex
     const file = join(directory, "backup.json");
     await writeSubtree(snapshot, subtree, file);
     const change = isConfirmed ? ["apply", ...options.applyArguments].join(" ") : "plan";
-    const outcome = await inShell(options, [
+    const outcome = await runInShell(options, [
       `${change} ${quoted(file)} --under ${quoted(subtree)}${isPruned ? " --prune" : ""}`,
     ]);
     const readable = (text: string) => text.replaceAll(file, "the backup");
@@ -71,9 +71,9 @@ export async function restoreSubtree(options: RestoreSubtreeOptions): Promise<Ex
 async function writeSubtree(snapshot: string, subtree: string, file: string): Promise<void> {
   const output = createWriteStream(file, { mode: FileMode.secretFile });
   const errors = new Collector();
-  const below = subtree === "/" ? [] : ["-p", subtree];
+  const pathArgs = subtree === "/" ? [] : ["-p", subtree];
   const exitCode = await runShell({
-    args: ["snapshot", snapshot, ...below],
+    args: ["snapshot", snapshot, ...pathArgs],
     input: Readable.from([]),
     output,
     errors,
@@ -89,10 +89,10 @@ async function writeSubtree(snapshot: string, subtree: string, file: string): Pr
 async function requireSameEnsemble(options: RestoreSubtreeOptions, snapshot: string): Promise<void> {
   const file = { path: snapshot, zxid: 0, compression: Compression.none };
   // The oldest nodes may all be in the subtree, which may have been deleted, so also check nodes outside it.
-  const beside = await surveySnapshot(new NodeDisk(), file, (path) => !isBelow(path, options.subtree));
-  const oldest = [...beside.oldest, ...(await surveySnapshot(new NodeDisk(), file)).oldest];
+  const outsideSubtree = await surveySnapshot(new NodeDisk(), file, (path) => !isBelow(path, options.subtree));
+  const oldest = [...outsideSubtree.oldest, ...(await surveySnapshot(new NodeDisk(), file)).oldest];
   if (oldest.length === 0) return;
-  const { printed, exitCode, errorText } = await inShell(options, [
+  const { printed, exitCode, errorText } = await runInShell(options, [
     "stat /",
     ...oldest.map(({ path }) => `stat ${quoted(path)}`),
   ]);
@@ -114,12 +114,12 @@ const creationOf = ({ path, stat }: { path: string; stat: { czxid: number; ctime
   `${path} ${stat.czxid} ${stat.ctime}`;
 
 /** Runs shell commands with the operator's credentials. */
-async function inShell({ hosts, auth, identity }: RestoreSubtreeOptions, lines: readonly string[]) {
+async function runInShell({ hosts, auth, identity }: RestoreSubtreeOptions, lines: readonly string[]) {
   const [output, errors] = [new Collector(), new Collector()];
-  const isData = lines[0]?.startsWith("stat ") === true;
+  const needsJson = lines[0]?.startsWith("stat ") === true;
   const login = auth === undefined ? [] : [`addauth digest ${quoted(auth)}`];
   const exitCode = await runShell({
-    args: [hosts, "--yes", ...(isData ? ["--json"] : []), ...identity],
+    args: [hosts, "--yes", ...(needsJson ? ["--json"] : []), ...identity],
     input: Readable.from([...login, ...lines].map((line) => `${line}\n`)),
     output,
     errors,

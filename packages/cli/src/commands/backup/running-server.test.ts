@@ -26,8 +26,8 @@ async function run(command: typeof backupCommand, ...args: string[]) {
 
 /** A server with ten sequential nodes under /log. */
 async function start(t: TestContext) {
-  const home = await mkdtemp(join(tmpdir(), "vivarium-backup-"));
-  const dataDir = join(home, "data");
+  const directory = await mkdtemp(join(tmpdir(), "vivarium-backup-"));
+  const dataDir = join(directory, "data");
   const settings = { dataDir, clientPort: "0", clientPortAddress: "127.0.0.1", preAllocSize: "0" };
   const { config } = parseConfig({ overrides: Object.entries(settings).map(([name, value]) => ({ name, value })) });
   const server = await startServer({ config, logger: silentLogger });
@@ -39,14 +39,14 @@ async function start(t: TestContext) {
   };
   t.after(async () => {
     await stop();
-    await rm(home, { recursive: true });
+    await rm(directory, { recursive: true });
   });
   const append = async () => (await zk.create("/log/e-", "x", { mode: CreateMode.PERSISTENT_SEQUENTIAL })).path;
   await zk.create("/other");
   await zk.create("/log");
   const entries: string[] = [];
   for (let i = 0; i < 10; i++) entries.push(await append());
-  return { config, server, hosts, zk, stop, append, entries, dataDir, folder: join(home, "backups") };
+  return { config, server, hosts, zk, stop, append, entries, dataDir, folder: join(directory, "backups") };
 }
 
 test("a restored subtree continues its sequence numbers, and log undo exports them", async (t) => {

@@ -5,7 +5,7 @@ import { statusFrom } from "./server-status.ts";
 const follower = (zxid: number) => ({ mode: "follower", zxid });
 const leader = (zxid: number) => ({ mode: "leader", zxid });
 
-for (const [name, own, others, expected] of [
+for (const [name, local, others, expected] of [
   ["a stopped member", null, [leader(9), follower(9)], null],
   ["a standalone server", { mode: "standalone", zxid: 7 }, [], { committed: 7, latest: 7 }],
   ["a lagging follower", follower(5), [leader(9), null], { committed: 5, latest: 9 }],
@@ -19,5 +19,5 @@ for (const [name, own, others, expected] of [
   ],
   ["a new epoch without a transaction", follower(5), [leader(2 ** 32), null], { committed: 5, latest: 5 }],
 ] as const) {
-  test(`backup source status from srvr: ${name}`, () => assert.deepEqual(statusFrom(own, others), expected));
+  test(`backup source status from srvr: ${name}`, () => assert.deepEqual(statusFrom(local, others), expected));
 }

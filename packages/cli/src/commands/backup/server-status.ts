@@ -28,9 +28,9 @@ export async function serverOf(
       ? (await isRunning()) && !((await has("myid")) && (await has("version-2", "currentEpoch")))
       : !config.isDistributed;
   const status = async () => {
-    const answered = config === undefined ? null : await queryMembers(config);
+    const memberStatus = config === undefined ? null : await queryMembers(config);
     // A standalone server logs every write before acknowledging it, so its files are up to date whenever it is running.
-    return answered ?? (isStandalone && (await isRunning()) ? { committed: 0, latest: 0 } : null);
+    return memberStatus ?? (isStandalone && (await isRunning()) ? { committed: 0, latest: 0 } : null);
   };
   return { isStandalone, status };
 }
@@ -44,8 +44,8 @@ async function queryMembers(config: ServerConfig): Promise<OriginStatus | null> 
     reachableAt({ host: clientPortAddress, port: clientPort }),
     ...others.map((member) => clientAddressOf(member, clientPort)),
   ];
-  const [own = null, ...answers] = await Promise.all(addresses.map((address) => querySrvr(address, tickTimeMs)));
-  return statusFrom(own, answers);
+  const [local = null, ...responses] = await Promise.all(addresses.map((address) => querySrvr(address, tickTimeMs)));
+  return statusFrom(local, responses);
 }
 
 /**
@@ -54,15 +54,15 @@ async function queryMembers(config: ServerConfig): Promise<OriginStatus | null> 
  *
  * @param others the responses of the other voters; null for a voter that is not serving
  */
-export function statusFrom(own: SrvrResponse | null, others: readonly (SrvrResponse | null)[]): OriginStatus | null {
-  if (own === null) return null;
-  if (own.mode === "standalone") return { committed: own.zxid, latest: own.zxid };
-  const voters = own.mode === "observer" ? others : [own, ...others];
-  const serving = voters.filter((answer) => answer !== null);
+export function statusFrom(local: SrvrResponse | null, others: readonly (SrvrResponse | null)[]): OriginStatus | null {
+  if (local === null) return null;
+  if (local.mode === "standalone") return { committed: local.zxid, latest: local.zxid };
+  const voters = local.mode === "observer" ? others : [local, ...others];
+  const serving = voters.filter((response) => response !== null);
   const isKnown = serving.some(({ mode }) => mode === "leader") && 2 * serving.length > voters.length;
   // A leader reports counter 0 until the first transaction of its epoch.
   const transactions = serving.map(({ zxid }) => zxid).filter((zxid) => zxidCounter(zxid) !== 0);
-  return { committed: own.zxid, latest: isKnown ? Math.max(0, ...transactions) : null };
+  return { committed: local.zxid, latest: isKnown ? Math.max(0, ...transactions) : null };
 }
 
 /** A member whose server line has no client port is assumed to use the same port as this one. */

@@ -6,7 +6,7 @@ import type { MemberState } from "./member-states.ts";
 import type { ServerInfo } from "./query-servers.ts";
 
 /** Digests and node counts by zxid. */
-type Reported = readonly [digests: Record<number, number>, nodeCounts?: Record<number, number>];
+type ReportedState = readonly [digests: Record<number, number>, nodeCounts?: Record<number, number>];
 
 function serverOf(name: string, { metrics = {}, version = "3.9.5-vivarium-0.1.0" } = {}): ServerInfo {
   return {
@@ -16,7 +16,7 @@ function serverOf(name: string, { metrics = {}, version = "3.9.5-vivarium-0.1.0"
   } as Partial<ServerInfo> as ServerInfo;
 }
 
-function stateOf([digests, nodeCounts = {}]: Reported, index: number): MemberState {
+function stateOf([digests, nodeCounts = {}]: ReportedState, index: number): MemberState {
   return {
     server: serverOf("abc".charAt(index)),
     leads: false,
@@ -25,7 +25,7 @@ function stateOf([digests, nodeCounts = {}]: Reported, index: number): MemberSta
   };
 }
 
-const comparisons: readonly [about: string, members: readonly Reported[], differs: string, uncompared: string][] = [
+const comparisons: readonly [about: string, members: readonly ReportedState[], differs: string, uncompared: string][] = [
   ["all agree", [[{ 5: 1 }], [{ 5: 1 }], [{ 5: 1 }]], "", ""],
   ["a standalone server has no peer", [[{}]], "", ""],
   ["the first member differs from the others", [[{ 5: 2 }], [{ 5: 1 }], [{ 5: 1 }]], "a", ""],
@@ -62,8 +62,8 @@ const comparisons: readonly [about: string, members: readonly Reported[], differ
   ],
 ];
 
-for (const [about, members, differs, uncompared] of comparisons) {
-  test(`members are compared when ${about}`, () => {
+for (const [title, members, differs, uncompared] of comparisons) {
+  test(`members are compared when ${title}`, () => {
     const result = compareStates(members.map(stateOf));
     const names = (servers: readonly ServerInfo[]) => servers.map(({ name }) => name).join("");
     assert.deepEqual(
@@ -87,8 +87,8 @@ const alarms: readonly [about: string, server: Parameters<typeof serverOf>[1], o
   ["no metrics", {}, "unchecked"],
 ];
 
-for (const [about, server, outcome] of alarms) {
-  test(`a member with ${about} gives ${outcome || "no finding"}`, () => {
+for (const [title, server, outcome] of alarms) {
+  test(`a member with ${title} gives ${outcome || "no finding"}`, () => {
     const { findings, unchecked = [] } = digestAlarms([
       serverOf("a", server),
       serverOf("b", { metrics: { digest_alarm: 0 } }),
@@ -100,9 +100,9 @@ for (const [about, server, outcome] of alarms) {
 test("two leaders are a split brain", () => {
   const [a, b] = [stateOf([{}], 0), stateOf([{}], 1)];
   assert.deepEqual(severalLeaders([{ ...a, leads: true }, b]), []);
-  const found = severalLeaders([a, b].map((state) => ({ ...state, leads: true })));
+  const findings = severalLeaders([a, b].map((state) => ({ ...state, leads: true })));
   assert.deepEqual(
-    found.map(({ kind }) => kind),
+    findings.map(({ kind }) => kind),
     ["split-brain"],
   );
 });

@@ -79,13 +79,13 @@ function compare(one: MemberState, other: MemberState): string[] | undefined {
   // Only the newest common digest counts: Apache also remembers digests from a snapshot's fuzzy range.
   const digests = newestCommon(one.digests, other.digests);
   if (digests !== undefined && digests.one !== digests.other) {
-    const [here, there] = [digests.one.toString(16), digests.other.toString(16)];
-    evidence.push(`After transaction ${zxidText(digests.zxid)}, ${a} has digest ${here} and ${b} has digest ${there}.`);
+    const [firstValue, secondValue] = [digests.one.toString(16), digests.other.toString(16)];
+    evidence.push(`After transaction ${zxidText(digests.zxid)}, ${a} has digest ${firstValue} and ${b} has digest ${secondValue}.`);
   }
   const counts = newestCommon(one.nodeCounts, other.nodeCounts);
   if (counts !== undefined && counts.one !== counts.other) {
-    const [here, there] = [plural(counts.one, "node"), plural(counts.other, "node")];
-    evidence.push(`After transaction ${zxidText(counts.zxid)} ${a} has ${here}, and ${b} has ${there}.`);
+    const [firstValue, secondValue] = [plural(counts.one, "node"), plural(counts.other, "node")];
+    evidence.push(`After transaction ${zxidText(counts.zxid)} ${a} has ${firstValue}, and ${b} has ${secondValue}.`);
   }
   return digests === undefined && evidence.length === 0 ? undefined : evidence;
 }
@@ -102,9 +102,9 @@ async function differingNodes(
   { identity, limit }: { readonly identity: ClientOptions; readonly limit: number },
 ): Promise<string[]> {
   const scan = async () => {
-    const [here, there] = await Promise.all([nodesOf(one, identity, limit), nodesOf(other, identity, limit)]);
-    const paths = [...new Set([...here.keys(), ...there.keys()])].filter((path) => here.get(path) !== there.get(path));
-    return new Map(paths.map((path) => [path, `${here.get(path)} ${there.get(path)}`]));
+    const [firstNodes, secondNodes] = await Promise.all([nodesOf(one, identity, limit), nodesOf(other, identity, limit)]);
+    const paths = [...new Set([...firstNodes.keys(), ...secondNodes.keys()])].filter((path) => firstNodes.get(path) !== secondNodes.get(path));
+    return new Map(paths.map((path) => [path, `${firstNodes.get(path)} ${secondNodes.get(path)}`]));
   };
   // Concurrent writes also cause differences, so keep only those that are identical in two scans.
   const [first, second] = [await scan(), await scan()];

@@ -67,9 +67,9 @@ async function readPlan(line: CommandLine): Promise<Plan> {
 
 /** @throws UsageError */
 async function targetOf(arg: string): Promise<Target> {
-  const found = await stat(arg).catch(() => undefined);
-  if (found === undefined) return { kind: "servers", location: hostsOf(arg) };
-  if (found.isFile()) return { kind: "configuration", location: arg };
+  const stats = await stat(arg).catch(() => undefined);
+  if (stats === undefined) return { kind: "servers", location: hostsOf(arg) };
+  if (stats.isFile()) return { kind: "configuration", location: arg };
   // If the directory cannot be read, the examination reports that it could not be checked.
   const location = (await versionDirectory(new NodeDisk(), arg).catch(() => undefined)) ?? arg;
   const isData = await readdir(location).then(
@@ -96,7 +96,7 @@ async function examine(plan: Plan): Promise<Diagnosis> {
     else {
       const { config, ...diagnosis } = await examineConfig(
         location,
-        plan.targets.filter((one) => one.kind === kind).length > 1,
+        plan.targets.filter((target) => target.kind === kind).length > 1,
       );
       parts.push(diagnosis);
       if (config === undefined) continue;
@@ -120,10 +120,10 @@ async function examineServerOf({ file, config }: NamedConfig, plan: Plan): Promi
     trustEmptySnapshot: config.snapshotTrustEmpty,
   });
   const { clientPort, clientPortAddress: address } = config;
-  const own = config.membership.members.find(({ id }) => id === config.id)?.client;
-  const port = own?.port ?? clientPort;
+  const clientAddress = config.membership.members.find(({ id }) => id === config.id)?.client;
+  const port = clientAddress?.port ?? clientPort;
   if (port === undefined) return files;
-  const host = own?.host ?? address;
+  const host = clientAddress?.host ?? address;
   const hosts = formatHostAndPort({ host: host === undefined || isWildcardAddress(host) ? "127.0.0.1" : host, port });
   const isRunning = await fourLetterWord(hosts, "srvr", plan).then(
     () => true,

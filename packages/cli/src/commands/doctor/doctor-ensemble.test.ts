@@ -47,19 +47,19 @@ class FastClock extends NodeClock {
   }
 }
 
-async function starter(t: TestContext) {
+async function createServerStarter(t: TestContext) {
   const folder = await mkdtemp(join(tmpdir(), "vivarium-doctor-"));
   t.after(() => rm(folder, { recursive: true }));
   return async (
     id: number,
-    more = "syncLimit=10\nforceSync=no\n",
+    extraSettings = "syncLimit=10\nforceSync=no\n",
     environment: Parameters<typeof startServer>[0]["environment"] = {},
   ) => {
-    const home = join(folder, String(id));
-    await mkdir(home, { recursive: true });
-    await writeFile(join(home, "myid"), String(id));
-    const file = join(home, "zoo.cfg");
-    await writeFile(file, [`dataDir=${home}`, SETTINGS + more, ...serverLines].join("\n"));
+    const dataDir = join(folder, String(id));
+    await mkdir(dataDir, { recursive: true });
+    await writeFile(join(dataDir, "myid"), String(id));
+    const file = join(dataDir, "zoo.cfg");
+    await writeFile(file, [`dataDir=${dataDir}`, SETTINGS + extraSettings, ...serverLines].join("\n"));
     const server = await startServer({
       config: (await loadConfig({ file })).config,
       logger: silentLogger,
@@ -74,7 +74,7 @@ async function starter(t: TestContext) {
 const onLinux = { skip: process.platform !== "linux", timeout: 600_000 };
 
 test("a healthy ensemble has no findings, and each injected problem is found", onLinux, async (t) => {
-  const start = await starter(t);
+  const start = await createServerStarter(t);
   const [, , third] = await Promise.all([start(1), start(2), start(3)]);
   // Avoid server 1: a subtest takes it close to its connection limit, and the doctor must still be able to connect.
   const clients = await Promise.all([0, 1].map(() => connect(hosts[1] as string)));
@@ -95,7 +95,7 @@ test("a healthy ensemble has no findings, and each injected problem is found", o
     const names = Array.from({ length: 800 }, (_, index) => `/app/${"n".repeat(1000)}${index}`);
     await Promise.all(names.map((name) => zk.create(name)));
     await zk.create("/large", "x".repeat(800_000));
-    const held = [await new Mutex(zk, "/locks/a").acquire(), await new Mutex(other, "/locks/b").acquire()];
+    const heldLocks = [await new Mutex(zk, "/locks/a").acquire(), await new Mutex(other, "/locks/b").acquire()];
     const stop = new AbortController();
     const waiting = [new Mutex(zk, "/locks/b"), new Mutex(other, "/locks/a")].map((mutex) =>
       mutex.acquire({ signal: stop.signal }).catch(() => {}),
@@ -104,22 +104,22 @@ test("a healthy ensemble has no findings, and each injected problem is found", o
     const sessions = await Promise.all(
       Array.from({ length: 17 }, () => LoadSession.open(new NodeNetwork(), port, { timeoutMs: 3_000_000 })),
     );
-    const [leaving] = sessions as [LoadSession];
+    const [droppedSession] = sessions as [LoadSession];
     const node = { path: "/left", data: new Uint8Array(), acl: [...OPEN_ACL_UNSAFE], flags: 1 };
-    await leaving.call(OpCode.create, (writer) => CreateRequest.write(writer, node));
-    leaving.drop();
+    await droppedSession.call(OpCode.create, (writer) => CreateRequest.write(writer, node));
+    droppedSession.drop();
     await zk.setData("/app", "a write, so that the server notices the dropped connection");
 
-    const found = await examine(hosts.join());
-    assert.deepEqual(kindsOf(found), ["connections", "deadlock", "large-node", "many-children", "orphaned-ephemerals"]);
-    assert.deepEqual(found.findings.find(({ kind }) => kind === "orphaned-ephemerals")?.where, "/left");
+    const diagnosis = await examine(hosts.join());
+    assert.deepEqual(kindsOf(diagnosis), ["connections", "deadlock", "large-node", "many-children", "orphaned-ephemerals"]);
+    assert.deepEqual(diagnosis.findings.find(({ kind }) => kind === "orphaned-ephemerals")?.where, "/left");
     assert.ok(
       kindsOf(await examine(hosts.join(), "--nodes", "2")).includes("many-children"),
       "found by scanning only the parent",
     );
     stop.abort();
     await Promise.all(waiting);
-    for (const handle of held) await handle.release();
+    for (const handle of heldLocks) await handle.release();
     await Promise.all(sessions.slice(1).map((session) => session.close()));
   });
 
@@ -149,8 +149,8 @@ test("a healthy ensemble has no findings, and each injected problem is found", o
     const { fsync } = faulty.status().stats;
     for (let count = 0; count < 130 || fsync.count < 20; count++) await zk.setData("/large", "small");
     await direct.sync("/");
-    const found = await examine(hosts.join());
-    const kinds = kindsOf(found);
+    const diagnosis = await examine(hosts.join());
+    const kinds = kindsOf(diagnosis);
     for (const kind of [
       "clock-skew",
       "configuration-differs",
@@ -161,8 +161,8 @@ test("a healthy ensemble has no findings, and each injected problem is found", o
     ]) {
       assert.ok(kinds.includes(kind), `${kind} is not among ${kinds}`);
     }
-    const unequal = found.findings.find(({ kind }) => kind === "data-mismatch");
-    assert.match(String(unequal?.evidence), /They differ in \/app\b/);
+    const mismatch = diagnosis.findings.find(({ kind }) => kind === "data-mismatch");
+    assert.match(String(mismatch?.evidence), /They differ in \/app\b/);
   });
 });
 
@@ -170,7 +170,7 @@ test(
   "busy members are healthy, a member without digests is unchecked, and a quarantined member is reported",
   onLinux,
   async (t) => {
-    const start = await starter(t);
+    const start = await createServerStarter(t);
     const [, , third] = await Promise.all([start(1), start(2), start(3)]);
     const zk = await connect(hosts[0] as string);
     t.after(() => zk.close());

@@ -24,8 +24,8 @@ async function examine(...args: string[]): Promise<{ code: number; kinds: string
   const terminal = new FakeTerminal();
   const code = await doctorCommand({ args: [...args, "--json"], terminal });
   // Ignore disk-full, which depends on the test machine.
-  const found = (JSON.parse(terminal.printed) as Diagnosis).findings.filter(({ kind }) => kind !== "disk-full");
-  return { code, kinds: found.map(({ kind }) => kind).sort(), text: JSON.stringify(found) };
+  const findings = (JSON.parse(terminal.printed) as Diagnosis).findings.filter(({ kind }) => kind !== "disk-full");
+  return { code, kinds: findings.map(({ kind }) => kind).sort(), text: JSON.stringify(findings) };
 }
 
 /** Creates a folder whose `data` directory is a copy of files written by Apache ZooKeeper. */
@@ -103,35 +103,35 @@ const injections: readonly [about: string, inject: (directory: string) => Promis
   ["an ephemeral node without its session", writeOrphanedEphemeral, ["orphaned-ephemerals"]],
 ];
 
-for (const [about, inject, kinds] of injections) {
-  test(`checking a data directory finds ${about}`, async (t) => {
+for (const [title, inject, kinds] of injections) {
+  test(`checking a data directory finds ${title}`, async (t) => {
     const folder = await folderWithData(t);
     await inject(join(folder, "data", "version-2"));
-    const found = await examine(join(folder, "data"));
-    assert.deepEqual(found.kinds, kinds, found.text);
+    const result = await examine(join(folder, "data"));
+    assert.deepEqual(result.kinds, kinds, result.text);
   });
 }
 
 test("configuration files are checked individually and compared with each other", async (t) => {
   const folder = await folderWithData(t);
   const write = async (name: string, ...lines: string[]): Promise<string> => {
-    const home = join(folder, name);
-    await mkdir(home);
-    await writeFile(join(home, "myid"), name.slice(-1));
+    const dataDir = join(folder, name);
+    await mkdir(dataDir);
+    await writeFile(join(dataDir, "myid"), name.slice(-1));
     const file = join(folder, `${name}.cfg`);
     // Nothing listens on port 1.
-    await writeFile(file, [`dataDir=${home}`, "clientPort=1", "autopurge.purgeInterval=1", ...lines].join("\n"));
+    await writeFile(file, [`dataDir=${dataDir}`, "clientPort=1", "autopurge.purgeInterval=1", ...lines].join("\n"));
     return file;
   };
   const members = ["server.1=a:1:2", "server.2=b:1:2", "server.3=c:1:2", "initLimit=10", "syncLimit=5"];
   const good = await write("one-1", ...members);
   assert.deepEqual((await examine(good, await write("two-2", ...members))).kinds, []);
-  const alike = [...members.map((line) => line.replace("=b:", "=0.0.0.0:")), "sslQuorum=false"];
+  const equivalentLines = [...members.map((line) => line.replace("=b:", "=0.0.0.0:")), "sslQuorum=false"];
   const copy = await write("copy-3", ...members);
   await rm(join(folder, "copy-3"), { recursive: true });
-  assert.deepEqual((await examine(good, await write("alike-2", ...alike), copy)).kinds, []);
-  const odd = await write("three-3", ...members, "tickTime=1234");
-  const differing = await examine(good, odd);
+  assert.deepEqual((await examine(good, await write("alike-2", ...equivalentLines), copy)).kinds, []);
+  const differingFile = await write("three-3", ...members, "tickTime=1234");
+  const differing = await examine(good, differingFile);
   assert.deepEqual(differing.kinds, ["configuration-differs"]);
   assert.match(differing.text, /tickTime/);
   assert.match((await examine(good, await write("twin-1", ...members))).text, /Two servers have the ID 1/);

@@ -24,13 +24,13 @@ export async function examineConfig(file: string, isCompared: boolean): Promise<
 async function examineFile(file: string, isCompared: boolean): Promise<ExaminedConfig> {
   try {
     const { config, warnings } = await loadConfig({ file, assumesId: isCompared });
-    const findings = [...warnings.map((problem) => findingOf(problem, file, "warning")), ...purgeOf(config, file)];
+    const findings = [...warnings.map((problem) => findingOf(problem, file, "warning")), ...autopurgeFindings(config, file)];
     if (!config.isDistributed || existsSync(join(config.dataDir, "myid"))) return { config, findings, notes: [] };
     const notes = [`${file}: ${config.dataDir} has no myid, so the file is treated as a copy from another machine.`];
     return { config: { ...config, id: undefined }, findings, notes };
   } catch (error) {
     if (!(error instanceof ConfigError)) throw error;
-    return { config: undefined, findings: error.problems.map((one) => findingOf(one, file, "error")), notes: [] };
+    return { config: undefined, findings: error.problems.map((problem) => findingOf(problem, file, "error")), notes: [] };
   }
 }
 
@@ -46,7 +46,7 @@ function findingOf(problem: ConfigProblem, file: string, severity: Finding["seve
   };
 }
 
-function purgeOf(config: ServerConfig, file: string): Finding[] {
+function autopurgeFindings(config: ServerConfig, file: string): Finding[] {
   if (config.autopurgePurgeIntervalHours > 0) return [];
   return [
     {
@@ -61,7 +61,7 @@ function purgeOf(config: ServerConfig, file: string): Finding[] {
 }
 
 /** Settings that must be the same on all members of an ensemble. */
-const COMMON: readonly (readonly [
+const SHARED_SETTINGS: readonly (readonly [
   name: string,
   read: (config: ServerConfig, all: readonly NamedConfig[]) => unknown,
 ])[] = [
@@ -88,10 +88,10 @@ function memberText(
   all: readonly NamedConfig[],
 ): string {
   const lines = all.flatMap(({ config }) => config.membership.members.filter((member) => member.id === id));
-  const called =
+  const publicHost =
     lines.flatMap((line) => line.addresses).find(({ host }) => !isWildcardAddress(host))?.host ?? "0.0.0.0";
   const texts = addresses.map(
-    ({ host, quorumPort, electionPort }) => `${isWildcardAddress(host) ? called : host}:${quorumPort}:${electionPort}`,
+    ({ host, quorumPort, electionPort }) => `${isWildcardAddress(host) ? publicHost : host}:${quorumPort}:${electionPort}`,
   );
   return `${id}=${texts.join("|")}:${role}`;
 }
@@ -103,7 +103,7 @@ export interface NamedConfig {
 
 /** Compares the configurations of the members of one ensemble. */
 export function compareConfigs(configs: readonly NamedConfig[]): Finding[] {
-  const findings: Finding[] = COMMON.flatMap(([name, read]) => {
+  const findings: Finding[] = SHARED_SETTINGS.flatMap(([name, read]) => {
     const values = configs.map(({ file, config }) => ({ file, value: String(read(config, configs) ?? "(default)") }));
     if (new Set(values.map(({ value }) => value)).size < 2) return [];
     return [
@@ -131,7 +131,7 @@ export function compareConfigs(configs: readonly NamedConfig[]): Finding[] {
       severity: "error",
       where: `${duplicate.file}, ${file}`,
       cause: `Two servers have the ID ${config.id}, so the other members cannot distinguish them.`,
-      evidence: [duplicate, { file, config }].map((each) => `${each.config.dataDir}/myid: ${config.id}`),
+      evidence: [duplicate, { file, config }].map((entry) => `${entry.config.dataDir}/myid: ${config.id}`),
       remedy: "Set each myid to the N of that server's server.N line.",
     });
   }

@@ -37,7 +37,7 @@ export async function checkEnsemble(options: ExamineOptions): Promise<Diagnosis>
     const { config, servers: views, problems } = await viewEnsemble(zk, { hosts, timeoutMs, tls: identity.tls });
     // The client port in a server line is a plaintext port.
     const queryOptions = { timeoutMs, tls: config === undefined ? identity.tls : undefined };
-    if (config === undefined && views.every(({ responseTimeMs }) => responseTimeMs === null)) return unreachable(views);
+    if (config === undefined && views.every(({ responseTimeMs }) => responseTimeMs === null)) return diagnoseUnreachable(views);
     const members = await Promise.all(views.map((view) => queryServer(view, queryOptions)));
     const { nonMembers, unidentified } = await queryNonMembers(members, options);
     const servers = [...members, ...nonMembers];
@@ -63,7 +63,7 @@ export async function checkEnsemble(options: ExamineOptions): Promise<Diagnosis>
     const serving = servers.filter(({ view }) => view.isServing);
     const states = await sampleMembers(serving, queryOptions);
     findings.push(...severalLeaders(states), ...differentClusters(serving));
-    const parts = [{ findings, notes }, digestAlarms(servers), withoutAddress(members), examineLivePasswords(members)];
+    const parts = [{ findings, notes }, digestAlarms(servers), diagnoseMissingAddresses(members), examineLivePasswords(members)];
     parts.push(await compareMembers(states, { identity, limit: maxNodes }));
     if (config === undefined) return diagnosisOf(parts);
     const tree = await examineTree(zk, maxNodes).catch((error: unknown) => {
@@ -77,7 +77,7 @@ export async function checkEnsemble(options: ExamineOptions): Promise<Diagnosis>
   }
 }
 
-function withoutAddress(members: readonly ServerInfo[]): Diagnosis {
+function diagnoseMissingAddresses(members: readonly ServerInfo[]): Diagnosis {
   const unqueried = members.filter(({ view }) => view.client === null);
   return couldNotCheck(
     ...unqueried.map(
@@ -88,7 +88,7 @@ function withoutAddress(members: readonly ServerInfo[]): Diagnosis {
 }
 
 /** If no server responds, a stopped ensemble is indistinguishable from a wrong address or a firewall. */
-function unreachable(views: readonly ServerView[]): Diagnosis {
+function diagnoseUnreachable(views: readonly ServerView[]): Diagnosis {
   return couldNotCheck(
     ...views.map(
       ({ client, problem }) =>
@@ -112,8 +112,8 @@ async function queryNonMembers(
   if (ids.has(null) || identity.tls !== undefined) return { nonMembers: [], unidentified: [] };
   const addresses = new Set(members.map(({ view }) => view.client));
   const others = parseConnectString(hosts).hosts.filter((host) => !addresses.has(formatHostAndPort(host)));
-  const asked = others.map((client) => ({ id: -1, role: "participant" as const, addresses: [], client }));
-  const views = await viewMembers(asked, { hosts, ...queryOptions });
+  const candidates = others.map((client) => ({ id: -1, role: "participant" as const, addresses: [], client }));
+  const views = await viewMembers(candidates, { hosts, ...queryOptions });
   const servers = await Promise.all(views.map((view) => queryServer({ ...view, id: null, role: null }, queryOptions)));
   const isNonMember = (server: ServerInfo): boolean =>
     !server.view.isServing ||

@@ -67,19 +67,19 @@ async function newestLogVersion({ logs }: ExaminedFiles): Promise<string> {
 }
 
 async function examineOnce(files: ExaminedFiles): Promise<Diagnosis> {
-  const obstacle = await attempt(() => findObstacle(files));
-  if (obstacle.findings.length > 0 || obstacle.unchecked !== undefined) return obstacle;
-  const alarm = await attempt(() => digestAlarm(files));
-  const recovered = await attempt(() => recovery(files));
+  const preconditions = await runCheck(() => checkPreconditions(files));
+  if (preconditions.findings.length > 0 || preconditions.unchecked !== undefined) return preconditions;
+  const alarm = await runCheck(() => digestAlarm(files));
+  const recovered = await runCheck(() => checkRecovery(files));
   const canStart =
     recovered.unchecked === undefined &&
     !recovered.findings.some(({ kind }) => kind.startsWith("damaged-") || kind === "digest-mismatch");
   const diagnosis = diagnosisOf([
     alarm,
-    await attempt(() => damagedLogs(files, canStart ? UNNEEDED_LOG_ADVICE : REPAIR_ADVICE)),
-    await attempt(() => damagedSnapshots(files)),
+    await runCheck(() => damagedLogs(files, canStart ? UNNEEDED_LOG_ADVICE : REPAIR_ADVICE)),
+    await runCheck(() => damagedSnapshots(files)),
     recovered,
-    await attempt(() => diskSpace(files)),
+    await runCheck(() => diskSpace(files)),
   ]);
   // The per-file check and the recovery check may both report the same log.
   const { findings } = diagnosis;
@@ -89,24 +89,24 @@ async function examineOnce(files: ExaminedFiles): Promise<Diagnosis> {
 }
 
 /** Runs one check. Damaged data becomes a finding. Any other I/O error is reported as "could not check". */
-async function attempt(check: () => Promise<Diagnosis>): Promise<Diagnosis> {
+async function runCheck(check: () => Promise<Diagnosis>): Promise<Diagnosis> {
   try {
     return await check();
   } catch (error) {
-    if (error instanceof DamagedDataError) return found(damageFinding(error));
+    if (error instanceof DamagedDataError) return toDiagnosis(damageFinding(error));
     if (error instanceof StorageError || "syscall" in Object(error)) return couldNotCheck((error as Error).message);
     throw error;
   }
 }
 
-const found = (...findings: Finding[]): Diagnosis => ({ findings, notes: [] });
+const toDiagnosis = (...findings: Finding[]): Diagnosis => ({ findings, notes: [] });
 
 /** Checks whether the directories hold one server's complete data. If not, the other checks cannot run. */
-async function findObstacle(files: ExaminedFiles): Promise<Diagnosis> {
+async function checkPreconditions(files: ExaminedFiles): Promise<Diagnosis> {
   const { snapshots, logs } = files;
   const marker = await readRepairMarker(disk, files);
   if (marker !== null) {
-    return found({
+    return toDiagnosis({
       kind: "out-of-service",
       severity: "error",
       where: snapshots,
@@ -126,7 +126,7 @@ async function findObstacle(files: ExaminedFiles): Promise<Diagnosis> {
     throw new DamagedDataError("missing", directory, "the directory is missing, although the server has stored data");
   }
   const count = (await listLogs(disk, logs)).length + (await listSnapshots(disk, snapshots)).length;
-  if (count > 0 || hadData) return found();
+  if (count > 0 || hadData) return toDiagnosis();
   await checkEpochFiles(disk, files, 0);
   return couldNotCheck(`There is no data in ${snapshots} yet.`);
 }
@@ -136,14 +136,14 @@ async function findObstacle(files: ExaminedFiles): Promise<Diagnosis> {
  * cluster.
  */
 export async function storedIntegrityFindings(snapshots: string, lastZxid: Zxid): Promise<readonly Finding[]> {
-  return diagnosisOf([await digestAlarm({ snapshots }), await refusal({ snapshots }, lastZxid)]).findings;
+  return diagnosisOf([await digestAlarm({ snapshots }), await checkStoredRefusal({ snapshots }, lastZxid)]).findings;
 }
 
 async function digestAlarm({ snapshots }: Pick<ExaminedFiles, "snapshots">): Promise<Diagnosis> {
   const alarm = await readDigestAlarm(disk, snapshots);
-  if (alarm === null) return found();
+  if (alarm === null) return toDiagnosis();
   const isQuarantined = alarm.state === "quarantined";
-  return found({
+  return toDiagnosis({
     kind: isQuarantined ? "quarantined" : "digest-mismatch",
     severity: "error",
     where: snapshots,
@@ -180,7 +180,7 @@ async function damagedLogs({ logs, snapshots }: ExaminedFiles, remedy: string): 
 async function damagedSnapshots({ snapshots }: ExaminedFiles): Promise<Diagnosis> {
   const parts: Diagnosis[] = [];
   for (const [index, { path }] of (await listSnapshots(disk, snapshots)).entries()) {
-    parts.push(await attempt(() => damagedSnapshot(path, index === 0)));
+    parts.push(await runCheck(() => damagedSnapshot(path, index === 0)));
   }
   return diagnosisOf(parts);
 }
@@ -189,7 +189,7 @@ async function damagedSnapshot(path: string, isNewest: boolean): Promise<Diagnos
   const before = await disk.stat(path);
   try {
     await summarize({ disk, path, depth: 0 });
-    return found();
+    return toDiagnosis();
   } catch (error) {
     if (!(error instanceof DamagedDataError)) throw error;
     // Apache writes a snapshot under its final name.
@@ -197,7 +197,7 @@ async function damagedSnapshot(path: string, isNewest: boolean): Promise<Diagnos
     if ((await disk.stat(path))?.sizeBytes !== before?.sizeBytes) {
       return { findings: [], notes: [`${path} is still being written, so the snapshot before it was checked.`] };
     }
-    return found({
+    return toDiagnosis({
       kind: "damaged-snapshot",
       severity: isNewest ? "error" : "warning",
       where: path,
@@ -210,7 +210,7 @@ async function damagedSnapshot(path: string, isNewest: boolean): Promise<Diagnos
 }
 
 /** Loads the data exactly as a starting server does, and compares every digest on the way. */
-async function recovery(files: ExaminedFiles): Promise<Diagnosis> {
+async function checkRecovery(files: ExaminedFiles): Promise<Diagnosis> {
   const { snapshots, logs, trustEmptySnapshot = false } = files;
   const replay = new DigestReplay();
   const recovered = await checkDataDirectory({
@@ -221,15 +221,15 @@ async function recovery(files: ExaminedFiles): Promise<Diagnosis> {
     // The per-file checks report the same warnings.
     onWarning: () => {},
   });
-  const parts = [found(...examineTree(PastTree.of({ disk, ...files }, recovered.state), files))];
-  parts.push(await attempt(() => checkEpochFiles(disk, files, recovered.lastProcessedZxid).then(() => found())));
-  parts.push(await attempt(() => refusal(files, recovered.lastProcessedZxid)));
+  const parts = [toDiagnosis(...examineTree(PastTree.of({ disk, ...files }, recovered.state), files))];
+  parts.push(await runCheck(() => checkEpochFiles(disk, files, recovered.lastProcessedZxid).then(() => toDiagnosis())));
+  parts.push(await runCheck(() => checkStoredRefusal(files, recovered.lastProcessedZxid)));
   const { outcome, detail } = replay.result(recovered.state);
   const afterGap = replay.gapBefore(recovered);
   if (outcome === "could not check") parts.push(couldNotCheck(`${snapshots}: ${detail}.`));
   if (outcome === "damaged") {
     parts.push(
-      found({
+      toDiagnosis({
         kind: "digest-mismatch",
         severity: "error",
         where: logs,
@@ -246,12 +246,12 @@ async function recovery(files: ExaminedFiles): Promise<Diagnosis> {
 }
 
 /** Reports a stored rejection by the cluster. It applies only while the data is unchanged. */
-async function refusal({ snapshots }: Pick<ExaminedFiles, "snapshots">, lastZxid: Zxid): Promise<Diagnosis> {
+async function checkStoredRefusal({ snapshots }: Pick<ExaminedFiles, "snapshots">, lastZxid: Zxid): Promise<Diagnosis> {
   const stored = await readRefusal(disk, snapshots);
   if (stored?.lastZxid !== lastZxid || stored.currentEpoch !== (await readEpochs(disk, snapshots)).currentEpoch) {
-    return found();
+    return toDiagnosis();
   }
-  return found({
+  return toDiagnosis({
     kind: "out-of-service",
     severity: "error",
     where: snapshots,
@@ -265,7 +265,7 @@ async function diskSpace({ snapshots, logs, isPurged }: ExaminedFiles): Promise<
   const findings: Finding[] = [];
   for (const directory of new Set([snapshots, logs]))
     findings.push(...diskFindings(await directoryInfoOf(directory, isPurged)));
-  return found(...findings);
+  return toDiagnosis(...findings);
 }
 
 function damageFinding({ file, problem, damage }: DamagedDataError): Finding {
@@ -306,7 +306,7 @@ async function directoryInfoOf(directory: string, isPurged: boolean | undefined)
     nowMs: Date.now(),
     freeBytes: bavail * bsize,
     totalBytes: blocks * bsize,
-    files: stats.flatMap((found) => (found === null ? [] : [found])),
+    files: stats.flatMap((stat) => (stat === null ? [] : [stat])),
     snapshotCount: (await listSnapshots(disk, directory)).length,
   };
 }

@@ -49,7 +49,7 @@ export function diagnosisOf(parts: readonly Diagnosis[]): Diagnosis {
 }
 
 function distinct(findings: readonly Finding[]): Finding[] {
-  return [...new Map(findings.map((one) => [`${one.kind} ${one.where} ${one.cause}`, one])).values()];
+  return [...new Map(findings.map((finding) => [`${finding.kind} ${finding.where} ${finding.cause}`, finding])).values()];
 }
 
 /** Returns a diagnosis that contains only the reasons why checks could not run. */
@@ -59,8 +59,8 @@ export const couldNotCheck = (...unchecked: string[]): Diagnosis => ({ findings:
 export const REPAIR_ADVICE =
   "Do not delete any files: they may hold the only copy of some writes. If a quorum of healthy members is serving, run vivarium repair on the affected member, which moves its files aside and copies from the leader (on an Apache member: stop it and move its version-2 directories aside). Otherwise restore a backup into a new directory.";
 
-export const plural = (count: number, one: string, many = `${one}s`): string =>
-  `${count.toLocaleString("en-US")} ${count === 1 ? one : many}`;
+export const plural = (count: number, singular: string, pluralForm = `${singular}s`): string =>
+  `${count.toLocaleString("en-US")} ${count === 1 ? singular : pluralForm}`;
 
 const UNITS = ["B", "KiB", "MiB", "GiB", "TiB"] as const;
 
@@ -72,8 +72,8 @@ export function bytesText(bytes: number): string {
 
 /** Formats a finding for the terminal. Its texts may contain client data, so control characters are escaped. */
 export function findingText({ kind, severity, where, cause, evidence, remedy }: Finding): string {
-  const shown = evidence.map((line) => `    ${escapeControls(line)}\n`).join("");
-  return `${severity === "error" ? "ERROR  " : "WARNING"} ${kind}: ${escapeControls(where)}\n  ${escapeControls(cause)}\n${shown}  → ${escapeControls(remedy)}\n`;
+  const evidenceText = evidence.map((line) => `    ${escapeControls(line)}\n`).join("");
+  return `${severity === "error" ? "ERROR  " : "WARNING"} ${kind}: ${escapeControls(where)}\n  ${escapeControls(cause)}\n${evidenceText}  → ${escapeControls(remedy)}\n`;
 }
 
 /** The advice for a member that is being repaired, is joining, or was refused. */

@@ -40,8 +40,8 @@ async function doctor(...args: string[]): Promise<string[]> {
   return [...kinds, ...(unchecked === undefined ? [] : ["unchecked"])].sort();
 }
 
-const verify = (command: typeof logCommand, place: string) =>
-  command({ args: ["verify", place], terminal: new FakeTerminal() });
+const verify = (command: typeof logCommand, path: string) =>
+  command({ args: ["verify", path], terminal: new FakeTerminal() });
 
 interface Case {
   readonly about: string;

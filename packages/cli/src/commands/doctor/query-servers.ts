@@ -31,20 +31,20 @@ const WORDS = ["mntr", "conf", "hash", "envi", "dump", "cons"] as const;
 type Word = (typeof WORDS)[number];
 
 export async function queryServer(view: ServerView, options: Omit<EnsembleViewOptions, "hosts">): Promise<ServerInfo> {
-  const answers = {} as Record<Word, string>;
+  const responses = {} as Record<Word, string>;
   const refused: string[] = [];
   const restricted: string[] = [];
   let clock: ServerInfo["clock"];
   for (const word of WORDS) {
     const sentMs = Date.now();
-    const answer = view.isServing && view.client !== null ? await responseOf(view.client, word, options) : "";
+    const response = view.isServing && view.client !== null ? await responseOf(view.client, word, options) : "";
     const tookMs = Date.now() - sentMs;
-    const isRefused = / is not executed because it is not in the whitelist/.test(answer);
+    const isRefused = / is not executed because it is not in the whitelist/.test(response);
     if (isRefused) refused.push(word);
-    const isRestricted = answer.startsWith(`${word} is not executed because this server requires authentication`);
+    const isRestricted = response.startsWith(`${word} is not executed because this server requires authentication`);
     if (isRestricted) restricted.push(word);
-    answers[word] = isRefused || isRestricted ? "" : answer;
-    const wallMs = Number(/^zk_wall_time_ms\t(\d+)$/m.exec(answers[word])?.[1] ?? Number.NaN);
+    responses[word] = isRefused || isRestricted ? "" : response;
+    const wallMs = Number(/^zk_wall_time_ms\t(\d+)$/m.exec(responses[word])?.[1] ?? Number.NaN);
     if (!Number.isNaN(wallMs)) clock = { aheadMs: wallMs - (sentMs + tookMs / 2), errorMs: tookMs / 2 };
   }
   return {
@@ -52,13 +52,13 @@ export async function queryServer(view: ServerView, options: Omit<EnsembleViewOp
     refused,
     restricted,
     clock,
-    dump: answers.dump,
+    dump: responses.dump,
     name: view.id === null ? String(view.client) : `server ${view.id} (${view.client ?? "no client port"})`,
-    metrics: new Map(pairs(answers.mntr, /^zk_(\S+)\t(-?[\d.]+)$/gm).map(([name, value]) => [name, Number(value)])),
-    clusterId: /^zk_cluster_id\t(\S+)\nzk_cluster_id_state\tconfirmed$/m.exec(answers.mntr)?.[1],
-    settings: new Map(pairs(answers.conf, /^([\w.]+)=(.*)$/gm)),
-    environment: new Map(pairs(answers.envi, /^([\w.]+)=(.*)$/gm)),
-    clients: [...answers.cons.matchAll(/^ \/(.+):\d+\[/gm)].map(([, host = ""]) => host),
+    metrics: new Map(pairs(responses.mntr, /^zk_(\S+)\t(-?[\d.]+)$/gm).map(([name, value]) => [name, Number(value)])),
+    clusterId: /^zk_cluster_id\t(\S+)\nzk_cluster_id_state\tconfirmed$/m.exec(responses.mntr)?.[1],
+    settings: new Map(pairs(responses.conf, /^([\w.]+)=(.*)$/gm)),
+    environment: new Map(pairs(responses.envi, /^([\w.]+)=(.*)$/gm)),
+    clients: [...responses.cons.matchAll(/^ \/(.+):\d+\[/gm)].map(([, host = ""]) => host),
   };
 }
 

@@ -5,7 +5,7 @@ import type { ServerInfo } from "./query-servers.ts";
 type Check = (servers: readonly ServerInfo[]) => Finding[];
 
 /** Turns a check of a single server into a check of all servers. */
-const each =
+const forEachServer =
   (check: (server: ServerInfo) => Finding | undefined): Check =>
   (servers) =>
     servers.flatMap((server) => check(server) ?? []);
@@ -14,12 +14,12 @@ const each =
 const WARNING_RATIO = 0.8;
 const SLOW_SYNC_MS = 30;
 /** The minimum number of fsyncs for a meaningful average. */
-const ENOUGH_SYNCS = 20;
-const CLOCKS_APART_MS = 1000;
+const MIN_FSYNC_SAMPLES = 20;
+const MAX_CLOCK_SKEW_MS = 1000;
 const MAX_LAG = 1000;
-const ENOUGH_PROPOSALS = 10;
+const MIN_PROPOSAL_SAMPLES = 10;
 
-const notServing: Check = each(({ name, view }) => {
+const notServing: Check = forEachServer(({ name, view }) => {
   // A member without a known client port was not queried; `checkEnsemble` reports it as unchecked.
   if (view.isServing || view.client === null) return undefined;
   const reason = /^Reason: (.*)$/m.exec(view.problem ?? "")?.[1];
@@ -45,7 +45,7 @@ const notServing: Check = each(({ name, view }) => {
   };
 });
 
-const lag: Check = each(({ name, view }) => {
+const lag: Check = forEachServer(({ name, view }) => {
   if (view.lag === null || view.lag < MAX_LAG) return undefined;
   return {
     kind: "lag",
@@ -58,11 +58,11 @@ const lag: Check = each(({ name, view }) => {
   };
 });
 
-const slowSync: Check = each(({ name, metrics }) => {
+const slowSync: Check = forEachServer(({ name, metrics }) => {
   const [mean = 0, count = 0, max = 0] = ["avg_fsynctime", "cnt_fsynctime", "max_fsynctime"].map((key) =>
     metrics.get(key),
   );
-  if (mean < SLOW_SYNC_MS || count < ENOUGH_SYNCS) return undefined;
+  if (mean < SLOW_SYNC_MS || count < MIN_FSYNC_SAMPLES) return undefined;
   return {
     kind: "slow-fsync",
     severity: "warning",
@@ -82,8 +82,8 @@ const clocks: Check = (servers) => {
   const [first, ...others] = known.sort((a, b) => a.aheadMs - b.aheadMs);
   const last = others.at(-1);
   if (first !== undefined && last !== undefined) {
-    const apartMs = last.aheadMs - first.aheadMs;
-    if (apartMs - first.errorMs - last.errorMs >= CLOCKS_APART_MS) {
+    const skewMs = last.aheadMs - first.aheadMs;
+    if (skewMs - first.errorMs - last.errorMs >= MAX_CLOCK_SKEW_MS) {
       return [
         {
           kind: "clock-skew",
@@ -92,7 +92,7 @@ const clocks: Check = (servers) => {
           remedy,
           cause:
             "The clocks of these servers differ. Node timestamps jump after a leader change, and TTL nodes expire too early or too late.",
-          evidence: [`${last.name} is ${Math.round(apartMs)} ms ahead of ${first.name}.`],
+          evidence: [`${last.name} is ${Math.round(skewMs)} ms ahead of ${first.name}.`],
         },
       ];
     }
@@ -101,8 +101,8 @@ const clocks: Check = (servers) => {
     const minLatencyMs = metrics.get("min_proposal_latency") ?? 0;
     if (
       clock !== undefined ||
-      minLatencyMs < CLOCKS_APART_MS ||
-      (metrics.get("cnt_proposal_latency") ?? 0) < ENOUGH_PROPOSALS
+      minLatencyMs < MAX_CLOCK_SKEW_MS ||
+      (metrics.get("cnt_proposal_latency") ?? 0) < MIN_PROPOSAL_SAMPLES
     )
       return [];
     return [
@@ -118,7 +118,7 @@ const clocks: Check = (servers) => {
   });
 };
 
-const connections: Check = each(({ name, settings, clients, metrics }) => {
+const connections: Check = forEachServer(({ name, settings, clients, metrics }) => {
   const max = Number(settings.get("maxClientCnxns") ?? 0);
   const counts = new Map<string, number>();
   for (const host of clients) counts.set(host, (counts.get(host) ?? 0) + 1);
@@ -137,7 +137,7 @@ const connections: Check = each(({ name, settings, clients, metrics }) => {
   };
 });
 
-const files: Check = each(({ name, metrics }) => {
+const files: Check = forEachServer(({ name, metrics }) => {
   const [open = 0, max = 0] = ["open_file_descriptor_count", "max_file_descriptor_count"].map((key) =>
     metrics.get(key),
   );
@@ -153,16 +153,16 @@ const files: Check = each(({ name, metrics }) => {
 });
 
 /** Vivarium reports its memory limit. A Java heap always contains garbage, so it is reported only when almost full. */
-const memory: Check = each(({ name, metrics, environment }) => {
+const memory: Check = forEachServer(({ name, metrics, environment }) => {
   const vivariumLimit = metrics.get("memory_data_limit_bytes") ?? metrics.get("memory_limit_bytes");
   const [free, max, total] = ["free", "max", "total"].map(
     (key) => 1024 ** 2 * Number.parseInt(environment.get(`os.memory.${key}`) ?? "", 10),
   ) as [number, number, number];
-  const [used, limit, near] =
+  const [used, limit, warningRatio] =
     vivariumLimit === undefined
       ? [total - free, max, 0.95]
       : [metrics.get("resident_memory_bytes") ?? 0, vivariumLimit, WARNING_RATIO];
-  if (!(used >= near * limit)) return undefined;
+  if (!(used >= warningRatio * limit)) return undefined;
   return {
     kind: "memory",
     severity: "warning",
@@ -179,7 +179,7 @@ const memory: Check = each(({ name, metrics, environment }) => {
 /** Each watch uses memory, and notifying many watchers delays other requests. */
 const MANY_WATCHES = 1_000_000;
 
-const watches: Check = each(({ name, metrics }) => {
+const watches: Check = forEachServer(({ name, metrics }) => {
   const count = metrics.get("watch_count") ?? 0;
   if (count < MANY_WATCHES) return undefined;
   return {

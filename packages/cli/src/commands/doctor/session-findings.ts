@@ -3,7 +3,7 @@ import type { ServerInfo } from "./query-servers.ts";
 import { orphanedEphemerals } from "./tree-survey.ts";
 
 /** A disconnected session is normal. It is reported only if its expiry is at least this far away. */
-const LONG_MS = 5 * 60 * 1000;
+const MIN_REPORTED_EXPIRY_MS = 5 * 60 * 1000;
 
 /**
  * Finds ephemeral nodes without a client. Either their session has ended, which indicates a server bug, or the client
@@ -20,7 +20,7 @@ export function sessionFindings(servers: readonly ServerInfo[], nowMs: number): 
   const findings = orphanedEphemerals(leader.name, owners, new Set([...expiry.keys(), ...connected]));
   for (const [session, paths] of owners) {
     const dueMs = expiry.get(session) ?? 0;
-    if (connected.has(session) || dueMs - nowMs < LONG_MS) continue;
+    if (connected.has(session) || dueMs - nowMs < MIN_REPORTED_EXPIRY_MS) continue;
     findings.push({
       kind: "orphaned-ephemerals",
       severity: "warning",
@@ -36,8 +36,8 @@ export function sessionFindings(servers: readonly ServerInfo[], nowMs: number): 
 
 /** Parses `dump` into each session's expiry time and ephemeral nodes, keyed by hexadecimal session ID. */
 function readDump(dump: string): { expiry: Map<string, number>; owners: Map<string, string[]> } {
-  const [sessions = "", more = ""] = dump.split("ephemeral nodes dump:");
-  const [ephemerals = ""] = more.split("Connections dump:");
+  const [sessions = "", remainder = ""] = dump.split("ephemeral nodes dump:");
+  const [ephemerals = ""] = remainder.split("Connections dump:");
   const expiry = new Map<string, number>();
   let dueMs = 0;
   for (const line of sessions.split("\n")) {

@@ -27,7 +27,7 @@ export async function examineStoredPasswords(snapshots: string, config?: Session
     // A directory without data is reported by `examineFiles`.
     if ((await listSnapshots(new NodeDisk(), snapshots)).length === 0) return { findings: [], notes: [] };
     const evidence = await storedEvidence(snapshots, config);
-    return { findings: [], notes: [], advisories: evidence === undefined ? [] : [predictable(snapshots, [evidence])] };
+    return { findings: [], notes: [], advisories: evidence === undefined ? [] : [predictablePasswordsFinding(snapshots, [evidence])] };
   } catch (error) {
     if ((error as Error).name !== "StorageError") throw error;
     return { findings: [], notes: [`The session secret was not checked: ${(error as Error).message}`] };
@@ -66,13 +66,13 @@ export function examineLivePasswords(servers: readonly Pick<ServerInfo, "name" |
   );
   const weak = states.filter(({ acceptsComputed }) => acceptsComputed).map(({ name }) => name);
   return {
-    findings: conflicts.length === 0 ? [] : [differing(states.map(({ name }) => name).join(", "), conflicts)],
+    findings: conflicts.length === 0 ? [] : [differentSecretsFinding(states.map(({ name }) => name).join(", "), conflicts)],
     notes: [],
-    advisories: weak.length === 0 ? [] : [predictable(weak.join(", "), ["Computed session passwords are accepted."])],
+    advisories: weak.length === 0 ? [] : [predictablePasswordsFinding(weak.join(", "), ["Computed session passwords are accepted."])],
   };
 }
 
-function predictable(where: string, evidence: readonly string[]): Finding {
+function predictablePasswordsFinding(where: string, evidence: readonly string[]): Finding {
   return {
     kind: "predictable-session-passwords",
     severity: "warning",
@@ -83,7 +83,7 @@ function predictable(where: string, evidence: readonly string[]): Finding {
   };
 }
 
-function differing(where: string, evidence: readonly string[]): Finding {
+function differentSecretsFinding(where: string, evidence: readonly string[]): Finding {
   return {
     kind: "session-secrets-differ",
     severity: "error",

@@ -42,9 +42,9 @@ export class TreeSurvey {
 
   findings(): Finding[] {
     const limit = `jute.maxbuffer is ${bytesText(this.#maxBufferBytes)}, unless it is overridden on the servers and clients.`;
-    const crowded = [...this.#parents].filter(([, { sizeBytes }]) => sizeBytes >= WARNING_RATIO * this.#maxBufferBytes);
+    const largeParents = [...this.#parents].filter(([, { sizeBytes }]) => sizeBytes >= WARNING_RATIO * this.#maxBufferBytes);
     return [
-      ...crowded.map(([path, { count, sizeBytes }]): Finding => {
+      ...largeParents.map(([path, { count, sizeBytes }]): Finding => {
         const isOver = sizeBytes >= this.#maxBufferBytes;
         return {
           kind: "many-children",
@@ -83,15 +83,15 @@ export function orphanedEphemerals(
   owners: ReadonlyMap<string, readonly string[]>,
   alive: ReadonlySet<string>,
 ): Finding[] {
-  const stuck = [...owners].filter(([owner]) => !alive.has(owner));
-  if (stuck.length === 0) return [];
+  const orphans = [...owners].filter(([owner]) => !alive.has(owner));
+  if (orphans.length === 0) return [];
   return [
     {
       kind: "orphaned-ephemerals",
       severity: "error",
       where,
       cause: "These ephemeral nodes belong to sessions that have ended, and will never be deleted automatically.",
-      evidence: stuck.slice(0, 10).map(([owner, paths]) => `Session 0x${owner}: ${paths.slice(0, 5).join(", ")}`),
+      evidence: orphans.slice(0, 10).map(([owner, paths]) => `Session 0x${owner}: ${paths.slice(0, 5).join(", ")}`),
       remedy: "Delete the nodes. The locks and registrations that they represent are no longer valid.",
     },
   ];

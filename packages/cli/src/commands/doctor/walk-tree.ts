@@ -21,16 +21,16 @@ export async function* walkTree(
   zk: ZooKeeper,
   { limit }: WalkOptions,
 ): AsyncGenerator<WalkedNode[], boolean, undefined> {
-  const waiting = ["/"];
+  const queue = ["/"];
   let count = 0;
-  while (waiting.length > 0) {
+  while (queue.length > 0) {
     if (count >= limit) return false;
-    const paths = waiting.splice(0, MAX_IN_FLIGHT);
-    const found = await Promise.all(paths.map((path) => scan(zk, path)));
-    const nodes = found.flatMap((each) => each ?? []);
+    const paths = queue.splice(0, MAX_IN_FLIGHT);
+    const results = await Promise.all(paths.map((path) => scan(zk, path)));
+    const nodes = results.flatMap((node) => node ?? []);
     count += nodes.length;
     // Avoid push(...children): a node can have more children than a call accepts arguments.
-    for (const { path, children } of nodes) for (const name of children) waiting.push(childPath(path, name));
+    for (const { path, children } of nodes) for (const name of children) queue.push(childPath(path, name));
     yield nodes;
   }
   return true;

@@ -45,12 +45,12 @@ export function evaluateEnvironmentFiles(
   // Our zkServer.sh sets this after it has sourced the files itself.
   if (configFile === undefined || environment["VIVARIUM_ENV_FILES_SOURCED"] === "true") return unchanged;
   const directories = [environment["ZOOCFGDIR"] || [], dirname(configFile)].flat();
-  const found = directories.map(filesIn).find(({ length }) => length > 0) ?? [];
-  const files = found.map(({ path }) => path);
+  const foundFiles = directories.map(filesIn).find(({ length }) => length > 0) ?? [];
+  const files = foundFiles.map(({ path }) => path);
   const [first] = files;
   if (first === undefined) return unchanged;
   const { output, stderr, error } = spawnSync("bash", ["--norc", "-c", SCRIPT, "bash", ...files], {
-    ...userToRunAs(found, configFile),
+    ...userToRunAs(foundFiles, configFile),
     env: { ...installationVariables(dirname(first)), ...environment, ZOOCFGDIR: dirname(first) },
     stdio: ["ignore", "ignore", "pipe", "pipe"],
     encoding: "utf8",
@@ -58,27 +58,27 @@ export function evaluateEnvironmentFiles(
   });
   const key = files.join(", ");
   const entries = output?.[3]?.split("\0") ?? [];
-  const printed = stderr?.trim().replaceAll("\n", "; ") ?? "";
+  const errorOutput = stderr?.trim().replaceAll("\n", "; ") ?? "";
   if (entries.pop() !== END_MARK) {
-    const reason = error?.message ?? (printed || "the script exited early");
-    throw refusal(
+    const reason = error?.message ?? (errorOutput || "the script exited early");
+    throw configError(
       key,
       `cannot be evaluated with Bash (${reason})`,
       "Correct it, or move its settings to zoo.cfg and remove it.",
     );
   }
   // Apache may have run the script as another user, who could read the file that it includes.
-  if (printed.includes("Permission denied")) {
-    throw refusal(
+  if (errorOutput.includes("Permission denied")) {
+    throw configError(
       key,
-      `was denied access to a file, so settings may be missing (${printed})`,
+      `was denied access to a file, so settings may be missing (${errorOutput})`,
       "Give the script's owner and the server's user read access to that file, or remove the line.",
     );
   }
   const variables = entries.map((entry) => [entry.slice(0, entry.indexOf("=")), entry.slice(entry.indexOf("=") + 1)]);
   const hint = "Check that no setting was lost.";
-  const warning = { file: undefined, line: undefined, key, message: `printed an error (${printed})`, hint };
-  return { environment: Object.fromEntries(variables), files, warnings: printed === "" ? [] : [warning] };
+  const warning = { file: undefined, line: undefined, key, message: `printed an error (${errorOutput})`, hint };
+  return { environment: Object.fromEntries(variables), files, warnings: errorOutput === "" ? [] : [warning] };
 }
 
 /**
@@ -108,7 +108,7 @@ function filesIn(directory: string): FoundFile[] {
     } catch (error) {
       const { code } = error as NodeJS.ErrnoException;
       if (code === "ENOENT" || code === "ENOTDIR") return [];
-      throw refusal(path, `cannot be read (${code})`, "Give the server's user access to its directory.");
+      throw configError(path, `cannot be read (${code})`, "Give the server's user access to its directory.");
     }
   });
 }
@@ -122,16 +122,16 @@ function userToRunAs(files: readonly FoundFile[], configFile: string): { uid?: n
   const trusted = [ROOT, self, statSync(configFile, { throwIfNoEntry: false })?.uid];
   for (const { path, stats } of files) {
     if ((stats.mode & 0o002) !== 0) {
-      throw refusal(path, "is a world-writable script", `Check its contents, and run: chmod o-w ${path}`);
+      throw configError(path, "is a world-writable script", `Check its contents, and run: chmod o-w ${path}`);
     }
     if (!trusted.includes(stats.uid)) {
       const message = `is a script owned by user ${stats.uid}, who neither runs this server nor owns ${configFile}`;
-      throw refusal(path, message, "Check its contents, and change its owner to root or to the server's user.");
+      throw configError(path, message, "Check its contents, and change its owner to root or to the server's user.");
     }
   }
   const owner = files.find(({ stats }) => stats.uid !== ROOT)?.stats;
   return self === ROOT && owner !== undefined ? { uid: owner.uid, gid: owner.gid } : {};
 }
 
-const refusal = (key: string, message: string, hint: string): ConfigError =>
+const configError = (key: string, message: string, hint: string): ConfigError =>
   new ConfigError([{ file: undefined, line: undefined, key, message, hint }]);

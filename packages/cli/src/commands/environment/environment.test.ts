@@ -98,13 +98,13 @@ test("an environment file that may not read the file it includes is refused", po
 });
 
 test("the environment files get the directories of Apache's installation", posix, (t) => {
-  const home = dirname(configWith(t, { vivarium: '#!/bin/sh\necho "$JVMFLAGS"', a: "JVMFLAGS=-Da", b: "JVMFLAGS+=b" }));
-  const conf = join(home, "conf");
-  for (const name of ["bin", "conf"]) mkdirSync(join(home, name));
-  writeFileSync(join(home, "bin/zkEnv.sh"), "");
+  const installDir = dirname(configWith(t, { vivarium: '#!/bin/sh\necho "$JVMFLAGS"', a: "JVMFLAGS=-Da", b: "JVMFLAGS+=b" }));
+  const conf = join(installDir, "conf");
+  for (const name of ["bin", "conf"]) mkdirSync(join(installDir, name));
+  writeFileSync(join(installDir, "bin/zkEnv.sh"), "");
   writeFileSync(join(conf, "java.env"), '. "$ZOOBINDIR/../a"; . "$ZOOKEEPER_PREFIX/b"', { mode: 0o644 });
   assert.equal(evaluateEnvironmentFiles(join(conf, "zoo.cfg"), { PATH }).environment["JVMFLAGS"], "-Dab");
-  assert.equal(run("sh", [zkServer, "--config", conf, "start"], { PATH: `${home}:${PATH}` }).output, "-Dab\n");
+  assert.equal(run("sh", [zkServer, "--config", conf, "start"], { PATH: `${installDir}:${PATH}` }).output, "-Dab\n");
 });
 
 test("doctor reports that it has not read the environment files", async (t) => {
@@ -167,10 +167,10 @@ test("migrate refuses to lose a security property of the running server, even wi
 
 test("migrate names the settings that a service manager would not pass on", () => {
   const overrides = [{ name: "audit.enable", value: "true" }];
-  const named = (command: string) =>
+  const blockedSettings = (command: string) =>
     blockersFromCommand(command, overrides, { JVMFLAGS: `-Dfile.encoding=UTF-8 ${REQUIRE_SASL}` }).map(
       (blocker) => blocker.split(" ")[0],
     );
-  assert.deepEqual(named("systemctl {} vivarium"), ["zookeeper.sessionRequireClientSASLAuth", "audit.enable"]);
-  assert.deepEqual(named("vivarium {} zoo.cfg --set audit.enable=true"), ["zookeeper.sessionRequireClientSASLAuth"]);
+  assert.deepEqual(blockedSettings("systemctl {} vivarium"), ["zookeeper.sessionRequireClientSASLAuth", "audit.enable"]);
+  assert.deepEqual(blockedSettings("vivarium {} zoo.cfg --set audit.enable=true"), ["zookeeper.sessionRequireClientSASLAuth"]);
 });

@@ -9,7 +9,7 @@ const splitLikeShell = (text: string): string[] => text.match(/[^ \t\n]+/g) ?? [
 
 /** The JVM parses its variables itself: it removes quotes and keeps the white space between them. */
 const splitLikeJvm = (text: string): string[] =>
-  (text.match(/(?:"[^"]*"|'[^']*'|\S)+/g) ?? []).map((word) => word.replace(/"([^"]*)"|'([^']*)'/g, "$1$2"));
+  (text.match(/(?:"[^"]*"|'[^']*'|\S)+/g) ?? []).map((token) => token.replace(/"([^"]*)"|'([^']*)'/g, "$1$2"));
 
 /** In rising precedence. */
 const VARIABLES = {

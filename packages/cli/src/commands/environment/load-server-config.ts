@@ -30,14 +30,14 @@ export async function loadServerConfig(options: {
   readonly overrides?: readonly Override[];
 }): Promise<LoadedServerConfig> {
   const { file, overrides = [] } = options;
-  const { environment, files, warnings: ofFiles } = evaluateEnvironmentFiles(file, process.env);
+  const { environment, files, warnings: scriptWarnings } = evaluateEnvironmentFiles(file, process.env);
   const systemProperties = systemPropertiesIn(environment);
   const parsed = await loadConfig({
     file,
     overrides: overrides.filter(({ name }) => name !== KRB5_PROPERTY),
     systemProperties,
   });
-  const warnings = [...ofFiles, ...parsed.warnings];
+  const warnings = [...scriptWarnings, ...parsed.warnings];
   const [problem, ...others] = checkImageVariables(environment, parsed.config);
   if (problem !== undefined) throw new ConfigError([problem, ...others], warnings);
 

@@ -9,7 +9,7 @@ const snapshotCommand = cliCommand("snapshot");
 
 const data = fileURLToPath(new URL("../../../../server/src/storage/testdata/apache-3.9.5/rolled", import.meta.url));
 
-for (const [args, wanted] of [
+for (const [args, expected] of [
   ["dump --path /all/", /^2 .*is not a valid path/],
   ["history all", /^2 .*is not a valid path/],
   ["dump --op setdata", /^2 .*expected an operation such as create, setData/],
@@ -19,7 +19,7 @@ for (const [args, wanted] of [
   test(`log ${args} does not silently print an empty result`, async () => {
     const terminal = new FakeTerminal();
     const code = await logCommand({ args: [...args.split(" "), data], terminal });
-    assert.match(`${code} ${terminal.printed}${terminal.errors}`, wanted);
+    assert.match(`${code} ${terminal.printed}${terminal.errors}`, expected);
   });
 }
 

@@ -30,8 +30,8 @@ export async function dumpLog({ line, terminal }: Invocation): Promise<ExitCode>
 
 /** `vivarium log grep` */
 export async function grepLog({ line, terminal }: Invocation): Promise<ExitCode> {
-  const [pattern = "", ...places] = line.operands;
-  return list(line, terminal, places, {
+  const [pattern = "", ...paths] = line.operands;
+  return list(line, terminal, paths, {
     ...readSelection(line),
     pattern: patternOf(pattern, line.has("ignore-case")),
   });
@@ -39,11 +39,11 @@ export async function grepLog({ line, terminal }: Invocation): Promise<ExitCode>
 
 /** `vivarium log follow` */
 export async function tailLog({ line, terminal }: Invocation): Promise<ExitCode> {
-  const [place = ""] = line.operands;
+  const [path = ""] = line.operands;
   const disk = new NodeDisk();
-  const directory = await versionDirectory(disk, place);
+  const directory = await versionDirectory(disk, path);
   if (directory === undefined)
-    throw new UsageError(`${place} is a file. Pass its directory, because the log continues in new files.`);
+    throw new UsageError(`${path} is a file. Pass its directory, because the log continues in new files.`);
   const stop = new AbortController();
   const unsubscribe = terminal.onStopSignal(() => stop.abort());
   const keep = createFormatter(readSelection(line), line.has("json"));
@@ -62,14 +62,14 @@ export async function tailLog({ line, terminal }: Invocation): Promise<ExitCode>
 async function list(
   line: CommandLine,
   terminal: Terminal,
-  places: readonly string[],
+  paths: readonly string[],
   selection: Selection,
 ): Promise<ExitCode> {
   const disk = new NodeDisk();
   const textOf = createFormatter(selection, line.has("json"));
   const lines = new LineBuffer();
-  let isGood = true;
-  for (const path of await logFilesAt(disk, places)) {
+  let isIntact = true;
+  for (const path of await logFilesAt(disk, paths)) {
     const reading = readLogFile({
       disk,
       path,
@@ -84,15 +84,15 @@ async function list(
     const tail = await tailOf(disk, path, end);
     if (tail?.intact) terminal.printError(`${path}: ${intactText(tail.intact)}. They are not listed.\n`);
     if (isDamaged(end)) terminal.printError(`Run vivarium log verify ${path} for details.\n`);
-    isGood &&= !isDamaged(end) && !tail?.intact;
+    isIntact &&= !isDamaged(end) && !tail?.intact;
     // Yield to the event loop between files, so that Ctrl-C is handled.
     await setImmediate();
   }
-  return isGood ? ExitCode.ok : ExitCode.unexpected;
+  return isIntact ? ExitCode.ok : ExitCode.unexpected;
 }
 
 function createFormatter(selection: Selection, asJson: boolean): Parameters<typeof readLogFile<string>>[0]["keep"] {
-  const isAll = Object.values(selection).every((each) => each === undefined);
+  const isUnfiltered = Object.values(selection).every((filter) => filter === undefined);
   return (entry, zxid, offset) => {
     const { txn, problem } = recordOf(entry, zxid, offset);
     if (txn === undefined) {
@@ -100,7 +100,7 @@ function createFormatter(selection: Selection, asJson: boolean): Parameters<type
         ? jsonLine({ zxid: zxidText(zxid), offset, problem })
         : `zxid ${zxidText(zxid)} at byte ${offset}: ${problem}\n`;
     }
-    if (!isAll && !isSelected(txn, selection)) return undefined;
+    if (!isUnfiltered && !isSelected(txn, selection)) return undefined;
     return asJson ? jsonLine(txnFields(txn)) : `${txnText(txn)}\n`;
   };
 }

@@ -60,7 +60,7 @@ function createEntry(zxid: Zxid, digest: bigint | null): Uint8Array {
  * Creates the data directory of a member that logged 0x1 to 0x5, received 0x6 to 0xa as a snapshot, and then logged 20
  * transactions of epoch 1.
  */
-async function member(t: TestContext, logDir?: string): Promise<string> {
+async function createMemberData(t: TestContext, logDir?: string): Promise<string> {
   const dataDir = await mkdtemp(join(tmpdir(), "vivarium-log-"));
   t.after(() => rm(dataDir, { recursive: true }));
   await withStorage({ dataDir, dataLogDir: join(dataDir, logDir ?? "") }, async (storage, tree) => {
@@ -147,20 +147,20 @@ for (const [name, change, args, expected] of [
   ["a point in a gap is refused", remove(), "undo / --to 0x7", /^1 .*only a snapshot at 0xa or later/s],
 ] as [string, Change, string, RegExp][]) {
   test(`log ${args}: ${name}`, async (t) => {
-    const directory = await member(t);
+    const directory = await createMemberData(t);
     await change(directory);
     assert.match(await log(...args.split(" "), directory), expected);
   });
 }
 
 test("log verify needs the snapshots to check a gap in a separate dataLogDir", async (t) => {
-  const dataDir = await member(t, "logs");
+  const dataDir = await createMemberData(t, "logs");
   assert.match(await log("verify", join(dataDir, "logs")), /^5 .*could not check: .*--data-dir/s);
   assert.match(await log("verify", join(dataDir, "logs"), "--data-dir", dataDir), /^0 /);
 });
 
 test("the loss of an entire dataLogDir is detected by the copy of the watermark in dataDir", async (t) => {
-  const dataDir = await member(t, "logs");
+  const dataDir = await createMemberData(t, "logs");
   const dataLogDir = join(dataDir, "logs");
   await rm(dataLogDir, { recursive: true });
   await assert.rejects(
@@ -174,7 +174,7 @@ for (const [name, change, file, last] of [
   ["a missing last file", remove(LAST_LOG), "log.1", 0xa],
 ] as [string, Change, string, Zxid][]) {
   test(`after log repair of ${name}, the server starts with what remains`, async (t) => {
-    const dataDir = await member(t);
+    const dataDir = await createMemberData(t);
     await change(dataDir);
     const recover = () => withStorage({ dataDir }, async (_, tree) => tree.lastProcessedZxid);
     await assert.rejects(recover(), /were durable/);
@@ -184,7 +184,7 @@ for (const [name, change, file, last] of [
 }
 
 test("an older dataLogDir is detected by the copy of the watermark in dataDir", async (t) => {
-  const dataDir = await member(t, "logs");
+  const dataDir = await createMemberData(t, "logs");
   const [dataLogDir, older] = [join(dataDir, "logs"), join(dataDir, "older")];
   await cp(dataLogDir, older, { recursive: true });
   const next = makeZxid(1, 21);
@@ -196,7 +196,7 @@ test("an older dataLogDir is detected by the copy of the watermark in dataDir", 
 });
 
 test("log repair in a separate dataLogDir overrides the copy of the watermark in dataDir", async (t) => {
-  const dataDir = await member(t, "logs");
+  const dataDir = await createMemberData(t, "logs");
   const dataLogDir = join(dataDir, "logs");
   await zeroedSector(dataLogDir);
   assert.match(await log("repair", join(dataLogDir, "version-2", LAST_LOG), "--yes"), /^0 /);

@@ -44,8 +44,8 @@ export async function diffHistory({ line, terminal }: Invocation): Promise<ExitC
   const before = tree.subtree(path);
   await tree.advanceTo(to);
   const differences = differencesBetween(before, tree.subtree(path));
-  for (const each of differences) {
-    terminal.print(line.has("json") ? jsonLine(differenceFields(each)) : differenceText(each));
+  for (const difference of differences) {
+    terminal.print(line.has("json") ? jsonLine(differenceFields(difference)) : differenceText(difference));
   }
   if (differences.length === 0) terminal.printError(`${path} is unchanged.\n`);
   return ExitCode.ok;
@@ -61,7 +61,7 @@ export async function undoChanges({ line, terminal }: Invocation): Promise<ExitC
     return ExitCode.unexpected;
   }
   let text = "";
-  for await (const piece of storedTreeText(() => [[...nodes.values()]], { root: path })) text += piece;
+  for await (const chunk of storedTreeText(() => [[...nodes.values()]], { root: path })) text += chunk;
   const server = line.value("server");
   if (server !== undefined) return applyToEnsemble(server, path, text, line, terminal);
   terminal.print(text);
@@ -92,14 +92,14 @@ async function applyToEnsemble(
 }
 
 async function readPathAndFiles(line: CommandLine): Promise<{ path: string; files: DataFiles }> {
-  const [path = "", place = ""] = line.operands;
-  return { path: readPath(path), files: await dataFiles(place, line.value("log-dir")) };
+  const [path = "", dataDir = ""] = line.operands;
+  return { path: readPath(path), files: await dataFiles(dataDir, line.value("log-dir")) };
 }
 
 /** @throws UsageError if a path is a file instead of a directory */
-export async function dataFiles(place: string, logPlace = place): Promise<DataFiles> {
+export async function dataFiles(dataDir: string, logDir = dataDir): Promise<DataFiles> {
   const disk = new NodeDisk();
-  const [snapshots, logs] = [await versionDirectory(disk, place), await versionDirectory(disk, logPlace)];
+  const [snapshots, logs] = [await versionDirectory(disk, dataDir), await versionDirectory(disk, logDir)];
   if (snapshots === undefined || logs === undefined) throw new UsageError("expected a data directory, not a file.");
   return { disk, snapshots, logs };
 }

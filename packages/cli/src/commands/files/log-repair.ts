@@ -63,9 +63,9 @@ export async function repairLog({ line, terminal }: Invocation): Promise<ExitCod
   }
   const lock = await lockOf(disk, from);
   try {
-    const kept = await replace(disk, from, ignoreChecksums);
+    const backupPath = await replace(disk, from, ignoreChecksums);
     if (loss !== null) await acceptLoss(disk, dirname(from), loss);
-    terminal.print(`\nDone. The original file was saved as ${kept}.\n`);
+    terminal.print(`\nDone. The original file was saved as ${backupPath}.\n`);
     return ExitCode.ok;
   } finally {
     await lock?.release();
@@ -75,27 +75,27 @@ export async function repairLog({ line, terminal }: Invocation): Promise<ExitCod
 /** Transactions that the watermark records as durable, but that the repaired log will not contain. */
 interface Loss {
   /** The last zxid that remains; -1 if the file keeps no transaction. */
-  readonly kept: number;
-  readonly durable: number;
+  readonly lastKeptZxid: number;
+  readonly durableZxid: number;
 }
 
 async function durableLoss(disk: NodeDisk, file: string, { last }: RewriteResult): Promise<Loss | null> {
   const directory = dirname(resolve(file));
   if ((await listLogs(disk, directory)).at(-1)?.path !== resolve(file)) return null;
   const continuity = await LogContinuity.read(disk, { logs: directory, snapshots: directory });
-  const kept = last ?? -1;
-  const durable = continuity.durableBeyond({ zxid: kept, timeMs: 0, isIntact: false });
-  if (durable === null) return null;
+  const lastKeptZxid = last ?? -1;
+  const durableZxid = continuity.durableBeyond({ zxid: lastKeptZxid, timeMs: 0, isIntact: false });
+  if (durableZxid === null) return null;
   // After a SNAP sync, the watermark points at the received snapshot, which may be in a separate dataDir.
   const hasSnapshots = (await listSnapshots(disk, directory)).length > 0;
-  return !hasSnapshots && continuity.replacedAt.includes(durable) ? null : { kept, durable };
+  return !hasSnapshots && continuity.replacedAt.includes(durableZxid) ? null : { lastKeptZxid, durableZxid };
 }
 
 /** Lowers the watermark. Otherwise the server would still refuse the shorter log. */
-async function acceptLoss(disk: NodeDisk, directory: string, { kept }: Loss): Promise<void> {
+async function acceptLoss(disk: NodeDisk, directory: string, { lastKeptZxid }: Loss): Promise<void> {
   const path = join(directory, WATERMARK_FILE);
   const { uid, gid } = await stat(path);
-  await lowerWatermark(disk, { logs: directory, snapshots: directory }, kept);
+  await lowerWatermark(disk, { logs: directory, snapshots: directory }, lastKeptZxid);
   if (process.getuid?.() === 0) await chown(path, uid, gid);
 }
 
@@ -113,7 +113,7 @@ function describeOutcome(
   const lost =
     loss === null
       ? ""
-      : `- Transactions up to ${zxidText(loss.durable)} were durable. The server will start without the missing ones.\n`;
+      : `- Transactions up to ${zxidText(loss.durableZxid)} were durable. The server will start without the missing ones.\n`;
   return `${file}
 - ${records} transactions are kept${upTo}.
 ${keptText}${discardedText}${intact}${lost}- Do not repair the log of an ensemble member. Run vivarium repair instead, which keeps the files and syncs from the leader.
@@ -128,9 +128,9 @@ async function lockOf(disk: NodeDisk, file: string): Promise<DiskLock | undefine
 
 /** Atomically replaces the file with its repaired version. Returns the path of the backup copy. */
 async function replace(disk: NodeDisk, file: string, ignoreChecksums: boolean): Promise<string> {
-  let kept = `${file}.before-repair`;
-  for (let number = 2; (await disk.stat(kept)) !== null; number++) kept = `${file}.before-repair.${number}`;
-  await copyFile(file, kept, constants.COPYFILE_EXCL | constants.COPYFILE_FICLONE);
+  let backupPath = `${file}.before-repair`;
+  for (let number = 2; (await disk.stat(backupPath)) !== null; number++) backupPath = `${file}.before-repair.${number}`;
+  await copyFile(file, backupPath, constants.COPYFILE_EXCL | constants.COPYFILE_FICLONE);
   const repaired = `${file}.repaired.tmp`;
   // Remove the temporary file of an interrupted repair.
   if ((await disk.stat(repaired)) !== null) await disk.unlink(repaired);
@@ -141,5 +141,5 @@ async function replace(disk: NodeDisk, file: string, ignoreChecksums: boolean): 
   if (process.getuid?.() === 0) await chown(repaired, uid, gid);
   await disk.rename(repaired, file);
   await disk.syncDirectory(dirname(file));
-  return kept;
+  return backupPath;
 }

@@ -20,11 +20,11 @@ import { jsonLine } from "./output.ts";
 
 /** `vivarium log verify`. Exit codes: 0 healthy, 1 damaged, 5 could not check. */
 export async function verifyLogCommand({ line, terminal }: Invocation): Promise<ExitCode> {
-  const places = line.operands;
+  const targets = line.operands;
   let isDamaged = false;
   let isChecked = true;
   try {
-    for await (const { problems, unchecked } of verify(places, line, terminal)) {
+    for await (const { problems, unchecked } of verify(targets, line, terminal)) {
       isDamaged ||= problems.length > 0;
       isChecked &&= unchecked.length === 0;
     }
@@ -39,7 +39,7 @@ export async function verifyLogCommand({ line, terminal }: Invocation): Promise<
 }
 
 /** Prints each report and yields its findings. */
-async function* verify(places: readonly string[], line: CommandLine, terminal: Terminal): AsyncGenerator<LogFindings> {
+async function* verify(targets: readonly string[], line: CommandLine, terminal: Terminal): AsyncGenerator<LogFindings> {
   const disk = new NodeDisk();
   const dataDir = line.value("data-dir");
   const snapshots = dataDir === undefined ? undefined : await versionDirectory(disk, dataDir);
@@ -47,9 +47,9 @@ async function* verify(places: readonly string[], line: CommandLine, terminal: T
     throw new UsageError(`--data-dir ${dataDir} is not a directory.`);
   const files: string[] = [];
   const directories: string[] = [];
-  for (const place of places) {
-    const directory = await versionDirectory(disk, place);
-    const logs = directory === undefined ? [place] : (await listLogs(disk, directory)).map(({ path }) => path);
+  for (const target of targets) {
+    const directory = await versionDirectory(disk, target);
+    const logs = directory === undefined ? [target] : (await listLogs(disk, directory)).map(({ path }) => path);
     files.push(...logs);
     if (directory !== undefined && logs.length > 0) directories.push(directory);
     if (directory === undefined || logs.length > 0) continue;
@@ -98,11 +98,11 @@ async function digestFindings(files: DataFiles): Promise<LogFindings | null> {
 
 function reportText(report: LogReport): string {
   const { file, records, first, last, end, problems, unchecked } = report;
-  const when = (wallMs: number | undefined): string => (wallMs === undefined ? "" : ` (${timeText(wallMs)})`);
+  const timeSuffix = (wallMs: number | undefined): string => (wallMs === undefined ? "" : ` (${timeText(wallMs)})`);
   const span =
     first === null || last === null
       ? ""
-      : `, ${zxidText(first.zxid)}${when(first.wallMs)} to ${zxidText(last.zxid)}${when(last.wallMs)}`;
+      : `, ${zxidText(first.zxid)}${timeSuffix(first.wallMs)} to ${zxidText(last.zxid)}${timeSuffix(last.wallMs)}`;
   const ending = problems.length + unchecked.length === 0 ? `; ${endText(end)}` : "";
   return `${file}: ${records} transactions${span}${ending}${findingsText(report)}\n`;
 }
@@ -116,7 +116,7 @@ function findingsText({ problems, unchecked, notes }: LogFindings): string {
 }
 
 function reportFields({ first, last, end, ...report }: LogReport): object {
-  const position = (it: LogReport["first"]) =>
-    it === null ? null : { zxid: zxidText(it.zxid), ...(it.wallMs === undefined ? {} : { time: timeText(it.wallMs) }) };
+  const position = (record: LogReport["first"]) =>
+    record === null ? null : { zxid: zxidText(record.zxid), ...(record.wallMs === undefined ? {} : { time: timeText(record.wallMs) }) };
   return { ...report, first: position(first), last: position(last), end: { ...end, text: endText(end) } };
 }

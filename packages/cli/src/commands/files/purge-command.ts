@@ -19,8 +19,8 @@ import { reportError } from "../backup/backup-command.ts";
 import { readDataLocation } from "../backup/locations.ts";
 
 function readPlan(line: CommandLine) {
-  const [place = ""] = line.operands;
-  return { place, keep: line.has("keep") ? line.number("keep") : undefined, isDryRun: line.has("dry-run") };
+  const [target = ""] = line.operands;
+  return { target, keep: line.has("keep") ? line.number("keep") : undefined, isDryRun: line.has("dry-run") };
 }
 
 /** `vivarium purge`: deletes the old snapshots and logs of a stopped server, like Apache's zkCleanup.sh. */

@@ -47,19 +47,19 @@ export async function listSnapshot({ line, terminal }: Invocation): Promise<Exit
     : line.has("long")
       ? longText
       : ({ path, data }: NodeEntry) => `${pathText(path)} ${dataText(data)}\n`;
-  await streamOutput(entriesBelow(file, topOf(line)), terminal, textOf);
+  await streamOutput(entriesBelow(file, subtreePathOf(line)), terminal, textOf);
   return ExitCode.ok;
 }
 
 export async function diffSnapshots({ line, terminal }: Invocation): Promise<ExitCode> {
-  const places = line.operands;
-  const [left = "", right = ""] = await Promise.all(places.map((place) => snapshotFileAt(disk, place)));
+  const targets = line.operands;
+  const [left = "", right = ""] = await Promise.all(targets.map((target) => snapshotFileAt(disk, target)));
   const withStat = line.has("stat");
   let count = 0;
-  const top = topOf(line);
-  await streamOutput(compareSnapshots({ disk, left, right, top, withStat }), terminal, (each) => {
+  const top = subtreePathOf(line);
+  await streamOutput(compareSnapshots({ disk, left, right, top, withStat }), terminal, (difference) => {
     count++;
-    return line.has("json") ? jsonLine(differenceFields(each)) : differenceText(each, withStat);
+    return line.has("json") ? jsonLine(differenceFields(difference)) : differenceText(difference, withStat);
   });
   return count === 0 ? ExitCode.ok : ExitCode.unexpected;
 }
@@ -67,7 +67,7 @@ export async function diffSnapshots({ line, terminal }: Invocation): Promise<Exi
 export async function exportSnapshot({ line, terminal }: Invocation): Promise<ExitCode> {
   const file = await fileOf(line);
   const { storedTreeText } = await import("../../shell/index.ts");
-  const top = topOf(line);
+  const top = subtreePathOf(line);
   async function* texts() {
     const nodes = () => entriesBelow(file, top);
     for await (const text of storedTreeText(nodes, { root: top, yaml: line.has("yaml") })) yield [text];
@@ -80,8 +80,8 @@ export async function summarizeSnapshot({ line, terminal }: Invocation): Promise
   const file = await fileOf(line);
   const depth = line.number("depth");
   const order = line.value("sort");
-  const { subtrees } = await summarize({ disk, path: file, top: topOf(line), depth });
-  if (subtrees.length === 0) throw noNode(file, topOf(line));
+  const { subtrees } = await summarize({ disk, path: file, top: subtreePathOf(line), depth });
+  if (subtrees.length === 0) throw noNode(file, subtreePathOf(line));
   const rows = [...subtrees];
   if (order !== "path") {
     const field = order === "nodes" ? "nodes" : "dataBytes";
@@ -95,7 +95,7 @@ export async function summarizeSnapshot({ line, terminal }: Invocation): Promise
   return ExitCode.ok;
 }
 
-const topOf = (line: CommandLine): string => readPath(line.value("path") ?? "/");
+const subtreePathOf = (line: CommandLine): string => readPath(line.value("path") ?? "/");
 const noNode = (file: string, top: string) =>
   new UsageError(`${file} does not contain ${top}. Nodes created after the snapshot are only in the transaction log.`);
 
@@ -112,14 +112,14 @@ async function* entriesBelow(file: string, top: string) {
 }
 
 async function fileOf(line: CommandLine): Promise<string> {
-  const [place = ""] = line.operands;
-  return snapshotFileAt(disk, place);
+  const [target = ""] = line.operands;
+  return snapshotFileAt(disk, target);
 }
 
-function infoFields(facts: SnapshotInfo, more: object): Readonly<Record<string, unknown>> {
-  const { nodeCount, sessions, aclCount, digest, lastZxid } = facts;
+function infoFields(info: SnapshotInfo, extraFields: object): Readonly<Record<string, unknown>> {
+  const { nodeCount, sessions, aclCount, digest, lastZxid } = info;
   return {
-    ...more,
+    ...extraFields,
     nodes: nodeCount,
     sessions: sessions.size,
     acls: aclCount,
@@ -132,12 +132,12 @@ function infoFields(facts: SnapshotInfo, more: object): Readonly<Record<string, 
 function longText({ path, data, acl, kind, ttlMs, stat }: NodeEntry): string {
   const owner =
     kind === "ephemeral" ? ` ${sessionText(stat.ephemeralOwner)}` : ttlMs === undefined ? "" : ` ${ttlMs} ms`;
-  const facts = [
+  const details = [
     `${kind === "normal" ? "" : `${kind}${owner}  `}created ${timeText(stat.ctime)} ${zxidText(stat.czxid)}`,
     `changed ${timeText(stat.mtime)} ${zxidText(stat.mzxid)}`,
     `children changed ${zxidText(stat.pzxid)}`,
     `version ${stat.version}, children ${stat.cversion}, ACL ${stat.aversion}`,
-    `acl ${acl.map((each) => escapeControls(aclText(each))).join(",")}`,
+    `acl ${acl.map((entry) => escapeControls(aclText(entry))).join(",")}`,
   ];
-  return `${pathText(path)} ${dataText(data)}\n  ${facts.join("\n  ")}\n`;
+  return `${pathText(path)} ${dataText(data)}\n  ${details.join("\n  ")}\n`;
 }

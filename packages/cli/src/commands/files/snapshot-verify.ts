@@ -11,8 +11,8 @@ type FileVerification = Verification & { readonly file: string };
 /** `vivarium snapshot verify`. Exit codes: 0 healthy, 1 damaged, 5 could not check. */
 export async function verifySnapshotCommand({ line, terminal }: Invocation): Promise<ExitCode> {
   const outcomes = new Set<Verification["outcome"]>();
-  for (const place of line.operands) {
-    for (const result of await verifyPlace(place, line.value("log-dir"))) {
+  for (const target of line.operands) {
+    for (const result of await verifyTarget(target, line.value("log-dir"))) {
       outcomes.add(result.outcome);
       terminal.print(line.has("json") ? jsonLine(result) : `${result.file}: ${result.outcome}: ${result.detail}\n`);
     }
@@ -22,19 +22,19 @@ export async function verifySnapshotCommand({ line, terminal }: Invocation): Pro
 }
 
 /** Verifies one snapshot, or all in a data directory, oldest first. */
-async function verifyPlace(place: string, logDir: string | undefined): Promise<FileVerification[]> {
+async function verifyTarget(target: string, logDir: string | undefined): Promise<FileVerification[]> {
   const disk = new NodeDisk();
-  const unchecked = (detail: string): FileVerification[] => [{ file: place, outcome: "could not check", detail }];
+  const unchecked = (detail: string): FileVerification[] => [{ file: target, outcome: "could not check", detail }];
   try {
-    const directory = await versionDirectory(disk, place);
-    const snapshots = directory ?? dirname(place);
+    const directory = await versionDirectory(disk, target);
+    const snapshots = directory ?? dirname(target);
     const logs = logDir === undefined ? snapshots : ((await versionDirectory(disk, logDir)) ?? dirname(logDir));
     const all = (await listSnapshots(disk, snapshots)).toReversed();
-    const chosen = directory === undefined ? all.filter(({ path }) => resolve(path) === resolve(place)) : all;
-    if (chosen.length === 0)
+    const selectedSnapshots = directory === undefined ? all.filter(({ path }) => resolve(path) === resolve(target)) : all;
+    if (selectedSnapshots.length === 0)
       return unchecked("no file is named snapshot.ZXID; the zxid in the name is needed to find where the log resumes");
     const results: FileVerification[] = [];
-    for (const snapshot of chosen) {
+    for (const snapshot of selectedSnapshots) {
       results.push({ file: snapshot.path, ...(await verifySnapshot({ disk, snapshots, logs }, snapshot)) });
     }
     return results;

@@ -50,8 +50,8 @@ const injections: readonly [
   ],
 ];
 
-for (const [about, inject, code, expected] of injections) {
-  test(`upgrade-check handles ${about}`, async (t) => {
+for (const [title, inject, code, expected] of injections) {
+  test(`upgrade-check handles ${title}`, async (t) => {
     const folder = await mkdtemp(join(tmpdir(), "vivarium-upgrade-"));
     t.after(() => rm(folder, { recursive: true }));
     await cp(sample, folder, { recursive: true });

@@ -12,8 +12,8 @@ import { jsonLine } from "./output.ts";
  * `vivarium upgrade-check`: checks whether Vivarium can load a data directory, and lists the settings that it requires.
  */
 export async function upgradeCheckCommand({ line, terminal }: Invocation): Promise<ExitCode> {
-  const [place = ""] = line.operands;
-  const files = await dataFiles(place, line.value("log-dir"));
+  const [dataPath = ""] = line.operands;
+  const files = await dataFiles(dataPath, line.value("log-dir"));
   const [dataDir, dataLogDir] = [parentOfVersionDirectory(files.snapshots), parentOfVersionDirectory(files.logs)];
   const config = { dataDir, dataLogDir, extendedTypesEnabled: true, emulate353TtlNodes: false };
   const { data, findings, requirements } = await checkData(config, Number.POSITIVE_INFINITY);

@@ -39,7 +39,7 @@ export async function gatewayCommand({ line, terminal }: Invocation): Promise<Ex
     return ExitCode.ok;
   } catch (error) {
     const { exitCode, lines } = describeFailure(error);
-    for (const one of lines) terminal.printError(`vivarium gateway: ${one}\n`);
+    for (const message of lines) terminal.printError(`vivarium gateway: ${message}\n`);
     return exitCode;
   }
 }
@@ -54,13 +54,13 @@ const SETTINGS = {
 };
 
 async function readPlan(line: CommandLine) {
-  const short = Object.entries(SETTINGS)
+  const shorthandOverrides = Object.entries(SETTINGS)
     .filter(([option]) => line.has(option))
     .map(([option, name]) => ({ name, value: line.values(option).join(","), option: `--${option}` }));
   return {
     connectString: readConnectString(line),
     client: await readIdentity(line),
     admin: line.value("admin")?.replace(/\/$/, ""),
-    overrides: [...readSettings(line.values("set")), ...short],
+    overrides: [...readSettings(line.values("set")), ...shorthandOverrides],
   };
 }

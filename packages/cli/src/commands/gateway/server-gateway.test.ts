@@ -45,10 +45,10 @@ test("a caller's certificate is its identity for ACLs and the audit log", async 
     "ssl.keyStore.location": pem("server"),
     "ssl.trustStore.location": pem("ca"),
   });
-  const statusFor = (owner: string | null, asked: RequestOptions, body = "") =>
+  const statusFor = (owner: string | null, requestOptions: RequestOptions, body = "") =>
     new Promise((resolve) => {
-      const own = owner === null ? {} : { key: readFileSync(pem(owner)), cert: readFileSync(pem(owner)) };
-      request({ host: "127.0.0.1", port, servername: "localhost", ca: readFileSync(pem("ca")), ...own, ...asked })
+      const certificate = owner === null ? {} : { key: readFileSync(pem(owner)), cert: readFileSync(pem(owner)) };
+      request({ host: "127.0.0.1", port, servername: "localhost", ca: readFileSync(pem("ca")), ...certificate, ...requestOptions })
         .on("response", (response) => resolve(response.resume().statusCode))
         .on("error", () => resolve("closed"))
         .end(body);
@@ -88,9 +88,9 @@ async function historyAt(port: number | undefined, path: string, headers: Record
   const { changes } = (await response.json()) as {
     changes?: { what: string; after: { data: string | null }; acl?: string[] }[];
   };
-  const hashes = (entry: string) => entry.replace(/:[^:]{20,}:/, ":HASH:");
+  const maskHash = (entry: string) => entry.replace(/:[^:]{20,}:/, ":HASH:");
   return (
-    changes?.map(({ what, after, acl = [] }) => [what, after.data, ...acl.map(hashes)].join(" ")) ?? response.status
+    changes?.map(({ what, after, acl = [] }) => [what, after.data, ...acl.map(maskHash)].join(" ")) ?? response.status
   );
 }
 
@@ -147,16 +147,16 @@ for (const [title, settings, headers, isLocal] of addresses) {
     for (const path of ["/a", "/deleted"]) await zk.create(path, "", { acl: local });
     await zk.delete("/deleted");
     await zk.setACL("/", local);
-    const ask = (method: string, address: string, more = {}, body?: string) =>
-      fetch(`http://127.0.0.1:${port}${address}`, { method, headers: { ...headers, ...more }, ...(body && { body }) });
-    const { id } = (await (await ask("POST", "/v1/sessions", {}, "{}")).json()) as { id: string };
+    const sendRequest = (method: string, address: string, extraHeaders = {}, body?: string) =>
+      fetch(`http://127.0.0.1:${port}${address}`, { method, headers: { ...headers, ...extraHeaders }, ...(body && { body }) });
+    const { id } = (await (await sendRequest("POST", "/v1/sessions", {}, "{}")).json()) as { id: string };
     const allowed = [
-      (await ask("GET", "/v1/nodes/a")).ok,
-      (await ask("GET", "/v1/nodes/a", basic("eve"))).ok,
-      (await ask("GET", "/v1/nodes/a", { "zookeeper-session": id })).ok,
-      (await ask("GET", "/znodes/v1/a")).ok,
+      (await sendRequest("GET", "/v1/nodes/a")).ok,
+      (await sendRequest("GET", "/v1/nodes/a", basic("eve"))).ok,
+      (await sendRequest("GET", "/v1/nodes/a", { "zookeeper-session": id })).ok,
+      (await sendRequest("GET", "/znodes/v1/a")).ok,
       String(await historyAt(port, "/deleted", headers)).includes("created"),
-      (await ask("DELETE", "/v1/ensemble/clients/0x1")).status !== 401,
+      (await sendRequest("DELETE", "/v1/ensemble/clients/0x1")).status !== 401,
     ];
     assert.deepEqual(allowed, new Array(allowed.length).fill(isLocal));
   });

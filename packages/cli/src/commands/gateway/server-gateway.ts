@@ -8,7 +8,7 @@ import { gatewayOptionsOf } from "./gateway-options.ts";
 
 interface ServerAccess extends Pick<RunningServer, "address"> {
   readonly commands: CommandRunner | undefined;
-  readonly inside: InProcessNetwork;
+  readonly inProcessNetwork: InProcessNetwork;
   readonly budget: MemoryBudget;
 }
 
@@ -18,7 +18,7 @@ interface ServerAccess extends Pick<RunningServer, "address"> {
  * @returns undefined if no gateway is configured, or if it fails to start; the server then keeps running without it
  */
 export async function openServerGateway(
-  { address, commands, inside, budget }: ServerAccess,
+  { address, commands, inProcessNetwork, budget }: ServerAccess,
   config: ServerConfig,
   logger: Logger,
 ): Promise<Gateway | undefined> {
@@ -32,7 +32,7 @@ export async function openServerGateway(
       budget,
       connectString: reachableAt(address),
       admin: commands && ((request) => commands.run(request)),
-      inProcess: { network: inside, passesAddresses: config.gatewayPassesAddresses },
+      inProcess: { network: inProcessNetwork, passesAddresses: config.gatewayPassesAddresses },
     });
   } catch (error) {
     const { message: problem, syscall } = error as NodeJS.ErrnoException;

@@ -15,14 +15,14 @@ const ensembleCommand = cliCommand("ensemble");
 const bin = fileURLToPath(new URL("../../../bin/vivarium.js", import.meta.url));
 
 /** Runs the command in this process. Use it for `add`, `remove` and invalid arguments. */
-async function ask(...args: string[]): Promise<{ code: number; out: string; err: string }> {
+async function runCommand(...args: string[]): Promise<{ code: number; out: string; err: string }> {
   const terminal = new FakeTerminal();
   const code = await ensembleCommand({ args, terminal });
   return { code, out: terminal.printed, err: terminal.errors };
 }
 
 /** Starts an ensemble in a child process, and resolves when all servers are serving. */
-async function run(t: TestContext, ...args: string[]): Promise<{ ready: string; stop(): Promise<void> }> {
+async function startEnsemble(t: TestContext, ...args: string[]): Promise<{ ready: string; stop(): Promise<void> }> {
   const child = spawn(process.execPath, [bin, "ensemble", ...args], { stdio: ["ignore", "pipe", "pipe"] });
   t.after(() => child.kill("SIGKILL"));
   let output = "";
@@ -49,25 +49,25 @@ test("servers can be added and removed while the ensemble runs, and a restart ke
 }, async (t) => {
   const directory = await mkdtemp(join(tmpdir(), "vivarium-ensemble-"));
   t.after(() => rm(directory, { recursive: true, force: true }));
-  const here = ["--data-dir", directory];
+  const dataDirArgs = ["--data-dir", directory];
   // Below the ephemeral port range.
   const port = 20_000 + Math.floor(Math.random() * 9_000);
-  const silent = await ask("add", ...here);
-  assert.match(silent.err, /no ensemble is running with the data in .* Start it first: vivarium ensemble --data-dir/);
+  const notRunning = await runCommand("add", ...dataDirArgs);
+  assert.match(notRunning.err, /no ensemble is running with the data in .* Start it first: vivarium ensemble --data-dir/);
 
-  const first = await run(t, ...here, "--servers", "1", "--port", `${port}`);
+  const first = await startEnsemble(t, ...dataDirArgs, "--servers", "1", "--port", `${port}`);
   assert.equal(first.ready, "1 leader");
-  const added = await ask("add", ...here);
+  const added = await runCommand("add", ...dataDirArgs);
   assert.match(added.out, /^Done\. Voters: 1, 2;/, added.err);
-  const risky = await ask("remove", "7", ...here);
-  assert.match(risky.err, /Server 7 is not a member\. The members are 1, 2\./);
-  assert.match((await ask("remove", "1", "--yes", ...here)).out, /^Done\. Voters: 2;/);
+  const unknownMember = await runCommand("remove", "7", ...dataDirArgs);
+  assert.match(unknownMember.err, /Server 7 is not a member\. The members are 1, 2\./);
+  assert.match((await runCommand("remove", "1", "--yes", ...dataDirArgs)).out, /^Done\. Voters: 2;/);
   await first.stop();
 
-  const other = await ask(...here, "--servers", "3");
+  const other = await runCommand(...dataDirArgs, "--servers", "3");
   assert.equal(other.code, 2);
   assert.match(other.err, new RegExp(`holds an ensemble with 1 voters and 0 observers, on ports from ${port}\\.`));
-  const second = await run(t, ...here);
+  const second = await startEnsemble(t, ...dataDirArgs);
   assert.equal(second.ready, "2 leader");
   await second.stop();
 });
@@ -81,7 +81,7 @@ test("invalid arguments exit with code 2 and an explanation", async () => {
     [["--set", "x"], /--set x: expected --set name=value/],
   ];
   for (const [args, expected] of cases) {
-    const { code, err } = await ask(...args);
+    const { code, err } = await runCommand(...args);
     assert.equal(code, 2, args.join(" "));
     assert.match(err, expected);
   }

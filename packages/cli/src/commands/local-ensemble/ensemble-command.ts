@@ -37,7 +37,7 @@ export async function ensembleCommand(invocation: Invocation): Promise<number> {
   }
   const files = await directory.files();
   const processes = new EnsembleProcesses({ files, readFiles: () => directory.files(), settings, terminal, program });
-  terminal.print(greeting(directory, version, members, processes.pids));
+  terminal.print(startupBanner(directory, version, members, processes.pids));
   return processes.ended;
 }
 
@@ -110,8 +110,8 @@ async function removeServerFiles(directory: EnsembleDirectory, member: EnsembleM
 }
 
 async function areRunning(members: readonly EnsembleMember[]): Promise<boolean> {
-  const asked = hostsOf(members).map((host) => fourLetterWord(host, "srvr"));
-  return Promise.any(asked).then(
+  const probes = hostsOf(members).map((host) => fourLetterWord(host, "srvr"));
+  return Promise.any(probes).then(
     () => true,
     () => false,
   );
@@ -135,7 +135,7 @@ const connectionArgs = ({ superUserFile }: EnsembleDirectory, members: readonly 
   superUserFile,
 ];
 
-function greeting(
+function startupBanner(
   directory: EnsembleDirectory,
   version: string,
   members: readonly EnsembleMember[],

@@ -39,8 +39,8 @@ export class EnsembleDirectory {
   /** Returns the membership in the first server's configuration. Empty before the first start. */
   async members(): Promise<readonly EnsembleMember[]> {
     const [file] = (await this.files()).values();
-    const hasBegun = await readFile(this.superUserFile).catch(() => null);
-    if (file === undefined || hasBegun === null) return [];
+    const credentials = await readFile(this.superUserFile).catch(() => null);
+    if (file === undefined || credentials === null) return [];
     return (await loadConfig({ file })).config.membership.members;
   }
 
@@ -70,16 +70,16 @@ export class EnsembleDirectory {
 
   /** Renames a server's directory, which stops it. Returns a function that deletes the files once it has exited. */
   async leave(id: number): Promise<() => Promise<void>> {
-    const left = join(this.path, `left-${id}`);
-    await rename(this.#directoryOf(id), left);
-    return () => rm(left, { recursive: true, force: true });
+    const removedDirectory = join(this.path, `left-${id}`);
+    await rename(this.#directoryOf(id), removedDirectory);
+    return () => rm(removedDirectory, { recursive: true, force: true });
   }
 
   #directoryOf(id: number): string {
     return join(this.path, `server-${id}`);
   }
 
-  async #write(into: string, id: number, members: readonly EnsembleMember[], superDigest: string): Promise<void> {
+  async #write(directory: string, id: number, members: readonly EnsembleMember[], superDigest: string): Promise<void> {
     const lines = [
       "tickTime=2000",
       "initLimit=10",
@@ -91,9 +91,9 @@ export class EnsembleDirectory {
       `DigestAuthenticationProvider.superDigest=${superDigest}`,
       ...members.map((member) => `server.${member.id}=${formatServerLine(member)}`),
     ];
-    await mkdir(into, { recursive: true, mode: FileMode.directory });
-    await writeFile(join(into, "myid"), `${id}\n`, { mode: FileMode.file });
-    await writeFile(join(into, "zoo.cfg"), `${lines.join("\n")}\n`, { mode: FileMode.secretFile });
+    await mkdir(directory, { recursive: true, mode: FileMode.directory });
+    await writeFile(join(directory, "myid"), `${id}\n`, { mode: FileMode.file });
+    await writeFile(join(directory, "zoo.cfg"), `${lines.join("\n")}\n`, { mode: FileMode.secretFile });
   }
 }
 

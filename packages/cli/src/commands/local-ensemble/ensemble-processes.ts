@@ -57,7 +57,7 @@ export class EnsembleProcesses {
     this.#files = files;
     const unsubscribe = terminal.onStopSignal(() => this.#stop());
     const flushTimer = setTimeout(() => this.#flushBuffer(), STARTUP_QUIET_MS);
-    const pollTimer = setInterval(() => void options.readFiles().then((now) => this.#reconcile(now)), POLL_INTERVAL_MS);
+    const pollTimer = setInterval(() => void options.readFiles().then((currentFiles) => this.#reconcile(currentFiles)), POLL_INTERVAL_MS);
     this.ended = new Promise<ExitCode>((resolve) => (this.#allEnded = resolve)).finally(() => {
       clearTimeout(flushTimer);
       clearInterval(pollTimer);
@@ -71,20 +71,20 @@ export class EnsembleProcesses {
     return new Map(Array.from(this.#running, ([id, { pid = 0 }]) => [id, pid]));
   }
 
-  #reconcile(now: ReadonlyMap<number, string>): void {
+  #reconcile(currentFiles: ReadonlyMap<number, string>): void {
     if (this.#isStopping) return;
     const before = this.#files;
-    this.#files = now;
-    for (const id of now.keys()) {
+    this.#files = currentFiles;
+    for (const id of currentFiles.keys()) {
       if (!before.has(id)) this.#options.terminal.printError(`${id}  added, pid ${this.#start(id).pid}\n`);
     }
-    for (const id of before.keys()) if (!now.has(id)) this.#running.get(id)?.kill("SIGTERM");
+    for (const id of before.keys()) if (!currentFiles.has(id)) this.#running.get(id)?.kill("SIGTERM");
   }
 
   #start(id: number): ChildProcess {
     const { program, settings } = this.#options;
-    const sets = settings.flatMap((setting) => ["--set", setting]);
-    const args = ["server", this.#files.get(id) ?? "", ...sets, "--until-input-ends"];
+    const settingArgs = settings.flatMap((setting) => ["--set", setting]);
+    const args = ["server", this.#files.get(id) ?? "", ...settingArgs, "--until-input-ends"];
     const child = spawn(process.execPath, [program, ...args], { stdio: ["pipe", "ignore", "pipe"] });
     this.#running.set(id, child);
     createInterface({ input: child.stderr }).on("line", (line) => this.#onLogLine(id, line));

@@ -22,14 +22,14 @@ const PROGRESS_INTERVAL_MS = 5000;
 export async function hasCaughtUp({ id, poll, withinMs, onProgress }: CatchUpOptions): Promise<boolean> {
   const startedMs = performance.now();
   let reportedMs = startedMs;
-  let leadersZxid = Number.POSITIVE_INFINITY;
+  let leaderZxid = Number.POSITIVE_INFINITY;
   for (;;) {
     const servers = await poll();
-    const server = servers.find((one) => one.id === id);
+    const server = servers.find((candidate) => candidate.id === id);
     const leader = servers.find(({ state }) => state === "leader" || state === "standalone");
     const isServing = server?.isServing === true;
-    if (isServing && (leader === server || (server.zxid ?? -1) >= leadersZxid)) return true;
-    leadersZxid = leader?.zxid ?? leadersZxid;
+    if (isServing && (leader === server || (server.zxid ?? -1) >= leaderZxid)) return true;
+    leaderZxid = leader?.zxid ?? leaderZxid;
     const nowMs = performance.now();
     if (nowMs - startedMs > withinMs) return false;
     if (nowMs - reportedMs > PROGRESS_INTERVAL_MS) {

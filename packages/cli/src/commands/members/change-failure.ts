@@ -11,7 +11,7 @@ import {
 import { ChangeRefusedError } from "./member-changes.ts";
 
 /** Advice for each error with which the servers can reject a membership change. */
-const reasons: readonly (readonly [new (...given: never[]) => Error, string])[] = [
+const reasons: readonly (readonly [new (...args: never[]) => Error, string])[] = [
   [
     ReconfigDisabledError,
     "Dynamic reconfiguration is disabled. Set reconfigEnabled=true in each server's zoo.cfg, and do a rolling restart.",

@@ -55,14 +55,14 @@ export function changeFor(request: ChangeRequest, { config, members }: EnsembleC
     );
   }
   const id = request.action === "add" ? request.member.id : request.id;
-  const member = members.find((one) => one.id === id);
+  const member = members.find((entry) => entry.id === id);
   if (request.action === "add") {
     if (member === undefined) return { joining: [request.member], leaving: [] };
     throw new ChangeRefusedError(`Server ${id} is already a member: ${formatServerLine(member)}.`);
   }
   if (member === undefined) {
     throw new ChangeRefusedError(
-      `Server ${id} is not a member. The members are ${members.map((one) => one.id).join(", ")}.`,
+      `Server ${id} is not a member. The members are ${members.map((entry) => entry.id).join(", ")}.`,
     );
   }
   if (request.action === "remove") return { joining: [], leaving: [id] };
@@ -83,7 +83,7 @@ export function changeFor(request: ChangeRequest, { config, members }: EnsembleC
  */
 export function joinInstructions(joining: EnsembleMember, { members }: Pick<EnsembleConfig, "members">): string {
   const lines = [...members, { ...joining, role: Role.observer }].map(
-    (one) => `server.${one.id}=${formatServerLine(one)}`,
+    (entry) => `server.${entry.id}=${formatServerLine(entry)}`,
   );
   // With a single voter, the server would otherwise treat its configuration as standalone.
   const hasOneVoter = members.filter(({ role }) => role === Role.participant).length === 1;
@@ -105,14 +105,14 @@ export async function riskOf(change: Change, view: QueriedEnsemble): Promise<str
   const newMembers = change.joining.filter(({ id }) => members.every((member) => member.id !== id));
   const servers = [...view.servers, ...(await viewMembers(newMembers, view.queryOptions))];
   const down = new Set(servers.filter(isDown).map(({ id }) => id));
-  const now = votesOf(members, down);
-  const then = votesOf(after, down);
-  if (then.spare >= now.spare || then.spare > 0) return undefined;
+  const votesBefore = votesOf(members, down);
+  const votesAfter = votesOf(after, down);
+  if (votesAfter.spare >= votesBefore.spare || votesAfter.spare > 0) return undefined;
   const consequence =
-    then.spare < 0
+    votesAfter.spare < 0
       ? "writes would be unavailable until more are serving"
       : "one more failure would make writes unavailable";
-  return `After this change, ${then.up} of ${then.all} voters would be serving, and a quorum needs ${then.needed}: ${consequence}.`;
+  return `After this change, ${votesAfter.up} of ${votesAfter.all} voters would be serving, and a quorum needs ${votesAfter.needed}: ${consequence}.`;
 }
 
 function votesOf(members: readonly EnsembleMember[], down: ReadonlySet<number | null>) {
@@ -130,13 +130,13 @@ export async function makeChange(zk: ZooKeeper, change: Change, before: Ensemble
   } catch (error) {
     if (!(error instanceof RequestError && error.mayHaveHappened)) throw error;
     // A leader that steps down closes its client connections, possibly before it has responded.
-    const now = await zk.getConfig();
-    if (now.version > before.version && isMade(change, now)) return now;
+    const currentConfig = await zk.getConfig();
+    if (currentConfig.version > before.version && isApplied(change, currentConfig)) return currentConfig;
     throw error;
   }
 }
 
-const isMade = ({ joining, leaving }: Change, { members }: EnsembleConfig): boolean =>
+const isApplied = ({ joining, leaving }: Change, { members }: EnsembleConfig): boolean =>
   leaving.every((id) => members.every((member) => member.id !== id)) &&
   joining.every(({ id, role }) => members.some((member) => member.id === id && member.role === role));
 

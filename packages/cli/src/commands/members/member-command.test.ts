@@ -16,7 +16,7 @@ const memberCommand = cliCommand("member");
 
 const voters = { 1: "participant", 2: "participant", 3: "participant" };
 
-interface Listed {
+interface MemberList {
   readonly members: { id: number | null; role: string; state: string; lag: number | null; client: string }[];
   readonly problems: string[];
 }
@@ -28,9 +28,9 @@ async function member(...args: string[]): Promise<{ code: number; out: string; e
   return { code, out: terminal.printed, err: terminal.errors };
 }
 
-async function list(hosts: string): Promise<Listed & { code: number }> {
+async function list(hosts: string): Promise<MemberList & { code: number }> {
   const { code, out } = await member("list", "--server", hosts, "--json", "--timeout", "2000");
-  return { code, ...(JSON.parse(out) as Listed) };
+  return { code, ...(JSON.parse(out) as MemberList) };
 }
 
 test("list shows each member's state, even if one or most members are down", { timeout: 60_000 }, async (t) => {
@@ -53,17 +53,17 @@ test("list shows each member's state, even if one or most members are down", { t
   );
 
   await servers.kill(1);
-  const two = await list(servers.hosts(2, 3));
-  assert.equal(two.code, 1);
-  assert.equal(two.members.find(({ id }) => id === 1)?.state, "no answer");
-  assert.match(two.problems.join(), /^Server 1: .*ECONNREFUSED/);
+  const twoUp = await list(servers.hosts(2, 3));
+  assert.equal(twoUp.code, 1);
+  assert.equal(twoUp.members.find(({ id }) => id === 1)?.state, "no answer");
+  assert.match(twoUp.problems.join(), /^Server 1: .*ECONNREFUSED/);
 
   await servers.kill(2);
-  const one = await list(servers.hosts(2, 3));
-  assert.equal(one.code, 1);
-  assert.match(one.problems.join(), /Cannot read the membership without a quorum/);
+  const oneUp = await list(servers.hosts(2, 3));
+  assert.equal(oneUp.code, 1);
+  assert.match(oneUp.problems.join(), /Cannot read the membership without a quorum/);
   assert.deepEqual(
-    one.members.map(({ id, state }) => [id, state]),
+    oneUp.members.map(({ id, state }) => [id, state]),
     [
       [null, "no answer"],
       [null, "not serving"],
@@ -83,7 +83,7 @@ test("members are added, removed, promoted, demoted and made leader, and a risky
   await writeFile(authFile, "super:secret\n");
   const change = (...args: string[]) =>
     member(...args, "--server", servers.hosts(1, 2, 3), "--timeout", "20000", "--auth-file", authFile);
-  const done = async (...args: string[]): Promise<string> => {
+  const expectChange = async (...args: string[]): Promise<string> => {
     const { code, out, err } = await change(...args);
     assert.equal(code, 0, err);
     return out;
@@ -102,22 +102,22 @@ test("members are added, removed, promoted, demoted and made leader, and a risky
   const joined = change("add", `4=${servers.line(4)}`, "--when-ready");
   await servers.start(4);
   assert.match((await joined).out, /^Done\. Voters: 1, 2, 3, 4; version /);
-  assert.match(await done("demote", "4"), /Voters: 1, 2, 3; observers: 4; version /);
-  assert.match(await done("promote", "4"), /Voters: 1, 2, 3, 4;/);
+  assert.match(await expectChange("demote", "4"), /Voters: 1, 2, 3; observers: 4; version /);
+  assert.match(await expectChange("promote", "4"), /Voters: 1, 2, 3, 4;/);
 
   const leader = async () =>
     (await list(servers.hosts(1, 2, 3, 4))).members.find(({ state }) => state === "leader")?.id;
   const before = await leader();
-  assert.match(await done("move-leader"), /Server \d is the leader\. Voters: 1, 2, 3, 4;/);
+  assert.match(await expectChange("move-leader"), /Server \d is the leader\. Voters: 1, 2, 3, 4;/);
   assert.notEqual(await leader(), before);
-  assert.match(await done("move-leader", String(before)), new RegExp(`Server ${before} is the leader\\.`));
+  assert.match(await expectChange("move-leader", String(before)), new RegExp(`Server ${before} is the leader\\.`));
   assert.equal(await leader(), before);
   assert.match((await change("move-leader", String(before))).err, new RegExp(`Server ${before} is already the leader`));
   assert.match((await change("move-leader", "7")).err, /Server 7 is not a member/);
 
-  assert.match(await done("demote", "1"), /Voters: 2, 3, 4; observers: 1;/);
+  assert.match(await expectChange("demote", "1"), /Voters: 2, 3, 4; observers: 1;/);
   assert.match((await change("remove", "2")).err, /After this change, 2 of 2 voters would be serving/);
-  assert.match(await done("remove", "2", "--yes"), /Voters: 3, 4; observers: 1;/);
+  assert.match(await expectChange("remove", "2", "--yes"), /Voters: 3, 4; observers: 1;/);
   assert.match((await change("remove", "2")).err, /Server 2 is not a member\. The members are 1, 3, 4\./);
 });
 

@@ -52,8 +52,8 @@ export async function memberCommand({ line, terminal }: Invocation): Promise<Exi
   const zk = new ZooKeeper(hosts, { ...identity, requestTimeoutMs: timeoutMs });
   try {
     const queryOptions = { hosts, timeoutMs, tls: identity.tls };
-    const seen = await viewEnsemble(zk, queryOptions);
-    const view = { ...seen, queryOptions: { ...queryOptions, before: seen.servers } };
+    const initialView = await viewEnsemble(zk, queryOptions);
+    const view = { ...initialView, queryOptions: { ...queryOptions, before: initialView.servers } };
     return request.action === "list"
       ? list(view, plan, terminal)
       : await change(zk, view, { ...plan, request }, terminal);
@@ -99,7 +99,7 @@ async function change(
       terminal.printError(joinInstructions(request.member, view.config));
   }
   if (request.action === "add" && readyWithinMs !== undefined) {
-    await untilReady(request.member, view, readyWithinMs, terminal);
+    await waitUntilCaughtUp(request.member, view, readyWithinMs, terminal);
   }
   const risk = plan.isForced ? undefined : await riskOf(planned, view);
   if (risk !== undefined) {
@@ -116,7 +116,7 @@ async function change(
  * Waits for a joining server, which syncs from the leader even before it is a member.
  * @throws ChangeRefusedError on timeout
  */
-async function untilReady(
+async function waitUntilCaughtUp(
   joining: EnsembleMember,
   { config, queryOptions }: QueriedEnsemble,
   withinMs: number,

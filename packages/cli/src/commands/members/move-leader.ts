@@ -34,18 +34,18 @@ export async function moveLeader(zk: ZooKeeper, view: QueriedEnsemble, to: numbe
   const next = successorIn(view.servers, to);
   const isNative = await requestTransfer(zk, next, config);
   if (!isNative) await demoteAndPromote(zk, view, config, leader);
-  let now = await nextLeader(config, view, isNative ? leader : undefined);
+  let newLeader = await nextLeader(config, view, isNative ? leader : undefined);
   // The new leader may be a Vivarium server, which supports a direct transfer.
-  if (!isNative && to !== undefined && now !== to && (await requestTransfer(zk, to, await zk.getConfig()))) {
-    now = await nextLeader(config, view, now);
+  if (!isNative && to !== undefined && newLeader !== to && (await requestTransfer(zk, to, await zk.getConfig()))) {
+    newLeader = await nextLeader(config, view, newLeader);
   }
-  if (now === leader)
+  if (newLeader === leader)
     throw new ChangeRefusedError(
       `Server ${leader} is still the leader, because it lost contact with server ${next} during the transfer. Try again.`,
     );
-  if (to === undefined || now === to) return now;
+  if (to === undefined || newLeader === to) return newLeader;
   throw new ChangeRefusedError(
-    `Server ${now} became the leader instead of server ${to}, because an Apache ZooKeeper leader picks its own successor.`,
+    `Server ${newLeader} became the leader instead of server ${to}, because an Apache ZooKeeper leader picks its own successor.`,
   );
 }
 
@@ -60,12 +60,12 @@ function successorIn(servers: readonly ServerView[], to: number | undefined): nu
   if (best !== undefined && best.id !== null) return best.id;
   if (to === undefined)
     throw new ChangeRefusedError("No other voting member is serving, so leadership cannot be transferred.");
-  const named = servers.find(({ id }) => id === to);
-  if (named === undefined) throw new ChangeRefusedError(`Server ${to} is not a member.`);
-  if (named.state === "leader") throw new ChangeRefusedError(`Server ${to} is already the leader.`);
+  const target = servers.find(({ id }) => id === to);
+  if (target === undefined) throw new ChangeRefusedError(`Server ${to} is not a member.`);
+  if (target.state === "leader") throw new ChangeRefusedError(`Server ${to} is already the leader.`);
   throw new ChangeRefusedError(
-    named.role === Role.participant
-      ? `Server ${to} cannot take over: ${named.problem ?? named.state}.`
+    target.role === Role.participant
+      ? `Server ${to} cannot take over: ${target.problem ?? target.state}.`
       : `Server ${to} is an observer. Promote it first: vivarium member promote ${to}.`,
   );
 }
@@ -89,11 +89,11 @@ async function demoteAndPromote(
   config: EnsembleConfig,
   id: number,
 ): Promise<void> {
-  const without = await makeChange(zk, changeFor({ action: "demote", id }, config), config);
+  const demotedConfig = await makeChange(zk, changeFor({ action: "demote", id }, config), config);
   const deadlineMs = performance.now() + queryOptions.timeoutMs;
   for (;;) {
     try {
-      await makeChange(zk, changeFor({ action: "promote", id }, without), without);
+      await makeChange(zk, changeFor({ action: "promote", id }, demotedConfig), demotedConfig);
       return;
     } catch (error) {
       if (!isTransient(error) || performance.now() > deadlineMs) {

@@ -29,18 +29,18 @@ test("the only survivor of three servers starts a new ensemble with its data", {
   await before.close();
   const file = servers.configFile(3);
 
-  const used = await recover(file, "--yes");
-  assert.equal(used.code, 3, "the server is still running");
+  const whileRunning = await recover(file, "--yes");
+  assert.equal(whileRunning.code, 3, "the server is still running");
   await servers.kill(3);
-  const needless = await recover(file, "--yes");
-  assert.equal(needless.code, 1);
-  assert.match(needless.err, /still running: server 1 at .*, server 2 at .*Nothing was changed/);
+  const withQuorum = await recover(file, "--yes");
+  assert.equal(withQuorum.code, 1);
+  assert.match(withQuorum.err, /still running: server 1 at .*, server 2 at .*Nothing was changed/);
   await Promise.all([servers.kill(1), servers.kill(2)]);
 
   const text = await readFile(file, "utf8");
-  const asked = await recover(file);
-  assert.equal(asked.code, 1);
-  assert.match(asked.out, /The last transaction is 0x\d+, written at 20.*Nothing was changed\./s);
+  const dryRun = await recover(file);
+  assert.equal(dryRun.code, 1);
+  assert.match(dryRun.out, /The last transaction is 0x\d+, written at 20.*Nothing was changed\./s);
   assert.equal(await readFile(file, "utf8"), text);
 
   const { snapshots } = new DataDirectories((await loadConfig({ file })).config);

@@ -113,9 +113,9 @@ interface LastTransaction {
 }
 
 async function lastTransaction(disk: Disk, { logs, snapshots }: DataDirectories): Promise<LastTransaction> {
-  const ofSnapshots = Math.max(0, ...(await listSnapshots(disk, snapshots)).map(({ zxid }) => zxid));
+  const snapshotZxid = Math.max(0, ...(await listSnapshots(disk, snapshots)).map(({ zxid }) => zxid));
   const newestLog = (await listLogs(disk, logs)).at(-1);
-  if (newestLog === undefined) return { zxid: ofSnapshots, wallMs: undefined };
+  if (newestLog === undefined) return { zxid: snapshotZxid, wallMs: undefined };
   let wallMs: number | undefined;
   const zxid = await readTxnLog({
     disk,
@@ -126,7 +126,7 @@ async function lastTransaction(disk: Disk, { logs, snapshots }: DataDirectories)
       return true;
     },
   });
-  return { zxid: Math.max(zxid, ofSnapshots), wallMs };
+  return { zxid: Math.max(zxid, snapshotZxid), wallMs };
 }
 
 function describeOutcome(

@@ -43,14 +43,14 @@ async function stoppedMember(t: TestContext, voters: number) {
 test("the commands of docs/repair.md start a repair and undo it", async (t) => {
   const page = await readFile(new URL("../../../../../docs/repair.md", import.meta.url), "utf8");
   const { file, config, dataDir, files } = await stoppedMember(t, 3);
-  const [asked = [], confirmed = [], undone = []] = [...page.matchAll(/^vivarium repair zoo\.cfg(.*)$/gm)].map(
+  const [dryRunArgs = [], repairArgs = [], undoArgs = []] = [...page.matchAll(/^vivarium repair zoo\.cfg(.*)$/gm)].map(
     ([, options = ""]) => [file, ...options.split(" ").filter(Boolean)],
   );
   const before = await files();
-  assert.equal((await repair(...asked)).code, 1);
+  assert.equal((await repair(...dryRunArgs)).code, 1);
   assert.deepEqual(await files(), before);
 
-  assert.equal((await repair(...confirmed)).code, 0);
+  assert.equal((await repair(...repairArgs)).code, 0);
   await assert.rejects(recoverMember({ config, logger: silentLogger }), /the data is incomplete/);
   await assert.rejects(verifyData(config, Number.POSITIVE_INFINITY), /the data is incomplete/);
   const standalone = { ...config, isDistributed: false };
@@ -62,7 +62,7 @@ test("the commands of docs/repair.md start a repair and undo it", async (t) => {
   assert.deepEqual([...(await files()).keys()], ["repair"]);
   assert.match((await readdir(join(dataDir, "quarantine"))).join(), /^1-\d{8}T\d{6}Z-operator$/);
 
-  assert.equal((await repair(...undone)).code, 0);
+  assert.equal((await repair(...undoArgs)).code, 0);
   assert.deepEqual(await files(), before);
 });
 

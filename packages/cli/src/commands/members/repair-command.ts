@@ -43,8 +43,8 @@ export async function repairCommand({ line, terminal }: Invocation): Promise<Exi
     const disk = new NodeDisk();
     const directories = await DataDirectories.open({ ...config, disk, autoCreate: false, holder: "vivarium repair" });
     try {
-      const work = { ...plan, config, disk, directories, terminal };
-      return await (plan.isUndo ? undo(work) : request(work));
+      const context = { ...plan, config, disk, directories, terminal };
+      return await (plan.isUndo ? undo(context) : request(context));
     } finally {
       await directories.release();
     }
@@ -61,25 +61,25 @@ function readPlan(line: CommandLine): Plan {
   return { file, isConfirmed: line.has("yes"), isUndo: line.has("undo") };
 }
 
-async function request(work: RepairContext): Promise<ExitCode> {
-  const { config, disk, directories, file, terminal } = work;
+async function request(context: RepairContext): Promise<ExitCode> {
+  const { config, disk, directories, file, terminal } = context;
   if (!config.isDistributed || !(await loadEnsembleModule()).hasPeersToRepairFrom(config)) {
     return refuse(
-      work,
+      context,
       "this server cannot be repaired from peers, because no quorum exists without it. Run `vivarium recover` on a member with intact files if there is one, or restore a backup into a new directory.",
     );
   }
   if ((await readRepairMarker(disk, directories))?.step === "undo") {
-    return refuse(work, `an earlier --undo was interrupted. Finish it first: vivarium repair ${file} --undo --yes.`);
+    return refuse(context, `an earlier --undo was interrupted. Finish it first: vivarium repair ${file} --undo --yes.`);
   }
-  const places = [...new Set([directories.dataDir, directories.dataLogDir])];
-  const quarantine = places.map((place) => join(place, QUARANTINE_DIRECTORY)).join(" and ");
+  const dataDirs = [...new Set([directories.dataDir, directories.dataLogDir])];
+  const quarantine = dataDirs.map((directory) => join(directory, QUARANTINE_DIRECTORY)).join(" and ");
   terminal.print(`At its next start, server ${config.id} moves its files to ${quarantine} and copies the data from the leader.
 
 - It neither votes nor serves until then, so a quorum of the other members must be running.
 - Writes that only this member has are no longer served. They remain in the quarantine, which is never deleted.
 `);
-  if (!work.isConfirmed) return askForConfirmation(work);
+  if (!context.isConfirmed) return askForConfirmation(context);
   await requestRepair(disk, directories, {
     cause: "operator",
     reason: "requested with `vivarium repair`",
@@ -90,19 +90,19 @@ async function request(work: RepairContext): Promise<ExitCode> {
   return ExitCode.ok;
 }
 
-async function undo(work: RepairContext): Promise<ExitCode> {
-  const { config, disk, directories, terminal } = work;
+async function undo(context: RepairContext): Promise<ExitCode> {
+  const { config, disk, directories, terminal } = context;
   const marker = await readRepairMarker(disk, directories);
-  if (marker === null) return refuse(work, `server ${config.id} has no unfinished repair.`);
+  if (marker === null) return refuse(context, `server ${config.id} has no unfinished repair.`);
   if (marker.original === null) {
-    return refuse(work, `the marker names no files to move back, because ${marker.reason}.`);
+    return refuse(context, `the marker names no files to move back, because ${marker.reason}.`);
   }
   terminal.print(`This moves back the files that server ${config.id} had before the repair (${marker.reason}).
 
 - Damaged files are still damaged, and the next start moves them to quarantine again unless repair.automatic=false.
 - Do not let this member vote with files from which you have cut transactions: it may have acknowledged them.
 `);
-  if (!work.isConfirmed) return askForConfirmation(work);
+  if (!context.isConfirmed) return askForConfirmation(context);
   await undoRepair(disk, directories, marker, Date.now());
   terminal.print("\nDone. The files are back in version-2.\n");
   return ExitCode.ok;

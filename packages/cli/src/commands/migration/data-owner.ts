@@ -30,14 +30,14 @@ export async function ownerToRunAs(config: Directories): Promise<Owner | undefin
 /** The files in the data directories and their version-2 directories that belong to root. */
 export async function rootOwnedFiles(config: Directories): Promise<string[]> {
   const { snapshots, logs } = new DataDirectories(config);
-  const found: string[] = [];
+  const paths: string[] = [];
   for (const directory of new Set([config.dataDir, config.dataLogDir, snapshots, logs])) {
     for (const name of await readdir(directory)) {
       const path = join(directory, name);
       // A running server renames and deletes files.
       const file = await lstat(path).catch(() => null);
-      if (file?.uid === ROOT) found.push(path);
+      if (file?.uid === ROOT) paths.push(path);
     }
   }
-  return found;
+  return paths;
 }

@@ -26,18 +26,18 @@ const MAIN_CLASS = /^org\.apache\.zookeeper\.server\.(?:quorum\.QuorumPeerMain|Z
  * @throws ConfigError if its environment names a file with further options
  */
 export async function propertiesOfRunningServer(configFile: string): Promise<SystemProperty[] | undefined> {
-  const wanted = await stat(configFile);
+  const configStats = await stat(configFile);
   // Processes may exit during the scan, and those of other users are partly unreadable.
   const readEntries = async (path: string) => (await readFile(path, "utf8").catch(() => "")).split("\0");
   let properties: SystemProperty[] | undefined;
   for (const pid of (await readdir("/proc").catch(() => [])).filter((name) => /^\d+$/.test(name))) {
     const args = await readEntries(`/proc/${pid}/cmdline`);
-    const main = args.findIndex((word) => MAIN_CLASS.test(word));
-    const named = args[main + 1];
-    if (main < 0 || named === undefined) continue;
-    const directory = isAbsolute(named) ? "/" : await realpath(`/proc/${pid}/cwd`).catch(() => "/");
-    const file = await stat(join(directory, named)).catch(() => undefined);
-    if (file?.ino !== wanted.ino || file.dev !== wanted.dev) continue;
+    const main = args.findIndex((arg) => MAIN_CLASS.test(arg));
+    const configArg = args[main + 1];
+    if (main < 0 || configArg === undefined) continue;
+    const directory = isAbsolute(configArg) ? "/" : await realpath(`/proc/${pid}/cwd`).catch(() => "/");
+    const file = await stat(join(directory, configArg)).catch(() => undefined);
+    if (file?.ino !== configStats.ino || file.dev !== configStats.dev) continue;
     const { JAVA_TOOL_OPTIONS, JDK_JAVA_OPTIONS, _JAVA_OPTIONS } = Object.fromEntries(
       (await readEntries(`/proc/${pid}/environ`)).map((entry) => entry.split(/=(.*)/s)),
     );
@@ -67,11 +67,11 @@ export async function lostProperties(
   },
 ): Promise<LostProperty[]> {
   const keysInFile = parseProperties(await readFile(next.file, "utf8")).map(({ key }) => key);
-  const plain = (name: string) => name.replace(/^zookeeper\./, "");
-  const decided = new Set([...keysInFile, ...next.overrides.map(({ name }) => name)].map(plain));
+  const stripPrefix = (name: string) => name.replace(/^zookeeper\./, "");
+  const overriddenNames = new Set([...keysInFile, ...next.overrides.map(({ name }) => name)].map(stripPrefix));
   const known = new Map(next.systemProperties.map(({ name, value }) => [name, value]));
   return [...new Map(running.map((property) => [property.name, property])).values()]
-    .filter(({ name, value }) => hasEffect(name) && !decided.has(plain(name)) && known.get(name) !== value)
+    .filter(({ name, value }) => hasEffect(name) && !overriddenNames.has(stripPrefix(name)) && known.get(name) !== value)
     .map(({ name, source }) => ({
       message: `Apache's server has -D${name} from ${source}, and the new server would not. Add it to SERVER_JVMFLAGS in java.env beside ${next.file}, or give it with --set.`,
       isAboutSecurity: isJdkSecurityProperty(name) || isSecuritySetting(name),
@@ -81,9 +81,9 @@ export async function lostProperties(
 function hasEffect(name: string): boolean {
   if (isJdkSecurityProperty(name)) return true;
   if (!isServerProperty(name)) return false;
-  const found = findSetting(name);
-  if (found.as !== "setting") return found.as === "pattern";
-  return found.setting.status === "supported" && found.setting.form !== "zoo.cfg";
+  const lookup = findSetting(name);
+  if (lookup.as !== "setting") return lookup.as === "pattern";
+  return lookup.setting.status === "supported" && lookup.setting.form !== "zoo.cfg";
 }
 
 /**

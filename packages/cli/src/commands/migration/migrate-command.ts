@@ -111,7 +111,7 @@ async function migrate(
     ? (["Vivarium", "Apache ZooKeeper"] as const)
     : (["Apache ZooKeeper", "Vivarium"] as const);
   const { self } = before;
-  if (self.version !== null && kindOf(self) === next) {
+  if (self.version !== null && implementationOf(self) === next) {
     printError(
       `Server ${self.id} already runs ${next}.${isBack ? "" : " Use --back to migrate it to Apache ZooKeeper."}`,
     );
@@ -144,13 +144,13 @@ async function migrate(
   const byCommand = (template: string, pidFile: string) =>
     commandService({ template, pidFile, owner, show: (output) => terminal.printError(output) });
   const apache = byCommand(plan.apache, `${dataDir}/zookeeper_server.pid`);
-  const own = { program, configFile: file, settings, dataDir, owner };
-  const vivarium = plan.vivarium === undefined ? spawnedService(own) : byCommand(plan.vivarium, "");
+  const spawnOptions = { program, configFile: file, settings, dataDir, owner };
+  const vivarium = plan.vivarium === undefined ? spawnedService(spawnOptions) : byCommand(plan.vivarium, "");
   const services = isBack ? { from: vivarium, to: apache } : { from: apache, to: vivarium };
   const rootOwnedBefore = owner === undefined ? [] : await rootOwnedFiles(config);
   try {
     const onProgress = (progress: string) => terminal.printError(`${progress}\n`);
-    await survivingSignals(terminal, (isInterrupted) =>
+    await withSignalHandling(terminal, (isInterrupted) =>
       switchServer({ config, survey: before, ...services, withinMs: plan.withinMs, onProgress, isInterrupted }),
     );
   } finally {
@@ -175,7 +175,7 @@ interface Services {
  * SIGQUIT therefore only make `work` roll back. SIGHUP is ignored, because losing the terminal is not a request to
  * stop.
  */
-async function survivingSignals<T>(terminal: Terminal, work: (isInterrupted: () => boolean) => Promise<T>): Promise<T> {
+async function withSignalHandling<T>(terminal: Terminal, work: (isInterrupted: () => boolean) => Promise<T>): Promise<T> {
   let isInterrupted = false;
   const interrupt = (): void => {
     isInterrupted = true;
@@ -233,14 +233,14 @@ function bootAdvice(old: string, { from, to }: Services): string[] {
   ];
 }
 
-const kindOf = ({ version }: ServerView) => (/vivarium/.test(version ?? "") ? "Vivarium" : "Apache ZooKeeper");
+const implementationOf = ({ version }: ServerView) => (/vivarium/.test(version ?? "") ? "Vivarium" : "Apache ZooKeeper");
 
 function describe({ self, others }: Survey, data: VerifiedData): string {
   const { id, client, state, version } = self;
-  const what = version === null ? `is not serving (${state})` : `runs ${kindOf(self)} ${version} (${state})`;
+  const statusText = version === null ? `is not serving (${state})` : `runs ${implementationOf(self)} ${version} (${state})`;
   const serving = others.filter(({ isServing }) => isServing).length;
   return [
-    `Server ${id} at ${client} ${what}.`,
+    `Server ${id} at ${client} ${statusText}.`,
     `Data: ${data.znodes} znodes up to 0x${zxidHex(data.zxid)}${data.differsAt === null ? ", all matching the leader's digests" : ""}.`,
     ...(others.length === 0 ? [] : [`${serving} of ${others.length} other members are serving.`]),
   ].join("\n");
@@ -248,17 +248,17 @@ function describe({ self, others }: Survey, data: VerifiedData): string {
 
 function nextSteps({ self, others }: Survey, old: string, next: string, { from, to }: Services): string {
   // The leader is migrated last, so that leadership changes only once.
-  const left = others
-    .filter((server) => server.version !== null && kindOf(server) === old)
+  const remaining = others
+    .filter((server) => server.version !== null && implementationOf(server) === old)
     .sort((a, b) => Number(a.state === "leader") - Number(b.state === "leader"))
     .map(({ id, client, state }) => `${id} at ${client}${state === "leader" ? " (the leader)" : ""}`);
   return [
     `Server ${self.id} now runs ${next}. It has caught up, and its data matches the leader's.`,
     `From now on, start it with: ${to.command}`,
     ...bootAdvice(old, { from, to }),
-    left.length === 0
+    remaining.length === 0
       ? `No other member runs ${old}.`
-      : `Next, run the same command on server ${left.join("; then server ")}.`,
+      : `Next, run the same command on server ${remaining.join("; then server ")}.`,
   ].join("\n");
 }
 

@@ -4,7 +4,7 @@ import { constants } from "node:fs";
 import { open, readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { FileMode } from "@vivarium/core/runtime";
-import { hasEndedWithin, isRunning, serverPidFor } from "../service/server-process.ts";
+import { hasExitedWithin, isRunning, serverPidFor } from "../service/server-process.ts";
 import type { Owner } from "./data-owner.ts";
 import { runCommand } from "./run-command.ts";
 
@@ -96,7 +96,7 @@ export function spawnedService({ program, configFile, settings, dataDir, owner }
   /** The process that `start` spawned, until it exits. It may not hold the directory lock yet. */
   let startedPid: number | undefined;
   return {
-    command: `${asOwner}vivarium ${args.map((word) => (/[^\w./=:@%+,-]/.test(word) ? `'${word}'` : word)).join(" ")}`,
+    command: `${asOwner}vivarium ${args.map((arg) => (/[^\w./=:@%+,-]/.test(arg) ? `'${arg}'` : arg)).join(" ")}`,
     systemctl: () => undefined,
     async start() {
       exit = undefined;
@@ -148,6 +148,6 @@ async function pidIn(file: string): Promise<number | undefined> {
 
 /** Waits for the process to exit. Two servers on one directory would corrupt it. */
 async function waitForExit(pid: number): Promise<void> {
-  if (!(await hasEndedWithin(pid, STOP_WITHIN_MS)))
+  if (!(await hasExitedWithin(pid, STOP_WITHIN_MS)))
     throw new StillRunningError(`process ${pid} did not exit within ${STOP_WITHIN_MS} ms`);
 }

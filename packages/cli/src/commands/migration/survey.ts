@@ -34,21 +34,21 @@ export interface SurveyOptions extends ParsedConfig {
 const CLIENT_PORT = 2181;
 
 export async function survey({ config, warnings, identity, timeoutMs }: SurveyOptions): Promise<Survey> {
-  const own = ownMember(config);
-  const hosts = [own, ...config.membership.members.filter(({ id }) => id !== own.id)].map((member) => {
+  const localMember = localMemberOf(config);
+  const hosts = [localMember, ...config.membership.members.filter(({ id }) => id !== localMember.id)].map((member) => {
     const guess = { host: member.addresses[0]?.host ?? "localhost", port: config.clientPort ?? CLIENT_PORT };
     return formatHostAndPort(memberClientAddress(member) ?? guess);
   });
   const queryOptions = { hosts: hosts.join(), tls: identity.tls, timeoutMs };
   const blockers = warnings.map(formatProblem);
-  const members = await membersOf(config, own, { ...identity, hosts: queryOptions.hosts, timeoutMs }).catch(
+  const members = await membersOf(config, localMember, { ...identity, hosts: queryOptions.hosts, timeoutMs }).catch(
     (error: Error) => {
       blockers.push(`The membership could not be read from a quorum: ${error.message}.`);
-      return [own, ...config.membership.members.filter(({ id }) => id !== own.id)];
+      return [localMember, ...config.membership.members.filter(({ id }) => id !== localMember.id)];
     },
   );
   const views = await viewMembers(members, queryOptions);
-  const self = views.find(({ id }) => id === own.id) as ServerView;
+  const self = views.find(({ id }) => id === localMember.id) as ServerView;
   const others = views.filter((server) => server !== self);
   blockers.push(...blockersFromQuorum(self, others));
   const files = await checkData(config, self.zxid ?? Number.POSITIVE_INFINITY);
@@ -65,7 +65,7 @@ export async function survey({ config, warnings, identity, timeoutMs }: SurveyOp
 /**
  * Returns the local member. Its client address comes from the local configuration, which is the most reliable source.
  */
-function ownMember({ id = 0, membership, clientPort, clientPortAddress }: ServerConfig): EnsembleMember {
+function localMemberOf({ id = 0, membership, clientPort, clientPortAddress }: ServerConfig): EnsembleMember {
   const listed = membership.members.find((member) => member.id === id);
   const host =
     clientPortAddress === undefined || isWildcardAddress(clientPortAddress) ? "127.0.0.1" : clientPortAddress;
@@ -76,14 +76,14 @@ function ownMember({ id = 0, membership, clientPort, clientPortAddress }: Server
 /** Returns the ensemble's active membership, which may differ from the configuration file. */
 async function membersOf(
   config: ServerConfig,
-  own: EnsembleMember,
+  localMember: EnsembleMember,
   { hosts, timeoutMs, ...identity }: ClientOptions & { readonly hosts: string; readonly timeoutMs: number },
 ): Promise<readonly EnsembleMember[]> {
-  if (!config.isDistributed) return [own];
+  if (!config.isDistributed) return [localMember];
   const zk = new ZooKeeper(hosts, identity);
   try {
     const { members } = await zk.getConfig({ timeoutMs });
-    return members.map((member) => (member.id === own.id ? { ...own, ...member, client: own.client } : member));
+    return members.map((member) => (member.id === localMember.id ? { ...localMember, ...member, client: localMember.client } : member));
   } finally {
     await zk.close();
   }
@@ -94,10 +94,10 @@ function blockersFromQuorum(self: ServerView, others: readonly ServerView[]): st
     .filter(({ isServing }) => !isServing)
     .map(({ id, problem, state }) => `Server ${id} is not serving: ${problem ?? state}.`);
   const voters = [self, ...others].filter(({ role }) => role === Role.participant);
-  const left = others.filter(({ role, isServing }) => role === Role.participant && isServing).length;
-  if (self.role === Role.participant && left <= voters.length / 2) {
-    const without = `Without this server, only ${left} of ${voters.length} voters are left`;
-    blockers.push(`${without}, so the ensemble is unavailable until it is back.`);
+  const remainingVoters = others.filter(({ role, isServing }) => role === Role.participant && isServing).length;
+  if (self.role === Role.participant && remainingVoters <= voters.length / 2) {
+    const reason = `Without this server, only ${remainingVoters} of ${voters.length} voters are left`;
+    blockers.push(`${reason}, so the ensemble is unavailable until it is back.`);
   }
   return blockers;
 }

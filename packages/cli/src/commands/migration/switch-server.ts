@@ -53,9 +53,9 @@ export async function switchServer(options: SwitchOptions): Promise<VerifiedData
   } catch (error) {
     // The stop command may fail for a server that never started. That is acceptable only if the server is really down,
     // because two servers must never run on one directory.
-    const refusal = await stop(to);
+    const stopError = await stop(to);
     if (!(await waitUntilUnreachable(options))) {
-      const problem = refusal?.message ?? "it still responds";
+      const problem = stopError?.message ?? "it still responds";
       throw new ServiceError(`${(error as Error).message}, and the new server could not be stopped: ${problem}`);
     }
     return rollBack(options, error as Error);
@@ -104,11 +104,11 @@ async function waitUntilUnreachable(options: SwitchOptions): Promise<boolean> {
 
 async function isResponding({ survey }: SwitchOptions): Promise<boolean> {
   const { self, queryOptions } = survey;
-  const [now] = await viewMembers(
+  const [serverView] = await viewMembers(
     survey.members.filter(({ id }) => id === self.id),
     queryOptions,
   );
-  return now?.responseTimeMs !== null;
+  return serverView?.responseTimeMs !== null;
 }
 
 /** @throws Error if the server exits, does not catch up in time, or has different data from the leader */
@@ -124,13 +124,13 @@ async function waitUntilSynced(options: SwitchOptions, service: Service): Promis
   if (!(await hasCaughtUp({ id, poll, withinMs, onProgress }))) {
     throw new Error(`server ${id} did not catch up within ${withinMs / 1000} s`);
   }
-  const now = (await poll()).find((server) => server.id === id);
-  const data = await verifyData(config, now?.zxid ?? Number.POSITIVE_INFINITY);
+  const serverView = (await poll()).find((server) => server.id === id);
+  const data = await verifyData(config, serverView?.zxid ?? Number.POSITIVE_INFINITY);
   if (data.differsAt !== null) {
     throw new Error(`the server's data differs from the leader's after transaction 0x${zxidHex(data.differsAt)}`);
   }
   // Vivarium also checks its in-memory digest after each transaction, and reports mismatches if `mntr` is allowed.
-  const metrics = now?.client && /vivarium/.test(now.version ?? "") ? await fourLetterWord(now.client, "mntr") : "";
+  const metrics = serverView?.client && /vivarium/.test(serverView.version ?? "") ? await fourLetterWord(serverView.client, "mntr") : "";
   const mismatches = Number(/digest_mismatches_count\t(\d+)/.exec(metrics)?.[1] ?? 0);
   if (mismatches > 0) throw new Error(`the server has reported ${mismatches} digest mismatches`);
   return data;

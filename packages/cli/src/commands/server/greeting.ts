@@ -3,7 +3,7 @@ import { isWildcardAddress } from "@vivarium/core/runtime";
 import type { ServerConfig } from "@vivarium/server/internal/config";
 import { adminCommandsAt, reachableAt } from "./local-address.ts";
 
-export interface GreetingOptions {
+export interface StartupBannerOptions {
   readonly version: string;
   readonly config: ServerConfig;
   readonly address: { readonly host: string; readonly port: number };
@@ -12,21 +12,21 @@ export interface GreetingOptions {
 }
 
 /** Returns the startup banner: the server's address and data directory, and how to connect to it and stop it. */
-export function greeting(options: GreetingOptions): string {
+export function startupBanner(options: StartupBannerOptions): string {
   const { version, config, address, adminPort, httpPort } = options;
-  const everywhere = address.host === "" || isWildcardAddress(address.host);
-  const place = reachableAt(address);
+  const isWildcard = address.host === "" || isWildcardAddress(address.host);
+  const hostPort = reachableAt(address);
   const data = resolve(config.dataDir);
   const log = resolve(config.dataLogDir);
   const rows: [string, string][] = [
-    ["serves", everywhere ? `port ${address.port} on all interfaces` : place],
+    ["serves", isWildcard ? `port ${address.port} on all interfaces` : hostPort],
     ["data", log === data ? data : `${data}, transaction log ${log}`],
     [
       "settings",
       config.file === undefined ? "defaults (npx vivarium server --help-settings lists them)" : resolve(config.file),
     ],
-    ["connect", `npx vivarium shell ${place}  or  zkCli.sh -server ${place}`],
-    ["from Node", `import { connect } from "@vivarium/client";  await connect("${place}")`],
+    ["connect", `npx vivarium shell ${hostPort}  or  zkCli.sh -server ${hostPort}`],
+    ["from Node", `import { connect } from "@vivarium/client";  await connect("${hostPort}")`],
     ...(adminPort === undefined ? [] : [adminRow(config, adminPort)]),
     ...(httpPort === undefined ? [] : [httpRow(config, httpPort)]),
     ["stop", "Ctrl-C"],
@@ -40,6 +40,6 @@ function adminRow(config: ServerConfig, port: number): [string, string] {
 }
 
 function httpRow({ gatewayHost, gatewayConsole, gatewayHttps }: ServerConfig, port: number): [string, string] {
-  const place = `${gatewayHttps ? "https" : "http"}://${reachableAt({ host: gatewayHost, port })}`;
-  return gatewayConsole === "off" ? ["http", `curl ${place}/v1/children/`] : ["console", `${place}/`];
+  const url = `${gatewayHttps ? "https" : "http"}://${reachableAt({ host: gatewayHost, port })}`;
+  return gatewayConsole === "off" ? ["http", `curl ${url}/v1/children/`] : ["console", `${url}/`];
 }

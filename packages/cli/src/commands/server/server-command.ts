@@ -6,7 +6,7 @@ import { ExitCode } from "../../exit-code.ts";
 import { StopSignals } from "../../stop-signals.ts";
 import type { Terminal } from "../../terminal.ts";
 import { type LoadedServerConfig, loadServerConfig } from "../environment/load-server-config.ts";
-import { greeting } from "./greeting.ts";
+import { startupBanner } from "./greeting.ts";
 import { describeFailure } from "./start-failure.ts";
 
 /** The parts of a running server that the command uses. `stopped` rejects after a fatal error. */
@@ -53,7 +53,7 @@ export async function serverCommand(
       return ExitCode.ok;
     }
     const server = await startServer({ config, logger });
-    if (logging.format === "text") terminal.print(greeting({ version, config, ...server }));
+    if (logging.format === "text") terminal.print(startupBanner({ version, config, ...server }));
     await untilStopped(server, signals);
     logger.info("stopped");
     return ExitCode.ok;

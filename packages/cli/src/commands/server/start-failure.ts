@@ -20,7 +20,7 @@ export function describeFailure(error: unknown): Failure {
   if (error instanceof ConfigError) {
     const lines = [
       ...error.problems.map(formatProblem),
-      ...error.warnings.map((one) => `(warning) ${formatProblem(one)}`),
+      ...error.warnings.map((warning) => `(warning) ${formatProblem(warning)}`),
     ];
     return { exitCode: ExitCode.invalidInvocation, lines, expected: true };
   }
@@ -29,8 +29,8 @@ export function describeFailure(error: unknown): Failure {
   if (error.name === "DirectoryLockedError") return expected(ExitCode.dataDirectory, error.message);
   if (error.name === "StorageError") {
     const code = codeOf(error.cause);
-    const ofDirectory = code === undefined ? isVersionDirectoryError(error) : directoryCodes.has(code);
-    return expected(ofDirectory ? ExitCode.dataDirectory : ExitCode.storage, error.message);
+    const isDirectoryError = code === undefined ? isVersionDirectoryError(error) : directoryCodes.has(code);
+    return expected(isDirectoryError ? ExitCode.dataDirectory : ExitCode.storage, error.message);
   }
   if (error.name === "PeerListenError") return expected(ExitCode.electionPort, error.message);
   const listening = describeListenFailure(error);
@@ -49,12 +49,12 @@ function expected(exitCode: ExitCode, line: string): Failure {
 
 function describeListenFailure(error: Error): string | undefined {
   const { address = "all interfaces", port = "the port" } = error as { address?: string; port?: number };
-  const place = `port ${port} of ${address}`;
+  const listenAddress = `port ${port} of ${address}`;
   switch (codeOf(error)) {
     case "EADDRINUSE":
-      return `${place} is in use. Stop the process that uses it (ss -ltnp shows it), or choose another port with --port.`;
+      return `${listenAddress} is in use. Stop the process that uses it (ss -ltnp shows it), or choose another port with --port.`;
     case "EACCES":
-      return `this user may not listen on ${place}. Ports below 1024 require privileges; choose another port with --port.`;
+      return `this user may not listen on ${listenAddress}. Ports below 1024 require privileges; choose another port with --port.`;
     case "EADDRNOTAVAIL":
       return `this machine has no address ${address}. Correct clientPortAddress, or --host.`;
     case "ENOTSUP":

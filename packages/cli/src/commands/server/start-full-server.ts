@@ -16,10 +16,10 @@ export const startFullServer: StartServer = async ({ config, logger }) => {
       admin = await (await import("@vivarium/server/internal/admin")).openAdmin(server, logger, traffic);
   };
   try {
-    const inside = new InProcessNetwork(new NodeClock());
-    const server = await startServer({ config, logger, onCreated, environment: { inProcess: inside } });
+    const inProcessNetwork = new InProcessNetwork(new NodeClock());
+    const server = await startServer({ config, logger, onCreated, environment: { inProcess: inProcessNetwork } });
     const gateway = await openServerGateway(
-      { address: server.address, commands: admin?.commands, inside, budget: server.status().budget },
+      { address: server.address, commands: admin?.commands, inProcessNetwork, budget: server.status().budget },
       config,
       logger,
     );

@@ -20,13 +20,13 @@ export async function checkConfig(config: ServerConfig, logger: Logger): Promise
     if (message !== undefined) throw new ConfigError([{ file, line: undefined, key, message, hint }]);
   }
   await checkServer({ config, logger });
-  const what = config.isDistributed
+  const description = config.isDistributed
     ? `server ${config.id} of ${config.membership.members.length}`
     : "a standalone server";
-  return `${file ?? "The configuration"} is valid: ${what}, with its data in ${dataDir}.`;
+  return `${file ?? "The configuration"} is valid: ${description}, with its data in ${dataDir}.`;
 }
 
-async function problemOf(directory: string, mayBeMade: boolean): Promise<string | undefined> {
+async function problemOf(directory: string, canCreate: boolean): Promise<string | undefined> {
   try {
     if (!(await stat(directory)).isDirectory()) return `${directory} is not a directory`;
     await access(directory, constants.W_OK);
@@ -35,6 +35,6 @@ async function problemOf(directory: string, mayBeMade: boolean): Promise<string 
     const { code } = error as NodeJS.ErrnoException;
     const parent = dirname(directory);
     if (code !== "ENOENT") return `${directory} is not writable (${code})`;
-    return mayBeMade && parent !== directory ? problemOf(parent, true) : `${directory} does not exist`;
+    return canCreate && parent !== directory ? problemOf(parent, true) : `${directory} does not exist`;
   }
 }

@@ -14,8 +14,8 @@ const POLL_INTERVAL_MS = 50;
 
 /** Returns the PID of the server that uses this directory, if any. */
 export async function serverPidFor(dataDir: string): Promise<number | undefined> {
-  const found = await holderOf(dataDir);
-  return found?.holder.startsWith("vivarium server") ? found.pid : undefined;
+  const lockHolder = await holderOf(dataDir);
+  return lockHolder?.holder.startsWith("vivarium server") ? lockHolder.pid : undefined;
 }
 
 /**
@@ -45,7 +45,7 @@ export async function startInBackground(
   }
 }
 
-export async function hasEndedWithin(pid: number, timeoutMs: number): Promise<boolean> {
+export async function hasExitedWithin(pid: number, timeoutMs: number): Promise<boolean> {
   for (let waitedMs = 0; isRunning(pid); waitedMs += POLL_INTERVAL_MS) {
     if (waitedMs > timeoutMs) return false;
     await wait(POLL_INTERVAL_MS);

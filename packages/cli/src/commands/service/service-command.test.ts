@@ -13,7 +13,7 @@ import { serverPidFor } from "./server-process.ts";
 const bin = fileURLToPath(new URL("../../../bin/vivarium.js", import.meta.url));
 const pageOf = (name: string) => readFile(new URL(`../../../../../docs/${name}.md`, import.meta.url), "utf8");
 
-async function place(t: TestContext, settings = "") {
+async function setUp(t: TestContext, settings = "") {
   const cwd = await mkdtemp(join(tmpdir(), "vivarium-service-"));
   const [port, adminPort] = await freePorts(2);
   await writeFile(join(cwd, "zoo.cfg"), `dataDir=data\nclientPort=${port}\nadmin.serverPort=${adminPort}\n${settings}`);
@@ -32,7 +32,7 @@ async function place(t: TestContext, settings = "") {
 }
 
 test("the commands in docs/deploy.md work", async (t) => {
-  const { sh } = await place(t);
+  const { sh } = await setUp(t);
   const steps = [...(await pageOf("deploy")).matchAll(/^\$ (.*)\n((?:[^$`].*\n)*)/gm)];
   const codes = [0, 2, 0, 0, 0, 0, 1];
   assert.equal(steps.length, codes.length);
@@ -42,7 +42,7 @@ test("the commands in docs/deploy.md work", async (t) => {
 });
 
 test("start refuses a second server, an invalid restart keeps the server running, and stop ignores a stale lock file", async (t) => {
-  const { cwd, sh } = await place(t);
+  const { cwd, sh } = await setUp(t);
   assert.match(await sh("ZOOCFGDIR=. vivarium start"), /^0 .*STARTED/);
   const pid = await readFile(join(cwd, "data", "zookeeper_server.pid"), "utf8");
   assert.match(await sh("vivarium restart zoo.cfg --set dataLogDir=zoo.cfg"), /^2 .*is not a directory/);
@@ -56,10 +56,10 @@ test("the rate limits, health checks and top command in docs/operate.md work", a
   const page = await pageOf("operate");
   const rules = page.match(/^rateLimit\..*\n/gm)?.join("");
   const superuser = "DigestAuthenticationProvider.superDigest=super:lK75jTNcA+U9vtVEw5vB51mj/w4=";
-  const { cwd, sh, port, adminPort } = await place(t, `admin.enableServer=true\n${superuser}\n${rules}`);
+  const { cwd, sh, port, adminPort } = await setUp(t, `admin.enableServer=true\n${superuser}\n${rules}`);
   await writeFile(join(cwd, "super.txt"), "super:secret\n");
   await sh("vivarium start zoo.cfg");
-  const shown = (start: string) =>
+  const documentedCommands = (start: string) =>
     (page.match(new RegExp(`(?<=^ +)${start} .*:8080.*`, "gm")) ?? []).map((line) =>
       line.replace("8080", `${adminPort}`),
     );
@@ -67,10 +67,10 @@ test("the rate limits, health checks and top command in docs/operate.md work", a
   t.after(() => zk.close());
   await zk.create("/jobs", "");
   let top: string | undefined;
-  void sh(shown("vivarium top").join()).then((output) => (top = output));
+  void sh(documentedCommands("vivarium top").join()).then((output) => (top = output));
   while (top === undefined) await zk.getData("/jobs");
   await zk.close();
   assert.match(top, /^0 reads.s +writes.s +bytes.s +path\n +\d+ +0 +\d+ +\/jobs\n\n.*client\n.* ip:127\.0\.0\.1\n$/);
-  assert.equal(shown("curl").length, 3);
-  for (const command of shown("curl")) assert.match(await sh(`${command} --fail --silent`), /^0 /, command);
+  assert.equal(documentedCommands("curl").length, 3);
+  for (const command of documentedCommands("curl")) assert.match(await sh(`${command} --fail --silent`), /^0 /, command);
 });

@@ -7,7 +7,7 @@ import type { Terminal } from "../../terminal.ts";
 import { readConfig } from "../server/server-command.ts";
 import { describeFailure } from "../server/start-failure.ts";
 import { checkConfig } from "./config-check.ts";
-import { hasEndedWithin, serverPidFor, startInBackground } from "./server-process.ts";
+import { hasExitedWithin, serverPidFor, startInBackground } from "./server-process.ts";
 
 const STOP_WITHIN_MS = 60_000;
 
@@ -23,21 +23,21 @@ export async function serviceCommand(invocation: Invocation): Promise<number> {
     if (verb !== "stop") await checkConfig(config, silentLogger);
     const stopped = verb === "start" ? ExitCode.ok : await stop(config.dataDir, terminal);
     if (verb === "stop" || stopped !== ExitCode.ok) return stopped;
-    return await start(config.dataDir, { ...invocation, args: [...fileByEnvironment(line), ...args] });
+    return await start(config.dataDir, { ...invocation, args: [...configFileFromEnvironment(line), ...args] });
   } catch (error) {
-    return refuse(verb, error, terminal);
+    return reportFailure(verb, error, terminal);
   }
 }
 
-function fileByEnvironment({ operands }: CommandLine): string[] {
+function configFileFromEnvironment({ operands }: CommandLine): string[] {
   const { ZOOCFGDIR, ZOOCFG } = process.env;
   return operands.length === 0 && (ZOOCFGDIR || ZOOCFG) ? [resolve(ZOOCFGDIR ?? "", ZOOCFG || "zoo.cfg")] : [];
 }
 
 export const configOf = (line: CommandLine) =>
-  readConfig({ ...line, operands: [...fileByEnvironment(line), ...line.operands] });
+  readConfig({ ...line, operands: [...configFileFromEnvironment(line), ...line.operands] });
 
-export function refuse(verb: string, error: unknown, terminal: Terminal): ExitCode {
+export function reportFailure(verb: string, error: unknown, terminal: Terminal): ExitCode {
   const failure =
     error instanceof Error && "syscall" in error
       ? { exitCode: ExitCode.unexpected, lines: [`${error.message}. Run this command as the server's user.`] }
@@ -77,7 +77,7 @@ async function stop(dataDir: string, terminal: Terminal): Promise<ExitCode> {
     return ExitCode.ok;
   }
   process.kill(pid, "SIGTERM");
-  if (!(await hasEndedWithin(pid, STOP_WITHIN_MS))) {
+  if (!(await hasExitedWithin(pid, STOP_WITHIN_MS))) {
     terminal.printError(
       `vivarium stop: process ${pid} did not exit within ${STOP_WITHIN_MS} ms. You can use kill -9, which loses no acknowledged writes.\n`,
     );

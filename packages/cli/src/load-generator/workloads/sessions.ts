@@ -26,18 +26,18 @@ export const sessions: Workload = {
     const before = process?.residentMegabytes() ?? 0;
     onProgress(`opening ${name}`, 0);
     const startMs = performance.now();
-    let held: LoadSession[] = [];
+    let idleSessions: LoadSession[] = [];
     try {
-      held = await openSessions(network, hosts, count, { timeoutMs: TIMEOUT_MS });
+      idleSessions = await openSessions(network, hosts, count, { timeoutMs: TIMEOUT_MS });
       const perSecond = (count / (performance.now() - startMs)) * 1000;
       const results = [
         opsPerSecond("sessions.open", `opening ${name}`, perSecond),
         ...(await measureIdle(context, name, before)),
       ];
-      await closeSessions(held);
+      await closeSessions(idleSessions);
       return results;
     } finally {
-      for (const session of held) session.drop();
+      for (const session of idleSessions) session.drop();
     }
   },
 };
@@ -50,12 +50,12 @@ async function measureIdle(
 ): Promise<BenchmarkResult[]> {
   if (process === undefined) return [];
   await delay(SETTLE_MS, signal);
-  const eachKilobytes = ((process.residentMegabytes() - before) * 1024) / settings.sessions;
+  const kilobytesPerSession = ((process.residentMegabytes() - before) * 1024) / settings.sessions;
   const cpu = process.cpuSeconds();
   await delay(IDLE_MS, signal, (fraction) => onProgress(`${name}, idle`, fraction));
-  const busy = ((process.cpuSeconds() - cpu) / (IDLE_MS / 1000)) * 100;
+  const cpuPercent = ((process.cpuSeconds() - cpu) / (IDLE_MS / 1000)) * 100;
   return [
-    kilobytes("sessions.memory", `${name}: memory per session`, eachKilobytes),
-    percent("sessions.idle", `${name}: idle CPU usage`, busy),
+    kilobytes("sessions.memory", `${name}: memory per session`, kilobytesPerSession),
+    percent("sessions.idle", `${name}: idle CPU usage`, cpuPercent),
   ];
 }

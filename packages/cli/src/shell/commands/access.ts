@@ -19,11 +19,11 @@ const getAcl = command({
   async *run({ path, stat: withStat, recursive }, { zk, signal, progress }) {
     const read = async (path: string) => ({ path, ...(await zk.getACL(path, { signal })) });
     if (recursive) {
-      for await (const { path: each, acl } of mapPipelined(walk(zk, path, { signal, progress }), (node) =>
+      for await (const { path: nodePath, acl } of mapPipelined(walk(zk, path, { signal, progress }), (node) =>
         read(node.path),
       )) {
-        yield { kind: "path", path: each };
-        yield { kind: "acl", path: each, acl };
+        yield { kind: "path", path: nodePath };
+        yield { kind: "acl", path: nodePath, acl };
       }
       return;
     }
@@ -42,16 +42,16 @@ const getAcls = command({
   switches: ["ephemerals"],
   example: "get_acls /app 0",
   async *run({ path, depth = -1, ephemerals }, { zk, signal, progress }) {
-    const read = async (node: { path: string }) => ({ each: node.path, ...(await zk.getACL(node.path, { signal })) });
-    for await (const { each, acl, stat } of mapPipelined(
+    const read = async (node: { path: string }) => ({ nodePath: node.path, ...(await zk.getACL(node.path, { signal })) });
+    for await (const { nodePath, acl, stat } of mapPipelined(
       walk(zk, path, { signal, progress, depth: depth || undefined }),
       read,
     )) {
-      if (stat.ephemeralOwner !== 0n && !ephemerals && each !== path) continue;
+      if (stat.ephemeralOwner !== 0n && !ephemerals && nodePath !== path) continue;
       const entries = acl.map(aclEntry);
       yield value(
-        { path: each, acl: entries },
-        `${each}: [${entries.map((entry) => `'${ACL_NAMES[entry] ?? entry}'`).join(", ")}]`,
+        { path: nodePath, acl: entries },
+        `${nodePath}: [${entries.map((entry) => `'${ACL_NAMES[entry] ?? entry}'`).join(", ")}]`,
       );
     }
   },

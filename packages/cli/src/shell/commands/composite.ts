@@ -20,7 +20,7 @@ function splitCommands(shell: Shell, args: readonly string[]): string[][] {
 }
 
 async function* executeAll(shell: Shell, args: readonly string[]): AsyncGenerator<Result> {
-  for (const each of splitCommands(shell, args)) yield* shell.execute(each);
+  for (const commandArgs of splitCommands(shell, args)) yield* shell.execute(commandArgs);
 }
 
 /** Waits for `ms`. Rejects if the command is interrupted. */
@@ -93,8 +93,8 @@ const time = command({
   async *run({ command }, shell) {
     const startedMs = performance.now();
     yield* executeAll(shell, command);
-    const took = (performance.now() - startedMs) / 1000;
-    yield value({ seconds: took }, `Took ${took.toFixed(5)} seconds`);
+    const elapsedSeconds = (performance.now() - startedMs) / 1000;
+    yield value({ seconds: elapsedSeconds }, `Took ${elapsedSeconds.toFixed(5)} seconds`);
   },
 });
 
@@ -125,13 +125,13 @@ const echo = command({
 /** Runs a command and returns its plain-text output. `formatChildren` formats lists of children. */
 async function captureOutput(shell: Shell, args: readonly string[], formatChildren = plain.children): Promise<string> {
   const printer = { ...plain, children: formatChildren };
-  let all = "";
+  let output = "";
   for await (const result of shell.execute(args)) {
     const { content, to } = print(printer, result);
-    if (to === "out") all += content.toString();
+    if (to === "out") output += content.toString();
     else shell.show(result);
   }
-  return all.trimEnd();
+  return output.trimEnd();
 }
 
 const pipe = command({

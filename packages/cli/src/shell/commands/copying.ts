@@ -72,9 +72,9 @@ const cp = command({
   },
 });
 
-const copySummary = (changes: readonly Change[], startedMs: number, what: string) => {
+const copySummary = (changes: readonly Change[], startedMs: number, operation: string) => {
   const seconds = (performance.now() - startedMs) / 1000;
-  return value({ changes: changes.length, seconds }, `${what} took ${seconds.toFixed(2)} secs`);
+  return value({ changes: changes.length, seconds }, `${operation} took ${seconds.toFixed(2)} secs`);
 };
 
 const mirror = command({

@@ -26,16 +26,16 @@ const exportTree = command({
   example: "export /app -f app.yaml",
   async *run({ path = ".", yaml, file, ...files }, shell) {
     const root = shell.resolve(path);
-    const pieces: string[] = [];
+    const chunks: string[] = [];
     const { zk, signal, progress, connection } = shell;
     const lifetimes = await readLifetimes(files, { hosts: connection.hosts, root });
     const entries = readTree(zk, root, { signal, progress, lifetimes });
     for await (const text of writeEntries(entries, yaml || isYaml(file ?? ""))) {
       if (file === undefined) yield { kind: "piece", text };
-      else pieces.push(text);
+      else chunks.push(text);
     }
     if (file === undefined) return;
-    await writeFile(file, pieces.join(""), { mode: FileMode.file });
+    await writeFile(file, chunks.join(""), { mode: FileMode.file });
     yield notice(`Exported ${root} to ${file}`);
   },
 });
@@ -48,8 +48,8 @@ async function planOf(
   from: string,
   { root, prune }: { root: string; prune: boolean },
 ): Promise<Change[]> {
-  const wanted = await readEntries(await readText(from), from);
-  return changesBetween(wanted, await collectTree(shell.zk, root, shell), { prune });
+  const desired = await readEntries(await readText(from), from);
+  return changesBetween(desired, await collectTree(shell.zk, root, shell), { prune });
 }
 
 const plan = command({

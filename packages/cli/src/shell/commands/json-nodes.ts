@@ -63,7 +63,7 @@ const at = (json: Json, keys: string): Json | undefined =>
   keys === "" ? json : keys.split(".").reduce<Json | undefined>((container, key) => ownProperty(container, key), json);
 
 /** Replaces the value at the key path `keys`, and creates missing intermediate objects. */
-function change(json: Json, keys: string, update: (before: Json | undefined) => Json | undefined): void {
+function updateAt(json: Json, keys: string, update: (before: Json | undefined) => Json | undefined): void {
   const names = keys.split(".");
   const last = names.pop() ?? "";
   let container = json as { [key: string]: Json };
@@ -134,8 +134,8 @@ const valid = command({
   example: "json_valid /app -R",
   async *run({ path, recursive }, shell) {
     for await (const { path: each, json } of readJsonNodes(shell, path, recursive)) {
-      const answer = json === undefined ? "no." : "yes.";
-      yield value({ path: each, valid: json !== undefined }, recursive ? `${each}: ${answer}` : answer);
+      const verdict = json === undefined ? "no." : "yes.";
+      yield value({ path: each, valid: json !== undefined }, recursive ? `${each}: ${verdict}` : verdict);
     }
   },
 });
@@ -166,7 +166,7 @@ export function valueAt(json: Json, keys: string): Json | undefined {
   const parts = keys.split(/#\{\s*(.*?)\s*\}/);
   if (parts.length === 1) return at(json, keys);
   const values = parts.map((part, index) => (index % 2 === 0 ? part : at(json, part)));
-  return values.every((each) => each !== undefined) ? values.map(formatJsonValue).join("") : undefined;
+  return values.every((resolvedPart) => resolvedPart !== undefined) ? values.map(formatJsonValue).join("") : undefined;
 }
 
 const get = command({
@@ -179,14 +179,14 @@ const get = command({
   example: "json_get /app/config server.port",
   async *run({ path, keys, recursive }, shell) {
     for await (const { path: each, json } of readJsonNodes(shell, path, recursive)) {
-      const found = json === undefined ? undefined : valueAt(json, keys);
+      const keyValue = json === undefined ? undefined : valueAt(json, keys);
       const problem = json === undefined ? `Path ${each} has bad JSON.` : `Path ${each} has no key ${keys}.`;
-      if (found === undefined && !recursive) throw new UsageError(problem);
-      if (found === undefined) yield notice(problem);
+      if (keyValue === undefined && !recursive) throw new UsageError(problem);
+      if (keyValue === undefined) yield notice(problem);
       else
         yield value(
-          recursive ? { path: each, value: found } : found,
-          `${recursive ? `${each}: ` : ""}${formatJsonValue(found)}`,
+          recursive ? { path: each, value: keyValue } : keyValue,
+          `${recursive ? `${each}: ` : ""}${formatJsonValue(keyValue)}`,
         );
     }
   },
@@ -205,7 +205,7 @@ const set = command({
   example: "json_set /app/config server.port 8080 int",
   writes: true,
   run: ({ path, keys, value, type = "str", confirm }, shell) =>
-    edit(shell, { path, confirm }, (json) => change(json, keys, () => typedValue(value, type))),
+    edit(shell, { path, confirm }, (json) => updateAt(json, keys, () => typedValue(value, type))),
 });
 
 const setMany = command({
@@ -222,7 +222,7 @@ const setMany = command({
     await edit(shell, { path }, (json) => {
       for (let from = 0; from < changes.length; from += 3) {
         const [keys = "", value = "", type = ""] = changes.slice(from, from + 3);
-        change(json, keys, () => typedValue(value, type));
+        updateAt(json, keys, () => typedValue(value, type));
       }
     });
   },
@@ -244,7 +244,7 @@ const append = command({
   writes: true,
   run: ({ path, keys, value, type = "str", confirm }, shell) =>
     edit(shell, { path, confirm }, (json) =>
-      change(json, keys, (before) => [...listOf(before, keys), typedValue(value, type)]),
+      updateAt(json, keys, (before) => [...listOf(before, keys), typedValue(value, type)]),
     ),
 });
 
@@ -260,7 +260,7 @@ const remove = command({
   run: ({ path, keys, value, type = "str", removeAll, confirm }, shell) =>
     edit(shell, { path, confirm }, (json) => {
       const unwanted = JSON.stringify(typedValue(value, type));
-      change(json, keys, (before) => {
+      updateAt(json, keys, (before) => {
         const list = listOf(before, keys);
         const first = list.findIndex((each) => JSON.stringify(each) === unwanted);
         return list.filter((each, at) => (removeAll ? JSON.stringify(each) !== unwanted : at !== first));

@@ -19,8 +19,8 @@ const reportErrors = booleanFlag("", "Report nodes with invalid JSON or without 
 
 async function* valuesOf(shell: Shell, query: { path: string; keys: string; reportErrors: boolean }) {
   for await (const { path, json } of readJsonNodes(shell, query.path, true)) {
-    const found = json === undefined ? undefined : valueAt(json, query.keys);
-    if (found !== undefined) yield { path, text: formatJsonValue(found) };
+    const keyValue = json === undefined ? undefined : valueAt(json, query.keys);
+    if (keyValue !== undefined) yield { path, text: formatJsonValue(keyValue) };
     else if (query.reportErrors)
       shell.show(notice(`Path ${path} has ${json === undefined ? "bad JSON" : `no key ${query.keys}`}.`));
   }
@@ -70,8 +70,8 @@ const dupes = command({
       paths.push(path);
       pathsByValue.set(key, paths);
     }
-    const found = [...pathsByValue.values()].flatMap((paths) => (paths.length < 2 ? [] : paths.slice(first ? 0 : 1)));
-    for (const path of found.sort()) yield { kind: "path", path };
+    const duplicates = [...pathsByValue.values()].flatMap((paths) => (paths.length < 2 ? [] : paths.slice(first ? 0 : 1)));
+    for (const path of duplicates.sort()) yield { kind: "path", path };
   },
 });
 

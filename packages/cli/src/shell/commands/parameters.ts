@@ -75,9 +75,9 @@ export const oneOf = <T extends string>(choices: readonly T[]): ArgumentType<T> 
   label: choices.join("|"),
   completes: choices,
   read: (token) => {
-    const found = choices.find((each) => each.toLowerCase() === token.toLowerCase());
-    if (found === undefined) throw new UsageError(`Invalid value "${token}": expected one of ${choices.join(", ")}.`);
-    return found;
+    const choice = choices.find((candidate) => candidate.toLowerCase() === token.toLowerCase());
+    if (choice === undefined) throw new UsageError(`Invalid value "${token}": expected one of ${choices.join(", ")}.`);
+    return choice;
   },
 });
 

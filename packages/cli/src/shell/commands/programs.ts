@@ -92,8 +92,8 @@ const watch = command({
       if (path === "start") await watches.add(zk, target, true);
       else if (path === "stop") await watches.remove(zk, target, "any");
       else
-        for (const [each, count] of watches.counts)
-          if (each.startsWith(target)) yield value({ path: each, count }, `${each}: ${count}`);
+        for (const [eventPath, count] of watches.counts)
+          if (eventPath.startsWith(target)) yield value({ path: eventPath, count }, `${eventPath}: ${count}`);
       return;
     }
     const events = await zk.addWatch(shell.resolve(path), { recursive: !node, signal });

@@ -58,7 +58,7 @@ async function startCounting(zk: ZooKeeper, path: string, signal: AbortSignal): 
 }
 
 function warnings(limits: StatsTrack, stats: StatsTrack): string[] {
-  const exceeds = (limit: number, now: number): boolean => limit !== UNLIMITED && limit < now;
+  const exceeds = (limit: number, usage: number): boolean => limit !== UNLIMITED && limit < usage;
   const count = exceeds(limits.count, stats.count) || exceeds(limits.countHardLimit, stats.count);
   const bytes = exceeds(limits.bytes, stats.bytes) || exceeds(limits.byteHardLimit, stats.bytes);
   return [
@@ -75,9 +75,9 @@ function warnings(limits: StatsTrack, stats: StatsTrack): string[] {
 async function rejectNestedQuota(zk: ZooKeeper, path: string, { signal, progress }: TaskContext): Promise<void> {
   const names = path.split("/").slice(1, -1);
   const ancestors = names.map((_, at) => `/${names.slice(0, at + 1).join("/")}`);
-  for (const each of ancestors) {
-    if ((await zk.exists(quotaLimitsPath(each), { signal })) === null) continue;
-    throw new UsageError(`${path} has a parent ${each} which has a quota`);
+  for (const ancestor of ancestors) {
+    if ((await zk.exists(quotaLimitsPath(ancestor), { signal })) === null) continue;
+    throw new UsageError(`${path} has a parent ${ancestor} which has a quota`);
   }
   try {
     for await (const node of walk(zk, `${QUOTA_PATH}${path}`, { signal, progress })) {
@@ -140,9 +140,9 @@ const delquota = command({
       yield value(null, `Quota does not exist for ${path}`);
       return;
     }
-    const named = LIMITS.filter((name) => input[name]);
-    if (named.length > 0) {
-      for (const name of named) limits[name] = UNLIMITED;
+    const selectedLimits = LIMITS.filter((name) => input[name]);
+    if (selectedLimits.length > 0) {
+      for (const name of selectedLimits) limits[name] = UNLIMITED;
       await zk.setData(quotaLimitsPath(path), limits.encode(), { signal });
       return;
     }
@@ -154,10 +154,10 @@ const delquota = command({
 
 /** Deletes the intermediate nodes under /zookeeper/quota that no longer have children. */
 async function deleteEmpty(zk: ZooKeeper, path: string, signal: AbortSignal): Promise<void> {
-  for (let each = path; each !== ""; each = each.slice(0, each.lastIndexOf("/"))) {
-    const stat = await zk.exists(`${QUOTA_PATH}${each}`, { signal });
+  for (let ancestor = path; ancestor !== ""; ancestor = ancestor.slice(0, ancestor.lastIndexOf("/"))) {
+    const stat = await zk.exists(`${QUOTA_PATH}${ancestor}`, { signal });
     if (stat !== null && stat.numChildren > 0) return;
-    await zk.delete(`${QUOTA_PATH}${each}`, { ifExists: true, signal });
+    await zk.delete(`${QUOTA_PATH}${ancestor}`, { ifExists: true, signal });
   }
 }
 

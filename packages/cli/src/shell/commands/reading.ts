@@ -45,7 +45,7 @@ const ls = command({
     const root = shell.resolve(path);
     if (recursive) {
       if (watch) await zk.getData(root, { signal, ...watches.forData(root, true) });
-      const options = (each: string) => watches.forChildren(each, watch);
+      const options = (nodePath: string) => watches.forChildren(nodePath, watch);
       for await (const { path } of walk(zk, root, { signal, progress, options })) yield { kind: "path", path };
       return;
     }

@@ -14,8 +14,8 @@ Every command also accepts \`--json\`, which prints one JSON value per line, and
 export function commandsPage(commands: readonly Command[]): string {
   const sections = Object.entries(topics).map(([topic, title]) => {
     const texts = commands
-      .filter((each) => each.topic === topic)
-      .map((each) => `### ${each.name}\n\n\`\`\`\n${helpOf(each)}\n\`\`\`\n`);
+      .filter((command) => command.topic === topic)
+      .map((command) => `### ${command.name}\n\n\`\`\`\n${helpOf(command)}\n\`\`\`\n`);
     return `## ${title}\n\n${texts.join("\n")}`;
   });
   return `${introduction}\n${sections.join("\n")}`;

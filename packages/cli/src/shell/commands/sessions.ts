@@ -30,15 +30,15 @@ const sessionInfo = command({
 
 /** Returns client addresses by session ID. Requires `cons` in the servers' 4lw.commands.whitelist. */
 async function endpoints(shell: Shell, hosts: string | undefined): Promise<Map<string, string>> {
-  const found = new Map<string, string>();
+  const addressBySession = new Map<string, string>();
   for (const server of serversOf(shell, hosts)) {
     const response = await sendFourLetterWord(shell, server, "cons");
     if (/whitelist/.test(response))
       throw new UsageError(`${server} does not allow cons. Add it to 4lw.commands.whitelist.`);
     if (response.startsWith("cons is not executed")) throw new UsageError(`${server}: ${response.trim()}`);
-    for (const [, address = "", id = ""] of response.matchAll(/^\s*\/(.+?)\[.*\bsid=(\w+)/gm)) found.set(id, address);
+    for (const [, address = "", id = ""] of response.matchAll(/^\s*\/(.+?)\[.*\bsid=(\w+)/gm)) addressBySession.set(id, address);
   }
-  return found;
+  return addressBySession;
 }
 
 /** Replaces the IP address in "10.0.0.1:4711" with its host name, if a reverse DNS lookup finds one. */
@@ -81,13 +81,13 @@ const ephemeralEndpoint = command({
   example: "ephemeral_endpoint /services/web/web-1",
   async *run({ path: root, hosts, recursive, reverse }, shell) {
     const { zk, signal, progress } = shell;
-    let known: Map<string, string> | undefined;
+    let addressCache: Map<string, string> | undefined;
     for await (const { path, stat } of readNodes(zk, root, { signal, progress, depth: recursive ? undefined : 0 })) {
       if (stat.ephemeralOwner === 0n && recursive) continue;
       if (stat.ephemeralOwner === 0n) throw new UsageError(`${path} is not ephemeral.`);
-      known ??= await endpoints(shell, hosts);
+      addressCache ??= await endpoints(shell, hosts);
       const session = sessionText(stat.ephemeralOwner);
-      const ipAddress = known.get(session) ?? "";
+      const ipAddress = addressCache.get(session) ?? "";
       const address = reverse ? await withHostName(ipAddress) : ipAddress;
       yield value({ path, session, address }, `${recursive ? `${path}: ` : ""}${session} ${address}`.trimEnd());
     }

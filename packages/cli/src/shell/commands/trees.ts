@@ -65,7 +65,7 @@ const childCount = command({
       count: await zk.getAllChildrenNumber(path, { signal }),
     });
     const nodes = walkDepthFirst(shell, { parent, children, level: 1, depth });
-    for await (const found of mapPipelined(nodes, count)) yield value(found, `${found.path}: ${found.count}`);
+    for await (const entry of mapPipelined(nodes, count)) yield value(entry, `${entry.path}: ${entry.count}`);
   },
 });
 
@@ -113,13 +113,13 @@ const grepCommand = (name: string, ignoreCase: boolean): Command =>
     example: `${name} /app 'port: \\d+' -m`,
     async *run({ path = ".", content, showMatches }, shell) {
       const pattern = patternOf(content, ignoreCase ? "i" : "");
-      for await (const { path: each, data } of readNodes(shell.zk, shell.resolve(path), shell)) {
+      for await (const { path: nodePath, data } of readNodes(shell.zk, shell.resolve(path), shell)) {
         const lines = (data === null ? "" : Buffer.from(data).toString())
           .split("\n")
           .filter((line) => pattern.test(line));
         if (lines.length === 0) continue;
-        if (showMatches) yield value({ path: each, lines }, [`${each}:`, ...lines].join("\n"));
-        else yield { kind: "path", path: each };
+        if (showMatches) yield value({ path: nodePath, lines }, [`${nodePath}:`, ...lines].join("\n"));
+        else yield { kind: "path", path: nodePath };
       }
     },
   });
@@ -150,8 +150,8 @@ const childMatches = command({
       const { children } = await zk.getChildren(node.path, { signal });
       return { path: node.path, has: children.some((name) => name.startsWith(pattern)) };
     };
-    for await (const { path: each, has } of mapPipelined(walk(zk, path, { signal, progress }), read)) {
-      if (has !== inverse && each !== path) yield { kind: "path", path: each };
+    for await (const { path: nodePath, has } of mapPipelined(walk(zk, path, { signal, progress }), read)) {
+      if (has !== inverse && nodePath !== path) yield { kind: "path", path: nodePath };
     }
   },
 });
@@ -204,9 +204,9 @@ const big = command({
     const weight = ([, data, numChildren]: readonly [string, number, number]): number =>
       Math.max(data / Math.max(1, bytes), numChildren / Math.max(1, children));
     const read = async (node: { path: string }) => ({ path: node.path, stat: await zk.exists(node.path, { signal }) });
-    for await (const { path: each, stat } of mapPipelined(walk(zk, shell.resolve(path), shell), read)) {
+    for await (const { path: nodePath, stat } of mapPipelined(walk(zk, shell.resolve(path), shell), read)) {
       if (stat === null || (stat.dataLength < bytes && stat.numChildren < children)) continue;
-      rows.push([each, stat.dataLength, stat.numChildren]);
+      rows.push([nodePath, stat.dataLength, stat.numChildren]);
       // Periodically discard all but the largest rows, to bound memory use.
       if (rows.length >= 2 * number + 1000) rows = rows.sort((a, b) => weight(b) - weight(a)).slice(0, number);
     }

@@ -61,26 +61,26 @@ interface FlagMatch {
 
 function flagsOf(command: Command, token: string): FlagMatch[] {
   const flags = Object.entries(command.flags);
-  const [written = "", ...values] = token.replace(/^--?/, "").split("=");
+  const [typedName = "", ...values] = token.replace(/^--?/, "").split("=");
   const inline = values.length === 0 ? undefined : values.join("=");
-  const exactMatch = flags.find(([name, { short }]) => written === flagName(name) || written === short);
+  const exactMatch = flags.find(([name, { short }]) => typedName === flagName(name) || typedName === short);
   if (exactMatch !== undefined) {
     if (exactMatch[1].kind === undefined && inline !== undefined)
       throw usageError(command, `${token.split("=")[0]} takes no value`);
     return [{ name: exactMatch[0], flag: exactMatch[1], inline }];
   }
-  const found: FlagMatch[] = [];
+  const matches: FlagMatch[] = [];
   if (!token.startsWith("--")) {
     for (let at = 1; at < token.length; at++) {
       const flag = flags.find(([, { short }]) => short === token[at]);
       if (flag === undefined) break;
       const takesRest = flag[1].kind !== undefined && at + 1 < token.length;
-      found.push({ name: flag[0], flag: flag[1], inline: takesRest ? token.slice(at + 1) : undefined });
-      if (takesRest || at + 1 === token.length) return found;
+      matches.push({ name: flag[0], flag: flag[1], inline: takesRest ? token.slice(at + 1) : undefined });
+      if (takesRest || at + 1 === token.length) return matches;
     }
   }
   const nearest = nearestName(
-    written,
+    typedName,
     flags.map(([name]) => flagName(name)),
   );
   throw usageError(command, `unknown option ${token}${nearest === undefined ? "" : `, did you mean --${nearest}?`}`);

@@ -26,7 +26,7 @@ export const json: Printer = {
 };
 
 function line(value: unknown): Printed {
-  return out(`${JSON.stringify(value, (_, each) => (typeof each === "bigint" ? hex(each) : each))}\n`);
+  return out(`${JSON.stringify(value, (_, field) => (typeof field === "bigint" ? hex(field) : field))}\n`);
 }
 
 /** Returns the data as a string if it is valid UTF-8, and otherwise as base64 with `encoding` set. */

@@ -21,9 +21,9 @@ export async function complete(shell: CommandShell, line: string): Promise<[cand
   const token: Token = isNew ? { text: "", start: line.length, isUnterminated: false } : last;
   const typed = line.slice(token.start);
   const before = (isNew ? tokens : tokens.slice(0, -1)).map(({ text }) => text);
-  const found = await candidates(shell, before, typed, token);
-  const matching = found.filter((each) => each.startsWith(typed));
-  const shown = matching.length > 0 ? matching : found;
+  const allCandidates = await candidates(shell, before, typed, token);
+  const matching = allCandidates.filter((text) => text.startsWith(typed));
+  const shown = matching.length > 0 ? matching : allCandidates;
   if (shown.length <= MAX_COMPLETIONS) return [shown, typed];
   const common = commonPrefix(shown);
   if (common.length > typed.length) return [[common], typed];
@@ -46,7 +46,7 @@ async function candidates(
   if (typed.startsWith("-")) return flagsOf(command);
   const argument = argumentAt(command, rest);
   if (argument?.count === "verbatim" && argument.kind.completes === "command") {
-    const nestedArgs = rest.filter((each) => !each.startsWith("-")).slice(Object.keys(command.args).length - 1);
+    const nestedArgs = rest.filter((text) => !text.startsWith("-")).slice(Object.keys(command.args).length - 1);
     return candidates(shell, nestedArgs, typed, token);
   }
   return argument === undefined ? [] : valuesOf(shell, argument.kind, typed, token);
@@ -81,7 +81,7 @@ async function valuesOf(
   if (completes === "command") return namesOf(shell, typed);
   if (completes === "node") return nodesFrom(shell, typed, token);
   if (completes === "file") return filesFrom(token.text);
-  return completes.filter((each) => each.startsWith(typed));
+  return completes.filter((text) => text.startsWith(typed));
 }
 
 async function nodesFrom(shell: CommandShell, typed: string, { text }: Token): Promise<string[]> {

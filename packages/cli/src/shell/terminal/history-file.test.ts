@@ -6,13 +6,13 @@ import { test } from "node:test";
 import { HistoryFile } from "./history-file.ts";
 
 test("history is read newest first, from a file that only its owner can access", async () => {
-  const home = await mkdtemp(join(tmpdir(), "vivarium-history-"));
-  const environment = { XDG_STATE_HOME: home };
+  const stateDir = await mkdtemp(join(tmpdir(), "vivarium-history-"));
+  const environment = { XDG_STATE_HOME: stateDir };
   const history = new HistoryFile(environment);
   const lines = Array.from({ length: 50 }, (_, at) => `get /${at}`);
   for (const line of lines) history.add(line);
   await history.written;
   assert.deepEqual(await new HistoryFile(environment).read(), lines.reverse());
-  assert.equal((await stat(join(home, "vivarium", "shell-history"))).mode & 0o777, 0o600);
-  await rm(home, { recursive: true });
+  assert.equal((await stat(join(stateDir, "vivarium", "shell-history"))).mode & 0o777, 0o600);
+  await rm(stateDir, { recursive: true });
 });

@@ -5,19 +5,19 @@ export class HistorySearch {
   /** Newest first. */
   readonly #lines: readonly string[];
   #index = 0;
-  #found = "";
+  #match = "";
 
   constructor(lines: readonly string[]) {
     this.#lines = lines;
   }
 
   /** The current match, or the previous match if no line contains the query. */
-  get found(): string {
-    return this.#found;
+  get match(): string {
+    return this.#match;
   }
 
   get hasFailed(): boolean {
-    return this.query !== "" && !this.#found.includes(this.query);
+    return this.query !== "" && !this.#match.includes(this.query);
   }
 
   type(text: string): void {
@@ -28,7 +28,7 @@ export class HistorySearch {
   /** Removes the last character of the query and restarts from the newest line. */
   erase(): void {
     this.query = [...this.query].slice(0, -1).join("");
-    if (this.query === "") this.#found = "";
+    if (this.query === "") this.#match = "";
     this.#index = 0;
     this.#search(0, 1);
   }
@@ -46,9 +46,9 @@ export class HistorySearch {
     for (let at = from; at >= 0 && at < this.#lines.length; at += step) {
       const line = this.#lines[at] ?? "";
       // Skip lines that are identical to the current match.
-      if (!line.includes(this.query) || (at !== this.#index && line === this.#found)) continue;
+      if (!line.includes(this.query) || (at !== this.#index && line === this.#match)) continue;
       this.#index = at;
-      this.#found = line;
+      this.#match = line;
       return;
     }
   }

@@ -23,7 +23,7 @@ const CTRL_R = "\x12";
 const CTRL_S = "\x13";
 /** Matches one control key that can change where input goes, or the text up to the next such key. */
 // biome-ignore lint/suspicious/noControlCharactersInRegex: keys are control characters
-const PIECE = /^(?:[\x03\x04\x07\x12\x13\r\n]|[^\x03\x04\x07\x12\x13\r\n]+)/;
+const INPUT_SEGMENT = /^(?:[\x03\x04\x07\x12\x13\r\n]|[^\x03\x04\x07\x12\x13\r\n]+)/;
 const HISTORY_LINES = 1000;
 
 /**
@@ -161,11 +161,11 @@ export class LineEditor {
    */
   #dispatchInput(): void {
     while (this.#settle !== undefined && this.#pending !== "") {
-      const piece = PIECE.exec(this.#pending)?.[0] ?? this.#pending;
-      this.#pending = this.#pending.slice(piece.length);
-      if (this.#search !== undefined) this.#handleSearchKey(piece);
-      else if (piece === CTRL_R) this.#beginSearch();
-      else this.#keys.write(piece);
+      const segment = INPUT_SEGMENT.exec(this.#pending)?.[0] ?? this.#pending;
+      this.#pending = this.#pending.slice(segment.length);
+      if (this.#search !== undefined) this.#handleSearchKey(segment);
+      else if (segment === CTRL_R) this.#beginSearch();
+      else this.#keys.write(segment);
     }
   }
 
@@ -190,7 +190,7 @@ export class LineEditor {
     if (this.#search === undefined) return;
     const { history } = this.#search;
     this.#readline.setPrompt(`(${history.hasFailed ? "not found" : "search"}) ${history.query}: `);
-    this.#setLine(history.found);
+    this.#setLine(history.match);
     this.#readline.prompt(true);
   }
 
@@ -204,7 +204,7 @@ export class LineEditor {
     else if (/^[^\p{Cc}]+$/u.test(text)) search.type(text);
     else {
       // Enter runs the match. Any other control key ends the search and edits the match.
-      this.#endSearch(search.found);
+      this.#endSearch(search.match);
       if (text !== "\x1b") this.#pending = text + this.#pending;
       return;
     }

@@ -24,15 +24,15 @@ class Screen extends Sink {
   /** Waits until `text` appears, and returns all output since the previous call. */
   async waitFor(text: string | RegExp): Promise<string> {
     for (;;) {
-      const seen = stripVTControlCharacters(this.text);
-      const at = typeof text === "string" ? seen.indexOf(text) : seen.search(text);
+      const plainText = stripVTControlCharacters(this.text);
+      const at = typeof text === "string" ? plainText.indexOf(text) : plainText.search(text);
       if (at !== -1) {
         this.text = "";
-        return seen;
+        return plainText;
       }
       await new Promise<void>((resolve, reject) => {
         const timer = setTimeout(
-          () => reject(new Error(`timed out waiting for ${text}; output so far: ${JSON.stringify(seen)}`)),
+          () => reject(new Error(`timed out waiting for ${text}; output so far: ${JSON.stringify(plainText)}`)),
           OUTPUT_TIMEOUT_MS,
         );
         this.#changed = () => {
@@ -48,12 +48,12 @@ class Screen extends Sink {
 export class TestTerminal {
   readonly #keys = Object.assign(new PassThrough(), { isTTY: true, isRaw: false });
   readonly #screen = new Screen();
-  readonly #home: string;
+  readonly #stateDir: string;
   readonly exitCode: Promise<number>;
 
-  private constructor(home: string, args: readonly string[]) {
-    this.#home = home;
-    const environment = { XDG_STATE_HOME: home, NO_COLOR: "1" };
+  private constructor(stateDir: string, args: readonly string[]) {
+    this.#stateDir = stateDir;
+    const environment = { XDG_STATE_HOME: stateDir, NO_COLOR: "1" };
     this.exitCode = runShell({ args, input: this.#keys, output: this.#screen, errors: this.#screen, environment });
   }
 
@@ -75,6 +75,6 @@ export class TestTerminal {
   async close(): Promise<void> {
     this.#keys.write("\x03quit\r");
     assert.equal(typeof (await this.exitCode), "number");
-    await rm(this.#home, { recursive: true });
+    await rm(this.#stateDir, { recursive: true });
   }
 }

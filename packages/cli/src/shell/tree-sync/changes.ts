@@ -218,13 +218,13 @@ export async function applyChanges(
  * identities in that ACL, and the `finalAcls` changes set the real ACL.
  */
 function deferRestrictiveAcls(changes: readonly Change[]): { initial: NodeChange[]; finalAcls: NodeChange[] } {
-  const needs = new Map(changes.flatMap(({ path }) => (path === "" ? [] : [[parentOf(path), Perms.CREATE as number]])));
-  for (const { what, path } of changes) if (what === "sequence") needs.set(path, Perms.CREATE | Perms.DELETE);
+  const requiredPerms = new Map(changes.flatMap(({ path }) => (path === "" ? [] : [[parentOf(path), Perms.CREATE as number]])));
+  for (const { what, path } of changes) if (what === "sequence") requiredPerms.set(path, Perms.CREATE | Perms.DELETE);
   const finalAcls: NodeChange[] = [];
   const initial = changes
     .filter((change) => change.what !== "sequence")
     .map((change): NodeChange => {
-      const needed = needs.get(change.path);
+      const needed = requiredPerms.get(change.path);
       if (needed === undefined || (change.what !== "create" && change.what !== "acl")) return change;
       const { path, after } = change;
       if (after.acl === undefined || after.acl.some(({ perms }) => (perms & needed) === needed)) return change;

@@ -51,7 +51,7 @@ test("arbitrary node data round-trips through a tree file", async () => {
     fc.asyncProperty(fc.array(data, { maxLength: 4 }), fc.constantFrom("tree.json", "tree.yaml"), async (all, file) => {
       const entries = new Map(all.map((data, at) => [`/${at}`, { data }]));
       let written = "";
-      for await (const piece of writeEntries(entries, file.endsWith("yaml"))) written += piece;
+      for await (const chunk of writeEntries(entries, file.endsWith("yaml"))) written += chunk;
       const read = await readEntries(written, file);
       assert.deepEqual(
         [...read].map(([path, { data }]) => [path, Buffer.from(data ?? "")]),
@@ -150,8 +150,8 @@ test("cp, mirror and mv copy complete subtrees, including to files and other ens
 test("mirroring into part of a tree file leaves the rest of the file unchanged", async () => {
   const file = join(folder, "parts.json");
   await writeFile(file, '{"/web":"kept","/app":"old","/app/gone":"old"}');
-  const place = `json://${file.replaceAll("/", "!")}/app`;
-  await runShellScript(server, ["create /part new", "create /part/a 1", `mirror /part ${place} --yes`]);
+  const location = `json://${file.replaceAll("/", "!")}/app`;
+  await runShellScript(server, ["create /part new", "create /part/a 1", `mirror /part ${location} --yes`]);
   assert.deepEqual(JSON.parse(await readFile(file, "utf8")), { "/web": "kept", "/app": "new", "/app/a": "1" });
 });
 
@@ -164,8 +164,8 @@ test("a failed import names the rejected node, and a second run completes it", a
   assert.equal(code, 1);
   assert.match(err, /\/refused\/n1700[\s\S]*\nAt least 701 of 1201 changes were applied/);
   await writeFile(file, JSON.stringify(nodes));
-  const again = await runShellScript(server, [`import ${file} --under /refused`, "getAllChildrenNumber /refused"]);
-  assert.match(again.out, /^\d+ imported\n1200\n$/);
+  const secondRun = await runShellScript(server, [`import ${file} --under /refused`, "getAllChildrenNumber /refused"]);
+  assert.match(secondRun.out, /^\d+ imported\n1200\n$/);
 });
 
 test("implied parents are not pruned, and YAML numbers keep their exact text", async () => {

@@ -32,7 +32,7 @@ export async function readLifetimes(
   if (dataDir === undefined) return lifetimes;
   const { PastTree, versionDirectory, zxidAt } = await import("@vivarium/server/internal/data-files");
   const disk = new NodeDisk();
-  const [snapshots, logs] = await Promise.all([dataDir, logDir ?? dataDir].map((each) => versionDirectory(disk, each)));
+  const [snapshots, logs] = await Promise.all([dataDir, logDir ?? dataDir].map((path) => versionDirectory(disk, path)));
   if (snapshots === undefined || logs === undefined) throw new UsageError("Expected a data directory, but got a file.");
   const files = { disk, snapshots, logs };
   const prefix = `${parseConnectString(hosts).chroot}${root}`.replace(/\/$/, "");

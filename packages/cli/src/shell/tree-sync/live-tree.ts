@@ -76,15 +76,15 @@ export async function* readTree(
 
 /** Whether the ACL is the open ACL, world:anyone:cdrwa. */
 export const isOpenAcl = (acl: readonly ACL[]): boolean =>
-  acl.length === 1 && acl.every((each) => aclEntry(each) === "world:anyone:cdrwa");
+  acl.length === 1 && acl.every((entry) => aclEntry(entry) === "world:anyone:cdrwa");
 
 /** Reads a subtree into a map. The map is empty if the root does not exist. */
 export async function collectTree(zk: ZooKeeper, root: string, options: TreeOptions): Promise<Map<string, LiveEntry>> {
-  const found = new Map<string, LiveEntry>();
+  const entries = new Map<string, LiveEntry>();
   try {
-    for await (const [path, entry] of readTree(zk, root, options)) found.set(path, entry);
+    for await (const [path, entry] of readTree(zk, root, options)) entries.set(path, entry);
   } catch (error) {
     if (!(error instanceof NoNodeError)) throw error;
   }
-  return found;
+  return entries;
 }

@@ -105,23 +105,23 @@ function treeFile(file: string, root: string): Location {
     return bytes === undefined ? new Map() : readEntries(bytes.toString(), file);
   };
   const selectSubtree = (all: ReadonlyMap<string, Entry>): Map<string, LiveEntry> => {
-    const found = [...all].filter(([path]) => isInside(path, root));
-    return new Map(found.map(([path, entry]) => [path.slice(root.length), { ...entry, version: -1 }]));
+    const entries = [...all].filter(([path]) => isInside(path, root));
+    return new Map(entries.map(([path, entry]) => [path.slice(root.length), { ...entry, version: -1 }]));
   };
   return {
     name: file,
     async read(recursive) {
-      const found = selectSubtree(await readAll());
-      return recursive ? found : new Map([...found].filter(([path]) => path === ""));
+      const entries = selectSubtree(await readAll());
+      return recursive ? entries : new Map([...entries].filter(([path]) => path === ""));
     },
     async write(desired, options) {
       const all = await readAll();
       const changes = changesBetween(desired, selectSubtree(all), options);
       const kept = [...all].filter(([path]) => !options.prune || !isInside(path, root));
       const after = new Map([...kept, ...[...desired].map(([path, entry]) => [`${root}${path}`, entry] as const)]);
-      const pieces: string[] = [];
-      for await (const piece of writeEntries(after, isYaml(file))) pieces.push(piece);
-      await writeFile(file, pieces.join(""), { mode: FileMode.file });
+      const chunks: string[] = [];
+      for await (const chunk of writeEntries(after, isYaml(file))) chunks.push(chunk);
+      await writeFile(file, chunks.join(""), { mode: FileMode.file });
       return changes;
     },
     close: async () => {},

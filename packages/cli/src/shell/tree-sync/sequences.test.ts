@@ -22,7 +22,7 @@ after(async () => {
 });
 
 /** Creates a sequential child and returns its number. */
-async function next(parent: string, mode: CreateMode = CreateMode.PERSISTENT_SEQUENTIAL): Promise<number> {
+async function createSequentialChild(parent: string, mode: CreateMode = CreateMode.PERSISTENT_SEQUENTIAL): Promise<number> {
   return Number((await zk.create(`${parent}/e-`, null, { mode })).path.slice(-10));
 }
 
@@ -37,23 +37,23 @@ for (const [name, lines] of Object.entries({
     for (const parent of parents) {
       await zk.ensurePath(`/${name}/${parent}`);
       const mode = parent === "lock" ? CreateMode.EPHEMERAL_SEQUENTIAL : CreateMode.PERSISTENT_SEQUENTIAL;
-      for (let i = 0; i < 3; i++) await next(`/${name}/${parent}`, mode);
+      for (let i = 0; i < 3; i++) await createSequentialChild(`/${name}/${parent}`, mode);
     }
     await zk.delete(`/${name}/log/e-0000000000`);
     for (let i = 0; i < 3; i++) await zk.delete(`/${name}/queue/e-000000000${i}`);
     const { code, err } = await runShellScript(server, lines(`/${name}`, `/${name}-copy`));
     assert.equal(code, 0, err);
-    assert.deepEqual(await Promise.all(parents.map((parent) => next(`/${name}-copy/${parent}`))), [3, 3, 3]);
+    assert.deepEqual(await Promise.all(parents.map((parent) => createSequentialChild(`/${name}-copy/${parent}`))), [3, 3, 3]);
   });
 }
 
 /** Without ADMIN permission Vivarium raises a counter as Apache ZooKeeper does: by one per create. */
-const stepwise = ["world:anyone:cdrw"];
+const aclWithoutAdmin = ["world:anyone:cdrw"];
 
 for (const [at, [title, entries, expected]] of (
   [
     ["a very large counter", { "/": { sequence: 2_000_000_000 } }, 2_000_000_000],
-    ["a server that raises the counter by one per create", { "/": { sequence: 1234, acl: stepwise } }, 1234],
+    ["a server that raises the counter by one per create", { "/": { sequence: 1234, acl: aclWithoutAdmin } }, 1234],
     ["a file without counters", { "/e-0000000007": "x" }, 8],
     ["names that are timestamps", { "/1700000000": "x", "/1700123456789": "x" }, 2],
     ["a counter that overrides the names", { "/": { sequence: 0 }, "/0123456789": "x" }, 1],
@@ -65,7 +65,7 @@ for (const [at, [title, entries, expected]] of (
     const { code, err } = await runShellScript(server, [`import ${file} -u /file${at}`]);
     assert.equal(code, 0, err);
     assert.equal((await runShellScript(server, [`plan ${file} -u /file${at} --prune --exit-code`])).code, 0);
-    assert.equal(await next(`/file${at}`), expected);
+    assert.equal(await createSequentialChild(`/file${at}`), expected);
   });
 }
 
@@ -74,23 +74,23 @@ test("the counter of an existing node is raised without a conflict, and never lo
   await writeFile(file, '{"/":{"sequence":5}}');
   const { out } = await runShellScript(server, [`plan ${file} -u /existing`, `import ${file} -u /existing`]);
   assert.equal(out, "~ /existing  next sequence number: 5\n1 imported\n");
-  assert.equal(await next("/existing"), 5);
+  assert.equal(await createSequentialChild("/existing"), 5);
   await runShellScript(server, [`apply ${file} -u /existing --yes`]);
-  assert.equal(await next("/existing"), 6);
+  assert.equal(await createSequentialChild("/existing"), 6);
 });
 
 test("importing a sequential node raises the counter of its parent", async () => {
   await writeFile(file, '{"/":"x"}');
   await runShellScript(server, [`import ${file} -u /above/e-0000000004`]);
-  assert.equal(await next("/above"), 5);
+  assert.equal(await createSequentialChild("/above"), 5);
 });
 
 test("a counter that needs too many steps fails the command after the nodes are written", async () => {
-  await writeFile(file, JSON.stringify({ "/": { sequence: 100, acl: stepwise }, "/a": "x" }));
+  await writeFile(file, JSON.stringify({ "/": { sequence: 100, acl: aclWithoutAdmin }, "/a": "x" }));
   const refused = await runShellScript(server, [`import ${file} -u /slow --max-sequence-steps 10`]);
   assert.equal(refused.code, 1);
   assert.match(refused.err, /counter of \/slow was not raised to 100: it is 2.*--max-sequence-steps 98/);
   assert.deepEqual((await zk.getChildren("/slow")).children, ["a"]);
   assert.equal((await runShellScript(server, [`import ${file} -u /slow --max-sequence-steps 98`])).code, 0);
-  assert.equal(await next("/slow"), 100);
+  assert.equal(await createSequentialChild("/slow"), 100);
 });

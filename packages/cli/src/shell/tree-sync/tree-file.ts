@@ -165,5 +165,5 @@ function readLifetime(
 function readAcl(acl: unknown, where: string): ACL[] | undefined {
   if (acl === undefined) return undefined;
   if (!Array.isArray(acl)) throw new UsageError(`${where}: acl must be a list, such as ["world:anyone:r"].`);
-  return acl.flatMap((entry) => accessList.read(String(entry), { resolve: (word) => word }));
+  return acl.flatMap((entry) => accessList.read(String(entry), { resolve: (token) => token }));
 }

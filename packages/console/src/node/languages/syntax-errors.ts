@@ -7,14 +7,14 @@ const MAX_MARKS = 20;
 export const syntaxErrorLinter = [
   lintGutter(),
   linter((view) => {
-    const found: Diagnostic[] = [];
+    const diagnostics: Diagnostic[] = [];
     syntaxTree(view.state).iterate({
       enter({ type, from, to }) {
-        if (type.isError && found.length < MAX_MARKS) {
-          found.push({ from, to, severity: "error", message: "Syntax error." });
+        if (type.isError && diagnostics.length < MAX_MARKS) {
+          diagnostics.push({ from, to, severity: "error", message: "Syntax error." });
         }
       },
     });
-    return found;
+    return diagnostics;
   }),
 ];

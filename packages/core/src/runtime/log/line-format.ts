@@ -29,8 +29,8 @@ export function textFormat(options: TextFormatOptions = {}): LineFormat {
   const { colour = false, stacks = false } = options;
   return ({ timeMs, level, message, fields }) => {
     const label = level.toUpperCase().padEnd(5);
-    const shown = colour ? styleText(levelColours[level], label, { validateStream: false }) : label;
-    let line = `${new Date(timeMs).toISOString()} ${shown} ${printable(redactUrlsIn(message))}`;
+    const levelText = colour ? styleText(levelColours[level], label, { validateStream: false }) : label;
+    let line = `${new Date(timeMs).toISOString()} ${levelText} ${escapeUnprintable(redactUrlsIn(message))}`;
     let gap = "  ";
     for (const [name, value] of Object.entries(fields)) {
       if (value === undefined) continue;
@@ -63,16 +63,16 @@ function framesOf(error: Error): string {
 
 // Spaces, quotes and = would make the end of an unquoted field ambiguous.
 function quoteIfNeeded(text: string): string {
-  return /^[^\s"=\p{C}]+$/u.test(text) ? text : JSON.stringify(text).replace(unprintable, escaped);
+  return /^[^\s"=\p{C}]+$/u.test(text) ? text : JSON.stringify(text).replace(unprintable, escapeCharacter);
 }
 
 const unprintable = /[\p{Cc}\p{Cf}\p{Cs}\u2028\u2029]/gu;
 
-function printable(text: string): string {
-  return text.replace(unprintable, escaped);
+function escapeUnprintable(text: string): string {
+  return text.replace(unprintable, escapeCharacter);
 }
 
-function escaped(character: string): string {
+function escapeCharacter(character: string): string {
   return `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`;
 }
 
@@ -89,13 +89,13 @@ function causeOf(error: Error): { cause?: unknown } {
 
 function safeJson(value: unknown): string {
   try {
-    return JSON.stringify(value, (_, part) => shownPart(part)) ?? "null";
+    return JSON.stringify(value, (_, part) => jsonReplacer(part)) ?? "null";
   } catch {
     return '"[cannot be shown]"';
   }
 }
 
-function shownPart(part: unknown): unknown {
+function jsonReplacer(part: unknown): unknown {
   if (typeof part === "bigint") return String(part);
   return typeof part === "string" ? redactUrlsIn(part) : part;
 }

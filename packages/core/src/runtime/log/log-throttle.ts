@@ -35,7 +35,7 @@ export class LogThrottle {
   readonly #burst: number;
   readonly #intervalMs: number;
   readonly #maxKinds: number;
-  readonly #kinds = new Map<string, Allowance>();
+  readonly #allowances = new Map<string, Allowance>();
 
   constructor(options: LogThrottleOptions) {
     this.#logger = options.logger;
@@ -69,38 +69,38 @@ export class LogThrottle {
   /** Logs the counts of suppressed lines, one line per message. Call it periodically and before stopping. */
   flush(): void {
     const now = this.#now();
-    for (const [message, kind] of this.#kinds) {
-      if (kind.suppressed > 0) this.#logger[kind.level](message, { alsoSuppressed: kind.suppressed });
-      kind.suppressed = 0;
-      if (now - kind.startedMs >= this.#intervalMs) this.#kinds.delete(message);
+    for (const [message, allowance] of this.#allowances) {
+      if (allowance.suppressed > 0) this.#logger[allowance.level](message, { alsoSuppressed: allowance.suppressed });
+      allowance.suppressed = 0;
+      if (now - allowance.startedMs >= this.#intervalMs) this.#allowances.delete(message);
     }
   }
 
   /** Returns the number of lines suppressed before this one, or undefined if this one must be suppressed too. */
   #admit(level: Level, message: string): number | undefined {
     const now = this.#now();
-    const kind = this.#allowanceOf(message, now);
-    if (now - kind.startedMs >= this.#intervalMs) {
-      kind.startedMs = now;
-      kind.written = 0;
+    const allowance = this.#allowanceOf(message, now);
+    if (now - allowance.startedMs >= this.#intervalMs) {
+      allowance.startedMs = now;
+      allowance.written = 0;
     }
-    if (kind.written >= this.#burst) {
-      kind.level = level;
-      kind.suppressed++;
+    if (allowance.written >= this.#burst) {
+      allowance.level = level;
+      allowance.suppressed++;
       return undefined;
     }
-    kind.written++;
-    const { suppressed } = kind;
-    kind.suppressed = 0;
+    allowance.written++;
+    const { suppressed } = allowance;
+    allowance.suppressed = 0;
     return suppressed;
   }
 
   #allowanceOf(message: string, now: number): Allowance {
-    const known = this.#kinds.get(message);
-    if (known !== undefined) return known;
-    const name = this.#kinds.size < this.#maxKinds ? message : "other warnings";
-    const kind = this.#kinds.get(name) ?? { level: "warn", startedMs: now, written: 0, suppressed: 0 };
-    this.#kinds.set(name, kind);
-    return kind;
+    const existingAllowance = this.#allowances.get(message);
+    if (existingAllowance !== undefined) return existingAllowance;
+    const name = this.#allowances.size < this.#maxKinds ? message : "other warnings";
+    const allowance = this.#allowances.get(name) ?? { level: "warn", startedMs: now, written: 0, suppressed: 0 };
+    this.#allowances.set(name, allowance);
+    return allowance;
   }
 }

@@ -13,14 +13,14 @@ test("a logger writes its level and more severe ones, and reports them as enable
   for (const [index, threshold] of logLevels.entries()) {
     const { logger, records } = collectLogs({ level: threshold });
     for (const level of logLevels) logger[level]("line");
-    const wanted: readonly LogLevel[] = logLevels.slice(0, index + 1);
+    const expected: readonly LogLevel[] = logLevels.slice(0, index + 1);
     assert.deepEqual(
       records.map(({ level }) => level),
-      wanted,
+      expected,
     );
     assert.deepEqual(
       logLevels.filter((level) => logger.enabled(level)),
-      wanted,
+      expected,
     );
   }
 });
@@ -52,8 +52,8 @@ test("text lines show each kind of value in a readable form", () => {
     [{ error: new Error("no space left") }, '  error="no space left"'],
     [{ list: [1, 2n] }, '  list="[1,\\"2\\"]"'],
   ];
-  for (const [fields, wanted] of cases) {
-    assert.equal(textFormat()(record(fields)), `2026-11-23T10:15:02.114Z WARN  fsync was slow${wanted}\n`);
+  for (const [fields, expected] of cases) {
+    assert.equal(textFormat()(record(fields)), `2026-11-23T10:15:02.114Z WARN  fsync was slow${expected}\n`);
   }
 });
 
@@ -69,13 +69,13 @@ test("the stacks option adds an error's stack on the same line", () => {
 });
 
 test("no value can break a line or reach the terminal as a control sequence", () => {
-  const hostile = "a\nb\u001b[31m\u0085\u2028\u202e";
+  const maliciousText = "a\nb\u001b[31m\u0085\u2028\u202e";
   for (const format of [textFormat(), jsonFormat]) {
-    const line = format(record({ path: hostile, error: new Error(hostile), list: [hostile] }, hostile));
+    const line = format(record({ path: maliciousText, error: new Error(maliciousText), list: [maliciousText] }, maliciousText));
     assert.equal(line.split("\n").length, 2, line);
     assert.ok(!line.includes("\u001b"), line);
   }
-  assert.doesNotMatch(textFormat()(record({ path: hostile }, hostile)).trimEnd(), /[\p{Cc}\p{Cf}\u2028]/u);
+  assert.doesNotMatch(textFormat()(record({ path: maliciousText }, maliciousText)).trimEnd(), /[\p{Cc}\p{Cf}\u2028]/u);
 });
 
 test("JSON lines preserve values and tolerate circular ones", () => {

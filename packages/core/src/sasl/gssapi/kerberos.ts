@@ -29,9 +29,9 @@ const CONTINUE_NEEDED = 1;
 const FLAGS = 2 | 4 | 8 | 32;
 /** The bits of a major status that indicate an error. */
 const ERRORS = 0xffff0000;
-const [BY_GSS, BY_KERBEROS] = [1, 2];
+const [GSS_CODE, MECH_CODE] = [1, 2];
 
-let loaded: Kerberos | undefined;
+let sharedInstance: Kerberos | undefined;
 
 /**
  * Creates Kerberos clients and servers. A server reads its keytab for each client, so a renewed keytab takes effect
@@ -50,8 +50,8 @@ export class Kerberos {
    * @throws KerberosMissingError if koffi or the system's library is not installed
    */
   static async load(): Promise<Kerberos> {
-    loaded ??= new Kerberos(await loadLibrary());
-    return loaded;
+    sharedInstance ??= new Kerberos(await loadLibrary());
+    return sharedInstance;
   }
 
   get defaultRealm(): string {
@@ -65,9 +65,9 @@ export class Kerberos {
    */
   acceptor(login: KerberosLogin): () => GssapiServer {
     const settings = login.keyTab === undefined ? {} : { keytab: login.keyTab };
-    const begin = () => new Acceptor(this.#library, login.principal, settings);
-    begin().release();
-    return () => new GssapiServer(begin());
+    const createAcceptor = () => new Acceptor(this.#library, login.principal, settings);
+    createAcceptor().release();
+    return () => new GssapiServer(createAcceptor());
   }
 
   /**
@@ -122,23 +122,23 @@ async function checkAsync(library: Library, call: Library["initiate"], values: r
 
 function checkStatus(library: Library, major: number, minor: number): number {
   if ((major & ERRORS) === 0) return major;
-  const general = describe(library, major, BY_GSS);
-  const exact = minor === 0 ? "" : describe(library, minor, BY_KERBEROS);
-  throw new SaslError(`Kerberos: ${exact === "" ? general : exact}`);
+  const majorMessage = describe(library, major, GSS_CODE);
+  const minorMessage = minor === 0 ? "" : describe(library, minor, MECH_CODE);
+  throw new SaslError(`Kerberos: ${minorMessage === "" ? majorMessage : minorMessage}`);
 }
 
-function describe(library: Library, status: number, by: number | undefined): string {
+function describe(library: Library, status: number, statusType: number | undefined): string {
   const text = [{}];
-  if (library.displayStatus([0], status, by, null, [0], text) !== 0) return "";
+  if (library.displayStatus([0], status, statusType, null, [0], text) !== 0) return "";
   return Buffer.from(copyAndRelease(library, text)).toString("utf8");
 }
 
 /** Copies a buffer that the library allocated, and releases it. */
-function copyAndRelease(library: Library, given: unknown[]): Uint8Array {
-  const { length, value } = given[0] as { length: number | bigint; value: unknown };
+function copyAndRelease(library: Library, outputBuffer: unknown[]): Uint8Array {
+  const { length, value } = outputBuffer[0] as { length: number | bigint; value: unknown };
   const size = Number(length);
   const bytes = size === 0 ? new Uint8Array(0) : Uint8Array.from(library.ffi.decode(value, "uint8_t", size));
-  library.releaseBytes([0], given);
+  library.releaseBytes([0], outputBuffer);
   return bytes;
 }
 

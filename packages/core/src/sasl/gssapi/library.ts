@@ -30,8 +30,8 @@ async function importKoffi(): Promise<Koffi> {
   const name = "koffi";
   const from = join(process.cwd(), "package.json");
   try {
-    const found = await import(name).catch(() => import(pathToFileURL(createRequire(from).resolve(name)).href));
-    return found.default as Koffi;
+    const koffiModule = await import(name).catch(() => import(pathToFileURL(createRequire(from).resolve(name)).href));
+    return koffiModule.default as Koffi;
   } catch (error) {
     throw new KerberosMissingError(
       `Kerberos needs the npm package koffi, which calls the system's library: run npm install koffi in ${process.cwd()}`,
@@ -132,11 +132,11 @@ function readDefaultRealm(ffi: Koffi): string {
   if (name === undefined) return "";
   const library = ffi.load(name);
   const [context, realm] = [[null], [null]];
-  const begin = library.func("krb5_init_context", "int", [ffi.out(ffi.pointer("void *"))]);
-  const read = library.func("krb5_get_default_realm", "int", ["void *", ffi.out(ffi.pointer("char *"))]);
-  const end = library.func("krb5_free_context", "void", ["void *"]);
-  if (begin(context) !== 0) return "";
-  const hasRealm = read(context[0], realm) === 0;
-  end(context[0]);
+  const initContext = library.func("krb5_init_context", "int", [ffi.out(ffi.pointer("void *"))]);
+  const getDefaultRealm = library.func("krb5_get_default_realm", "int", ["void *", ffi.out(ffi.pointer("char *"))]);
+  const freeContext = library.func("krb5_free_context", "void", ["void *"]);
+  if (initContext(context) !== 0) return "";
+  const hasRealm = getDefaultRealm(context[0], realm) === 0;
+  freeContext(context[0]);
   return hasRealm ? (realm[0] ?? "") : "";
 }

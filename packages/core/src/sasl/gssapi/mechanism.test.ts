@@ -12,7 +12,7 @@ const text = (token: Uint8Array | null) => Buffer.from(token ?? []).toString();
 /** A context that returns these tokens in order. The last one establishes the context. */
 class FakeContext implements GssContext<GssStep> {
   readonly #tokens: string[];
-  released = 0;
+  releaseCount = 0;
 
   constructor(...tokens: string[]) {
     this.#tokens = tokens;
@@ -39,7 +39,7 @@ class FakeContext implements GssContext<GssStep> {
   }
 
   release(): void {
-    this.released++;
+    this.releaseCount++;
   }
 }
 
@@ -52,13 +52,13 @@ const asAsync = (context: FakeContext): GssContext<Promise<GssStep>> => ({
 });
 
 test("both sides authenticate, negotiate no security layer, and release their contexts", async () => {
-  for (const [ofClient, ofServer, tokens] of [
+  for (const [clientTokens, serverTokens, tokens] of [
     [["ticket", ""], ["proof"], 3],
     [["ticket", ""], ["more", "proof"], 4],
     [["ticket"], [""], 2],
   ] as const) {
-    const clientContext = new FakeContext(...(tokens === 4 ? ["ticket", "again", ""] : ofClient));
-    const serverContext = new FakeContext(...ofServer);
+    const clientContext = new FakeContext(...(tokens === 4 ? ["ticket", "again", ""] : clientTokens));
+    const serverContext = new FakeContext(...serverTokens);
     const [client, server] = [new GssapiClient(asAsync(clientContext)), new GssapiServer(serverContext)];
     let token: Uint8Array | null = new Uint8Array(0);
     let count = 0;
@@ -70,7 +70,7 @@ test("both sides authenticate, negotiate no security layer, and release their co
     assert.deepEqual([server.user, token, count], ["bob@REALM", null, tokens]);
     client.dispose();
     server.dispose();
-    assert.deepEqual([clientContext.released, serverContext.released], [1, 1]);
+    assert.deepEqual([clientContext.releaseCount, serverContext.releaseCount], [1, 1]);
   }
 });
 
@@ -82,25 +82,25 @@ test("every failure throws and releases the context", () => {
     [["ticket", "^\x02\0\0\0"], /security layer/],
     [["ticket", "^\x01\0\0\0", ""], /after the exchange completed/],
   ];
-  for (const [tokens, wanted] of cases) {
+  for (const [tokens, expected] of cases) {
     const context = new FakeContext("");
     const server = new GssapiServer(context);
     const sendTokens = () => {
       for (const token of tokens) server.respond(Buffer.from(token));
     };
-    assert.throws(sendTokens, wanted);
-    assert.equal(context.released, 1, tokens.join());
+    assert.throws(sendTokens, expected);
+    assert.equal(context.releaseCount, 1, tokens.join());
   }
 });
 
 test("a client that is disposed during a step releases its context when the step finishes", async () => {
   const context = new FakeContext("ticket", "");
   const client = new GssapiClient(asAsync(context));
-  const answer = client.respond(new Uint8Array(0));
+  const response = client.respond(new Uint8Array(0));
   client.dispose();
-  assert.equal(context.released, 0);
-  await answer;
-  assert.equal(context.released, 1);
+  assert.equal(context.releaseCount, 0);
+  await response;
+  assert.equal(context.releaseCount, 1);
 });
 
 test("the server refuses a truncated choice of security layer", () => {

@@ -115,9 +115,9 @@ export class GssapiClient implements SaslClient {
   async respond(token: Uint8Array): Promise<Uint8Array> {
     this.#isBusy = true;
     try {
-      const answer = this.#isEstablished ? this.#choose(token) : await this.#establish(token);
+      const response = this.#isEstablished ? this.#choose(token) : await this.#establish(token);
       this.#isFinished ||= this.#isComplete;
-      return answer;
+      return response;
     } catch (error) {
       this.#isFinished = true;
       throw error;

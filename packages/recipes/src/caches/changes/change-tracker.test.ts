@@ -21,15 +21,15 @@ class Tree {
   readonly nodes = new Map<string, NodeZxids>();
   zxid = 100;
 
-  step(int: (below: number) => number): NodeEvent & { zxid: number } {
-    const path = `/${int(4)}`;
+  step(randomInt: (below: number) => number): NodeEvent & { zxid: number } {
+    const path = `/${randomInt(4)}`;
     const zxid = ++this.zxid;
     const node = this.nodes.get(path);
     if (node === undefined) {
       this.nodes.set(path, { czxid: zxid, mzxid: zxid, pzxid: zxid });
       return { type: "created", path, zxid };
     }
-    if (int(2) === 0) {
+    if (randomInt(2) === 0) {
       this.nodes.delete(path);
       return { type: "deleted", path, zxid };
     }
@@ -50,25 +50,25 @@ function apply(view: Set<string>, changes: readonly NodeChange[], seed: number):
 
 test("overlapping events and reads reproduce the tree without duplicate changes", () => {
   for (let seed = 1; seed <= 2000; seed++) {
-    const int = createRng(seed);
+    const randomInt = createRng(seed);
     const tree = new Tree();
     const tracker = new ChangeTracker();
     const view = new Set<string>();
     for (let round = 0; round < 4; round++) {
       // These changes are missed because no watch is set.
-      for (let left = int(6); left > 0; left--) tree.step(int);
+      for (let remaining = randomInt(6); remaining > 0; remaining--) tree.step(randomInt);
       // Each node is read at a different time, while events arrive.
       const events: (NodeEvent & { zxid: number })[] = [];
-      const found = new Map<string, NodeZxids>();
+      const scan = new Map<string, NodeZxids>();
       for (let at = 0; at < 4; at++) {
-        for (let left = int(3); left > 0; left--) events.push(tree.step(int));
+        for (let remaining = randomInt(3); remaining > 0; remaining--) events.push(tree.step(randomInt));
         const node = tree.nodes.get(`/${at}`);
-        if (node !== undefined) found.set(`/${at}`, node);
+        if (node !== undefined) scan.set(`/${at}`, node);
       }
-      apply(view, round === 0 ? (tracker.beginSince("/", found, 0) as NodeChange[]) : tracker.compare(found), seed);
+      apply(view, round === 0 ? (tracker.beginSince("/", scan, 0) as NodeChange[]) : tracker.compare(scan), seed);
       for (const event of events) apply(view, tracker.observe(event), seed);
-      for (let left = int(5); left > 0; left--) {
-        const change = tracker.observe(tree.step(int));
+      for (let remaining = randomInt(5); remaining > 0; remaining--) {
+        const change = tracker.observe(tree.step(randomInt));
         assert.equal(change.length, 1, `seed ${seed}`);
         apply(view, change, seed);
       }
@@ -78,13 +78,13 @@ test("overlapping events and reads reproduce the tree without duplicate changes"
 });
 
 test("resuming from a zxid reports the later changes and the possible gaps", () => {
-  const found = new Map<string, NodeZxids>([
+  const scan = new Map<string, NodeZxids>([
     ["/a", { czxid: 1, mzxid: 1, pzxid: 9 }],
     ["/a/old", { czxid: 3, mzxid: 3, pzxid: 3 }],
     ["/a/new", { czxid: 8, mzxid: 9, pzxid: 8 }],
     ["/a/set", { czxid: 2, mzxid: 7, pzxid: 2 }],
   ]);
-  assert.deepEqual(new ChangeTracker().beginSince("/a", found, 5), [
+  assert.deepEqual(new ChangeTracker().beginSince("/a", scan, 5), [
     { type: "gap", path: "/a", zxid: 5 },
     { type: "dataChanged", path: "/a/set", zxid: 7, observed: false },
     { type: "created", path: "/a/new", zxid: 8, observed: false },

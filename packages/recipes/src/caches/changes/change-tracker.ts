@@ -30,19 +30,19 @@ export class ChangeTracker {
   readonly #nodes = new Map<string, ReportedZxids>();
 
   /** Records the initial scan without reporting changes. */
-  begin(found: ReadonlyMap<string, NodeZxids>): void {
-    for (const [path, { czxid, mzxid }] of found) this.#nodes.set(path, { czxid, mzxid });
+  begin(scan: ReadonlyMap<string, NodeZxids>): void {
+    for (const [path, { czxid, mzxid }] of scan) this.#nodes.set(path, { czxid, mzxid });
   }
 
   /**
    * Records the initial scan and reports the changes after `since`. With `since` 0, every node is reported as created.
    */
-  beginSince(root: string, found: ReadonlyMap<string, NodeZxids>, since: number): (NodeChange | ChangeGap)[] {
-    this.begin(found);
+  beginSince(root: string, scan: ReadonlyMap<string, NodeZxids>, since: number): (NodeChange | ChangeGap)[] {
+    this.begin(scan);
     const changes: NodeChange[] = [];
     const gaps: ChangeGap[] = [];
-    if (since > 0 && found.size === 0) gaps.push({ type: "gap", path: root, zxid: since });
-    for (const [path, { czxid, mzxid, pzxid }] of found) {
+    if (since > 0 && scan.size === 0) gaps.push({ type: "gap", path: root, zxid: since });
+    for (const [path, { czxid, mzxid, pzxid }] of scan) {
       if (since === 0 || czxid > since) changes.push(inferredChange("created", path, czxid));
       else {
         if (mzxid > since) changes.push(inferredChange("dataChanged", path, mzxid));
@@ -54,21 +54,21 @@ export class ChangeTracker {
 
   /** Processes a watch event, which may be older than the last scan. */
   observe({ type, path, zxid }: NodeEvent & { zxid: number }): NodeChange[] {
-    const known = this.#nodes.get(path);
+    const reportedZxids = this.#nodes.get(path);
     const change = { path, zxid, observed: true };
     switch (type) {
       case "created": {
-        if (known !== undefined && known.czxid >= zxid) return [];
+        if (reportedZxids !== undefined && reportedZxids.czxid >= zxid) return [];
         this.#nodes.set(path, { czxid: zxid, mzxid: zxid });
         const created = { ...change, type } as const;
-        return known === undefined ? [created] : [inferredChange("deleted", path, null), created];
+        return reportedZxids === undefined ? [created] : [inferredChange("deleted", path, null), created];
       }
       case "dataChanged":
-        if (known === undefined || known.mzxid >= zxid) return [];
-        known.mzxid = zxid;
+        if (reportedZxids === undefined || reportedZxids.mzxid >= zxid) return [];
+        reportedZxids.mzxid = zxid;
         return [{ ...change, type }];
       case "deleted":
-        if (known === undefined || known.czxid > zxid) return [];
+        if (reportedZxids === undefined || reportedZxids.czxid > zxid) return [];
         this.#nodes.delete(path);
         return [{ ...change, type }];
       default:
@@ -77,10 +77,10 @@ export class ChangeTracker {
   }
 
   /** Compares a new full scan with the known state. The result is ordered as by `differences`. */
-  compare(found: ReadonlyMap<string, NodeZxids>): NodeChange[] {
-    const changes = differences(indexOf(this.#nodes), indexOf(found));
+  compare(scan: ReadonlyMap<string, NodeZxids>): NodeChange[] {
+    const changes = differences(indexOf(this.#nodes), indexOf(scan));
     this.#nodes.clear();
-    this.begin(found);
+    this.begin(scan);
     return changes;
   }
 }

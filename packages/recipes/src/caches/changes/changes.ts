@@ -8,7 +8,7 @@ export interface CaughtUp {
   /** Always undefined. Declared so that `path` can be read on any {@link ChangeEvent}. */
   readonly path?: undefined;
   /** Identifies the event as a checkpoint. */
-  readonly type: "caughtUp";
+  readonly type: "waitForCatchUp";
   /** Pass this as {@link ChangesOptions.since} to resume from here. */
   readonly zxid: number;
 }
@@ -63,17 +63,17 @@ export async function* changes(
     for (let isFirst = true; !watch.closed; isFirst = false) {
       // Discard queued events: the scan that follows includes their effects.
       while ((await ready(next))?.done === false) next = watch.next();
-      const found = await readSubtree(zk, path);
+      const scan = await readSubtree(zk, path);
       let zxid = zk.session.lastZxid ?? 0;
-      if (!isFirst) yield* tracker.compare(found);
-      else if (since === undefined) tracker.begin(found);
-      else yield* tracker.beginSince(path, found, since);
+      if (!isFirst) yield* tracker.compare(scan);
+      else if (since === undefined) tracker.begin(scan);
+      else yield* tracker.beginSince(path, scan, since);
       for (let isBehind = true; ; ) {
         const event = await (isBehind ? ready(next) : next);
         if (event === null) {
           // All events that arrived during the scan have been reported.
           isBehind = false;
-          yield { type: "caughtUp", zxid };
+          yield { type: "waitForCatchUp", zxid };
           continue;
         }
         if (event.done === true) return;
@@ -102,20 +102,20 @@ const MAX_IN_FLIGHT = 1000;
  * @throws NoAuthError
  */
 async function readSubtree(zk: ZooKeeper, path: string): Promise<Map<string, Stat>> {
-  const found = new Map<string, Stat>();
+  const scan = new Map<string, Stat>();
   for (let level = [path]; level.length > 0; ) {
-    const below: string[] = [];
+    const nextLevel: string[] = [];
     for (let at = 0; at < level.length; at += MAX_IN_FLIGHT) {
-      const some = level.slice(at, at + MAX_IN_FLIGHT);
-      const nodes = await Promise.all(some.map((each) => retryIgnoringNoNode(() => zk.getChildren(each, NO_TIMEOUT))));
+      const batch = level.slice(at, at + MAX_IN_FLIGHT);
+      const nodes = await Promise.all(batch.map((nodePath) => retryIgnoringNoNode(() => zk.getChildren(nodePath, NO_TIMEOUT))));
       for (const [index, node] of nodes.entries()) {
         if (node === null) continue;
-        const each = some[index] as string;
-        found.set(each, node.stat);
-        for (const name of node.children) below.push(childPath(each, name));
+        const nodePath = batch[index] as string;
+        scan.set(nodePath, node.stat);
+        for (const name of node.children) nextLevel.push(childPath(nodePath, name));
       }
     }
-    level = below;
+    level = nextLevel;
   }
-  return found;
+  return scan;
 }

@@ -76,7 +76,7 @@ function votingView({ ensemble, clientPort, config }: ServerStatus): ReadonlyMap
   if (ensemble === undefined) return new Map();
   const { membership } = ensemble;
   const voters = membership.voters.flatMap((id) => membership.members.get(id) ?? []);
-  const own = formatHostAndPort({ host: config.clientPortAddress ?? "0.0.0.0", port: clientPort });
+  const ownClientAddress = formatHostAndPort({ host: config.clientPortAddress ?? "0.0.0.0", port: clientPort });
   return new Map(
     voters.map((member) => [
       member.id,
@@ -84,7 +84,7 @@ function votingView({ ensemble, clientPort, config }: ServerStatus): ReadonlyMap
         server_addresses: addresses(member, "quorumPort"),
         election_addresses: addresses(member, "electionPort"),
         client_address:
-          member.id === membership.self.id ? own : (member.client && formatHostAndPort(member.client)) || "",
+          member.id === membership.self.id ? ownClientAddress : (member.client && formatHostAndPort(member.client)) || "",
         learner_type: member.role,
       },
     ]),

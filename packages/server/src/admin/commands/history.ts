@@ -55,11 +55,11 @@ async function history(server: ServerInService, { query, caller }: CommandContex
 function readerOf({ auth, tree: { roles } }: ServerInService, path: string, ids: readonly Id[]): HistoryReader {
   return {
     isUnlimited: auth.isUnlimited(ids),
-    may: (acl, perms) => auth.checkACL(acl, perms, ids) && (roles === null || auth.checkRoles(roles, path, perms, ids)),
+    hasPermission: (acl, perms) => auth.checkACL(acl, perms, ids) && (roles === null || auth.checkRoles(roles, path, perms, ids)),
   };
 }
 
-const WITHHELD =
+const WITHHELD_MESSAGE =
   "Some changes are not listed: the node's ACL at that time did not let you read it, or is no longer known. The superuser sees all changes";
 
 /** The newest changes that the reader may see, oldest first. */
@@ -74,8 +74,8 @@ async function newestChanges(
   const reading = historyOf(files, path);
   let next = await reading.next();
   for (; next.done !== true; next = await reading.next()) {
-    for (const found of next.value) {
-      const change = readableChange(found, reader);
+    for (const loggedChange of next.value) {
+      const change = readableChange(loggedChange, reader);
       isWithheld ||= change === undefined;
       if (change === undefined) continue;
       changes.push(change);
@@ -85,7 +85,7 @@ async function newestChanges(
       }
     }
   }
-  return { changes, problems: isWithheld ? [...next.value, WITHHELD] : next.value };
+  return { changes, problems: isWithheld ? [...next.value, WITHHELD_MESSAGE] : next.value };
 }
 
 /** Estimates the size of a change in bytes. The ACL is included, because it can be as large as the data. */

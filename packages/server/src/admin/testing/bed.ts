@@ -21,19 +21,19 @@ const JAAS = {
 };
 
 /** A test fixture: a server and its admin port, listening on real sockets. */
-export interface Bed {
+export interface AdminFixture {
   readonly server: RunningServer;
   readonly admin: Admin;
   readonly logs: readonly LogRecord[];
   request(path: string, init?: RequestInit): Promise<Response>;
 }
 
-export async function startBed(
+export async function startAdminFixture(
   t: TestContext,
   settings: Record<string, string> = {},
-  early?: (bed: Pick<Bed, "request">) => Promise<void>,
-): Promise<Bed> {
-  const given = {
+  whileLoading?: (fixture: Pick<AdminFixture, "request">) => Promise<void>,
+): Promise<AdminFixture> {
+  const allSettings = {
     clientPort: "0",
     clientPortAddress: "127.0.0.1",
     dataDir: join(directory, String(++servers)),
@@ -45,7 +45,7 @@ export async function startBed(
   const { config } = parseConfig({
     myid: { file: "myid", text: "1" },
     jaas: "java.security.auth.login.config" in settings ? JAAS : undefined,
-    text: Object.entries(given)
+    text: Object.entries(allSettings)
       .map(([name, value]) => `${name}=${value}\n`)
       .join(""),
   });
@@ -54,7 +54,7 @@ export async function startBed(
   const request = (path: string, init?: RequestInit) => fetch(`http://127.0.0.1:${admin?.adminPort}${path}`, init);
   const onCreated = async (server: RunningServer, traffic: Traffic | undefined) => {
     admin = await openAdmin(server, logger, traffic);
-    await early?.({ request });
+    await whileLoading?.({ request });
   };
   const server = await startServer({ config, logger, onCreated }).catch(async (error: unknown) => {
     // An open port would keep the process of a failed test alive.

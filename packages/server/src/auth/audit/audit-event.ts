@@ -53,8 +53,8 @@ export const jsonFormat: AuditFormat = (event, atMs) =>
 
 /** Formats a date in local time, as in `2026-12-17 18:11:27,123`. */
 function localTime(date: Date): string {
-  const two = (value: number): string => String(value).padStart(2, "0");
-  const day = [date.getFullYear(), two(date.getMonth() + 1), two(date.getDate())].join("-");
-  const time = [date.getHours(), date.getMinutes(), date.getSeconds()].map(two).join(":");
+  const twoDigits = (value: number): string => String(value).padStart(2, "0");
+  const day = [date.getFullYear(), twoDigits(date.getMonth() + 1), twoDigits(date.getDate())].join("-");
+  const time = [date.getHours(), date.getMinutes(), date.getSeconds()].map(twoDigits).join(":");
   return `${day} ${time},${String(date.getMilliseconds()).padStart(3, "0")}`;
 }

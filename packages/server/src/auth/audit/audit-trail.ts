@@ -55,7 +55,7 @@ export class AuditTrail {
   recordResult({ write, authInfo, client }: AuditedRequest, result: TxnResult): void {
     const names = this.#namesOf(authInfo);
     for (const event of eventsOf(write, result)) {
-      this.#options.record({ ...client, user: this.#shortened(names, authInfo) || undefined, ...event });
+      this.#options.record({ ...client, user: this.#abbreviateRepeatedNames(names, authInfo) || undefined, ...event });
     }
   }
 
@@ -69,7 +69,7 @@ export class AuditTrail {
     return users.filter((name) => name.trim() !== "").join(",");
   }
 
-  #shortened(names: string, ids: readonly Id[]): string {
+  #abbreviateRepeatedNames(names: string, ids: readonly Id[]): string {
     if (names.length <= REPEATED_NAMES_LENGTH) return names;
     if (this.#loggedInFull.has(ids)) return `${names.slice(0, REPEATED_NAMES_LENGTH)}...`;
     this.#loggedInFull.add(ids);

@@ -35,7 +35,7 @@ export interface AuditedWrite extends Pick<AuditEvent, "operation" | "znode" | "
 }
 
 const typeNames = new Map(Object.entries(CreateMode).map(([name, mode]) => [mode as number, name.toLowerCase()]));
-const letters = [
+const permissionLetters = [
   [Perms.CREATE, "c"],
   [Perms.DELETE, "d"],
   [Perms.READ, "r"],
@@ -65,9 +65,9 @@ function read(type: number, reader: Reader): AuditedWrite | undefined {
     case OpCode.create:
     case OpCode.create2:
     case OpCode.createContainer:
-      return created(CreateRequest.read(reader));
+      return auditedCreate(CreateRequest.read(reader));
     case OpCode.createTTL:
-      return created(CreateTTLRequest.read(reader));
+      return auditedCreate(CreateTTLRequest.read(reader));
     case OpCode.delete:
       return { operation: "delete", znode: DeleteRequest.read(reader).path };
     case OpCode.setData:
@@ -85,14 +85,14 @@ function read(type: number, reader: Reader): AuditedWrite | undefined {
   }
 }
 
-const created = ({ path, flags }: { path: string; flags: number }): AuditedWrite => ({
+const auditedCreate = ({ path, flags }: { path: string; flags: number }): AuditedWrite => ({
   operation: "create",
   znode: path,
   znodeType: typeNames.get(flags),
 });
 
 function aclText({ perms, id }: ACL): string {
-  const text = letters.map(([bit, letter]) => ((perms & bit) === 0 ? "" : letter)).join("");
+  const text = permissionLetters.map(([bit, letter]) => ((perms & bit) === 0 ? "" : letter)).join("");
   return `${id.scheme}:${id.id}:${text}`;
 }
 

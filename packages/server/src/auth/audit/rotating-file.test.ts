@@ -55,7 +55,7 @@ for (const operation of ["rename", "open"]) {
     const { clock, disk, lost, open } = await openFile({ maxBytes: 10, maxFiles: 2 });
     const file = await open();
     for (const [line, isRefused] of [["old 1111\n"], ["lost\n", true], ["new\n"], ["newer\n"]] as const) {
-      disk.fault = (asked) => (isRefused && asked === operation ? "EMFILE" : null);
+      disk.fault = (diskOperation) => (isRefused && diskOperation === operation ? "EMFILE" : null);
       file.write(line);
       await clock.run(1);
     }

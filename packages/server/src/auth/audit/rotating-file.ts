@@ -14,7 +14,7 @@ export interface RotatingFileOptions extends LogRotation {
 }
 
 /** The maximum number of buffered characters: twice the audit lines of the largest multi. */
-const MAX_WAITING = 64 << 20;
+const MAX_BUFFERED_CHARS = 64 << 20;
 
 /**
  * A log file that is rotated by size: `audit.log` becomes `audit.log.1`, which becomes `audit.log.2`, and so on. Lines are
@@ -26,8 +26,8 @@ export class RotatingFile {
   #file: DiskFile | null = null;
   #sizeBytes: number;
   #lines: string[] = [];
-  #waiting = 0;
-  #lost = 0;
+  #bufferedChars = 0;
+  #droppedLines = 0;
   #writing: Promise<void> | null = null;
 
   private constructor(options: RotatingFileOptions, sizeBytes: number) {
@@ -37,20 +37,20 @@ export class RotatingFile {
 
   /** Opens the file for appending. Rejects with the disk's error. */
   static async open(options: RotatingFileOptions): Promise<RotatingFile> {
-    const found = await options.disk.stat(options.path);
-    const file = new RotatingFile(options, found?.sizeBytes ?? 0);
-    await file.#opened();
+    const fileInfo = await options.disk.stat(options.path);
+    const file = new RotatingFile(options, fileInfo?.sizeBytes ?? 0);
+    await file.#ensureOpen();
     return file;
   }
 
   /** `line` must include its newline. */
   write(line: string): void {
-    if (this.#waiting + line.length > MAX_WAITING) {
-      this.#lost++;
+    if (this.#bufferedChars + line.length > MAX_BUFFERED_CHARS) {
+      this.#droppedLines++;
       return;
     }
     this.#lines.push(line);
-    this.#waiting += line.length;
+    this.#bufferedChars += line.length;
     this.#writing ??= this.#writeAll();
   }
 
@@ -65,26 +65,26 @@ export class RotatingFile {
     while (this.#lines.length > 0) {
       const lines = this.#lines;
       this.#lines = [];
-      this.#waiting = 0;
+      this.#bufferedChars = 0;
       try {
         await this.#append(Buffer.from(lines.join("")));
       } catch (error) {
         this.#options.onLoss(lines.length, error as Error);
       }
-      if (this.#lost > 0) this.#options.onLoss(this.#lost, null);
-      this.#lost = 0;
+      if (this.#droppedLines > 0) this.#options.onLoss(this.#droppedLines, null);
+      this.#droppedLines = 0;
     }
     this.#writing = null;
   }
 
   async #append(bytes: Uint8Array): Promise<void> {
     if (needsRotation(this.#options, this.#sizeBytes, bytes.length)) await this.#rotate();
-    const file = await this.#opened();
+    const file = await this.#ensureOpen();
     await file.write(bytes, this.#sizeBytes);
     this.#sizeBytes += bytes.length;
   }
 
-  async #opened(): Promise<DiskFile> {
+  async #ensureOpen(): Promise<DiskFile> {
     const { disk, path } = this.#options;
     this.#file ??= await disk.open(path, this.#sizeBytes > 0 ? OpenMode.update : OpenMode.create);
     return this.#file;

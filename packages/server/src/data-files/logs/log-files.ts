@@ -32,9 +32,9 @@ export async function logFilesAt(disk: Disk, paths: readonly string[]): Promise<
  * does not exist
  */
 export async function versionDirectory(disk: Disk, location: string): Promise<string | undefined> {
-  const found = await disk.stat(location);
-  if (found === null) throw new StorageError(location, "there is no such file or directory", "Correct the path.");
-  if (found.kind === "file") return undefined;
+  const info = await disk.stat(location);
+  if (info === null) throw new StorageError(location, "there is no such file or directory", "Correct the path.");
+  if (info.kind === "file") return undefined;
   const nested = join(location, "version-2");
   return (await disk.stat(nested))?.kind === "directory" ? nested : location;
 }

@@ -3,7 +3,7 @@ import { readFile, rename, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { MemoryDisk, NodeDisk, SeededRandom, VirtualClock } from "@vivarium/core/runtime";
-import { apache, copyOf } from "../testing/samples.ts";
+import { apacheSampleDirectory, copyOf } from "../testing/samples.ts";
 import { followLog } from "./follow-log.ts";
 import { logFilesAt } from "./log-files.ts";
 import { changeText, NodeHistory } from "./node-history.ts";
@@ -69,8 +69,8 @@ const damages: readonly [about: string, plant: (folder: string) => Promise<void>
   ],
 ];
 
-for (const [about, injectDamage, expected] of damages) {
-  test(`verifying finds ${about}`, async (t) => {
+for (const [description, injectDamage, expected] of damages) {
+  test(`verifying finds ${description}`, async (t) => {
     const folder = await copyOf(t, "rolled");
     await injectDamage(folder);
     const problems: string[] = [];
@@ -168,11 +168,11 @@ test("a log is followed from one file to the next", async () => {
   };
   const put = (name: string, bytes: Uint8Array): Promise<void> => clock.runUntil(write(name, bytes));
   await clock.runUntil(memory.makeDirectory("/data"));
-  const [first, second] = await Promise.all(["log.1", "log.11"].map((name) => readFile(join(apache("rolled"), name))));
+  const [first, second] = await Promise.all(["log.1", "log.11"].map((name) => readFile(join(apacheSampleDirectory("rolled"), name))));
   const half = (first as Buffer).indexOf("B\0\0\0\0", 400) + 1;
-  const reserved = Buffer.alloc((first as Buffer).length);
-  (first as Buffer).copy(reserved, 0, 0, half);
-  await put("/data/log.1", reserved);
+  const preallocated = Buffer.alloc((first as Buffer).length);
+  (first as Buffer).copy(preallocated, 0, 0, half);
+  await put("/data/log.1", preallocated);
   const stop = new AbortController();
   const following = followLog({
     disk: memory,
@@ -181,27 +181,27 @@ test("a log is followed from one file to the next", async () => {
     signal: stop.signal,
     keep: (_, zxid) => zxid,
   });
-  const seen: number[] = [];
+  const zxids: number[] = [];
   const done = (async () => {
     for await (const batch of following) {
-      seen.push(...batch);
-      if (seen.includes(0x20)) stop.abort();
+      zxids.push(...batch);
+      if (zxids.includes(0x20)) stop.abort();
     }
   })();
   const advanceClock = (): Promise<void> => clock.run(5000);
   await advanceClock();
-  assert.deepEqual(seen, [], "existing transactions are not shown");
+  assert.deepEqual(zxids, [], "existing transactions are not shown");
   await put("/data/log.1", first as Buffer);
   await advanceClock();
-  assert.equal(seen.at(-1), 0x10);
+  assert.equal(zxids.at(-1), 0x10);
   await put("/data/log.11", second as Buffer);
   await advanceClock();
   stop.abort();
   await advanceClock();
   await done;
   assert.deepEqual(
-    seen,
-    Array.from(seen, (_, index) => (seen[0] ?? 0) + index),
+    zxids,
+    Array.from(zxids, (_, index) => (zxids[0] ?? 0) + index),
   );
-  assert.equal(seen.at(-1), 0x20);
+  assert.equal(zxids.at(-1), 0x20);
 });

@@ -46,7 +46,7 @@ export async function* historyOf(files: DataFiles, path: string): AsyncGenerator
   const { disk, logs } = files;
   const walk = new LogWalk(await LogContinuity.read(disk, files));
   const snapshot = (await listSnapshots(disk, files.snapshots)).at(-1);
-  let history = new NodeHistory(path, snapshot && (await knownIn(disk, snapshot.path, path)));
+  let history = new NodeHistory(path, snapshot && (await readNodeFromSnapshot(disk, snapshot.path, path)));
   const damages: string[] = [];
   for (const log of await logFilesAt(disk, [logs])) {
     const reading = readLogFile({
@@ -90,7 +90,7 @@ const INCOMPLETE = "changes in that range are not listed";
  * snapshot's zxid. An ACL that was never changed applies from the node's creation; any other applies only after the
  * snapshot's last transaction.
  */
-async function knownIn(disk: Disk, snapshot: string, path: string): Promise<KnownNode | undefined> {
+async function readNodeFromSnapshot(disk: Disk, snapshot: string, path: string): Promise<KnownNode | undefined> {
   const reading = readEntries(disk, snapshot, path);
   let node: NodeEntry | undefined;
   let aclZxid: Zxid | undefined;
@@ -99,7 +99,7 @@ async function knownIn(disk: Disk, snapshot: string, path: string): Promise<Know
     if (next.done === true) {
       aclZxid = next.value.lastZxid ?? next.value.digest?.zxid ?? Number.POSITIVE_INFINITY;
     } else {
-      node ??= next.value.find((each) => each.path === path);
+      node ??= next.value.find((entry) => entry.path === path);
       if (node?.stat.aversion === 0) aclZxid = node.stat.czxid;
     }
   }

@@ -44,8 +44,8 @@ export function readLogFile<T>({
     const file = await disk.open(path, "read");
     try {
       const visit = (entry: Reader, zxid: Zxid, offset: number): boolean => {
-        const kept = keep(entry, zxid, offset);
-        if (kept !== undefined) push(kept);
+        const value = keep(entry, zxid, offset);
+        if (value !== undefined) push(value);
         return true;
       };
       return await scanLogFile(withBackpressure(file), visit, from);

@@ -7,15 +7,15 @@ import { type ACL, OPEN_ACL_UNSAFE, OpCode, Perms, readTxn, type TxnBody, writeT
 import { NodeClock, NodeDisk, SeededRandom } from "@vivarium/core/runtime";
 import { Storage } from "../../storage/index.ts";
 import { DataTree, SnapshotLoader } from "../../tree/index.ts";
-import { temporary } from "../testing/samples.ts";
+import { temporaryDirectory } from "../testing/samples.ts";
 import { historyOf } from "./node-history.ts";
 import { type HistoryReader, readableChange } from "./readable-change.ts";
 
 const TREE = { extendedTypes: false, emulate353Ttl: false, digest: false };
 const OPEN = [...OPEN_ACL_UNSAFE];
 const CLOSED: ACL[] = [{ perms: Perms.ALL, id: { scheme: "digest", id: "anna:hash" } }];
-const anonymous: HistoryReader = { isUnlimited: false, may: (acl) => acl[0]?.id.scheme === "world" };
-const superuser: HistoryReader = { isUnlimited: true, may: () => true };
+const anonymous: HistoryReader = { isUnlimited: false, hasPermission: (acl) => acl[0]?.id.scheme === "world" };
+const superuser: HistoryReader = { isUnlimited: true, hasPermission: () => true };
 
 const path = "/a";
 const data = new Uint8Array(1);
@@ -117,7 +117,7 @@ async function append(dataDir: string, zxid: number, body: TxnBody, takesSnapsho
 
 for (const { title, txns, snapshotAt, lostLogs, readable } of cases) {
   test(`history is shown only where the ACL is known and allows it: ${title}`, async (t) => {
-    const dataDir = await temporary(t);
+    const dataDir = await temporaryDirectory(t);
     for (const [at, body] of txns.entries()) await append(dataDir, at + 1, body, at + 1 === snapshotAt);
     const folder = join(dataDir, "version-2");
     const lost = ["snapshot.0", ...lostLogs.map((zxid) => `log.${zxid}`)];

@@ -7,7 +7,7 @@ export interface HistoryReader {
   /** The superuser, or any caller if `skipACL` is set. */
   readonly isUnlimited: boolean;
   /** Whether the caller has one of the permissions `perms` under this ACL. */
-  may(acl: readonly ACL[], perms: number): boolean;
+  hasPermission(acl: readonly ACL[], perms: number): boolean;
 }
 
 /**
@@ -19,6 +19,6 @@ export interface HistoryReader {
 export function readableChange(change: NodeChange, reader: HistoryReader): NodeChange | undefined {
   if (reader.isUnlimited) return change;
   const { aclAtTheTime, acl } = change;
-  if (aclAtTheTime === undefined || !reader.may(aclAtTheTime, Perms.READ)) return undefined;
-  return acl === undefined || reader.may(aclAtTheTime, Perms.ADMIN) ? change : { ...change, acl: maskDigests(acl) };
+  if (aclAtTheTime === undefined || !reader.hasPermission(aclAtTheTime, Perms.READ)) return undefined;
+  return acl === undefined || reader.hasPermission(aclAtTheTime, Perms.ADMIN) ? change : { ...change, acl: maskDigests(acl) };
 }

@@ -30,7 +30,7 @@ export function isSelected({ header, body, digest }: Txn, selection: Selection):
     !partsOf(body).some(({ type }) => opName(type).startsWith(op) && (type !== OpCode.createSession || op !== "create"))
   )
     return false;
-  if (path !== undefined && !partsOf(body).some((part) => pathsOf(part).some((each) => isBelow(each, path))))
+  if (path !== undefined && !partsOf(body).some((part) => pathsOf(part).some((txnPath) => isBelow(txnPath, path))))
     return false;
   return pattern === undefined || pattern.test(txnText({ header, body, digest }));
 }

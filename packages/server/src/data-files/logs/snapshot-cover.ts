@@ -18,7 +18,7 @@ export class SnapshotCover {
 
   /** @returns the newest intact snapshot at or after `zxid`, or null. @throws on an I/O error */
   async of(zxid: Zxid): Promise<SnapshotFile | null> {
-    for (const file of this.files.filter((each) => each.zxid >= zxid)) {
+    for (const file of this.files.filter((candidate) => candidate.zxid >= zxid)) {
       if (!this.#isIntact.has(file)) this.#isIntact.set(file, await this.#read(file));
       if (this.#isIntact.get(file) === true) return file;
     }

@@ -44,12 +44,12 @@ export function bodyText(body: TxnBody): string {
   const ephemeral = "ephemeral" in body && body.ephemeral ? " ephemeral" : "";
   const ttl = "ttl" in body ? ` ttl ${body.ttl} ms` : "";
   const acl =
-    "acl" in body && !isOpen(body.acl) ? ` acl ${body.acl.map((each) => pathText(aclText(each))).join(",")}` : "";
+    "acl" in body && !isOpen(body.acl) ? ` acl ${body.acl.map((entry) => pathText(aclText(entry))).join(",")}` : "";
   return `${name} ${pathText(body.path)}${data}${version}${ephemeral}${ttl}${acl}`;
 }
 
 export const isOpen = (acl: readonly ACL[]): boolean =>
-  acl === OPEN_ACL_UNSAFE || (acl.length === 1 && acl.every((each) => aclText(each) === "world:anyone:cdrwa"));
+  acl === OPEN_ACL_UNSAFE || (acl.length === 1 && acl.every((entry) => aclText(entry) === "world:anyone:cdrwa"));
 
 export function txnFields({ header, body, digest }: Txn): TxnFields {
   return {

@@ -87,12 +87,12 @@ export async function verifyWithoutLogs(
 const noFindings = (): LogFindings => ({ problems: [], unchecked: [], notes: [] });
 
 /** A record that does not directly follow the previous one. */
-interface Break {
+interface Discontinuity {
   readonly step: Succession;
   readonly last: Zxid;
   readonly next: Zxid;
   /** The location of `next`, for use in a message. */
-  readonly place: string;
+  readonly location: string;
   /** The unreadable bytes between the two. */
   readonly tails: readonly TornTail[];
 }
@@ -121,11 +121,11 @@ class DirectoryVerifier {
     this.#walk = walk;
   }
 
-  /** @param following the file that is verified next */
-  async verify(file: string, following: string | undefined): Promise<LogReport> {
+  /** @param nextFile the file that is verified next */
+  async verify(file: string, nextFile: string | undefined): Promise<LogReport> {
     const { report, breaks } = await this.#read(file);
     const { first, end, problems } = report;
-    for (const each of breaks) await this.#checkBreak(each, report);
+    for (const discontinuity of breaks) await this.#checkBreak(discontinuity, report);
     const position = this.#logs.findIndex(({ path }) => path === resolve(file));
     if (position === 0 && first !== null) await this.#checkStart(first.zxid, report);
     const tail = await this.#walk.fileEnded(this.#disk, file, end);
@@ -136,7 +136,7 @@ class DirectoryVerifier {
       // Skip past the damage that was just reported, so that it is not reported again as a gap before the next file.
       this.#walk.last = tail.intact?.last ?? this.#walk.last;
     } else {
-      if (position !== -1) await this.#checkWhatFollows(position, following, report);
+      if (position !== -1) await this.#checkWhatFollows(position, nextFile, report);
       if (tail !== null && tail.intact !== null && problems.length === 0) {
         report.unchecked.push(
           `${tail.reason}; ${intactText(tail.intact)}; a power failure during a write leaves this, but so does a zeroed sector in acknowledged data`,
@@ -162,10 +162,10 @@ class DirectoryVerifier {
     return this.#walk.continuity.between(intact.last, next.zxid).kind === "continuous";
   }
 
-  async #read(file: string): Promise<{ report: LogReport; breaks: Break[] }> {
+  async #read(file: string): Promise<{ report: LogReport; breaks: Discontinuity[] }> {
     const walk = this.#walk;
     const findings = noFindings();
-    const breaks: Break[] = [];
+    const breaks: Discontinuity[] = [];
     let records = 0;
     let first: TxnPosition | null = null;
     let last: TxnPosition | null = null;
@@ -176,7 +176,7 @@ class DirectoryVerifier {
         const { last: previous, tails } = walk;
         const step = walk.record(entry, zxid);
         if (previous !== null && step !== null && step.kind !== "continuous") {
-          breaks.push({ step, last: previous, next: zxid, place: `the record at byte ${offset}`, tails });
+          breaks.push({ step, last: previous, next: zxid, location: `the record at byte ${offset}`, tails });
         }
         const { txn, problem } = recordOf(entry, zxid, offset);
         if (problem !== undefined && findings.problems.length < MAX_LISTED_PROBLEMS) {
@@ -198,13 +198,13 @@ class DirectoryVerifier {
    * Checks the last file against the watermark. A torn file that is verified alone is checked against the next file's
    * name.
    */
-  async #checkWhatFollows(position: number, following: string | undefined, report: LogReport): Promise<void> {
+  async #checkWhatFollows(position: number, nextFile: string | undefined, report: LogReport): Promise<void> {
     const next = this.#logs[position + 1];
     const { last, tails, continuity } = this.#walk;
     if (next === undefined) return this.checkEnd(report.file, report);
-    if (last === null || tails.length === 0 || (following !== undefined && resolve(following) === next.path)) return;
+    if (last === null || tails.length === 0 || (nextFile !== undefined && resolve(nextFile) === next.path)) return;
     const step = continuity.between(last, next.zxid);
-    await this.#checkBreak({ step, last, next: next.zxid, place: basename(next.path), tails }, report);
+    await this.#checkBreak({ step, last, next: next.zxid, location: basename(next.path), tails }, report);
   }
 
   async checkEnd(path: string, findings: LogFindings): Promise<void> {
@@ -231,14 +231,14 @@ class DirectoryVerifier {
     findings.problems.push(`${step.gap.reason} before the first record of the log, and no intact snapshot has them`);
   }
 
-  async #checkBreak({ step, last, next, place, tails }: Break, findings: LogFindings): Promise<void> {
+  async #checkBreak({ step, last, next, location, tails }: Discontinuity, findings: LogFindings): Promise<void> {
     if (findings.problems.length >= MAX_LISTED_PROBLEMS) return;
     if (step.kind === "gap") {
       const cause = tails[0] === undefined ? "" : ` (in ${basename(tails[0].path)}, ${tails[0].reason})`;
-      await this.#checkGap(step.gap, `${step.gap.reason} before ${place}${cause}`, tails, findings);
+      await this.#checkGap(step.gap, `${step.gap.reason} before ${location}${cause}`, tails, findings);
     }
     if (step.kind === "out of order") {
-      findings.problems.push(`transaction ${zxidText(next)} comes after ${zxidText(last)}, in ${place}`);
+      findings.problems.push(`transaction ${zxidText(next)} comes after ${zxidText(last)}, in ${location}`);
     }
     if (step.kind === "unproven") {
       findings.notes.push(

@@ -42,25 +42,25 @@ type Acls = ReadonlyMap<number, readonly ACL[]>;
  */
 export async function* compareSnapshots(options: CompareOptions): AsyncGenerator<Difference[], void, undefined> {
   const { disk, left, right, top = "/", withStat = false, keptBytes = KEPT_BYTES } = options;
-  const prints = new Fingerprints();
-  const print: Fingerprint = { high: 0, low: 0, content: 0 };
-  const printOf = (node: SnapshotNode, acls: Acls): Fingerprint =>
-    fingerprintOf(node, aclChecksum(acls, node.aclId), withStat, print);
+  const fingerprints = new Fingerprints();
+  const fingerprint: Fingerprint = { high: 0, low: 0, content: 0 };
+  const fingerprintNode = (node: SnapshotNode, acls: Acls): Fingerprint =>
+    fingerprintOf(node, aclChecksum(acls, node.aclId), withStat, fingerprint);
   const isInSubtree = (node: SnapshotNode): boolean => top === "/" || isBelow(pathOf(node), top);
 
   await readNodes({
     disk,
     path: left,
-    keep: (node, acls) => void (isInSubtree(node) && prints.add(printOf(node, acls))),
+    keep: (node, acls) => void (isInSubtree(node) && fingerprints.add(fingerprintNode(node, acls))),
   }).next();
   const created = readNodes({
     disk,
     path: right,
     keep(node, acls): Difference | undefined {
       if (!isInSubtree(node)) return undefined;
-      const slot = prints.find(printOf(node, acls));
+      const slot = fingerprints.find(fingerprintNode(node, acls));
       if (slot === -1) return { path: pathOf(node), left: null, right: entryOf(node, acls) };
-      prints.setMark(slot, prints.hasContent(slot, print.content) ? Mark.same : Mark.differs);
+      fingerprints.setMark(slot, fingerprints.hasContent(slot, fingerprint.content) ? Mark.same : Mark.differs);
       return undefined;
     },
   });
@@ -68,16 +68,16 @@ export async function* compareSnapshots(options: CompareOptions): AsyncGenerator
 
   for (let isFirst = true, isMore = true; isMore; isFirst = false) {
     isMore = false;
-    let kept = 0;
+    let bufferedBytes = 0;
     const changed = new Map<number, NodeEntry>();
     const keepChanged = (node: SnapshotNode, acls: Acls): undefined => {
       if (!isInSubtree(node)) return;
-      const slot = prints.find(printOf(node, acls));
-      if (slot === -1 || prints.mark(slot) !== Mark.differs) return;
-      if (kept > keptBytes) isMore = true;
+      const slot = fingerprints.find(fingerprintNode(node, acls));
+      if (slot === -1 || fingerprints.mark(slot) !== Mark.differs) return;
+      if (bufferedBytes > keptBytes) isMore = true;
       else {
         changed.set(slot, entryOf(node, acls));
-        kept += ENTRY_BYTES + Math.max(0, node.dataLength);
+        bufferedBytes += ENTRY_BYTES + Math.max(0, node.dataLength);
       }
     };
     await readNodes({ disk, path: right, keep: keepChanged }).next();
@@ -86,10 +86,10 @@ export async function* compareSnapshots(options: CompareOptions): AsyncGenerator
       path: left,
       keep(node, acls): Difference | undefined {
         if (!isInSubtree(node)) return undefined;
-        const slot = prints.find(printOf(node, acls));
-        const isDeleted = isFirst && prints.mark(slot) === Mark.onlyLeft;
+        const slot = fingerprints.find(fingerprintNode(node, acls));
+        const isDeleted = isFirst && fingerprints.mark(slot) === Mark.onlyLeft;
         const after = changed.get(slot);
-        if (after !== undefined) prints.setMark(slot, Mark.reported);
+        if (after !== undefined) fingerprints.setMark(slot, Mark.reported);
         else if (!isDeleted) return undefined;
         return { path: pathOf(node), left: entryOf(node, acls), right: after ?? null };
       },

@@ -67,12 +67,12 @@ export function readNodes<T>({ disk, path, keep }: ReadNodesOptions<T>): AsyncGe
       const parser = await readSnapshotFile(withBackpressure(file), compressionOf(path), {
         session: (id, timeoutMs) => void sessions.set(id, timeoutMs),
         acl: (id, acl) => void acls.set(id, acl),
-        digest: (found) => {
-          digest = found;
+        digest: (snapshotDigest) => {
+          digest = snapshotDigest;
         },
         node: (node) => {
-          const kept = keep(node, acls);
-          if (kept !== undefined) push(kept);
+          const value = keep(node, acls);
+          if (value !== undefined) push(value);
         },
       });
       const { nodeCount, lastProcessedZxid } = parser;

@@ -3,15 +3,15 @@ import { readFile, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
 import { NodeDisk } from "@vivarium/core/runtime";
-import { apache, copyOf, temporary } from "../testing/samples.ts";
+import { apacheSampleDirectory, copyOf, temporaryDirectory } from "../testing/samples.ts";
 import { PastTree } from "../tree-at.ts";
 import { compareSnapshots, type Difference } from "./compare.ts";
 import { type NodeEntry, readEntries } from "./read-nodes.ts";
 import { summarize } from "./summary.ts";
 
 const disk = new NodeDisk();
-const early = join(apache("rolled"), "snapshot.f");
-const late = join(apache("rolled"), "snapshot.1f");
+const early = join(apacheSampleDirectory("rolled"), "snapshot.f");
+const late = join(apacheSampleDirectory("rolled"), "snapshot.1f");
 
 async function nodesOf(path: string): Promise<Map<string, NodeEntry>> {
   const nodes = new Map<string, NodeEntry>();
@@ -39,27 +39,27 @@ for (const keptBytes of [undefined, 0]) {
       const expected = [...new Set([...before.keys(), ...after.keys()])].filter(
         (path) => text(before.get(path)) !== text(after.get(path)),
       );
-      const found = await differences(left, right, keptBytes);
+      const actual = await differences(left, right, keptBytes);
       assert.deepEqual(
-        found.map(({ path }) => path),
+        actual.map(({ path }) => path),
         expected.sort(),
       );
-      for (const { path, left: one, right: other } of found) {
-        assert.deepEqual([one ?? undefined, other ?? undefined], [before.get(path), after.get(path)]);
+      for (const { path, left: leftNode, right: rightNode } of actual) {
+        assert.deepEqual([leftNode ?? undefined, rightNode ?? undefined], [before.get(path), after.get(path)]);
       }
-      assert.equal(left === right, found.length === 0);
+      assert.equal(left === right, actual.length === 0);
     }
   });
 }
 
 test("compression does not affect the nodes read, and a corrupted byte is detected", async (t) => {
-  const [gz, plain] = [join(apache("snapshot-gz"), "snapshot.2d.gz"), join(apache("snapshot-none"), "snapshot.2d")];
-  const [here, there] = await Promise.all([gz, plain].map(async (file) => [...(await nodesOf(file)).keys()].sort()));
-  assert.deepEqual(here, there);
-  const corrupted = join(await temporary(t), "snapshot.2d");
+  const [gz, plain] = [join(apacheSampleDirectory("snapshot-gz"), "snapshot.2d.gz"), join(apacheSampleDirectory("snapshot-none"), "snapshot.2d")];
+  const [gzipPaths, plainPaths] = await Promise.all([gz, plain].map(async (file) => [...(await nodesOf(file)).keys()].sort()));
+  assert.deepEqual(gzipPaths, plainPaths);
+  const corrupted = join(await temporaryDirectory(t), "snapshot.2d");
   await writeFile(corrupted, (await readFile(plain)).fill("x", 1000, 1001));
   await assert.rejects(nodesOf(corrupted), /cannot be read as a snapshot/);
-  await assert.rejects(nodesOf(join(apache("rolled"), "log.1")), /cannot be read as a snapshot/);
+  await assert.rejects(nodesOf(join(apacheSampleDirectory("rolled"), "log.1")), /cannot be read as a snapshot/);
 });
 
 test("nodes, bytes and children are summed for each subtree", async () => {
@@ -73,7 +73,7 @@ test("nodes, bytes and children are summed for each subtree", async () => {
       dataBytes,
       below.reduce((sum, { data }) => sum + (data?.length ?? 0), 0),
     );
-    const isChild = ({ path: each }: NodeEntry) => each !== path && !each.slice(prefix.length).includes("/");
+    const isChild = ({ path: nodePath }: NodeEntry) => nodePath !== path && !nodePath.slice(prefix.length).includes("/");
     assert.equal(children, below.filter(isChild).length, path);
   }
   assert.ok(subtrees.some(({ path }) => path === "/all/container"));
@@ -86,12 +86,12 @@ test("a past tree is the same regardless of the snapshot it is built from", asyn
   const all = new Map<number, Map<string, NodeEntry>>();
   for (let zxid = 1; zxid <= last; zxid++) all.set(zxid, (await PastTree.load(files, zxid)).subtree("/"));
   for (const newer of ["snapshot.f", "snapshot.1f"]) await rm(join(folder, newer));
-  const growing = await PastTree.load(files, 1);
+  const pastTree = await PastTree.load(files, 1);
   for (let zxid = 1; zxid <= last; zxid++) {
-    await growing.advanceTo(zxid);
-    assert.deepEqual(growing.subtree("/"), all.get(zxid), `at ${zxid.toString(16)}`);
+    await pastTree.advanceTo(zxid);
+    assert.deepEqual(pastTree.subtree("/"), all.get(zxid), `at ${zxid.toString(16)}`);
   }
-  await assert.rejects(growing.advanceTo(last + 1), /the log ends with 0x27, before 0x28/);
+  await assert.rejects(pastTree.advanceTo(last + 1), /the log ends with 0x27, before 0x28/);
   await rm(join(folder, "snapshot.0"));
   await assert.rejects(PastTree.load(files, 1), /no snapshot is old enough/);
 });

@@ -34,12 +34,12 @@ export interface Summary {
 export async function summarize({ disk, path, top = "/", depth }: SummaryOptions): Promise<Summary> {
   const sums = new Map<string, SubtreeTotals>();
   const keep = (node: SnapshotNode): undefined => {
-    const each = pathOf(node);
-    if (!isBelow(each, top)) return;
+    const nodePath = pathOf(node);
+    if (!isBelow(nodePath, top)) return;
     const dataBytes = Math.max(0, node.dataLength);
     let level = 0;
     for (let end = top === "/" ? 1 : top.length; level <= depth; level++) {
-      const ancestor = each.slice(0, end);
+      const ancestor = nodePath.slice(0, end);
       let sum = sums.get(ancestor);
       if (sum === undefined) {
         sum = { path: ancestor, nodes: 0, dataBytes: 0, children: 0 };
@@ -47,10 +47,10 @@ export async function summarize({ disk, path, top = "/", depth }: SummaryOptions
       }
       sum.nodes++;
       sum.dataBytes += dataBytes;
-      if (end >= each.length) break;
-      const next = each.indexOf("/", end + 1);
+      if (end >= nodePath.length) break;
+      const next = nodePath.indexOf("/", end + 1);
       if (next === -1) sum.children++;
-      end = next === -1 ? each.length : next;
+      end = next === -1 ? nodePath.length : next;
     }
   };
   const info = (await readNodes({ disk, path, keep }).next()).value as SnapshotInfo;

@@ -5,10 +5,10 @@ import { join } from "node:path";
 import type { TestContext } from "node:test";
 import { fileURLToPath } from "node:url";
 
-export const apache = (name: string): string =>
+export const apacheSampleDirectory = (name: string): string =>
   fileURLToPath(new URL(`../../../src/storage/testdata/apache-3.9.5/${name}/version-2`, import.meta.url));
 
-export async function temporary(t: TestContext): Promise<string> {
+export async function temporaryDirectory(t: TestContext): Promise<string> {
   const folder = await mkdtemp(join(tmpdir(), "vivarium-files-"));
   t.after(() => rm(folder, { recursive: true }));
   return folder;
@@ -16,7 +16,7 @@ export async function temporary(t: TestContext): Promise<string> {
 
 /** Copies a sample directory, so that a test can modify it. */
 export async function copyOf(t: TestContext, name: string): Promise<string> {
-  const folder = await temporary(t);
-  await cp(apache(name), folder, { recursive: true });
+  const folder = await temporaryDirectory(t);
+  await cp(apacheSampleDirectory(name), folder, { recursive: true });
   return folder;
 }

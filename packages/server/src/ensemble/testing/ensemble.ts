@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { MemoryNetwork, VirtualClock } from "@vivarium/core/runtime";
-import { type HelloOptions, RawClient } from "@vivarium/test-support";
+import { type HandshakeOptions, RawClient } from "@vivarium/test-support";
 import type { DataTree } from "../../tree/index.ts";
 import type { Rules } from "../../zab/index.ts";
 import { CLIENT_PORT, ELECTION_PORT, hostOf, Member, QUORUM_PORT, type Settings } from "./member.ts";
@@ -46,10 +46,10 @@ export class Ensemble {
     const { servers = 3, observers = 0, joiners = 0, settings = {}, jaas, latencyMs = 0, rules = {} } = options;
     const { clock } = this;
     this.network = new MemoryNetwork({ clock, latencyMs: typeof latencyMs === "number" ? () => latencyMs : latencyMs });
-    const known = servers + observers;
-    const ids = Array.from({ length: known + joiners }, (_, index) => index + 1);
+    const initialMemberCount = servers + observers;
+    const ids = Array.from({ length: initialMemberCount + joiners }, (_, index) => index + 1);
     const linesFor = (member: number): Settings => {
-      const listed = ids.filter((id) => id <= known || id === member);
+      const listed = ids.filter((id) => id <= initialMemberCount || id === member);
       const roleOf = (id: number): string => (id > servers ? ":observer" : "");
       const lines = listed.map((id) => [`server.${id}`, `${hostOf(id)}:${QUORUM_PORT}:${ELECTION_PORT}${roleOf(id)}`]);
       return Object.fromEntries(lines) as Settings;
@@ -57,14 +57,14 @@ export class Ensemble {
     this.members = ids.map(
       (id) => new Member({ id, clock, network: this.network, settings: { ...linesFor(id), ...settings }, jaas, rules }),
     );
-    this.#initialMembers = this.members.slice(0, known);
+    this.#initialMembers = this.members.slice(0, initialMemberCount);
   }
 
   /** Starts all members except the joiners, and waits until they serve. */
   static async start(options?: EnsembleOptions): Promise<Ensemble> {
     const ensemble = new Ensemble(options);
     for (const member of ensemble.#initialMembers) await member.start();
-    await ensemble.serving();
+    await ensemble.waitUntilServing();
     return ensemble;
   }
 
@@ -97,16 +97,16 @@ export class Ensemble {
     return this.clock.run(ms);
   }
 
-  async until(what: string, condition: () => boolean, timeoutMs = DEFAULT_TIMEOUT_MS): Promise<void> {
+  async until(description: string, condition: () => boolean, timeoutMs = DEFAULT_TIMEOUT_MS): Promise<void> {
     for (let waitedMs = 0; !condition(); waitedMs += STEP_MS) {
       if (waitedMs >= timeoutMs)
-        assert.fail(`timed out after ${timeoutMs} ms waiting for: ${what}\n${this.#recentLogs()}`);
+        assert.fail(`timed out after ${timeoutMs} ms waiting for: ${description}\n${this.#recentLogs()}`);
       await this.clock.run(STEP_MS);
     }
   }
 
   /** Waits until these members (by default all running members) serve clients and one of them leads. */
-  async serving(members: readonly Member[] = this.up): Promise<void> {
+  async waitUntilServing(members: readonly Member[] = this.up): Promise<void> {
     const leads = ({ role }: Member): boolean => role === "leader";
     const isServing = (): boolean => members.every(({ role }) => role !== null) && members.some(leads);
     await this.until(`servers ${members.map(({ id }) => id).join(", ")} serve`, isServing);
@@ -159,10 +159,10 @@ export class Ensemble {
   }
 
   /** Opens a connection with a new or resumed session. */
-  async client(member: Member, hello: HelloOptions = {}): Promise<RawClient> {
+  async client(member: Member, connectOptions: HandshakeOptions = {}): Promise<RawClient> {
     const client = await this.connect(member);
-    await client.hello(hello);
-    assert.ok(client.greeting !== undefined, `server ${member.id} refused the client`);
+    await client.handshake(connectOptions);
+    assert.ok(client.connectResponse !== undefined, `server ${member.id} refused the client`);
     return client;
   }
 
@@ -181,7 +181,7 @@ export class Ensemble {
    * member except `allowErrorsFrom` has logged an error.
    */
   async assertConverged({ allowErrorsFrom }: { allowErrorsFrom?: Member } = {}): Promise<void> {
-    await this.serving();
+    await this.waitUntilServing();
     await this.until(
       "all members have applied the same zxid",
       () => new Set(this.up.map(({ tree }) => tree.lastProcessedZxid)).size === 1,

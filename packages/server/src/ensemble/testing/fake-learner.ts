@@ -27,8 +27,8 @@ export class FakeLearner {
     const { id, lastZxid, currentEpoch, acceptedEpoch = 0 } = options;
     this.connection = connection;
     const info = encode(LearnerInfo, { serverid: id, protocolVersion: 0x10000, configVersion: 0 });
-    const hello = quorumPacket(QuorumPacketType.FOLLOWERINFO, makeZxid(acceptedEpoch, 0), info);
-    connection.onConnect = () => this.send(hello);
+    const followerInfo = quorumPacket(QuorumPacketType.FOLLOWERINFO, makeZxid(acceptedEpoch, 0), info);
+    connection.onConnect = () => this.send(followerInfo);
     connection.onData = (chunk) => {
       this.#reader.append(chunk);
       for (let packet = this.#reader.next(); packet !== undefined; packet = this.#reader.next()) {

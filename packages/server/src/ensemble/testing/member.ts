@@ -121,7 +121,7 @@ export class Member {
   async start(): Promise<void> {
     assert.ok(this.#process === null, `server ${this.id} is already running`);
     const { clock, network, settings, rules = {} } = this.#options;
-    const given: Settings = {
+    const effectiveSettings: Settings = {
       tickTime: 200,
       initLimit: 10,
       syncLimit: 5,
@@ -133,26 +133,26 @@ export class Member {
       ...settings,
       ...this.settings,
     };
-    const config = await this.#configFrom(given);
-    const running = {
+    const config = await this.#configFrom(effectiveSettings);
+    const serverProcess = {
       clock: new KillableClock(clock),
       network: new KillableNetwork(network.host(this.host, secondHostOf(this.id))),
     };
     const random = new SeededRandom(1000 * this.id + this.#startCount++);
-    const environment = { ...running, disk: this.disk, random, onApplied: (txn: Txn) => this.onApplied(txn) };
+    const environment = { ...serverProcess, disk: this.disk, random, onApplied: (txn: Txn) => this.onApplied(txn) };
     const peer = await clock.runUntil(startServerWithRules({ config, logger: this.logs.logger, environment }, rules));
     assert.ok(peer instanceof QuorumPeer);
-    this.#process = { ...running, peer };
+    this.#process = { ...serverProcess, peer };
   }
 
   /**
    * Builds the configuration. With reconfigEnabled, zoo.cfg is written to the member's disk once, and the server
    * maintains it from then on.
    */
-  async #configFrom(given: Settings): Promise<ServerConfig> {
-    const overrides = Object.entries(given).map(([name, value]) => ({ name, value: String(value) }));
-    const myid = `${given["myid"] ?? this.id}`;
-    if (String(given["reconfigEnabled"]) !== "true") {
+  async #configFrom(effectiveSettings: Settings): Promise<ServerConfig> {
+    const overrides = Object.entries(effectiveSettings).map(([name, value]) => ({ name, value: String(value) }));
+    const myid = `${effectiveSettings["myid"] ?? this.id}`;
+    if (String(effectiveSettings["reconfigEnabled"]) !== "true") {
       const { jaas: text } = this.#options;
       const jaas = text === undefined ? undefined : { file: "/jaas.conf", text };
       return parseConfig({ overrides, jaas, myid: { file: "/data/myid", text: myid } }).config;
@@ -191,12 +191,12 @@ export class Member {
 
   /** Simulates SIGKILL: nothing is flushed, closed cleanly or logged. */
   async kill(): Promise<void> {
-    const running = this.#process;
-    if (running === null) return;
+    const serverProcess = this.#process;
+    if (serverProcess === null) return;
     this.#process = null;
-    running.clock.isKilled = true;
+    serverProcess.clock.isKilled = true;
     this.disk.kill();
-    await running.network.end();
+    await serverProcess.network.end();
   }
 
   /** Like `kill`, but data that was not fsynced may be lost. */

@@ -31,12 +31,12 @@ export function sentBy({ messages }: CapturedConnection, from: number): (Capture
 }
 
 /** Splits `bytes` into chunks of at most `size` bytes. */
-export function pieces(bytes: Uint8Array, size: number): Uint8Array[] {
+export function splitIntoChunks(bytes: Uint8Array, size: number): Uint8Array[] {
   const parts: Uint8Array[] = [];
-  for (let at = 0; at < bytes.length; at += size) parts.push(bytes.slice(at, at + size));
+  for (let offset = 0; offset < bytes.length; offset += size) parts.push(bytes.slice(offset, offset + size));
   return parts;
 }
 
-export function joined(parts: readonly Uint8Array[]): Uint8Array {
+export function concatBytes(parts: readonly Uint8Array[]): Uint8Array {
   return Uint8Array.from(Buffer.concat(parts));
 }

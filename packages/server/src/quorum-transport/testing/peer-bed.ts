@@ -21,7 +21,7 @@ export function member(id: number, host: string = hostOf(id)): Member {
 }
 
 /** A raw connection endpoint that records the bytes it receives. */
-export class RawEnd {
+export class RawEndpoint {
   readonly connection: Connection;
   readonly chunks: Uint8Array[] = [];
   isConnected = false;
@@ -51,7 +51,7 @@ export class RawEnd {
 }
 
 /** The fixture for quorum transport tests: an in-memory network with a virtual clock. */
-export class PeerBed {
+export class TransportFixture {
   readonly clock = new VirtualClock();
   readonly network = new MemoryNetwork({ clock: this.clock });
   readonly logs: CollectedLogs = collectLogs();
@@ -70,19 +70,19 @@ export class PeerBed {
     return this.clock.run(ms);
   }
 
-  dial(from: string, id: number, port: number): RawEnd {
-    return new RawEnd(this.network.host(from).connect({ host: hostOf(id), port, timeoutMs: 1000 }));
+  dial(from: string, id: number, port: number): RawEndpoint {
+    return new RawEndpoint(this.network.host(from).connect({ host: hostOf(id), port, timeoutMs: 1000 }));
   }
 
   /** Listens as a fake peer, and returns the list to which accepted connections are added. */
-  async listenRaw(id: number, port: number): Promise<RawEnd[]> {
-    const ends: RawEnd[] = [];
-    await this.network.host(hostOf(id)).listen({ port }, (connection) => ends.push(new RawEnd(connection)));
-    return ends;
+  async listenRaw(id: number, port: number): Promise<RawEndpoint[]> {
+    const endpoints: RawEndpoint[] = [];
+    await this.network.host(hostOf(id)).listen({ port }, (connection) => endpoints.push(new RawEndpoint(connection)));
+    return endpoints;
   }
 
   /** Opens a connection with a PacketStream on server 1 and a raw endpoint on server 2. */
-  async stream(limits: PacketStreamLimits = {}): Promise<{ stream: PacketStream; raw: RawEnd }> {
+  async stream(limits: PacketStreamLimits = {}): Promise<{ stream: PacketStream; raw: RawEndpoint }> {
     const streams: PacketStream[] = [];
     const { clock, network, logs } = this;
     await QuorumListener.listen({

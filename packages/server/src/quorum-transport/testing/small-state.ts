@@ -8,7 +8,7 @@ import {
   ZERO_STAT,
 } from "@vivarium/core/protocol";
 
-export interface SmallNode {
+export interface InMemorySnapshotNode {
   readonly path: string;
   readonly data: Uint8Array | null;
   readonly aclId: number;
@@ -18,15 +18,15 @@ export interface SmallNode {
 /**
  * A snapshot sink and source that preserves the order of its records, so that streams can be compared byte for byte.
  */
-export class SmallState implements SnapshotSink {
+export class InMemorySnapshot implements SnapshotSink {
   readonly sessions: [bigint, number][] = [];
   readonly acls: [number, ACL[]][] = [];
-  readonly nodes: SmallNode[] = [];
+  readonly nodes: InMemorySnapshotNode[] = [];
   isClosed = false;
 
   /** Creates a state with `count` nodes of `dataBytes` bytes each. */
-  static filled(count: number, dataBytes: number): SmallState {
-    const state = new SmallState();
+  static filled(count: number, dataBytes: number): InMemorySnapshot {
+    const state = new InMemorySnapshot();
     state.session(0x7n, 4000);
     state.node(SnapshotNode.of(new Uint8Array(0), null, -1, ZERO_STAT));
     for (let i = 0; i < count; i++) {

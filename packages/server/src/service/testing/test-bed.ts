@@ -7,7 +7,7 @@ import {
   SeededRandom,
   VirtualClock,
 } from "@vivarium/core/runtime";
-import { type HelloOptions, RawClient } from "@vivarium/test-support";
+import { type HandshakeOptions, RawClient } from "@vivarium/test-support";
 import { parseConfig } from "../../config/index.ts";
 import { type RunningServer, startOrCleanUp } from "../running-server.ts";
 import { createEnvironment } from "../server-environment.ts";
@@ -44,27 +44,27 @@ export class TestBed {
   };
   readonly logs: CollectedLogs = collectLogs();
   settings: Settings;
-  readonly #more: TestBedOptions;
+  readonly #bedOptions: TestBedOptions;
   #running: RunningServer | null = null;
-  #life = new KillableClock(this.clock);
+  #serverClock = new KillableClock(this.clock);
 
-  constructor(settings: Settings = {}, more: TestBedOptions = {}) {
+  constructor(settings: Settings = {}, bedOptions: TestBedOptions = {}) {
     this.settings = settings;
-    this.#more = more;
+    this.#bedOptions = bedOptions;
   }
 
-  static async start(settings: Settings = {}, more: TestBedOptions = {}): Promise<TestBed> {
-    const bed = new TestBed(settings, more);
+  static async start(settings: Settings = {}, bedOptions: TestBedOptions = {}): Promise<TestBed> {
+    const bed = new TestBed(settings, bedOptions);
     await bed.start();
     return bed;
   }
 
   async start(): Promise<void> {
-    const running = startOrCleanUp(new StandaloneServer(this.#options()));
-    this.#running = await (this.#more.readsFiles ? this.until(running) : this.clock.runUntil(running));
+    const running = startOrCleanUp(new StandaloneServer(this.#serverOptions()));
+    this.#running = await (this.#bedOptions.readsFiles ? this.until(running) : this.clock.runUntil(running));
   }
 
-  #options() {
+  #serverOptions() {
     const settings = {
       tickTime: 1000,
       dataDir: "/data",
@@ -75,15 +75,15 @@ export class TestBed {
       ...this.settings,
     };
     const overrides = Object.entries(settings).map(([name, value]) => ({ name, value: String(value) }));
-    this.#life = new KillableClock(this.clock);
+    this.#serverClock = new KillableClock(this.clock);
     const environment = createEnvironment({
-      clock: this.#life,
+      clock: this.#serverClock,
       disk: this.disk,
       network: this.network.host(SERVER_ADDRESS),
       random: new SeededRandom(2),
       memory: this.memory,
     });
-    const { jaas: text } = this.#more;
+    const { jaas: text } = this.#bedOptions;
     const jaas = text === undefined ? undefined : { file: "/jaas.conf", text };
     return { config: parseConfig({ overrides, jaas }).config, logger: this.logs.logger, environment };
   }
@@ -104,17 +104,17 @@ export class TestBed {
 
   /** Makes the server throw after it has read its clock this many times. */
   injectFault(clockReads: number): void {
-    this.#life.readsUntilFault = clockReads;
+    this.#serverClock.readsUntilFault = clockReads;
   }
 
   /** Simulates a slow CPU: from now on each clock read advances the time by this many milliseconds. */
   slowDown(msPerClockRead: number): void {
-    this.#life.advancePerReadMs = msPerClockRead;
+    this.#serverClock.advancePerReadMs = msPerClockRead;
   }
 
   /** Simulates SIGKILL: nothing is flushed, closed or logged. */
   kill(): void {
-    this.#life.isKilled = true;
+    this.#serverClock.isKilled = true;
     this.network.reset(SERVER_ADDRESS);
     this.network = new MemoryNetwork({ clock: this.clock });
     this.disk.kill();
@@ -159,11 +159,11 @@ export class TestBed {
   }
 
   /** Opens a connection and establishes a session. */
-  async client(options: HelloOptions & { address?: string } = {}): Promise<RawClient> {
-    const { address, ...hello } = options;
+  async client(options: HandshakeOptions & { address?: string } = {}): Promise<RawClient> {
+    const { address, ...connectOptions } = options;
     const client = await this.connect(address);
-    await client.hello(hello);
-    if (client.greeting === undefined) throw new Error("the server refused the connection");
+    await client.handshake(connectOptions);
+    if (client.connectResponse === undefined) throw new Error("the server refused the connection");
     return client;
   }
 

@@ -8,7 +8,7 @@ import { KillableClock, MemoryDisk, SeededRandom, VirtualClock } from "@vivarium
 import { type Recovered, Storage, type StorageConfig } from "../index.ts";
 import { createEntry, type TestState, testStateBuilder } from "./test-state.ts";
 
-export interface World {
+export interface StorageTestEnvironment {
   clock: VirtualClock;
   disk: MemoryDisk;
   random: SeededRandom;
@@ -17,7 +17,7 @@ export interface World {
   settle<T>(promise: Promise<T>): Promise<T>;
 }
 
-export function makeWorld(seed = 1): World {
+export function createTestEnvironment(seed = 1): StorageTestEnvironment {
   const clock = new VirtualClock();
   const random = new SeededRandom(seed);
   const disk = new MemoryDisk({ clock, random: random.fork("disk") });
@@ -43,17 +43,17 @@ export const VERSION_DIR = "/data/version-2";
  * Starts a new server run: stops the previous run's timers, opens the storage and recovers. Takes snapshots when they
  * are due.
  */
-export async function start(world: World, config: Partial<StorageConfig> = {}): Promise<ServerRun> {
-  if (world.server !== null) world.server.clock.isKilled = true;
-  const clock = new KillableClock(world.clock);
+export async function startServer(env: StorageTestEnvironment, config: Partial<StorageConfig> = {}): Promise<ServerRun> {
+  if (env.server !== null) env.server.clock.isKilled = true;
+  const clock = new KillableClock(env.clock);
   const flushed: Zxid[] = [];
   const errors: Error[] = [];
   const warnings: string[] = [];
-  const storage = await world.settle(
+  const storage = await env.settle(
     Storage.open({
-      disk: world.disk,
+      disk: env.disk,
       clock,
-      random: world.random,
+      random: env.random,
       dataDir: DATA_DIR,
       holder: "the test's server",
       config: { preAllocSizeKb: 4, trustEmptySnapshot: true, ...config },
@@ -63,7 +63,7 @@ export async function start(world: World, config: Partial<StorageConfig> = {}): 
       onWarning: (message) => warnings.push(message),
     }),
   );
-  const recovered = await world.settle(storage.recover(testStateBuilder));
+  const recovered = await env.settle(storage.recover(testStateBuilder));
   const { state } = recovered;
   const server: ServerRun = {
     storage,
@@ -79,7 +79,7 @@ export async function start(world: World, config: Partial<StorageConfig> = {}): 
       state.apply(readTxn(new Reader(entry)));
     },
   };
-  world.server = server;
+  env.server = server;
   return server;
 }
 

@@ -2,7 +2,7 @@
 import { generateKeyPairSync, type KeyObject, randomBytes, sign, X509Certificate } from "node:crypto";
 import { Tag, writeDer } from "./der.ts";
 
-export interface Issued {
+export interface IssuedCertificate {
   readonly name: string;
   readonly key: KeyObject;
   readonly certificate: X509Certificate;
@@ -10,7 +10,7 @@ export interface Issued {
 
 export interface IssueOptions {
   /** Its name becomes the issuer name, and its key signs. Default: self-signed. */
-  readonly issuer?: Pick<Issued, "name" | "key">;
+  readonly issuer?: Pick<IssuedCertificate, "name" | "key">;
   /** DNS names, and addresses as bytes. */
   readonly hosts?: readonly (string | Uint8Array)[];
   readonly isCa?: boolean;
@@ -32,7 +32,7 @@ const extension = (oid: string, ...values: Uint8Array[]) =>
   sequence(hex(Tag.oid, oid), writeDer(Tag.octets, sequence(...values)));
 const ECDSA_SHA256 = sequence(hex(Tag.oid, "2a8648ce3d040302"));
 
-export function issue(name: string, options: IssueOptions = {}): Issued {
+export function issue(name: string, options: IssueOptions = {}): IssuedCertificate {
   const { publicKey, privateKey: key } =
     options.rsaBits === undefined
       ? generateKeyPairSync("ec", { namedCurve: "P-256" })

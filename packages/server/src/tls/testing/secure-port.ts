@@ -43,26 +43,26 @@ export class SecurePort {
   /** Opens the echo server. The second parameter selects the port whose handshake is used. */
   static async open(
     settings: Settings,
-    which: Exclude<keyof Handshakes, "close"> = "secureClients",
+    portKind: Exclude<keyof Handshakes, "close"> = "secureClients",
   ): Promise<SecurePort> {
-    const opened = new SecurePort();
-    const { clock, logs, network } = opened;
+    const securePort = new SecurePort();
+    const { clock, logs, network } = securePort;
     const handshakes = await openHandshakes({ config: configOf(settings), clock, logger: logs.logger });
     const limits = { ...DEFAULT_HANDSHAKE_LIMITS, maxHandshakes: 100, handshakeTimeoutMs: 5000 };
     const log = new LogThrottle({ logger: logs.logger, now: () => clock.monotonicMs() });
-    const stage = new HandshakeStage({ handshake: handshakes[which], limits, clock, log });
+    const stage = new HandshakeStage({ handshake: handshakes[portKind], limits, clock, log });
     const listener = await network.listen({ port: 0, host: "127.0.0.1", zeroCopyReads: true }, (connection) => {
-      opened.arrived.push(connection);
-      stage.accept(connection, () => opened.#echo(connection));
+      securePort.arrived.push(connection);
+      stage.accept(connection, () => securePort.#echo(connection));
     });
-    opened.port = listener.port;
-    opened.#close = async () => {
+    securePort.port = listener.port;
+    securePort.#close = async () => {
       await listener.close();
       stage.close();
       handshakes.close();
-      for (const connection of opened.accepted) connection.destroy();
+      for (const connection of securePort.accepted) connection.destroy();
     };
-    return opened;
+    return securePort;
   }
 
   #echo(connection: Connection): void {
@@ -82,13 +82,13 @@ export class SecurePort {
 
   /** Connects with the key and certificate in the given test file, or without a certificate. */
   connect(certificate: string | null, options: object = {}): TLSSocket {
-    const own = certificate === null ? {} : { key: readTestdata(certificate), cert: readTestdata(certificate) };
+    const credentials = certificate === null ? {} : { key: readTestdata(certificate), cert: readTestdata(certificate) };
     return connect({
       port: this.port,
       host: "127.0.0.1",
       servername: "localhost",
       ca: readTestdata("ca.pem"),
-      ...own,
+      ...credentials,
       ...options,
     });
   }

@@ -95,8 +95,8 @@ export class AuthRegistry {
         if (authenticated.length === 0 || expandedBytes > MAX_ACL_BYTES) return ErrorCode.INVALIDACL;
         for (const id of authenticated) fixed.push({ perms: entry.perms, id });
       } else {
-        const refused = this.#validateId(entry.id);
-        if (refused !== ErrorCode.OK) return refused;
+        const errorCode = this.#validateId(entry.id);
+        if (errorCode !== ErrorCode.OK) return errorCode;
         fixed.push(entry);
       }
     }
@@ -131,7 +131,7 @@ export class AuthRegistry {
  * Returns a connection's IDs with `ids` added. Does not modify `authInfo`, which in-flight requests still reference.
  */
 export function withIds(authInfo: readonly Id[], ids: readonly Id[]): readonly Id[] {
-  const added = ids.filter((id) => !authInfo.some((known) => sameId(known, id)));
+  const added = ids.filter((id) => !authInfo.some((existingId) => sameId(existingId, id)));
   return added.length === 0 ? authInfo : [...authInfo, ...added];
 }
 

@@ -16,7 +16,7 @@ const registry = new AuthRegistry([digest, new IpProvider()]);
 const context = { remoteAddress: "127.0.0.1" };
 const bytes = (text: string) => new TextEncoder().encode(text);
 const acl = (perms: number, scheme: string | null, id: string | null): ACL => ({ perms, id: { scheme, id } });
-const here: Id = { scheme: "ip", id: "127.0.0.1" };
+const localAddressId: Id = { scheme: "ip", id: "127.0.0.1" };
 const bob: Id = { scheme: "digest", id: digest.digest("bob:secret") };
 
 test("digest: produces known hashes, recognizes the superuser, and accepts any user name", () => {
@@ -113,14 +113,14 @@ test("ip: normalizes addresses reported by the operating system", () => {
 test("checkACL", () => {
   const bobReads = [acl(Perms.READ, "digest", bob.id)];
   const cases: [string, boolean, ACL[], number, Id[]][] = [
-    ["open", true, OPEN_ACL_UNSAFE, Perms.DELETE, [here]],
+    ["open", true, OPEN_ACL_UNSAFE, Perms.DELETE, [localAddressId]],
     ["an empty ACL forbids nothing", true, [], Perms.ALL, []],
-    ["bob reads", true, bobReads, Perms.READ, [here, bob]],
-    ["bob does not write", false, bobReads, Perms.WRITE, [here, bob]],
+    ["bob reads", true, bobReads, Perms.READ, [localAddressId, bob]],
+    ["bob does not write", false, bobReads, Perms.WRITE, [localAddressId, bob]],
     ["one of two permissions is enough", true, bobReads, Perms.READ | Perms.ADMIN, [bob]],
-    ["an unauthenticated client cannot read", false, bobReads, Perms.READ, [here]],
+    ["an unauthenticated client cannot read", false, bobReads, Perms.READ, [localAddressId]],
     ["super has all permissions", true, bobReads, Perms.ADMIN, [{ scheme: "super", id: "" }]],
-    ["a network", true, [acl(Perms.ALL, "ip", "127.0.0.0/8")], Perms.WRITE, [here]],
+    ["a network", true, [acl(Perms.ALL, "ip", "127.0.0.0/8")], Perms.WRITE, [localAddressId]],
     ["a scheme without provider", false, [acl(Perms.ALL, "x509", "me")], Perms.READ, [{ scheme: "x509", id: "me" }]],
     [
       "the scheme must be the same",
@@ -139,27 +139,27 @@ test("checkACL", () => {
 test("fixupACL", () => {
   const world = OPEN_ACL_UNSAFE[0] as ACL;
   const cases: [string, ACL[] | number, ACL[], Id[]][] = [
-    ["the open ACL is unchanged", [world], [world], [here]],
-    ["duplicates are removed", [world], [world, { ...world, id: { ...world.id } }], [here]],
+    ["the open ACL is unchanged", [world], [world], [localAddressId]],
+    ["duplicates are removed", [world], [world, { ...world, id: { ...world.id } }], [localAddressId]],
     [
       "entries with different permissions are not duplicates",
       [world, acl(1, "world", "anyone")],
       [world, acl(1, "world", "anyone")],
       [],
     ],
-    ["empty", ErrorCode.INVALIDACL, [], [here]],
-    ["auth expands to the authenticated ids", [acl(31, "digest", bob.id)], CREATOR_ALL_ACL, [here, bob]],
-    ["auth without an authenticated id", ErrorCode.INVALIDACL, CREATOR_ALL_ACL, [here]],
-    ["world has one id", ErrorCode.INVALIDACL, [acl(31, "world", "everyone")], [here]],
+    ["empty", ErrorCode.INVALIDACL, [], [localAddressId]],
+    ["auth expands to the authenticated ids", [acl(31, "digest", bob.id)], CREATOR_ALL_ACL, [localAddressId, bob]],
+    ["auth without an authenticated id", ErrorCode.INVALIDACL, CREATOR_ALL_ACL, [localAddressId]],
+    ["world has one id", ErrorCode.INVALIDACL, [acl(31, "world", "everyone")], [localAddressId]],
     ["super cannot be named", ErrorCode.INVALIDACL, [acl(31, "super", "")], [{ scheme: "super", id: "" }]],
-    ["unknown scheme", ErrorCode.INVALIDACL, [acl(31, "sasl", "bob")], [here]],
-    ["null scheme", ErrorCode.INVALIDACL, [acl(31, null, "bob")], [here]],
-    ["null id", ErrorCode.MARSHALLINGERROR, [acl(31, "digest", null)], [here]],
-    ["null id in the world scheme", ErrorCode.MARSHALLINGERROR, [acl(31, "world", null)], [here]],
-    ["null id in an unknown scheme", ErrorCode.INVALIDACL, [acl(31, "sasl", null)], [here]],
-    ["null id in the auth scheme", [acl(31, "digest", bob.id)], [acl(31, "auth", null)], [here, bob]],
-    ["bad digest", ErrorCode.INVALIDACL, [acl(31, "digest", "bob")], [here]],
-    ["bad ip after a good entry", ErrorCode.INVALIDACL, [world, acl(31, "ip", "1.2.3")], [here]],
+    ["unknown scheme", ErrorCode.INVALIDACL, [acl(31, "sasl", "bob")], [localAddressId]],
+    ["null scheme", ErrorCode.INVALIDACL, [acl(31, null, "bob")], [localAddressId]],
+    ["null id", ErrorCode.MARSHALLINGERROR, [acl(31, "digest", null)], [localAddressId]],
+    ["null id in the world scheme", ErrorCode.MARSHALLINGERROR, [acl(31, "world", null)], [localAddressId]],
+    ["null id in an unknown scheme", ErrorCode.INVALIDACL, [acl(31, "sasl", null)], [localAddressId]],
+    ["null id in the auth scheme", [acl(31, "digest", bob.id)], [acl(31, "auth", null)], [localAddressId, bob]],
+    ["bad digest", ErrorCode.INVALIDACL, [acl(31, "digest", "bob")], [localAddressId]],
+    ["bad ip after a good entry", ErrorCode.INVALIDACL, [world, acl(31, "ip", "1.2.3")], [localAddressId]],
   ];
   for (const [name, expected, list, ids] of cases) assert.deepEqual(registry.fixupACL(list, ids), expected, name);
 });
@@ -167,40 +167,40 @@ test("fixupACL", () => {
 test("getACL hides hashes, whoAmI shows names, ids are added once", () => {
   const list = [acl(31, "digest", "bob:hash"), acl(1, "ip", "::1"), acl(1, "digest", "odd")];
   assert.deepEqual(maskDigests(list), [acl(31, "digest", "bob:x"), acl(1, "ip", "::1"), acl(1, "digest", "odd")]);
-  assert.deepEqual(registry.clientInfo([here, bob, { scheme: "super", id: "" }]), [
+  assert.deepEqual(registry.clientInfo([localAddressId, bob, { scheme: "super", id: "" }]), [
     { authScheme: "ip", user: "127.0.0.1" },
     { authScheme: "digest", user: "bob" },
     { authScheme: "super", user: "" },
   ]);
-  const before = [here];
-  assert.deepEqual(withIds(before, [bob, { ...here }]), [here, bob]);
-  assert.deepEqual(before, [here]);
+  const before = [localAddressId];
+  assert.deepEqual(withIds(before, [bob, { ...localAddressId }]), [localAddressId, bob]);
+  assert.deepEqual(before, [localAddressId]);
 });
 
 test("auth in an ACL cannot make a small request into a huge transaction", () => {
   const long: Id = { scheme: "digest", id: `${"b".repeat(100_000)}:hash` };
-  const many = Array.from({ length: 100 }, (_, i) => acl(31, "auth", String(i)));
-  assert.deepEqual(registry.fixupACL(many.slice(0, 1), [long]), [{ perms: 31, id: long }]);
-  assert.equal(registry.fixupACL(many, [long]), ErrorCode.INVALIDACL);
+  const authEntries = Array.from({ length: 100 }, (_, i) => acl(31, "auth", String(i)));
+  assert.deepEqual(registry.fixupACL(authEntries.slice(0, 1), [long]), [{ perms: 31, id: long }]);
+  assert.equal(registry.fixupACL(authEntries, [long]), ErrorCode.INVALIDACL);
 });
 
 test("a long ACL is matched against an address once, even though each forwarded write has a new list of ids", () => {
   let compared = 0;
-  class Counting extends IpProvider {
+  class CountingIpProvider extends IpProvider {
     override matches(id: string, expression: string): boolean {
       compared++;
       return super.matches(id, expression);
     }
   }
-  const counting = new AuthRegistry([digest, new Counting()]);
+  const countingRegistry = new AuthRegistry([digest, new CountingIpProvider()]);
   const long = Array.from({ length: 100 }, (_, i) => acl(Perms.READ, "ip", `127.0.0.${i}`));
   long.push({ perms: Perms.WRITE, id: bob }, { perms: Perms.DELETE, id: bob });
   const granted = (ids: Id[]) =>
     [Perms.READ, Perms.WRITE, Perms.DELETE, Perms.ADMIN].map((perms) =>
-      counting.checkACL(long, perms, structuredClone(ids)),
+      countingRegistry.checkACL(long, perms, structuredClone(ids)),
     );
-  assert.deepEqual(granted([here, bob]), [true, true, true, false]);
-  assert.deepEqual(granted([here]), [true, false, false, false]);
+  assert.deepEqual(granted([localAddressId, bob]), [true, true, true, false]);
+  assert.deepEqual(granted([localAddressId]), [true, false, false, false]);
   assert.equal(compared, 100);
   assert.deepEqual(granted([ipId("10.0.0.1")]), [false, false, false, false]);
 });

@@ -30,8 +30,8 @@ export class DigestProvider implements AuthProvider {
 
   authenticate(auth: Uint8Array): Id[] {
     const id = this.digest(utf8Read(auth, 0, auth.length));
-    const own = { scheme: this.scheme, id };
-    return timingSafeEquals(id, this.#superDigest ?? "") ? [{ scheme: "super", id: "" }, own] : [own];
+    const userId = { scheme: this.scheme, id };
+    return timingSafeEquals(id, this.#superDigest ?? "") ? [{ scheme: "super", id: "" }, userId] : [userId];
   }
 
   /** The id of "user:password". */
@@ -57,9 +57,9 @@ export class DigestProvider implements AuthProvider {
 }
 
 /** Compares in constant time, so that an attacker cannot recover a hash through a timing attack. */
-function timingSafeEquals(id: string, wanted: string): boolean {
-  if (id.length !== wanted.length) return false;
+function timingSafeEquals(id: string, expected: string): boolean {
+  if (id.length !== expected.length) return false;
   let difference = 0;
-  for (let i = 0; i < id.length; i++) difference |= id.charCodeAt(i) ^ wanted.charCodeAt(i);
+  for (let i = 0; i < id.length; i++) difference |= id.charCodeAt(i) ^ expected.charCodeAt(i);
   return difference === 0;
 }

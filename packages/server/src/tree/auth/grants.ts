@@ -46,8 +46,8 @@ export class Grants {
   /** Returns a bitmask of Perms. */
   of(acl: readonly ACL[], ids: readonly Id[]): number {
     const caller = this.#callers.get(ids) ?? this.#newCaller(ids);
-    const known = caller.results.get(acl);
-    if (known !== undefined) return known;
+    const cachedPerms = caller.results.get(acl);
+    if (cachedPerms !== undefined) return cachedPerms;
     const perms = this.#granted(this.#ofLongAcls.get(acl) ?? this.#newIndex(acl), caller.index);
     caller.results.set(acl, perms);
     if (++this.#resultCount % MAX_CACHED_RESULTS === 0) this.#callers = new WeakMap();
@@ -56,15 +56,15 @@ export class Grants {
 
   #granted(acl: Index, caller: Index): number {
     let perms = acl.anyone;
-    const [few, many] = acl.literal.size < caller.literal.size ? [acl, caller] : [caller, acl];
-    for (const [key, bits] of few.literal) perms |= bits & (many.literal.get(key) ?? 0);
+    const [smaller, larger] = acl.literal.size < caller.literal.size ? [acl, caller] : [caller, acl];
+    for (const [key, bits] of smaller.literal) perms |= bits & (larger.literal.get(key) ?? 0);
     for (const { id } of caller.others) perms |= id.scheme === "super" ? ALL_BITS : this.#matched(acl, id);
     return perms;
   }
 
   #matched({ others, matched }: Index, id: Id): number {
-    const known = matched?.get(keyOf(id));
-    if (known !== undefined) return known;
+    const cachedPerms = matched?.get(keyOf(id));
+    if (cachedPerms !== undefined) return cachedPerms;
     const provider = this.#providers.get(id.scheme ?? "");
     let perms = 0;
     for (const { id: entryId, perms: bits } of others) {

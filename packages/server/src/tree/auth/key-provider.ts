@@ -21,8 +21,8 @@ export class KeyProvider implements AuthProvider {
     const data = dataOf?.(KEY_PATH);
     if (data === undefined || data === null) return [{ scheme: this.scheme, id: "" }];
     const id = utf8Read(data, 0, data.length);
-    const [key, shown] = [readInt(id), readInt(utf8Read(auth, 0, auth.length))];
-    if (key === undefined || shown === undefined || (key !== 0 && shown % key !== 0)) return undefined;
+    const [key, clientKey] = [readInt(id), readInt(utf8Read(auth, 0, auth.length))];
+    if (key === undefined || clientKey === undefined || (key !== 0 && clientKey % key !== 0)) return undefined;
     return [{ scheme: this.scheme, id }];
   }
 

@@ -7,7 +7,7 @@ import { Roles, RolesError } from "./roles.ts";
 const bytes = (value: unknown) => new TextEncoder().encode(typeof value === "string" ? value : JSON.stringify(value));
 const role = (paths: Record<string, unknown>, members: unknown[] = ["sasl:alice"]) => ({ members, paths });
 
-const about: readonly (readonly [rule: string, yes: string[], no: string[]])[] = [
+const matchCases: readonly (readonly [rule: string, yes: string[], no: string[]])[] = [
   ["/", ["/"], ["/a", "/a/b"]],
   ["/**", ["/", "/a", "/a/b/c"], []],
   ["/a", ["/a"], ["/", "/a/b", "/ab"]],
@@ -18,11 +18,11 @@ const about: readonly (readonly [rule: string, yes: string[], no: string[]])[] =
   ["/aba*aba", ["/abaaba"], ["/ababa"]],
 ];
 
-for (const [path, yes, no] of about) {
-  test(`a role for ${path} matches ${yes[0]}, but not ${no[0] ?? "any other path"}`, () => {
+for (const [path, matchingPaths, otherPaths] of matchCases) {
+  test(`a role for ${path} matches ${matchingPaths[0]}, but not ${otherPaths[0] ?? "any other path"}`, () => {
     const roles = Roles.parse(bytes({ r: role({ [path]: "r" }) }));
-    for (const one of yes) assert.equal(roles.rulesFor(one).length, 1, one);
-    for (const one of no) assert.equal(roles.rulesFor(one).length, 0, one);
+    for (const nodePath of matchingPaths) assert.equal(roles.rulesFor(nodePath).length, 1, nodePath);
+    for (const nodePath of otherPaths) assert.equal(roles.rulesFor(nodePath).length, 0, nodePath);
   });
 }
 
@@ -54,7 +54,7 @@ test("matches very deep paths", () => {
   assert.equal(Roles.parse(bytes({ r: role({ [path]: "r" }) })).rulesFor(path).length, 1);
 });
 
-const refused: readonly (readonly [text: unknown, why: RegExp])[] = [
+const invalidDefinitions: readonly (readonly [text: unknown, why: RegExp])[] = [
   ["", /not JSON/],
   ["{", /not JSON/],
   [[], /an object of roles/],
@@ -75,11 +75,11 @@ const refused: readonly (readonly [text: unknown, why: RegExp])[] = [
   [{ r: role({}, [7]) }, /is not a valid identity/],
 ];
 
-for (const [text, why] of refused) {
+for (const [text, expectedError] of invalidDefinitions) {
   test(`refused: ${JSON.stringify(text)}`, () => {
     assert.throws(
       () => Roles.parse(bytes(text)),
-      (error) => error instanceof RolesError && why.test(error.message),
+      (error) => error instanceof RolesError && expectedError.test(error.message),
     );
   });
 }

@@ -54,15 +54,15 @@ export class Roles {
 
   /** Returns all rules that match a path. */
   rulesFor(path: string): Rule[] {
-    const found: Rule[] = [];
+    const matches: Rule[] = [];
     let branches = [this.#top];
     for (const name of namesOf(path)) {
       if (branches.length === 0) break;
-      for (const { below } of branches) found.push(...below);
+      for (const { below } of branches) matches.push(...below);
       branches = branches.flatMap((branch) => matchingBranches(branch, name));
     }
-    for (const { below, here } of branches) found.push(...below, ...here);
-    return found;
+    for (const { below, here } of branches) matches.push(...below, ...here);
+    return matches;
   }
 
   #add(rule: Rule): void {
@@ -91,13 +91,13 @@ function namesOf(path: string): string[] {
 function childOf({ named, wildcards }: Branch, name: string): Branch {
   const star = name.indexOf("*");
   if (star === -1) {
-    const known = named.get(name) ?? newBranch();
-    named.set(name, known);
-    return known;
+    const existing = named.get(name) ?? newBranch();
+    named.set(name, existing);
+    return existing;
   }
   const [start, end] = [name.slice(0, star), name.slice(star + 1)];
-  const known = wildcards.find((one) => one.start === start && one.end === end);
-  if (known !== undefined) return known.branch;
+  const existing = wildcards.find((wildcard) => wildcard.start === start && wildcard.end === end);
+  if (existing !== undefined) return existing.branch;
   const branch = newBranch();
   wildcards.push({ start, end, branch });
   return branch;
@@ -106,11 +106,11 @@ function childOf({ named, wildcards }: Branch, name: string): Branch {
 /** Returns the child branches that match a path segment. */
 function matchingBranches({ named, wildcards }: Branch, name: string): Branch[] {
   const exact = named.get(name);
-  const found = exact === undefined ? [] : [exact];
+  const matches = exact === undefined ? [] : [exact];
   for (const { start, end, branch } of wildcards) {
-    if (name.length >= start.length + end.length && name.startsWith(start) && name.endsWith(end)) found.push(branch);
+    if (name.length >= start.length + end.length && name.startsWith(start) && name.endsWith(end)) matches.push(branch);
   }
-  return found;
+  return matches;
 }
 
 // Parsing
@@ -129,8 +129,8 @@ function readRoles(text: string): Map<string, Rule[]> {
 
 function readRole(role: string, entry: unknown): Rule[] {
   const { members, paths, ...others } = isObject(entry) ? entry : {};
-  const [stray] = Object.keys(others);
-  if (stray !== undefined) throw new RolesError(`role ${role}: unknown key "${stray}"; expected "members" and "paths"`);
+  const [unknownKey] = Object.keys(others);
+  if (unknownKey !== undefined) throw new RolesError(`role ${role}: unknown key "${unknownKey}"; expected "members" and "paths"`);
   if (!Array.isArray(members)) throw new RolesError(`role ${role}: "members" must be a list, such as ["sasl:alice"]`);
   if (!isObject(paths)) throw new RolesError(`role ${role}: "paths" must be an object, such as {"/app/**": "rw"}`);
   const ids = members.map((member) => readMember(role, member));

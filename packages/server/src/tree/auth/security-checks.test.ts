@@ -5,7 +5,7 @@ import { createHash } from "node:crypto";
 import { test } from "node:test";
 import { type ACL, ErrorCode, type Id, OpCode, Perms, ROLES_PATH } from "@vivarium/core/protocol";
 import { AclTable, OPEN_ACL_ID } from "../acl-table.ts";
-import { Workbench } from "../testing/workbench.ts";
+import { PrepareFixture } from "../testing/workbench.ts";
 import { AuthRegistry } from "./auth-registry.ts";
 import { DigestProvider } from "./digest-provider.ts";
 import { KeyProvider } from "./key-provider.ts";
@@ -33,11 +33,11 @@ for (const [entry, identity, isGranted] of [
 }
 
 test("only the exact superDigest makes a superuser", () => {
-  const right = new DigestProvider({ hash }).digest("super:secret");
+  const correctDigest = new DigestProvider({ hash }).digest("super:secret");
   for (const [superDigest, password, isSuper] of [
-    [right, "secret", true],
-    [right, "guess", false],
-    [`${right}x`, "secret", false],
+    [correctDigest, "secret", true],
+    [correctDigest, "guess", false],
+    [`${correctDigest}x`, "secret", false],
   ] as const) {
     const ids = new DigestProvider({ hash, superDigest }).authenticate(Buffer.from(`super:${password}`));
     assert.equal(registry.isUnlimited(ids), isSuper, `${superDigest} ${password}`);
@@ -50,9 +50,9 @@ test("an auth packet without data does not authenticate", () => {
 
 test("a role grants only its own permissions, and only to its members", () => {
   const roles = Roles.parse(Buffer.from('{"readers": {"members": ["key:1"], "paths": {"/a": "r"}}}'));
-  const may = (identity: string, perms: number) => registry.checkRoles(roles, "/a", perms, [idOf(identity)]);
+  const isAllowed = (identity: string, perms: number) => registry.checkRoles(roles, "/a", perms, [idOf(identity)]);
   assert.deepEqual(
-    [may("key:1", Perms.READ), may("key:1", Perms.WRITE), may("key:2", Perms.READ)],
+    [isAllowed("key:1", Perms.READ), isAllowed("key:1", Perms.WRITE), isAllowed("key:2", Perms.READ)],
     [true, false, false],
   );
 });
@@ -83,7 +83,7 @@ test("ACLs whose hashes collide are not confused", () => {
 });
 
 test("an expired session is rejected before its permission to change the roles is checked", () => {
-  const bench = new Workbench();
-  bench.session = () => ErrorCode.SESSIONEXPIRED;
-  assert.equal(bench.err(OpCode.create, { path: ROLES_PATH, data: "{}" }), ErrorCode.SESSIONEXPIRED);
+  const fixture = new PrepareFixture();
+  fixture.checkSession = () => ErrorCode.SESSIONEXPIRED;
+  assert.equal(fixture.errorCodeOf(OpCode.create, { path: ROLES_PATH, data: "{}" }), ErrorCode.SESSIONEXPIRED);
 });

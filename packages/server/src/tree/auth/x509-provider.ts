@@ -40,8 +40,8 @@ export class X509Provider implements AuthProvider {
     const { superUser, alternativeName } = this.#options;
     const id = alternativeName === null ? certificate.subject : idInNames(certificate, alternativeName);
     if (id === undefined) return undefined;
-    const own = { scheme: this.scheme, id };
-    return id === superUser ? [{ scheme: "super", id }, own] : [own];
+    const userId = { scheme: this.scheme, id };
+    return id === superUser ? [{ scheme: "super", id }, userId] : [userId];
   }
 
   isValid(expression: string): boolean {
@@ -61,6 +61,6 @@ function idInNames(
   { alternativeNames }: CertificateNames,
   { kind, match, extract, group }: AlternativeNameRule,
 ): string | undefined {
-  const found = alternativeNames.filter((one) => one.kind === kind && match.test(one.name));
-  return found.length === 1 ? extract.exec(found[0]?.name ?? "")?.[group] : undefined;
+  const matchingNames = alternativeNames.filter((candidate) => candidate.kind === kind && match.test(candidate.name));
+  return matchingNames.length === 1 ? extract.exec(matchingNames[0]?.name ?? "")?.[group] : undefined;
 }

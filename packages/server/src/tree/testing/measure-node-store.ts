@@ -31,7 +31,7 @@ function create(path: string, zxid: number): Txn {
 }
 
 /** Runs `step` repeatedly. Prints its mean CPU time and the longest wall-clock time of a batch of sixteen. */
-function measure(what: string, times: number, step: (i: number) => void): void {
+function measure(label: string, times: number, step: (i: number) => void): void {
   let longest = 0;
   const cpu = process.cpuUsage();
   let before = performance.now();
@@ -44,7 +44,7 @@ function measure(what: string, times: number, step: (i: number) => void): void {
   }
   const { user, system } = process.cpuUsage(cpu);
   const perStep = ((user + system) * 1000) / times;
-  console.log(`${what}: ${perStep.toFixed(0)} ns each, longest batch of 16: ${longest.toFixed(2)} ms`);
+  console.log(`${label}: ${perStep.toFixed(0)} ns each, longest batch of 16: ${longest.toFixed(2)} ms`);
 }
 
 const pathOf = (i: number) => `/p${i % 1000}/node-${`${i}`.padStart(10, "0")}`;
@@ -62,12 +62,12 @@ const { nodes } = tree;
 const paths = Array.from({ length: 4096 }, (_, i) => Buffer.from(pathOf((i * 7919 * 31) % count)));
 const out = new Uint8Array(4096);
 const outView = new DataView(out.buffer);
-let found = 0;
+let foundCount = 0;
 measure("find", count, (i) => {
   const path = paths[(i * 13) & 4095] as Uint8Array;
-  if (nodes.find(path, 0, path.length) !== NONE) found++;
+  if (nodes.find(path, 0, path.length) !== NONE) foundCount++;
 });
-if (found !== count) throw new Error(`found ${found} of ${count}`);
+if (foundCount !== count) throw new Error(`found ${foundCount} of ${count}`);
 measure("find, copy Stat and data", count, (i) => {
   const path = paths[(i * 13) & 4095] as Uint8Array;
   const id = nodes.find(path, 0, path.length);
@@ -84,9 +84,9 @@ const source = tree.snapshotSource();
 const writer = new Writer(1 << 20);
 const start = performance.now();
 let bytes = 0;
-for (let more = true; more; ) {
+for (let hasMore = true; hasMore; ) {
   writer.reset();
-  more = source.writeNodes(writer, 64 * 1024);
+  hasMore = source.writeNodes(writer, 64 * 1024);
   bytes += writer.length;
 }
 source.close();

@@ -3,7 +3,7 @@ import { Reader, Writer } from "@vivarium/core/jute";
 import { OpCode } from "@vivarium/core/protocol";
 import { AuthRegistry } from "../auth/auth-registry.ts";
 import { Reads } from "../reads.ts";
-import { encodeRequest, localIpId, Workbench } from "./workbench.ts";
+import { encodeRequest, localIpId, PrepareFixture } from "./workbench.ts";
 
 const ROUNDS = 200_000;
 /** CPU time, because other programs may be running. */
@@ -12,8 +12,8 @@ const nowMs = () => process.cpuUsage().user / 1000;
 const DEPTH = 64;
 
 function measure(name: string, digest: boolean, request: (i: number) => [type: number, bytes: Uint8Array]): void {
-  const bench = new Workbench({ digest });
-  for (let i = 0; i < 1000; i++) bench.do(OpCode.create, { path: `/n${i}`, data: "x".repeat(100) });
+  const fixture = new PrepareFixture({ digest });
+  for (let i = 0; i < 1000; i++) fixture.execute(OpCode.create, { path: `/n${i}`, data: "x".repeat(100) });
   // Store the requests contiguously, as in a connection's receive buffer.
   const frames = new Writer(1 << 20);
   const types: number[] = [];
@@ -35,10 +35,10 @@ function measure(name: string, digest: boolean, request: (i: number) => [type: n
       const from = nowMs();
       for (let j = i; j < Math.min(i + DEPTH, (round + 1) * half); j++) {
         reader.reset(frames.bytes, starts[j] as number, starts[j + 1] as number);
-        if (bench.submitFrom(reader, types[j] as number).err !== 0) throw new Error(`${name} was refused`);
+        if (fixture.submitFrom(reader, types[j] as number).err !== 0) throw new Error(`${name} was refused`);
       }
       const between = nowMs();
-      bench.apply();
+      fixture.apply();
       prepareMs += between - from;
       applyMs += nowMs() - between;
     }
@@ -63,9 +63,9 @@ for (const digest of [true, false]) {
   );
 }
 
-const bench = new Workbench();
-for (let i = 0; i < 1000; i++) bench.do(OpCode.create, { path: `/n${i}`, data: "x".repeat(100) });
-const reads = new Reads({ tree: bench.tree, auth: new AuthRegistry([]) });
+const fixture = new PrepareFixture();
+for (let i = 0; i < 1000; i++) fixture.execute(OpCode.create, { path: `/n${i}`, data: "x".repeat(100) });
+const reads = new Reads({ tree: fixture.tree, auth: new AuthRegistry([]) });
 const caller = { sessionId: 1n, authInfo: [localIpId], watcher: { id: 1, process: () => undefined } };
 const gets = Array.from({ length: 1000 }, (_, i) => {
   const writer = new Writer();

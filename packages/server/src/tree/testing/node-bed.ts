@@ -5,7 +5,7 @@ import type { NodeId, NodeStore } from "../node-store.ts";
 const encoder = new TextEncoder();
 
 /** A test fixture for node storage without a DataTree. */
-export class NodeBed {
+export class NodeFixture {
   readonly parts: NodeParts;
   readonly nodes: NodeStore;
   readonly changes: NodeChanges;

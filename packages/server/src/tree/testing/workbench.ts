@@ -63,12 +63,12 @@ export interface RequestCaller {
 }
 
 /** A test fixture that combines a DataTree with Prepare and accepts requests as plain objects. */
-export class Workbench {
+export class PrepareFixture {
   readonly tree: DataTree;
   readonly prepare: Prepare;
   readonly digestMismatches: number[] = [];
   /** Decides the result of session checks. */
-  session: (request: WriteRequest, ephemeral: boolean) => number = () => ErrorCode.OK;
+  checkSession: (request: WriteRequest, ephemeral: boolean) => number = () => ErrorCode.OK;
   timeMs = 1000;
   readonly #outstanding: Prepared[] = [];
   #zxid = 0;
@@ -93,7 +93,7 @@ export class Workbench {
       rules: {
         ...kinds,
         enforceQuota: false,
-        checkSession: (request, ephemeral) => this.session(request, ephemeral),
+        checkSession: (request, ephemeral) => this.checkSession(request, ephemeral),
         ...options.rules,
       },
       nextZxid: () => ++this.#zxid,
@@ -138,14 +138,14 @@ export class Workbench {
   }
 
   /** Prepares a request after all outstanding ones, and returns its ErrorCode. */
-  err(type: number, fields: Fields, caller: RequestCaller = {}): number {
+  errorCodeOf(type: number, fields: Fields, caller: RequestCaller = {}): number {
     return this.submit(type, encodeRequest(type, fields), caller).err;
   }
 
   /** Prepares and applies a request. @throws if the request is rejected */
-  do(type: number, fields: Fields, caller: RequestCaller = {}): TxnResult {
-    const err = this.err(type, fields, caller);
-    if (err !== ErrorCode.OK) throw new Error(`refused with ${err}: ${type} ${fields["path"]}`);
+  execute(type: number, fields: Fields, caller: RequestCaller = {}): TxnResult {
+    const errorCodeOf = this.errorCodeOf(type, fields, caller);
+    if (errorCodeOf !== ErrorCode.OK) throw new Error(`refused with ${errorCodeOf}: ${type} ${fields["path"]}`);
     return this.apply().at(-1) as TxnResult;
   }
 }

@@ -8,26 +8,26 @@ export class Checker {
   readonly #leaders = new Map<number, number>();
 
   /** Checks that an epoch has only one leader, and that this leader has every transaction served so far. */
-  activated(id: number, epoch: number, tree: readonly LogEntry[]): void {
+  checkNewLeader(id: number, epoch: number, tree: readonly LogEntry[]): void {
     const other = this.#leaders.get(epoch);
     assert.ok(other === undefined, `epoch ${epoch} has leaders ${other} and ${id}`);
     this.#leaders.set(epoch, id);
     assert.ok(tree.length >= this.committed.length, `leader ${id} lacks committed transactions`);
-    this.serves(id, tree);
+    this.checkTree(id, tree);
   }
 
   /** Checks that a server's tree agrees with the global history. */
-  serves(id: number, tree: readonly LogEntry[]): void {
-    for (let index = 0; index < tree.length; index++) this.delivered(id, tree, index);
+  checkTree(id: number, tree: readonly LogEntry[]): void {
+    for (let index = 0; index < tree.length; index++) this.checkEntry(id, tree, index);
   }
 
-  delivered(id: number, tree: readonly LogEntry[], index: number): void {
+  checkEntry(id: number, tree: readonly LogEntry[], index: number): void {
     const entry = tree[index] as LogEntry;
-    const known = this.committed[index];
-    if (known === undefined) this.committed.push(entry);
+    const expectedEntry = this.committed[index];
+    if (expectedEntry === undefined) this.committed.push(entry);
     else {
-      assert.equal(entry.zxid, known.zxid, `server ${id} diverges from the global history at index ${index}`);
-      assert.deepEqual(entry.entry, known.entry, `server ${id} has different bytes for transaction ${entry.zxid}`);
+      assert.equal(entry.zxid, expectedEntry.zxid, `server ${id} diverges from the global history at index ${index}`);
+      assert.deepEqual(entry.entry, expectedEntry.entry, `server ${id} has different bytes for transaction ${entry.zxid}`);
     }
   }
 }

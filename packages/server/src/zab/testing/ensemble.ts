@@ -5,7 +5,7 @@ import { allRules, type Rules } from "../rules.ts";
 import { Checker } from "./checker.ts";
 import { versioned } from "./membership-of.ts";
 import { SeededRng } from "./seeded.ts";
-import { type Message, TestServer, type World } from "./server.ts";
+import { type Message, TestServer, type TestEnvironment } from "./server.ts";
 
 export interface EnsembleOptions {
   readonly seed: number;
@@ -37,7 +37,7 @@ const REPAIR_STEPS = 20_000;
  * or a crash. The first phase injects faults and checks safety. The second restarts all servers, which must converge on
  * one history.
  */
-export class Ensemble implements World {
+export class Ensemble implements TestEnvironment {
   nowMs = 0;
   readonly checker = new Checker();
   readonly servers = new Map<number, TestServer>();
@@ -49,7 +49,7 @@ export class Ensemble implements World {
   readonly #notifications = new Map<string, Notification[]>();
   #nextLink = 1;
   #writes = 0;
-  #chaos = true;
+  #injectsFaults = true;
 
   constructor(options: EnsembleOptions) {
     this.#options = options;
@@ -61,8 +61,8 @@ export class Ensemble implements World {
     const rules = { ...allRules, ...options.rules };
     const commitLogCount = this.#random.pick([1, 2, 4, 500]);
     const { observerMasters = false } = options;
-    const common = { membership, mayChange, rules, world: this, commitLogCount, observerMasters };
-    for (const id of [...voters, ...observers]) this.servers.set(id, new TestServer({ id, ...common }));
+    const sharedOptions = { membership, mayChange, rules, world: this, commitLogCount, observerMasters };
+    for (const id of [...voters, ...observers]) this.servers.set(id, new TestServer({ id, ...sharedOptions }));
   }
 
   #server(id: number): TestServer {
@@ -74,7 +74,7 @@ export class Ensemble implements World {
   }
 
   notify(from: number, { to, notification }: { to: number; notification: Notification }): void {
-    if (this.#chaos && this.#random.chance(0.1)) return;
+    if (this.#injectsFaults && this.#random.chance(0.1)) return;
     const key = `${from}>${to}`;
     const waiting = this.#notifications.get(key) ?? [];
     this.#notifications.set(key, [...waiting.slice(-1), notification]);
@@ -115,7 +115,7 @@ export class Ensemble implements World {
     });
   }
 
-  hangUp(id: number): void {
+  closeAllLinks(id: number): void {
     for (const { link, leader, learner } of [...this.#connections.values()]) {
       if (leader === id || learner === id) this.closeLink(link);
     }
@@ -125,7 +125,7 @@ export class Ensemble implements World {
     for (const server of this.servers.values()) server.start();
     const steps = this.#options.steps ?? STEPS;
     for (let step = 0; step < steps; step++) this.#runEvent();
-    this.#chaos = false;
+    this.#injectsFaults = false;
     for (const server of this.servers.values()) if (!server.isUp) server.start();
     for (let step = 0; step < REPAIR_STEPS; step++) {
       if (step % 50 === 0 && this.#converged()) return;
@@ -146,13 +146,13 @@ export class Ensemble implements World {
 
   #runEvent(): void {
     const random = this.#random;
-    if (this.#chaos && random.chance(0.02)) this.#fault();
-    else if (random.chance(0.15) && this.#chaos) this.#write();
-    else if (this.#options.changes && this.#chaos && random.chance(0.05)) this.#reconfigure();
+    if (this.#injectsFaults && random.chance(0.02)) this.#fault();
+    else if (random.chance(0.15) && this.#injectsFaults) this.#write();
+    else if (this.#options.changes && this.#injectsFaults && random.chance(0.05)) this.#reconfigure();
     else if (random.chance(0.02)) random.pick([...this.servers.values()]).snapshot();
-    const choices = this.#choices();
-    if (choices.length > 0 && !random.chance(this.#chaos ? 0.03 : 0.003)) random.pick(choices)();
-    else this.#passTime();
+    const choices = this.#runnableEvents();
+    if (choices.length > 0 && !random.chance(this.#injectsFaults ? 0.03 : 0.003)) random.pick(choices)();
+    else this.#advanceClock();
   }
 
   #write(): void {
@@ -183,7 +183,7 @@ export class Ensemble implements World {
   }
 
   /** The events that can run without advancing the clock. */
-  #choices(): (() => void)[] {
+  #runnableEvents(): (() => void)[] {
     const choices: (() => void)[] = [];
     for (const { link, leader, learner, up, down } of this.#connections.values()) {
       if (up.length > 0) {
@@ -199,19 +199,19 @@ export class Ensemble implements World {
       if (diskWork.length > 0) choices.push(() => diskWork.splice(this.#random.below(diskWork.length), 1)[0]?.());
       if (server.applyLag > 0) choices.push(() => server.apply());
     }
-    for (const [key, notes] of this.#notifications)
-      if (notes.length > 0) choices.push(() => this.#deliverNotification(key, notes));
+    for (const [key, notifications] of this.#notifications)
+      if (notifications.length > 0) choices.push(() => this.#deliverNotification(key, notifications));
     if (this.#closing.length > 0) choices.push(() => this.#closing.shift()?.());
     return choices;
   }
 
-  #deliverNotification(key: string, notes: Notification[]): void {
+  #deliverNotification(key: string, notifications: Notification[]): void {
     const [from, to] = key.split(">").map(Number) as [number, number];
-    const notification = notes.shift() as Notification;
+    const notification = notifications.shift() as Notification;
     if (this.#server(to).isUp) this.#server(to).receiveNotification(from, notification);
   }
 
-  #passTime(): void {
+  #advanceClock(): void {
     const due = [...this.servers.values()].reduce((a, b) => (b.deadlineMs < a.deadlineMs ? b : a));
     if (due.deadlineMs === Number.POSITIVE_INFINITY) return;
     this.nowMs = Math.max(this.nowMs, due.deadlineMs);

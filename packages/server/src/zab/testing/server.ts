@@ -28,7 +28,7 @@ import { testEntry, textOfEntry } from "./test-entry.ts";
 export type Message = { readonly packet: QuorumPacket } | { readonly snapshot: readonly LogEntry[] };
 
 /** The clock and network that a test server uses. */
-export interface World {
+export interface TestEnvironment {
   readonly nowMs: number;
   readonly checker: Checker;
   notify(from: number, output: ElectionOutput & { type: "notify" }): void;
@@ -38,7 +38,7 @@ export interface World {
   toLeader(learner: number, packet: QuorumPacket): void;
   closeLink(link: Link): void;
   /** Closes all links of this server. */
-  hangUp(id: number): void;
+  closeAllLinks(id: number): void;
   trace(id: number, text: string): void;
 }
 
@@ -48,14 +48,14 @@ export interface ServerOptions {
   readonly membership: VersionedMembership;
   readonly mayChange: boolean;
   readonly rules: Rules;
-  readonly world: World;
+  readonly world: TestEnvironment;
   readonly commitLogCount: number;
   readonly initialCounter?: number;
   /** Followers serve observers. */
   readonly observerMasters?: boolean;
 }
 
-const DIALS = 10;
+const DIAL_ATTEMPTS = 10;
 const DIAL_PAUSE_MS = 50;
 const timing = { tickTimeMs: 100, initLimit: 10, syncLimit: 5 };
 
@@ -67,7 +67,7 @@ const timing = { tickTimeMs: 100, initLimit: 10, syncLimit: 5 };
 export class TestServer {
   readonly id: number;
   readonly #options: ServerOptions;
-  readonly #world: World;
+  readonly #world: TestEnvironment;
   readonly disk: TestDisk;
   membership: Membership;
   /** Entries that are appended but not yet flushed. */
@@ -88,7 +88,7 @@ export class TestServer {
   #expectsSnapshot = false;
   /** The current leader and this server's role. Each term gets a new object. */
   term = { leader: -1, role: Role.participant as Role };
-  #dial: { leader: number; left: number; atMs: number } | null = null;
+  #dial: { leader: number; attemptsLeft: number; atMs: number } | null = null;
 
   constructor(options: ServerOptions) {
     this.#options = options;
@@ -148,7 +148,7 @@ export class TestServer {
     this.#recover();
     this.membership = this.#newMembership();
     this.election = this.#newElection();
-    this.look();
+    this.startElection();
   }
 
   /** Stops the server and discards all unflushed writes. */
@@ -167,7 +167,7 @@ export class TestServer {
     this.#master = null;
     this.#dial = null;
     this.#expectsSnapshot = false;
-    this.#world.hangUp(this.id);
+    this.#world.closeAllLinks(this.id);
   }
 
   #recover(): void {
@@ -184,7 +184,7 @@ export class TestServer {
     }
   }
 
-  look(leader?: number): void {
+  startElection(leader?: number): void {
     const basis = { zxid: this.lastZxid, peerEpoch: this.disk.currentEpoch };
     const input =
       leader === undefined ? ({ type: "look", ...basis } as const) : ({ type: "appointed", leader, ...basis } as const);
@@ -223,7 +223,7 @@ export class TestServer {
       this.leaderStep({ type: "start" });
     } else {
       this.learner = new Learner({ ...base, committedLog, role, configVersion });
-      this.#dial = { leader: this.#masterFor(vote.leader, role), left: DIALS, atMs: this.#world.nowMs };
+      this.#dial = { leader: this.#masterFor(vote.leader, role), attemptsLeft: DIAL_ATTEMPTS, atMs: this.#world.nowMs };
       this.#tryDial();
     }
   }
@@ -232,7 +232,7 @@ export class TestServer {
   #masterFor(leader: number, role: Role): number {
     const { id, membership } = this;
     const masters = membership.voters.filter((voter) => voter !== leader);
-    if (!this.#options.observerMasters || role !== Role.observer || membership.electorate.includes(id)) return leader;
+    if (!this.#options.observerMasters || role !== Role.observer || membership.allKnownVoters.includes(id)) return leader;
     return masters[this.#world.nowMs % masters.length] ?? leader;
   }
 
@@ -264,7 +264,7 @@ export class TestServer {
   }
 
   #masterStep(input: ObserverMasterInput): void {
-    for (const output of this.#master?.step(input, this.#world.nowMs) ?? []) this.#linkDo(output);
+    for (const output of this.#master?.step(input, this.#world.nowMs) ?? []) this.#performLinkOutput(output);
   }
 
   /** Connects with retries, because the leader may not have finished its election yet. */
@@ -273,8 +273,8 @@ export class TestServer {
     if (dial === null) return;
     this.#dial = null;
     if (this.#world.connect(this.id, dial.leader, this.term.role)) this.learnerStep({ type: "start" });
-    else if (dial.left === 0) this.learnerStep({ type: "disconnected" });
-    else this.#dial = { ...dial, left: dial.left - 1, atMs: this.#world.nowMs + DIAL_PAUSE_MS };
+    else if (dial.attemptsLeft === 0) this.learnerStep({ type: "disconnected" });
+    else this.#dial = { ...dial, attemptsLeft: dial.attemptsLeft - 1, atMs: this.#world.nowMs + DIAL_PAUSE_MS };
   }
 
   tick(): void {
@@ -290,11 +290,11 @@ export class TestServer {
   get deadlineMs(): number {
     if (!this.isUp) return Number.POSITIVE_INFINITY;
     if (this.#dial !== null) return this.#dial.atMs;
-    const ofLearner =
+    const learnerDeadlineMs =
       this.learner === null
         ? undefined
         : Math.min(this.learner.deadlineMs, this.#master?.deadlineMs ?? Number.POSITIVE_INFINITY);
-    return this.leader?.deadlineMs ?? ofLearner ?? this.election.deadlineMs;
+    return this.leader?.deadlineMs ?? learnerDeadlineMs ?? this.election.deadlineMs;
   }
 
   propose(text: string, successor?: number): void {
@@ -350,10 +350,10 @@ export class TestServer {
 
   leaderStep(input: LeaderInput): void {
     const outputs = this.leader?.step(input, this.#world.nowMs) ?? [];
-    for (const output of outputs) this.#leaderDo(output);
+    for (const output of outputs) this.#performLeaderOutput(output);
   }
 
-  #leaderDo(output: LeaderOutput): void {
+  #performLeaderOutput(output: LeaderOutput): void {
     const { id } = this;
     const world = this.#world;
     switch (output.type) {
@@ -364,7 +364,7 @@ export class TestServer {
         return this.#append(output);
       case "commit":
         this.#toApply.push(output);
-        return world.checker.delivered(
+        return world.checker.checkEntry(
           id,
           [...this.tree, ...this.#toApply],
           this.tree.length + this.#toApply.length - 1,
@@ -372,18 +372,18 @@ export class TestServer {
       case "activate":
         world.trace(id, `leads epoch ${output.epoch}`);
         this.#electionStep(this.election.step({ type: "established", epoch: output.epoch }, world.nowMs));
-        return world.checker.activated(id, output.epoch, this.tree);
+        return world.checker.checkNewLeader(id, output.epoch, this.tree);
       case "stepDown":
         return this.#stepDown({ ...output, reload: false });
       case "synced":
       case "clusterIdConfirmed":
         return;
       default:
-        return this.#linkDo(output);
+        return this.#performLinkOutput(output);
     }
   }
 
-  #linkDo(output: LinkOutput): void {
+  #performLinkOutput(output: LinkOutput): void {
     const { id } = this;
     const world = this.#world;
     switch (output.type) {
@@ -420,10 +420,10 @@ export class TestServer {
     const { learner } = this;
     // Skip the remaining outputs once the term has ended.
     for (const output of learner?.step(input, this.#world.nowMs) ?? [])
-      if (this.learner === learner) this.#learnerDo(output);
+      if (this.learner === learner) this.#performLearnerOutput(output);
   }
 
-  #learnerDo(output: LearnerOutput): void {
+  #performLearnerOutput(output: LearnerOutput): void {
     const { id } = this;
     const world = this.#world;
     switch (output.type) {
@@ -446,39 +446,39 @@ export class TestServer {
       case "storeSnapshot":
         return this.#storeSnapshot(output.zxid);
       case "append":
-        this.#notice(output);
+        this.#recordProposedMembership(output);
         return this.#append(output);
       case "membership":
         return this.membership.onNewLeader(output.text);
       case "commit":
-        this.#notice(output);
+        this.#recordProposedMembership(output);
         this.tree.push(output);
-        if (this.learner?.isServing) world.checker.delivered(id, this.tree, this.tree.length - 1);
+        if (this.learner?.isServing) world.checker.checkEntry(id, this.tree, this.tree.length - 1);
         this.#masterStep({ ...output, type: "committed" });
         return this.#activateMembership(output);
       case "answerPing":
         return world.toLeader(id, quorumPacket(QuorumPacketType.PING, output.zxid, new Uint8Array(0)));
       case "serve":
-        if (!this.#isStillLed(output.epoch)) return this.#stepDown({ reason: "other members", reload: false });
+        if (!this.#establishAndKeepRole(output.epoch)) return this.#stepDown({ reason: "other members", reload: false });
         world.trace(id, `serves epoch ${output.epoch}`);
         this.#electionStep(this.election.step({ type: "established", epoch: output.epoch }, world.nowMs));
-        return world.checker.serves(id, this.tree);
+        return world.checker.checkTree(id, this.tree);
       case "stepDown":
         return this.#stepDown(output);
     }
   }
 
-  #notice({ entry }: LogEntry): void {
+  #recordProposedMembership({ entry }: LogEntry): void {
     const text = textOfEntry(entry);
     if (text.startsWith("server.")) this.membership.propose(text);
   }
 
-  #isStillLed(epoch: number): boolean {
+  #establishAndKeepRole(epoch: number): boolean {
     const { membership } = this;
     const { version } = membership;
-    const isLed = membership.keepsLeader(this.term.leader);
+    const keepsLeader = membership.keepsLeader(this.term.leader);
     membership.established({ epoch, delivered: this.tree.at(-1)?.zxid ?? 0 });
-    return (membership.version === version || isLed) && membership.role === this.term.role;
+    return (membership.version === version || keepsLeader) && membership.role === this.term.role;
   }
 
   #activateMembership({ zxid, designatedLeader }: CommittedEntry): void {
@@ -544,7 +544,7 @@ export class TestServer {
       this.#replay(this.disk.log.filter(({ zxid }) => zxid > applied));
     else this.#recover();
     assert.equal(this.#committedLog.last, this.lastZxid, `server ${this.id}: memory and disk differ`);
-    this.look(successor);
+    this.startElection(successor);
   }
 }
 

@@ -77,7 +77,7 @@ function packetBytes(type: number, zxid: Zxid, value: string): Uint8Array | null
 }
 
 function parseValues(tokens: readonly string[]): Values {
-  return Object.fromEntries(tokens.map((word) => word.split("=") as [string, string]));
+  return Object.fromEntries(tokens.map((token) => token.split("=") as [string, string]));
 }
 
 function newLog(values: Values): CommittedLog {
@@ -88,10 +88,10 @@ function newLog(values: Values): CommittedLog {
   return log;
 }
 
-interface World {
+interface MachineContext {
   readonly committedLog: CommittedLog;
   /** The unreachable servers. */
-  readonly lost: Set<number>;
+  readonly unreachableServers: Set<number>;
   readonly membership: Membership;
   readonly off: string | null;
 }
@@ -108,7 +108,7 @@ function setOracleAnswer(membership: Membership, answer = "no"): Membership {
   return membership;
 }
 
-function newMachine(kind: string, values: Values, { committedLog, lost, off, membership }: World): Machine {
+function newMachine(kind: string, values: Values, { committedLog, unreachableServers, off, membership }: MachineContext): Machine {
   const rules: Rules = { ...allRules, ...(off === null ? {} : { [off]: false }) };
   const id = Number(values["id"]);
   const lastZxid = parseZxid(values["last"]);
@@ -116,7 +116,7 @@ function newMachine(kind: string, values: Values, { committedLog, lost, off, mem
   const currentEpoch = Number(values["current"] ?? acceptedEpoch);
   if (kind === "election") {
     const participant = values["role"] !== "observer";
-    const isReachable = (server: number) => !lost.has(server);
+    const isReachable = (server: number) => !unreachableServers.has(server);
     return new FastLeaderElection({ id, participant, membership, rules, isReachable }) as Machine;
   }
   const options = { id, ...timing, acceptedEpoch, currentEpoch, lastZxid, committedLog, rules };
@@ -269,7 +269,7 @@ export function runTranscript(text: string, off: string | null = null): string {
   let kind = "";
   let log = new CommittedLog(0);
   let membership = membershipFrom({});
-  const lost = new Set<number>();
+  const unreachableServers = new Set<number>();
   let nowMs = 0;
   const result: string[] = [];
   for (const line of text.split("\n")) {
@@ -283,10 +283,10 @@ export function runTranscript(text: string, off: string | null = null): string {
       nowMs = 0;
       const values = parseValues(tokens.slice(1));
       log = newLog(values);
-      lost.clear();
+      unreachableServers.clear();
       membership = membershipFrom(values);
       membership.beginTerm({ leads: kind === "leader" });
-      machine = newMachine(kind, values, { committedLog: log, lost, off, membership });
+      machine = newMachine(kind, values, { committedLog: log, unreachableServers, off, membership });
       continue;
     }
     if (type === "committedLog") {
@@ -301,7 +301,7 @@ export function runTranscript(text: string, off: string | null = null): string {
     if (type === "oracle") setOracleAnswer(membership, tokens[1]);
     if (type === "oracle" && kind !== "election") continue;
     if (type === "committed") log.add(parseZxid(tokens[1]), entry(parseZxid(tokens[1])));
-    if (type === "disconnected") lost.add(Number(tokens[1]));
+    if (type === "disconnected") unreachableServers.add(Number(tokens[1]));
     if (type === "tick") nowMs = Number(tokens[1]);
     if (type === "reconfig") membership.propose(textOf((tokens[2] ?? "").split(",").map(Number), parseZxid(tokens[1])));
     for (const output of machine?.step(parseInput(kind, tokens), nowMs) ?? []) {
