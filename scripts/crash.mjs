@@ -85,7 +85,8 @@ const TESTS = {
   ensemble: { title: "three servers", run: runEnsembleCrashTest, summary: ensembleSummary },
   reconfig: { title: "five servers with membership changes", run: runReconfigCrashTest, summary: reconfigSummary },
 };
-const selectedTest = TESTS[values.backup ? "backup" : values.reconfig ? "reconfig" : values.ensemble ? "ensemble" : "one"];
+const selectedTest =
+  TESTS[values.backup ? "backup" : values.reconfig ? "reconfig" : values.ensemble ? "ensemble" : "one"];
 console.log(`crash: ${rounds} rounds, seed ${seed}, ${selectedTest.title}`);
 try {
   const report = await selectedTest.run({

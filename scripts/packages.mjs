@@ -134,7 +134,9 @@ for (const version of [undefined, ...compilers]) {
   const nodeBinaries = version === undefined ? nodes : [process.execPath];
   const { version: name } = JSON.parse(readFileSync(join(compiler, "package.json"), "utf8"));
   results.push(
-    await step(`first use, TypeScript ${name}`, () => tryFirstUse({ project, compiler, version: name, nodes: nodeBinaries })),
+    await step(`first use, TypeScript ${name}`, () =>
+      tryFirstUse({ project, compiler, version: name, nodes: nodeBinaries }),
+    ),
   );
 }
 process.exit(results.every((passed) => passed) ? 0 : 1);

@@ -29,7 +29,10 @@ function missingFiles(content, path) {
   const links = [...content.matchAll(/\]\((?!https?:|#)([^)#\s]+)/g)].map(([, link]) => join(dirname(path), link));
   const sources = [...content.matchAll(/`(?!src)([a-z-]+\/(?:[\w-]+\/)*[\w-]+\.ts)`/g)].map(([, source]) => source);
   const exists = (file) => existsSync(join(root, file));
-  return [...links.filter((link) => !exists(link)), ...sources.filter((source) => !candidatePaths(source).some(exists))];
+  return [
+    ...links.filter((link) => !exists(link)),
+    ...sources.filter((source) => !candidatePaths(source).some(exists)),
+  ];
 }
 
 /**

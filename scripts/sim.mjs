@@ -108,7 +108,9 @@ async function runMany() {
       printedMs = nowMs;
       const hours = (simulatedMs / 3_600_000).toFixed(1);
       const elapsedSeconds = ((nowMs - startMs) / 1000).toFixed(0);
-      console.log(`  ${elapsedSeconds} s: ${seeds} of ${count} seeds, ${hours} hours simulated, ${failures.length} violations`);
+      console.log(
+        `  ${elapsedSeconds} s: ${seeds} of ${count} seeds, ${hours} hours simulated, ${failures.length} violations`,
+      );
     },
   });
   console.log(describeTally(tally, (performance.now() - startMs) / 1000));

@@ -44,7 +44,8 @@ async function measureAll(server, { rounds, ops }) {
 
 /** Returns each client's medians for one table row. */
 function mediansOf(results, index) {
-  const medianOf = (name, key) => median(results[name].map((rows) => rows[index][key]).filter((number) => number !== null));
+  const medianOf = (name, key) =>
+    median(results[name].map((rows) => rows[index][key]).filter((number) => number !== null));
   return names.map((name) => ({
     perSecond: medianOf(name, "perSecond"),
     cpuUs: medianOf(name, "cpuUs"),

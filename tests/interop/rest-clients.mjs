@@ -32,7 +32,8 @@ async function python2() {
   if (installedPython !== undefined) return installedPython;
   if (which("micromamba") === undefined)
     throw new Error("Apache's REST clients need python2, or micromamba to fetch it");
-  if (!existsSync(condaPrefix)) await must("micromamba", ["create", "-y", "-q", "-p", condaPrefix, "-c", "conda-forge", "python=2.7"]);
+  if (!existsSync(condaPrefix))
+    await must("micromamba", ["create", "-y", "-q", "-p", condaPrefix, "-c", "conda-forge", "python=2.7"]);
   return join(condaPrefix, "bin", "python2");
 }
 

@@ -22,7 +22,10 @@ const examples = [
   ...[
     { curlArgs: ["-d", "data1", ...octets, "/znodes/v1/?op=create&name=cluster1&dataformat=utf8"], status: 201 },
     { curlArgs: ["-d", "data2", ...octets, "/znodes/v1/cluster1?op=create&name=leader&dataformat=utf8"], status: 201 },
-  ].map((example) => ({ ...example, isValid: ({ path, uri }) => path.startsWith("/cluster1") && uri.startsWith("http://") })),
+  ].map((example) => ({
+    ...example,
+    isValid: ({ path, uri }) => path.startsWith("/cluster1") && uri.startsWith("http://"),
+  })),
   { curlArgs: ["/znodes/v1/"], status: 200, isValid: (node) => stat.every((name) => typeof node[name] === "number") },
   {
     curlArgs: ["/znodes/v1/?view=children"],

@@ -24,7 +24,11 @@ before(async () => {
 });
 
 async function regressedMetrics(regression: RegressionName): Promise<string[]> {
-  const { worse } = compare({ workload: WORKLOAD, measureWith: await measureWith(regression), budget: baseline.metrics });
+  const { worse } = compare({
+    workload: WORKLOAD,
+    measureWith: await measureWith(regression),
+    budget: baseline.metrics,
+  });
   return worse.map(({ metric }) => metric);
 }
 

@@ -39,7 +39,8 @@ export function compare({ workload, measureWith, budget, checksHeap = true }: Co
     const summary = `${workload}: ${name} ${actual}, budget ${allowed} (${about} per ${per === 1 ? "request" : `${per} requests`})`;
     const finding = { workload, metric: name, measured: actual, budget: allowed };
     if (actual - allowed > Math.max(allowed * tolerance, slack)) {
-      const allocatorLines = name === "heap" ? measureWith.allocators.map(({ where, bytes }) => `\n    ${bytes} ${where}`) : [];
+      const allocatorLines =
+        name === "heap" ? measureWith.allocators.map(({ where, bytes }) => `\n    ${bytes} ${where}`) : [];
       worse.push({ ...finding, text: [summary, ...allocatorLines].join("") });
     } else if (allowed - actual > Math.max(allowed * IMPROVEMENT_THRESHOLD, slack)) {
       better.push({ ...finding, text: `${summary}: lower the budget to ${actual}` });

@@ -129,7 +129,8 @@ export class MeasuredCluster {
       if (!this.#hasReceived(expectedPackets)) return false;
       const round = rounds[next++];
       if (round === undefined) return true;
-      for (let i = 0; i < round.length; i++) expectedPackets[i] = (expectedPackets[i] as number) + (packets[i] as number);
+      for (let i = 0; i < round.length; i++)
+        expectedPackets[i] = (expectedPackets[i] as number) + (packets[i] as number);
       for (let i = 0; i < round.length; i++) this.#feed(i, round[i] as Uint8Array);
       return false;
     };

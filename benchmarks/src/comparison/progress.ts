@@ -4,7 +4,8 @@ export interface Step {
   readonly name: string;
 }
 
-const formatDuration = (ms: number) => `${Math.floor(ms / 60_000)}:${String(Math.floor(ms / 1000) % 60).padStart(2, "0")}`;
+const formatDuration = (ms: number) =>
+  `${Math.floor(ms / 60_000)}:${String(Math.floor(ms / 1000) % 60).padStart(2, "0")}`;
 const BAR = 20;
 
 /** Tracks the progress of a benchmark run and estimates the remaining time from the completed steps. */

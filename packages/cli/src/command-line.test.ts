@@ -22,7 +22,17 @@ function commandLineOf(...args: string[]): CommandLine {
 }
 
 test("options and positional arguments may come in any order", () => {
-  const line = commandLineOf("server", "--set", "a=1", "zoo.cfg", "--port=5", "--set=b==2", "--config-check", "--", "--port");
+  const line = commandLineOf(
+    "server",
+    "--set",
+    "a=1",
+    "zoo.cfg",
+    "--port=5",
+    "--set=b==2",
+    "--config-check",
+    "--",
+    "--port",
+  );
   assert.deepEqual(line.operands, ["zoo.cfg", "--port"]);
   assert.equal(line.value("port"), "5");
   assert.deepEqual(line.values("set"), ["a=1", "b==2"]);
@@ -85,6 +95,9 @@ test("constants that are duplicated in definitions/ to avoid imports match the o
     Object.keys(identityFlags).map((name) => flagName(name)),
   );
   assert.equal(commandLineOf("recover", "zoo.cfg").number("epoch-increment"), DEFAULT_EPOCH_INCREMENT);
-  assert.equal(commandLineOf("purge", "data", "--keep", `${MIN_SNAP_RETAIN_COUNT}`).number("keep"), MIN_SNAP_RETAIN_COUNT);
+  assert.equal(
+    commandLineOf("purge", "data", "--keep", `${MIN_SNAP_RETAIN_COUNT}`).number("keep"),
+    MIN_SNAP_RETAIN_COUNT,
+  );
   assert.equal(parse("purge", "data", "--keep", `${MIN_SNAP_RETAIN_COUNT - 1}`).result, 2);
 });

@@ -1,4 +1,5 @@
 import { CONFIG_PATH, ErrorCode } from "@vivarium/core/protocol";
+import { AbortListeners } from "./abort-listeners.ts";
 import { failWithBadArguments, limitsProblem } from "./arguments.ts";
 import type { CallOptions } from "./call-options.ts";
 import { type ConnectTarget, formatHost, type Host } from "./connect-string.ts";
@@ -12,7 +13,6 @@ import type { Settings } from "./options.ts";
 import { type ErrorSource, Request, rejectInCallersStack } from "./request.ts";
 import { ServerList } from "./server-list.ts";
 import type { SessionEvent } from "./session-event.ts";
-import { AbortListeners } from "./signalled-calls.ts";
 import { beginSpan } from "./spans.ts";
 import type { Watcher } from "./watch-registry.ts";
 

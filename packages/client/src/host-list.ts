@@ -85,13 +85,20 @@ export class HostList {
     if (current === undefined || oldAddresses.size === 0) return false;
     if (isCurrentKept) {
       // The list grew. Move to a new server with the probability that equalizes the load.
-      const shouldMove = addedHosts.length > 0 && shuffled.length > oldAddresses.size && this.#chance(1 - oldAddresses.size / shuffled.length);
+      const shouldMove =
+        addedHosts.length > 0 &&
+        shuffled.length > oldAddresses.size &&
+        this.#chance(1 - oldAddresses.size / shuffled.length);
       if (shouldMove) this.#hosts = [...addedHosts, ...keptHosts];
       return shouldMove;
     }
     const removedCount = oldAddresses.size - keptHosts.length;
-    const keptHostProbability = (keptHosts.length * (oldAddresses.size - shuffled.length)) / (shuffled.length * removedCount);
-    this.#hosts = addedHosts.length === 0 || this.#chance(keptHostProbability) ? [...keptHosts, ...addedHosts] : [...addedHosts, ...keptHosts];
+    const keptHostProbability =
+      (keptHosts.length * (oldAddresses.size - shuffled.length)) / (shuffled.length * removedCount);
+    this.#hosts =
+      addedHosts.length === 0 || this.#chance(keptHostProbability)
+        ? [...keptHosts, ...addedHosts]
+        : [...addedHosts, ...keptHosts];
     return true;
   }
 

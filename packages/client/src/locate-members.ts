@@ -24,7 +24,8 @@ export async function locateMembers(
   options: LocateOptions,
 ): Promise<(string | null)[]> {
   const seedHosts = parseConnectString(options.hosts).hosts;
-  const countMembersOnHost = (host: string | undefined) => members.filter(({ addresses }) => addresses[0]?.host === host).length;
+  const countMembersOnHost = (host: string | undefined) =>
+    members.filter(({ addresses }) => addresses[0]?.host === host).length;
   const clientAddresses = members.map((member) => {
     if (member.client !== undefined) return formatHost(memberClientAddress(member) ?? member.client);
     const known = options.known.get(member.id);

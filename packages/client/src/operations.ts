@@ -117,7 +117,9 @@ function readEphemerals(reader: Reader, { path, chrootLength }: Request): string
   const paths = readNames(reader);
   if (chrootLength === 0) return paths;
   const chrootPrefix = `${path.slice(0, chrootLength)}/`;
-  return paths.filter((fullPath) => fullPath.startsWith(chrootPrefix)).map((fullPath) => withoutChroot(fullPath, chrootLength));
+  return paths
+    .filter((fullPath) => fullPath.startsWith(chrootPrefix))
+    .map((fullPath) => withoutChroot(fullPath, chrootLength));
 }
 
 function readCreated(reader: Reader, request: Request): CreateResult {

@@ -76,7 +76,10 @@ export function badArguments(request: Request, detail: string): Error {
 
 export function tooLarge(request: Request, size: number, limit: number): Error {
   const sizeProblem = `the request is ${size} bytes, but maxRequestBytes is ${limit}`;
-  return badArguments(request, `${sizeProblem}; the server closes the connection if a request exceeds its jute.maxbuffer`);
+  return badArguments(
+    request,
+    `${sizeProblem}; the server closes the connection if a request exceeds its jute.maxbuffer`,
+  );
 }
 
 /** Creates the error for a response that cannot be decoded. The outcome of a write is then unknown. */

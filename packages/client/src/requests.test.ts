@@ -116,7 +116,10 @@ test("an aborted or timed-out request stays in flight until its response arrives
   await run(1);
   controller.abort();
   await assert.rejects(aborted, (error) => error instanceof AbortError && error.mayHaveHappened);
-  const timedOut = assert.rejects(shortTimeoutCall, (error) => error instanceof RequestTimeoutError && error.mayHaveHappened);
+  const timedOut = assert.rejects(
+    shortTimeoutCall,
+    (error) => error instanceof RequestTimeoutError && error.mayHaveHappened,
+  );
   await run(200);
   await timedOut;
   for (const { xid } of server.received) server.last.reply(xid, 0, statBody);

@@ -88,7 +88,11 @@ test("the connection attempt fails if the server has no SASL support or does not
   await withoutSasl.run(10_000);
   assert.equal(withoutSasl.zk.state, "connected", "the client connects once the server supports SASL");
 
-  const unresponsive = await startHarness({ sasl, hostTimeoutMs: 1000, prepare: (server) => server.on("sasl", () => {}) });
+  const unresponsive = await startHarness({
+    sasl,
+    hostTimeoutMs: 1000,
+    prepare: (server) => server.on("sasl", () => {}),
+  });
   await unresponsive.run(1100);
   const [timeoutEvent] = unresponsive.events;
   assert.equal(timeoutEvent?.type, "connectFailed");

@@ -143,7 +143,12 @@ test("members are parsed from the configuration, and a malformed configuration i
     },
   });
   const members = harness.zk.members();
-  const reconfigResult = harness.zk.reconfig({ joining: "server.2=b:1:2;3", leaving: "3", leader: 2, fromConfig: 0x100000002 });
+  const reconfigResult = harness.zk.reconfig({
+    joining: "server.2=b:1:2;3",
+    leaving: "3",
+    leader: 2,
+    fromConfig: 0x100000002,
+  });
   await harness.run(50);
   assert.match(Buffer.from(harness.server.received.at(-1)?.body ?? []).toString(), /server\.2=b:1:2;3,leader=2/);
   assert.deepEqual(

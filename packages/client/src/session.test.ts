@@ -152,7 +152,10 @@ for (const { greets, expected } of badServers) {
       },
     });
     await harness.run(60_000);
-    assert.ok(harness.server.connects.length > 4 && harness.server.connects.length < 40, `${harness.server.connects.length}`);
+    assert.ok(
+      harness.server.connects.length > 4 && harness.server.connects.length < 40,
+      `${harness.server.connects.length}`,
+    );
     for (const event of harness.events) {
       assert.ok(event.type === "connectFailed" && expected.test(event.error.message), JSON.stringify(event));
       assert.equal(event.type === "connectFailed" && event.server, "10.0.0.1:2181");
@@ -170,7 +173,8 @@ test("every server in the list is tried before the first backoff", async () => {
     connectString: "10.0.0.1:2181,10.0.0.2:2181,10.0.0.3:2181",
     prepare: async (server, network) => {
       server.handshake = "closes";
-      for (const address of ["10.0.0.2", "10.0.0.3"]) otherServers.push(await ScriptedServer.start({ network, address }));
+      for (const address of ["10.0.0.2", "10.0.0.3"])
+        otherServers.push(await ScriptedServer.start({ network, address }));
       for (const other of otherServers) other.handshake = "closes";
     },
   });

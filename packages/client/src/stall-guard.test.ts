@@ -27,7 +27,8 @@ async function callbackOrderAfterPause(stallGuard: boolean): Promise<string[]> {
 test("stallGuard emits maybeExpired before continuations, immediates and timers after a process pause", async () => {
   const order = await callbackOrderAfterPause(true);
   assert.equal(order[0], "maybeExpired", order.join());
-  for (const callbackName of ["continuation", "immediate", "timer"]) assert.ok(order.includes(callbackName), order.join());
+  for (const callbackName of ["continuation", "immediate", "timer"])
+    assert.ok(order.includes(callbackName), order.join());
 });
 
 test("without stallGuard, continuations run first", async () => {

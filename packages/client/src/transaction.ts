@@ -66,9 +66,18 @@ export class Transaction<Results extends readonly unknown[] = []> {
     const fullPath = this.#host.resolve("create", path, isSequential(mode));
     throwIfInvalid("create", path, callOptionsProblem("create in a multi", options));
     throwIfInvalid("create", path, createProblem({ mode, acl, ttlMs }));
-    const commonFields = { path: fullPath, data: bytesOf(encodeOrThrow("create", path, data, codec)), acl, flags: mode };
+    const commonFields = {
+      path: fullPath,
+      data: bytesOf(encodeOrThrow("create", path, data, codec)),
+      acl,
+      flags: mode,
+    };
     if (isTtl(mode)) this.#ops.push({ type: OpCode.createTTL, ...commonFields, ttl: BigInt(ttlMs ?? 0) });
-    else this.#ops.push({ type: mode === CreateMode.CONTAINER ? OpCode.createContainer : OpCode.create2, ...commonFields });
+    else
+      this.#ops.push({
+        type: mode === CreateMode.CONTAINER ? OpCode.createContainer : OpCode.create2,
+        ...commonFields,
+      });
     return this;
   }
 
@@ -125,7 +134,12 @@ export class Transaction<Results extends readonly unknown[] = []> {
     const results = await this.#host.send(true, this.#ops, options);
     const failedIndex = results.findIndex((result) => isFailedOperation(result));
     if (failedIndex !== -1)
-      throw operationError(results[failedIndex] as MultiResult, this.#ops[failedIndex] as MultiOp, failedIndex, this.#host);
+      throw operationError(
+        results[failedIndex] as MultiResult,
+        this.#ops[failedIndex] as MultiOp,
+        failedIndex,
+        this.#host,
+      );
     return results.map((result) => outcomeOf(result, this.#host)) as unknown as Results;
   }
 }

@@ -159,7 +159,8 @@ export function deleteSubtree(zk: DeletingTarget, path: string, options: CallOpt
 async function deleteSubtrees(zk: DeletingTarget, paths: readonly string[], limits: () => CallOptions): Promise<void> {
   for (let start = 0; start < paths.length; start += MAX_CONCURRENT_CALLS) {
     const batchPaths = paths.slice(start, start + MAX_CONCURRENT_CALLS);
-    let remainingPaths = batchPaths.length < MIN_SIBLINGS_FOR_BATCH ? batchPaths : await deleteLeaves(zk, batchPaths, limits);
+    let remainingPaths =
+      batchPaths.length < MIN_SIBLINGS_FOR_BATCH ? batchPaths : await deleteLeaves(zk, batchPaths, limits);
     while (remainingPaths.length > 0) {
       await deleteSubtrees(zk, await childrenOfAll(zk, remainingPaths, limits), limits);
       remainingPaths = await deleteEach(zk, remainingPaths, limits);

@@ -45,7 +45,8 @@ async function checkInferredTypes(zk: ZooKeeper): Promise<void> {
   const mixed = await zk.multiRead().getData("/a").getChildren("/b").commit();
   assertSameType<typeof mixed, [ReadResult<GetDataResult>, ReadResult<string[]>]>(true);
   const [decoded] = await zk.multiRead().getData("/a", { codec: json<{ port: number }>() }).commit();
-  if (decoded.status === "fulfilled") assertSameType<typeof decoded.value, { data: { port: number }; stat: Stat }>(true);
+  if (decoded.status === "fulfilled")
+    assertSameType<typeof decoded.value, { data: { port: number }; stat: Stat }>(true);
   zk.multi().create("/a", 5, { codec: json<number>() }).setData("/a", 6, { codec: json<number>() });
   // @ts-expect-error: wrong type for the codec
   zk.multi().create("/a", "5", { codec: json<number>() });

@@ -97,7 +97,11 @@ test("all watches are restored on the next connection with the last seen zxid", 
   server.zxid = 41;
   server.on("exists", ({ xid }, connection) => connection.reply(xid, -101));
   const watch = (): void => undefined;
-  const watchesSet = Promise.all([zk.getData("/d", { watch }), zk.exists("/e", { watch }), zk.getChildren("/c", { watch })]);
+  const watchesSet = Promise.all([
+    zk.getData("/d", { watch }),
+    zk.exists("/e", { watch }),
+    zk.getChildren("/c", { watch }),
+  ]);
   await run(1);
   await watchesSet;
   server.received.length = 0;
@@ -148,7 +152,12 @@ const gaps: { name: string; existed: boolean | undefined; stat: Stat | null; del
     delivered: ["dataChanged /a", "childrenChanged /a"],
   },
   { name: "deleted", existed: true, stat: null, delivered: ["deleted /a"] },
-  { name: "created", existed: false, stat: { ...BASE_STAT, czxid: 21, mzxid: 21, pzxid: 21 }, delivered: ["created /a"] },
+  {
+    name: "created",
+    existed: false,
+    stat: { ...BASE_STAT, czxid: 21, mzxid: 21, pzxid: 21 },
+    delivered: ["created /a"],
+  },
   { name: "still missing", existed: false, stat: null, delivered: [] },
   {
     name: "replaced",

@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
-import { type GatewayFixture, errorOf, startGateway } from "./testing/bed.ts";
+import { errorOf, type GatewayFixture, startGateway } from "./testing/gateway-fixture.ts";
 
 async function startGatewayWithConsole(t: TestContext, isWritable: boolean): Promise<GatewayFixture> {
   const folder = mkdtempSync(join(tmpdir(), "console-"));

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { acl, CreateMode } from "@vivarium/client";
 import { sessionText } from "./node-json.ts";
 import { Servers } from "./servers.ts";
-import { errorOf, startGateway } from "./testing/bed.ts";
+import { errorOf, startGateway } from "./testing/gateway-fixture.ts";
 
 interface Clients {
   readonly total: number;
@@ -71,6 +71,8 @@ test("server paths are translated for a chroot, and paths outside it are hidden"
 
 test("a server's status has the response time under its documented key", async (t) => {
   const fixture = await startGateway(t);
-  const { servers } = (await (await fixture.send("GET", "/v1/ensemble")).json()) as { servers: Record<string, unknown>[] };
+  const { servers } = (await (await fixture.send("GET", "/v1/ensemble")).json()) as {
+    servers: Record<string, unknown>[];
+  };
   assert.equal(typeof servers[0]?.["responseTimeMs"], "number");
 });

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { type IncomingMessage, request } from "node:http";
 import { connect } from "node:net";
 import { test } from "node:test";
-import { startGateway } from "./testing/bed.ts";
+import { startGateway } from "./testing/gateway-fixture.ts";
 
 const invalidRequests: [method: string, address: string, status: number, body?: string][] = [
   ["GET", "/nothing", 404],

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { type GatewayFixture, startGateway } from "./testing/bed.ts";
+import { type GatewayFixture, startGateway } from "./testing/gateway-fixture.ts";
 
 interface Change {
   readonly type: string;
@@ -26,12 +26,14 @@ async function take(
   count: number,
 ): Promise<(Change & { id: string })[]> {
   const result = [];
-  for (let remaining = count; remaining > 0; remaining--) result.push((await events.next()).value as Change & { id: string });
+  for (let remaining = count; remaining > 0; remaining--)
+    result.push((await events.next()).value as Change & { id: string });
   return result;
 }
 
 const summarize = ({ type, path, text }: Change) => [type, path, ...(text === undefined ? [] : [text])].join(" ");
-const put = ({ send }: GatewayFixture, path: string, body: string) => send("PUT", `/v1/nodes${path}?parents=true`, { body });
+const put = ({ send }: GatewayFixture, path: string, body: string) =>
+  send("PUT", `/v1/nodes${path}?parents=true`, { body });
 
 test("a recursive stream reports each change in the subtree", async (t) => {
   const fixture = await startGateway(t);

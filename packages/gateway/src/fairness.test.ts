@@ -9,7 +9,7 @@ import { BufferPool } from "./http/buffer-pool.ts";
 import type { GatewayOptions } from "./index.ts";
 import { Sessions } from "./sessions.ts";
 import { SignIns } from "./sign-ins.ts";
-import { startGateway } from "./testing/bed.ts";
+import { startGateway } from "./testing/gateway-fixture.ts";
 import { WalkLimiter } from "./walk-limiter.ts";
 
 const ATTACKER = "192.0.2.66";

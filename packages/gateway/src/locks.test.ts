@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { type GatewayFixture, errorOf, startGateway } from "./testing/bed.ts";
+import { errorOf, type GatewayFixture, startGateway } from "./testing/gateway-fixture.ts";
 
 async function sessionOf({ send }: GatewayFixture): Promise<{ "zookeeper-session": string }> {
   const { id } = (await (await send("POST", "/v1/sessions", { body: "{}" })).json()) as { id: string };
@@ -15,7 +15,9 @@ interface Report {
 test("a released lock passes to the next session with a higher fencing token", async (t) => {
   const fixture = await startGateway(t);
   const [sessionA, sessionB] = [await sessionOf(fixture), await sessionOf(fixture)];
-  const first = (await (await fixture.send("POST", "/v1/locks/jobs/a", { headers: sessionA })).json()) as { token: number };
+  const first = (await (await fixture.send("POST", "/v1/locks/jobs/a", { headers: sessionA })).json()) as {
+    token: number;
+  };
   assert.deepEqual(await errorOf(await fixture.send("POST", "/v1/locks/jobs/a", { headers: sessionB })), {
     status: 409,
     code: "LOCKED",
@@ -64,7 +66,9 @@ test("a waiter that disconnects leaves the queue, and one whose session closes g
   };
   await fixture.send("POST", "/v1/locks/a", { headers: sessionA });
   const stop = new AbortController();
-  const abortedRequest = assert.rejects(fixture.send("POST", "/v1/locks/a?wait=300", { headers: sessionB, signal: stop.signal }));
+  const abortedRequest = assert.rejects(
+    fixture.send("POST", "/v1/locks/a?wait=300", { headers: sessionB, signal: stop.signal }),
+  );
   await untilWaiting(1);
   stop.abort();
   await Promise.all([abortedRequest, untilWaiting(0)]);

@@ -7,7 +7,7 @@ import { MemoryBudget } from "@vivarium/core/runtime";
 import { TestServer } from "@vivarium/testkit";
 import { type FeedLimits, FeedPool, Feeds } from "./events/feeds.ts";
 import { SignIns } from "./sign-ins.ts";
-import { startGateway } from "./testing/bed.ts";
+import { startGateway } from "./testing/gateway-fixture.ts";
 
 const MIB = 1 << 20;
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { digestAcl, worldAcl } from "@vivarium/client";
-import { errorOf, startGateway } from "./testing/bed.ts";
+import { errorOf, startGateway } from "./testing/gateway-fixture.ts";
 
 const PROBLEM = "application/problem+json";
 
@@ -76,7 +76,8 @@ test("a recursive listing is paginated and returns each name once", async (t) =>
   while (next !== undefined) {
     const address = `/v1/children/?recursive=true&limit=2&include=data&after=${encodeURIComponent(next)}`;
     const page = (await (await send("GET", address)).json()) as Page;
-    for (const { name, text } of page.children) if (!name.startsWith("zookeeper")) listedEntries.push(`${name}=${text}`);
+    for (const { name, text } of page.children)
+      if (!name.startsWith("zookeeper")) listedEntries.push(`${name}=${text}`);
     next = page.next;
   }
   assert.deepEqual(listedEntries, ["a=", "a/b=1", "a/b/c=2", "a/d=3", "a!=", "e="]);

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { collectLogs } from "@vivarium/core/runtime";
-import { type GatewayFixture, errorOf, startGateway } from "./testing/bed.ts";
+import { errorOf, type GatewayFixture, startGateway } from "./testing/gateway-fixture.ts";
 
 async function openSession({ send }: GatewayFixture, timeoutMs = 30_000): Promise<string> {
   const response = await send("POST", "/v1/sessions", { body: JSON.stringify({ timeoutMs }) });

@@ -42,10 +42,18 @@ export function bytesOfNames(names: readonly string[]): number {
 /**
  * Lists names depth-first in sorted order, so that a page can resume after the previous one despite concurrent changes.
  */
-export async function namesBelow(zk: ZooKeeper, top: string, walk: WalkOptions): Promise<{ names: string[]; isAll: boolean }> {
+export async function namesBelow(
+  zk: ZooKeeper,
+  top: string,
+  walk: WalkOptions,
+): Promise<{ names: string[]; isAll: boolean }> {
   const { recursive, limit, hold } = walk;
   const names: string[] = [];
-  const visit = async (prefix: string, children: readonly string[], [from = "", ...remainingCursor]: readonly string[]) => {
+  const visit = async (
+    prefix: string,
+    children: readonly string[],
+    [from = "", ...remainingCursor]: readonly string[],
+  ) => {
     const path = prefix === "" ? top : childOf(top, prefix.slice(0, -1));
     const descends = recursive && !(await areLeaves(zk, path, children.length));
     if (descends) hold(bytesOfNames(children));

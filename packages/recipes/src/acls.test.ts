@@ -28,7 +28,9 @@ async function useQueue(queue: Pick<recipes.Queue<string>, "take">, put: Promise
 }
 
 /** Runs a long-running recipe until it invokes its callback for the first time. */
-async function runUntilFirstCallback(run: (callback: () => void, options: { signal: AbortSignal }) => Promise<void>): Promise<void> {
+async function runUntilFirstCallback(
+  run: (callback: () => void, options: { signal: AbortSignal }) => Promise<void>,
+): Promise<void> {
   const controller = new AbortController();
   await run(() => controller.abort(), controller);
 }
@@ -43,7 +45,8 @@ const recipeScenarios: Readonly<Record<string, (zk: ZooKeeper) => Promise<unknow
   Semaphore: (zk) => new recipes.Semaphore(zk, PATH, { limit: 1 }).run(() => undefined, WAIT),
   inspectLocks: (zk) => recipes.inspectLocks(zk, [PATH]),
   LeaderLatch: (zk) => useAndClose(new recipes.LeaderLatch(zk, PATH), (latch) => latch.waitForLeadership(WAIT)),
-  LeaderSelector: (zk) => runUntilFirstCallback((callback, options) => new recipes.LeaderSelector(zk, PATH).run(callback, options)),
+  LeaderSelector: (zk) =>
+    runUntilFirstCallback((callback, options) => new recipes.LeaderSelector(zk, PATH).run(callback, options)),
   Barrier: async (zk) => {
     const barrier = new recipes.Barrier(zk, `${PATH}/barrier`);
     await barrier.set();
@@ -68,7 +71,9 @@ const recipeScenarios: Readonly<Record<string, (zk: ZooKeeper) => Promise<unknow
   },
   RateLimiter: (zk) => new recipes.RateLimiter(zk, PATH, { limit: 1 }).acquire(1, WAIT),
   ClusterJob: (zk) =>
-    runUntilFirstCallback((callback, options) => new recipes.ClusterJob(zk, PATH, { everyMs: 50 }).run(callback, options)),
+    runUntilFirstCallback((callback, options) =>
+      new recipes.ClusterJob(zk, PATH, { everyMs: 50 }).run(callback, options),
+    ),
   TwoPhaseCommit: async (zk) => {
     const commit = new recipes.TwoPhaseCommit(zk, `${PATH}/commit`);
     await Promise.all([commit.propose(["a"], null, WAIT), commit.proposal(WAIT).then(() => commit.vote("a", WAIT))]);

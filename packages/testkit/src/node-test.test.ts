@@ -13,10 +13,13 @@ const shared = serverTest({ shared: true });
 const seenServers: unknown[] = [];
 
 for (const round of [1, 2]) {
-  dedicatedTest(`a dedicated server starts empty, round ${round}`, async ({ server, client, chroot, connectString }) => {
-    assert.deepEqual([server.dump(), chroot, connectString], [{}, "/", server.connectString]);
-    await client.create("/a");
-  });
+  dedicatedTest(
+    `a dedicated server starts empty, round ${round}`,
+    async ({ server, client, chroot, connectString }) => {
+      assert.deepEqual([server.dump(), chroot, connectString], [{}, "/", server.connectString]);
+      await client.create("/a");
+    },
+  );
 
   shared(`a shared server has a chroot for each test, round ${round}`, async (fixtures, context) => {
     const { server, client, chroot, connectString } = fixtures;
@@ -64,7 +67,9 @@ test("a leaking test fails, and a failing test reports its own error", async () 
   assert.equal(code, 1);
   assert.match(output, /^not ok 1 - leaves\n(.*\n)*?.*left behind on the test server: 1 session \(0x/m);
   assert.match(output, /^not ok 2 - fails\n(.*\n)*?.*its own failure/m);
-  const locations = [...output.matchAll(/^ {2}location: '.*failing\.mjs:(\d+:\d+)'$/gm)].map(([, lineAndColumn]) => lineAndColumn);
+  const locations = [...output.matchAll(/^ {2}location: '.*failing\.mjs:(\d+:\d+)'$/gm)].map(
+    ([, lineAndColumn]) => lineAndColumn,
+  );
   assert.deepEqual(locations, ["5:6", "6:6"], output);
   assert.match(output, /^ok 3 - may leave/m);
   assert.match(output, /^ok 4 - is skipped # SKIP/m);

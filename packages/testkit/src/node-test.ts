@@ -1,6 +1,6 @@
 /** Test server fixtures for node:test. */
 import { after, test as nodeTest, type TestContext } from "node:test";
-import { callAsCallerOf } from "./called-from.ts";
+import { callAsCallerOf } from "./call-site.ts";
 import type { ServerFixtures, ServerTestOptions } from "./fixtures.ts";
 import { fixturesFor } from "./test-function.ts";
 

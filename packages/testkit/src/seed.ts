@@ -17,7 +17,8 @@ export function flatten(tree: SeedTree): Map<string, string | Uint8Array | null>
       return;
     }
     const nodeData = value[""] ?? null;
-    if (!isLeaf(nodeData)) throw new Error(`the data of ${parentPath || "/"}, given under "", must be text, bytes or null`);
+    if (!isLeaf(nodeData))
+      throw new Error(`the data of ${parentPath || "/"}, given under "", must be text, bytes or null`);
     if (parentPath !== "") dataByPath.set(parentPath, nodeData);
     for (const [key, childValue] of Object.entries(value)) {
       if (key === "") continue;

@@ -60,7 +60,8 @@ for (const shared of [false, true]) {
 
 test("vitest can parse each fixture's dependencies from its source", () => {
   const { server, chroot, client, connectString } = serverFixtures();
-  const dependenciesOf = (fixture: unknown): string | undefined => /^async \((\{.*?\}), use\)/.exec(String(fixture))?.[1];
+  const dependenciesOf = (fixture: unknown): string | undefined =>
+    /^async \((\{.*?\}), use\)/.exec(String(fixture))?.[1];
   assert.deepEqual([server[0], chroot, client, connectString].map(dependenciesOf), [
     "{}",
     "{ server }",

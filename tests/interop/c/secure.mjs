@@ -30,7 +30,10 @@ export async function prepareSecureC() {
   const jute = join(dir, "zookeeper-jute", "src", "main", "resources", "zookeeper.jute");
   const compiler = ["-cp", await javaClasspath(), "org.apache.jute.compiler.generated.Rcc", "-l", "c", jute];
   await must("java", compiler, { cwd: generated });
-  writeFileSync(join(generated, "config.h"), enableAllFeatures(readFileSync(join(client, "cmake_config.h.in"), "utf8")));
+  writeFileSync(
+    join(generated, "config.h"),
+    enableAllFeatures(readFileSync(join(client, "cmake_config.h.in"), "utf8")),
+  );
   const names =
     "zookeeper recordio zk_log zk_hashtable addrvec mt_adaptor zk_sasl hashtable/hashtable hashtable/hashtable_itr";
   const sources = [...names.split(" ").map((name) => `src/${name}.c`), "generated/zookeeper.jute.c"];

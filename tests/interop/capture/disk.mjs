@@ -165,7 +165,8 @@ async function ensemble() {
 }
 
 const { home, sessions } = await standalone();
-const reopen = (name, about, more, rest = {}) => captureAfterRestart({ name, about, from: home, sessions, more, ...rest });
+const reopen = (name, about, more, rest = {}) =>
+  captureAfterRestart({ name, about, from: home, sessions, more, ...rest });
 await reopen("snapshot-none", "the whole tree in a plain snapshot, digest and zxid sections", {}, { tools: true });
 const compression = "zookeeper.snapshot.compression.method";
 await reopen(
@@ -187,7 +188,11 @@ await captureFromEmpty({
   drop: ["log.1", "snapshot.0.snappy"],
 });
 const noDigest = { "zookeeper.digest.enabled": "false" };
-await captureFromEmpty({ name: "no-digest", about: "digests switched off: none in logs and snapshots", more: noDigest });
+await captureFromEmpty({
+  name: "no-digest",
+  about: "digests switched off: none in logs and snapshots",
+  more: noDigest,
+});
 await captureFromEmpty({
   name: "no-digest-no-close-paths",
   about: "as before 3.6: no digests, closeSession without paths, snapshots that end with the first seal",

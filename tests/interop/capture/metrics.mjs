@@ -47,6 +47,8 @@ try {
 } finally {
   await ensemble.stop();
 }
-const mostCompleteLines = [...allMetrics].filter((metricLine) => ![...allMetrics].some((other) => other !== metricLine && other.startsWith(`${metricLine} `)));
+const mostCompleteLines = [...allMetrics].filter(
+  (metricLine) => ![...allMetrics].some((other) => other !== metricLine && other.startsWith(`${metricLine} `)),
+);
 writeFileSync(target, `${mostCompleteLines.sort().join("\n")}\n`);
 console.log(`${mostCompleteLines.length} metrics in ${target}`);

@@ -120,9 +120,16 @@ export const operatorSteps = {
         fetchArgs,
       );
     assert.equal(await fetchFromPage(`${gateway.base}/v1/nodes/forged`), "refused");
-    await fetchFromPage(`${gateway.base}/znodes/v1/forged?name=a`, { method: "POST", mode: "no-cors", credentials: "include" });
+    await fetchFromPage(`${gateway.base}/znodes/v1/forged?name=a`, {
+      method: "POST",
+      mode: "no-cors",
+      credentials: "include",
+    });
     assert.equal(await read(gateway, "/forged/a"), 404);
-    assert.equal(await fetchFromPage(`${corsGateway.base}/v1/nodes/forged/a`, { method: "PUT", headers: basicAuth("anna") }), 201);
+    assert.equal(
+      await fetchFromPage(`${corsGateway.base}/v1/nodes/forged/a`, { method: "PUT", headers: basicAuth("anna") }),
+      201,
+    );
   },
 
   async "members can be removed, added and made leader, and the ensemble can be switched"({

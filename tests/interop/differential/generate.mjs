@@ -127,7 +127,8 @@ function multi(random, options) {
   const ops = random.list(random.int(0, 6), () => {
     const { op, make } = random.weighted(subOperations);
     const fields = subFields(make(random, options));
-    if (basePath !== undefined && random.chance(0.8)) fields.path = random.pick([basePath, basePath, `${basePath}/x`, `${basePath}/x/y`]);
+    if (basePath !== undefined && random.chance(0.8))
+      fields.path = random.pick([basePath, basePath, `${basePath}/x`, `${basePath}/x/y`]);
     return { op, ...fields };
   });
   if (random.chance(0.02)) return { ops, unfinished: true };
@@ -300,7 +301,13 @@ const timeOut = (random) => (random.chance(0.3) ? random.pick([60_001, 100_000, 
 /** Connects with a new or resumed session, takes over another connection's session, or is rejected and retries. */
 function connect(random, slot) {
   const base = { kind: "connect", slot, ...renewal(random), timeOut: timeOut(random) };
-  const wrongPassword = random.pick([null, { hex: "" }, { hex: "00".repeat(16) }, { hex: "01".repeat(16) }, { hex: "0102" }]);
+  const wrongPassword = random.pick([
+    null,
+    { hex: "" },
+    { hex: "00".repeat(16) },
+    { hex: "01".repeat(16) },
+    { hex: "0102" },
+  ]);
   const resumeStep = { ...base, session: "own" };
   return random.weighted([
     [3, [{ ...base, session: "new" }]],

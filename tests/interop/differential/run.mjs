@@ -120,7 +120,12 @@ async function reportDifference(workload, difference) {
   writeFileSync(file, `[\n${minimized.steps.map((step) => JSON.stringify(step)).join(",\n")}\n]\n`);
   const replayArgs = `--steps ${file}`;
   console.log(
-    describe({ workload: { ...workload, ...minimized, replayArgs }, names, context: minimized.steps.length, ...minimized }),
+    describe({
+      workload: { ...workload, ...minimized, replayArgs },
+      names,
+      context: minimized.steps.length,
+      ...minimized,
+    }),
   );
 }
 

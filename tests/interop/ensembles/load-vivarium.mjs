@@ -57,7 +57,8 @@ async function iterate(i, lastReadValue) {
   if (unsyncedValue < lastReadValue) print(`stale ${unsyncedValue} read after ${lastReadValue}`);
   await withRetry(() => reader.sync(`${root}/last`));
   const syncedValue = Number((await withRetry(() => reader.getData(`${root}/last`))).data.toString());
-  if (syncedValue < i) print(`unsynced ${reader.server.split(":").at(-1)} ${syncedValue} read after sync when ${i} was written`);
+  if (syncedValue < i)
+    print(`unsynced ${reader.server.split(":").at(-1)} ${syncedValue} read after sync when ${i} was written`);
   return syncedValue;
 }
 

@@ -10,7 +10,8 @@ const sids = [1, 2, 3];
 /** A silent peer is detected within one second, and an unreachable new leader is abandoned within four. */
 const config = { tickTime: 250, syncLimit: 4, initLimit: 16, clientPortAddress: "0.0.0.0" };
 
-const forEachFollower = (action) => (net, leader, others) => Promise.all(others.map((other) => action(net, leader, other)));
+const forEachFollower = (action) => (net, leader, others) =>
+  Promise.all(others.map((other) => action(net, leader, other)));
 const isolated = {
   cut: (net, { sid }) => net.isolate(sid),
   heal: (net, { sid }) => net.reconnect(sid),

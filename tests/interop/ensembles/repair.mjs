@@ -29,7 +29,8 @@ async function expectRepaired(scenario, member, quarantines) {
   if ((await scenario.ensemble.leader()).kind !== "apache") throw new Error("expected an Apache leader");
   if (existsSync(markerOf(member))) throw new Error("the member serves, but its repair marker still exists");
   const quarantineCount = readdirSync(join(member.dataDir, "quarantine")).length;
-  if (quarantineCount !== quarantines) throw new Error(`expected ${quarantines} quarantine directories, found ${quarantineCount}`);
+  if (quarantineCount !== quarantines)
+    throw new Error(`expected ${quarantines} quarantine directories, found ${quarantineCount}`);
 }
 
 const underLoad = {

@@ -226,7 +226,8 @@ export class EnsembleScenario {
     await this.start(leader);
     const remainingChildren = await this.#childrenEverywhere(`/tail-${leader.sid}`);
     this.load.resume();
-    if (remainingChildren.some((names) => names.length > 0)) throw new Error(`uncommitted writes survived: ${remainingChildren.join(" / ")}`);
+    if (remainingChildren.some((names) => names.length > 0))
+      throw new Error(`uncommitted writes survived: ${remainingChildren.join(" / ")}`);
   }
 
   async #childrenEverywhere(path) {
@@ -286,7 +287,8 @@ export class EnsembleScenario {
     await this.load.pause();
     await Promise.all(this.ensemble.members.map((member) => member.serving()));
     const { tree, problems } = await compareMembers(this.ensemble);
-    for (const [category, lines] of Object.entries(problems)) await this.check(`the same ${category} on all members`, lines);
+    for (const [category, lines] of Object.entries(problems))
+      await this.check(`the same ${category} on all members`, lines);
     await this.check("no acknowledged write is lost", this.#lost(tree));
     await this.load.end();
     const owners = this.load.programs.map(({ root }) => `${root}/alive`);

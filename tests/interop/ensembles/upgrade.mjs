@@ -76,9 +76,17 @@ export const rollingUpgrade = {
     const scenario = new EnsembleScenario({ kinds: ["vivarium", "vivarium", "vivarium"], vivarium, ...options });
     return scenario.run(async () => {
       await scenario.begin([1, 2, 3]);
-      await rollingRestart(scenario, { to: "the new version", kind: "vivarium", prepare: ({ sid }) => oldVersionIds.delete(sid) });
+      await rollingRestart(scenario, {
+        to: "the new version",
+        kind: "vivarium",
+        prepare: ({ sid }) => oldVersionIds.delete(sid),
+      });
       await scenario.step("the ensemble acquires one ID", () => confirmedId(scenario));
-      await rollingRestart(scenario, { to: "the old version", kind: "vivarium", prepare: ({ sid }) => oldVersionIds.add(sid) });
+      await rollingRestart(scenario, {
+        to: "the old version",
+        kind: "vivarium",
+        prepare: ({ sid }) => oldVersionIds.add(sid),
+      });
       const prepare = ({ sid }) => oldVersionIds.delete(sid);
       await rollingRestart(scenario, { to: "the new version again", kind: "vivarium", leaderFirst: true, prepare });
       await scenario.step("the ensemble has one ID again", () => confirmedId(scenario));

@@ -24,7 +24,10 @@ export async function openBrowser() {
   const load = createRequire(installedManifest);
   const isInstalled = () => {
     try {
-      return readFileSync(installedManifest, "utf8") === readFileSync(sourceManifest, "utf8") && load.resolve("playwright-core") !== "";
+      return (
+        readFileSync(installedManifest, "utf8") === readFileSync(sourceManifest, "utf8") &&
+        load.resolve("playwright-core") !== ""
+      );
     } catch {
       return false;
     }

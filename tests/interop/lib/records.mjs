@@ -155,7 +155,9 @@ export const responses = {
   getEphemerals: (input) => ({ ephemerals: input.vector(readString) }),
   getAllChildrenNumber: (input) => ({ totalNumber: input.int() }),
   addWatch: (input) => ({ err: input.int() }),
-  whoAmI: (input) => ({ clientInfo: input.vector((reader) => ({ authScheme: reader.string(), user: reader.string() })) }),
+  whoAmI: (input) => ({
+    clientInfo: input.vector((reader) => ({ authScheme: reader.string(), user: reader.string() })),
+  }),
   closeSession: readNothing,
 };
 

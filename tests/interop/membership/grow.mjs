@@ -141,7 +141,12 @@ export async function grow({ t, kinds, verbose = false, long = false }) {
       },
       "zkCli replaces the original members": async () => {
         await startMembers(server6);
-        await reconfigure("zkCli", server6, { members: [server4, server5, server6].map((member) => line(member)) }, [4, 5, 6]);
+        await reconfigure(
+          "zkCli",
+          server6,
+          { members: [server4, server5, server6].map((member) => line(member)) },
+          [4, 5, 6],
+        );
         for (const member of [server1, server2, server3]) await member.stop();
         await assertConsistent();
       },

@@ -69,7 +69,8 @@ export async function compareWithApache(dir) {
   const unsupported = unsupportedMetrics.flatMap(({ names }) => names);
   const [expected, exported] = [metricsOf(apachePage), metricsOf(vivariumPage)];
   assert.ok(expected.length > 100, "expected Apache to export more than 100 metrics");
-  const isExported = (metric) => exported.some((candidate) => candidate === metric || candidate.startsWith(`${metric} `));
+  const isExported = (metric) =>
+    exported.some((candidate) => candidate === metric || candidate.startsWith(`${metric} `));
   assert.deepEqual(
     expected.filter((metric) => !isExported(metric) && !unsupported.includes(metric.split(" ")[0])),
     [],

@@ -98,7 +98,9 @@ async function assertMutuallyVisible(recipe, { format, partner, zk }) {
   const discovery = new recipes.ServiceDiscovery(zk, path);
   const isMember = recipe === "member";
   const payload = { zone: "ours" };
-  const registration = await (isMember ? group.join("ours") : discovery.register({ name: "api", id: "ours", port: 1, payload }));
+  const registration = await (isMember
+    ? group.join("ours")
+    : discovery.register({ name: "api", id: "ours", port: 1, payload }));
   await partner.take(recipe, path);
   const cache = isMember ? group : discovery.service("api");
   await cache.ready({ timeoutMs: 10_000 });
@@ -124,7 +126,8 @@ async function testExclusion(t, { format, partner, zk }) {
     };
     // "passage" waits at a barrier. It cannot go first, because it does not block until the barrier is set.
     const title = `${vivariumRecipe} and ${format}'s ${partnerRecipe}`;
-    if (vivariumRecipe !== "passage") await step(t, `${title}, Vivarium first`, () => assertExclusion(acquireInVivarium, acquireInPartner));
+    if (vivariumRecipe !== "passage")
+      await step(t, `${title}, Vivarium first`, () => assertExclusion(acquireInVivarium, acquireInPartner));
     if (partnerRecipe !== "passage")
       await step(t, `${title}, ${format} first`, () => assertExclusion(acquireInPartner, acquireInVivarium));
   }

@@ -77,7 +77,8 @@ function withoutIds(text) {
 /** The outputs must be equal, unless the list of commands gives a reason why they differ. */
 function assertAsListed(vivariumOutput, referenceOutput, reason) {
   if (reason === undefined) assert.deepEqual(vivariumOutput, referenceOutput);
-  else assert.notDeepEqual(vivariumOutput, referenceOutput, `the output is equal, but is listed as different: ${reason}`);
+  else
+    assert.notDeepEqual(vivariumOutput, referenceOutput, `the output is equal, but is listed as different: ${reason}`);
 }
 
 for (const kind of against) {

@@ -131,7 +131,8 @@ class Bookies {
       this.#assertAvailable(this.#ports.filter((other) => other !== Number(port))),
     );
     await deployment.eventually("autorecovery moves all ledgers off the killed bookie", async () => {
-      for (const ledgerId of [id, ...this.#ledgers]) assert.doesNotMatch(await call("where", ledgerId), new RegExp(`:${port}`));
+      for (const ledgerId of [id, ...this.#ledgers])
+        assert.doesNotMatch(await call("where", ledgerId), new RegExp(`:${port}`));
       await this.#assertEntryCount(id, 2 * ENTRIES);
     });
     await deployment.check("autorecovery was elected auditor", async () =>

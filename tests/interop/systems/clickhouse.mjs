@@ -121,7 +121,8 @@ class Replicas {
 
   async failover(work) {
     const [firstServer, secondServer] = this.#servers;
-    const leader = (await query(firstServer, "SELECT is_leader FROM system.replicas")) === "1" ? firstServer : secondServer;
+    const leader =
+      (await query(firstServer, "SELECT is_leader FROM system.replicas")) === "1" ? firstServer : secondServer;
     await this.#deployment.kill(leader.name);
     await this.#deployment.eventually("the second server becomes leader after the leader is killed", () =>
       this.#assertAllReturn("SELECT is_leader, active_replicas FROM system.replicas", 1, 1),

@@ -60,7 +60,8 @@ export class Deployment {
         return await action();
       } catch (cause) {
         appendFileSync(join(this.dir, "tries.log"), `${new Date().toISOString()} ${cause.message}\n`);
-        const reason = this.#failure ?? (Date.now() > deadline ? `waited ${TIMEOUT_MS} ms for ${description}` : undefined);
+        const reason =
+          this.#failure ?? (Date.now() > deadline ? `waited ${TIMEOUT_MS} ms for ${description}` : undefined);
         if (reason !== undefined) throw new Error(`${reason} (${cause.message})`, { cause });
       }
     }

@@ -68,7 +68,11 @@ class Brokers {
     this.#plaintextAddresses = addresses.slice(0, 2);
     this.#saslAddresses = addresses.slice(2);
     this.#connectString = `${deployment.zookeeper.addresses}/kafka`;
-    this.#call = jvm.client(deployment, [this.#plaintextAddresses.join(), this.#saslAddresses.join(), this.#connectString]).call;
+    this.#call = jvm.client(deployment, [
+      this.#plaintextAddresses.join(),
+      this.#saslAddresses.join(),
+      this.#connectString,
+    ]).call;
   }
 
   #start(id) {
@@ -118,7 +122,8 @@ class Brokers {
 
   async features() {
     const [deployment, call] = [this.#deployment, this.#call];
-    const expectRejection = (password, errorPattern) => () => assert.rejects(call("produceAsAlice", password), errorPattern);
+    const expectRejection = (password, errorPattern) => () =>
+      assert.rejects(call("produceAsAlice", password), errorPattern);
     this.#partitions = 6;
     await call("grow", this.#partitions);
     await deployment.eventually("partitions are added", () => this.assertHealthy());
@@ -136,7 +141,10 @@ class Brokers {
     await call("allow");
     await deployment.eventually("an ACL lets the user write", () => call("produceAsAlice", "right"));
     await call("forbid");
-    await deployment.eventually("without the ACL the user is rejected again", expectRejection("right", /TopicAuthorization/));
+    await deployment.eventually(
+      "without the ACL the user is rejected again",
+      expectRejection("right", /TopicAuthorization/),
+    );
     await call("reassign", 1);
     await deployment.eventually("a partition is reassigned", () => this.#assertInSync(this.#partitions - 1));
     await call("reassign", 2);

@@ -76,7 +76,9 @@ class Stores {
     await deployment.check("an old version is refused", () =>
       assert.rejects(firstBroker.call("putAtVersion", "/policy", 0), /BadVersion/),
     );
-    await deployment.check("a lock has one owner", () => assert.rejects(secondBroker.call("lock", "/brokers/0"), /LockBusy/));
+    await deployment.check("a lock has one owner", () =>
+      assert.rejects(secondBroker.call("lock", "/brokers/0"), /LockBusy/),
+    );
     await deployment.check("a counter returns unique numbers", async () =>
       assert.notEqual(...(await this.#callAll("count"))),
     );

@@ -46,7 +46,8 @@ export class ZooKeeperServers {
 
   async #start(members, options) {
     for (const member of members) await member.start({ wait: false, ...options });
-    const allServe = async () => (await Promise.all(this.#ensemble.running.map((server) => server.mode()))).every(Boolean);
+    const allServe = async () =>
+      (await Promise.all(this.#ensemble.running.map((server) => server.mode()))).every(Boolean);
     await until("all servers to serve", allServe, WAIT_OPTIONS);
     this.assertAlive();
   }

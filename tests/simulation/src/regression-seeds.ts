@@ -74,8 +74,7 @@ export const REGRESSION_SEEDS: readonly RegressionSeed[] = [
     seed: 1018079,
     servers: 5,
     runSize: "short",
-    bug:
-      "the checker did not allow for a leader that receives its followers' last messages after the next epoch has started",
+    bug: "the checker did not allow for a leader that receives its followers' last messages after the next epoch has started",
   },
   {
     seed: 1056265,
@@ -87,24 +86,21 @@ export const REGRESSION_SEEDS: readonly RegressionSeed[] = [
     seed: 5030,
     servers: 3,
     runSize: "mixed",
-    bug:
-      "the checker compared a duplicate session's replies with the new history after the data directories were emptied",
+    bug: "the checker compared a duplicate session's replies with the new history after the data directories were emptied",
   },
   {
     seed: 3001018,
     servers: 3,
     runSize: "mixed",
     members: "changing",
-    bug:
-      "servers whose disks were full during a reconfiguration restarted with the old membership, and excluded the third server",
+    bug: "servers whose disks were full during a reconfiguration restarted with the old membership, and excluded the third server",
   },
   {
     seed: 5003789,
     servers: 5,
     runSize: "short",
     members: "changing",
-    bug:
-      "a joining server that was proposed with different ports was elected repeatedly, but no server could reach it",
+    bug: "a joining server that was proposed with different ports was elected repeatedly, but no server could reach it",
   },
   {
     seed: 395,
@@ -122,14 +118,12 @@ export const REGRESSION_SEEDS: readonly RegressionSeed[] = [
     seed: 157,
     servers: 3,
     runSize: "mixed",
-    bug:
-      "after a power failure during an election, a lost log file was mistaken for a truncation by Apache ZooKeeper",
+    bug: "after a power failure during an election, a lost log file was mistaken for a truncation by Apache ZooKeeper",
   },
   {
     seed: 227,
     servers: 5,
     runSize: "mixed",
-    bug:
-      "the watermark missed the start of an epoch after a crash, so recovery later replayed across a lost log tail",
+    bug: "the watermark missed the start of an epoch after a crash, so recovery later replayed across a lost log tail",
   },
 ];

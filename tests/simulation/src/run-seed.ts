@@ -6,8 +6,8 @@ import { checkDuplicateSessions } from "./checkers/check-duplicate-sessions.ts";
 import { checkDamagedFiles, checkFiles } from "./checkers/check-files.ts";
 import { checkNoLocalSessionsRemain, checkNoSessionsRemain } from "./checkers/check-sessions.ts";
 import { checkTree } from "./checkers/check-tree.ts";
-import type { CommittedTxn } from "./checkers/committed.ts";
 import { CommittedHistory } from "./checkers/committed-history.ts";
+import type { CommittedTxn } from "./checkers/committed-txn.ts";
 import { LeaderChecker } from "./checkers/leaders.ts";
 import { MembershipChecker } from "./checkers/memberships.ts";
 import { type Violation, violation } from "./checkers/violation.ts";
@@ -309,7 +309,11 @@ class SeedRun {
     for (const server of this.#servers) server.start();
     this.#clients[0]?.prepare();
     this.#clients[0]?.start();
-    await this.#timeline.until("the first client prepares the tree", PREPARE_MS, () => this.#clients[0]?.prepared === true);
+    await this.#timeline.until(
+      "the first client prepares the tree",
+      PREPARE_MS,
+      () => this.#clients[0]?.prepared === true,
+    );
     const oldDataCopy = this.#swarm.ending === "oldData" ? await this.#copyOneDataDirectory() : null;
     for (const client of this.#clients.slice(1)) client.start();
     trace.add("-", "phase", `chaos for ${this.#swarm.chaosMs} ms`);
@@ -347,7 +351,9 @@ class SeedRun {
   /** Leaves one member without a quorum long enough for it to serve read-only clients. */
   async #loseQuorum(): Promise<void> {
     const remainingServer = this.#sim.rng("modes").pick(this.#servers);
-    await this.#timeline.until("every server serves", ELECTION_MS, () => this.#servers.every((server) => server.isServing));
+    await this.#timeline.until("every server serves", ELECTION_MS, () =>
+      this.#servers.every((server) => server.isServing),
+    );
     this.#sim.trace.add("-", "phase", `all servers except ${remainingServer.name} are killed`);
     const others = this.#servers.filter((server) => server !== remainingServer);
     for (const server of others) server.kill();
@@ -528,7 +534,9 @@ class SeedRun {
       this.#memberships.checkFinalMembership(name, membership);
       const { digestAlarm } = running.status();
       if (digestAlarm !== "closed") {
-        this.#timeline.report(violation("equal zxid, equal digest", `the digest alarm of ${name} is ${digestAlarm}`, name));
+        this.#timeline.report(
+          violation("equal zxid, equal digest", `the digest alarm of ${name} is ${digestAlarm}`, name),
+        );
       }
     }
     this.#timeline.throwIfViolated();

@@ -61,19 +61,28 @@ export const createTTL = (path: string, ttlMs: number) =>
   });
 
 export const remove = (path: string) => encodeRequest(OpCode.delete, DeleteRequest, { path, version: -1 });
-export const exists = (path: string, watch = false) => encodeRequest(OpCode.exists, WatchedPathRequest, { path, watch });
-export const getData = (path: string, watch = false) => encodeRequest(OpCode.getData, WatchedPathRequest, { path, watch });
-export const getChildren = (path: string, watch = false) => encodeRequest(OpCode.getChildren, WatchedPathRequest, { path, watch });
+export const exists = (path: string, watch = false) =>
+  encodeRequest(OpCode.exists, WatchedPathRequest, { path, watch });
+export const getData = (path: string, watch = false) =>
+  encodeRequest(OpCode.getData, WatchedPathRequest, { path, watch });
+export const getChildren = (path: string, watch = false) =>
+  encodeRequest(OpCode.getChildren, WatchedPathRequest, { path, watch });
 export const setData = (path: string, data: string | Uint8Array, version = -1) =>
   encodeRequest(OpCode.setData, SetDataRequest, { path, data: bytesOf(data), version });
-export const setACL = (path: string, acl: ACL[]) => encodeRequest(OpCode.setACL, SetACLRequest, { path, acl, version: -1 });
+export const setACL = (path: string, acl: ACL[]) =>
+  encodeRequest(OpCode.setACL, SetACLRequest, { path, acl, version: -1 });
 export const check = (path: string) => encodeRequest(OpCode.check, CheckVersionRequest, { path, version: -1 });
 export const deleteContainer = (path: string) => encodeRequest(OpCode.deleteContainer, PathRequest, { path });
 export const sync = (path: string) => encodeRequest(OpCode.sync, PathRequest, { path });
 export const addWatch = (path: string, mode: number) => encodeRequest(OpCode.addWatch, AddWatchRequest, { path, mode });
 /** Sets an exists watch on each path. */
 export const watchAll = (paths: string[]): Request => ({
-  ...encodeRequest(OpCode.setWatches, SetWatches, { relativeZxid: 0, dataWatches: [], existWatches: paths, childWatches: [] }),
+  ...encodeRequest(OpCode.setWatches, SetWatches, {
+    relativeZxid: 0,
+    dataWatches: [],
+    existWatches: paths,
+    childWatches: [],
+  }),
   xid: SpecialXid.setWatches,
 });
 

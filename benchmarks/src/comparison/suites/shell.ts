@@ -123,13 +123,18 @@ const terminalSuite: Suite = {
         ["tree", TOP],
         ["find", TOP, "n"],
       ]) {
-        const [key, description] = [`shell.${args[0]}.${size}`, `${args[0]} of ${count.toLocaleString("en-US")} znodes`];
+        const [key, description] = [
+          `shell.${args[0]}.${size}`,
+          `${args[0]} of ${count.toLocaleString("en-US")} znodes`,
+        ];
         setStatus(description);
         const timings = await runInTerminal(shell.command(...args), { dropsOutput: true });
         record(megabytes(key, `shell: memory of ${description}`, timings.peakMegabytes));
         if (size === "small") continue;
         record(seconds(`${key}.time`, `shell: ${description}`, timings.tookMs / 1000));
-        record(milliseconds(`${key}.silence`, `shell: ${description}, longest time without progress`, timings.silenceMs));
+        record(
+          milliseconds(`${key}.silence`, `shell: ${description}, longest time without progress`, timings.silenceMs),
+        );
       }
     }
   }),

@@ -91,7 +91,10 @@ async function requests(context: RunContext, server: SecureServer): Promise<void
  */
 function secureNetwork(): Network {
   const clientPem = readFileSync(pipelined.certificate);
-  const options = { secureContext: createSecureContext({ key: clientPem, cert: clientPem, ca: [] }), rejectUnauthorized: false };
+  const options = {
+    secureContext: createSecureContext({ key: clientPem, cert: clientPem, ca: [] }),
+    rejectUnauthorized: false,
+  };
   return {
     listen: (...args) => network.listen(...args),
     connect({ host, port }) {

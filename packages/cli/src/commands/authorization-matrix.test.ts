@@ -69,7 +69,8 @@ const reader: Rule = (situation) => client(situation) && ["reader", "owner", "ro
 const owner: Rule = (situation) => client(situation) && ["owner", "root"].includes(situation.caller);
 const authenticated: Rule = (situation) => client(situation) || situation.caller === "root";
 /** Vivarium-specific commands require the superuser, or a user named in the ACL of /. world:anyone is not enough. */
-const namedAdministrator: Rule = (situation) => situation.caller === "root" || (owner(situation) && !situation.isRootOpen);
+const namedAdministrator: Rule = (situation) =>
+  situation.caller === "root" || (owner(situation) && !situation.isRootOpen);
 /** Commands inherited from Apache also allow any caller with an Authorization header if / has the open ACL. */
 const administrator: Rule = (situation) =>
   namedAdministrator(situation) || (situation.isRootOpen && client(situation) && situation.caller !== "anonymous");
@@ -219,7 +220,11 @@ const GATEWAY_ROUTES: Record<string, Expectation> = {
     refusedStatus: [410],
   },
   "GET /v1/locks/*": { rule: reader, url: nodeUrl("/v1/locks", "/lock") },
-  "POST /v1/locks/*": { ...writeExpectation(200, nodeUrl("/v1/locks", "/lock")), inSession: true, refusedStatus: [410] },
+  "POST /v1/locks/*": {
+    ...writeExpectation(200, nodeUrl("/v1/locks", "/lock")),
+    inSession: true,
+    refusedStatus: [410],
+  },
   // No caller can release a lock that its session does not hold.
   "DELETE /v1/locks/*": { rule: client, inSession: true, url: nodeUrl("/v1/locks"), status: 409, refusedStatus: [410] },
 
@@ -240,7 +245,10 @@ const GATEWAY_ROUTES: Record<string, Expectation> = {
     changesState: true,
   },
   // Removing a server that is not a member writes a new version of the same configuration.
-  "POST /v1/ensemble/members": { ...writeExpectation(200, () => "/v1/ensemble/members"), body: () => ({ leaving: [9] }) },
+  "POST /v1/ensemble/members": {
+    ...writeExpectation(200, () => "/v1/ensemble/members"),
+    body: () => ({ leaving: [9] }),
+  },
 
   // A sign-in only stores credentials. The server checks them with each request.
   "GET /v1/sign-in": PUBLIC,
@@ -412,7 +420,12 @@ function headersOf({ port }: Entry, caller: Caller): Record<string, string> {
 }
 
 /** Makes one request, and returns how its outcome differs from the expectation. */
-async function deviationsOf(entry: Entry, situation: AccessContext, member: Member, target: ProtectedNodes): Promise<string[]> {
+async function deviationsOf(
+  entry: Entry,
+  situation: AccessContext,
+  member: Member,
+  target: ProtectedNodes,
+): Promise<string[]> {
   const { port, method, path, expectation } = entry;
   const fixture = await target.fixture();
   const origin = `http://127.0.0.1:${port === "admin" ? member.adminPort : member.httpPort}`;
@@ -494,7 +507,11 @@ function isRelevant({ rule }: Expectation, mode: Mode, isRootOpen: boolean): boo
   const defaultMode = { settings: {} };
   if (isRootOpen && !differs({ mode: defaultMode, isRootOpen }, { mode: defaultMode, isRootOpen: false })) return false;
   const isDefaultMode = Object.keys(mode.settings).length === 0;
-  return isDefaultMode || mode.admittedCallers !== undefined || differs({ mode, isRootOpen }, { mode: defaultMode, isRootOpen });
+  return (
+    isDefaultMode ||
+    mode.admittedCallers !== undefined ||
+    differs({ mode, isRootOpen }, { mode: defaultMode, isRootOpen })
+  );
 }
 
 for (const [modeName, mode] of Object.entries(MODES)) {

@@ -11,7 +11,18 @@ import { startLiveServer } from "../testing/live-server.ts";
 
 const benchCommand = cliCommand("bench");
 
-const smallRunArgs = ["--seconds", "0.1", "--connections", "3", "--window", "5", "--sessions", "8", "--children", "100"];
+const smallRunArgs = [
+  "--seconds",
+  "0.1",
+  "--connections",
+  "3",
+  "--window",
+  "5",
+  "--sessions",
+  "8",
+  "--children",
+  "100",
+];
 
 /**
  * Two workloads wait for sessions to expire. With a shorter timeout, the others would lose sessions on a busy machine.
@@ -52,7 +63,8 @@ test("every workload reports results and deletes its nodes", async () => {
     for (const { name } of workloads) {
       const workloadResults = results.filter(({ key }) => key === name || key.startsWith(`${name}.`));
       // Zero is valid: 0.1 seconds can be too short to send a megabyte, and a fan-out can finish before a ping.
-      for (const { key, value } of workloadResults) assert.ok(value >= 0 && Number.isFinite(value), `${key} is ${value}`);
+      for (const { key, value } of workloadResults)
+        assert.ok(value >= 0 && Number.isFinite(value), `${key} is ${value}`);
       assert.ok(
         workloadResults.some(({ value }) => value > 0),
         `results of ${name}`,
@@ -131,7 +143,10 @@ test("a server that stops or is unreachable is reported", async () => {
       FakeTerminal.prototype.printError.call(terminal, text);
       void server.stop();
     };
-    assert.equal(await benchCommand({ args: [hostPort, "--only", "writes", ...smallRunArgs, "--seconds", "5"], terminal }), 1);
+    assert.equal(
+      await benchCommand({ args: [hostPort, "--only", "writes", ...smallRunArgs, "--seconds", "5"], terminal }),
+      1,
+    );
     assert.match(terminal.errors, /could not delete \/vivarium-bench-\w+; remove it manually/);
     const late = new FakeTerminal();
     assert.equal(await benchCommand({ args: [hostPort, ...smallRunArgs], terminal: late }), 1);

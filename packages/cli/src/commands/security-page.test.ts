@@ -82,7 +82,9 @@ test("digest: the documented hashes match their passwords, and the superuser byp
   assert.ok(page.includes(`digest:${digestId("alice", "secret")}`));
   const { address } = await serve(PORT + settings);
   const [alice, root, other] = await Promise.all(
-    ["alice:secret", "super:admin", "alice:guess"].map((auth) => connect(address, { auth: [{ scheme: "digest", auth }] })),
+    ["alice:secret", "super:admin", "alice:guess"].map((auth) =>
+      connect(address, { auth: [{ scheme: "digest", auth }] }),
+    ),
   );
   assert.ok(alice && root && other);
   await alice.create("/hers", "data", { acl: CREATOR_ALL_ACL });

@@ -32,7 +32,10 @@ test("the shell on a pseudo-terminal", { skip: noPseudoTerminal }, async (t) => 
   t.after(() => server.stop());
   const environment = { XDG_STATE_HOME: await folderOf(t) };
   const openTerminal = (): PseudoTerminal => {
-    const pseudoTerminal = new PseudoTerminal([process.execPath, bin, "shell", `127.0.0.1:${server.address.port}`], environment);
+    const pseudoTerminal = new PseudoTerminal(
+      [process.execPath, bin, "shell", `127.0.0.1:${server.address.port}`],
+      environment,
+    );
     t.after(() => pseudoTerminal.close());
     return pseudoTerminal;
   };

@@ -176,7 +176,9 @@ export class LoadSession {
 
   #handleConnectionLoss(error: Error): void {
     if (this.connectionError !== undefined) return;
-    this.connectionError = new Error(`lost the connection to ${this.address.host}:${this.address.port}: ${error.message}`);
+    this.connectionError = new Error(
+      `lost the connection to ${this.address.host}:${this.address.port}: ${error.message}`,
+    );
     clearInterval(this.#pings);
     this.#connection.destroy();
     if (this.#closing !== undefined) return this.#closing();

@@ -89,7 +89,8 @@ export function readInvocation(args: readonly string[], commands: readonly Comma
   const has = (name: string): boolean => first[name] === true || second[name] === true;
   const optionValue = <T>(name: string): T | undefined => (second[name] ?? first[name]) as T | undefined;
   const timeoutMs =
-    optionValue<number>("timeout") ?? (Math.ceil((optionValue<number>("connectTimeout") ?? 0) * 1000) || DEFAULT_TIMEOUT_MS);
+    optionValue<number>("timeout") ??
+    (Math.ceil((optionValue<number>("connectTimeout") ?? 0) * 1000) || DEFAULT_TIMEOUT_MS);
   return {
     hosts: optionValue<string>("server") ?? (isHosts ? hosts : DEFAULT_HOSTS),
     command: [...tokenize(optionValue("runOnce") ?? "").map(({ text }) => text), ...(second["hosts"] as string[])],

@@ -27,7 +27,11 @@ export async function runShell(options: RunShellOptions): Promise<number> {
   try {
     const parsed = readInvocation(args, commands);
     const identity = await clientIdentity(parsed.identity, options.environment);
-    const invocation = { ...parsed, hosts: await resolveHosts(parsed, options), client: { ...parsed.client, ...identity } };
+    const invocation = {
+      ...parsed,
+      hosts: await resolveHosts(parsed, options),
+      client: { ...parsed.client, ...identity },
+    };
     if (invocation.help) {
       output.write(shellHelp);
       return 0;

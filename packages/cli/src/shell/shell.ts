@@ -47,7 +47,9 @@ export class CommandShell implements Shell {
     this.progress = options.progress;
     this.connection = options.connection;
     this.commands = new Map(
-      options.commands.flatMap((command) => [command.name, ...(command.aliases ?? [])].map((name) => [name, command] as const)),
+      options.commands.flatMap((command) =>
+        [command.name, ...(command.aliases ?? [])].map((name) => [name, command] as const),
+      ),
     );
     this.watches = new Watches((event) => options.show({ kind: "event", event }));
   }

@@ -13,7 +13,9 @@ if (server === undefined) throw new Error("usage: node contract-main.js host:por
 
 let passed = 0;
 let failed = 0;
-for (const contractCase of [...dataCases, ...sessionCases, ...exampleCases].filter(({ name }) => name.includes(filter))) {
+for (const contractCase of [...dataCases, ...sessionCases, ...exampleCases].filter(({ name }) =>
+  name.includes(filter),
+)) {
   try {
     await runCase(contractCase, server);
     console.log(`ok ${contractCase.name}`);

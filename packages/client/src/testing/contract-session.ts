@@ -200,7 +200,10 @@ export const sessionCases: ContractCase[] = [
       await proxied.exists("/new", { watch: listener });
       await proxied.getData("/gone", { watch: listener });
       await proxied.addWatch("/a", { listener: (event) => events.push(`persistent ${formatEvent(event)}`) });
-      await proxied.addWatch("/", { recursive: true, listener: (event) => events.push(`recursive ${formatEvent(event)}`) });
+      await proxied.addWatch("/", {
+        recursive: true,
+        listener: (event) => events.push(`recursive ${formatEvent(event)}`),
+      });
       proxy.accepts = false;
       const suspended = sessionEvent(proxied, "suspended");
       proxy.cut();

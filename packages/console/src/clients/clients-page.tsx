@@ -57,7 +57,9 @@ export function ClientsPage() {
         {value !== undefined && value.clients.length > 0 && (
           <Table clients={value.clients} selectedSession={selectedSession} onChoose={setSelectedSession} />
         )}
-        {selectedSession !== undefined && <ClientPanel key={selectedSession} session={selectedSession} onClose={() => setSelectedSession(undefined)} />}
+        {selectedSession !== undefined && (
+          <ClientPanel key={selectedSession} session={selectedSession} onClose={() => setSelectedSession(undefined)} />
+        )}
       </div>
     </main>
   );

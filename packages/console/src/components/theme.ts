@@ -4,7 +4,9 @@ import { signal } from "@preact/signals";
 const KEY = "vivarium.theme";
 const savedTheme = localStorage.getItem(KEY);
 
-export const isDark = signal(savedTheme === null ? matchMedia("(prefers-color-scheme: dark)").matches : savedTheme === "dark");
+export const isDark = signal(
+  savedTheme === null ? matchMedia("(prefers-color-scheme: dark)").matches : savedTheme === "dark",
+);
 apply();
 
 export function switchTheme(): void {

@@ -37,7 +37,11 @@ export function VirtualList({ count, render, onRange, current, chosen, revision 
   useEffect(() => onRange?.(first, end), [first, end, count, revision]);
   useLayoutEffect(() => scrollIntoView(container.current, { current, ratio }), [chosen, current === -1]);
   return (
-    <div class="rows" ref={container} onScroll={({ currentTarget: { scrollTop } }) => setView({ top: scrollTop, height })}>
+    <div
+      class="rows"
+      ref={container}
+      onScroll={({ currentTarget: { scrollTop } }) => setView({ top: scrollTop, height })}
+    >
       <div class="rows-content" style={{ height: `${listPx}px` }}>
         <div style={{ transform: `translateY(${top + first * ROW_PX - top * ratio}px)` }}>
           {Array.from({ length: end - first }, (_, nth) => render(first + nth))}
@@ -57,7 +61,10 @@ function useSize(container: RefObject<HTMLDivElement | null>, onHeight: (px: num
 }
 
 /** Scrolls by the smallest distance that makes the row visible. */
-function scrollIntoView(container: HTMLDivElement | null, { current, ratio }: { current: number; ratio: number }): void {
+function scrollIntoView(
+  container: HTMLDivElement | null,
+  { current, ratio }: { current: number; ratio: number },
+): void {
   if (container === null || current < 0) return;
   const [fromPx, untilPx] = [current * ROW_PX, (current + 1) * ROW_PX];
   const topPx = container.scrollTop * ratio;

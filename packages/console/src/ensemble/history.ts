@@ -75,7 +75,9 @@ function measureSample(
   };
   if ("rate" in measure) {
     const increase = growth(measure.rate);
-    return increase === null || before === undefined ? null : (increase * 1000) / (sample.timestampMs - before.timestampMs);
+    return increase === null || before === undefined
+      ? null
+      : (increase * 1000) / (sample.timestampMs - before.timestampMs);
   }
   const [count, sum] = [growth(`zk_cnt_${measure.average}`), growth(`zk_sum_${measure.average}`)];
   return count === null || sum === null || count === 0 ? null : sum / count;

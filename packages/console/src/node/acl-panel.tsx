@@ -35,7 +35,9 @@ export function AclPanel({ path, stat }: { readonly path: string; readonly stat:
       return below;
     });
     if (descendantCount !== undefined)
-      notify(descendantCount === 0 ? "Permissions saved." : `Permissions saved, including ${descendantCount} descendants.`);
+      notify(
+        descendantCount === 0 ? "Permissions saved." : `Permissions saved, including ${descendantCount} descendants.`,
+      );
     await load();
   };
   const change = (nth: number, entry: AclEntry | undefined) =>

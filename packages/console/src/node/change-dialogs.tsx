@@ -46,7 +46,12 @@ export function CreateDialog({ parent }: { readonly parent: string }) {
         <legend>Type</legend>
         {Object.entries(KINDS).map(([kindName, meaning]) => (
           <label key={kindName}>
-            <input type="radio" name="kind" checked={kind === kindName} onChange={() => setKind(kindName as typeof kind)} />{" "}
+            <input
+              type="radio"
+              name="kind"
+              checked={kind === kindName}
+              onChange={() => setKind(kindName as typeof kind)}
+            />{" "}
             {kindName === "ttl" ? "Time to live" : kindName} <small>{meaning}</small>
           </label>
         ))}

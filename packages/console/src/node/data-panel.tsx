@@ -54,7 +54,9 @@ function useSyntaxError(draft: Draft | undefined): string | undefined {
   const [problem, setProblem] = useState<string>();
   useEffect(() => {
     let isLatest = true;
-    void findSyntaxError(draft?.text ?? "", draft?.format ?? "text").then((syntaxError) => isLatest && setProblem(syntaxError));
+    void findSyntaxError(draft?.text ?? "", draft?.format ?? "text").then(
+      (syntaxError) => isLatest && setProblem(syntaxError),
+    );
     return () => {
       isLatest = false;
     };

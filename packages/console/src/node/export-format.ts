@@ -40,14 +40,26 @@ export function planImport(path: string, file: ExportFile, subtree: readonly Chi
   const [creates, updates]: Operation[][] = [[], []];
   let unchanged = 0;
   for (const relativePath of Object.keys(file).sort()) {
-    if (!relativePath.startsWith("/")) throw new Error(`Invalid path "${relativePath}" in the file: it must begin with /.`);
+    if (!relativePath.startsWith("/"))
+      throw new Error(`Invalid path "${relativePath}" in the file: it must begin with /.`);
     const importedData = encodedDataOf(file[relativePath] ?? null);
     const targetPath = pathBelow(path, relativePath.slice(1));
     const existingNode = existing.get(relativePath);
     if (existingNode === undefined)
-      creates?.push({ op: "create", path: targetPath, ...importedData, ...createOptionsOf(file[relativePath] ?? null) });
+      creates?.push({
+        op: "create",
+        path: targetPath,
+        ...importedData,
+        ...createOptionsOf(file[relativePath] ?? null),
+      });
     else if (String(bytesOf(existingNode) ?? "") === String(bytesOf(importedData) ?? "")) unchanged++;
-    else updates?.push({ op: "set", path: targetPath, ...(existingNode.stat && { version: existingNode.stat.version }), ...importedData });
+    else
+      updates?.push({
+        op: "set",
+        path: targetPath,
+        ...(existingNode.stat && { version: existingNode.stat.version }),
+        ...importedData,
+      });
   }
   return { creates: creates ?? [], updates: updates ?? [], unchanged };
 }

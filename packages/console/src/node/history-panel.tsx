@@ -84,7 +84,9 @@ export function HistoryPanel({ path, node, onRestored }: HistoryPanelProps) {
           </ul>
         </>
       )}
-      {selectedChange !== undefined && <Version path={path} node={node} change={selectedChange} acl={acl} onRestored={onRestored} />}
+      {selectedChange !== undefined && (
+        <Version path={path} node={node} change={selectedChange} acl={acl} onRestored={onRestored} />
+      )}
     </section>
   );
 }
@@ -157,7 +159,11 @@ function Version({ path, node, change, acl, onRestored }: VersionProps) {
       <header>
         <h3>At {change.zxid}</h3>
         <span class="muted">
-          {currentText === undefined ? "" : currentText === text ? "identical to the current data" : "compared with the current data"}
+          {currentText === undefined
+            ? ""
+            : currentText === text
+              ? "identical to the current data"
+              : "compared with the current data"}
         </span>
         <span class="spacer" />
         {signInStatus.value.isWritable && currentText !== text && (

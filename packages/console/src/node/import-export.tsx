@@ -12,7 +12,9 @@ export async function exportSubtree(path: string): Promise<void> {
   const nodes = await attempt(() => readSubtree(path));
   if (nodes === undefined) return;
   // /zookeeper is specific to this ensemble and is not exported.
-  const exportedNodes = nodes.filter((node) => isPersistent(node) && !(path === "/" && /^zookeeper(\/|$)/.test(node.name)));
+  const exportedNodes = nodes.filter(
+    (node) => isPersistent(node) && !(path === "/" && /^zookeeper(\/|$)/.test(node.name)),
+  );
   const file: ExportFile = Object.fromEntries(exportedNodes.map((node) => [`/${node.name}`, entryOf(node)]));
   const link = document.createElement("a");
   link.href = URL.createObjectURL(new Blob([JSON.stringify(file, null, 2)], { type: "application/json" }));
@@ -21,7 +23,8 @@ export async function exportSubtree(path: string): Promise<void> {
   URL.revokeObjectURL(link.href);
   notify(`Exported ${formatCount(exportedNodes.length, "node")}.`);
   const unreadableCount = nodes.filter(({ stat }) => stat === undefined).length;
-  if (unreadableCount > 0) notify(`Skipped ${formatCount(unreadableCount, "node")} that you cannot read, and their descendants.`, true);
+  if (unreadableCount > 0)
+    notify(`Skipped ${formatCount(unreadableCount, "node")} that you cannot read, and their descendants.`, true);
 }
 
 export function ImportDialog({ path }: { readonly path: string }) {
@@ -61,8 +64,8 @@ export function ImportDialog({ path }: { readonly path: string }) {
       {validPlan !== undefined && (
         <>
           <p>
-            {formatCount(validPlan.creates.length, "new node")}, {validPlan.updates.length.toLocaleString("en")} with different
-            data, {validPlan.unchanged.toLocaleString("en")} unchanged.
+            {formatCount(validPlan.creates.length, "new node")}, {validPlan.updates.length.toLocaleString("en")} with
+            different data, {validPlan.unchanged.toLocaleString("en")} unchanged.
           </p>
           {validPlan.updates.length > 0 && (
             <label>

@@ -81,9 +81,13 @@ function copyBlockerOf(node: Child, isNeeded: boolean): string | undefined {
 
 export async function writeAll(operations: readonly Operation[]): Promise<void> {
   for (let writtenCount = 0; writtenCount < operations.length; ) {
-    writtenCount += await writeBatch(operations.slice(writtenCount, writtenCount + MAX_OPERATIONS)).catch((error: Error) => {
-      throw writtenCount === 0 ? error : new Error(`Stopped after ${writtenCount} of ${operations.length} changes: ${error.message}`);
-    });
+    writtenCount += await writeBatch(operations.slice(writtenCount, writtenCount + MAX_OPERATIONS)).catch(
+      (error: Error) => {
+        throw writtenCount === 0
+          ? error
+          : new Error(`Stopped after ${writtenCount} of ${operations.length} changes: ${error.message}`);
+      },
+    );
   }
 }
 

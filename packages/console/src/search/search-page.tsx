@@ -117,7 +117,11 @@ async function search(top: string, { pattern, inData, signal: stop }: SearchQuer
     const walk = { recursive: true, include: inData ? "data" : "names", signal: stop } as const;
     for await (const page of listPages(top, walk)) {
       const found = page.flatMap((child) => matchNode(child, top, expression));
-      progress = { found: [...progress.found, ...found].slice(0, MAX_FOUND), scanned: progress.scanned + page.length, isDone: false };
+      progress = {
+        found: [...progress.found, ...found].slice(0, MAX_FOUND),
+        scanned: progress.scanned + page.length,
+        isDone: false,
+      };
       result.value = progress;
       if (progress.found.length === MAX_FOUND) break;
     }

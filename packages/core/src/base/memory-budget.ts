@@ -235,7 +235,10 @@ function accountsOfLargestOwner(accounts: readonly Account[]): Account[] {
     if (ownerAccounts === undefined) byOwner.set(owner, [account]);
     else ownerAccounts.push(account);
   }
-  return largest(byOwner.values(), (ownerAccounts) => ownerAccounts.reduce((sum, account) => sum + weightOf(account), 0)) ?? [];
+  return (
+    largest(byOwner.values(), (ownerAccounts) => ownerAccounts.reduce((sum, account) => sum + weightOf(account), 0)) ??
+    []
+  );
 }
 
 function sumOf(accounts: readonly Account[]): number {

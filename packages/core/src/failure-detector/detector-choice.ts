@@ -58,7 +58,8 @@ export function validateDetectorChoice(choice: DetectorChoice): string | undefin
   const validNames: string[] = ["marginMs", "warmUp", ...DETECTORS[kind].parameters];
   for (const [name, value] of Object.entries(parameterValues)) {
     if (value === undefined) continue;
-    if (!validNames.includes(name)) return `${nearestName(name, validNames) ?? validNames.join(" or ")}: ${kind} has no ${name}`;
+    if (!validNames.includes(name))
+      return `${nearestName(name, validNames) ?? validNames.join(" or ")}: ${kind} has no ${name}`;
     const { min, max, isInteger } = RANGES[name as Parameter];
     const isValid = (isInteger ? Number.isInteger(value) : Number.isFinite(value)) && value >= min && value <= max;
     if (!isValid) return `a ${isInteger ? "whole " : ""}number from ${min} to ${max} for ${name}`;

@@ -31,7 +31,10 @@ const onWan = evaluateOn((uniform) => () => (uniform() < 0.004 ? LOST : 140 + 8 
 for (const shiftMs of [40, 80, 500, 1020]) {
   test(`Chen, δ = ${shiftMs} ms: the mistake rate matches theorem 5, and a crash is detected after δ + η`, () => {
     const probabilityNotArrived = (afterMs: number) => LOSS + (1 - LOSS) * Math.exp(-Math.max(0, afterMs) / DELAY_MS);
-    const expected = (1 - probabilityNotArrived(shiftMs + 1000)) * probabilityNotArrived(shiftMs) * probabilityNotArrived(shiftMs - 1000);
+    const expected =
+      (1 - probabilityNotArrived(shiftMs + 1000)) *
+      probabilityNotArrived(shiftMs) *
+      probabilityNotArrived(shiftMs - 1000);
     const { mistakes, detectionMs } = onChenNetwork({ kind: "chen", window: 32, marginMs: shiftMs - DELAY_MS });
     assertNear(mistakes, expected, 0.12);
     assertNear(detectionMs, shiftMs + 1000, 0.001);

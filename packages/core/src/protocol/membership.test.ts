@@ -24,7 +24,8 @@ test("valid server lines are parsed", () => {
     ["a:1:2:observer|b:3:4:observer", { role: "observer", addresses: [address("a", 1, 2), address("b", 3, 4)] }],
     [" h : 2888 : 3888 ; 2181 ", { addresses: [address("h", 2888, 3888)], client: { host: "0.0.0.0", port: 2181 } }],
   ];
-  for (const [line, expected] of cases) assert.deepEqual(parseServerLine(1, line), { ...defaultMember, ...expected }, line);
+  for (const [line, expected] of cases)
+    assert.deepEqual(parseServerLine(1, line), { ...defaultMember, ...expected }, line);
 });
 
 test("an invalid server line is reported with the reason", () => {

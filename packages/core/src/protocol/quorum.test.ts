@@ -97,8 +97,16 @@ test("recorded notifications decode correctly and re-encode to the same bytes", 
 test("the shorter notifications of older servers are decoded", () => {
   const fullPayload = "00000000" + "0000000000000003" + "0000000200000005" + "0000000000000007" + "0000000000000009";
   const commonFields = { state: 0, leader: 3, zxid: p.makeZxid(2, 5), electionEpoch: 7, config: null };
-  assert.deepEqual(p.decodeNotification(bytes(fullPayload).subarray(0, 28)), { ...commonFields, peerEpoch: 2, version: 0 });
-  assert.deepEqual(p.decodeNotification(bytes(`${fullPayload}00000002`)), { ...commonFields, peerEpoch: 9, version: 0 });
+  assert.deepEqual(p.decodeNotification(bytes(fullPayload).subarray(0, 28)), {
+    ...commonFields,
+    peerEpoch: 2,
+    version: 0,
+  });
+  assert.deepEqual(p.decodeNotification(bytes(`${fullPayload}00000002`)), {
+    ...commonFields,
+    peerEpoch: 9,
+    version: 0,
+  });
   const versionOne = p.decodeNotification(bytes(`${fullPayload}0000000100000000`));
   assert.deepEqual(versionOne, { ...commonFields, peerEpoch: 9, version: 1 });
 });

@@ -10,7 +10,10 @@ function drain(backlog: number) {
   let nowMs = 0;
   let workMs = 0;
   const pendingCallbacks: (() => void)[] = [];
-  const priority = new AcceptPriority({ monotonicMs: () => nowMs, nextTurn: (callback) => pendingCallbacks.push(callback) });
+  const priority = new AcceptPriority({
+    monotonicMs: () => nowMs,
+    nextTurn: (callback) => pendingCallbacks.push(callback),
+  });
   const work = () => {
     nowMs += WORK_MS;
     workMs += WORK_MS;
@@ -37,7 +40,10 @@ test("a flood of connections leaves about half of the time to other work", () =>
 test("deferred work keeps its order, and runs once no connection waits", () => {
   const pendingCallbacks: (() => void)[] = [];
   const runOrder: number[] = [];
-  const priority = new AcceptPriority({ monotonicMs: () => 0, nextTurn: (callback) => pendingCallbacks.push(callback) });
+  const priority = new AcceptPriority({
+    monotonicMs: () => 0,
+    nextTurn: (callback) => pendingCallbacks.push(callback),
+  });
   priority.recordAccept();
   for (let turn = 0; turn < 5; turn++) {
     priority.defer(() => runOrder.push(turn));

@@ -39,9 +39,12 @@ export async function createExclusively(path: string, { like, isSecret }: Create
     fs.open(path, "wx+", mode, (error, opened) => (error === null ? resolve(opened) : reject(error)));
   });
   if (templateStat === undefined) return fd;
-  const hasGroup = (await changeOwner(fd, templateStat.uid, templateStat.gid)) || (await changeOwner(fd, -1, templateStat.gid));
+  const hasGroup =
+    (await changeOwner(fd, templateStat.uid, templateStat.gid)) || (await changeOwner(fd, -1, templateStat.gid));
   // If the group could not be preserved, limit the new group to the permissions that all other users had.
-  const groupMode = hasGroup ? templateStat.mode & GROUP_BITS : templateStat.mode & ((templateStat.mode & OTHER_BITS) << 3);
+  const groupMode = hasGroup
+    ? templateStat.mode & GROUP_BITS
+    : templateStat.mode & ((templateStat.mode & OTHER_BITS) << 3);
   // A file system without modes refuses this. The file then keeps the narrowest mode.
   if (!isSecret) await new Promise((resolve) => fs.fchmod(fd, (templateStat.mode & 0o707) | groupMode, resolve));
   return fd;

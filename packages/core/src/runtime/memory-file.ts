@@ -124,7 +124,10 @@ export class MemoryFile {
     this.#ensureCapacity(to);
     for (let sector = Math.floor(from / SECTOR_BYTES); sector * SECTOR_BYTES < to; sector++) {
       if (this.#previousSectors.has(sector)) continue;
-      this.#previousSectors.set(sector, Buffer.from(this.#bytes.subarray(sector * SECTOR_BYTES, (sector + 1) * SECTOR_BYTES)));
+      this.#previousSectors.set(
+        sector,
+        Buffer.from(this.#bytes.subarray(sector * SECTOR_BYTES, (sector + 1) * SECTOR_BYTES)),
+      );
     }
   }
 

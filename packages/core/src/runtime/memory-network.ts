@@ -53,10 +53,16 @@ export class MemoryNetwork {
   host(address: string, ...otherAddresses: string[]): Network {
     const localAddresses = [address, ...otherAddresses];
     const from = (to: string): string =>
-      localAddresses.reduce((best, next) => (commonPrefixLength(next, to) > commonPrefixLength(best, to) ? next : best));
+      localAddresses.reduce((best, next) =>
+        commonPrefixLength(next, to) > commonPrefixLength(best, to) ? next : best,
+      );
     return {
       listen: (options, onConnection) => {
-        return this.#listen(localAddresses.find((candidate) => candidate === options.host) ?? address, options, onConnection);
+        return this.#listen(
+          localAddresses.find((candidate) => candidate === options.host) ?? address,
+          options,
+          onConnection,
+        );
       },
       connect: (options) => this.#connect(from(options.host), options),
     };

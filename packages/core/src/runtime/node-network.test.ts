@@ -4,7 +4,9 @@ import { test } from "node:test";
 import { isWildcardAddress } from "./network.ts";
 import { NodeNetwork } from "./node-network.ts";
 
-const addresses = Object.values(networkInterfaces()).flatMap((interfaceAddresses) => (interfaceAddresses ?? []).map(({ address }) => address));
+const addresses = Object.values(networkInterfaces()).flatMap((interfaceAddresses) =>
+  (interfaceAddresses ?? []).map(({ address }) => address),
+);
 const loopbacks = ["127.0.0.1", "::1"].filter((address) => addresses.includes(address));
 
 for (const host of [undefined, "0.0.0.0", "::", "0:0:0:0:0:0:0:0"]) {

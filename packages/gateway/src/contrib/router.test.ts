@@ -1,7 +1,7 @@
 // The curl examples of Apache's own README run in `npm run interop -- --only rest`.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { startGateway } from "../testing/bed.ts";
+import { startGateway } from "../testing/gateway-fixture.ts";
 
 test("responses have the formats of Apache's REST interface", async (t) => {
   const { send, server, gateway } = await startGateway(t, { allowsJsonp: true });

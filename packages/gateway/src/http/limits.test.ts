@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { connect, type Socket } from "node:net";
 import { test } from "node:test";
-import { type GatewayFixture, startGateway } from "../testing/bed.ts";
+import { type GatewayFixture, startGateway } from "../testing/gateway-fixture.ts";
 
 function sendRaw({ gateway }: GatewayFixture, text: string): Socket {
   const socket = connect(gateway.port, "127.0.0.1")

@@ -71,7 +71,9 @@ const acquire = route({
       .describe("The holder name shown to other clients. Defaults to the caller's address."),
   }),
   headers: { "Zookeeper-Session": { doc: "The lock is released when this session ends.", required: true } },
-  responses: { 200: { doc: "Acquired. If the lock is not available in time, the status is 409.", schema: AcquiredLock } },
+  responses: {
+    200: { doc: "Acquired. If the lock is not available in time, the status is 409.", schema: AcquiredLock },
+  },
   async run({ zk, path, query, session, exchange, caller }) {
     const { locks } = requireSession(session);
     const held = locks.get(path);

@@ -126,7 +126,10 @@ recipeTest("a surplus member waits for the next round", async ({ server, zk, ass
 // Curator blocked forever here (CURATOR-536) and leaked its node (CURATOR-80).
 recipeTest("a member that times out in leave() has still left", async ({ server, zk }) => {
   const barrier = new DoubleBarrier(zk, PATH, { members: 2 });
-  const [firstMembership, secondMembership] = (await Promise.all([barrier.enter(), barrier.enter()])) as [BarrierMembership, BarrierMembership];
+  const [firstMembership, secondMembership] = (await Promise.all([barrier.enter(), barrier.enter()])) as [
+    BarrierMembership,
+    BarrierMembership,
+  ];
   await assert.rejects(server.advanceUntil(firstMembership.leave({ timeoutMs: 500 })), RequestTimeoutError);
   assert.equal(remainingEphemerals(server).length, 1);
   await server.advanceUntil(secondMembership.leave());

@@ -81,8 +81,7 @@ export class CountdownLatch {
       await deadline.wait(retryOnConnectionLoss(() => this.#zk.sync(path, NO_TIMEOUT)));
       await until(this.#zk, deadline, async (reader) => {
         // The node does not exist until the first countDown().
-        const node =
-          (await reader.data(path)) ?? ((await reader.stat(path)) === null ? null : await reader.data(path));
+        const node = (await reader.data(path)) ?? ((await reader.stat(path)) === null ? null : await reader.data(path));
         if (node === null && hasExisted) throw new LatchDeletedError(path);
         hasExisted = node !== null;
         return node !== null && (await decimal.decode(node.data, path)) === 0 ? true : undefined;

@@ -184,7 +184,10 @@ export class BarrierMembership implements AsyncDisposable {
       await until(zk, deadline, async (reader) => {
         for (;;) {
           const remainingMembers = await this.#remainingMembers();
-          const awaited = remainingMembers[0] !== undefined && isOwn(remainingMembers[0]) ? remainingMembers.slice(1).at(-1) : remainingMembers[0];
+          const awaited =
+            remainingMembers[0] !== undefined && isOwn(remainingMembers[0])
+              ? remainingMembers.slice(1).at(-1)
+              : remainingMembers[0];
           if (awaited === undefined) return true;
           if ((await reader.data(this.#queue.pathOf(awaited))) !== null) return undefined;
         }

@@ -46,7 +46,9 @@ cacheTest("a transaction becomes visible atomically", async ({ zk, connect, adva
   const cache = new TreeCache(await connect(), "/t", { codec: text });
   await cache.ready();
   const observedValues: string[] = [];
-  cache.onChange(() => observedValues.push(`${cache.get("/t/a")?.data} ${cache.get("/t/b")?.data} ${cache.children("/t")}`));
+  cache.onChange(() =>
+    observedValues.push(`${cache.get("/t/a")?.data} ${cache.get("/t/b")?.data} ${cache.children("/t")}`),
+  );
   for (const value of ["2", "3"]) await zk.multi().setData("/t/a", value).setData("/t/b", value).commit();
   await zk.multi().delete("/t/a").create("/t/c").commit();
   await advance();

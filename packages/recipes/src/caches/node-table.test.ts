@@ -23,7 +23,8 @@ test("nodes keep their data, metadata and children when rows are reused", () => 
       if (randomInt(100) === 0) table.shrinkToFit();
       if (randomInt(3) === 0) {
         assert.equal(table.delete(path), model.has(path), `seed ${seed}`);
-        for (const modelPath of [...model.keys()]) if (modelPath === path || modelPath.startsWith(`${path}/`)) model.delete(modelPath);
+        for (const modelPath of [...model.keys()])
+          if (modelPath === path || modelPath.startsWith(`${path}/`)) model.delete(modelPath);
       } else if (path === "/r" || model.has(path.slice(0, path.lastIndexOf("/")))) {
         const data = randomInt(5) === 0 ? null : Buffer.alloc(randomInt(300), step);
         const stat = {

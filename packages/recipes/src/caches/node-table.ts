@@ -52,7 +52,9 @@ export class NodeTable<T> {
   get(path: string): CachedNode<T> | undefined {
     const row = this.#rows.get(path);
     if (row === undefined) return undefined;
-    const [czxid = 0, mzxid = 0, ctime = 0, mtime = 0, version = 0] = this.#numbers.subarray(row * NUMERIC_STAT_FIELDS.length);
+    const [czxid = 0, mzxid = 0, ctime = 0, mtime = 0, version = 0] = this.#numbers.subarray(
+      row * NUMERIC_STAT_FIELDS.length,
+    );
     const ephemeralOwner = this.#owners[row] ?? 0n;
     return { path, data: this.#data.get(row), czxid, mzxid, ctime, mtime, version, ephemeralOwner };
   }

@@ -111,7 +111,8 @@ export class Timeline<T> {
     for (const [index, step] of this.#steps.entries()) {
       if (isKnown(step)) unreadPaths.delete(step.path);
       else unreadPaths.add(step.path);
-      if (unreadPaths.size === 0 && index + 1 >= this.#floor && this.#isBoundary(index, pushedAtRequest)) end = index + 1;
+      if (unreadPaths.size === 0 && index + 1 >= this.#floor && this.#isBoundary(index, pushedAtRequest))
+        end = index + 1;
     }
     if (end === -1) return null;
     this.#floor = 0;

@@ -34,5 +34,11 @@ export function withIndex(error: RequestError, index: number): RequestError {
   const { code, op, path, cause, message } = error;
   // Keep the rest of the message, which describes the node and the remedy.
   const [, messageSuffix = ""] = message.split(" of a multi");
-  return new RequestErrorClass(code, { op, path, index, cause, detail: `operation ${index} of a multi${messageSuffix}` });
+  return new RequestErrorClass(code, {
+    op,
+    path,
+    index,
+    cause,
+    detail: `operation ${index} of a multi${messageSuffix}`,
+  });
 }

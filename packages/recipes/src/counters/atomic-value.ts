@@ -134,7 +134,10 @@ export class AtomicValue<T> {
    * The fast path: one write conditional on the known version. Returns null and writes nothing if that state may be
    * stale.
    */
-  async #tryFastWrite(knownState: KnownState, changes: readonly Change<T>[]): Promise<PromiseSettledResult<T>[] | null> {
+  async #tryFastWrite(
+    knownState: KnownState,
+    changes: readonly Change<T>[],
+  ): Promise<PromiseSettledResult<T>[] | null> {
     const { path } = this;
     const { version } = knownState;
     const { outcomes, data = knownState.data } = this.#changeAll(changes, await this.#decode(knownState.data));

@@ -84,7 +84,8 @@ export function instanceCodec<T>(options: {
         payload: payload === null || payloads === undefined ? payload : await payloads.decode(asData(payload), path),
         registrationTimeUTC: parsed.registrationTimeUTC ?? 0,
         serviceType: parsed.serviceType ?? "DYNAMIC",
-        uriSpec: parsed.uriSpec?.parts?.map(({ value, variable }) => (variable ? `{${value}}` : value)).join("") ?? null,
+        uriSpec:
+          parsed.uriSpec?.parts?.map(({ value, variable }) => (variable ? `{${value}}` : value)).join("") ?? null,
         enabled: parsed.enabled ?? true,
       };
     },

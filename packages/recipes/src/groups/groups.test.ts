@@ -190,7 +190,10 @@ recipeTest(
     startedItems.length = 0;
     const b = await startMember("b");
     await advance(100);
-    assert.deepEqual([a.partitioner.held.size, b.partitioner.held.size, owners.size, startedItems.length], [6, 6, 12, 6]);
+    assert.deepEqual(
+      [a.partitioner.held.size, b.partitioner.held.size, owners.size, startedItems.length],
+      [6, 6, 12, 6],
+    );
     expectsExclusiveOwner = false;
     await server.expireSession(b.zk);
     await advance(5000);

@@ -105,7 +105,9 @@ export class QueueItem<T> implements AsyncDisposable {
         if (error instanceof SessionExpiredError && !error.mayHaveHappened) this.#lock.assertHeld();
         if (!(error instanceof NoNodeError) || error.index === undefined) throw error;
         const lostPath = ownPaths[error.index];
-        throw lostPath === undefined ? withIndex(error, error.index - ownPaths.length) : new NotHeldError(lostPath, "deleted");
+        throw lostPath === undefined
+          ? withIndex(error, error.index - ownPaths.length)
+          : new NotHeldError(lostPath, "deleted");
       }
     });
   }

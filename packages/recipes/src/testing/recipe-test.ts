@@ -31,7 +31,8 @@ export function recipeTest(
 ): void {
   test(name, async () => {
     const server = await TestServer.start({ time: "virtual", ...options });
-    const connect = (overrides?: ClientOptions): Promise<ZooKeeper> => server.connect({ sessionTimeoutMs: 10_000, ...overrides });
+    const connect = (overrides?: ClientOptions): Promise<ZooKeeper> =>
+      server.connect({ sessionTimeoutMs: 10_000, ...overrides });
     const advance = (ms = 0): Promise<void> => server.advance(ms);
     const assertPending = async (promise: Promise<unknown>): Promise<void> => {
       const outcome = promise.then(

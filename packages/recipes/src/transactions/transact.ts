@@ -116,7 +116,9 @@ export class OptimisticTransaction {
     const zk = this.#zk;
     if (zk.environment.clock.monotonicMs() - this.#firstReadAtMs < RECHECK_AFTER_MS) return false;
     const readStats = [...this.#statsByPath];
-    const currentStats = await Promise.all(readStats.map(([path]) => retryOnConnectionLoss(() => zk.exists(path, NO_TIMEOUT))));
+    const currentStats = await Promise.all(
+      readStats.map(([path]) => retryOnConnectionLoss(() => zk.exists(path, NO_TIMEOUT))),
+    );
     return readStats.some(([, { czxid }], at) => currentStats[at]?.czxid !== czxid);
   }
 

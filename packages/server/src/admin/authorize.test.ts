@@ -5,7 +5,7 @@ import { connect, fourLetterWord } from "@vivarium/client";
 import { type ACL, Perms } from "@vivarium/core/protocol";
 import type { Caller } from "./authorize.ts";
 import { allCommands } from "./commands/all-commands.ts";
-import { type AdminFixture, startAdminFixture } from "./testing/bed.ts";
+import { type AdminFixture, startAdminFixture } from "./testing/admin-fixture.ts";
 
 const digestOf = (credentials: string) =>
   `${credentials.split(":")[0]}:${createHash("sha1").update(credentials).digest("base64")}`;
@@ -32,7 +32,11 @@ const RESTRICTED = [
   "stat_reset",
 ];
 
-async function start(t: TestContext, settings: Record<string, string>, rootAcl?: readonly ACL[]): Promise<AdminFixture> {
+async function start(
+  t: TestContext,
+  settings: Record<string, string>,
+  rootAcl?: readonly ACL[],
+): Promise<AdminFixture> {
   const fixture = await startAdminFixture(t, {
     "DigestAuthenticationProvider.superDigest": digestOf("super:test"),
     "admin.rateLimiterIntervalInMS": "0",
@@ -49,7 +53,11 @@ async function start(t: TestContext, settings: Record<string, string>, rootAcl?:
  * Returns the primary names of the commands that respond with one of `statuses`. Asserts that all aliases of a command,
  * and its HEAD request, give the same result.
  */
-async function commandsWithStatus(fixture: AdminFixture, statuses: readonly number[], authorization?: string): Promise<string[]> {
+async function commandsWithStatus(
+  fixture: AdminFixture,
+  statuses: readonly number[],
+  authorization?: string,
+): Promise<string[]> {
   const headers = authorization === undefined ? {} : { authorization };
   const matchingNames: string[] = [];
   for (const { names, method = "GET" } of allCommands) {
@@ -57,7 +65,10 @@ async function commandsWithStatus(fixture: AdminFixture, statuses: readonly numb
     const requests = [...names.map((name) => [name, method]), ...(method === "GET" ? [[names[0], "HEAD"]] : [])];
     for (const [name, requestMethod = method] of requests) {
       // Arguments that make an authorized command return at once.
-      const response = await fixture.request(`/commands/${name}?seconds=0&streaming=false`, { method: requestMethod, headers });
+      const response = await fixture.request(`/commands/${name}?seconds=0&streaming=false`, {
+        method: requestMethod,
+        headers,
+      });
       await response.arrayBuffer();
       results.add(statuses.includes(response.status));
     }
@@ -82,7 +93,11 @@ const cases: readonly {
       [SUPER, []],
     ],
   },
-  { title: "skipACL authorizes no Vivarium-only command", settings: { skipACL: "yes" }, denied: [["ip", VIVARIUM_ONLY]] },
+  {
+    title: "skipACL authorizes no Vivarium-only command",
+    settings: { skipACL: "yes" },
+    denied: [["ip", VIVARIUM_ONLY]],
+  },
   {
     title: "an identity that the root's ACL names with all permissions may run every command",
     rootAcl: [entry("digest", ALICE), entry("world", "anyone", Perms.READ)],
@@ -100,7 +115,9 @@ const cases: readonly {
     title: "when SASL is required, only the superuser may run commands other than status commands",
     settings: REQUIRE_SASL,
     denied: [
-      ...[undefined, "ip", "digest made:up", "sasl bob"].map((authorization) => [authorization, [...PRIVILEGED, ...RESTRICTED]] as const),
+      ...[undefined, "ip", "digest made:up", "sasl bob"].map(
+        (authorization) => [authorization, [...PRIVILEGED, ...RESTRICTED]] as const,
+      ),
       [SUPER, []],
     ],
   },
@@ -123,7 +140,11 @@ for (const { title, settings = {}, rootAcl, denied } of cases) {
   test(title, async (t) => {
     const fixture = await start(t, settings, rootAcl);
     for (const [authorization, commands] of denied) {
-      assert.deepEqual(await commandsWithStatus(fixture, [401, 403], authorization), commands.toSorted(), authorization);
+      assert.deepEqual(
+        await commandsWithStatus(fixture, [401, 403], authorization),
+        commands.toSorted(),
+        authorization,
+      );
     }
   });
 }
@@ -136,7 +157,8 @@ test("admin.snapshot.enabled and admin.restore.enabled disable every command tha
 });
 
 test("a four-letter word requires authentication if and only if the equivalent admin command does", async (t) => {
-  const fourLetterWords = "conf cons crst dirs dump envi gtmk hash isro mntr ruok srst srvr stat stmk wchc wchp wchs".split(" ");
+  const fourLetterWords =
+    "conf cons crst dirs dump envi gtmk hash isro mntr ruok srst srvr stat stmk wchc wchp wchs".split(" ");
   const restricted = allCommands.flatMap(({ names }) => (RESTRICTED.includes(names[0]) ? names : []));
   for (const isEnforced of [true, false]) {
     const settings = { ...REQUIRE_SASL, "4lw.commands.whitelist": "*", "enforce.auth.commands": `${isEnforced}` };
@@ -160,7 +182,11 @@ test("where roles are in use, only the superuser may run privileged commands", a
   assert.deepEqual(await commandsWithStatus(fixture, [401, 403], SUPER), []);
 });
 
-async function statusThroughGateway({ admin }: AdminFixture, name: string, caller: Partial<Caller> = {}): Promise<number> {
+async function statusThroughGateway(
+  { admin }: AdminFixture,
+  name: string,
+  caller: Partial<Caller> = {},
+): Promise<number> {
   assert.ok(admin.commands);
   const { status = 200 } = await admin.commands.run({
     name,

@@ -105,7 +105,9 @@ function refuseNonAdministrator(
   /** Unlike `checkACL`, this ignores world:anyone, an empty ACL and skipACL. */
   const isNamedByAcl = (candidates: readonly Id[]) =>
     isAdministrator((permission) =>
-      acl.some(({ perms, id }) => (perms & permission) !== 0 && candidates.some((callerId) => matches(server, callerId, id))),
+      acl.some(
+        ({ perms, id }) => (perms & permission) !== 0 && candidates.some((callerId) => matches(server, callerId, id)),
+      ),
     );
   if (origin === "vivarium" && !isNamedByAcl(ids)) return errorResponse(403, WORLD_ACL_DENIED_MESSAGE);
   // In a DNS rebinding attack, the page connects from the browser's address but has no credentials, so ignore `ip`

@@ -7,7 +7,7 @@ import { getRequestListener, type HttpBindings } from "@hono/node-server";
 import { MemoryBudget } from "@vivarium/core/runtime";
 import { Hono } from "hono";
 import { chargeResponses } from "./charge-responses.ts";
-import { startAdminFixture } from "./testing/bed.ts";
+import { startAdminFixture } from "./testing/admin-fixture.ts";
 
 test("a caller that does not read a large response is shed", { timeout: 60_000 }, async (t) => {
   const budget = new MemoryBudget(1 << 20);

@@ -7,7 +7,7 @@ import { get as getOverHttps } from "node:https";
 import { connect, type Socket } from "node:net";
 import { type TestContext, test } from "node:test";
 import { fileURLToPath } from "node:url";
-import { startAdminFixture } from "./testing/bed.ts";
+import { startAdminFixture } from "./testing/admin-fixture.ts";
 
 const METRICS_PORT = {
   "metricsProvider.className": "org.apache.zookeeper.metrics.prometheus.PrometheusMetricsProvider",
@@ -36,7 +36,10 @@ async function assertStatuses(port: number | undefined, cases: readonly Case[]):
 }
 
 test("a loopback port refuses every unknown Host, except for health checks", async (t) => {
-  const { admin } = await startAdminFixture(t, { ...METRICS_PORT, "http.allowedHosts": "zk.example.com,*.zk.example.org" });
+  const { admin } = await startAdminFixture(t, {
+    ...METRICS_PORT,
+    "http.allowedHosts": "zk.example.com,*.zk.example.org",
+  });
   const hosts: readonly [host: string, status: number][] = [
     ["evil.example:8080", 421],
     ["evil", 421],

@@ -6,7 +6,7 @@ import { request as askSecurely, type RequestOptions } from "node:https";
 import { text } from "node:stream/consumers";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
-import { type AdminFixture, startAdminFixture } from "./testing/bed.ts";
+import { type AdminFixture, startAdminFixture } from "./testing/admin-fixture.ts";
 
 const certificates = new URL("../../src/tls/testdata/", import.meta.url);
 const file = (name: string) => fileURLToPath(new URL(name, certificates));

@@ -11,7 +11,7 @@ import { connect } from "@vivarium/client";
 import { Perms } from "@vivarium/core/protocol";
 import { isForAdministrators } from "./authorize.ts";
 import { allCommands } from "./commands/all-commands.ts";
-import { directory, startAdminFixture as start } from "./testing/bed.ts";
+import { directory, startAdminFixture as start } from "./testing/admin-fixture.ts";
 
 async function portOf(listener: Server): Promise<number> {
   await new Promise<void>((resolve) => listener.listen(0, "127.0.0.1", resolve));
@@ -182,7 +182,8 @@ test("restoring a downloaded snapshot discards later writes", async (t) => {
 
 test("privileged commands require all permissions on the root, and are rate limited", async (t) => {
   const fixture = await start(t, superUser);
-  const status = async (init: RequestInit) => (await fixture.request("/commands/snapshot?streaming=false", init)).status;
+  const status = async (init: RequestInit) =>
+    (await fixture.request("/commands/snapshot?streaming=false", init)).status;
   assert.equal(await status({}), 401);
   for (const authorization of ["digest", "unknown x", "digest a:b c"])
     assert.equal(await status({ headers: { authorization } }), 401, authorization);
@@ -238,7 +239,8 @@ test("metrics are exported to an OpenTelemetry collector, and an outage is logge
   const { url, body } = await taken;
   assert.equal(url, "/v1/metrics");
   assert.equal(
-    fixture.logs.filter(({ message }) => message.endsWith("cannot export metrics to the OpenTelemetry collector")).length,
+    fixture.logs.filter(({ message }) => message.endsWith("cannot export metrics to the OpenTelemetry collector"))
+      .length,
     1,
   );
   const metrics = JSON.parse(body).resourceMetrics[0].scopeMetrics[0].metrics as { name: string }[];
@@ -253,7 +255,8 @@ test("the files command serves byte ranges of data files, and no other files", a
   const zk = await connect(`127.0.0.1:${fixture.server.address.port}`);
   t.after(() => zk.close());
   await zk.create("/kept", "x");
-  const requestFiles = (query: string, headers = asSuperuser) => fixture.request(`/commands/files${query}`, { headers });
+  const requestFiles = (query: string, headers = asSuperuser) =>
+    fixture.request(`/commands/files${query}`, { headers });
   assert.equal((await fixture.request("/commands/files")).status, 401);
   const listing = { last_zxid: "0x2", files: ["log.1", "snapshot.0"], command: "files", error: null };
   assert.deepEqual(await (await requestFiles("")).json(), listing);
@@ -262,7 +265,10 @@ test("the files command serves byte ranges of data files, and no other files", a
   const contents = Buffer.from(await log.arrayBuffer());
   assert.equal(contents.subarray(0, 4).toString(), "ZKLG");
   assert.ok(Number(log.headers.get("file_size")) >= contents.length);
-  assert.deepEqual(Buffer.from(await (await requestFiles("?name=log.1&from=2&bytes=5")).arrayBuffer()), contents.subarray(2, 7));
+  assert.deepEqual(
+    Buffer.from(await (await requestFiles("?name=log.1&from=2&bytes=5")).arrayBuffer()),
+    contents.subarray(2, 7),
+  );
   for (const [query, status] of [
     ["?name=log.7", 404],
     ["?name=../../etc/passwd", 400],

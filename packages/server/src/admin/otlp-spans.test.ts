@@ -6,7 +6,7 @@ import { text } from "node:stream/consumers";
 import { type TestContext, test } from "node:test";
 import { BasicTracerProvider, InMemorySpanExporter, SimpleSpanProcessor } from "@opentelemetry/sdk-trace-base";
 import { connect } from "@vivarium/client";
-import { startAdminFixture } from "./testing/bed.ts";
+import { startAdminFixture } from "./testing/admin-fixture.ts";
 
 interface SentSpan {
   name: string;

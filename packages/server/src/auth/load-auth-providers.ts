@@ -92,7 +92,8 @@ function isProvider(value: unknown): value is AuthProvider {
   if (typeof value !== "object" || value === null) return false;
   const { scheme, authenticate, isValid, matches, userName } = value as Partial<AuthProvider>;
   return (
-    typeof scheme === "string" && [authenticate, isValid, matches, userName].every((method) => typeof method === "function")
+    typeof scheme === "string" &&
+    [authenticate, isValid, matches, userName].every((method) => typeof method === "function")
   );
 }
 

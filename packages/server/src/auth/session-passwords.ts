@@ -65,7 +65,9 @@ export class SessionPasswords {
   useGenerated(generated: GeneratedSecret | null): void {
     const secret = this.#configuredSecret ?? (generated?.isCurrent ? generated.secret : undefined);
     const mode = secret === undefined ? "computed" : this.#mode;
-    const secretDerivations = [this.#configuredSecret, generated?.secret].filter((candidate) => candidate !== undefined).map(derivationFrom);
+    const secretDerivations = [this.#configuredSecret, generated?.secret]
+      .filter((candidate) => candidate !== undefined)
+      .map(derivationFrom);
     this.#issuingDerivation = secret === undefined || mode === "computed" ? sessionPassword : derivationFrom(secret);
     this.#acceptedDerivations = mode === "secret" ? secretDerivations : [...secretDerivations, sessionPassword];
     this.#secretId = secret === undefined ? 0 : fingerprintOf(secret);

@@ -30,7 +30,10 @@ interface BackupRunOptions {
 }
 
 /** One run of `vivarium backup`. */
-async function backUp(disk: Disk, { isFull = false, key = null, from = "/data", nowMs = START_MS, source }: BackupRunOptions = {}) {
+async function backUp(
+  disk: Disk,
+  { isFull = false, key = null, from = "/data", nowMs = START_MS, source }: BackupRunOptions = {},
+) {
   const folder = new BackupFolder({ disk, path: "/backups", key });
   const notices: string[] = [];
   const lock = await folder.lock("a test");

@@ -153,7 +153,8 @@ export class Backup extends ReadOnlyDisk {
   /** @param hash is updated with the file's content */
   async #verify(file: DiskFile, { bytes, sha256 }: StoredFile, hash: Hash): Promise<void> {
     const actualBytes = await file.size();
-    if (actualBytes < bytes) throw new DamageError(`${file.path} is damaged: it has ${actualBytes} bytes, expected ${bytes}`);
+    if (actualBytes < bytes)
+      throw new DamageError(`${file.path} is damaged: it has ${actualBytes} bytes, expected ${bytes}`);
     for await (const chunk of fileChunks(new FilePrefix(file, bytes))) hash.update(chunk);
     if (hash.copy().digest("hex") !== sha256)
       throw new DamageError(

@@ -119,7 +119,11 @@ for (const isArchive of [false, true]) {
       await follower.create(2);
       assert.equal((await backUp()).isNew, false);
       await fixture.assertRestores(follower);
-      assert.equal((await fixture.applyRetentionPolicy({ count: 1 })).length, 1, "both backups belong to the same history");
+      assert.equal(
+        (await fixture.applyRetentionPolicy({ count: 1 })).length,
+        1,
+        "both backups belong to the same history",
+      );
     });
   }
 }

@@ -100,7 +100,8 @@ export async function readSuffix(source: Source, range: SuffixRange): Promise<Lo
     try {
       return await readOnce(source, range);
     } catch (error) {
-      if (!(error instanceof DamagedDataError) || error.message === previousMessage || attempt === MAX_ATTEMPTS) throw error;
+      if (!(error instanceof DamagedDataError) || error.message === previousMessage || attempt === MAX_ATTEMPTS)
+        throw error;
       previousMessage = error.message;
     }
   }
@@ -183,5 +184,7 @@ async function committedZxid({ origin, status, currentEpoch }: Source, end: Zxid
   if (knownCommittedZxid >= end || status === null) return knownCommittedZxid;
   const currentCommittedZxid = (await origin.status?.())?.committed ?? 0;
   // If the server is now in a later epoch, it may have truncated the records that were read.
-  return zxidEpoch(currentCommittedZxid) === zxidEpoch(end) ? Math.max(knownCommittedZxid, currentCommittedZxid) : knownCommittedZxid;
+  return zxidEpoch(currentCommittedZxid) === zxidEpoch(end)
+    ? Math.max(knownCommittedZxid, currentCommittedZxid)
+    : knownCommittedZxid;
 }

@@ -6,7 +6,9 @@ import { parseConfig } from "./parse-config.ts";
 const validConfig = "dataDir=/zk\nclientPort=1\ntoken.jwks=/k\ntoken.issuer=https://id\ntoken.audience=zk\n";
 
 test("three settings enable tokens, and enforce.auth can require them", () => {
-  const { config, warnings } = parseConfig({ text: `${validConfig}enforce.auth.enabled=true\nenforce.auth.schemes=token` });
+  const { config, warnings } = parseConfig({
+    text: `${validConfig}enforce.auth.enabled=true\nenforce.auth.schemes=token`,
+  });
   assert.deepEqual(warnings, []);
   const { keys, algorithms, claims, clockToleranceSec } = config.tokens;
   assert.deepEqual([keys, algorithms, claims, clockToleranceSec], ["/k", ["RS256", "ES256", "EdDSA"], ["sub"], 30]);

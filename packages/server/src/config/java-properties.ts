@@ -128,7 +128,9 @@ export function checkJdkProperties(properties: readonly NamedValue[], input: Con
     }
     const replacements = TLS_PROPERTIES.find((property) => property.name.test(name))?.replacements;
     if (replacements === undefined) continue;
-    const prefix = prefixes.find((candidate) => !replacements.some((setting) => isOn(given.get(`${candidate}${setting}`))));
+    const prefix = prefixes.find(
+      (candidate) => !replacements.some((setting) => isOn(given.get(`${candidate}${setting}`))),
+    );
     if (prefix === undefined) continue;
     refuse(
       replacements.length === 0

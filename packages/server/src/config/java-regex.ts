@@ -127,7 +127,9 @@ function unsupported(construct: string): never {
 /** Java removes `\Q…\E` before it parses, so a quantifier after `\E` applies to the last quoted character. */
 function withoutQuotes(pattern: string): string {
   return pattern.replace(/\\Q(.*?)(?:\\E|$)|\\./gs, (whole, quoted: string | undefined) =>
-    quoted === undefined ? whole : [...quoted].map((character) => `\\x{${character.codePointAt(0)?.toString(16)}}`).join(""),
+    quoted === undefined
+      ? whole
+      : [...quoted].map((character) => `\\x{${character.codePointAt(0)?.toString(16)}}`).join(""),
   );
 }
 

@@ -93,7 +93,10 @@ test("the error for a malformed \\u escape gives its line", () => {
 
 test("escaped keys and values round-trip, with their line numbers", () => {
   const escapeAll = (text: string): string =>
-    text.replace(/[\\=: \t\f\r\n#!]/g, (character) => (character in namedEscapes ? namedEscapes[character] : `\\${character}`) ?? "");
+    text.replace(
+      /[\\=: \t\f\r\n#!]/g,
+      (character) => (character in namedEscapes ? namedEscapes[character] : `\\${character}`) ?? "",
+    );
   const namedEscapes: Record<string, string> = { "\n": "\\n", "\r": "\\r", "\t": "\\t", "\f": "\\f" };
   fc.assert(
     fc.property(fc.array(fc.tuple(fc.string({ minLength: 1 }), fc.string()), { maxLength: 8 }), (pairs) => {

@@ -90,7 +90,8 @@ function section(heading: string, settings: readonly Setting[]): string {
     const { name, kind, form, doc, aliases } = setting;
     if (isEnvironment) return `| \`${name}\` | ${cell(doc)} |`;
     const names = [name, ...(aliases ?? [])].map((alias) => `\`${alias}\``).join(", ");
-    const defaultCell = setting.default === undefined ? "" : setting.default === "" ? "(empty)" : `\`${setting.default}\``;
+    const defaultCell =
+      setting.default === undefined ? "" : setting.default === "" ? "(empty)" : `\`${setting.default}\``;
     return `| ${names} | ${cell(kind.label)} | ${defaultCell} | ${formLabels[form]} | ${cell(doc)} |`;
   });
   return `${heading}\n\n${[head, ...rows].join("\n")}`;

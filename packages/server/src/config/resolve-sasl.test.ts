@@ -38,8 +38,15 @@ test("another section can be named, and the super password can come from the set
   const config = read(jaas, "sasl.serverconfig=Zk\nSASLAuthenticationProvider.superPassword=better\nsuperUser.1=bob");
   assert.deepEqual([...(config.clientLogin?.users ?? [])], [["super", "better"]]);
   assert.deepEqual([...config.saslSuperUsers], ["bob"]);
-  const configWithoutSuperUser = read(`Server { ${digest} user_x="x"; };`, "SASLAuthenticationProvider.superPassword=better");
-  assert.deepEqual([...(configWithoutSuperUser.clientLogin?.users ?? [])], [["x", "x"]], "superPassword does not create the user");
+  const configWithoutSuperUser = read(
+    `Server { ${digest} user_x="x"; };`,
+    "SASLAuthenticationProvider.superPassword=better",
+  );
+  assert.deepEqual(
+    [...(configWithoutSuperUser.clientLogin?.users ?? [])],
+    [["x", "x"]],
+    "superPassword does not create the user",
+  );
 });
 
 test("a Kerberos login module provides the principal and keytab", () => {

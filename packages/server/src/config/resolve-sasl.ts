@@ -116,7 +116,11 @@ export function resolveClientLogin(sections: readonly JaasSection[], input: Conf
   if (login === undefined) {
     if (sectionSetting === undefined || errors.length > 0) return undefined;
     const message = `the JAAS file has no section ${values.saslServerSection}`;
-    errors.push({ ...locationOf(sectionSetting), message, hint: `Add the section, and set ${JAAS_FILE} to the file's path.` });
+    errors.push({
+      ...locationOf(sectionSetting),
+      message,
+      hint: `Add the section, and set ${JAAS_FILE} to the file's path.`,
+    });
     return undefined;
   }
   if (login.users.size === 0 && login.kerberos === undefined && errors.length === 0) {

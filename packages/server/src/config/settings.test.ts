@@ -117,7 +117,10 @@ test("every setting of Apache ZooKeeper is in the table, with its default and fo
       assert.equal(lookup.setting.name, name);
       assert.equal(lookup.setting.default, vivariumDefaults[name] ?? expected, name);
       const { form } = lookup.setting;
-      assert.ok(form === expectedForm || (form === "both" && expectedForm === "zoo.cfg"), `${name} is ${form}, not ${expectedForm}`);
+      assert.ok(
+        form === expectedForm || (form === "both" && expectedForm === "zoo.cfg"),
+        `${name} is ${form}, not ${expectedForm}`,
+      );
     }
   }
   for (const name of environment.split(/\s+/)) {

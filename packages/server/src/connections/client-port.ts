@@ -125,7 +125,15 @@ export class ClientPort {
     const { clientPortListenBacklog: backlog, clientTcpKeepAlive: keepAlive, reusePort } = config;
     const { busyPollMicros, spareFileDescriptors: spareDescriptors } = config;
     const { host, port } = address;
-    const listenOptions = { host, port, backlog, keepAlive, reusePort, spareDescriptors, busyPollMs: busyPollMicros / 1000 };
+    const listenOptions = {
+      host,
+      port,
+      backlog,
+      keepAlive,
+      reusePort,
+      spareDescriptors,
+      busyPollMs: busyPollMicros / 1000,
+    };
     const isSecure = handshakes === this.#secureHandshakes;
     return this.listener.listen({ network: environment.network, handshakes, isSecure }, listenOptions);
   }

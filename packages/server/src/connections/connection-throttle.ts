@@ -76,7 +76,11 @@ export class ConnectionThrottle {
   #cost(kind: ConnectionKind): number {
     const options = this.#options;
     if (!options.weightEnabled) return 1;
-    return { global: options.globalSessionWeight, renew: options.renewSessionWeight, local: options.localSessionWeight }[kind];
+    return {
+      global: options.globalSessionWeight,
+      renew: options.renewSessionWeight,
+      local: options.localSessionWeight,
+    }[kind];
   }
 
   #refill(nowMs: number): void {

@@ -81,7 +81,10 @@ test("closing a connection with many watches does not block other clients, and r
   await bed.clock.run(1000);
   bed.slowDown(0);
   assert.equal(remainingWatches.length, 1);
-  assert.ok((remainingWatches[0] as number) > 40_000, `${remainingWatches} watches remained when the other client was answered`);
+  assert.ok(
+    (remainingWatches[0] as number) > 40_000,
+    `${remainingWatches} watches remained when the other client was answered`,
+  );
   assert.equal(watches.size, 0);
   await bed.stop();
 });

@@ -141,8 +141,12 @@ const EXPECTATIONS: Record<keyof typeof OpCode, readonly Expectation[]> = {
       notifies: true,
     },
   ],
-  getAllChildrenNumber: [{ needs: READ, request: (path) => encodeRequest(OpCode.getAllChildrenNumber, PathRequest, { path }) }],
-  getACL: [{ needs: READ | ADMIN, request: (path) => encodeRequest(OpCode.getACL, PathRequest, { path }), reveals: [HASH] }],
+  getAllChildrenNumber: [
+    { needs: READ, request: (path) => encodeRequest(OpCode.getAllChildrenNumber, PathRequest, { path }) },
+  ],
+  getACL: [
+    { needs: READ | ADMIN, request: (path) => encodeRequest(OpCode.getACL, PathRequest, { path }), reveals: [HASH] },
+  ],
   multiRead: [
     {
       needs: READ,
@@ -159,8 +163,12 @@ const EXPECTATIONS: Record<keyof typeof OpCode, readonly Expectation[]> = {
   setWatches: setWatchesCases(OpCode.setWatches, SetWatches),
   setWatches2: [
     ...setWatchesCases(OpCode.setWatches2, SetWatches2),
-    watch("persistent", (node) => encodeRequest(OpCode.setWatches2, SetWatches2, setWatchesBody({ persistentWatches: [node] }))),
-    watch("recursive", (node) => encodeRequest(OpCode.setWatches2, SetWatches2, setWatchesBody({ persistentRecursiveWatches: [node] }))),
+    watch("persistent", (node) =>
+      encodeRequest(OpCode.setWatches2, SetWatches2, setWatchesBody({ persistentWatches: [node] })),
+    ),
+    watch("recursive", (node) =>
+      encodeRequest(OpCode.setWatches2, SetWatches2, setWatchesBody({ persistentRecursiveWatches: [node] })),
+    ),
   ],
   addWatch: [
     watch("persistent", (node) => probe.addWatch(node, AddWatchMode.PERSISTENT)),
@@ -183,7 +191,10 @@ const EXPECTATIONS: Record<keyof typeof OpCode, readonly Expectation[]> = {
     },
   ],
   getEphemerals: [
-    { needs: "session", request: (prefixPath) => encodeRequest(OpCode.getEphemerals, GetEphemeralsRequest, { prefixPath }) },
+    {
+      needs: "session",
+      request: (prefixPath) => encodeRequest(OpCode.getEphemerals, GetEphemeralsRequest, { prefixPath }),
+    },
   ],
   sync: [{ needs: "session", request: probe.sync }],
   ping: [{ needs: "session", request: () => probe.ping }],

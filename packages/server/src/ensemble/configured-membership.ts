@@ -26,6 +26,11 @@ export function checkAgainstData({ file, id, membership }: ServerConfig, { nodes
   if (membership.version === 0 || !isOnlyVoter(membership.members, id)) return;
   const node = nodes.findPath(CONFIG_PATH);
   const storedMembership = parseMembership(Buffer.from((node < 0 ? null : nodes.data(node)) ?? []).toString());
-  if ("problem" in storedMembership || storedMembership.version !== membership.version || isOnlyVoter(storedMembership.members, id)) return;
+  if (
+    "problem" in storedMembership ||
+    storedMembership.version !== membership.version ||
+    isOnlyVoter(storedMembership.members, id)
+  )
+    return;
   throw new ConfigError([{ file, line: undefined, key: "dynamicConfigFile", ...TRUNCATED_DYNAMIC_FILE }]);
 }

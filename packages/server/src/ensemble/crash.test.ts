@@ -47,7 +47,12 @@ const catchUpCases = [
   { writes: 50, syncSource: "the committed log in memory", settings: {}, restartLeader: false },
   { writes: 700, syncSource: "the log on disk", settings: {}, restartLeader: false },
   { writes: 700, syncSource: "a snapshot", settings: { snapshotSizeFactor: -1 }, restartLeader: false },
-  { writes: 50, syncSource: "the committed log that a restarted leader has reloaded", settings: {}, restartLeader: true },
+  {
+    writes: 50,
+    syncSource: "the committed log that a restarted leader has reloaded",
+    settings: {},
+    restartLeader: true,
+  },
 ] as const;
 
 for (const { writes, syncSource, settings, restartLeader } of catchUpCases) {

@@ -112,7 +112,8 @@ export class LeaderDigests {
     for (const link of this.#options.links()) {
       const serverId = this.#options.serverOf(link);
       // A member that is being repaired or is joining copies the tree under its alias ID.
-      const isCopy = (id: number): boolean => this.#serversWithCopiedTree.has(id) || this.#serversWithCopiedTree.has(aliasOf(id));
+      const isCopy = (id: number): boolean =>
+        this.#serversWithCopiedTree.has(id) || this.#serversWithCopiedTree.has(aliasOf(id));
       if (serverId !== undefined && !isCopy(serverId)) witnesses.set(link, serverId);
     }
     return witnesses;

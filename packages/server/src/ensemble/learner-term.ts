@@ -387,7 +387,10 @@ export class LearnerTerm implements Term {
     this.#work.track(identity.verifyLeader(leader, marks), {
       done: (reason) => {
         if (reason === null) return this.#driver.input({ type: "leaderVerified" });
-        this.#onRefused({ reason, isFinal: leader?.isEstablished ?? false }, { isAlarm: leader?.isEstablished ?? false });
+        this.#onRefused(
+          { reason, isFinal: leader?.isEstablished ?? false },
+          { isAlarm: leader?.isEstablished ?? false },
+        );
         this.#peer.endTerm({ reason: `this server ${reason}`, reload: false });
       },
       failed: (error) => this.#peer.fail("the cluster ID cannot be written", error),

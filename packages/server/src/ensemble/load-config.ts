@@ -47,8 +47,12 @@ export async function loadConfig(options: LoadConfigOptions): Promise<ParsedConf
   const { file, overrides = [], systemProperties = [], disk } = options;
   const hint = "Check the path, or omit the file to start a server with the default settings.";
   const text = file === undefined ? undefined : await readText(disk, file, hint);
-  const referencedFiles = namedFiles(text ?? "", [...systemProperties.filter(({ name }) => name === JAAS_FILE), ...overrides]);
-  const dynamicFile = referencedFiles.dynamicConfigFile && resolve(dirname(file ?? ""), referencedFiles.dynamicConfigFile);
+  const referencedFiles = namedFiles(text ?? "", [
+    ...systemProperties.filter(({ name }) => name === JAAS_FILE),
+    ...overrides,
+  ]);
+  const dynamicFile =
+    referencedFiles.dynamicConfigFile && resolve(dirname(file ?? ""), referencedFiles.dynamicConfigFile);
   const dynamic =
     dynamicFile === undefined
       ? undefined
@@ -67,10 +71,15 @@ export async function loadConfig(options: LoadConfigOptions): Promise<ParsedConf
   ];
   const idFile = referencedFiles.dataDir && join(referencedFiles.dataDir, "myid");
   const assumedId = options.assumesId ? /^\s*server\.(\d+)/m.exec(dynamic?.text ?? text ?? "")?.[1] : undefined;
-  const myid = idFile === undefined ? undefined : { file: idFile, text: (await readOptional(disk, idFile)) ?? assumedId };
+  const myid =
+    idFile === undefined ? undefined : { file: idFile, text: (await readOptional(disk, idFile)) ?? assumedId };
   const jaas = referencedFiles.jaasFile && {
     file: referencedFiles.jaasFile,
-    text: await readText(disk, referencedFiles.jaasFile, "Correct java.security.auth.login.config, or create the file."),
+    text: await readText(
+      disk,
+      referencedFiles.jaasFile,
+      "Correct java.security.auth.login.config, or create the file.",
+    ),
   };
   return parseConfig({
     file,

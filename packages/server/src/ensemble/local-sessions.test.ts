@@ -55,7 +55,11 @@ test("a local session is created and closed without a transaction, on a server i
     assert.equal(zxid(ensemble), before + 1, "only the create caused a transaction");
     assert.match(await ensemble.fourLetterWord(member, "mntr"), /^zk_local_sessions\t0$/m);
     const reconnectedClient = await ensemble.connect(member);
-    assert.equal((await reconnectedClient.handshake(client.session))?.timeOut, 0, "the closed session cannot be resumed");
+    assert.equal(
+      (await reconnectedClient.handshake(client.session))?.timeOut,
+      0,
+      "the closed session cannot be resumed",
+    );
   }
   assert.deepEqual(globalSessions(ensemble), [0, 0, 0, 0]);
   await ensemble.assertConverged();

@@ -332,7 +332,8 @@ export class MemberRepair {
     if (isRefused || database.digestAlarm.state === "quarantined") {
       return `This member's data also differs from the ensemble's, so it is not repaired automatically. ${filesUnchangedNote} ${manualRepairHint}`;
     }
-    if (!autoRepair) return `Automatic repair is off (repair.automatic=false). ${filesUnchangedNote} ${manualRepairHint}`;
+    if (!autoRepair)
+      return `Automatic repair is off (repair.automatic=false). ${filesUnchangedNote} ${manualRepairHint}`;
     const attempts = this.#recentAttempts;
     if (attempts < repairMaxAttempts) return null;
     return `The limit of automatic repairs is reached (${attempts} in the last ${repairAttemptWindowMs} ms, repair.maxAttempts=${repairMaxAttempts}), so the disk may be failing. ${filesUnchangedNote} Check or replace the disk. ${manualRepairHint}`;

@@ -136,7 +136,8 @@ export class MembershipApplier {
   #release(): void {
     if (--this.#pendingMembershipWrites > 0) return;
     this.#heldBytes = 0;
-    for (let entry = this.#delayedEntries.shift(); entry !== undefined; entry = this.#delayedEntries.shift()) this.#options.append(entry);
+    for (let entry = this.#delayedEntries.shift(); entry !== undefined; entry = this.#delayedEntries.shift())
+      this.#options.append(entry);
   }
 
   /**

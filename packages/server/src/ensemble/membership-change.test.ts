@@ -73,7 +73,10 @@ test("an ensemble grows from one server to three and five, replaces the original
 
   await six.start();
   await ensemble.waitUntilServing();
-  assert.equal(await sendReconfig(ensemble, { newMembers: [serverLine(4), serverLine(5), serverLine(6)].join() }), "OK");
+  assert.equal(
+    await sendReconfig(ensemble, { newMembers: [serverLine(4), serverLine(5), serverLine(6)].join() }),
+    "OK",
+  );
   await assertVoters(ensemble, [4, 5, 6]);
   for (const member of [one, two, three]) await member.stop();
   await assertCreates("/of-others");
@@ -272,7 +275,9 @@ test("a listener that is reconfigured again while its new port is in use binds t
   const ensemble = await Ensemble.start({ settings: RECONFIG_SETTINGS });
   const [follower] = ensemble.followers as [Member];
   const moveTo = (election: number, client: number) =>
-    sendReconfig(ensemble, { joiningServers: `server.${follower.id}=${follower.host}:${QUORUM_PORT}:${election};${client}` });
+    sendReconfig(ensemble, {
+      joiningServers: `server.${follower.id}=${follower.host}:${QUORUM_PORT}:${election};${client}`,
+    });
   const host = ensemble.network.host(follower.host);
   const blockingListeners = await Promise.all([3999, 2199].map((port) => host.listen({ port }, () => {})));
   assert.equal(await moveTo(3999, 2199), "OK");
@@ -336,7 +341,8 @@ test("if all five servers crash during a reconfig to three, those three form an 
   // The server with the longest log leads, so it knows every committed reconfig. Here that is the server with the
   // highest ID.
   for (const member of ensemble.up) await member.kill();
-  const text = (version: string): string => [serverLine(1), serverLine(2), serverLine(3), `version=${version}`].join("\n");
+  const text = (version: string): string =>
+    [serverLine(1), serverLine(2), serverLine(3), `version=${version}`].join("\n");
   for (const member of [two, three]) await member.write(`${ZOO_CFG}.dynamic.next`, text("100000009"));
   for (const member of [one, two, three]) await member.start();
   await assertVoters(ensemble, [1, 2, 3], [one, two, three]);

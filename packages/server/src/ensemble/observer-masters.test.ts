@@ -83,7 +83,11 @@ test("observers survive a leader change, and sync from the leader if there is no
   }
   await ensemble.end();
 
-  const singleVoterEnsemble = await Ensemble.start({ servers: 1, observers: 1, settings: { ...settings, standaloneEnabled: false } });
+  const singleVoterEnsemble = await Ensemble.start({
+    servers: 1,
+    observers: 1,
+    settings: { ...settings, standaloneEnabled: false },
+  });
   assert.equal(masterOf(singleVoterEnsemble.member(2)), 1);
   await singleVoterEnsemble.assertConverged();
   await singleVoterEnsemble.end();

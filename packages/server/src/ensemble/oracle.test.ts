@@ -51,7 +51,11 @@ test("a follower becomes leader when the leader is lost and the oracle permits i
   await ensemble.restart(follower);
   await ensemble.until("the restarted server leads again", () => follower.role === "leader", 3000);
   const epochAfterRestart = follower.peer.database.storage.epochs.currentEpoch;
-  assert.equal((epochAfterRestart - epoch) % 2, 0, "each voter uses epochs of one parity, so their epochs never collide");
+  assert.equal(
+    (epochAfterRestart - epoch) % 2,
+    0,
+    "each voter uses epochs of one parity, so their epochs never collide",
+  );
   const writer = await ensemble.client(follower);
   assert.equal(await writer.outcome(create("/new")), "OK");
   await leader.start();

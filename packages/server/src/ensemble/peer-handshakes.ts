@@ -1,7 +1,7 @@
 import { DEFAULT_HANDSHAKE_LIMITS, type Handshake, HandshakeStage, type LogThrottle } from "@vivarium/core/runtime";
 import { KerberosMissingError, SaslError } from "@vivarium/core/sasl";
 import { ConfigError, type ServerConfig } from "../config/index.ts";
-import { peerHandshakeStage, chainHandshakes, PeerLogin, serverIdCheck } from "../quorum-transport/index.ts";
+import { chainHandshakes, PeerLogin, peerHandshakeStage, serverIdCheck } from "../quorum-transport/index.ts";
 import type { ServerEnvironment } from "../service/index.ts";
 import type { Membership } from "../zab/index.ts";
 

@@ -148,5 +148,8 @@ test("observers are verified too, and no other packet may come before the server
   assert.match(await sendOverTls("elsewhere.pem", learnerInfo(2, QuorumPacketType.OBSERVERINFO)), ACCEPTED);
   assert.match(await sendOverTls("bob.pem", learnerInfo(2, QuorumPacketType.OBSERVERINFO)), /not for elsewhere/);
   assert.match(await sendOverTls("elsewhere.pem", learnerInfo(2, QuorumPacketType.PING)), /expected FOLLOWERINFO/);
-  assert.match(await sendOverTls("elsewhere.pem", learnerInfo(2, QuorumPacketType.FOLLOWERINFO, 0)), /expected FOLLOWERINFO/);
+  assert.match(
+    await sendOverTls("elsewhere.pem", learnerInfo(2, QuorumPacketType.FOLLOWERINFO, 0)),
+    /expected FOLLOWERINFO/,
+  );
 });

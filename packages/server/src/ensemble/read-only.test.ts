@@ -23,7 +23,10 @@ const READER = { readOnly: true };
 const EPHEMERAL = { mode: CreateMode.EPHEMERAL };
 
 /** Starts an ensemble, creates `/n`, runs `before`, and kills all members except one follower. */
-async function startAndLoseQuorum(settings: Record<string, boolean> = {}, before = async (_: Ensemble, __: Member) => {}) {
+async function startAndLoseQuorum(
+  settings: Record<string, boolean> = {},
+  before = async (_: Ensemble, __: Member) => {},
+) {
   const ensemble = await Ensemble.start({ settings: { "readonlymode.enabled": true, ...settings } });
   const [remaining, ...others] = [...ensemble.followers, ensemble.leader] as [Member, Member, Member];
   const writer = await ensemble.client(remaining);
@@ -105,7 +108,11 @@ test("read-only mode refuses read-write clients and clients with a global sessio
   for (const other of others) await other.start();
   await ensemble.waitUntilServing();
   const reconnectedClient = await ensemble.client(remaining, owner.session);
-  assert.equal(await reconnectedClient.outcome(exists("/mine")), "OK", "the session did not expire while there was no quorum");
+  assert.equal(
+    await reconnectedClient.outcome(exists("/mine")),
+    "OK",
+    "the session did not expire while there was no quorum",
+  );
   await ensemble.assertConverged();
   await ensemble.end();
 });

@@ -69,7 +69,8 @@ for (const { role, observers, settings } of [
     ensemble.isolate(laggingMember);
     await load.write(600);
     ensemble.heal();
-    const isSynced = () => laggingMember.role !== null && laggingMember.tree.lastProcessedZxid > leader.tree.lastProcessedZxid - 10;
+    const isSynced = () =>
+      laggingMember.role !== null && laggingMember.tree.lastProcessedZxid > leader.tree.lastProcessedZxid - 10;
     await load.until("the learner has caught up", isSynced);
     await load.write(50);
 

@@ -160,7 +160,9 @@ test("each reply matches its request, however one session's requests interleave 
         await ensemble.run(random.int(20));
       }
       for (let n = random.int(4); n >= 0; n--) {
-        const testRequest = (requestFactories[random.int(requestFactories.length)] as (typeof requestFactories)[number])(`${seed}-${i}-${n}`);
+        const testRequest = (
+          requestFactories[random.int(requestFactories.length)] as (typeof requestFactories)[number]
+        )(`${seed}-${i}-${n}`);
         connection.client.send(testRequest.request, connection.sent.push(testRequest));
       }
       if (random.int(3) === 0) await ensemble.run(random.int(10));

@@ -167,7 +167,8 @@ test("four-letter words report the state of the ensemble", async () => {
   }
   const followerMetrics = await ensemble.fourLetterWord(member, "mntr");
   assert.ok(
-    followerMetrics.includes("zk_peer_state\tfollowing - broadcast\n") && followerMetrics.includes("zk_quorum_size\t3\n"),
+    followerMetrics.includes("zk_peer_state\tfollowing - broadcast\n") &&
+      followerMetrics.includes("zk_quorum_size\t3\n"),
   );
   const received = ["proposal", "commit"].map((kind) => `zk_learner_${kind}_received_count\t${proposals}\n`);
   assert.ok(

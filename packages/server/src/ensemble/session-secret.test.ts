@@ -18,7 +18,11 @@ const GENERATE_SECRET = { ...LONG_SESSIONS, "session.generateSecret": true };
  * Resumes a session on a member, as a client does. @returns the session with the password issued there, or undefined if
  * refused
  */
-async function resume(ensemble: Ensemble, member: Member, session: HandshakeOptions): Promise<HandshakeOptions | undefined> {
+async function resume(
+  ensemble: Ensemble,
+  member: Member,
+  session: HandshakeOptions,
+): Promise<HandshakeOptions | undefined> {
   const client = await ensemble.connect(member);
   return (await client.handshake(session))?.sessionId ? client.session : undefined;
 }
@@ -39,7 +43,11 @@ async function assertPasswords(ensemble: Ensemble, expected: { isPredictable: bo
 }
 
 /** Performs a rolling restart. After each restart, one client resumes its session on every member. */
-async function rollingRestart(ensemble: Ensemble, settings: Settings, session: HandshakeOptions): Promise<HandshakeOptions> {
+async function rollingRestart(
+  ensemble: Ensemble,
+  settings: Settings,
+  session: HandshakeOptions,
+): Promise<HandshakeOptions> {
   let current = session;
   for (const restarted of ensemble.members) {
     restarted.settings = settings;

@@ -121,7 +121,11 @@ test("idle sessions expire and active sessions stay valid, on a server in any ro
     assert.equal(await active.outcome(exists(`/lively${member.id}`)), "OK");
     assert.ok(idle.isClosed);
     const reconnectedClient = await ensemble.connect(follower(ensemble));
-    assert.equal((await reconnectedClient.handshake(idle.session))?.timeOut, 0, "the client is informed that its session has expired");
+    assert.equal(
+      (await reconnectedClient.handshake(idle.session))?.timeOut,
+      0,
+      "the client is informed that its session has expired",
+    );
     assert.equal(await active.outcome(closeSession), "OK");
   }
   await ensemble.assertConverged();

@@ -64,7 +64,10 @@ test("the limits on concurrent syncs do not apply to followers", async () => {
  * Partitions the leader and one follower of five from the other three, which elect a new leader. A long syncLimit keeps
  * the two serving. Returns their replies to a sync and a following read.
  */
-async function syncAndReadInMinority(clientServerRole: "leader" | "follower", rules: Partial<Rules>): Promise<(Reply | undefined)[]> {
+async function syncAndReadInMinority(
+  clientServerRole: "leader" | "follower",
+  rules: Partial<Rules>,
+): Promise<(Reply | undefined)[]> {
   const ensemble = new Ensemble({ servers: 5, rules });
   const [oldLeader, minorityFollower] = [ensemble.member(5), ensemble.member(4)];
   const others = ensemble.members.slice(0, 3);

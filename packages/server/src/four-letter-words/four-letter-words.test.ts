@@ -286,7 +286,13 @@ test("a server that is not serving reports that, except for commands that work w
   const { listener } = bed.server;
   const { service } = listener;
   listener.service = null;
-  const responsesWhileNotServing = { envi: /^Environment:/, gtmk: /^306$/, isro: /^null$/, ruok: /^imok$/, stmk: /^306$/ };
+  const responsesWhileNotServing = {
+    envi: /^Environment:/,
+    gtmk: /^306$/,
+    isro: /^null$/,
+    ruok: /^imok$/,
+    stmk: /^306$/,
+  };
   for (const word of ALL) {
     const expected = new Map(Object.entries(responsesWhileNotServing)).get(word);
     const text = await bed.fourLetterWord(word + argumentOf(word));

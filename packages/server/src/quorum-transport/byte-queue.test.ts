@@ -12,7 +12,8 @@ test("preserves the bytes for any chunk and read sizes, even if the source buffe
       let readCount = 0;
       const read = (count: number) => {
         const { reader } = queue;
-        for (let left = Math.min(count, reader.remaining); left > 0; left--) assert.equal(reader.byte(), readCount++ & 0xff);
+        for (let left = Math.min(count, reader.remaining); left > 0; left--)
+          assert.equal(reader.byte(), readCount++ & 0xff);
       };
       for (const { size, read: count } of turns) {
         const borrowed = Uint8Array.from({ length: size }, () => sentCount++ & 0xff);

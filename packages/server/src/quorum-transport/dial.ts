@@ -55,7 +55,8 @@ export function dial(options: DialOptions): Dial {
   };
   const dropOthers = (address: HostAndPort, keptConnection: Connection): void => {
     unansweredAddresses.delete(address);
-    for (const [other, otherAddress] of [...pendingConnections]) if (other !== keptConnection && otherAddress === address) drop(other);
+    for (const [other, otherAddress] of [...pendingConnections])
+      if (other !== keptConnection && otherAddress === address) drop(other);
   };
   const connect = (address: HostAndPort): void => {
     const connection = network.connect({ ...address, timeoutMs, zeroCopyReads: zeroCopyReads });

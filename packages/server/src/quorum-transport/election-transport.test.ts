@@ -4,8 +4,8 @@ import { test } from "node:test";
 import { encodeElectionGreeting, type Member } from "@vivarium/core/protocol";
 import type { Network } from "@vivarium/core/runtime";
 import { ElectionTransport, type ElectionTransportOptions } from "./election-transport.ts";
-import { capturedElections, concatBytes, splitIntoChunks, sentBy } from "./testing/capture.ts";
-import { ELECTION_PORT, hostOf, member, TransportFixture, type RawEndpoint } from "./testing/peer-bed.ts";
+import { capturedElections, concatBytes, sentBy, splitIntoChunks } from "./testing/capture.ts";
+import { ELECTION_PORT, hostOf, member, type RawEndpoint, TransportFixture } from "./testing/transport-fixture.ts";
 
 const text = (bytes: Uint8Array): string => Buffer.from(bytes).toString("utf8");
 const payload = (content: string): Uint8Array => Buffer.from(content);
@@ -489,7 +489,9 @@ test("a large notification is accepted from a member only", async () => {
   const fixture = new ElectionFixture();
   const { received } = await fixture.start(1);
   for (const id of [3, 4]) {
-    fixture.dial(hostOf(id), 1, ELECTION_PORT).connection.write(Buffer.concat([greeting(id), framed("x".repeat(40_000))]));
+    fixture
+      .dial(hostOf(id), 1, ELECTION_PORT)
+      .connection.write(Buffer.concat([greeting(id), framed("x".repeat(40_000))]));
   }
   await fixture.settle();
   assert.deepEqual(
@@ -529,7 +531,10 @@ test("a server retries without limit while its own host name does not resolve, a
   fixture.clock.setTimer(60_000, recover);
   const { transport } = await fixture.start(1, { network });
   assert.equal(fixture.clock.monotonicMs(), 60_000);
-  assert.match(String(fixture.problems[0]), /10\.0\.0\.1:3888: ENOTFOUND member-1\. .* in the DNS .* or write 0\.0\.0\.0/);
+  assert.match(
+    String(fixture.problems[0]),
+    /10\.0\.0\.1:3888: ENOTFOUND member-1\. .* in the DNS .* or write 0\.0\.0\.0/,
+  );
   await transport.close();
 });
 
@@ -549,7 +554,14 @@ test("a bind error includes advice", async () => {
 test("closing the transport stops its bind retries", async () => {
   const fixture = new ElectionFixture();
   const { network } = failingToListen(fixture.network.host(hostOf(1)), "ENOTFOUND");
-  const options = { network, clock: fixture.clock, log: fixture.log, id: 1, members: fixture.members, onMessage: () => {} };
+  const options = {
+    network,
+    clock: fixture.clock,
+    log: fixture.log,
+    id: 1,
+    members: fixture.members,
+    onMessage: () => {},
+  };
   const transport = new ElectionTransport(options);
   const listening = transport.listen();
   await fixture.settle(5000);

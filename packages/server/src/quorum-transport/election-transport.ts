@@ -242,7 +242,15 @@ export class ElectionTransport {
   #peer(id: number): Peer {
     let peer = this.#peers.get(id);
     if (peer === undefined) {
-      peer = { id, channel: null, lastReceivedMs: 0, dial: null, dialsBackUntilMs: 0, unsentMessage: null, lastSentMessage: null };
+      peer = {
+        id,
+        channel: null,
+        lastReceivedMs: 0,
+        dial: null,
+        dialsBackUntilMs: 0,
+        unsentMessage: null,
+        lastSentMessage: null,
+      };
       this.#peers.set(id, peer);
     }
     return peer;
@@ -386,7 +394,10 @@ export class ElectionTransport {
     const isAnonymous = greeting.serverId === ANONYMOUS_OBSERVER;
     const peer = this.#peer(isAnonymous ? this.#nextAnonymousId-- : greeting.serverId);
     if (!this.#options.members.has(peer.id) && !this.#admitUnlisted(peer, connection)) {
-      this.#logRefusal(remoteEnd(connection), `${MAX_UNLISTED_PEERS} servers that are not members are connected already`);
+      this.#logRefusal(
+        remoteEnd(connection),
+        `${MAX_UNLISTED_PEERS} servers that are not members are connected already`,
+      );
       this.#drop(peer);
       return closeSilently(connection);
     }

@@ -101,7 +101,10 @@ async function listenAt(bindAddress: BindAddress, options: ListenForPeersOptions
   try {
     return await network.listen({ ...bindAddress, ...limits, ...extra }, accept);
   } catch (error) {
-    throw new PeerListenError("host" in bindAddress ? formatHostAndPort(bindAddress) : `port ${bindAddress.port}`, error as Error);
+    throw new PeerListenError(
+      "host" in bindAddress ? formatHostAndPort(bindAddress) : `port ${bindAddress.port}`,
+      error as Error,
+    );
   }
 }
 

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { encode, Writer } from "@vivarium/core/jute";
 import { QuorumPacket, QuorumPacketType, quorumPacket, quorumPacketName } from "@vivarium/core/protocol";
 import { PacketReader } from "./packet-reader.ts";
-import { capturedQuorums, concatBytes, splitIntoChunks, sentBy } from "./testing/capture.ts";
+import { capturedQuorums, concatBytes, sentBy, splitIntoChunks } from "./testing/capture.ts";
 
 const LIMIT = 4096;
 

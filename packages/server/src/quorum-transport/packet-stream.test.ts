@@ -6,9 +6,9 @@ import { QuorumPacket, QuorumPacketType, quorumPacket, quorumPacketName } from "
 import { PacketReader } from "./packet-reader.ts";
 import type { PacketStream } from "./packet-stream.ts";
 import { snapshotStream } from "./snapshot-stream.ts";
-import { capturedQuorums, concatBytes, splitIntoChunks, sentBy } from "./testing/capture.ts";
-import { TransportFixture, type RawEndpoint } from "./testing/peer-bed.ts";
-import { InMemorySnapshot } from "./testing/small-state.ts";
+import { capturedQuorums, concatBytes, sentBy, splitIntoChunks } from "./testing/capture.ts";
+import { InMemorySnapshot } from "./testing/in-memory-snapshot.ts";
+import { type RawEndpoint, TransportFixture } from "./testing/transport-fixture.ts";
 
 type Packet = Infer<typeof QuorumPacket>;
 const packet = (name: keyof typeof QuorumPacketType, zxid = 0, data: Uint8Array | null = null): Packet =>
@@ -65,7 +65,8 @@ for (const size of [1, 1000]) {
       if (item.type !== QuorumPacketType.SNAP) return;
       stream.receiveSnapshot(state).then(() => events.push("snapshot"), assert.fail);
     };
-    for (const chunk of splitIntoChunks(concatBytes(messages.map(({ bytes }) => bytes)), size)) raw.connection.write(chunk);
+    for (const chunk of splitIntoChunks(concatBytes(messages.map(({ bytes }) => bytes)), size))
+      raw.connection.write(chunk);
     await fixture.settle();
     assert.deepEqual(
       events.map((item) => item.split(" ")[0]),
@@ -282,7 +283,8 @@ test("a large packet is reassembled from many chunks", async () => {
   stream.onPacket = (item) => {
     receivedData = item.data;
   };
-  for (const chunk of splitIntoChunks(encode(QuorumPacket, packet("PROPOSAL", 1, data)), 1460)) raw.connection.write(chunk);
+  for (const chunk of splitIntoChunks(encode(QuorumPacket, packet("PROPOSAL", 1, data)), 1460))
+    raw.connection.write(chunk);
   await fixture.settle();
   assert.deepEqual(receivedData, data);
 });

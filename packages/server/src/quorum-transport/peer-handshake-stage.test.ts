@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type Connection, plainHandshake } from "@vivarium/core/runtime";
-import { awaitFirstBytes } from "./caller-stage.ts";
-import { hostOf, TransportFixture } from "./testing/peer-bed.ts";
+import { awaitFirstBytes } from "./peer-handshake-stage.ts";
+import { hostOf, TransportFixture } from "./testing/transport-fixture.ts";
 
 test("a connection is passed to the protocol with its first bytes", async () => {
   const fixture = new TransportFixture();

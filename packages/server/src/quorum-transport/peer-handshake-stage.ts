@@ -41,7 +41,9 @@ export function peerHandshakeStage(options: PeerHandshakeStageOptions): Handshak
 function maxPendingConnections(): number {
   const { maxHandshakes } = DEFAULT_HANDSHAKE_LIMITS;
   const files = maxOpenFiles();
-  return files === -1 ? maxHandshakes : Math.min(maxHandshakes, Math.max(MIN_PENDING_CONNECTIONS, files * FILE_DESCRIPTOR_SHARE));
+  return files === -1
+    ? maxHandshakes
+    : Math.min(maxHandshakes, Math.max(MIN_PENDING_CONNECTIONS, files * FILE_DESCRIPTOR_SHARE));
 }
 
 const TLS_REFUSED =

@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { encodeQuorumAuth, QuorumAuthStatus } from "@vivarium/core/protocol";
 import { type Connection, SeededRandom } from "@vivarium/core/runtime";
 import { isMemberPrincipal, PeerLogin, type PeerLoginOptions } from "./peer-login.ts";
-import { TransportFixture, RawEndpoint } from "./testing/peer-bed.ts";
+import { RawEndpoint, TransportFixture } from "./testing/transport-fixture.ts";
 
 const authenticationRequired = { acceptsUnauthenticated: false, logsIn: true };
 const password = (user: string, secret: string): Partial<PeerLoginOptions> => ({
@@ -43,7 +43,8 @@ async function connectPeers(options: { accepts?: Partial<PeerLoginOptions>; dial
   });
   const connection = fixture.network.host("10.0.0.2").connect({ host: "10.0.0.1", port: 1 });
   connection.onClose = (error) => problems.push(`dialling: ${error?.message}`);
-  connection.onConnect = () => dialling.dial(connection, "zk1", () => exchangeMessage(connection, "a word of some length"));
+  connection.onConnect = () =>
+    dialling.dial(connection, "zk1", () => exchangeMessage(connection, "a word of some length"));
   await fixture.clock.run(100);
   return { received, problems };
 }

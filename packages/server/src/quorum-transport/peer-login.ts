@@ -142,7 +142,9 @@ class AcceptedLogin extends AuthExchange {
     const admitUnauthenticated = (): void => {
       if (this.#login === undefined) this.handOver();
     };
-    this.#timer = loginOptions.optionalAuthClock?.setTimer(OPTIONAL_AUTH_WAIT_MS, admitUnauthenticated, { background: true });
+    this.#timer = loginOptions.optionalAuthClock?.setTimer(OPTIONAL_AUTH_WAIT_MS, admitUnauthenticated, {
+      background: true,
+    });
   }
 
   protected take(reader: Reader): boolean {
@@ -222,7 +224,8 @@ class DialledLogin extends AuthExchange {
 
   async #respond({ status, token }: QuorumAuthPacket): Promise<void> {
     const login = this.#login;
-    if (status === QuorumAuthStatus.error) throw this.#refusalError("the peer refuses this server's SASL authentication");
+    if (status === QuorumAuthStatus.error)
+      throw this.#refusalError("the peer refuses this server's SASL authentication");
     const response = login.isComplete ? null : await login.respond(token ?? EMPTY_TOKEN);
     if (response === null && login.isComplete) return this.handOver();
     if (response === null || status === QuorumAuthStatus.success)

@@ -5,7 +5,7 @@ import { QuorumPacketType, quorumPacket } from "@vivarium/core/protocol";
 import { type DialLeaderOptions, dialLeader } from "./learner-dialer.ts";
 import type { PacketStream } from "./packet-stream.ts";
 import { QuorumListener, type QuorumListenerOptions } from "./quorum-listener.ts";
-import { hostOf, member, TransportFixture, QUORUM_PORT, type RawEndpoint } from "./testing/peer-bed.ts";
+import { hostOf, member, QUORUM_PORT, type RawEndpoint, TransportFixture } from "./testing/transport-fixture.ts";
 
 class QuorumPortFixture extends TransportFixture {
   readonly streams: PacketStream[] = [];
@@ -72,7 +72,10 @@ test("all attempts stay within the time budget, even during a network partition"
   await fixture.clock.runUntil(refused);
   assert.equal(fixture.clock.monotonicMs(), 200);
   fixture.network.cut(hostOf(1), hostOf(2));
-  const timedOut = assert.rejects(fixture.dialAsLearner(2, { budgetMs: 3000 }), /in one try: .*not connected after 3000 ms/);
+  const timedOut = assert.rejects(
+    fixture.dialAsLearner(2, { budgetMs: 3000 }),
+    /in one try: .*not connected after 3000 ms/,
+  );
   await fixture.clock.runUntil(timedOut);
   assert.equal(fixture.clock.monotonicMs(), 3200);
 });
@@ -83,7 +86,10 @@ test("with several addresses, the first connection is kept and the others are cl
     [hostOf(1), 50],
     [hostOf(11), 5],
   ]);
-  const endpoints: RawEndpoint[][] = [await fixture.listenRaw(1, QUORUM_PORT), await fixture.listenRaw(11, QUORUM_PORT)];
+  const endpoints: RawEndpoint[][] = [
+    await fixture.listenRaw(1, QUORUM_PORT),
+    await fixture.listenRaw(11, QUORUM_PORT),
+  ];
   Object.assign(fixture.network, { latencyMs: (_: string, to: string) => latency.get(to) ?? 0 });
   const addresses = [...member(1).addresses, ...member(1, hostOf(11)).addresses, ...member(1, hostOf(12)).addresses];
   const stream = await fixture.clock.runUntil(fixture.dialAsLearner(2, { leader: { ...member(1), addresses } }));
@@ -166,7 +172,9 @@ test("binding one of several addresses is enough, and the others are retried", a
   const fixture = new QuorumPortFixture();
   const hosts = [hostOf(1), "10.1.0.1"];
   const network = fixture.network.host(hostOf(1), "10.1.0.1");
-  const blockingListener = await network.listen({ host: hostOf(1), port: QUORUM_PORT }, (connection) => connection.destroy());
+  const blockingListener = await network.listen({ host: hostOf(1), port: QUORUM_PORT }, (connection) =>
+    connection.destroy(),
+  );
   const addresses = hosts.flatMap((host) => member(1, host).addresses);
   const listener = await fixture.listenAsLeader(1, { network, addresses });
   assert.deepEqual(listener.ports, [QUORUM_PORT]);

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { encodeElectionGreeting } from "@vivarium/core/protocol";
 import { type Connection, collectLogs, LogThrottle } from "@vivarium/core/runtime";
 import { serverIdCheck } from "./server-id-check.ts";
-import { hostOf, TransportFixture } from "./testing/peer-bed.ts";
+import { hostOf, TransportFixture } from "./testing/transport-fixture.ts";
 
 test("a greeting and an end of stream that arrive during a slow verification are delivered afterwards, in order", async () => {
   const fixture = new TransportFixture();

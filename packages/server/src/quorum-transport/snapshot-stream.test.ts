@@ -4,8 +4,8 @@ import { test } from "node:test";
 import { Writer } from "@vivarium/core/jute";
 import { ByteQueue } from "./byte-queue.ts";
 import { SnapshotStreamParser, snapshotStream } from "./snapshot-stream.ts";
-import { capturedQuorums, concatBytes, splitIntoChunks, sentBy } from "./testing/capture.ts";
-import { InMemorySnapshot } from "./testing/small-state.ts";
+import { capturedQuorums, concatBytes, sentBy, splitIntoChunks } from "./testing/capture.ts";
+import { InMemorySnapshot } from "./testing/in-memory-snapshot.ts";
 
 const snapshots = capturedQuorums.flatMap((connection) =>
   sentBy(connection, connection.acceptor).filter(({ kind }) => kind === "snapshot"),
@@ -41,7 +41,10 @@ for (const size of [1, 5, 64, 1_000_000]) {
 
 test("bytes after the snapshot in the same chunk are left unread", () => {
   const [{ bytes } = { bytes: new Uint8Array(0) }] = snapshots;
-  assert.deepEqual(read(new InMemorySnapshot(), [concatBytes([bytes, Uint8Array.of(1, 2, 3)])]), Uint8Array.of(1, 2, 3));
+  assert.deepEqual(
+    read(new InMemorySnapshot(), [concatBytes([bytes, Uint8Array.of(1, 2, 3)])]),
+    Uint8Array.of(1, 2, 3),
+  );
 });
 
 /** Builds an empty snapshot with a custom ending. */

@@ -112,7 +112,11 @@ for (const request of [create("/a"), getData("/"), ping, closeSession]) {
 
 test("ensemble: a client of another ensemble is disconnected without a reply, so that it keeps its session", async () => {
   const bed = await TestBed.start({ ensembleAuthName: "orders, payments" });
-  const [matchingClient, unnamedClient, mismatchedClient] = [await bed.client(), await bed.client(), await bed.client()];
+  const [matchingClient, unnamedClient, mismatchedClient] = [
+    await bed.client(),
+    await bed.client(),
+    await bed.client(),
+  ];
   assert.equal(await matchingClient.outcome(auth("ensemble", "payments")), "OK");
   assert.equal(await unnamedClient.outcome(auth("ensemble", "")), "OK");
   mismatchedClient.send(auth("ensemble", "users"));

@@ -41,7 +41,8 @@ export class Backlog {
 
   admitsRead(caller: ClientConnection, { type, size }: PendingRequest, reader: Reader): boolean {
     const { receiveBuffer } = caller;
-    if (isSimpleRead(type) && size < SHORT_REQUEST_BYTES && receiveBuffer.pending.length < this.#maxUnweighedReads) return true;
+    if (isSimpleRead(type) && size < SHORT_REQUEST_BYTES && receiveBuffer.pending.length < this.#maxUnweighedReads)
+      return true;
     const weight = readWeight(this.#tree, { type, caller, reader, growthBytes: receiveBuffer.load.largestWriteBytes });
     return receiveBuffer.load.add(weight, FULL_WEIGHT);
   }

@@ -96,7 +96,11 @@ export class ClientAuthenticator {
     const { sslAuthProvider: scheme } = this.#options.config;
     const ids = this.#options.auth.registry.authenticate(scheme, new Uint8Array(0), this.#contextOf(connection));
     if (ids !== undefined && this.#addIdentities(connection, ids)) return true;
-    this.#failAuthentication(connection, `the client certificate yields no identity for the scheme ${scheme}`, certificate.subject);
+    this.#failAuthentication(
+      connection,
+      `the client certificate yields no identity for the scheme ${scheme}`,
+      certificate.subject,
+    );
     return false;
   }
 
@@ -115,7 +119,8 @@ export class ClientAuthenticator {
     }
     const context = this.#contextOf(connection);
     const authentication = this.#options.auth.registry.authenticateAsync(scheme, auth, context);
-    if (authentication !== undefined) return void this.#awaitAuthentication(authentication, { connection, xid, scheme });
+    if (authentication !== undefined)
+      return void this.#awaitAuthentication(authentication, { connection, xid, scheme });
     const ids = this.#options.auth.registry.authenticate(scheme, auth, context);
     this.#answerAuth({ connection, xid, scheme }, ids && { ids });
   }

@@ -122,7 +122,8 @@ test("a connection is closed when its token expires, unless the token is renewed
   const { bed } = await setup(t);
   const [renewing, silent] = [await bed.client({ timeOut: 20_000 }), await bed.client({ timeOut: 20_000 })];
   const short = sign(bed, { exp: nowSec(bed) + 5 });
-  for (const client of [renewing, silent]) assert.deepEqual(await sendAndPoll(bed, client, auth("token", short)), ["OK"]);
+  for (const client of [renewing, silent])
+    assert.deepEqual(await sendAndPoll(bed, client, auth("token", short)), ["OK"]);
   assert.deepEqual(await sendAndPoll(bed, renewing, auth("token", sign(bed, {}))), ["OK"]);
   const keepAliveFor = async (ms: number) => {
     for (const client of [renewing, silent]) client.send(getData("/"));
@@ -183,7 +184,11 @@ test("a key file without public keys fails startup, and the error does not quote
 test("a valid token that does not name token.superUser is subject to ACLs", async (t) => {
   const { bed } = await setup(t);
   const client = await bed.client();
-  const requests = [auth("token", sign(bed, { groups: "dev" })), create("/bob", { acl: aclFor("bob") }), getData("/bob")];
+  const requests = [
+    auth("token", sign(bed, { groups: "dev" })),
+    create("/bob", { acl: aclFor("bob") }),
+    getData("/bob"),
+  ];
   assert.deepEqual(await sendAndPoll(bed, client, ...requests), ["OK", "OK", "NOAUTH"]);
 });
 
@@ -196,6 +201,8 @@ test("token.ignoreExpired does not accept a forged token", async (t) => {
 test("if a token matches several keys and one verifies its signature, an invalid claim is reported as the reason", async (t) => {
   const { bed, file } = await setup(t);
   await writeKeys(file, untrusted.publicKey, issuer.publicKey);
-  assert.deepEqual(await sendAndPoll(bed, await bed.client(), auth("token", sign(bed, { aud: "kafka" }))), ["AUTHFAILED"]);
+  assert.deepEqual(await sendAndPoll(bed, await bed.client(), auth("token", sign(bed, { aud: "kafka" }))), [
+    "AUTHFAILED",
+  ]);
   assert.match(String(bed.logs.records.find(({ fields }) => "reason" in fields)?.fields["reason"]), /"aud"/);
 });

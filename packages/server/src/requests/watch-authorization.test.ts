@@ -103,7 +103,11 @@ for (const protection of ["an ACL", "a role"] as const) {
     ["a restored child watch", setWatches({ ...future, childWatches: ["/hers"] }), [childrenChanged]],
     ["a persistent watch", addWatch("/hers", AddWatchMode.PERSISTENT), [changed, childrenChanged, childrenChanged]],
     ["a recursive watch", addWatch("/", AddWatchMode.PERSISTENT_RECURSIVE), [changed, created, deleted]],
-    ["a restored persistent watch", setWatches2({ persistentWatches: ["/hers"] }), [changed, childrenChanged, childrenChanged]],
+    [
+      "a restored persistent watch",
+      setWatches2({ persistentWatches: ["/hers"] }),
+      [changed, childrenChanged, childrenChanged],
+    ],
     ["a restored recursive watch", setWatches2({ persistentRecursiveWatches: ["/"] }), [changed, created, deleted]],
   ];
   test(`no kind of watch reports changes of nodes protected by ${protection} to a client that may not read them`, async () => {

@@ -51,7 +51,10 @@ test("a TTL node is deleted once it has been childless and unchanged for its TTL
   await client.call(setData("/busy", "still here"));
   await bed.clock.run(21_000);
   const existsOutcome = async (path: string) => client.outcome(exists(path));
-  assert.deepEqual([await existsOutcome("/quiet"), await existsOutcome("/busy"), await existsOutcome("/parent")], ["NONODE", "OK", "OK"]);
+  assert.deepEqual(
+    [await existsOutcome("/quiet"), await existsOutcome("/busy"), await existsOutcome("/parent")],
+    ["NONODE", "OK", "OK"],
+  );
   await client.call(remove("/parent/child"));
   await bed.clock.run(CHECK_MS);
   assert.deepEqual([await existsOutcome("/busy"), await existsOutcome("/parent")], ["NONODE", "NONODE"]);
@@ -72,14 +75,21 @@ test("a TTL node that expires while the server is down is deleted after the rest
 });
 
 test("znode.container.maxPerMinute spreads the work over time", async () => {
-  const bed = await TestBed.start({ ...LONG_SESSION_SETTINGS, extendedTypesEnabled: true, "znode.container.maxPerMinute": 1200 });
+  const bed = await TestBed.start({
+    ...LONG_SESSION_SETTINGS,
+    extendedTypesEnabled: true,
+    "znode.container.maxPerMinute": 1200,
+  });
   const client = await bed.client({ timeOut: 10 * CHECK_MS });
   const before = bed.server.tree.nodes.size;
   for (let i = 0; i < 100; i++) client.send(createTTL(`/n${i}`, 1000));
   await bed.settle();
   await bed.clock.run(CHECK_MS - (bed.clock.monotonicMs() % CHECK_MS) + 1000);
   const remainingNodes = bed.server.tree.nodes.size - before;
-  assert.ok(remainingNodes > 70 && remainingNodes < 100, `${remainingNodes} nodes remain one second after the check began`);
+  assert.ok(
+    remainingNodes > 70 && remainingNodes < 100,
+    `${remainingNodes} nodes remain one second after the check began`,
+  );
   await bed.clock.run(10_000);
   assert.equal(bed.server.tree.nodes.size, before);
   await bed.stop();

@@ -35,7 +35,8 @@ function* damagedVersions(path: string, intact: Uint8Array): Generator<Case> {
     yield withBitFlipped(start + (((start / BLOCK_BYTES) * 131 + 97) % (end - start)));
   }
   // The magic number, the first record's checksum and length, and the last seal or end mark.
-  for (const at of [0, 23, 24, 26, 27, intact.length - 6, intact.length - 1]) if (at < intact.length) yield withBitFlipped(at);
+  for (const at of [0, 23, 24, 26, 27, intact.length - 6, intact.length - 1])
+    if (at < intact.length) yield withBitFlipped(at);
 }
 
 /** The tree and the sessions, as a value that can be compared. */

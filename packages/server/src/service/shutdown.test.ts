@@ -70,13 +70,17 @@ test("acknowledged writes survive a kill at any time, and no write is partly app
     const client = await bed.client();
     if (round === 0) await client.call(create("/a", { data: "-1" }));
     const storedValue = Number(dataOf(await client.call(getData("/a"))));
-    assert.ok(storedValue >= acknowledgedValue, `round ${round}: ${storedValue} after ${acknowledgedValue} was acknowledged`);
+    assert.ok(
+      storedValue >= acknowledgedValue,
+      `round ${round}: ${storedValue} after ${acknowledgedValue} was acknowledged`,
+    );
     acknowledgedValue = storedValue;
     client.take();
     bed.disk.syncDelayMs = 3;
     for (let i = 1; i <= 30; i++) client.send(setData("/a", String(storedValue + i)));
     await bed.clock.run(round % 11);
-    acknowledgedValue = storedValue + client.take().filter((packet) => packet.kind === "reply" && packet.err === 0).length;
+    acknowledgedValue =
+      storedValue + client.take().filter((packet) => packet.kind === "reply" && packet.err === 0).length;
     bed.disk.syncDelayMs = 0;
     if (round % 2 === 0) bed.kill();
     else bed.powerFailure();

@@ -83,7 +83,8 @@ for (const { name, operation, path, code, file, advice, settings } of faults) {
     await bed.start();
     const reconnectedClient = await bed.client();
     assert.equal(await reconnectedClient.outcome(exists("/kept")), "OK");
-    for (let i = 0; i < acknowledged.length; i++) assert.equal(await reconnectedClient.outcome(exists(`/lost${i}`)), "OK");
+    for (let i = 0; i < acknowledged.length; i++)
+      assert.equal(await reconnectedClient.outcome(exists(`/lost${i}`)), "OK");
     assert.ok(bed.server.lastProcessedZxid >= firstZxid - 1 + acknowledged.length);
     await bed.stop();
   });

@@ -354,7 +354,11 @@ export class ZooKeeperServer implements ClientService, WriteHost {
     });
   }
 
-  #recordRequestStats(connection: ClientConnection, request: { xid: number; type: number; receivedMs: number }, zxid: Zxid): void {
+  #recordRequestStats(
+    connection: ClientConnection,
+    request: { xid: number; type: number; receivedMs: number },
+    zxid: Zxid,
+  ): void {
     connection.stats.recordResponse(request, zxid, this.listener.turn.monotonicMs);
     const { stats } = this;
     stats.recordOperation(request.type);

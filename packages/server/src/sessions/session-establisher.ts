@@ -145,7 +145,10 @@ export class SessionEstablisher {
     });
   }
 
-  #sendConnectResponse(connection: ClientConnection, answer: { timeOut: number; sessionId: bigint; passwd: Uint8Array }): void {
+  #sendConnectResponse(
+    connection: ClientConnection,
+    answer: { timeOut: number; sessionId: bigint; passwd: Uint8Array },
+  ): void {
     const record = encode(ConnectResponse, { protocolVersion: 0, ...answer });
     const tail = this.#oldClients.has(connection) ? [] : [this.#host.isReadOnly ? 1 : 0];
     if (this.#tracing.has(connection)) tail.push(TRACES_BYTE);

@@ -28,7 +28,8 @@ test("passwords derived from a secret survive a restart and differ from computed
     const { sessionId, passwd } = (await bed.client()).session;
     const computed = sessionPassword(sessionId);
     assert.equal(Buffer.compare(passwd ?? computed, computed) === 0, issuesComputed, passwords);
-    const resumed = async (session: object) => ((await (await bed.connect()).handshake(session))?.sessionId ?? 0n) !== 0n;
+    const resumed = async (session: object) =>
+      ((await (await bed.connect()).handshake(session))?.sessionId ?? 0n) !== 0n;
     assert.equal(await resumed({ sessionId, passwd: computed }), acceptsComputed, passwords);
     assert.equal(await resumed(secret), true, "a password issued before the restart is accepted");
     assert.equal(await resumed({ sessionId, passwd: secret.passwd }), false, "another session's password is refused");

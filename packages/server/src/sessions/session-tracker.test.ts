@@ -5,7 +5,8 @@ import { SessionIds } from "./session-ids.ts";
 import { OWN_CLIENTS, SessionTracker } from "./session-tracker.ts";
 
 const tickTimeMs = 1000;
-const createTracker = () => new SessionTracker({ tickTimeMs, ids: new SessionIds({ first: 0x1000n, isTaken: () => false }) });
+const createTracker = () =>
+  new SessionTracker({ tickTimeMs, ids: new SessionIds({ first: 0x1000n, isTaken: () => false }) });
 
 for (const { name, timeoutMs, touchedMs, aliveAtMs, goneByMs } of [
   { name: "never touched", timeoutMs: 4000, touchedMs: [], aliveAtMs: 4000, goneByMs: 5000 },

@@ -75,7 +75,15 @@ for (const name of readdirSync(fixtures)) {
         writeRecord(rewritten, entry.written());
         const { clientId, cxid, time, type } = txn.header;
         const digest = txn.digest === null ? null : BigInt.asUintN(64, digestToBigInt(txn.digest)).toString();
-        actualTxns.push({ zxid: String(zxid), clientId: hex(clientId), cxid, time, type, digest, end: offset + size + 13 });
+        actualTxns.push({
+          zxid: String(zxid),
+          clientId: hex(clientId),
+          cxid,
+          time,
+          type,
+          digest,
+          end: offset + size + 13,
+        });
         return true;
       });
       await file.close();

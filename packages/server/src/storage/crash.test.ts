@@ -11,9 +11,9 @@ import {
   createTestEnvironment,
   putContent,
   type ServerRun,
+  type StorageTestEnvironment,
   startServer,
   VERSION_DIR,
-  type StorageTestEnvironment,
 } from "./testing/memory-storage.ts";
 
 const RUNS = 4;
@@ -45,7 +45,12 @@ async function runWithCrashes(seed: number, config: Partial<StorageConfig>): Pro
   }
 }
 
-async function writeRandomly(server: ServerRun, first: number, rounds: number, env: StorageTestEnvironment): Promise<number> {
+async function writeRandomly(
+  server: ServerRun,
+  first: number,
+  rounds: number,
+  env: StorageTestEnvironment,
+): Promise<number> {
   const int = (below: number): number => env.random.int(below);
   let next = first;
   for (let round = 0; round < rounds; round++) {

@@ -85,5 +85,7 @@ export async function findCommonPoint(
       return visited < zxid;
     },
   });
-  return lastMatch.length === 0 ? null : { ...txnMarkOf(lastMatch.entry.subarray(0, lastMatch.length)), isLast: lastMatch.isLast };
+  return lastMatch.length === 0
+    ? null
+    : { ...txnMarkOf(lastMatch.entry.subarray(0, lastMatch.length)), isLast: lastMatch.isLast };
 }

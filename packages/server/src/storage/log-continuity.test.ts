@@ -3,7 +3,12 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { makeZxid, type Zxid, zxidHex } from "@vivarium/core/protocol";
 import { changeFile, flipBit, range, receiveSnapshot, writeAll } from "./testing/data-files.ts";
-import { createTestEnvironment, type ServerRun, startServer, type StorageTestEnvironment } from "./testing/memory-storage.ts";
+import {
+  createTestEnvironment,
+  type ServerRun,
+  type StorageTestEnvironment,
+  startServer,
+} from "./testing/memory-storage.ts";
 
 const FIRST_EPOCH = range(makeZxid(1, 1), makeZxid(1, 5));
 

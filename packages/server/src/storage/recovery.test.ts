@@ -6,12 +6,12 @@ import { makeZxid, type Zxid } from "@vivarium/core/protocol";
 import { DataDirectories, type StorageConfig, writeSnapshot } from "./index.ts";
 import {
   contentOf,
-  DATA_DIR,
   createTestEnvironment,
+  DATA_DIR,
   putContent,
+  type StorageTestEnvironment,
   startServer,
   VERSION_DIR,
-  type StorageTestEnvironment,
 } from "./testing/memory-storage.ts";
 import { createEntry, TestState } from "./testing/test-state.ts";
 import { writeLogHeader, writeRecord } from "./txn-log-format.ts";
@@ -136,7 +136,11 @@ test("discards a corrupt snapshot and replays the log from the previous snapshot
   }
 });
 
-async function putContentAt(env: StorageTestEnvironment, path: string, change: (content: Uint8Array) => Uint8Array): Promise<void> {
+async function putContentAt(
+  env: StorageTestEnvironment,
+  path: string,
+  change: (content: Uint8Array) => Uint8Array,
+): Promise<void> {
   const content = await env.settle(contentOf(env.disk, path));
   await env.settle(putContent(env.disk, path, change(content)));
 }

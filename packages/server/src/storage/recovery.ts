@@ -223,7 +223,8 @@ async function watermarkAfter<State>(
   const previous = continuity.watermark;
   const storedEpochs = await readEpochs(options.disk, options.directories.snapshots);
   // Epoch files that contradict each other are damaged, and their values must not be remembered.
-  const epochs = storedEpochs.currentEpoch <= storedEpochs.acceptedEpoch ? storedEpochs : { acceptedEpoch: 0, currentEpoch: 0 };
+  const epochs =
+    storedEpochs.currentEpoch <= storedEpochs.acceptedEpoch ? storedEpochs : { acceptedEpoch: 0, currentEpoch: 0 };
   let watermark: Watermark = {
     zxid: scan.last > 0 ? scan.last : -1,
     isClean: false,

@@ -7,9 +7,9 @@ import {
   createTestEnvironment,
   putContent,
   type ServerRun,
+  type StorageTestEnvironment,
   startServer,
   VERSION_DIR,
-  type StorageTestEnvironment,
 } from "./testing/memory-storage.ts";
 
 async function write(env: StorageTestEnvironment, server: ServerRun, first: number, last: number): Promise<void> {
@@ -277,7 +277,11 @@ test("epochs are derived from the last zxid, survive restarts, and are refused i
   await assert.rejects(load(6 * 2 ** 32 + 1), /currentEpoch: it says 4, but the log is of epoch 6, and only 5 was/);
   await settle(putContent(disk, `${VERSION_DIR}/currentEpoch.tmp`, new Uint8Array(0)));
   const interruptedEpochs = await load(5 * 2 ** 32 + 1);
-  assert.deepEqual([interruptedEpochs.currentEpoch, interruptedEpochs.acceptedEpoch], [4, 5], "an interrupted sync with the leader");
+  assert.deepEqual(
+    [interruptedEpochs.currentEpoch, interruptedEpochs.acceptedEpoch],
+    [4, 5],
+    "an interrupted sync with the leader",
+  );
   await settle(putContent(disk, `${VERSION_DIR}/currentEpoch.tmp`, new TextEncoder().encode("5")));
   assert.equal((await load(5 * 2 ** 32 + 1)).currentEpoch, 5);
   await settle(putContent(disk, `${VERSION_DIR}/acceptedEpoch`, new TextEncoder().encode("2")));

@@ -296,7 +296,8 @@ export class Storage {
 
   /** The log must be closed. The watermark is lowered first, so that a crash in between does not look like lost data. */
   async #truncateFiles(cut: { zxid: Zxid; mayEmpty: boolean }): Promise<void> {
-    const beforeChange = (lastKeptZxid: Zxid): Promise<void> => this.#watermark.lower(lastKeptZxid > 0 ? lastKeptZxid : -1);
+    const beforeChange = (lastKeptZxid: Zxid): Promise<void> =>
+      this.#watermark.lower(lastKeptZxid > 0 ? lastKeptZxid : -1);
     await truncateAfter({ ...cut, disk: this.#options.disk, directories: this.directories, beforeChange });
     this.#durableBase = Math.min(this.lastDurable, cut.zxid);
     this.#log = this.#newLog();

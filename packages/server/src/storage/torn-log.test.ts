@@ -30,9 +30,7 @@ function makeLog(count: number, reservedBytes: number) {
 async function readAll(env: StorageTestEnvironment): Promise<Zxid[]> {
   const directories = Object.assign(new DataDirectories({ dataDir: "/" }), { snapshots: "/", logs: "/" });
   const options = { ...defaultStorageConfig, trustEmptySnapshot: true, onWarning: () => {} };
-  const { recovered } = await env.settle(
-    recover({ ...options, disk: env.disk, directories, state: testStateBuilder }),
-  );
+  const { recovered } = await env.settle(recover({ ...options, disk: env.disk, directories, state: testStateBuilder }));
   return recovered.state.txns.map(({ header }) => header.zxid);
 }
 
@@ -128,7 +126,9 @@ test("a record counts as torn if a lost sector ends anywhere in its header", asy
     const content = new Uint8Array(4096);
     content.set(writer.written());
     const env = createTestEnvironment();
-    await env.settle(putContent(env.disk, "/log.1", content.slice().fill(0, secondRecordOffset, secondRecordOffset + lost)));
+    await env.settle(
+      putContent(env.disk, "/log.1", content.slice().fill(0, secondRecordOffset, secondRecordOffset + lost)),
+    );
     // The upper half of the checksum field is always zero.
     assert.deepEqual(await readAll(env), lost <= 4 ? [1, 2] : [1], `${lost} bytes lost`);
   }

@@ -12,7 +12,14 @@ import {
   watermarkZxid,
   writeAll,
 } from "./testing/data-files.ts";
-import { DATA_DIR, createTestEnvironment, type ServerRun, startServer, VERSION_DIR, type StorageTestEnvironment } from "./testing/memory-storage.ts";
+import {
+  createTestEnvironment,
+  DATA_DIR,
+  type ServerRun,
+  type StorageTestEnvironment,
+  startServer,
+  VERSION_DIR,
+} from "./testing/memory-storage.ts";
 import { createEntry, testStateBuilder } from "./testing/test-state.ts";
 
 const INTERVAL_MS = 1000;
@@ -22,7 +29,10 @@ const zeroSector = (content: Uint8Array) => content.fill(0, 1024, 1536);
 const endOf = (zxid: number): number => logContent(range(1, zxid)).length;
 
 /** A running server with snapshot.0 and the transactions 1 to 30 in log.1. */
-async function startServerWithLog(config: Partial<StorageConfig> = {}, seed = 1): Promise<{ env: StorageTestEnvironment; server: ServerRun }> {
+async function startServerWithLog(
+  config: Partial<StorageConfig> = {},
+  seed = 1,
+): Promise<{ env: StorageTestEnvironment; server: ServerRun }> {
   const env = createTestEnvironment(seed);
   const server = await startServer(env, config);
   await env.settle(server.storage.takeSnapshot(server.state.source()));
@@ -255,8 +265,7 @@ test("damage in a log that a snapshot covers loses nothing", async () => {
 test("the watermark is written once per interval, and a failure to write it only warns", async () => {
   const { env, server } = await startServerWithLog();
   let attempts = 0;
-  env.disk.fault = (operation, path) =>
-    operation === "rename" && /watermark/.test(path) && ++attempts ? "EIO" : null;
+  env.disk.fault = (operation, path) => (operation === "rename" && /watermark/.test(path) && ++attempts ? "EIO" : null);
   for (const zxid of range(31, 55)) {
     await writeAll(env, server, [zxid]);
     await env.clock.run(INTERVAL_MS / 10);

@@ -40,13 +40,21 @@ async function openPort(t: TestContext, settings: Settings, options: Partial<Htt
 
 test("HTTPS refuses plain connections, and missing or untrusted certificates", async (t) => {
   const { address, echoWithCertificate } = await openPort(t, {});
-  const results = [echoWithCertificate("bob.pem"), echoWithCertificate(null), echoWithCertificate("untrusted.pem"), echoFrom(connectPlainly(address))];
+  const results = [
+    echoWithCertificate("bob.pem"),
+    echoWithCertificate(null),
+    echoWithCertificate("untrusted.pem"),
+    echoFrom(connectPlainly(address)),
+  ];
   assert.deepEqual(await Promise.all(results), ["hello", "closed", "closed", "closed"]);
 });
 
 test("HTTPS verifies an optional certificate, and requests a required one regardless of clientAuth", async (t) => {
   const optional = await openPort(t, { "ssl.clientAuth": "want" }, { certificateRequiredBy: null });
-  assert.deepEqual([await optional.echoWithCertificate(null), await optional.echoWithCertificate("untrusted.pem")], ["hello", "closed"]);
+  assert.deepEqual(
+    [await optional.echoWithCertificate(null), await optional.echoWithCertificate("untrusted.pem")],
+    ["hello", "closed"],
+  );
   const required = await openPort(t, { "ssl.clientAuth": "none" });
   assert.equal(await required.echoWithCertificate(null), "closed");
 });
@@ -59,7 +67,10 @@ test("HTTPS refuses a certificate that OCSP reports as revoked", async (t) => {
     "ssl.ocsp": true,
     "ssl.ocsp.responderUrl": responder.url,
   });
-  assert.deepEqual([await echoWithCertificate("ocsp/good.pem"), await echoWithCertificate("ocsp/bad.pem")], ["hello", "closed"]);
+  assert.deepEqual(
+    [await echoWithCertificate("ocsp/good.pem"), await echoWithCertificate("ocsp/bad.pem")],
+    ["hello", "closed"],
+  );
 });
 
 test("HTTPS closes a connection that never starts its handshake", { timeout: 20_000 }, async (t) => {

@@ -40,7 +40,8 @@ export async function checkMemberCertificates(options: MemberCertificatesOptions
     addresses.map(async ({ host, electionPort: port }) => {
       // If this server's server.N entry has a wildcard address such as 0.0.0.0, the host name that other members use
       // for it is unknown. Its local addresses are checked instead.
-      if (id === config.id) return mismatch(id, localContext.certificate, isWildcardAddress(host) ? localAddresses() : [host]);
+      if (id === config.id)
+        return mismatch(id, localContext.certificate, isWildcardAddress(host) ? localAddresses() : [host]);
       return fetchCertificate({ host, port, localContext, timeoutMs }).then(
         (certificate) => mismatch(id, certificate, [host]),
         (error: Error) => [

@@ -52,7 +52,8 @@ export class RevocationChecker {
     try {
       const trusted = this.#options.trusted();
       const isTrusted = (candidate: X509Certificate) =>
-        isIssuedBy(candidate, candidate) || trusted.some(({ fingerprint256 }) => fingerprint256 === candidate.fingerprint256);
+        isIssuedBy(candidate, candidate) ||
+        trusted.some(({ fingerprint256 }) => fingerprint256 === candidate.fingerprint256);
       let certificate = leaf;
       for (let length = 0; !isTrusted(certificate); length++) {
         if (length === MAX_CHAIN) throw new Error(`its chain has more than ${MAX_CHAIN} certificates`);
@@ -77,7 +78,10 @@ export class RevocationChecker {
     if (oldest !== undefined && this.#cache.size >= MAX_CACHE_ENTRIES) this.#cache.delete(oldest);
     const status = this.#fetchStatus(query);
     // Concurrent checks of the same certificate share one request.
-    const entry: CacheEntry = { untilMs: Number.POSITIVE_INFINITY, isRevoked: status.then((candidate) => candidate.isRevoked) };
+    const entry: CacheEntry = {
+      untilMs: Number.POSITIVE_INFINITY,
+      isRevoked: status.then((candidate) => candidate.isRevoked),
+    };
     this.#cache.set(name, entry);
     status.then(
       ({ untilMs }) => (entry.untilMs = Math.min(untilMs, this.#options.clock.wallMs() + MAX_CACHE_AGE_MS)),

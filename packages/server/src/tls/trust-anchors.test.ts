@@ -23,7 +23,12 @@ const serverType = leafWith({ "6086480186f8420101": "03020640" });
 const unknownExtension = leafWith({ "2a0304": "0500" });
 const weakKey = issue("leaf", { issuer: intermediate, rsaBits: 768 });
 
-type Case = readonly [title: string, anchor: IssuedCertificate, chain: readonly [IssuedCertificate, ...IssuedCertificate[]], isAccepted: boolean];
+type Case = readonly [
+  title: string,
+  anchor: IssuedCertificate,
+  chain: readonly [IssuedCertificate, ...IssuedCertificate[]],
+  isAccepted: boolean,
+];
 
 const cases: readonly Case[] = [
   ["a leaf of a trusted intermediate CA", intermediate, [leaf], true],

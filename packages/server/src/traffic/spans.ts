@@ -65,6 +65,7 @@ export class Spans implements RequestHook {
       session: `0x${sessionHex(connection.sessionId)}`,
       clientAddress: connection.socket.remoteAddress,
     };
-    return (outcome: RequestOutcome) => send({ ...requestFields, ...outcome, tookMs: clock.monotonicMs() - receivedMs });
+    return (outcome: RequestOutcome) =>
+      send({ ...requestFields, ...outcome, tookMs: clock.monotonicMs() - receivedMs });
   }
 }

@@ -44,7 +44,9 @@ async function start(lines = "") {
     startOrCleanUp(new StandaloneServer({ config, logger, environment: traffic.installIn(environment) })),
   );
   const client = async (user?: string, address = "10.0.0.9") => {
-    const rawClient = new RawClient(network.host(address).connect({ host: "10.0.0.1", port: 2181 }), () => clock.run(0));
+    const rawClient = new RawClient(network.host(address).connect({ host: "10.0.0.1", port: 2181 }), () =>
+      clock.run(0),
+    );
     await clock.run(0);
     await rawClient.handshake({ timeOut: 4000 });
     if (user !== undefined) await rawClient.call(auth("digest", user));
@@ -56,7 +58,8 @@ async function start(lines = "") {
 
 const times = (count: number, request: Request) => new Array<Request>(count).fill(request);
 const servedCount = ({ replies }: RawClient) => replies.filter(({ err }) => err !== ErrorCode.THROTTLEDOP).length;
-const multiCreate = (...paths: string[]) => multi(...paths.map((path) => ({ type: OpCode.create, ...createBody(path) })));
+const multiCreate = (...paths: string[]) =>
+  multi(...paths.map((path) => ({ type: OpCode.create, ...createBody(path) })));
 
 // Each row lists how many of 20 requests are served for: a client that impersonates Bob, Bob, Bob at another address,
 // and an unauthenticated client at Bob's address.

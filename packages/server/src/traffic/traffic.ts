@@ -128,7 +128,8 @@ export class Traffic implements TrafficMonitor {
   #runHooks(connection: ClientConnection, request: PendingRequest, reader: Reader): void {
     for (const hook of this.#hooks) {
       const callback = hook.onRequest(connection, request, reader);
-      if (callback !== undefined) this.#outcomeCallbacks.set(request, [...(this.#outcomeCallbacks.get(request) ?? []), callback]);
+      if (callback !== undefined)
+        this.#outcomeCallbacks.set(request, [...(this.#outcomeCallbacks.get(request) ?? []), callback]);
     }
   }
 

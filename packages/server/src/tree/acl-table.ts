@@ -122,7 +122,12 @@ export class AclTable {
 function isOpen(acl: readonly ACL[]): boolean {
   if (acl === OPEN_ACL_UNSAFE) return true;
   const onlyEntry = acl[0];
-  return acl.length === 1 && onlyEntry?.perms === Perms.ALL && onlyEntry.id.scheme === "world" && onlyEntry.id.id === "anyone";
+  return (
+    acl.length === 1 &&
+    onlyEntry?.perms === Perms.ALL &&
+    onlyEntry.id.scheme === "world" &&
+    onlyEntry.id.id === "anyone"
+  );
 }
 
 // Two lists are the same when they have the same entries in the same order.

@@ -227,7 +227,10 @@ function checkingAcls(sink: SnapshotSink, knownAclIds: ReadonlySet<number>): Sna
     acl: () => undefined,
     digest: () => undefined,
     node(node) {
-      assert.ok(knownAclIds.has(node.aclId), `ACL ${node.aclId} of ${Buffer.from(node.path)} is not in the snapshot's table`);
+      assert.ok(
+        knownAclIds.has(node.aclId),
+        `ACL ${node.aclId} of ${Buffer.from(node.path)} is not in the snapshot's table`,
+      );
       sink.node(node);
     },
   };
@@ -246,7 +249,10 @@ function applier(tree: DataTree, clientId = 7n) {
   return Object.assign((body: TxnBody) => tree.apply(txn(body)), { txn });
 }
 
-function create(path: string, overrides: { data?: string; ephemeral?: boolean; acl?: ACL[]; parentCVersion?: number } = {}) {
+function create(
+  path: string,
+  overrides: { data?: string; ephemeral?: boolean; acl?: ACL[]; parentCVersion?: number } = {},
+) {
   const { data = "", ephemeral = false, acl = OPEN, parentCVersion = -1 } = overrides;
   return { type: OpCode.create, path, data: Buffer.from(data), acl, ephemeral, parentCVersion };
 }

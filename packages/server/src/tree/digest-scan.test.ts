@@ -6,7 +6,7 @@ import { DigestScan } from "./digest-scan.ts";
 import { NodeChanges } from "./node-changes.ts";
 import { NodeParts } from "./node-parts.ts";
 import { ROOT } from "./node-store.ts";
-import { PrepareFixture } from "./testing/workbench.ts";
+import { PrepareFixture } from "./testing/prepare-fixture.ts";
 
 const paths = fc.constantFrom("/a", "/b", "/c", "/a/a", "/a/b", "/b/a", "/a/a/a", "/zookeeper/x", "/");
 const types = fc.constantFrom(OpCode.create, OpCode.create, OpCode.delete, OpCode.setData, OpCode.setACL);

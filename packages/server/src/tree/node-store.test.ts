@@ -6,7 +6,7 @@ import { crc32, crc32OfView } from "./crc32.ts";
 import { newNodeDigest } from "./new-node-digest.ts";
 import { NodeLoader } from "./node-loader.ts";
 import { NONE, ROOT } from "./node-store.ts";
-import { NodeFixture } from "./testing/node-bed.ts";
+import { NodeFixture } from "./testing/node-fixture.ts";
 
 const encoder = new TextEncoder();
 

@@ -8,7 +8,7 @@ import { Reader } from "@vivarium/core/jute";
 import { CreateMode, ErrorCode, type Id, OPEN_ACL_UNSAFE, OpCode, Perms, readTxn } from "@vivarium/core/protocol";
 import fc from "fast-check";
 import { DataTree } from "./data-tree.ts";
-import { digestProvider, encodeRequest, type Fields, localIpId, PrepareFixture } from "./testing/workbench.ts";
+import { digestProvider, encodeRequest, type Fields, localIpId, PrepareFixture } from "./testing/prepare-fixture.ts";
 
 interface Step {
   fields: Fields;
@@ -72,13 +72,19 @@ const step: fc.Arbitrary<Step> = fc.record({
   apply: fc.constantFrom(0, 0, 0, 1, 3, 100),
 });
 
-function run(steps: readonly Step[], apply: (step: Step) => number): { fixture: PrepareFixture; entries: Uint8Array[] } {
+function run(
+  steps: readonly Step[],
+  apply: (step: Step) => number,
+): { fixture: PrepareFixture; entries: Uint8Array[] } {
   const fixture = new PrepareFixture();
   const entries: Uint8Array[] = [];
   for (const currentStep of steps) {
     const type = currentStep.fields["type"] as number;
     const authInfo = currentStep.sessionId === 1n ? [localIpId, bob] : [localIpId];
-    const prepared = fixture.submit(type, encodeRequest(type, currentStep.fields), { sessionId: currentStep.sessionId, authInfo });
+    const prepared = fixture.submit(type, encodeRequest(type, currentStep.fields), {
+      sessionId: currentStep.sessionId,
+      authInfo,
+    });
     assert.deepEqual(
       readTxn(new Reader(prepared.entry)),
       prepared.txn,

@@ -14,7 +14,7 @@ import {
   type TxnBody,
   writeTxn,
 } from "@vivarium/core/protocol";
-import { digestProvider, encodeRequest, type Fields, localIpId, PrepareFixture } from "./testing/workbench.ts";
+import { digestProvider, encodeRequest, type Fields, localIpId, PrepareFixture } from "./testing/prepare-fixture.ts";
 
 const { create, create2, createContainer, createTTL, deleteContainer, setData, setACL, multi, closeSession } = OpCode;
 const remove = OpCode.delete;
@@ -113,7 +113,8 @@ test("the session is checked after the create mode and before the path", () => {
   assert.equal(fixture.errorCodeOf(create, { path: "x", flags: 9 }), E.BADARGUMENTS);
   assert.deepEqual(ephemeralArguments, []);
   assert.equal(fixture.errorCodeOf(create, { path: "x", flags: CreateMode.EPHEMERAL }), E.EPHEMERALONLOCALSESSION);
-  for (const type of [create, remove, setData, setACL]) assert.equal(fixture.errorCodeOf(type, { path: "x" }), E.SESSIONMOVED);
+  for (const type of [create, remove, setData, setACL])
+    assert.equal(fixture.errorCodeOf(type, { path: "x" }), E.SESSIONMOVED);
   assert.deepEqual(ephemeralArguments, [true, false, false, false, false]);
   assert.equal(fixture.errorCodeOf(multi, { ops: [{ type: OpCode.check, path: "x" }] }), E.SESSIONMOVED);
   assert.equal(fixture.errorCodeOf(closeSession, {}), E.OK, "a session may always be closed");
@@ -341,7 +342,10 @@ test("hard quotas reject writes only when enforced", () => {
     const refused = enforceQuota ? E.QUOTAEXCEEDED : E.OK;
     assert.equal(fixture.errorCodeOf(setData, { path: "/a", data: "123456789" }), E.OK);
     fixture.apply();
-    assert.equal(fixture.errorCodeOf(setData, { path: "/a/b", data: "12", version: 9 }), enforceQuota ? refused : E.BADVERSION);
+    assert.equal(
+      fixture.errorCodeOf(setData, { path: "/a/b", data: "12", version: 9 }),
+      enforceQuota ? refused : E.BADVERSION,
+    );
     assert.equal(fixture.errorCodeOf(create, { path: "/a/c", data: "1" }), refused);
     fixture.execute(create, { path: "/a/d" });
     fixture.apply();
@@ -353,7 +357,9 @@ test("hard quotas reject writes only when enforced", () => {
 
 test("a session's ephemerals are limited by the size of their paths in its closeSession transaction", () => {
   const refused: bigint[] = [];
-  const fixture = new PrepareFixture({ rules: { ephemeralPathBytes: 30, onTooManyEphemerals: (id) => refused.push(id) } });
+  const fixture = new PrepareFixture({
+    rules: { ephemeralPathBytes: 30, onTooManyEphemerals: (id) => refused.push(id) },
+  });
   const firstSession = { sessionId: 1n };
   const createAndApply = (path: string, flags: CreateMode, caller = firstSession) => {
     const err = fixture.errorCodeOf(create, { path, flags }, caller);
@@ -444,10 +450,15 @@ test("a pending closeSession hides the session's ephemerals from later requests"
   assert.equal(fixture.errorCodeOf(setData, { path: "/p/changed" }), E.OK);
   const { body } = fixture.submit(closeSession, new Uint8Array(0), { sessionId: 7n }).txn;
   assert.deepEqual(body, { type: closeSession, paths2Delete: ["/p/mine", "/mine", "/p/changed"] });
-  for (const path of ["/p/mine", "/p/changed", "/mine"]) assert.equal(fixture.errorCodeOf(setData, { path }), E.NONODE, path);
+  for (const path of ["/p/mine", "/p/changed", "/mine"])
+    assert.equal(fixture.errorCodeOf(setData, { path }), E.NONODE, path);
   assert.equal(fixture.errorCodeOf(remove, { path: "/p" }), E.NOTEMPTY);
   assert.equal(fixture.errorCodeOf(remove, { path: "/p/theirs" }), E.OK);
-  assert.equal(fixture.errorCodeOf(create, { path: "/mine", flags: 1 }, { sessionId: 8n }), E.OK, "the name is free again");
+  assert.equal(
+    fixture.errorCodeOf(create, { path: "/mine", flags: 1 }, { sessionId: 8n }),
+    E.OK,
+    "the name is free again",
+  );
   assert.equal(fixture.errorCodeOf(remove, { path: "/p" }), E.OK);
   fixture.apply();
   assert.deepEqual(fixture.tree.ephemerals(8n), ["/mine"]);

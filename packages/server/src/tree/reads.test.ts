@@ -36,7 +36,7 @@ import { AclTable } from "./acl-table.ts";
 import { AuthRegistry } from "./auth/auth-registry.ts";
 import { DigestProvider } from "./auth/digest-provider.ts";
 import { type Caller, type ReadableTree, Reads } from "./reads.ts";
-import { NodeFixture } from "./testing/node-bed.ts";
+import { NodeFixture } from "./testing/node-fixture.ts";
 import type { WatchEvent } from "./watch-index.ts";
 import { WatchTable } from "./watch-table.ts";
 
@@ -157,7 +157,12 @@ test("getChildren and getChildren2", () => {
   const { send } = setup();
   const plain = send(OpCode.getChildren, WatchedPathRequest, path("/a"), GetChildrenResponse) as GetChildrenResponse;
   assert.deepEqual(plain.children.sort(), ["x", "y"]);
-  const responseWithStat = send(OpCode.getChildren2, WatchedPathRequest, path("/a/x"), GetChildren2Response) as GetChildren2Response;
+  const responseWithStat = send(
+    OpCode.getChildren2,
+    WatchedPathRequest,
+    path("/a/x"),
+    GetChildren2Response,
+  ) as GetChildren2Response;
   assert.deepEqual([responseWithStat.children, responseWithStat.stat.czxid], [[], 5]);
 });
 

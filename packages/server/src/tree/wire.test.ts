@@ -225,7 +225,11 @@ test("reproduces the recorded conversation byte for byte", () => {
       done.add(entry.name);
       for (const [type, bytes] of secondConnectionRequests[entry.name] ?? []) other.send(type, bytes);
     }
-    assert.deepEqual(comparable(entry.op, current.receivedFrames.shift() ?? ""), comparable(entry.op, entry.hex), entry.name);
+    assert.deepEqual(
+      comparable(entry.op, current.receivedFrames.shift() ?? ""),
+      comparable(entry.op, entry.hex),
+      entry.name,
+    );
     compared++;
   }
   assert.deepEqual(client.receivedFrames, []);

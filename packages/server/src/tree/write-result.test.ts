@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { decode, Writer } from "@vivarium/core/jute";
 import { CreateMode, ErrorCode, MultiResponse, type MultiResult, OpCode } from "@vivarium/core/protocol";
 import { NONE } from "./node-store.ts";
-import { encodeRequest, type Fields, PrepareFixture } from "./testing/workbench.ts";
+import { encodeRequest, type Fields, PrepareFixture } from "./testing/prepare-fixture.ts";
 import { writeResult } from "./write-result.ts";
 
 test("a refused write has a code and no body", () => {
@@ -38,7 +38,12 @@ test("the parts of a multi show each node as it was at that step", () => {
   const summaries = decode(MultiResponse, body).map((part: MultiResult) =>
     "stat" in part ? [part.type, part.stat.version, part.stat.dataLength] : [part.type],
   );
-  assert.deepEqual(summaries, [[OpCode.create2, 0, 1], [OpCode.setData, 1, 2], [OpCode.create2, 0, 0], [OpCode.delete]]);
+  assert.deepEqual(summaries, [
+    [OpCode.create2, 0, 1],
+    [OpCode.setData, 1, 2],
+    [OpCode.create2, 0, 0],
+    [OpCode.delete],
+  ]);
 });
 
 test("SESSIONMOVED produces no response body, even for one operation of a multi", () => {

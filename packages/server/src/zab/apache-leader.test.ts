@@ -42,7 +42,9 @@ const learnerPacketTypes: readonly number[] = [
 const describePacket = ({ type, zxid }: QuorumPacket): string => `${quorumPacketName(type)} ${zxid.toString(16)}`;
 
 function learnerFor(connection: Connection): Learner {
-  const learnerMessages = connection.messages.filter(({ from, hex }) => from === connection.dialer && hex !== undefined);
+  const learnerMessages = connection.messages.filter(
+    ({ from, hex }) => from === connection.dialer && hex !== undefined,
+  );
   const info = packetOf(learnerMessages[0]?.hex as string);
   const ack = packetOf(learnerMessages[1]?.hex as string);
   const { serverid, configVersion } = readLearnerInfo(info.data as Uint8Array);

@@ -20,9 +20,15 @@ type Quorums = Pick<Membership, "id" | "committed" | "proposed">;
 export type DigestVerdict = "outvoted" | "confirmed" | "disputed" | "unknown";
 
 /** Returns the verdict for this member, which recomputed `localDigest` at the same zxid as `reports`. */
-export function digestVerdict(localDigest: bigint, reports: readonly DigestReport[], membership: Quorums): DigestVerdict {
+export function digestVerdict(
+  localDigest: bigint,
+  reports: readonly DigestReport[],
+  membership: Quorums,
+): DigestVerdict {
   // The member trusts its own result over the copy that the leader reports.
-  const table = reports.map((report) => (report.serverId === membership.id ? { ...report, digest: localDigest } : report));
+  const table = reports.map((report) =>
+    report.serverId === membership.id ? { ...report, digest: localDigest } : report,
+  );
   const others = table.filter(({ serverId }) => serverId !== membership.id);
   const agreedDigest = quorumDigest(table, membership);
   if (agreedDigest !== undefined && agreedDigest !== localDigest) return "outvoted";

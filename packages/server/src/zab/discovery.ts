@@ -76,7 +76,10 @@ export class Discovery {
   /** Whether this history would win an election against the leader's initial history. */
   isMoreRecent({ currentEpoch, lastZxid }: History): boolean {
     const ownHistory = this.#ownHistory;
-    return currentEpoch > ownHistory.currentEpoch || (currentEpoch === ownHistory.currentEpoch && lastZxid > ownHistory.lastZxid);
+    return (
+      currentEpoch > ownHistory.currentEpoch ||
+      (currentEpoch === ownHistory.currentEpoch && lastZxid > ownHistory.lastZxid)
+    );
   }
 
   get acknowledged(): boolean {

@@ -345,7 +345,8 @@ export class FastLeaderElection {
   #wouldVoteFor({ peerEpoch, zxid, config }: Notification): boolean {
     const ownVote = this.#initial;
     if (!this.#isVoting || ownVote.zxid === -1) return false;
-    const includesLocalHistory = peerEpoch > ownVote.peerEpoch || (peerEpoch === ownVote.peerEpoch && zxid >= ownVote.zxid);
+    const includesLocalHistory =
+      peerEpoch > ownVote.peerEpoch || (peerEpoch === ownVote.peerEpoch && zxid >= ownVote.zxid);
     return includesLocalHistory && this.#options.membership.isVoterIn(config);
   }
 

@@ -162,7 +162,11 @@ export class Leader {
     const canAcknowledge = (id: number): boolean =>
       id === ownId ||
       (membership.isObserver(id) ? links.isPromotableObserver(id, nowMs) : links.isResponsiveFollower(id, nowMs));
-    return this.isActive && quorumVerifier(requestedMembership).hasQuorum(canAcknowledge) && canAcknowledge(requestedMembership.leader ?? ownId);
+    return (
+      this.isActive &&
+      quorumVerifier(requestedMembership).hasQuorum(canAcknowledge) &&
+      canAcknowledge(requestedMembership.leader ?? ownId)
+    );
   }
 
   get learnerCounts(): LearnerCounts {
@@ -459,7 +463,9 @@ export class Leader {
   /** Whether the ensemble has an oracle and another voter is synced. */
   get #hasSyncedPeer(): boolean {
     const { id, membership } = this.#options;
-    return membership.oracle !== null && membership.voters.some((voterId) => voterId !== id && this.#links.isSynced(voterId));
+    return (
+      membership.oracle !== null && membership.voters.some((voterId) => voterId !== id && this.#links.isSynced(voterId))
+    );
   }
 
   /**

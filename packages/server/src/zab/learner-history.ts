@@ -86,7 +86,8 @@ export class LearnerHistory {
     let last = -1;
     const end = scope === "committed" ? this.#committedCount : this.#pending.length;
     for (; this.#loggedCount < end; this.#loggedCount++) {
-      const { zxid, entry } = this.#pending.at(this.#loggedCount) ?? unreachable("every logged transaction was proposed");
+      const { zxid, entry } =
+        this.#pending.at(this.#loggedCount) ?? unreachable("every logged transaction was proposed");
       outputs.push({ type: "append", zxid, entry });
       last = zxid;
     }

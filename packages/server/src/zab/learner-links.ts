@@ -284,7 +284,10 @@ export class LearnerLinks {
   #replacePreviousLink(serverId: number): void {
     const previousLink = this.#byServer.get(serverId);
     if (previousLink === undefined) return;
-    if (previousLink.phase === LinkPhase.active && this.#outbox.nowMs - previousLink.lastReceivedMs < this.#options.tickTimeMs) {
+    if (
+      previousLink.phase === LinkPhase.active &&
+      this.#outbox.nowMs - previousLink.lastReceivedMs < this.#options.tickTimeMs
+    ) {
       throw new ProtocolError(
         `server ${serverId} is connected already: if two servers share this ID, give each a unique myid`,
       );

@@ -139,7 +139,8 @@ export class Learner {
     this.#outputs = [];
     try {
       this.#handle(input);
-      while (this.#busy === null && this.#queuedPackets.length > 0) this.#packet(this.#queuedPackets.shift() as QuorumPacket);
+      while (this.#busy === null && this.#queuedPackets.length > 0)
+        this.#packet(this.#queuedPackets.shift() as QuorumPacket);
     } catch (error) {
       if (!(error instanceof ProtocolError)) throw error;
       this.#stepDown(error.message);

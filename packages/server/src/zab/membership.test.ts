@@ -25,7 +25,10 @@ const start = { epoch: 1, delivered: 0 };
 
 test("a quorum of both the active and the proposed membership is required until one is known to be committed", () => {
   const jointView = createMembership(membership(2, [3, 4, 5]));
-  assert.deepEqual([isQuorum(jointView, 1, 2), isQuorum(jointView, 4, 5), isQuorum(jointView, 2, 3, 4)], [false, false, true]);
+  assert.deepEqual(
+    [isQuorum(jointView, 1, 2), isQuorum(jointView, 4, 5), isQuorum(jointView, 2, 3, 4)],
+    [false, false, true],
+  );
   assert.deepEqual([jointView.version, jointView.text], [1, textOf(1, [1, 2, 3])]);
   assert.deepEqual([...jointView.members.keys()], [1, 2, 3, 4, 5]);
 
@@ -116,7 +119,10 @@ test("a server that changes address is contacted at both addresses, and listens 
   const moved = textOf(2, [1, 2, 3]).replaceAll(":2888:", ":2999:");
   view.propose(moved);
   const ports = (id: number) => view.members.get(id)?.addresses.map(({ quorumPort }) => quorumPort);
-  assert.deepEqual([ports(1), ports(2), view.keepsLeader(1), view.keepsLeader(2)], [[2888], [2888, 2999], false, false]);
+  assert.deepEqual(
+    [ports(1), ports(2), view.keepsLeader(1), view.keepsLeader(2)],
+    [[2888], [2888, 2999], false, false],
+  );
   view.commit(2);
   assert.deepEqual([ports(1), ports(2), view.keepsLeader(1)], [[2999], [2999], true]);
 });

@@ -329,7 +329,8 @@ export class Membership {
     for (const member of [...(this.#next?.members ?? []), ...(this.#peerProposal?.members ?? [])]) {
       const current = this.members.get(member.id);
       if (current === undefined) this.members.set(member.id, member);
-      else if (member.id !== this.id) this.members.set(member.id, { ...current, addresses: mergeAddresses(current, member) });
+      else if (member.id !== this.id)
+        this.members.set(member.id, { ...current, addresses: mergeAddresses(current, member) });
     }
   }
 }

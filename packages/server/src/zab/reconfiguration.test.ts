@@ -141,6 +141,9 @@ test("invalid requests get Apache's error codes, in Apache's order of checks", (
   }
   const members = text(participant(1), participant(2), participant(3));
   assert.equal(reconfigResult({ joiningServers: "leader=2" }), members);
-  assert.notEqual(reconfigResult({ joiningServers: "server.4=127.0.0.1:1:2;3,server.5=127.0.0.1:1:2;3" }), "BADARGUMENTS");
+  assert.notEqual(
+    reconfigResult({ joiningServers: "server.4=127.0.0.1:1:2;3,server.5=127.0.0.1:1:2;3" }),
+    "BADARGUMENTS",
+  );
   assert.notEqual(reconfigResult({ leavingServers: "2,3" }, { standaloneEnabled: false }), "BADARGUMENTS");
 });

@@ -149,7 +149,9 @@ const MAX_PORT = 65_535;
 function memberOf(id: number, line: string, { multiAddressEnabled }: ReconfigurationContext): Member {
   const member = parseServerLine(id, line.trim());
   if ("problem" in member) {
-    const hasPortOutOfRange = line.split(/[:;|]/).some((part) => (parseNonNegativeInteger(part.trim()) ?? 0) > MAX_PORT);
+    const hasPortOutOfRange = line
+      .split(/[:;|]/)
+      .some((part) => (parseNonNegativeInteger(part.trim()) ?? 0) > MAX_PORT);
     throw hasPortOutOfRange ? marshallingError() : badArguments();
   }
   if (member.addresses.length > 1 && !multiAddressEnabled) throw badArguments();

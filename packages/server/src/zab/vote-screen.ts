@@ -64,7 +64,11 @@ export class VoteScreen {
       return { notification: problem === null ? notification : { ...notification, config: null }, isSuspect, problem };
     }
     const epochJumpProblem = `server ${from} votes with epoch ${epoch}, but this server accepts at most ${voter.maxEpoch} (see maxEpochJump)`;
-    return { notification: withoutHistory(notification), isSuspect, problem: problem ?? (isTooFar ? epochJumpProblem : null) };
+    return {
+      notification: withoutHistory(notification),
+      isSuspect,
+      problem: problem ?? (isTooFar ? epochJumpProblem : null),
+    };
   }
 
   #conflict(server: number, voter: Voter): string | null {

@@ -29,7 +29,11 @@ test("closing a session with 100,000 ephemeral znodes does not trigger a leader 
     const body = { data: null, acl: OPEN_ACL_UNSAFE, flags: CreateMode.EPHEMERAL };
     for (let createdCount = 0; createdCount < EPHEMERALS; createdCount += BATCH_SIZE) {
       const ops = Array.from({ length: BATCH_SIZE }, (_, i) => {
-        return { type: OpCode.create, ...body, path: `/an-ephemeral-with-a-name-of-some-length-${createdCount + i}` } as const;
+        return {
+          type: OpCode.create,
+          ...body,
+          path: `/an-ephemeral-with-a-name-of-some-length-${createdCount + i}`,
+        } as const;
       });
       assert.equal((await owner.request(OpCode.multi, MultiRequest, ops)).err, ErrorCode.OK);
     }

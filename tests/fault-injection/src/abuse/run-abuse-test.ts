@@ -136,7 +136,10 @@ async function attack({ target, dataDirs, servers }: Cluster, options: AbuseOpti
     const linesBefore = server.outputLines;
     const peaks = () => servers.map((serverProcess) => checkPeakMemory(serverProcess, limitBytes));
     const attackers = allAttacks().map((attackSpec, i) => {
-      return { attackSpec, attacker: new Attacker(target, attackSpec.sharesAddress ? "127.0.0.1" : `127.0.1.${i + 1}`) };
+      return {
+        attackSpec,
+        attacker: new Attacker(target, attackSpec.sharesAddress ? "127.0.0.1" : `127.0.1.${i + 1}`),
+      };
     });
     const clients = wellBehavedClients(client, target, deadlineMs).map((client) => ({
       ...client,

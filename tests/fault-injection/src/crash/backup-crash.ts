@@ -90,7 +90,8 @@ class BackupCrashTest implements CrashTest<BackupCrashReport> {
       this.#options.onRound?.(this.report);
     }
     await this.#harness.server?.stop();
-    for (const folder of ["archive", "command"]) await this.#vivarium("backup", "verify", join(this.#directory, folder));
+    for (const folder of ["archive", "command"])
+      await this.#vivarium("backup", "verify", join(this.#directory, folder));
   }
 
   end(): Promise<void> {

@@ -77,9 +77,24 @@ for (const { name, acknowledged, inDoubt, applied } of validCases) {
 const invalidCases: { name: string; acknowledged: Action[]; inDoubt: Action[]; observation: Observation }[] = [
   { name: "an acknowledged create is lost", acknowledged: [a], inDoubt: [], observation: observationOf(model()) },
   { name: "an acknowledged set is lost", acknowledged: [a, setA], inDoubt: [], observation: observationOf(model(a)) },
-  { name: "an acknowledged delete is lost", acknowledged: [a, deleteA], inDoubt: [], observation: observationOf(model(a)) },
-  { name: "half a multi", acknowledged: [a], inDoubt: [createTwo], observation: observationOf(model(a, create("/w/b"))) },
-  { name: "a later write without an earlier one", acknowledged: [], inDoubt: [a, createTwo], observation: observationOf(model(createTwo)) },
+  {
+    name: "an acknowledged delete is lost",
+    acknowledged: [a, deleteA],
+    inDoubt: [],
+    observation: observationOf(model(a)),
+  },
+  {
+    name: "half a multi",
+    acknowledged: [a],
+    inDoubt: [createTwo],
+    observation: observationOf(model(a, create("/w/b"))),
+  },
+  {
+    name: "a later write without an earlier one",
+    acknowledged: [],
+    inDoubt: [a, createTwo],
+    observation: observationOf(model(createTwo)),
+  },
   {
     name: "an ephemeral without its owner",
     acknowledged: [create("/w/e", { ephemeral: true })],

@@ -3,7 +3,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { OpCode, PathRequest } from "@vivarium/core/protocol";
 import type { SeededRandom } from "@vivarium/core/runtime";
 import { countWrites, createWriters, type WriteCounts } from "../crash/harness.ts";
-import { type Observation, observe, type ObservedNode } from "../crash/observation.ts";
+import { type Observation, type ObservedNode, observe } from "../crash/observation.ts";
 import { InvariantViolation } from "../crash/reconcile.ts";
 import type { Writer } from "../crash/writer.ts";
 import { CheckingClient, ConnectionLost } from "../support/checking-client.ts";

@@ -183,7 +183,8 @@ export function statDifference(
     const actual = stat[name as keyof typeof zxids];
     const expectedZxid = stamp.zxid ?? inferred.get(stamp);
     if (expectedZxid === undefined) inferred.set(stamp, actual);
-    else if (actual !== expectedZxid) return `${name} is 0x${actual.toString(16)}, expected 0x${expectedZxid.toString(16)}`;
+    else if (actual !== expectedZxid)
+      return `${name} is 0x${actual.toString(16)}, expected 0x${expectedZxid.toString(16)}`;
   }
   return undefined;
 }

@@ -18,7 +18,7 @@ import { InvariantViolation } from "../crash/reconcile.ts";
 import { CheckingClient, ConnectionLost } from "../support/checking-client.ts";
 import { fourLetterWord } from "../support/four-letter-word.ts";
 import { EnsembleLoad } from "./ensemble-load.ts";
-import { type Change, nonEssentialServers, type EnsembleState, NO_CHANGE, randomChange } from "./membership-changes.ts";
+import { type Change, type EnsembleState, NO_CHANGE, nonEssentialServers, randomChange } from "./membership-changes.ts";
 import { clientPorts, ReconfigurableEnsemble, type ReconfigurableServer } from "./reconfigurable-ensemble.ts";
 import { verifyLogs } from "./standalone-recovery.ts";
 
@@ -207,7 +207,10 @@ class ReconfigCrashTest implements CrashTest<ReconfigCrashReport> {
   #victim({ leaderId }: EnsembleState, { id }: Change): ReconfigurableServer {
     const { running } = this.members;
     const randomServer = running[this.#random.int(running.length)] as ReconfigurableServer;
-    return [this.members.serverById(leaderId), this.members.serverById(id), randomServer][this.#random.int(3)] ?? randomServer;
+    return (
+      [this.members.serverById(leaderId), this.members.serverById(id), randomServer][this.#random.int(3)] ??
+      randomServer
+    );
   }
 
   /**
@@ -254,7 +257,9 @@ class ReconfigCrashTest implements CrashTest<ReconfigCrashReport> {
     }
     await this.#waitUntilServing();
     await this.#until("all servers agree on the membership", async () => {
-      const versions = await Promise.all(this.members.running.map(async (member) => (await readMembership(member)).version));
+      const versions = await Promise.all(
+        this.members.running.map(async (member) => (await readMembership(member)).version),
+      );
       return new Set(versions).size === 1 ? true : undefined;
     });
     this.#checkOutput();

@@ -59,7 +59,13 @@ export class ReconfigurableEnsemble {
     const nextPorts = (): PortSet => ({ client: free.pop() ?? 0, quorum: free.pop() ?? 0, election: free.pop() ?? 0 });
     for (let id = 1; id <= SIZE; id++) {
       const serverDirectory = join(directory, `server-${id}`);
-      all.push({ id, portSets: [nextPorts(), nextPorts()], directory: serverDirectory, dataDir: join(serverDirectory, "data"), process: null });
+      all.push({
+        id,
+        portSets: [nextPorts(), nextPorts()],
+        directory: serverDirectory,
+        dataDir: join(serverDirectory, "data"),
+        process: null,
+      });
     }
     const members = new ReconfigurableEnsemble(all);
     const first = all.slice(0, INITIAL_MEMBER_COUNT).map((member) => memberEntryOf(member));
@@ -92,14 +98,21 @@ export class ReconfigurableEnsemble {
     mkdirSync(dataDir, { recursive: true });
     writeFileSync(join(dataDir, "myid"), `${id}\n`);
     const isMember = currentMembers.some((other) => other.id === id);
-    const lines = isMember ? currentMembers : [...currentMembers, memberEntryOf(member, { role: Role.observer, ports: portSets[0] })];
+    const lines = isMember
+      ? currentMembers
+      : [...currentMembers, memberEntryOf(member, { role: Role.observer, ports: portSets[0] })];
     const servers = lines.map((line) => `server.${line.id}=${formatServerLine(line)}`);
     writeFileSync(join(directory, "zoo.cfg"), `${[...SETTINGS, `dataDir=${dataDir}`, ...servers].join("\n")}\n`);
   }
 
   start(member: ReconfigurableServer, settings: Settings): void {
     const port = member.portSets[0].client;
-    member.process = new ServerProcess({ port, configFile: join(member.directory, "zoo.cfg"), settings, preload: STALL });
+    member.process = new ServerProcess({
+      port,
+      configFile: join(member.directory, "zoo.cfg"),
+      settings,
+      preload: STALL,
+    });
   }
 
   /** Prevents the server from persisting a proposed membership until the returned function is called. */

@@ -66,5 +66,6 @@ export async function verifyLogs(name: string, dataDir: string): Promise<void> {
  */
 export async function stopCleanly(name: string, server: ServerProcess | null): Promise<void> {
   const exitStatus = await server?.stop();
-  if (exitStatus !== "exit code 0") throw new InvariantViolation(`${name} did not exit cleanly on SIGTERM: ${exitStatus}`);
+  if (exitStatus !== "exit code 0")
+    throw new InvariantViolation(`${name} did not exit cleanly on SIGTERM: ${exitStatus}`);
 }

@@ -1,5 +1,5 @@
 import type { SeededRandom } from "@vivarium/core/runtime";
-import { clientHello, handshakeMessage, helloRecord, helloBody, tlsRecord } from "./client-hello.ts";
+import { clientHello, handshakeMessage, helloBody, helloRecord, tlsRecord } from "./client-hello.ts";
 import { extended, flipBits, join, type MalformedInputKind, pick, truncated } from "./mutations.ts";
 
 const BOUNDARY_LENGTHS = [0, 1, 0x3fff, 0x4001, 0x7fff, 0xffff];

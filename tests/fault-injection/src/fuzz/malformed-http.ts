@@ -118,7 +118,12 @@ function bytesOf({ method, address, header, body = "" }: Request): Uint8Array {
 }
 
 /** Replaces a random match of `pattern` with one of `others`. If there is no match, appends the replacement. */
-function replaceRandomMatch(random: SeededRandom, text: string, pattern: RegExp, replacements: readonly string[]): string {
+function replaceRandomMatch(
+  random: SeededRandom,
+  text: string,
+  pattern: RegExp,
+  replacements: readonly string[],
+): string {
   const parts = [...text.matchAll(pattern)];
   if (parts.length === 0) return text + pick(random, replacements);
   const { index, 0: part } = pick(random, parts);

@@ -29,11 +29,18 @@ const mutations: readonly Mutation[] = [
   { name: "random bytes", mutate: (random) => random.bytes(random.int(300)) },
   { name: "an empty token", mutate: () => NOTHING, maySucceed: true },
   { name: "a token replayed from another exchange", mutate: (_random, _token, previousToken) => previousToken },
-  { name: "a duplicated token", mutate: (_random, token) => new Uint8Array(Buffer.concat([token, token])), maySucceed: true },
+  {
+    name: "a duplicated token",
+    mutate: (_random, token) => new Uint8Array(Buffer.concat([token, token])),
+    maySucceed: true,
+  },
   { name: "a wrong password", password: "Secret" },
 ];
 /** Used rarely, so that it does not dominate the load. */
-const oversizedToken: Mutation = { name: "a token of 900 kB", mutate: (random) => new Uint8Array(LONGEST).fill(random.int(256)) };
+const oversizedToken: Mutation = {
+  name: "a token of 900 kB",
+  mutate: (random) => new Uint8Array(LONGEST).fill(random.int(256)),
+};
 
 /**
  * Performs SASL logins in which one token is corrupted, empty or replayed from another exchange. The server may reject

@@ -79,7 +79,18 @@ const HOUR_MS = 3_600_000;
 
 /** Formats the summary printed at the end of a batch. */
 export function describeTally(tally: Tally, seconds: number): string {
-  const { seeds, sizes, runsWithObservers, simulatedMs, events, operations, acknowledged, committed, faults, failures } = tally;
+  const {
+    seeds,
+    sizes,
+    runsWithObservers,
+    simulatedMs,
+    events,
+    operations,
+    acknowledged,
+    committed,
+    faults,
+    failures,
+  } = tally;
   const faultCounts = Object.entries(faults).sort(([a], [b]) => (a < b ? -1 : 1));
   const count = (value: number): string => value.toLocaleString("en");
   const runsBySize = Object.entries(sizes).map(([servers, runs]) => `${count(runs)} runs with ${servers}`);

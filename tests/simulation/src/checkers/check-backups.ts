@@ -93,7 +93,8 @@ async function restore({ name, backups, committedHistory }: BackupCheck, restore
   if (committedHistory.isCommitted(result.through)) {
     const isSameTransaction = (committedHistory.get(result.through)?.digest ?? tree.digest()) === tree.digest();
     // After a power failure, a standalone server gives the zxids of lost proposals to other transactions.
-    if (isSameTransaction || result.warnings.length === 0) checkTree(label, tree, committedHistory.copyUpTo(result.through));
+    if (isSameTransaction || result.warnings.length === 0)
+      checkTree(label, tree, committedHistory.copyUpTo(result.through));
   } else {
     committedHistory.report(
       violation(RULE, `${name}: ${label} was never committed, and there is no warning`, "backup"),

@@ -21,8 +21,8 @@ import { type Files, offlineClock, offlineDisk } from "../environment/offline-di
 import type { Rng } from "../environment/rng.ts";
 import { drawDamage, isBeyondWatermark } from "../faults/damage.ts";
 import { checkTree } from "./check-tree.ts";
-import { committedFrom, isSameTxn } from "./committed.ts";
 import type { CommittedHistory } from "./committed-history.ts";
+import { committedFrom, isSameTxn } from "./committed-txn.ts";
 import { violation } from "./violation.ts";
 
 export interface MemberFiles {

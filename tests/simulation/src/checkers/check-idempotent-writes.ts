@@ -1,7 +1,7 @@
 import type { History, IdempotentWrite } from "../workload/history.ts";
-import { IDEMPOTENT_WRITES_ROOT } from "../workload/safe-writes.ts";
-import type { CommittedTxn, Effect } from "./committed.ts";
+import { IDEMPOTENT_WRITES_ROOT } from "../workload/idempotent-writes.ts";
 import type { CommittedHistory } from "./committed-history.ts";
+import type { CommittedTxn, Effect } from "./committed-txn.ts";
 import { violation } from "./violation.ts";
 
 /**
@@ -31,7 +31,8 @@ export function checkIdempotentWrites({ idempotentWrites }: History, committedHi
 }
 
 function problemOf({ path }: IdempotentWrite, appliedEffects: readonly Effect[]): string | undefined {
-  if (appliedEffects.length > 1) return `was applied ${appliedEffects.length} times: ${appliedEffects.map((effect) => effect.path).join(", ")}`;
+  if (appliedEffects.length > 1)
+    return `was applied ${appliedEffects.length} times: ${appliedEffects.map((effect) => effect.path).join(", ")}`;
   if (path === null || appliedEffects[0]?.path === path) return undefined;
   return `returned ${path}, but ${appliedEffects[0] === undefined ? "was not applied" : `was applied to ${appliedEffects[0].path}`}`;
 }

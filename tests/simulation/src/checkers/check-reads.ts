@@ -44,7 +44,12 @@ class SessionReader {
   /** The latest transaction that the session has seen or must have seen. */
   #minZxid: Zxid = 0;
 
-  constructor(committedHistory: CommittedHistory, txnByOperation: TxnByOperation, states: ReadStates, options: ReadOptions) {
+  constructor(
+    committedHistory: CommittedHistory,
+    txnByOperation: TxnByOperation,
+    states: ReadStates,
+    options: ReadOptions,
+  ) {
     this.#committedHistory = committedHistory;
     this.#txnByOperation = txnByOperation;
     this.#states = states;
@@ -54,7 +59,8 @@ class SessionReader {
   check(operation: Operation): void {
     const { outcome, kind } = operation;
     if (outcome !== "ok" && outcome !== "refused") return;
-    if (this.#options.linearizable || isWrite(operation)) this.#minZxid = Math.max(this.#minZxid, operation.maxSeenBefore);
+    if (this.#options.linearizable || isWrite(operation))
+      this.#minZxid = Math.max(this.#minZxid, operation.maxSeenBefore);
     if (outcome === "refused") return this.#checkErrorReply(operation);
     switch (kind) {
       case "sync":

@@ -1,6 +1,6 @@
 import type { RunningServer } from "@vivarium/server/internal/service";
-import { text } from "./committed.ts";
 import type { CommittedHistory } from "./committed-history.ts";
+import { text } from "./committed-txn.ts";
 import type { ModelNode } from "./model.ts";
 import { violation } from "./violation.ts";
 

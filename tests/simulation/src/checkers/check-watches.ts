@@ -22,7 +22,8 @@ export function checkWatches(check: WatchCheck): void {
   for (const session of check.history.sessions) {
     const observations = observationsOf(session, check);
     for (const operation of session.operations) {
-      if (operation.watch !== null && operation.outcome === "ok") checkWatch(operation, operation.watch, observations, check);
+      if (operation.watch !== null && operation.outcome === "ok")
+        checkWatch(operation, operation.watch, observations, check);
     }
   }
 }
@@ -46,7 +47,12 @@ export function observationsOf({ operations }: SessionRecord, { txnByOperation, 
   return observations.sort((a, b) => a.order - b.order);
 }
 
-function checkWatch(operation: Operation, watch: WatchRecord, observations: readonly Observation[], check: WatchCheck): void {
+function checkWatch(
+  operation: Operation,
+  watch: WatchRecord,
+  observations: readonly Observation[],
+  check: WatchCheck,
+): void {
   const { session, path } = operation;
   const { committedHistory } = check;
   const fail = (message: string): void =>
@@ -92,7 +98,8 @@ function firstChange(
   { committedHistory, states: readStates }: WatchCheck,
 ): Change | undefined {
   const states = committedHistory.model.states(operation.path);
-  const reads = operation.stat === null ? statesWithoutNode(operation, states, readStates) : [stateRead(operation.stat, states)];
+  const reads =
+    operation.stat === null ? statesWithoutNode(operation, states, readStates) : [stateRead(operation.stat, states)];
   const changes = reads.map((read) => changeAfter(read, watch, states));
   return changes.find((change) => change?.from === watch.event?.zxid) ?? changes[0];
 }

@@ -1,9 +1,9 @@
 import { errorName, OpCode, type Zxid, zxidHex } from "@vivarium/core/protocol";
 import { DUPLICATE_PREFIX } from "../workload/duplicate-session.ts";
 import type { History, Operation } from "../workload/history.ts";
-import { isIdempotentWriteTxn } from "./check-safe-writes.ts";
-import type { CommittedTxn, Effect } from "./committed.ts";
+import { isIdempotentWriteTxn } from "./check-idempotent-writes.ts";
 import type { CommittedHistory } from "./committed-history.ts";
+import type { CommittedTxn, Effect } from "./committed-txn.ts";
 import { hex } from "./model.ts";
 import { violation } from "./violation.ts";
 
@@ -105,7 +105,10 @@ function checkAcknowledged(
     );
   }
   if (txn.zxid > lastSeenZxid) {
-    fail("a reply carries its zxid", `is 0x${zxidHex(txn.zxid)}, but its reply carried only 0x${zxidHex(lastSeenZxid)}`);
+    fail(
+      "a reply carries its zxid",
+      `is 0x${zxidHex(txn.zxid)}, but its reply carried only 0x${zxidHex(lastSeenZxid)}`,
+    );
   }
   const problem = effectProblem(operation, txn);
   if (problem !== undefined) fail("a write has the requested effect", `${problem}: ${effectsText(txn)}`);
@@ -157,11 +160,17 @@ function checkUnacknowledged(operation: Operation, { zxid }: CommittedTxn, commi
   if (operation.outcome !== "refused" && operation.outcome !== "unsent") return;
   const reason = operation.outcome === "refused" ? errorName(operation.code) : "never sent";
   const message = `${describeOperation(operation)} was ${reason}, but it is committed as 0x${zxidHex(zxid)}`;
-  committedHistory.report(violation("rejected writes are not applied", message, operation.path, operation.session.name));
+  committedHistory.report(
+    violation("rejected writes are not applied", message, operation.path, operation.session.name),
+  );
 }
 
 /** Checks that a session's writes are applied in the order in which it sent them. */
-function checkOrder(operations: readonly Operation[], txnByOperation: TxnByOperation, committedHistory: CommittedHistory): void {
+function checkOrder(
+  operations: readonly Operation[],
+  txnByOperation: TxnByOperation,
+  committedHistory: CommittedHistory,
+): void {
   let last: Zxid = 0;
   for (const operation of operations) {
     const txn = txnByOperation.get(operation);

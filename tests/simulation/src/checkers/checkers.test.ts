@@ -401,7 +401,11 @@ test("detects a transfer that changes the total balance", () => {
   assert.ok(builder.check().includes("a multi is atomic"));
 });
 
-const idempotentWriteCases: readonly { createdPaths: readonly string[]; returned: string | null; violated: readonly string[] }[] = [
+const idempotentWriteCases: readonly {
+  createdPaths: readonly string[];
+  returned: string | null;
+  violated: readonly string[];
+}[] = [
   { createdPaths: ["/safe/a"], returned: "/safe/a", violated: [] },
   { createdPaths: ["/safe/a"], returned: null, violated: [] },
   { createdPaths: [], returned: null, violated: [] },
@@ -417,7 +421,13 @@ for (const { createdPaths, returned, violated } of idempotentWriteCases) {
     for (const path of createdPaths) {
       builder.commit(builder.committedHistory.lastZxid + 1, { effects: [{ kind: "create", path, data, owner: 0n }] });
     }
-    builder.history.idempotentWrites.push({ index: 0, kind: "protectedCreate", session: sessionA, data, path: returned });
+    builder.history.idempotentWrites.push({
+      index: 0,
+      kind: "protectedCreate",
+      session: sessionA,
+      data,
+      path: returned,
+    });
     assert.deepEqual(builder.check(), violated);
   });
 }

@@ -1,5 +1,5 @@
 import { OpCode, type Zxid, zxidCounter, zxidHex } from "@vivarium/core/protocol";
-import { type CommittedTxn, isSameTxn } from "./committed.ts";
+import { type CommittedTxn, isSameTxn } from "./committed-txn.ts";
 import { hex, Model } from "./model.ts";
 import { type Report, violation } from "./violation.ts";
 
@@ -76,7 +76,14 @@ export class CommittedHistory {
     for (const { id, closedAt } of next.model.sessions.values()) {
       if (closedAt !== null) continue;
       const deletedEphemerals = next.model.ephemeralsOf(id);
-      next.model.apply({ ...last, zxid: base, type: OpCode.closeSession, sessionId: id, effects: [], deletedEphemerals });
+      next.model.apply({
+        ...last,
+        zxid: base,
+        type: OpCode.closeSession,
+        sessionId: id,
+        effects: [],
+        deletedEphemerals,
+      });
       last.digest = null;
     }
     return next;
@@ -131,7 +138,8 @@ export class CommittedHistory {
     const committed = this.last(upTo);
     if (this.get(committed)?.digest === digest) return committed;
     let latestZxid = committed;
-    for (const [zxid, { txn }] of this.#appliedTxns) if (zxid <= upTo && zxid > latestZxid && txn.digest === digest) latestZxid = zxid;
+    for (const [zxid, { txn }] of this.#appliedTxns)
+      if (zxid <= upTo && zxid > latestZxid && txn.digest === digest) latestZxid = zxid;
     return latestZxid;
   }
 

@@ -17,8 +17,16 @@ const CASES: [title: string, act: (checker: MembershipChecker) => void, found: R
     (checker) => checker.checkCommit("s1", 6, [1, 2, 3]),
     /no quorum/,
   ],
-  ["a version identifies one membership", (checker) => checker.recordActivation("s2", text(5, [1, 2])), /other servers use/],
-  ["no server keeps the old membership", (checker) => checker.checkFinalMembership("s1", BEFORE), /at the end of the run s1/],
+  [
+    "a version identifies one membership",
+    (checker) => checker.recordActivation("s2", text(5, [1, 2])),
+    /other servers use/,
+  ],
+  [
+    "no server keeps the old membership",
+    (checker) => checker.checkFinalMembership("s1", BEFORE),
+    /at the end of the run s1/,
+  ],
   [
     "weights count",
     (checker) => {

@@ -64,6 +64,8 @@ function isQuorum({ members, groups, weights }: VersionedMembership, holders: re
   const weigh = (ids: readonly number[]): number =>
     ids.reduce((sum, id) => sum + (voters.includes(id) ? (weights.get(id) ?? 1) : 0), 0);
   const votingGroups = (groups.size === 0 ? [voters] : [...groups.values()]).filter((ids) => weigh(ids) > 0);
-  const groupsWithMajority = votingGroups.filter((ids) => 2 * weigh(ids.filter((id) => holders.includes(id))) > weigh(ids));
+  const groupsWithMajority = votingGroups.filter(
+    (ids) => 2 * weigh(ids.filter((id) => holders.includes(id))) > weigh(ids),
+  );
   return 2 * groupsWithMajority.length > votingGroups.length;
 }

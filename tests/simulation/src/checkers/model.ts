@@ -1,5 +1,5 @@
 import { OpCode, type Zxid, zxidHex } from "@vivarium/core/protocol";
-import type { CommittedTxn, Effect } from "./committed.ts";
+import type { CommittedTxn, Effect } from "./committed-txn.ts";
 import { type Report, violation } from "./violation.ts";
 
 export interface ModelNode {

@@ -1,6 +1,6 @@
 import { digestToBigInt, type Txn, type Zxid, zxidCounter, zxidHex } from "@vivarium/core/protocol";
-import { type CommittedTxn, committedFrom } from "./committed.ts";
 import type { CommittedHistory } from "./committed-history.ts";
+import { type CommittedTxn, committedFrom } from "./committed-txn.ts";
 import { violation } from "./violation.ts";
 
 /** The part of a server's tree that the view needs. */
@@ -48,7 +48,11 @@ export class ServerView {
       this.#serving = false;
     }
     if (this.#serving) {
-      this.#committedHistory.recordApplied(this.#name, committedFrom(txn, tree.digest(), this.#nowMs()), this.#position);
+      this.#committedHistory.recordApplied(
+        this.#name,
+        committedFrom(txn, tree.digest(), this.#nowMs()),
+        this.#position,
+      );
       this.#position = txn.header.zxid;
       return;
     }

@@ -173,7 +173,9 @@ export class SimNetwork implements Link {
     }
     const endpoint = this.#endpoints.get(`${host} ${port}`);
     if (endpoint === undefined) {
-      this.loop.after(this.latencyMs(), null, () => clientEnd.fail("ECONNREFUSED", `connect ECONNREFUSED ${host}:${port}`));
+      this.loop.after(this.latencyMs(), null, () =>
+        clientEnd.fail("ECONNREFUSED", `connect ECONNREFUSED ${host}:${port}`),
+      );
       return;
     }
     const serverEnd = new SimConnection(this, endpoint.process, { address: host, port }, endpoint.zeroCopyReads);

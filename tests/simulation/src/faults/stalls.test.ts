@@ -67,7 +67,8 @@ async function open({ options, settings = [], serverId, stalledIds }: Omit<Case,
     await duringStall();
     for (const id of stalledIds) serverOf(id).machine.thaw();
   };
-  const countExpired = () => cluster.servers.reduce((sum, member) => sum + cluster.countLogs(member, "session expired"), 0);
+  const countExpired = () =>
+    cluster.servers.reduce((sum, member) => sum + cluster.countLogs(member, "session expired"), 0);
   await pingFor(2 * TIMEOUT_MS);
   return { cluster, server, client, pingFor, stall, countExpired };
 }
@@ -90,7 +91,10 @@ for (const { description, ...setup } of cases) {
     await cluster.advance(20);
     const resumedClient = await cluster.rawSession(server, client.session, TIMEOUT_MS);
     await pingFor(2 * TIMEOUT_MS, resumedClient);
-    assert.deepEqual({ countExpired: countExpired(), isClosed: resumedClient.isClosed }, { countExpired: 0, isClosed: false });
+    assert.deepEqual(
+      { countExpired: countExpired(), isClosed: resumedClient.isClosed },
+      { countExpired: 0, isClosed: false },
+    );
   });
 
   test(`a dead session expires despite repeated stalls of ${description}`, async () => {

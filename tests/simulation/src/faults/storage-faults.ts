@@ -11,7 +11,7 @@
 import { basename } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import { Damage, DamagedDataError, type StorageError, WATERMARK_FILE } from "@vivarium/server/internal/storage";
-import { text } from "../checkers/committed.ts";
+import { text } from "../checkers/committed-txn.ts";
 import type { ServerNode } from "../ensemble/server-node.ts";
 import type { Files } from "../environment/offline-disk.ts";
 import type { Rng } from "../environment/rng.ts";
@@ -42,7 +42,9 @@ export class StorageFaults {
       if (at < voters && (at + first) % voters >= minority) continue;
       this.#injected.set(server, []);
       server.onStartRefused = (error) =>
-        error instanceof DamagedDataError ? this.#onStartRefused(server, error) : this.#wasDeletedDuringRecovery(server, error);
+        error instanceof DamagedDataError
+          ? this.#onStartRefused(server, error)
+          : this.#wasDeletedDuringRecovery(server, error);
     }
   }
 

@@ -150,7 +150,13 @@ export class Backups {
     const folder = folderOn(this.#store, BACKUPS);
     const lock = await folder.lock("the simulator");
     try {
-      const { backup } = await takeBackup({ folder, origin, isFull: options.isFull, nowMs: options.nowMs, onNotice: options.note });
+      const { backup } = await takeBackup({
+        folder,
+        origin,
+        isFull: options.isFull,
+        nowMs: options.nowMs,
+        onNotice: options.note,
+      });
       return endOf(backup.manifest);
     } finally {
       await lock.release();

@@ -2,8 +2,8 @@
 import { Barrier, CountdownLatch, DoubleBarrier } from "@vivarium/recipes";
 import type { CommittedHistory } from "../checkers/committed-history.ts";
 import { violation } from "../checkers/violation.ts";
-import type { RecipeTest, RecipeTestContext } from "./exercise.ts";
-import { drawTimeout } from "./holders.ts";
+import { drawTimeout } from "./lock-holders.ts";
+import type { RecipeTest, RecipeTestContext } from "./recipe-test-types.ts";
 
 /** Draws a finite timeout, because the other participants may never arrive. */
 const drawWaitMs = ({ rng }: RecipeTestContext): number => rng.ms(0, rng.pick([50, 500, 3000]));

@@ -3,7 +3,7 @@ import { NodeExistsError, NoNodeError } from "@vivarium/client";
 import { zxidHex } from "@vivarium/core/protocol";
 import { changes as changesOf } from "@vivarium/recipes";
 import { violation } from "../checkers/violation.ts";
-import type { RecipeTest, RecipeTestContext } from "./exercise.ts";
+import type { RecipeTest, RecipeTestContext } from "./recipe-test-types.ts";
 
 const PATH = "/play/tree";
 const VIEW = "view ";

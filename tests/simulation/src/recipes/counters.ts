@@ -3,8 +3,8 @@ import { text } from "@vivarium/client";
 import { zxidHex } from "@vivarium/core/protocol";
 import { AtomicValue, IdBlocks } from "@vivarium/recipes";
 import { violation } from "../checkers/violation.ts";
-import type { RecipeTest } from "./exercise.ts";
-import { drawTimeout } from "./holders.ts";
+import { drawTimeout } from "./lock-holders.ts";
+import type { RecipeTest } from "./recipe-test-types.ts";
 
 /** Each update appends a unique word to this node. */
 const WORDS = "/play/words";

@@ -4,8 +4,8 @@ import { zxidHex } from "@vivarium/core/protocol";
 import { Configuration, ServiceDiscovery } from "@vivarium/recipes";
 import type { CommittedHistory } from "../checkers/committed-history.ts";
 import { violation } from "../checkers/violation.ts";
-import type { RecipeTest, RecipeTestContext } from "./exercise.ts";
-import { drawTimeout } from "./holders.ts";
+import { drawTimeout } from "./lock-holders.ts";
+import type { RecipeTest, RecipeTestContext } from "./recipe-test-types.ts";
 
 const SERVICES = "/play/services";
 const CLOSED_PREFIX = "gone ";
@@ -60,7 +60,10 @@ const OBSERVED = "configured ";
 const SET_PREFIX = "made ";
 const LONGEST_MS = 2000;
 
-async function follow({ zk, rng, sleep, recordResult }: RecipeTestContext, config: Configuration<number>): Promise<void> {
+async function follow(
+  { zk, rng, sleep, recordResult }: RecipeTestContext,
+  config: Configuration<number>,
+): Promise<void> {
   const recordValue = (): void => recordResult(`${OBSERVED}${config.zxid} ${config.value}`);
   config.onChange(recordValue);
   try {
@@ -93,7 +96,9 @@ export const configuration: RecipeTest = {
     if (isForAll || percent === 100) recordResult(`${SET_PREFIX}${value}`);
   },
   check: (committedHistory, results) => {
-    const effectiveValues = new Set(committedHistory.transactions.map(({ zxid }) => configuredAt(committedHistory, zxid)));
+    const effectiveValues = new Set(
+      committedHistory.transactions.map(({ zxid }) => configuredAt(committedHistory, zxid)),
+    );
     for (const entry of results) {
       if (!entry.startsWith(SET_PREFIX) || effectiveValues.has(Number(entry.slice(SET_PREFIX.length)))) continue;
       committedHistory.report(

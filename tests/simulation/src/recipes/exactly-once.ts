@@ -1,8 +1,8 @@
 /** Workloads for decisions that are made exactly once: two-phase commit, scheduled jobs and rate limiter permits. */
 import { ClusterJob, RateLimiter, TwoPhaseCommit } from "@vivarium/recipes";
 import { violation } from "../checkers/violation.ts";
-import type { RecipeTest } from "./exercise.ts";
-import { drawTimeout } from "./holders.ts";
+import { drawTimeout } from "./lock-holders.ts";
+import type { RecipeTest } from "./recipe-test-types.ts";
 
 const COMMITS = "/play/commits";
 const SITES = ["a", "b"];

@@ -1,8 +1,8 @@
 /** Group membership workloads: a closed node is never recreated, and no item has two writers at once. */
 import { PersistentNode, SetPartitioner } from "@vivarium/recipes";
 import { violation } from "../checkers/violation.ts";
-import type { RecipeTest } from "./exercise.ts";
-import { checkHolders, drawTimeout, writeAsHolder } from "./holders.ts";
+import { checkHolders, drawTimeout, writeAsHolder } from "./lock-holders.ts";
+import type { RecipeTest } from "./recipe-test-types.ts";
 
 const MEMBERS = "/play/members";
 const CLOSED = "closed ";

@@ -1,7 +1,7 @@
 /** Leader election workloads: two leaders never write concurrently. */
 import { LeaderLatch, LeaderSelector } from "@vivarium/recipes";
-import type { RecipeTest } from "./exercise.ts";
-import { checkHolders, drawTimeout, evict, writeAsHolder } from "./holders.ts";
+import { checkHolders, drawTimeout, evict, writeAsHolder } from "./lock-holders.ts";
+import type { RecipeTest } from "./recipe-test-types.ts";
 
 const SELECTOR_OUTPUT_PATH = "/play/leader-written";
 const LONGEST_MS = 2000;
@@ -13,7 +13,10 @@ export const leaderSelector: RecipeTest = {
     const selector = new LeaderSelector(zk, "/play/leader", { holder: name });
     if (rng.chance(0.2)) return selector.requestHandOver();
     const controller = new AbortController();
-    const running = selector.run((leadership) => writeAsHolder(leadership, [SELECTOR_OUTPUT_PATH], context), controller);
+    const running = selector.run(
+      (leadership) => writeAsHolder(leadership, [SELECTOR_OUTPUT_PATH], context),
+      controller,
+    );
     await Promise.race([running, sleep(rng.ms(0, LONGEST_MS))]);
     controller.abort();
     return running;
@@ -30,7 +33,11 @@ export const leaderLatch: RecipeTest = {
     const latch = new LeaderLatch(zk, "/play/latch", { holder: name });
     if (rng.chance(0.15)) return evict(zk, await latch.election.candidates());
     try {
-      await writeAsHolder(await latch.waitForLeadership({ timeoutMs: drawTimeout(context) }), [LATCH_OUTPUT_PATH], context);
+      await writeAsHolder(
+        await latch.waitForLeadership({ timeoutMs: drawTimeout(context) }),
+        [LATCH_OUTPUT_PATH],
+        context,
+      );
       // Leave time for a latch that has lost leadership to rejoin the election in the background.
       if (rng.chance(0.2)) await sleep(rng.ms(0, LONGEST_MS));
     } finally {

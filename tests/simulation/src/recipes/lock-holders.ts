@@ -7,7 +7,7 @@ import { zxidHex } from "@vivarium/core/protocol";
 import type { Contender, LockHandle } from "@vivarium/recipes";
 import type { CommittedHistory } from "../checkers/committed-history.ts";
 import { violation } from "../checkers/violation.ts";
-import type { RecipeTestContext } from "./exercise.ts";
+import type { RecipeTestContext } from "./recipe-test-types.ts";
 
 /** Writes several times, so that a concurrent holder's writes would interleave. */
 export async function writeAsHolder(

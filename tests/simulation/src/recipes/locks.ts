@@ -1,7 +1,7 @@
 /** Lock workloads: conflicting holders never write concurrently, however their sessions end. */
 import { MultiLock, Mutex, ReadWriteLock, Semaphore } from "@vivarium/recipes";
-import type { RecipeTest, RecipeTestContext } from "./exercise.ts";
-import { checkHolders, checkLimit, drawTimeout, evict, writeAsHolder } from "./holders.ts";
+import { checkHolders, checkLimit, drawTimeout, evict, writeAsHolder } from "./lock-holders.ts";
+import type { RecipeTest, RecipeTestContext } from "./recipe-test-types.ts";
 
 const optionsOf = ({ name, rng }: RecipeTestContext) => ({
   holder: name,
@@ -30,7 +30,8 @@ export const readWriteLock: RecipeTest = {
     const { zk, rng } = context;
     const lock = new ReadWriteLock(zk, "/play/table", optionsOf(context));
     const timeoutMs = drawTimeout(context);
-    if (rng.chance(0.6)) return lock.read.run((handle) => writeAsHolder(handle, [TABLE], context, "reader"), { timeoutMs });
+    if (rng.chance(0.6))
+      return lock.read.run((handle) => writeAsHolder(handle, [TABLE], context, "reader"), { timeoutMs });
     return lock.write.run(
       async (writer) => {
         await writeAsHolder(writer, [TABLE], context);

@@ -3,7 +3,7 @@ import { text } from "@vivarium/client";
 import { zxidHex } from "@vivarium/core/protocol";
 import { Queue, ShardedQueue } from "@vivarium/recipes";
 import { violation } from "../checkers/violation.ts";
-import type { RecipeTest, RecipeTestContext } from "./exercise.ts";
+import type { RecipeTest, RecipeTestContext } from "./recipe-test-types.ts";
 
 interface QueueSpec {
   readonly path: string;
@@ -49,7 +49,8 @@ function createQueueTest({ path, make }: QueueSpec): RecipeTest {
           } else if (effect.kind === "delete") queued.delete(effect.path);
           else if (effect.kind === "setData" && effect.path === done && effect.data !== "") {
             const message = `0x${zxidHex(zxid)} processes ${effect.data} again`;
-            if (finished.has(effect.data)) committedHistory.report(violation("no item is processed twice", message, path));
+            if (finished.has(effect.data))
+              committedHistory.report(violation("no item is processed twice", message, path));
             finished.add(effect.data);
           }
         }

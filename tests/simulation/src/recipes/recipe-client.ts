@@ -2,7 +2,7 @@ import { RequestError, ZooKeeper } from "@vivarium/client";
 import { RecipeError } from "@vivarium/recipes";
 import { Machine } from "../environment/machine.ts";
 import type { ClientIdentity, WorkloadClient, WorkloadOptions } from "../workload/workload.ts";
-import type { RecipeTest, RecipeTestContext } from "./exercise.ts";
+import type { RecipeTest, RecipeTestContext } from "./recipe-test-types.ts";
 
 export interface RecipeClientOptions extends ClientIdentity, WorkloadOptions {
   readonly recipeTests: readonly RecipeTest[];

@@ -7,9 +7,9 @@ import type {
   WorkloadClient,
   WorkloadOptions,
 } from "../workload/workload.ts";
-import type { RecipeTest } from "./exercise.ts";
-import { RECIPE_TESTS } from "./exercises.ts";
 import { RecipeClient } from "./recipe-client.ts";
+import type { RecipeTest } from "./recipe-test-types.ts";
+import { RECIPE_TESTS } from "./registry.ts";
 
 const MAX_RECIPES = 3;
 /** Transaction markers in the journal remain until their session ends. */

@@ -1,16 +1,16 @@
 /** The test for each recipe, by name. */
-import { barrier, countdownLatch, doubleBarrier } from "./barrier-exercises.ts";
-import { treeCache } from "./cache-exercises.ts";
-import { changes } from "./changes-exercise.ts";
-import { atomicValue, idBlocks } from "./counter-exercises.ts";
-import { clusterJob, rateLimiter, twoPhaseCommit } from "./decision-exercises.ts";
-import { configuration, discovery } from "./discovery-exercises.ts";
-import type { RecipeTest } from "./exercise.ts";
-import { persistentNode, setPartitioner } from "./group-exercises.ts";
-import { leaderLatch, leaderSelector } from "./leadership-exercises.ts";
-import { multiLock, mutex, readWriteLock, semaphore } from "./lock-exercises.ts";
-import { queue, shardedQueue } from "./queue-exercises.ts";
-import { transact } from "./transact-exercise.ts";
+import { barrier, countdownLatch, doubleBarrier } from "./barriers.ts";
+import { changes } from "./change-feed.ts";
+import { atomicValue, idBlocks } from "./counters.ts";
+import { configuration, discovery } from "./discovery-and-configuration.ts";
+import { clusterJob, rateLimiter, twoPhaseCommit } from "./exactly-once.ts";
+import { persistentNode, setPartitioner } from "./groups.ts";
+import { leaderLatch, leaderSelector } from "./leadership.ts";
+import { multiLock, mutex, readWriteLock, semaphore } from "./locks.ts";
+import { queue, shardedQueue } from "./queues.ts";
+import type { RecipeTest } from "./recipe-test-types.ts";
+import { transact } from "./transact.ts";
+import { treeCache } from "./tree-cache.ts";
 
 export const RECIPE_TESTS: Readonly<Record<string, RecipeTest>> = {
   mutex,

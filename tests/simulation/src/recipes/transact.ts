@@ -2,8 +2,8 @@
 import { zxidHex } from "@vivarium/core/protocol";
 import { transact as transactOn } from "@vivarium/recipes";
 import { violation } from "../checkers/violation.ts";
-import type { RecipeTest } from "./exercise.ts";
-import { drawTimeout } from "./holders.ts";
+import { drawTimeout } from "./lock-holders.ts";
+import type { RecipeTest } from "./recipe-test-types.ts";
 
 const PATH = "/play/count";
 

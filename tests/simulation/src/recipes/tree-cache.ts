@@ -4,7 +4,7 @@ import { zxidHex } from "@vivarium/core/protocol";
 import { TreeCache } from "@vivarium/recipes";
 import type { CommittedHistory } from "../checkers/committed-history.ts";
 import { violation } from "../checkers/violation.ts";
-import type { RecipeTest, RecipeTestContext } from "./exercise.ts";
+import type { RecipeTest, RecipeTestContext } from "./recipe-test-types.ts";
 
 const PATH = "/play/cached";
 const NODES = ["a", "b", "c"].flatMap((name) => [`${PATH}/${name}`, `${PATH}/${name}/below`]);

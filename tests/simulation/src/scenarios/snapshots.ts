@@ -24,7 +24,8 @@ export const scenarios: readonly Scenario[] = [
     async run(rules) {
       const cluster = await TestCluster.open({ rules, config: () => ["snapCount=10"] });
       const [s1, s2, s3] = cluster.firstThree;
-      const countSnapshots = () => cluster.countLogs(s1, "snapshot written") + cluster.countLogs(s2, "snapshot written");
+      const countSnapshots = () =>
+        cluster.countLogs(s1, "snapshot written") + cluster.countLogs(s2, "snapshot written");
       for (const server of cluster.firstThree) cluster.disks.setSyncLatency(server, 60_000, /snapshot/);
       const before = countSnapshots();
       await cluster.writeMany(s3, "/n", 12);

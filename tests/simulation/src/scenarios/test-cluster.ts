@@ -129,7 +129,8 @@ export class TestCluster {
 
   /** Counts the server's trace lines that contain `text`. */
   countLogs(server: ServerNode, text: string): number {
-    return this.sim.trace.lines.filter(({ source, message }) => source === server.name && message.includes(text)).length;
+    return this.sim.trace.lines.filter(({ source, message }) => source === server.name && message.includes(text))
+      .length;
   }
 
   // --- Network

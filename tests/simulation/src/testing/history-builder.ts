@@ -1,13 +1,13 @@
 import { OpCode, type Stat, type Zxid } from "@vivarium/core/protocol";
+import { checkIdempotentWrites } from "../checkers/check-idempotent-writes.ts";
 import { checkReads } from "../checkers/check-reads.ts";
-import { checkIdempotentWrites } from "../checkers/check-safe-writes.ts";
 import { checkLockExclusion, checkNoSessionsRemain } from "../checkers/check-sessions.ts";
 import { checkSubtrees } from "../checkers/check-subtrees.ts";
 import { checkValues } from "../checkers/check-values.ts";
 import { checkWatches } from "../checkers/check-watches.ts";
 import { checkWrites } from "../checkers/check-writes.ts";
-import type { CommittedTxn, Effect } from "../checkers/committed.ts";
 import { CommittedHistory } from "../checkers/committed-history.ts";
+import type { CommittedTxn, Effect } from "../checkers/committed-txn.ts";
 import type { Violation } from "../checkers/violation.ts";
 import { History, type Operation, type SessionRecord } from "../workload/history.ts";
 

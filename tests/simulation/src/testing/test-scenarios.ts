@@ -26,7 +26,12 @@ export async function testScenarios(testUrl: string): Promise<void> {
   }
   register("./mutant-hooks.js", import.meta.url, { data: editSets });
 
-  function add(scenario: Scenario, title: string, mutant: Mutant | null, act: (loadedScenario: Scenario) => unknown): void {
+  function add(
+    scenario: Scenario,
+    title: string,
+    mutant: Mutant | null,
+    act: (loadedScenario: Scenario) => unknown,
+  ): void {
     const edits = editsOf(scenario, mutant);
     if (edits.length === 0) {
       test(title, async () => void (await act(scenario)));

@@ -5,7 +5,7 @@
 import { CreateMode } from "@vivarium/client";
 import type { Action, Actor } from "./actor.ts";
 import type { Operation } from "./history.ts";
-import { guaranteedDeletesDone, IDEMPOTENT_WRITES_ROOT, safeWrite } from "./safe-writes.ts";
+import { guaranteedDeletesDone, IDEMPOTENT_WRITES_ROOT, safeWrite } from "./idempotent-writes.ts";
 
 const REGISTERS = "/reg";
 export const KEYS = ["/reg/k0", "/reg/k1", "/reg/k2", "/reg/k3"];

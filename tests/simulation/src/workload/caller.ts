@@ -92,7 +92,10 @@ export class Caller {
 
   /** A unique suffix is appended to the `data` of each part. */
   multi(requestedParts: readonly Part[]): Promise<Operation> {
-    const parts = requestedParts.map((part) => ({ ...part, data: part.kind === "check" ? "" : this.#unique(part.data) }));
+    const parts = requestedParts.map((part) => ({
+      ...part,
+      data: part.kind === "check" ? "" : this.#unique(part.data),
+    }));
     const send = (): Promise<unknown> => {
       let transaction = this.zk.multi() as Transaction<readonly unknown[]>;
       for (const part of parts) transaction = addPart(transaction, part);
@@ -317,7 +320,16 @@ function outcomeOf(error: RequestError): Operation["outcome"] {
   return isUnsent ? "unsent" : "refused";
 }
 
-function outcomeText({ outcome, code, kind, stat, returnedData, children, createdPath, lastSeenZxid }: Operation): string {
+function outcomeText({
+  outcome,
+  code,
+  kind,
+  stat,
+  returnedData,
+  children,
+  createdPath,
+  lastSeenZxid,
+}: Operation): string {
   const at = `0x${zxidHex(lastSeenZxid)}`;
   if (outcome !== "ok") return `${outcome} ${errorName(code)} ${at}`;
   if (kind === "getData") return `ok ${at} mzxid 0x${zxidHex(stat?.mzxid ?? 0)} ${returnedData.slice(0, 40)}`;

@@ -1,5 +1,5 @@
+import { checkIdempotentWrites } from "../checkers/check-idempotent-writes.ts";
 import { checkReads } from "../checkers/check-reads.ts";
-import { checkIdempotentWrites } from "../checkers/check-safe-writes.ts";
 import { checkExpiry, checkLockExclusion } from "../checkers/check-sessions.ts";
 import { checkSubtrees } from "../checkers/check-subtrees.ts";
 import { checkValues } from "../checkers/check-values.ts";

@@ -22,7 +22,10 @@ const SENDS: Readonly<Record<IdempotentWrite["kind"], Send>> = {
     return path;
   },
   idempotentCreate: async ({ caller }, { index, data }, timeoutMs) => {
-    const { path } = await caller.zk.create(`${IDEMPOTENT_WRITES_ROOT}/i${index}`, data, { idempotent: true, timeoutMs });
+    const { path } = await caller.zk.create(`${IDEMPOTENT_WRITES_ROOT}/i${index}`, data, {
+      idempotent: true,
+      timeoutMs,
+    });
     caller.session.idempotentlyCreatedPaths.push(path);
     return path;
   },

@@ -1,5 +1,5 @@
 import { NoNodeError, NotReadOnlyError, type Stat, ZooKeeper } from "@vivarium/client";
-import { text } from "../checkers/committed.ts";
+import { text } from "../checkers/committed-txn.ts";
 import { violation } from "../checkers/violation.ts";
 import { Machine } from "../environment/machine.ts";
 import type { Rng } from "../environment/rng.ts";

@@ -3,7 +3,10 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Clock } from "@vivarium/core/runtime";
 
-export function clockContract(name: string, create: () => { clock: Clock; advance: (ms: number) => Promise<void> }): void {
+export function clockContract(
+  name: string,
+  create: () => { clock: Clock; advance: (ms: number) => Promise<void> },
+): void {
   test(`${name}: monotonic time advances`, async () => {
     const { clock, advance } = create();
     const before = clock.monotonicMs();

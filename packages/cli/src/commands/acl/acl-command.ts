@@ -68,7 +68,9 @@ async function check(
   }
   // Only a superuser may change the roles, regardless of ACLs and roles.
   if (path === ROLES_PATH)
-    decisions = decisions.map((decision) => (decision.operation === "read" ? decision : { ...decision, isAllowed: false }));
+    decisions = decisions.map((decision) =>
+      decision.operation === "read" ? decision : { ...decision, isAllowed: false },
+    );
   if (asJson) return terminal.print(`${JSON.stringify(decisions, null, 2)}\n`);
   if (acl === undefined) terminal.printError(`${path} does not exist.\n`);
   const rows = decisions.map(({ operation, isAllowed, acl, role }) => [

@@ -53,7 +53,11 @@ export function decide(operation: string, perm: number, { path, acl, roles, ids 
 function registryFor(ids: readonly Id[]): AuthRegistry {
   const schemes = new Set(ids.map(({ scheme }) => scheme ?? ""));
   const builtInProviders = [new IpProvider(), new SaslProvider({ isName: () => true })];
-  return new AuthRegistry([...schemes].map((scheme) => builtInProviders.find((provider) => provider.scheme === scheme) ?? literalProvider(scheme)));
+  return new AuthRegistry(
+    [...schemes].map(
+      (scheme) => builtInProviders.find((provider) => provider.scheme === scheme) ?? literalProvider(scheme),
+    ),
+  );
 }
 
 function literalProvider(scheme: string): AuthProvider {

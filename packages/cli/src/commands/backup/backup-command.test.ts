@@ -15,7 +15,9 @@ import { FakeTerminal } from "../../testing/fake-terminal.ts";
 const backupCommand = cliCommand("backup");
 const restoreCommand = cliCommand("restore");
 
-const apacheDataDir = fileURLToPath(new URL("../../../../server/src/storage/testdata/apache-3.9.5/rolled", import.meta.url));
+const apacheDataDir = fileURLToPath(
+  new URL("../../../../server/src/storage/testdata/apache-3.9.5/rolled", import.meta.url),
+);
 const scratch = await mkdtemp(join(tmpdir(), "vivarium-backup-"));
 after(() => rm(scratch, { recursive: true }));
 const scratchPath = (name: string) => join(scratch, name);
@@ -59,7 +61,11 @@ test("a missing or unusable source, key or folder is reported with advice", asyn
     ["backup", [scratchPath("nowhere"), "--to", scratchPath("x")], /nowhere is not a data directory.*http:/],
     ["backup", [scratchPath("empty"), "--to", scratchPath("x")], /version-2/],
     ["backup", ["http://127.0.0.1:1", "--to", scratchPath("x")], /is unreachable.*admin\.enableServer/],
-    ["backup", [apacheDataDir, "--to", scratchPath("x"), "--key-file", scratchPath("short.key")], /has 6 bytes.*openssl rand/],
+    [
+      "backup",
+      [apacheDataDir, "--to", scratchPath("x"), "--key-file", scratchPath("short.key")],
+      /has 6 bytes.*openssl rand/,
+    ],
     ["backup", ["verify", scratchPath("nowhere")], /cannot be read/],
     ["backup", ["verify", scratchPath("empty")], /contains no backups/],
     ["restore", [scratchPath("empty"), "--to", scratchPath("y")], /There is no backup/],
@@ -73,7 +79,10 @@ test("a missing or unusable source, key or folder is reported with advice", asyn
 
 test("--keep limits the backups in a folder, and --to - writes a tar archive to standard output", async () => {
   for (let i = 0; i < 3; i++) {
-    assert.equal((await run("backup", apacheDataDir, "--to", `${scratchPath("all")}/`, "--full", "--keep", "2")).code, 0);
+    assert.equal(
+      (await run("backup", apacheDataDir, "--to", `${scratchPath("all")}/`, "--full", "--keep", "2")).code,
+      0,
+    );
   }
   assert.equal((await readdir(scratchPath("all"))).length, 2);
   assert.match((await run("backup", "list", scratchPath("all"))).out, /0x20 to 0x27/);
@@ -121,7 +130,10 @@ test("a broken pipe exits with code 1 instead of crashing", async () => {
 test("verify has three outcomes, and a fresh backup of a long-stopped server is too old", async () => {
   await writeFile(scratchPath("verify.key"), "k".repeat(32));
   const key = ["--key-file", scratchPath("verify.key")];
-  assert.match((await run("backup", apacheDataDir, "--to", scratchPath("aged"), ...key)).err, /covers only the time up to its last/);
+  assert.match(
+    (await run("backup", apacheDataDir, "--to", scratchPath("aged"), ...key)).err,
+    /covers only the time up to its last/,
+  );
   for (const [args, code, expected] of [
     [[scratchPath("aged"), ...key, "--max-age", "36500d"], 0, /^$/],
     [[scratchPath("aged"), ...key, "--max-age", "1h"], 1, /latest backup is too old/],
@@ -139,7 +151,8 @@ test("backup purge applies --keep without a server, and restore --backup selects
   assert.equal((await run("backup", "purge", scratchPath("three"), "--keep", "2")).code, 0);
   const [older = "", ...others] = (await readdir(scratchPath("three"))).sort();
   assert.equal(others.length, 1);
-  const restore = (name: string) => run("restore", scratchPath("three"), "--to", scratchPath("chosen"), "--backup", name);
+  const restore = (name: string) =>
+    run("restore", scratchPath("three"), "--to", scratchPath("chosen"), "--backup", name);
   assert.match((await restore("other")).err, /has no backup other/);
   assert.equal((await restore(older)).code, 0);
 });

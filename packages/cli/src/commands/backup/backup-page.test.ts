@@ -64,7 +64,10 @@ test("the commands in docs/backup.md work", { skip: process.platform === "win32"
   assert.match(await run("Proving backups", replacementsFor(1), directory), /: intact, 7 znodes at 0x1/);
 
   await withClient((zk) => zk.delete("/app/part"));
-  assert.match(await run("Restoring a part", replacementsFor(1), directory), /\+ \/app\/part.*Nothing was changed.*changed/s);
+  assert.match(
+    await run("Restoring a part", replacementsFor(1), directory),
+    /\+ \/app\/part.*Nothing was changed.*changed/s,
+  );
   assert.equal(await readPart(), "changed");
 
   // A server's initial empty snapshot has no membership, so take a new one.

@@ -72,8 +72,16 @@ export async function restoreCommand({ line, terminal }: Invocation): Promise<Ex
 function requireSameEnsemble({ nodes }: DataTree, members: readonly Member[]): void {
   const node = nodes.findPath(CONFIG_PATH);
   const backupMembership = parseMembership(node === NONE ? "" : Buffer.from(nodes.data(node) ?? []).toString());
-  const [backupAddresses, targetAddresses] = [addressesOf("problem" in backupMembership ? [] : backupMembership.members), addressesOf(members)];
-  if (backupAddresses.length === 0 || targetAddresses.length === 0 || backupAddresses.some((address) => targetAddresses.includes(address))) return;
+  const [backupAddresses, targetAddresses] = [
+    addressesOf("problem" in backupMembership ? [] : backupMembership.members),
+    addressesOf(members),
+  ];
+  if (
+    backupAddresses.length === 0 ||
+    targetAddresses.length === 0 ||
+    backupAddresses.some((address) => targetAddresses.includes(address))
+  )
+    return;
   throw new BackupError(
     `The backup appears to be from a different ensemble, whose servers were ${backupAddresses.join(", ")}`,
     "Nothing was changed. If this is intended, for example on new machines, add --another-ensemble.",

@@ -25,42 +25,43 @@ function stateOf([digests, nodeCounts = {}]: ReportedState, index: number): Memb
   };
 }
 
-const comparisons: readonly [about: string, members: readonly ReportedState[], differs: string, uncompared: string][] = [
-  ["all agree", [[{ 5: 1 }], [{ 5: 1 }], [{ 5: 1 }]], "", ""],
-  ["a standalone server has no peer", [[{}]], "", ""],
-  ["the first member differs from the others", [[{ 5: 2 }], [{ 5: 1 }], [{ 5: 1 }]], "a", ""],
-  ["one member has no digests", [[{}], [{ 5: 1 }], [{ 5: 1 }]], "", "a"],
-  ["no member has digests", [[{}], [{}], [{}]], "", "bc"],
-  ["one member has digests only at other zxids", [[{ 5: 1 }], [{ 5: 1 }], [{ 6: 1 }]], "", "c"],
+const comparisons: readonly [about: string, members: readonly ReportedState[], differs: string, uncompared: string][] =
   [
-    "busy members are at different zxids",
+    ["all agree", [[{ 5: 1 }], [{ 5: 1 }], [{ 5: 1 }]], "", ""],
+    ["a standalone server has no peer", [[{}]], "", ""],
+    ["the first member differs from the others", [[{ 5: 2 }], [{ 5: 1 }], [{ 5: 1 }]], "a", ""],
+    ["one member has no digests", [[{}], [{ 5: 1 }], [{ 5: 1 }]], "", "a"],
+    ["no member has digests", [[{}], [{}], [{}]], "", "bc"],
+    ["one member has digests only at other zxids", [[{ 5: 1 }], [{ 5: 1 }], [{ 6: 1 }]], "", "c"],
     [
-      [{ 4: 1, 5: 2 }, { 5: 7 }],
-      [{ 4: 1, 6: 3 }, { 6: 8 }],
+      "busy members are at different zxids",
+      [
+        [{ 4: 1, 5: 2 }, { 5: 7 }],
+        [{ 4: 1, 6: 3 }, { 6: 8 }],
+      ],
+      "",
+      "",
     ],
-    "",
-    "",
-  ],
-  ["only an old digest differs", [[{ 4: 1, 5: 2 }], [{ 4: 9, 5: 2 }]], "", ""],
-  [
-    "node counts differ after the last common digest",
+    ["only an old digest differs", [[{ 4: 1, 5: 2 }], [{ 4: 9, 5: 2 }]], "", ""],
     [
-      [{ 4: 1 }, { 5: 7 }],
-      [{ 4: 1 }, { 5: 8 }],
+      "node counts differ after the last common digest",
+      [
+        [{ 4: 1 }, { 5: 7 }],
+        [{ 4: 1 }, { 5: 8 }],
+      ],
+      "b",
+      "",
     ],
-    "b",
-    "",
-  ],
-  [
-    "node counts are equal, without digests",
     [
-      [{}, { 5: 7 }],
-      [{}, { 5: 7 }],
+      "node counts are equal, without digests",
+      [
+        [{}, { 5: 7 }],
+        [{}, { 5: 7 }],
+      ],
+      "",
+      "b",
     ],
-    "",
-    "b",
-  ],
-];
+  ];
 
 for (const [title, members, differs, uncompared] of comparisons) {
   test(`members are compared when ${title}`, () => {

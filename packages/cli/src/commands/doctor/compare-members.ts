@@ -80,7 +80,9 @@ function compare(one: MemberState, other: MemberState): string[] | undefined {
   const digests = newestCommon(one.digests, other.digests);
   if (digests !== undefined && digests.one !== digests.other) {
     const [firstValue, secondValue] = [digests.one.toString(16), digests.other.toString(16)];
-    evidence.push(`After transaction ${zxidText(digests.zxid)}, ${a} has digest ${firstValue} and ${b} has digest ${secondValue}.`);
+    evidence.push(
+      `After transaction ${zxidText(digests.zxid)}, ${a} has digest ${firstValue} and ${b} has digest ${secondValue}.`,
+    );
   }
   const counts = newestCommon(one.nodeCounts, other.nodeCounts);
   if (counts !== undefined && counts.one !== counts.other) {
@@ -102,8 +104,13 @@ async function differingNodes(
   { identity, limit }: { readonly identity: ClientOptions; readonly limit: number },
 ): Promise<string[]> {
   const scan = async () => {
-    const [firstNodes, secondNodes] = await Promise.all([nodesOf(one, identity, limit), nodesOf(other, identity, limit)]);
-    const paths = [...new Set([...firstNodes.keys(), ...secondNodes.keys()])].filter((path) => firstNodes.get(path) !== secondNodes.get(path));
+    const [firstNodes, secondNodes] = await Promise.all([
+      nodesOf(one, identity, limit),
+      nodesOf(other, identity, limit),
+    ]);
+    const paths = [...new Set([...firstNodes.keys(), ...secondNodes.keys()])].filter(
+      (path) => firstNodes.get(path) !== secondNodes.get(path),
+    );
     return new Map(paths.map((path) => [path, `${firstNodes.get(path)} ${secondNodes.get(path)}`]));
   };
   // Concurrent writes also cause differences, so keep only those that are identical in two scans.

@@ -111,7 +111,13 @@ test("a healthy ensemble has no findings, and each injected problem is found", o
     await zk.setData("/app", "a write, so that the server notices the dropped connection");
 
     const diagnosis = await examine(hosts.join());
-    assert.deepEqual(kindsOf(diagnosis), ["connections", "deadlock", "large-node", "many-children", "orphaned-ephemerals"]);
+    assert.deepEqual(kindsOf(diagnosis), [
+      "connections",
+      "deadlock",
+      "large-node",
+      "many-children",
+      "orphaned-ephemerals",
+    ]);
     assert.deepEqual(diagnosis.findings.find(({ kind }) => kind === "orphaned-ephemerals")?.where, "/left");
     assert.ok(
       kindsOf(await examine(hosts.join(), "--nodes", "2")).includes("many-children"),

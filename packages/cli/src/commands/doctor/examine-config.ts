@@ -24,13 +24,20 @@ export async function examineConfig(file: string, isCompared: boolean): Promise<
 async function examineFile(file: string, isCompared: boolean): Promise<ExaminedConfig> {
   try {
     const { config, warnings } = await loadConfig({ file, assumesId: isCompared });
-    const findings = [...warnings.map((problem) => findingOf(problem, file, "warning")), ...autopurgeFindings(config, file)];
+    const findings = [
+      ...warnings.map((problem) => findingOf(problem, file, "warning")),
+      ...autopurgeFindings(config, file),
+    ];
     if (!config.isDistributed || existsSync(join(config.dataDir, "myid"))) return { config, findings, notes: [] };
     const notes = [`${file}: ${config.dataDir} has no myid, so the file is treated as a copy from another machine.`];
     return { config: { ...config, id: undefined }, findings, notes };
   } catch (error) {
     if (!(error instanceof ConfigError)) throw error;
-    return { config: undefined, findings: error.problems.map((problem) => findingOf(problem, file, "error")), notes: [] };
+    return {
+      config: undefined,
+      findings: error.problems.map((problem) => findingOf(problem, file, "error")),
+      notes: [],
+    };
   }
 }
 
@@ -91,7 +98,8 @@ function memberText(
   const publicHost =
     lines.flatMap((line) => line.addresses).find(({ host }) => !isWildcardAddress(host))?.host ?? "0.0.0.0";
   const texts = addresses.map(
-    ({ host, quorumPort, electionPort }) => `${isWildcardAddress(host) ? publicHost : host}:${quorumPort}:${electionPort}`,
+    ({ host, quorumPort, electionPort }) =>
+      `${isWildcardAddress(host) ? publicHost : host}:${quorumPort}:${electionPort}`,
   );
   return `${id}=${texts.join("|")}:${role}`;
 }

@@ -37,7 +37,8 @@ export async function checkEnsemble(options: ExamineOptions): Promise<Diagnosis>
     const { config, servers: views, problems } = await viewEnsemble(zk, { hosts, timeoutMs, tls: identity.tls });
     // The client port in a server line is a plaintext port.
     const queryOptions = { timeoutMs, tls: config === undefined ? identity.tls : undefined };
-    if (config === undefined && views.every(({ responseTimeMs }) => responseTimeMs === null)) return diagnoseUnreachable(views);
+    if (config === undefined && views.every(({ responseTimeMs }) => responseTimeMs === null))
+      return diagnoseUnreachable(views);
     const members = await Promise.all(views.map((view) => queryServer(view, queryOptions)));
     const { nonMembers, unidentified } = await queryNonMembers(members, options);
     const servers = [...members, ...nonMembers];
@@ -63,7 +64,12 @@ export async function checkEnsemble(options: ExamineOptions): Promise<Diagnosis>
     const serving = servers.filter(({ view }) => view.isServing);
     const states = await sampleMembers(serving, queryOptions);
     findings.push(...severalLeaders(states), ...differentClusters(serving));
-    const parts = [{ findings, notes }, digestAlarms(servers), diagnoseMissingAddresses(members), examineLivePasswords(members)];
+    const parts = [
+      { findings, notes },
+      digestAlarms(servers),
+      diagnoseMissingAddresses(members),
+      examineLivePasswords(members),
+    ];
     parts.push(await compareMembers(states, { identity, limit: maxNodes }));
     if (config === undefined) return diagnosisOf(parts);
     const tree = await examineTree(zk, maxNodes).catch((error: unknown) => {

@@ -49,7 +49,9 @@ export function diagnosisOf(parts: readonly Diagnosis[]): Diagnosis {
 }
 
 function distinct(findings: readonly Finding[]): Finding[] {
-  return [...new Map(findings.map((finding) => [`${finding.kind} ${finding.where} ${finding.cause}`, finding])).values()];
+  return [
+    ...new Map(findings.map((finding) => [`${finding.kind} ${finding.where} ${finding.cause}`, finding])).values(),
+  ];
 }
 
 /** Returns a diagnosis that contains only the reasons why checks could not run. */

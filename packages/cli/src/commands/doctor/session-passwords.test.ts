@@ -18,7 +18,10 @@ for (const [name, members, kinds] of [
   ["a rolling change from session.passwords=computed to both", [member(1, 0, 7), member(1, 1, 7)], [PREDICTABLE]],
 ] as const) {
   test(`the doctor compares session passwords: ${name}`, () => {
-    const servers = members.map((metrics, index) => ({ name: `server ${index}`, metrics: new Map(Object.entries(metrics)) }));
+    const servers = members.map((metrics, index) => ({
+      name: `server ${index}`,
+      metrics: new Map(Object.entries(metrics)),
+    }));
     const { findings, advisories = [] } = examineLivePasswords(servers);
     assert.deepEqual(
       [...findings, ...advisories].map(({ kind }) => kind),

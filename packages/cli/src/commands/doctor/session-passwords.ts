@@ -27,7 +27,11 @@ export async function examineStoredPasswords(snapshots: string, config?: Session
     // A directory without data is reported by `examineFiles`.
     if ((await listSnapshots(new NodeDisk(), snapshots)).length === 0) return { findings: [], notes: [] };
     const evidence = await storedEvidence(snapshots, config);
-    return { findings: [], notes: [], advisories: evidence === undefined ? [] : [predictablePasswordsFinding(snapshots, [evidence])] };
+    return {
+      findings: [],
+      notes: [],
+      advisories: evidence === undefined ? [] : [predictablePasswordsFinding(snapshots, [evidence])],
+    };
   } catch (error) {
     if ((error as Error).name !== "StorageError") throw error;
     return { findings: [], notes: [`The session secret was not checked: ${(error as Error).message}`] };
@@ -66,9 +70,13 @@ export function examineLivePasswords(servers: readonly Pick<ServerInfo, "name" |
   );
   const weak = states.filter(({ acceptsComputed }) => acceptsComputed).map(({ name }) => name);
   return {
-    findings: conflicts.length === 0 ? [] : [differentSecretsFinding(states.map(({ name }) => name).join(", "), conflicts)],
+    findings:
+      conflicts.length === 0 ? [] : [differentSecretsFinding(states.map(({ name }) => name).join(", "), conflicts)],
     notes: [],
-    advisories: weak.length === 0 ? [] : [predictablePasswordsFinding(weak.join(", "), ["Computed session passwords are accepted."])],
+    advisories:
+      weak.length === 0
+        ? []
+        : [predictablePasswordsFinding(weak.join(", "), ["Computed session passwords are accepted."])],
   };
 }
 

@@ -42,7 +42,9 @@ export class TreeSurvey {
 
   findings(): Finding[] {
     const limit = `jute.maxbuffer is ${bytesText(this.#maxBufferBytes)}, unless it is overridden on the servers and clients.`;
-    const largeParents = [...this.#parents].filter(([, { sizeBytes }]) => sizeBytes >= WARNING_RATIO * this.#maxBufferBytes);
+    const largeParents = [...this.#parents].filter(
+      ([, { sizeBytes }]) => sizeBytes >= WARNING_RATIO * this.#maxBufferBytes,
+    );
     return [
       ...largeParents.map(([path, { count, sizeBytes }]): Finding => {
         const isOver = sizeBytes >= this.#maxBufferBytes;

@@ -98,7 +98,9 @@ test("an environment file that may not read the file it includes is refused", po
 });
 
 test("the environment files get the directories of Apache's installation", posix, (t) => {
-  const installDir = dirname(configWith(t, { vivarium: '#!/bin/sh\necho "$JVMFLAGS"', a: "JVMFLAGS=-Da", b: "JVMFLAGS+=b" }));
+  const installDir = dirname(
+    configWith(t, { vivarium: '#!/bin/sh\necho "$JVMFLAGS"', a: "JVMFLAGS=-Da", b: "JVMFLAGS+=b" }),
+  );
   const conf = join(installDir, "conf");
   for (const name of ["bin", "conf"]) mkdirSync(join(installDir, name));
   writeFileSync(join(installDir, "bin/zkEnv.sh"), "");
@@ -171,6 +173,11 @@ test("migrate names the settings that a service manager would not pass on", () =
     blockersFromCommand(command, overrides, { JVMFLAGS: `-Dfile.encoding=UTF-8 ${REQUIRE_SASL}` }).map(
       (blocker) => blocker.split(" ")[0],
     );
-  assert.deepEqual(blockedSettings("systemctl {} vivarium"), ["zookeeper.sessionRequireClientSASLAuth", "audit.enable"]);
-  assert.deepEqual(blockedSettings("vivarium {} zoo.cfg --set audit.enable=true"), ["zookeeper.sessionRequireClientSASLAuth"]);
+  assert.deepEqual(blockedSettings("systemctl {} vivarium"), [
+    "zookeeper.sessionRequireClientSASLAuth",
+    "audit.enable",
+  ]);
+  assert.deepEqual(blockedSettings("vivarium {} zoo.cfg --set audit.enable=true"), [
+    "zookeeper.sessionRequireClientSASLAuth",
+  ]);
 });

@@ -117,6 +117,8 @@ function findingsText({ problems, unchecked, notes }: LogFindings): string {
 
 function reportFields({ first, last, end, ...report }: LogReport): object {
   const position = (record: LogReport["first"]) =>
-    record === null ? null : { zxid: zxidText(record.zxid), ...(record.wallMs === undefined ? {} : { time: timeText(record.wallMs) }) };
+    record === null
+      ? null
+      : { zxid: zxidText(record.zxid), ...(record.wallMs === undefined ? {} : { time: timeText(record.wallMs) }) };
   return { ...report, first: position(first), last: position(last), end: { ...end, text: endText(end) } };
 }

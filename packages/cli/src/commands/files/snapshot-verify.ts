@@ -30,7 +30,8 @@ async function verifyTarget(target: string, logDir: string | undefined): Promise
     const snapshots = directory ?? dirname(target);
     const logs = logDir === undefined ? snapshots : ((await versionDirectory(disk, logDir)) ?? dirname(logDir));
     const all = (await listSnapshots(disk, snapshots)).toReversed();
-    const selectedSnapshots = directory === undefined ? all.filter(({ path }) => resolve(path) === resolve(target)) : all;
+    const selectedSnapshots =
+      directory === undefined ? all.filter(({ path }) => resolve(path) === resolve(target)) : all;
     if (selectedSnapshots.length === 0)
       return unchecked("no file is named snapshot.ZXID; the zxid in the name is needed to find where the log resumes");
     const results: FileVerification[] = [];

@@ -48,7 +48,14 @@ test("a caller's certificate is its identity for ACLs and the audit log", async 
   const statusFor = (owner: string | null, requestOptions: RequestOptions, body = "") =>
     new Promise((resolve) => {
       const certificate = owner === null ? {} : { key: readFileSync(pem(owner)), cert: readFileSync(pem(owner)) };
-      request({ host: "127.0.0.1", port, servername: "localhost", ca: readFileSync(pem("ca")), ...certificate, ...requestOptions })
+      request({
+        host: "127.0.0.1",
+        port,
+        servername: "localhost",
+        ca: readFileSync(pem("ca")),
+        ...certificate,
+        ...requestOptions,
+      })
         .on("response", (response) => resolve(response.resume().statusCode))
         .on("error", () => resolve("closed"))
         .end(body);
@@ -148,7 +155,11 @@ for (const [title, settings, headers, isLocal] of addresses) {
     await zk.delete("/deleted");
     await zk.setACL("/", local);
     const sendRequest = (method: string, address: string, extraHeaders = {}, body?: string) =>
-      fetch(`http://127.0.0.1:${port}${address}`, { method, headers: { ...headers, ...extraHeaders }, ...(body && { body }) });
+      fetch(`http://127.0.0.1:${port}${address}`, {
+        method,
+        headers: { ...headers, ...extraHeaders },
+        ...(body && { body }),
+      });
     const { id } = (await (await sendRequest("POST", "/v1/sessions", {}, "{}")).json()) as { id: string };
     const allowed = [
       (await sendRequest("GET", "/v1/nodes/a")).ok,

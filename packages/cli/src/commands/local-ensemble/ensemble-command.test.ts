@@ -53,7 +53,10 @@ test("servers can be added and removed while the ensemble runs, and a restart ke
   // Below the ephemeral port range.
   const port = 20_000 + Math.floor(Math.random() * 9_000);
   const notRunning = await runCommand("add", ...dataDirArgs);
-  assert.match(notRunning.err, /no ensemble is running with the data in .* Start it first: vivarium ensemble --data-dir/);
+  assert.match(
+    notRunning.err,
+    /no ensemble is running with the data in .* Start it first: vivarium ensemble --data-dir/,
+  );
 
   const first = await startEnsemble(t, ...dataDirArgs, "--servers", "1", "--port", `${port}`);
   assert.equal(first.ready, "1 leader");

@@ -57,7 +57,10 @@ export class EnsembleProcesses {
     this.#files = files;
     const unsubscribe = terminal.onStopSignal(() => this.#stop());
     const flushTimer = setTimeout(() => this.#flushBuffer(), STARTUP_QUIET_MS);
-    const pollTimer = setInterval(() => void options.readFiles().then((currentFiles) => this.#reconcile(currentFiles)), POLL_INTERVAL_MS);
+    const pollTimer = setInterval(
+      () => void options.readFiles().then((currentFiles) => this.#reconcile(currentFiles)),
+      POLL_INTERVAL_MS,
+    );
     this.ended = new Promise<ExitCode>((resolve) => (this.#allEnded = resolve)).finally(() => {
       clearTimeout(flushTimer);
       clearInterval(pollTimer);

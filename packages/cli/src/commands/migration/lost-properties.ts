@@ -71,7 +71,9 @@ export async function lostProperties(
   const overriddenNames = new Set([...keysInFile, ...next.overrides.map(({ name }) => name)].map(stripPrefix));
   const known = new Map(next.systemProperties.map(({ name, value }) => [name, value]));
   return [...new Map(running.map((property) => [property.name, property])).values()]
-    .filter(({ name, value }) => hasEffect(name) && !overriddenNames.has(stripPrefix(name)) && known.get(name) !== value)
+    .filter(
+      ({ name, value }) => hasEffect(name) && !overriddenNames.has(stripPrefix(name)) && known.get(name) !== value,
+    )
     .map(({ name, source }) => ({
       message: `Apache's server has -D${name} from ${source}, and the new server would not. Add it to SERVER_JVMFLAGS in java.env beside ${next.file}, or give it with --set.`,
       isAboutSecurity: isJdkSecurityProperty(name) || isSecuritySetting(name),

@@ -175,7 +175,10 @@ interface Services {
  * SIGQUIT therefore only make `work` roll back. SIGHUP is ignored, because losing the terminal is not a request to
  * stop.
  */
-async function withSignalHandling<T>(terminal: Terminal, work: (isInterrupted: () => boolean) => Promise<T>): Promise<T> {
+async function withSignalHandling<T>(
+  terminal: Terminal,
+  work: (isInterrupted: () => boolean) => Promise<T>,
+): Promise<T> {
   let isInterrupted = false;
   const interrupt = (): void => {
     isInterrupted = true;
@@ -233,11 +236,13 @@ function bootAdvice(old: string, { from, to }: Services): string[] {
   ];
 }
 
-const implementationOf = ({ version }: ServerView) => (/vivarium/.test(version ?? "") ? "Vivarium" : "Apache ZooKeeper");
+const implementationOf = ({ version }: ServerView) =>
+  /vivarium/.test(version ?? "") ? "Vivarium" : "Apache ZooKeeper";
 
 function describe({ self, others }: Survey, data: VerifiedData): string {
   const { id, client, state, version } = self;
-  const statusText = version === null ? `is not serving (${state})` : `runs ${implementationOf(self)} ${version} (${state})`;
+  const statusText =
+    version === null ? `is not serving (${state})` : `runs ${implementationOf(self)} ${version} (${state})`;
   const serving = others.filter(({ isServing }) => isServing).length;
   return [
     `Server ${id} at ${client} ${statusText}.`,

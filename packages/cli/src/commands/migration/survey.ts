@@ -83,7 +83,9 @@ async function membersOf(
   const zk = new ZooKeeper(hosts, identity);
   try {
     const { members } = await zk.getConfig({ timeoutMs });
-    return members.map((member) => (member.id === localMember.id ? { ...localMember, ...member, client: localMember.client } : member));
+    return members.map((member) =>
+      member.id === localMember.id ? { ...localMember, ...member, client: localMember.client } : member,
+    );
   } finally {
     await zk.close();
   }

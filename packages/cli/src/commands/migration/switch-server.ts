@@ -130,7 +130,10 @@ async function waitUntilSynced(options: SwitchOptions, service: Service): Promis
     throw new Error(`the server's data differs from the leader's after transaction 0x${zxidHex(data.differsAt)}`);
   }
   // Vivarium also checks its in-memory digest after each transaction, and reports mismatches if `mntr` is allowed.
-  const metrics = serverView?.client && /vivarium/.test(serverView.version ?? "") ? await fourLetterWord(serverView.client, "mntr") : "";
+  const metrics =
+    serverView?.client && /vivarium/.test(serverView.version ?? "")
+      ? await fourLetterWord(serverView.client, "mntr")
+      : "";
   const mismatches = Number(/digest_mismatches_count\t(\d+)/.exec(metrics)?.[1] ?? 0);
   if (mismatches > 0) throw new Error(`the server has reported ${mismatches} digest mismatches`);
   return data;

@@ -6,8 +6,8 @@ import { ExitCode } from "../../exit-code.ts";
 import { StopSignals } from "../../stop-signals.ts";
 import type { Terminal } from "../../terminal.ts";
 import { type LoadedServerConfig, loadServerConfig } from "../environment/load-server-config.ts";
-import { startupBanner } from "./greeting.ts";
 import { describeFailure } from "./start-failure.ts";
+import { startupBanner } from "./startup-banner.ts";
 
 /** The parts of a running server that the command uses. `stopped` rejects after a fatal error. */
 export interface ServerHandle extends Pick<RunningServer, "address" | "stop" | "stopped"> {

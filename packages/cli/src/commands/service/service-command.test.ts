@@ -72,5 +72,6 @@ test("the rate limits, health checks and top command in docs/operate.md work", a
   await zk.close();
   assert.match(top, /^0 reads.s +writes.s +bytes.s +path\n +\d+ +0 +\d+ +\/jobs\n\n.*client\n.* ip:127\.0\.0\.1\n$/);
   assert.equal(documentedCommands("curl").length, 3);
-  for (const command of documentedCommands("curl")) assert.match(await sh(`${command} --fail --silent`), /^0 /, command);
+  for (const command of documentedCommands("curl"))
+    assert.match(await sh(`${command} --fail --silent`), /^0 /, command);
 });

@@ -42,7 +42,10 @@ const getAcls = command({
   switches: ["ephemerals"],
   example: "get_acls /app 0",
   async *run({ path, depth = -1, ephemerals }, { zk, signal, progress }) {
-    const read = async (node: { path: string }) => ({ nodePath: node.path, ...(await zk.getACL(node.path, { signal })) });
+    const read = async (node: { path: string }) => ({
+      nodePath: node.path,
+      ...(await zk.getACL(node.path, { signal })),
+    });
     for await (const { nodePath, acl, stat } of mapPipelined(
       walk(zk, path, { signal, progress, depth: depth || undefined }),
       read,

@@ -23,7 +23,9 @@ const help = command({
     }
     const all = [...new Set(shell.commands.values())];
     for (const [topic, title] of Object.entries(topics)) {
-      const rows = all.filter((definition) => definition.topic === topic).map((definition) => [usageOf(definition), definition.description] as const);
+      const rows = all
+        .filter((definition) => definition.topic === topic)
+        .map((definition) => [usageOf(definition), definition.description] as const);
       if (rows.length === 0) continue;
       yield value(title, `\n${title}`);
       for (const [usage, description] of rows) yield value({ usage, description }, `  ${usage}\n      ${description}`);

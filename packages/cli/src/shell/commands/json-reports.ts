@@ -70,7 +70,9 @@ const dupes = command({
       paths.push(path);
       pathsByValue.set(key, paths);
     }
-    const duplicates = [...pathsByValue.values()].flatMap((paths) => (paths.length < 2 ? [] : paths.slice(first ? 0 : 1)));
+    const duplicates = [...pathsByValue.values()].flatMap((paths) =>
+      paths.length < 2 ? [] : paths.slice(first ? 0 : 1),
+    );
     for (const path of duplicates.sort()) yield { kind: "path", path };
   },
 });

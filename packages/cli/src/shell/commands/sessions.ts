@@ -36,7 +36,8 @@ async function endpoints(shell: Shell, hosts: string | undefined): Promise<Map<s
     if (/whitelist/.test(response))
       throw new UsageError(`${server} does not allow cons. Add it to 4lw.commands.whitelist.`);
     if (response.startsWith("cons is not executed")) throw new UsageError(`${server}: ${response.trim()}`);
-    for (const [, address = "", id = ""] of response.matchAll(/^\s*\/(.+?)\[.*\bsid=(\w+)/gm)) addressBySession.set(id, address);
+    for (const [, address = "", id = ""] of response.matchAll(/^\s*\/(.+?)\[.*\bsid=(\w+)/gm))
+      addressBySession.set(id, address);
   }
   return addressBySession;
 }

@@ -218,7 +218,9 @@ export async function applyChanges(
  * identities in that ACL, and the `finalAcls` changes set the real ACL.
  */
 function deferRestrictiveAcls(changes: readonly Change[]): { initial: NodeChange[]; finalAcls: NodeChange[] } {
-  const requiredPerms = new Map(changes.flatMap(({ path }) => (path === "" ? [] : [[parentOf(path), Perms.CREATE as number]])));
+  const requiredPerms = new Map(
+    changes.flatMap(({ path }) => (path === "" ? [] : [[parentOf(path), Perms.CREATE as number]])),
+  );
   for (const { what, path } of changes) if (what === "sequence") requiredPerms.set(path, Perms.CREATE | Perms.DELETE);
   const finalAcls: NodeChange[] = [];
   const initial = changes

@@ -22,7 +22,10 @@ after(async () => {
 });
 
 /** Creates a sequential child and returns its number. */
-async function createSequentialChild(parent: string, mode: CreateMode = CreateMode.PERSISTENT_SEQUENTIAL): Promise<number> {
+async function createSequentialChild(
+  parent: string,
+  mode: CreateMode = CreateMode.PERSISTENT_SEQUENTIAL,
+): Promise<number> {
   return Number((await zk.create(`${parent}/e-`, null, { mode })).path.slice(-10));
 }
 
@@ -43,7 +46,10 @@ for (const [name, lines] of Object.entries({
     for (let i = 0; i < 3; i++) await zk.delete(`/${name}/queue/e-000000000${i}`);
     const { code, err } = await runShellScript(server, lines(`/${name}`, `/${name}-copy`));
     assert.equal(code, 0, err);
-    assert.deepEqual(await Promise.all(parents.map((parent) => createSequentialChild(`/${name}-copy/${parent}`))), [3, 3, 3]);
+    assert.deepEqual(
+      await Promise.all(parents.map((parent) => createSequentialChild(`/${name}-copy/${parent}`))),
+      [3, 3, 3],
+    );
   });
 }
 

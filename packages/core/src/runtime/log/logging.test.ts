@@ -71,7 +71,9 @@ test("the stacks option adds an error's stack on the same line", () => {
 test("no value can break a line or reach the terminal as a control sequence", () => {
   const maliciousText = "a\nb\u001b[31m\u0085\u2028\u202e";
   for (const format of [textFormat(), jsonFormat]) {
-    const line = format(record({ path: maliciousText, error: new Error(maliciousText), list: [maliciousText] }, maliciousText));
+    const line = format(
+      record({ path: maliciousText, error: new Error(maliciousText), list: [maliciousText] }, maliciousText),
+    );
     assert.equal(line.split("\n").length, 2, line);
     assert.ok(!line.includes("\u001b"), line);
   }

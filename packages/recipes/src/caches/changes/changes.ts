@@ -107,7 +107,9 @@ async function readSubtree(zk: ZooKeeper, path: string): Promise<Map<string, Sta
     const nextLevel: string[] = [];
     for (let at = 0; at < level.length; at += MAX_IN_FLIGHT) {
       const batch = level.slice(at, at + MAX_IN_FLIGHT);
-      const nodes = await Promise.all(batch.map((nodePath) => retryIgnoringNoNode(() => zk.getChildren(nodePath, NO_TIMEOUT))));
+      const nodes = await Promise.all(
+        batch.map((nodePath) => retryIgnoringNoNode(() => zk.getChildren(nodePath, NO_TIMEOUT))),
+      );
       for (const [index, node] of nodes.entries()) {
         if (node === null) continue;
         const nodePath = batch[index] as string;

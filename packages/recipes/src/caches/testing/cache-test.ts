@@ -15,7 +15,8 @@ export interface TestContext {
 export function cacheTest(name: string, run: (context: TestContext) => Promise<void>): void {
   test(name, async () => {
     const server = await TestServer.start({ time: "virtual" });
-    const connect = (overrides?: ClientOptions): Promise<ZooKeeper> => server.connect({ sessionTimeoutMs: 10_000, ...overrides });
+    const connect = (overrides?: ClientOptions): Promise<ZooKeeper> =>
+      server.connect({ sessionTimeoutMs: 10_000, ...overrides });
     try {
       await run({ server, zk: await connect(), connect, advance: (ms = 0) => server.advance(ms) });
     } finally {

@@ -84,7 +84,9 @@ function votingView({ ensemble, clientPort, config }: ServerStatus): ReadonlyMap
         server_addresses: addresses(member, "quorumPort"),
         election_addresses: addresses(member, "electionPort"),
         client_address:
-          member.id === membership.self.id ? ownClientAddress : (member.client && formatHostAndPort(member.client)) || "",
+          member.id === membership.self.id
+            ? ownClientAddress
+            : (member.client && formatHostAndPort(member.client)) || "",
         learner_type: member.role,
       },
     ]),

@@ -55,7 +55,8 @@ async function history(server: ServerInService, { query, caller }: CommandContex
 function readerOf({ auth, tree: { roles } }: ServerInService, path: string, ids: readonly Id[]): HistoryReader {
   return {
     isUnlimited: auth.isUnlimited(ids),
-    hasPermission: (acl, perms) => auth.checkACL(acl, perms, ids) && (roles === null || auth.checkRoles(roles, path, perms, ids)),
+    hasPermission: (acl, perms) =>
+      auth.checkACL(acl, perms, ids) && (roles === null || auth.checkRoles(roles, path, perms, ids)),
   };
 }
 

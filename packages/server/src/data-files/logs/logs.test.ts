@@ -168,7 +168,9 @@ test("a log is followed from one file to the next", async () => {
   };
   const put = (name: string, bytes: Uint8Array): Promise<void> => clock.runUntil(write(name, bytes));
   await clock.runUntil(memory.makeDirectory("/data"));
-  const [first, second] = await Promise.all(["log.1", "log.11"].map((name) => readFile(join(apacheSampleDirectory("rolled"), name))));
+  const [first, second] = await Promise.all(
+    ["log.1", "log.11"].map((name) => readFile(join(apacheSampleDirectory("rolled"), name))),
+  );
   const half = (first as Buffer).indexOf("B\0\0\0\0", 400) + 1;
   const preallocated = Buffer.alloc((first as Buffer).length);
   (first as Buffer).copy(preallocated, 0, 0, half);

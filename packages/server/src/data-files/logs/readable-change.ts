@@ -20,5 +20,7 @@ export function readableChange(change: NodeChange, reader: HistoryReader): NodeC
   if (reader.isUnlimited) return change;
   const { aclAtTheTime, acl } = change;
   if (aclAtTheTime === undefined || !reader.hasPermission(aclAtTheTime, Perms.READ)) return undefined;
-  return acl === undefined || reader.hasPermission(aclAtTheTime, Perms.ADMIN) ? change : { ...change, acl: maskDigests(acl) };
+  return acl === undefined || reader.hasPermission(aclAtTheTime, Perms.ADMIN)
+    ? change
+    : { ...change, acl: maskDigests(acl) };
 }

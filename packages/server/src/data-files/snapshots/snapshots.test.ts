@@ -53,8 +53,13 @@ for (const keptBytes of [undefined, 0]) {
 }
 
 test("compression does not affect the nodes read, and a corrupted byte is detected", async (t) => {
-  const [gz, plain] = [join(apacheSampleDirectory("snapshot-gz"), "snapshot.2d.gz"), join(apacheSampleDirectory("snapshot-none"), "snapshot.2d")];
-  const [gzipPaths, plainPaths] = await Promise.all([gz, plain].map(async (file) => [...(await nodesOf(file)).keys()].sort()));
+  const [gz, plain] = [
+    join(apacheSampleDirectory("snapshot-gz"), "snapshot.2d.gz"),
+    join(apacheSampleDirectory("snapshot-none"), "snapshot.2d"),
+  ];
+  const [gzipPaths, plainPaths] = await Promise.all(
+    [gz, plain].map(async (file) => [...(await nodesOf(file)).keys()].sort()),
+  );
   assert.deepEqual(gzipPaths, plainPaths);
   const corrupted = join(await temporaryDirectory(t), "snapshot.2d");
   await writeFile(corrupted, (await readFile(plain)).fill("x", 1000, 1001));
@@ -73,7 +78,8 @@ test("nodes, bytes and children are summed for each subtree", async () => {
       dataBytes,
       below.reduce((sum, { data }) => sum + (data?.length ?? 0), 0),
     );
-    const isChild = ({ path: nodePath }: NodeEntry) => nodePath !== path && !nodePath.slice(prefix.length).includes("/");
+    const isChild = ({ path: nodePath }: NodeEntry) =>
+      nodePath !== path && !nodePath.slice(prefix.length).includes("/");
     assert.equal(children, below.filter(isChild).length, path);
   }
   assert.ok(subtrees.some(({ path }) => path === "/all/container"));

@@ -3,7 +3,7 @@ import { Writer } from "@vivarium/core/jute";
 import type { Zxid } from "@vivarium/core/protocol";
 import { readWatermark } from "../index.ts";
 import { writeLogHeader, writeRecord } from "../txn-log-format.ts";
-import { type ServerRun, VERSION_DIR, type StorageTestEnvironment } from "./memory-storage.ts";
+import { type ServerRun, type StorageTestEnvironment, VERSION_DIR } from "./memory-storage.ts";
 import { createEntry } from "./test-state.ts";
 
 export const range = (first: Zxid, last: Zxid): Zxid[] => Array.from({ length: last - first + 1 }, (_, i) => first + i);
@@ -20,7 +20,11 @@ export async function receiveSnapshot(env: StorageTestEnvironment, server: Serve
 }
 
 /** @param change returns the new content, or null to delete the file */
-export function changeFile(env: StorageTestEnvironment, name: string, change: (content: Uint8Array) => Uint8Array | null): void {
+export function changeFile(
+  env: StorageTestEnvironment,
+  name: string,
+  change: (content: Uint8Array) => Uint8Array | null,
+): void {
   const path = `${VERSION_DIR}/${name}`;
   env.disk.setContent(path, change(env.disk.contents().get(path) ?? new Uint8Array(0)));
 }

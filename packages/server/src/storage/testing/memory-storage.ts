@@ -43,7 +43,10 @@ export const VERSION_DIR = "/data/version-2";
  * Starts a new server run: stops the previous run's timers, opens the storage and recovers. Takes snapshots when they
  * are due.
  */
-export async function startServer(env: StorageTestEnvironment, config: Partial<StorageConfig> = {}): Promise<ServerRun> {
+export async function startServer(
+  env: StorageTestEnvironment,
+  config: Partial<StorageConfig> = {},
+): Promise<ServerRun> {
   if (env.server !== null) env.server.clock.isKilled = true;
   const clock = new KillableClock(env.clock);
   const flushed: Zxid[] = [];

@@ -130,7 +130,8 @@ function readRoles(text: string): Map<string, Rule[]> {
 function readRole(role: string, entry: unknown): Rule[] {
   const { members, paths, ...others } = isObject(entry) ? entry : {};
   const [unknownKey] = Object.keys(others);
-  if (unknownKey !== undefined) throw new RolesError(`role ${role}: unknown key "${unknownKey}"; expected "members" and "paths"`);
+  if (unknownKey !== undefined)
+    throw new RolesError(`role ${role}: unknown key "${unknownKey}"; expected "members" and "paths"`);
   if (!Array.isArray(members)) throw new RolesError(`role ${role}: "members" must be a list, such as ["sasl:alice"]`);
   if (!isObject(paths)) throw new RolesError(`role ${role}: "paths" must be an object, such as {"/app/**": "rw"}`);
   const ids = members.map((member) => readMember(role, member));

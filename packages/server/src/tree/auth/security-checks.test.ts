@@ -5,7 +5,7 @@ import { createHash } from "node:crypto";
 import { test } from "node:test";
 import { type ACL, ErrorCode, type Id, OpCode, Perms, ROLES_PATH } from "@vivarium/core/protocol";
 import { AclTable, OPEN_ACL_ID } from "../acl-table.ts";
-import { PrepareFixture } from "../testing/workbench.ts";
+import { PrepareFixture } from "../testing/prepare-fixture.ts";
 import { AuthRegistry } from "./auth-registry.ts";
 import { DigestProvider } from "./digest-provider.ts";
 import { KeyProvider } from "./key-provider.ts";

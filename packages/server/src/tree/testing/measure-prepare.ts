@@ -3,7 +3,7 @@ import { Reader, Writer } from "@vivarium/core/jute";
 import { OpCode } from "@vivarium/core/protocol";
 import { AuthRegistry } from "../auth/auth-registry.ts";
 import { Reads } from "../reads.ts";
-import { encodeRequest, localIpId, PrepareFixture } from "./workbench.ts";
+import { encodeRequest, localIpId, PrepareFixture } from "./prepare-fixture.ts";
 
 const ROUNDS = 200_000;
 /** CPU time, because other programs may be running. */

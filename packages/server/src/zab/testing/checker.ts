@@ -27,7 +27,11 @@ export class Checker {
     if (expectedEntry === undefined) this.committed.push(entry);
     else {
       assert.equal(entry.zxid, expectedEntry.zxid, `server ${id} diverges from the global history at index ${index}`);
-      assert.deepEqual(entry.entry, expectedEntry.entry, `server ${id} has different bytes for transaction ${entry.zxid}`);
+      assert.deepEqual(
+        entry.entry,
+        expectedEntry.entry,
+        `server ${id} has different bytes for transaction ${entry.zxid}`,
+      );
     }
   }
 }

@@ -4,8 +4,8 @@ import type { Link } from "../link-io.ts";
 import { allRules, type Rules } from "../rules.ts";
 import { Checker } from "./checker.ts";
 import { versioned } from "./membership-of.ts";
-import { SeededRng } from "./seeded.ts";
-import { type Message, TestServer, type TestEnvironment } from "./server.ts";
+import { SeededRng } from "./seeded-rng.ts";
+import { type Message, type TestEnvironment, TestServer } from "./server.ts";
 
 export interface EnsembleOptions {
   readonly seed: number;

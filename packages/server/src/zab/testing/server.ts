@@ -232,7 +232,8 @@ export class TestServer {
   #masterFor(leader: number, role: Role): number {
     const { id, membership } = this;
     const masters = membership.voters.filter((voter) => voter !== leader);
-    if (!this.#options.observerMasters || role !== Role.observer || membership.allKnownVoters.includes(id)) return leader;
+    if (!this.#options.observerMasters || role !== Role.observer || membership.allKnownVoters.includes(id))
+      return leader;
     return masters[this.#world.nowMs % masters.length] ?? leader;
   }
 
@@ -459,7 +460,8 @@ export class TestServer {
       case "answerPing":
         return world.toLeader(id, quorumPacket(QuorumPacketType.PING, output.zxid, new Uint8Array(0)));
       case "serve":
-        if (!this.#establishAndKeepRole(output.epoch)) return this.#stepDown({ reason: "other members", reload: false });
+        if (!this.#establishAndKeepRole(output.epoch))
+          return this.#stepDown({ reason: "other members", reload: false });
         world.trace(id, `serves epoch ${output.epoch}`);
         this.#electionStep(this.election.step({ type: "established", epoch: output.epoch }, world.nowMs));
         return world.checker.checkTree(id, this.tree);

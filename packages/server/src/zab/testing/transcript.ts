@@ -108,7 +108,11 @@ function setOracleAnswer(membership: Membership, answer = "no"): Membership {
   return membership;
 }
 
-function newMachine(kind: string, values: Values, { committedLog, unreachableServers, off, membership }: MachineContext): Machine {
+function newMachine(
+  kind: string,
+  values: Values,
+  { committedLog, unreachableServers, off, membership }: MachineContext,
+): Machine {
   const rules: Rules = { ...allRules, ...(off === null ? {} : { [off]: false }) };
   const id = Number(values["id"]);
   const lastZxid = parseZxid(values["last"]);
