@@ -20,7 +20,7 @@ import { WalkLimiter } from "./walk-limiter.ts";
 
 /** Adds TLS to an HTTP server. Implemented by the server's `Https` class. */
 export interface TlsLayer {
-  layUnder(server: Server): void;
+  attachTo(server: Server): void;
   /** Returns the TLS protocol and client certificate of a connection. */
   securityOf(socket: Socket): Security | undefined;
   close(): void;

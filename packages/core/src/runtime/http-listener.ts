@@ -31,7 +31,7 @@ export interface HttpListenOptions
   /** Handles the requests that pass all checks. */
   readonly handle: RequestListener;
   /** Adds TLS to the server before it starts listening. */
-  readonly tls?: { layUnder(server: Server): void } | undefined;
+  readonly tls?: { attachTo(server: Server): void } | undefined;
   /** The most connections that the client at an address may hold; Infinity for no limit. */
   readonly maxConnectionsOf: (address: string) => number;
   /** How long a connection stays open between requests; 0 for no limit. */
@@ -118,7 +118,7 @@ export async function listenForHttp(options: HttpListenOptions): Promise<HttpLis
       socket.write(`${head}content-length: ${Buffer.byteLength(body)}\r\nconnection: close\r\n\r\n${body}`);
     socket.destroy();
   });
-  options.tls?.layUnder(server);
+  options.tls?.attachTo(server);
   server.on("connection", (socket: Socket) => {
     acceptPriority.recordAccept();
     connections.accept(socket);

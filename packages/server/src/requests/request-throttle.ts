@@ -68,7 +68,8 @@ export class RequestThrottle {
     if (this.#largeBytes + sizeBytes > largeRequestMaxBytes) {
       this.#stats.largeRequestsRejected++;
       throw new ProtocolError(
-        `refused a request of ${sizeBytes} bytes while ${this.#largeBytes} bytes of large requests are in flight: `,
+        `refused a request of ${sizeBytes} bytes while ${this.#largeBytes} bytes of large requests are in flight: ` +
+          `largeRequestMaxBytes is ${largeRequestMaxBytes}`,
       );
     }
     this.#largeBytes += sizeBytes;

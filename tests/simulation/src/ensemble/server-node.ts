@@ -259,7 +259,7 @@ export class ServerNode {
         now: () => this.machine.clock.wallMs(),
         write: (record) => this.#onLog(record, serverProcess),
       }),
-      ports: {
+      environment: {
         clock: this.machine.clock,
         network: this.machine.network,
         disk: this.machine.disk,

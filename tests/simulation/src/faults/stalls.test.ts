@@ -49,7 +49,7 @@ const cases: readonly Case[] = [
   },
 ];
 
-async function open({ options, settings = [], serverId, stalledIds }: Omit<Case, "who">) {
+async function open({ options, settings = [], serverId, stalledIds }: Omit<Case, "description">) {
   const cluster = new TestCluster({ rules: {}, ...options, config: () => [...SETTINGS, ...settings] });
   cluster.start(...cluster.servers);
   await cluster.until("all servers serve", () => cluster.servers.every(({ isServing }) => isServing));

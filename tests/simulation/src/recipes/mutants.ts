@@ -51,8 +51,8 @@ export const scenarios: readonly Scenario[] = [
       {
         bug: "the client does not look for its node after losing the reply to a create",
         file: "recipes/core/wait-queue.ts",
-        from: "const found = await this.#find(marker);",
-        to: "const found = undefined;",
+        from: "const result = await this.#find(marker);",
+        to: "const result = undefined;",
         fails: LEFT_BEHIND,
       },
       {
@@ -105,8 +105,8 @@ export const scenarios: readonly Scenario[] = [
       {
         bug: "a failed acquire keeps the locks that it already has",
         file: "recipes/locks/multi-lock.ts",
-        from: "if (all === null) await",
-        to: "if (all === undefined) await",
+        from: "if (multiHandle === null) await",
+        to: "if (multiHandle === undefined) await",
         fails: LEFT_BEHIND,
       },
     ],

@@ -29,7 +29,7 @@ export async function purgeCommand({ line, terminal }: Invocation): Promise<Exit
   const progress = new ProgressLine(terminal);
   try {
     const disk = new NodeDisk();
-    const { dataDir, dataLogDir, snapRetainCount = MIN_SNAP_RETAIN_COUNT } = await readDataLocation(plan.place);
+    const { dataDir, dataLogDir, snapRetainCount = MIN_SNAP_RETAIN_COUNT } = await readDataLocation(plan.target);
     const directories = await DataDirectories.open({
       disk,
       dataDir,
