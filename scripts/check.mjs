@@ -26,6 +26,7 @@ const steps = {
   purity: tool("tsc", "-p", "tsconfig.pure.json"),
   layering: tool("depcruise", ...sourceFolders),
   unused: tool("knip", "--no-progress", "--reporter", "compact"),
+  spelling: tool("cspell", "--no-progress", "--no-summary"),
   hygiene: hygieneProblems,
 };
 

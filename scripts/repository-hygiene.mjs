@@ -8,7 +8,7 @@ import { root, typeScriptProjects } from "./setup.mjs";
 /** The files and folders allowed in the repository root. */
 const allowedAtRoot = new Set(
   `.ci .dockerignore Dockerfile deploy .gitattributes .gitignore .npmrc ARCHITECTURE.md CHANGELOG.md CONTRIBUTING.md LICENSE README.md STYLE.md biome.json docs examples
-  benchmarks tests .dependency-cruiser.mjs tsconfig.pure.json knip.json package-lock.json package.json packages scripts tsconfig.base.json tsconfig.json`.split(
+  benchmarks tests .dependency-cruiser.mjs tsconfig.pure.json knip.json cspell.config.yaml package-lock.json package.json packages scripts tsconfig.base.json tsconfig.json`.split(
     /\s+/,
   ),
 );
@@ -61,6 +61,13 @@ const rules = [
     files: text,
     find: lines(/\b(TODO|FIXME|XXX|HACK)\b/),
     badExample: ["packages/server/src/tree/a.ts", "// TODO later"],
+  },
+  {
+    // The spell check (cspell.config.yaml) rejects single words, but cannot match phrases.
+    message: "a paraphrase: write synced, active, in flight, rotate, invalid or backpressure; cite a public source",
+    files: code,
+    find: lines(/\b(in step|in force|under way|put aside|makes no sense|back-pressure|fact sheet)\b/i),
+    badExample: ["packages/server/src/tree/a.ts", "// while a write is under way"],
   },
   {
     message: "an absolute path on a developer's machine",

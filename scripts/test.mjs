@@ -1,6 +1,6 @@
-// `npm test [-- FILTER ...]`: installs, builds, and runs every test that needs only Node.js. A filter selects the test
-// files whose path contains it: `npm test -- jute`, `npm test -- dist/tree/quota`.
-// `npm run coverage` and `npm run test:watch` run this script with `--coverage` and `--watch`.
+// `npm test [-- FILTER ...]`: installs, builds, and runs the unit tests. A filter selects the test files whose path
+// contains it: `npm test -- jute`, `npm test -- dist/tree/quota`.
+// `npm run test:integration`, `npm run coverage` and `npm run test:watch` run this script with an option.
 import { spawn, spawnSync } from "node:child_process";
 import { readdirSync } from "node:fs";
 import { availableParallelism } from "node:os";
@@ -12,14 +12,20 @@ import { root, setup, typeScriptProjects } from "./setup.mjs";
 
 const { values, positionals: filters } = parseArgs({
   allowPositionals: true,
-  options: { coverage: { type: "boolean" }, watch: { type: "boolean" }, help: { type: "boolean" } },
+  options: {
+    integration: { type: "boolean", default: false },
+    coverage: { type: "boolean" },
+    watch: { type: "boolean" },
+    help: { type: "boolean" },
+  },
 });
 if (values.help) {
-  console.log(`usage: npm test [-- FILTER ...]            Run the tests
-       npm run coverage [-- FILTER ...]    Also report code coverage, as text and in coverage/index.html
-       npm run test:watch [-- FILTER ...]  Rebuild and rerun the affected tests when a source file changes
+  console.log(`usage: npm test [-- FILTER ...]                  Run the unit tests
+       npm run test:integration [-- FILTER ...]  Run the slow tests under tests/ and benchmarks/
+       npm run coverage [-- FILTER ...]          Also report code coverage, as text and in coverage/index.html
+       npm run test:watch [-- FILTER ...]        Rebuild and rerun the affected tests when a source file changes
 
-A filter selects the test files whose path contains it.`);
+A filter selects the test files whose path contains it. With a filter, npm test also selects from the slow tests.`);
   process.exit(0);
 }
 
@@ -33,6 +39,12 @@ function testsOf(name) {
     .map((path) => relative(root, join(dist, path)));
 }
 
+function isSelected(path) {
+  const isSlow = path.startsWith(`tests${sep}`) || path.startsWith(`benchmarks${sep}`);
+  if (filters.length === 0) return isSlow === values.integration;
+  return (isSlow || !values.integration) && filters.some((filter) => path.includes(filter.replaceAll("/", sep)));
+}
+
 // These two interop tests do not need Java.
 const files = typeScriptProjects
   .flatMap(testsOf)
@@ -41,7 +53,7 @@ const files = typeScriptProjects
     join("tests", "interop", "lib", "data-dir.test.mjs"),
   )
   .concat(join("scripts", "docs", "pages.test.mjs"), join("scripts", "docs", "tutorial.test.mjs"))
-  .filter((path) => filters.length === 0 || filters.some((filter) => path.includes(filter.replaceAll("/", sep))))
+  .filter(isSelected)
   .sort();
 if (files.length === 0) {
   console.error(`No test file matches ${filters.join(" ")}.`);

@@ -37,7 +37,7 @@ export interface Results {
 }
 
 /** Rounds to six significant digits, which keeps the results file small. */
-export const rounded = (value: number): number => Number(value.toPrecision(6));
+const rounded = (value: number): number => Number(value.toPrecision(6));
 
 export class ResultsCollector {
   readonly results: Results;

@@ -95,7 +95,7 @@ export function listenerProblem(listener: unknown): string | undefined {
   return listener === undefined || typeof listener === "function" ? undefined : "a listener must be a function";
 }
 
-export function dataProblem(data: unknown): string | undefined {
+function dataProblem(data: unknown): string | undefined {
   if (typeof data === "string" || data === null || data instanceof Uint8Array) return undefined;
   return `data must be bytes, a string or null, not ${typeof data}; pass a codec for other types`;
 }

@@ -22,7 +22,7 @@ export interface ConnectTarget {
   chroot: string;
 }
 
-export const DEFAULT_PORT = 2181;
+const DEFAULT_PORT = 2181;
 const SRV_PREFIX = "dns-srv://";
 
 /**

@@ -92,7 +92,7 @@ function writePathAndNumber(writer: Writer, request: Request): void {
 }
 
 /** Returns a copy of the data, because a view would keep the entire network chunk alive. */
-export function readData(reader: Reader): Buffer | null {
+function readData(reader: Reader): Buffer | null {
   const size = reader.size();
   if (size === -1) return null;
   const at = reader.skip(size);
@@ -101,7 +101,7 @@ export function readData(reader: Reader): Buffer | null {
   return copy;
 }
 
-export function readNames(reader: Reader): string[] {
+function readNames(reader: Reader): string[] {
   const names: string[] = [];
   for (let remaining = reader.count(); remaining > 0; remaining--) names.push(reader.ustring());
   return names;

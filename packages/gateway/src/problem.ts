@@ -72,7 +72,7 @@ const BAD_GATEWAY = 502;
 
 const codeNames = new Map<number, string>(Object.entries(ErrorCode).map(([name, code]) => [code, name]));
 
-export function statusOf(code: number): number {
+function statusOf(code: number): number {
   return statuses.get(code) ?? BAD_GATEWAY;
 }
 

@@ -31,7 +31,7 @@ const CHALLENGE = 'Basic realm="ZooKeeper", charset="UTF-8"';
 
 type RequestContext = Context<Env>;
 
-export const routes: readonly AnyRoute[] = [
+const routes: readonly AnyRoute[] = [
   ...nodeRoutes,
   ...childRoutes,
   ...aclRoutes,

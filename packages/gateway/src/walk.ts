@@ -97,7 +97,7 @@ export async function areLeaves(zk: ZooKeeper, path: string, count: number): Pro
   }
 }
 
-export async function sortedChildren(zk: ZooKeeper, path: string): Promise<readonly string[]> {
+async function sortedChildren(zk: ZooKeeper, path: string): Promise<readonly string[]> {
   const cacheEntry = cached?.zk === zk ? cached : undefined;
   // Reading the data needs the same permission as listing, on every server.
   if (cacheEntry?.path === path && cacheEntry.pzxid === (await zk.getData(path)).stat.pzxid) return cacheEntry.names;

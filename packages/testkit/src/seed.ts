@@ -9,7 +9,7 @@ import { NodeExistsError, type ZooKeeper } from "@vivarium/client";
 export type SeedTree = { [nameOrPath: string]: string | Uint8Array | null | SeedTree };
 
 /** Returns the data by full path, parents first. Null means that the node only has to exist. */
-export function flatten(tree: SeedTree): Map<string, string | Uint8Array | null> {
+function flatten(tree: SeedTree): Map<string, string | Uint8Array | null> {
   const dataByPath = new Map<string, string | Uint8Array | null>();
   const add = (value: SeedTree[string], parentPath: string): void => {
     if (isLeaf(value)) {

@@ -43,18 +43,18 @@ const scripts = (...names) =>
 const settings = (...lines) => `printf '%s\\n' ${lines.join(" ")} >>zoo.cfg`;
 const ensembleOfOne = `mkdir data; echo 1 >data/myid
   ${settings("initLimit=10", "syncLimit=5", "standaloneEnabled=false", "server.1=zk1:2888:3888")}`;
-const shownCommands = "packages/cli/src/commands/documented-commands.test.ts";
+const shownCommands = "tests/integration/src/cli/documented-commands.test.ts";
 
 /** @type {Record<string, Fixture>} */
 export const fixtures = {
   "CONTRIBUTING.md": { rules: [{ when: /^npm run fix/, skip: "modifies the checkout" }] },
-  "docs/backup.md": { testedBy: "packages/cli/src/commands/backup/backup-page.test.ts" },
+  "docs/backup.md": { testedBy: "tests/integration/src/cli/backup-page.test.ts" },
   "docs/bindings.md": { testedBy: "tests/interop/bindings.test.mjs" },
   "docs/compatibility.md": {
     rules: [{ when: /^node tests\/interop/, skip: "needs Java; npm run interop runs it with fewer seeds" }],
   },
   "docs/deploy.md": {
-    testedBy: "packages/cli/src/commands/service/service-command.test.ts",
+    testedBy: "tests/integration/src/cli/service-command.test.ts",
     rules: [
       { when: /^(useradd|cp|systemctl|docker|helm) /, skip: "modifies the machine, or needs Docker or Kubernetes" },
     ],
@@ -83,7 +83,7 @@ export const fixtures = {
     ],
   },
   "docs/membership.md": {
-    testedBy: "packages/cli/src/commands/membership-page.test.ts",
+    testedBy: "tests/integration/src/cli/membership-page.test.ts",
     rules: [
       {
         when: /learner_master/,

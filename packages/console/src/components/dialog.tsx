@@ -8,7 +8,7 @@ export function openDialog(dialog: VNode): void {
   currentDialog.value = dialog;
 }
 
-export function closeDialog(): void {
+function closeDialog(): void {
   currentDialog.value = null;
 }
 

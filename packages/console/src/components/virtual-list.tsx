@@ -1,7 +1,7 @@
 import type { ComponentChildren, RefObject } from "preact";
 import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
 
-export const ROW_PX = 28;
+const ROW_PX = 28;
 const MAX_HEIGHT_PX = 10_000_000;
 /** Extra rows rendered beyond both edges, so that fast scrolling shows no blank area. */
 const OVERSCAN_ROWS = 8;

@@ -12,7 +12,7 @@ export interface RequestOptions {
 }
 
 /** A failed request. `message` is for display, and `code` is for program logic. */
-export class GatewayError extends Error {
+class GatewayError extends Error {
   override readonly name = "GatewayError";
   readonly status: number;
   /** The error code, such as "NONODE", or "" if the response has none. */

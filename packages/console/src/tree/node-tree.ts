@@ -16,7 +16,7 @@ const HIGHLIGHT_MS = 1500;
  * Keeps the visible part of the tree up to date. It lists an expanded znode again when its children change, and updates
  * a row when its znode changes. The longer a listing takes, the less often it is repeated.
  */
-export class NodeTree {
+class NodeTree {
   readonly outline = new Outline();
   /** Incremented whenever the rows need to be rendered again. */
   readonly revision = signal(0);

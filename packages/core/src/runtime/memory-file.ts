@@ -1,6 +1,6 @@
 import type { Random } from "./random.ts";
 
-export const SECTOR_BYTES = 512;
+const SECTOR_BYTES = 512;
 
 /** A sync in progress: the previous content of its sectors, and the file size that it makes durable. */
 export interface PendingSync {

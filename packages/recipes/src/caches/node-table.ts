@@ -155,6 +155,6 @@ const FIRST = 1;
 const NEXT = 2;
 const PREVIOUS = 3;
 
-export function parentOf(path: string): string {
+function parentOf(path: string): string {
   return path.slice(0, path.lastIndexOf("/")) || "/";
 }

@@ -15,7 +15,7 @@ export interface Kind<T> {
   parse(text: string): Parsed<T>;
 }
 
-export const javaIntMax = 2_147_483_647;
+const javaIntMax = 2_147_483_647;
 
 export interface IntegerOptions {
   readonly min?: number;

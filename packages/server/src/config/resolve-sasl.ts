@@ -67,7 +67,7 @@ function optionsOf({ options, line }: JaasModule, { jaas, properties, errors }: 
 }
 
 /** Returns undefined if the section does not exist. */
-export function readLogin(sections: readonly JaasSection[], name: string, input: ConfigInput): SaslLogin | undefined {
+function readLogin(sections: readonly JaasSection[], name: string, input: ConfigInput): SaslLogin | undefined {
   const section = sections.find((candidate) => candidate.name === name);
   if (section === undefined) return undefined;
   const users = new Map<string, string>();

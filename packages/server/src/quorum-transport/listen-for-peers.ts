@@ -37,7 +37,7 @@ export interface ListenForPeersOptions {
 }
 
 /** An address in this server's server.N line cannot be bound. */
-export class PeerListenError extends Error {
+class PeerListenError extends Error {
   override readonly name = "PeerListenError";
 
   constructor(addressText: string, cause: Error) {

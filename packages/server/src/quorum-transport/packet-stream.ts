@@ -24,8 +24,8 @@ export interface PacketStreamOptions extends PacketStreamLimits {
 }
 
 /** Twice the default of jute.maxbuffer, as Apache allows between servers, plus space for headers. */
-export const MAX_PACKET_BYTES = 2 * 0xfffff + 4096;
-export const MAX_QUEUED_BYTES = 256 << 20;
+const MAX_PACKET_BYTES = 2 * 0xfffff + 4096;
+const MAX_QUEUED_BYTES = 256 << 20;
 /** How long a peer has to read the remaining data after `close`, in milliseconds. */
 const LINGER_MS = 1000;
 

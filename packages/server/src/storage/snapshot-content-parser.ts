@@ -5,7 +5,7 @@ const SESSION_BYTES = 12;
 /** ACL id and StatPersisted, after a node's path and data. */
 const NODE_TAIL_BYTES = 8 + 60;
 /** The default size limit for a node's path or data. */
-export const MAX_SNAPSHOT_RECORD_BYTES = 1024 * 1024 * 1024;
+const MAX_SNAPSHOT_RECORD_BYTES = 1024 * 1024 * 1024;
 const ACLS = vector(ACL);
 const SLASH = 0x2f;
 const TWO_POW_32 = 0x1_0000_0000;

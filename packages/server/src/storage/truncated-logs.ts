@@ -9,7 +9,7 @@ import { isZero } from "./torn-tail.ts";
 import { LOG_HEADER_BYTES, writeLogHeader } from "./txn-log-format.ts";
 
 /** A directory in dataLogDir. Its files are named `<sequence number>.<log file>.from-<offset>`. */
-export const TRUNCATED_LOGS_DIRECTORY = "truncated-logs";
+const TRUNCATED_LOGS_DIRECTORY = "truncated-logs";
 const COPY_NAME = /^(\d+)\.log\./;
 
 export interface TruncateTailOptions {

@@ -22,7 +22,7 @@ export function isNewer(vote: Omit<Vote, "electionEpoch">, current: Omit<Vote, "
   return vote.leader > current.leader;
 }
 
-export function sameVote(a: Vote, b: Vote): boolean {
+function sameVote(a: Vote, b: Vote): boolean {
   return (
     a.leader === b.leader && a.zxid === b.zxid && a.electionEpoch === b.electionEpoch && a.peerEpoch === b.peerEpoch
   );

@@ -8,10 +8,14 @@ import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { connect, type ZooKeeper } from "@vivarium/client";
-import { vivarium as command, freePorts, MemberProcesses } from "../../testing/member-processes.ts";
+import {
+  vivarium as command,
+  freePorts,
+  MemberProcesses,
+} from "../../../../packages/cli/dist/testing/member-processes.js";
 
-const page = await readFile(new URL("../../../../../docs/backup.md", import.meta.url), "utf8");
-const bin = fileURLToPath(new URL("../../../bin/vivarium.js", import.meta.url));
+const page = await readFile(new URL("../../../../docs/backup.md", import.meta.url), "utf8");
+const bin = fileURLToPath(new URL("../../../../packages/cli/bin/vivarium.js", import.meta.url));
 
 /** Runs the commands under a heading, after replacing the page's paths and addresses with those of a test server. */
 async function run(heading: string, replacements: Readonly<Record<string, string>>, cwd: string): Promise<string> {

@@ -9,10 +9,10 @@ import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
-import { startLiveServer } from "../testing/live-server.ts";
+import { startLiveServer } from "../../../../packages/cli/dist/testing/live-server.js";
 
-const bin = fileURLToPath(new URL("../../bin/vivarium.js", import.meta.url));
-const data = new URL("../../../server/src/storage/testdata/apache-3.9.5/rolled", import.meta.url);
+const bin = fileURLToPath(new URL("../../../../packages/cli/bin/vivarium.js", import.meta.url));
+const data = new URL("../../../../packages/server/src/storage/testdata/apache-3.9.5/rolled", import.meta.url);
 const vivarium = `vivarium() { "${process.execPath}" "${bin}" "$@"; }; exec 2>&1`;
 
 async function blocksOf(page: string, language: string): Promise<string[]> {

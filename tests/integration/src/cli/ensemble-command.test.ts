@@ -7,12 +7,12 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { fileURLToPath } from "node:url";
-import { cliCommand } from "../../testing/cli-command.ts";
-import { FakeTerminal } from "../../testing/fake-terminal.ts";
+import { cliCommand } from "../../../../packages/cli/dist/testing/cli-command.js";
+import { FakeTerminal } from "../../../../packages/cli/dist/testing/fake-terminal.js";
 
 const ensembleCommand = cliCommand("ensemble");
 
-const bin = fileURLToPath(new URL("../../../bin/vivarium.js", import.meta.url));
+const bin = fileURLToPath(new URL("../../../../packages/cli/bin/vivarium.js", import.meta.url));
 
 /** Runs the command in this process. Use it for `add`, `remove` and invalid arguments. */
 async function runCommand(...args: string[]): Promise<{ code: number; out: string; err: string }> {

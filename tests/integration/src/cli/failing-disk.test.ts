@@ -7,7 +7,7 @@ import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { test } from "node:test";
 import type { ZooKeeper } from "@vivarium/client";
-import { type ServerScript, startScript } from "../testing/server-script.ts";
+import { type ServerScript, startScript } from "../../../../packages/cli/dist/testing/server-script.js";
 
 const mountProblem =
   process.platform !== "linux"

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { connect } from "@vivarium/client";
-import { startLiveServer } from "../testing/live-server.ts";
+import { startLiveServer } from "../../../../packages/cli/dist/testing/live-server.js";
 
 /**
  * With header and Stat, a reply with this much data exceeds 1 MiB, at which the server pauses reading from the client.

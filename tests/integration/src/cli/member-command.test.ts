@@ -5,11 +5,11 @@ import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
-import { cliCommand } from "../../testing/cli-command.ts";
-import { FakeTerminal } from "../../testing/fake-terminal.ts";
-import { startLiveServer } from "../../testing/live-server.ts";
-import { MemberProcesses, vivarium } from "../../testing/member-processes.ts";
-import type { Diagnosis } from "../doctor/finding.ts";
+import type { Diagnosis } from "../../../../packages/cli/dist/commands/doctor/finding.js";
+import { cliCommand } from "../../../../packages/cli/dist/testing/cli-command.js";
+import { FakeTerminal } from "../../../../packages/cli/dist/testing/fake-terminal.js";
+import { startLiveServer } from "../../../../packages/cli/dist/testing/live-server.js";
+import { MemberProcesses, vivarium } from "../../../../packages/cli/dist/testing/member-processes.js";
 
 const doctorCommand = cliCommand("doctor");
 const memberCommand = cliCommand("member");
@@ -148,7 +148,8 @@ test("members on one machine are distinguished even if their server lines have n
 });
 
 test("servers on a TLS port are queried over TLS", { timeout: 60_000 }, async (t) => {
-  const file = (name: string) => fileURLToPath(new URL(`../../../../server/src/tls/testdata/${name}`, import.meta.url));
+  const file = (name: string) =>
+    fileURLToPath(new URL(`../../../../packages/server/src/tls/testdata/${name}`, import.meta.url));
   const server = await startLiveServer({
     secureClientPort: 0,
     secureClientPortAddress: "127.0.0.1",

@@ -17,7 +17,7 @@ import { loadConfig, startServer } from "@vivarium/server/internal/ensemble";
 import type { RunningServer } from "@vivarium/server/internal/service";
 
 const page = await readFile(new URL("../../../../docs/membership.md", import.meta.url), "utf8");
-const bin = fileURLToPath(new URL("../../bin/vivarium.js", import.meta.url));
+const bin = fileURLToPath(new URL("../../../../packages/cli/bin/vivarium.js", import.meta.url));
 
 /** zk1, zk2 and so on are mapped to loopback addresses, so that all can use the ports in the page. */
 const network = `127.${randomInt(1, 255)}.${randomInt(1, 255)}`;

@@ -6,13 +6,13 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { LOCK_FILE } from "@vivarium/core/runtime";
-import { cliCommand } from "../../testing/cli-command.ts";
-import { FakeTerminal } from "../../testing/fake-terminal.ts";
-import { MemberProcesses, vivarium } from "../../testing/member-processes.ts";
+import { cliCommand } from "../../../../packages/cli/dist/testing/cli-command.js";
+import { FakeTerminal } from "../../../../packages/cli/dist/testing/fake-terminal.js";
+import { MemberProcesses, vivarium } from "../../../../packages/cli/dist/testing/member-processes.js";
 
 const migrateCommand = cliCommand("migrate");
 
-const bin = fileURLToPath(new URL("../../../bin/vivarium.js", import.meta.url));
+const bin = fileURLToPath(new URL("../../../../packages/cli/bin/vivarium.js", import.meta.url));
 
 test("a server is migrated if all checks pass, and rolled back on failure", {
   timeout: 180_000,
@@ -64,7 +64,9 @@ test("a server is migrated if all checks pass, and rolled back on failure", {
     /Server 3 is not serving: .*\n.*Without this server, only 1 of 3 voters are left, .*\n.*add --yes/s,
   );
 
-  const keyStore = fileURLToPath(new URL("../../../../server/src/tls/testdata/elsewhere.pem", import.meta.url));
+  const keyStore = fileURLToPath(
+    new URL("../../../../packages/server/src/tls/testdata/elsewhere.pem", import.meta.url),
+  );
   const tls = ["--set", "sslQuorum=true", "--set", `ssl.quorum.keyStore.location=${keyStore}`];
   const otherHost = await vivarium("migrate", servers.configFile(3), "--check", ...tls);
   assert.equal(otherHost.code, 1);

@@ -6,10 +6,10 @@ import { test } from "node:test";
 import { connect } from "@vivarium/client";
 import { loadConfig } from "@vivarium/server/internal/ensemble";
 import { DataDirectories } from "@vivarium/server/internal/storage";
-import { cliCommand } from "../../testing/cli-command.ts";
-import { FakeTerminal } from "../../testing/fake-terminal.ts";
-import { MemberProcesses } from "../../testing/member-processes.ts";
-import { hasSessionSecret } from "../doctor/session-passwords.ts";
+import { hasSessionSecret } from "../../../../packages/cli/dist/commands/doctor/session-passwords.js";
+import { cliCommand } from "../../../../packages/cli/dist/testing/cli-command.js";
+import { FakeTerminal } from "../../../../packages/cli/dist/testing/fake-terminal.js";
+import { MemberProcesses } from "../../../../packages/cli/dist/testing/member-processes.js";
 
 const recoverCommand = cliCommand("recover");
 

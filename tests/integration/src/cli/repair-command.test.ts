@@ -6,14 +6,14 @@ import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { NodeDisk, silentLogger } from "@vivarium/core/runtime";
 import { loadConfig, recoverMember, startServer } from "@vivarium/server/internal/ensemble";
-import { cliCommand } from "../../testing/cli-command.ts";
-import { FakeTerminal } from "../../testing/fake-terminal.ts";
-import { MemberProcesses } from "../../testing/member-processes.ts";
-import { verifyData } from "../migration/verify-data.ts";
+import { verifyData } from "../../../../packages/cli/dist/commands/migration/verify-data.js";
+import { cliCommand } from "../../../../packages/cli/dist/testing/cli-command.js";
+import { FakeTerminal } from "../../../../packages/cli/dist/testing/fake-terminal.js";
+import { MemberProcesses } from "../../../../packages/cli/dist/testing/member-processes.js";
 
 const repairCommand = cliCommand("repair");
 
-const DATA = new URL("../../../../server/src/storage/testdata/apache-3.9.5/rolled/version-2", import.meta.url);
+const DATA = new URL("../../../../packages/server/src/storage/testdata/apache-3.9.5/rolled/version-2", import.meta.url);
 
 async function repair(...args: string[]): Promise<{ code: number; output: string }> {
   const terminal = new FakeTerminal();
@@ -41,7 +41,7 @@ async function stoppedMember(t: TestContext, voters: number) {
 }
 
 test("the commands of docs/repair.md start a repair and undo it", async (t) => {
-  const page = await readFile(new URL("../../../../../docs/repair.md", import.meta.url), "utf8");
+  const page = await readFile(new URL("../../../../docs/repair.md", import.meta.url), "utf8");
   const { file, config, dataDir, files } = await stoppedMember(t, 3);
   const [dryRunArgs = [], repairArgs = [], undoArgs = []] = [...page.matchAll(/^vivarium repair zoo\.cfg(.*)$/gm)].map(
     ([, options = ""]) => [file, ...options.split(" ").filter(Boolean)],

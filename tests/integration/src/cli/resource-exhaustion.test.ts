@@ -5,7 +5,7 @@ import { execFileSync } from "node:child_process";
 import { once } from "node:events";
 import net from "node:net";
 import { test } from "node:test";
-import { startScript } from "../testing/server-script.ts";
+import { startScript } from "../../../../packages/cli/dist/testing/server-script.js";
 
 const IDLE_CONNECTIONS = 300;
 /** In addition to what Node.js itself reserves, which varies widely between versions. */

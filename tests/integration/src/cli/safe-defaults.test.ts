@@ -14,9 +14,9 @@ import { CreateMode, connect, fourLetterWord, OPEN_ACL_UNSAFE } from "@vivarium/
 import { createLogger, jsonFormat, silentLogger, textFormat } from "@vivarium/core/runtime";
 import { parseConfig } from "@vivarium/server/internal/config";
 import { startServer } from "@vivarium/server/internal/ensemble";
-import { run } from "../run.ts";
-import { runShell } from "../shell/index.ts";
-import { FakeTerminal } from "../testing/fake-terminal.ts";
+import { run } from "../../../../packages/cli/dist/run.js";
+import { runShell } from "../../../../packages/cli/dist/shell/index.js";
+import { FakeTerminal } from "../../../../packages/cli/dist/testing/fake-terminal.js";
 
 const HOSTILE = "x\x1b[2J\x9b\u202e\nFORGED";
 const UNSAFE = /(?![\n\t])[\p{Cc}\u202e]|^FORGED/mu;

@@ -13,8 +13,8 @@ import { fileURLToPath } from "node:url";
 import { type ClientOptions, CREATOR_ALL_ACL, connect, digestId, fourLetterWord } from "@vivarium/client";
 import { fourLetterWords } from "@vivarium/server/internal/config";
 
-const bin = fileURLToPath(new URL("../../bin/vivarium.js", import.meta.url));
-const stores = fileURLToPath(new URL("../../../server/src/tls/testdata/", import.meta.url));
+const bin = fileURLToPath(new URL("../../../../packages/cli/bin/vivarium.js", import.meta.url));
+const stores = fileURLToPath(new URL("../../../../packages/server/src/tls/testdata/", import.meta.url));
 const SUPER = digestId("super", "planted-super");
 
 const secrets = [

@@ -19,14 +19,15 @@ import { sessionPassword } from "@vivarium/core/protocol";
 import { silentLogger } from "@vivarium/core/runtime";
 import { ConfigError } from "@vivarium/server/internal/config";
 import { loadConfig, startServer } from "@vivarium/server/internal/ensemble";
-import { cliCommand } from "../testing/cli-command.ts";
-import { FakeTerminal } from "../testing/fake-terminal.ts";
-import { freePorts } from "../testing/member-processes.ts";
+import { cliCommand } from "../../../../packages/cli/dist/testing/cli-command.js";
+import { FakeTerminal } from "../../../../packages/cli/dist/testing/fake-terminal.js";
+import { freePorts } from "../../../../packages/cli/dist/testing/member-processes.js";
 
 const aclCommand = cliCommand("acl");
 
 const page = await readFile(new URL("../../../../docs/security.md", import.meta.url), "utf8");
-const testdata = (name: string) => fileURLToPath(new URL(`../../../server/src/tls/testdata/${name}`, import.meta.url));
+const testdata = (name: string) =>
+  fileURLToPath(new URL(`../../../../packages/server/src/tls/testdata/${name}`, import.meta.url));
 
 /** Returns the indented code blocks of a section. */
 function blocks(heading: string): string[] {

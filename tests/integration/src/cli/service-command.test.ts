@@ -7,11 +7,11 @@ import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { connect } from "@vivarium/client";
-import { freePorts } from "../../testing/member-processes.ts";
-import { serverPidFor } from "./server-process.ts";
+import { serverPidFor } from "../../../../packages/cli/dist/commands/service/server-process.js";
+import { freePorts } from "../../../../packages/cli/dist/testing/member-processes.js";
 
-const bin = fileURLToPath(new URL("../../../bin/vivarium.js", import.meta.url));
-const pageOf = (name: string) => readFile(new URL(`../../../../../docs/${name}.md`, import.meta.url), "utf8");
+const bin = fileURLToPath(new URL("../../../../packages/cli/bin/vivarium.js", import.meta.url));
+const pageOf = (name: string) => readFile(new URL(`../../../../docs/${name}.md`, import.meta.url), "utf8");
 
 async function setUp(t: TestContext, settings = "") {
   const cwd = await mkdtemp(join(tmpdir(), "vivarium-service-"));

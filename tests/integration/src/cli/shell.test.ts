@@ -7,12 +7,12 @@ import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
-import { startLiveServer } from "../testing/live-server.ts";
-import { MemberProcesses } from "../testing/member-processes.ts";
-import { noPseudoTerminal, PseudoTerminal } from "../testing/pseudo-terminal.ts";
+import { startLiveServer } from "../../../../packages/cli/dist/testing/live-server.js";
+import { MemberProcesses } from "../../../../packages/cli/dist/testing/member-processes.js";
+import { noPseudoTerminal, PseudoTerminal } from "../../../../packages/cli/dist/testing/pseudo-terminal.js";
 
 const resolvePath = (path: string): string => fileURLToPath(new URL(path, import.meta.url));
-const bin = resolvePath("../../bin/vivarium.js");
+const bin = resolvePath("../../../../packages/cli/bin/vivarium.js");
 
 /** Runs a shell script and returns its output. Rejects if a line fails. */
 async function script(args: readonly string[], lines: readonly string[], env = process.env): Promise<string> {
@@ -87,7 +87,7 @@ test("the shell on a pseudo-terminal", { skip: noPseudoTerminal }, async (t) => 
 
 test("commands that open additional connections work over TLS", async (t) => {
   const [ca = "", serverPem = "", bob = ""] = ["ca", "server", "bob"].map((name) =>
-    resolvePath(`../../../server/src/tls/testdata/${name}.pem`),
+    resolvePath(`../../../../packages/server/src/tls/testdata/${name}.pem`),
   );
   const server = await startLiveServer({
     secureClientPort: 0,

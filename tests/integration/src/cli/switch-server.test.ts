@@ -7,10 +7,10 @@ import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { CreateMode, fourLetterWord, ZooKeeper } from "@vivarium/client";
-import { MemberProcesses, vivarium } from "../../testing/member-processes.ts";
-import { serverPidFor } from "../service/server-process.ts";
+import { serverPidFor } from "../../../../packages/cli/dist/commands/service/server-process.js";
+import { MemberProcesses, vivarium } from "../../../../packages/cli/dist/testing/member-processes.js";
 
-const bin = fileURLToPath(new URL("../../../bin/vivarium.js", import.meta.url));
+const bin = fileURLToPath(new URL("../../../../packages/cli/bin/vivarium.js", import.meta.url));
 const OPTIONS = { timeout: 120_000, skip: process.platform === "win32" };
 const UNPRIVILEGED_USER = { uid: 65534, gid: 65534 };
 

@@ -8,10 +8,11 @@ import { fileURLToPath } from "node:url";
 import { connect } from "@vivarium/client";
 import { collectLogs } from "@vivarium/core/runtime";
 import { loadConfig, startServer } from "@vivarium/server/internal/ensemble";
-import { freePorts } from "../testing/member-processes.ts";
+import { freePorts } from "../../../../packages/cli/dist/testing/member-processes.js";
 
 const page = await readFile(new URL("../../../../docs/tls.md", import.meta.url), "utf8");
-const testdata = (name: string) => fileURLToPath(new URL(`../../../server/src/tls/testdata/${name}`, import.meta.url));
+const testdata = (name: string) =>
+  fileURLToPath(new URL(`../../../../packages/server/src/tls/testdata/${name}`, import.meta.url));
 
 /** Returns the first code block of a section, and copies the files that it refers to into a temporary directory. */
 async function settingsOf(t: TestContext, heading: string): Promise<{ directory: string; settings: string }> {

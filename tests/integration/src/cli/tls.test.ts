@@ -8,10 +8,10 @@ import { connect as connectTls } from "node:tls";
 import { fileURLToPath } from "node:url";
 import { acl, connect, fourLetterWord, type ZooKeeper } from "@vivarium/client";
 import type { RunningServer } from "@vivarium/server/internal/service";
-import { startLiveServer } from "../testing/live-server.ts";
+import { startLiveServer } from "../../../../packages/cli/dist/testing/live-server.js";
 
 const file = (name: string): string =>
-  fileURLToPath(new URL(`../../../server/src/tls/testdata/${name}`, import.meta.url));
+  fileURLToPath(new URL(`../../../../packages/server/src/tls/testdata/${name}`, import.meta.url));
 const settings = {
   secureClientPort: 0,
   secureClientPortAddress: "127.0.0.1",

@@ -35,8 +35,8 @@ import { SeededRandom } from "@vivarium/core/runtime";
 import { DigestMd5Client } from "@vivarium/core/sasl";
 import type { Packet, RawClient, Request } from "@vivarium/test-support";
 import * as probe from "@vivarium/test-support";
-import { Ensemble } from "./testing/ensemble.ts";
-import type { Member, Settings } from "./testing/member.ts";
+import { Ensemble } from "../../../../packages/server/dist/ensemble/testing/ensemble.js";
+import type { Member, Settings } from "../../../../packages/server/dist/ensemble/testing/member.js";
 
 const { READ, WRITE, CREATE, DELETE, ADMIN } = Perms;
 const DATA = "classified-data";

@@ -7,9 +7,15 @@ import assert from "node:assert/strict";
 import { basename } from "node:path";
 import { test } from "node:test";
 import { SeededRandom } from "@vivarium/core/runtime";
-import { assertQuarantined, assertServes, dataFiles, repairState, write } from "./testing/damaged-files.ts";
-import { Ensemble } from "./testing/ensemble.ts";
-import type { Member } from "./testing/member.ts";
+import {
+  assertQuarantined,
+  assertServes,
+  dataFiles,
+  repairState,
+  write,
+} from "../../../../packages/server/dist/ensemble/testing/damaged-files.js";
+import { Ensemble } from "../../../../packages/server/dist/ensemble/testing/ensemble.js";
+import type { Member } from "../../../../packages/server/dist/ensemble/testing/member.js";
 
 const BLOCK_BYTES = 512;
 const SEED = 26;

@@ -7,8 +7,8 @@ import assert from "node:assert/strict";
 import { basename } from "node:path";
 import { test } from "node:test";
 import { create } from "@vivarium/test-support";
-import { DamagedDataError } from "../storage/index.ts";
-import { type Settings, TestBed } from "./testing/test-bed.ts";
+import { type Settings, TestBed } from "../../../../packages/server/dist/service/testing/test-bed.js";
+import { DamagedDataError } from "../../../../packages/server/dist/storage/index.js";
 
 const BLOCK_BYTES = 512;
 const NODES = 40;

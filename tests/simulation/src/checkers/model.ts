@@ -185,7 +185,7 @@ function newNode({ zxid, data, owner }: { zxid: Zxid; data: string; owner: bigin
   return { data, czxid: zxid, mzxid: zxid, pzxid: zxid, version: 0, cversion: 0, owner, childCount: 0 };
 }
 
-export function parentOf(path: string): string {
+function parentOf(path: string): string {
   return path.slice(0, path.lastIndexOf("/")) || "/";
 }
 

@@ -41,6 +41,6 @@ export class Rng {
   }
 }
 
-export function quantize(ms: number): number {
+function quantize(ms: number): number {
   return Math.round(ms / QUANTUM_MS) * QUANTUM_MS;
 }

@@ -8,11 +8,11 @@ import type { Operation } from "./history.ts";
 import { guaranteedDeletesDone, IDEMPOTENT_WRITES_ROOT, safeWrite } from "./idempotent-writes.ts";
 
 const REGISTERS = "/reg";
-export const KEYS = ["/reg/k0", "/reg/k1", "/reg/k2", "/reg/k3"];
+const KEYS = ["/reg/k0", "/reg/k1", "/reg/k2", "/reg/k3"];
 export const COUNTERS = ["/ctr/c0", "/ctr/c1"];
 export const ACCOUNTS = ["/bank/a0", "/bank/a1", "/bank/a2"];
 export const FIRST_BALANCE = 100;
-export const DIRECTORIES = ["/reg", "/ctr", "/bank", "/seq", "/eph", "/lock", IDEMPOTENT_WRITES_ROOT];
+const DIRECTORIES = ["/reg", "/ctr", "/bank", "/seq", "/eph", "/lock", IDEMPOTENT_WRITES_ROOT];
 const SEQUENCES = "/seq/n-";
 const EPHEMERALS = "/eph";
 const LOCKS = "/lock";

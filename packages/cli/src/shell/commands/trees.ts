@@ -129,7 +129,7 @@ const grepCommand = (name: string, ignoreCase: boolean): Command =>
  *
  * @throws UsageError if it is invalid
  */
-export function patternOf(text: string, flags = ""): RegExp {
+function patternOf(text: string, flags = ""): RegExp {
   try {
     return new RegExp(text, flags);
   } catch (error) {

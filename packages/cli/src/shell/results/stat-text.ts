@@ -28,7 +28,7 @@ export const hex = (value: number | bigint): string => `0x${value.toString(16)}`
 export const sessionText = (id: bigint): string => hex(BigInt.asUintN(64, id));
 
 /** Formats a date like Java's `Date.toString()`, in the local time zone: "Thu Dec 17 18:11:28 UTC 2026". */
-export function dateText(ms: number): string {
+function dateText(ms: number): string {
   const date = new Date(ms);
   const [weekday, month, day, year, time] = date.toString().split(" ");
   return `${weekday} ${month} ${day} ${time} ${zoneOf(date)} ${year}`;

@@ -118,7 +118,7 @@ function withParents(desired: ReadonlyMap<string, Entry>, live: ReadonlyMap<stri
 const byPath = ([a]: readonly [string, unknown], [b]: readonly [string, unknown]): number => (a < b ? -1 : 1);
 
 /** Converts an entry's path, which is relative to `root`, to an absolute path. */
-export const absolutePath = (root: string, path: string): string => (root === "/" ? path || "/" : `${root}${path}`);
+const absolutePath = (root: string, path: string): string => (root === "/" ? path || "/" : `${root}${path}`);
 
 const MAX_PREVIEW_LENGTH = 60;
 

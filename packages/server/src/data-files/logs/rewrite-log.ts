@@ -6,7 +6,6 @@ import { ProtocolError, Reader, Writer } from "@vivarium/core/jute";
 import { readTxn, type Zxid } from "@vivarium/core/protocol";
 import type { Disk, DiskFile } from "@vivarium/core/runtime";
 import { type LogFileEnd, StorageError, writeLogHeader, writeRecord } from "../../storage/index.ts";
-import { zxidText } from "../format.ts";
 import { readLogFile } from "./read-log.ts";
 
 export interface RewriteOptions {
@@ -152,6 +151,3 @@ class RecordOutput {
     this.#position += bytes.length;
   }
 }
-
-/** Formats the zxids of the transactions whose checksums were corrected. */
-export const correctedText = (corrected: readonly Zxid[]): string => corrected.map(zxidText).join(", ");

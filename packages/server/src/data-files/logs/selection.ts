@@ -36,9 +36,9 @@ export function isSelected({ header, body, digest }: Txn, selection: Selection):
 }
 
 /** Returns the transaction and, for a multi, its operations. */
-export const partsOf = (body: TxnBody): readonly TxnBody[] => ("txns" in body ? [body, ...body.txns] : [body]);
+const partsOf = (body: TxnBody): readonly TxnBody[] => ("txns" in body ? [body, ...body.txns] : [body]);
 
-export function pathsOf(body: TxnBody): readonly string[] {
+function pathsOf(body: TxnBody): readonly string[] {
   if ("paths2Delete" in body) return body.paths2Delete;
   return "path" in body ? [body.path] : [];
 }

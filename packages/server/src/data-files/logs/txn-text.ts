@@ -15,7 +15,7 @@ export type TxnFields = { readonly op: string; readonly [field: string]: unknown
 /** `2026-11-23T03:48:57.120Z session 0x1… cxid 0x1 zxid 0x2 create /app "x"` */
 export const txnText = ({ header, body }: Txn): string => `${headerText(header)} ${bodyText(body)}`;
 
-export function headerText({ time, clientId, cxid, zxid }: TxnHeader): string {
+function headerText({ time, clientId, cxid, zxid }: TxnHeader): string {
   return `${timeText(time)} session ${sessionText(clientId)} cxid 0x${(cxid >>> 0).toString(16)} zxid ${zxidText(zxid)}`;
 }
 
@@ -33,7 +33,7 @@ export function timeText(ms: number): string {
   return `${lastSecond.text}${String(ms - secondMs).padStart(3, "0")}Z`;
 }
 
-export function bodyText(body: TxnBody): string {
+function bodyText(body: TxnBody): string {
   const name = opName(body.type);
   if ("txns" in body) return `${name} [${body.txns.map(bodyText).join("; ")}]`;
   if ("err" in body) return `${name} ${errorName(body.err)}`;
@@ -48,7 +48,7 @@ export function bodyText(body: TxnBody): string {
   return `${name} ${pathText(body.path)}${data}${version}${ephemeral}${ttl}${acl}`;
 }
 
-export const isOpen = (acl: readonly ACL[]): boolean =>
+const isOpen = (acl: readonly ACL[]): boolean =>
   acl === OPEN_ACL_UNSAFE || (acl.length === 1 && acl.every((entry) => aclText(entry) === "world:anyone:cdrwa"));
 
 export function txnFields({ header, body, digest }: Txn): TxnFields {
@@ -65,7 +65,7 @@ export function txnFields({ header, body, digest }: Txn): TxnFields {
 const digestText = ({ high, low }: { high: number; low: number }): string =>
   [high, low].map((half) => (half >>> 0).toString(16).padStart(8, "0")).join("");
 
-export function bodyFields(body: TxnBody): TxnFields {
+function bodyFields(body: TxnBody): TxnFields {
   const op = opName(body.type);
   if ("txns" in body) return { op, txns: body.txns.map(bodyFields) };
   if ("err" in body) return { op, error: errorName(body.err) };

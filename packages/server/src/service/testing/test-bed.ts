@@ -13,7 +13,7 @@ import { type RunningServer, startOrCleanUp } from "../running-server.ts";
 import { createEnvironment } from "../server-environment.ts";
 import { StandaloneServer } from "../standalone-server.ts";
 
-export const SERVER_ADDRESS = "10.0.0.1";
+const SERVER_ADDRESS = "10.0.0.1";
 export const CLIENT_ADDRESS = "10.0.0.9";
 const PORT = 2181;
 
