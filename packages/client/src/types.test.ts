@@ -1,3 +1,4 @@
+// cspell:ignore ephemral
 /** Compile-time tests. Nothing runs here: an unmet expectation fails the build. */
 import { test } from "node:test";
 import type { Stat } from "@vivarium/core/protocol";

@@ -1,3 +1,4 @@
+// cspell:ignore recusive
 import assert from "node:assert/strict";
 import { type IncomingMessage, request } from "node:http";
 import { connect } from "node:net";

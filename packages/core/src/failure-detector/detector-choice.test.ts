@@ -1,3 +1,4 @@
+// cspell:ignore treshold
 /** Properties shared by all detectors, and validation of their configuration. */
 import assert from "node:assert/strict";
 import { test } from "node:test";

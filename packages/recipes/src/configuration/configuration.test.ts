@@ -1,3 +1,4 @@
+// cspell:ignore chekcout
 import assert from "node:assert/strict";
 import { CodecError, type StandardSchema, schema } from "@vivarium/client";
 import { Configuration, FeatureFlags } from "../index.ts";

@@ -1,3 +1,4 @@
+// cspell:ignore cuont
 // Checks that every expression in the dashboard and alert rules of examples/monitoring is valid PromQL and uses only
 // metrics and quantiles that the server exports.
 import assert from "node:assert/strict";

@@ -1,3 +1,4 @@
+// cspell:ignore cuont
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ConfigError, type ConfigProblem, formatProblem } from "./config-error.ts";

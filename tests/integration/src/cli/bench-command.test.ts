@@ -1,3 +1,4 @@
+// cspell:ignore raeds
 // Runs `vivarium bench` against a real server in this process, over TCP, with measurements of 0.1 seconds.
 
 import assert from "node:assert/strict";

@@ -1,3 +1,4 @@
+// cspell:ignore frist
 // End-to-end tests of the shell as a process: on a pseudo-terminal, over TLS, through ssh, and against an ensemble.
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
