@@ -95,7 +95,10 @@ export function repeatableOption(flags: string, description: string): Option {
   ]);
 }
 
-/** Without this check, commander would read `--to --full` as a folder named "--full". */
+/**
+ * Returns an option's value, or throws if it looks like another option. Without this check, commander would read `--to
+ * --full` as a folder named "--full".
+ */
 function rejectOptionAsValue(text: string): string {
   if (text.startsWith("--")) throw new InvalidArgumentError("Expected a value, not another option.");
   return text;

@@ -4,7 +4,10 @@ import { fileURLToPath } from "node:url";
 import type { ConsoleOptions } from "@vivarium/gateway";
 import type { EnsembleLink, ServerConfig } from "@vivarium/server/internal/config";
 
-/** This path works from both dist/ and bundle/, because they are sibling folders. */
+/**
+ * The folder with the console's files. The relative path works from both dist/ and bundle/, because they are sibling
+ * folders.
+ */
 const folder = fileURLToPath(new URL("../bundle/console/", import.meta.url));
 
 /** Returns the gateway's console options, or undefined if the console is off. */

@@ -10,7 +10,10 @@ export interface RunOptions extends Pick<Invocation, "terminal" | "version" | "p
   readonly startServer: StartServer;
 }
 
-/** These commands write coloured log lines, which the log formatter has already escaped and redacted. */
+/**
+ * Commands whose output is not passed through `guardedTerminal`. They write coloured log lines, which the log formatter
+ * has already escaped and redacted.
+ */
 const LOGGING_COMMANDS = new Set(["server", "ensemble", "gateway"]);
 
 /** Errors that are reported without a stack trace. They are matched by name, so that their modules need not be loaded. */
@@ -47,7 +50,10 @@ function resolveAliases(args: readonly string[]): readonly string[] {
   return name === "server" && ["start", "stop", "restart", "status"].includes(rest[0] ?? "") ? rest : args;
 }
 
-/** The shell parses its arguments with zkCli's grammar. It uses the process's streams directly, to read single keys. */
+/**
+ * Runs `vivarium shell`. The shell parses its own arguments with zkCli's grammar, and uses the process's streams
+ * directly so that it can read single keys.
+ */
 async function runShellCommand(args: readonly string[], terminal: Terminal): Promise<number> {
   const { runShell } = await import("./shell/index.ts");
   const { stdin, stdout, stderr } = process;

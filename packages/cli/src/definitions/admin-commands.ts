@@ -235,7 +235,7 @@ function parseSeconds(text: string): number {
   throw new InvalidArgumentError("Expected a number from 0.1 to 3600.");
 }
 
-/** A request, including its path, must stay below the default `jute.maxbuffer`. */
+/** The largest value of `bench --size`. A request, including its path, must stay below the default `jute.maxbuffer`. */
 const MAX_VALUE_BYTES = 1_048_000;
 
 function defineBenchCommand(root: LazyCommand, workloads: readonly Workload[]): void {

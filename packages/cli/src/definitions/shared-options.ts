@@ -14,7 +14,10 @@ export const jsonOption = () => new Option("--json", "Print the result as JSON")
 export const timeoutOption = (defaultMs: number, maxMs = 600_000) =>
   integerOption("--timeout <ms>", "Request timeout in milliseconds", 1, maxMs).default(defaultMs);
 
-/** @param user who must authenticate, such as "the superuser" */
+/**
+ * The `--auth-file` option.
+ * @param user describes in the help text who must authenticate, such as "the superuser"
+ */
 export const authFileOption = (user: string) =>
   new Option("--auth-file <file>", `File with USER:PASSWORD of ${user} (default: $VIVARIUM_AUTH)`);
 
@@ -32,7 +35,7 @@ export const identityOptions = () =>
     new Option("--client-configuration <file>", "zkCli client properties file with TLS settings and timeouts"),
   ].map((option) => option.helpGroup("TLS and authentication options:"));
 
-/** For `recover` and `restore`, which both start a new transaction history. */
+/** The options of `recover` and `restore`, which both start a new transaction history. */
 export const newHistoryOptions = () => [
   new Option("--keep-sessions", "Keep the old sessions and their ephemeral nodes instead of expiring them"),
   integerOption(
@@ -43,11 +46,11 @@ export const newHistoryOptions = () => [
   ).default(1000),
 ];
 
-/** For commands that run the shell's `apply`. */
+/** The `--max-sequence-steps` option, for commands that run the shell's `apply`. */
 export const sequenceOption = () =>
   integerOption(
     "--max-sequence-steps <n>",
-    "Limit on the temporary znodes created to restore a parent's counter for sequential znodes; applies only to Apache ZooKeeper, which cannot set the counter directly",
+    "Apache ZooKeeper only: a sequence counter is restored by creating and deleting temporary znodes. Create at most this many",
     0,
     2 ** 31,
   );

@@ -2,7 +2,7 @@ import { BufferPool, FrameBuffer, Reader, Writer } from "@vivarium/core/jute";
 import { ConnectRequest, ConnectResponse, errorName, OpCode, SpecialXid } from "@vivarium/core/protocol";
 import type { Connection, Network } from "@vivarium/core/runtime";
 
-/** Large enough for the names of ten million children. */
+/** The maximum size of a reply. It is large enough for the names of ten million children. */
 const MAX_REPLY_BYTES = 1 << 28;
 const PASSWORD_BYTES = 16;
 const OPEN_DEADLINE_MS = 30_000;

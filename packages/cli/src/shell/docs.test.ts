@@ -16,7 +16,7 @@ const transcripts = [...page("shell.md").matchAll(/^```\n(> [\s\S]*?)^```$/gm)].
 test("the page has transcripts", () => assert.equal(transcripts.length, 3));
 
 for (const transcript of transcripts) {
-  test(`a transcript of docs/shell.md: ${transcript.split("\n", 1)[0]}`, async () => {
+  test(`the transcript in docs/shell.md matches the real output: ${transcript.split("\n", 1)[0]}`, async () => {
     const server = await TestServer.start();
     const steps = transcript
       .split(/^> /m)

@@ -38,7 +38,10 @@ const RUNS_UNTIL_INTERRUPTED: Readonly<Record<string, string>> = {
   watch: "reload web",
   template: "-s reload",
 };
-/** A standalone server rejects reconfig. src/commands/shell.test.ts runs that example on three servers. */
+/**
+ * Examples that are expected to fail here. A standalone server rejects reconfig, so
+ * tests/integration/src/cli/shell.test.ts runs that example on an ensemble.
+ */
 const EXPECTED_ERRORS: Readonly<Record<string, RegExp>> = { reconfig: /reconfig/i };
 
 let folder: string;
@@ -62,7 +65,7 @@ before(async () => {
 after(() => rm(folder, { recursive: true }));
 
 for (const { name, example } of commands) {
-  test(`the example of ${name}: ${example}`, async (t) => {
+  test(`the help example of ${name} works: ${example}`, async (t) => {
     const server = await TestServer.start();
     t.after(() => server.stop());
     await runShellScript(server, TREE);

@@ -54,7 +54,10 @@ export async function clientIdentity(
   };
 }
 
-/** Reads the file on every use, because systems such as Kubernetes rotate a token by rewriting its file. */
+/**
+ * Returns the client options for `--token-file`. The file is read on every use, because systems such as Kubernetes
+ * rotate a token by rewriting its file.
+ */
 async function tokenOf({ tokenFile }: IdentityOptions): Promise<ClientOptions> {
   if (tokenFile === undefined) return {};
   const read = async () => (await readText(tokenFile)).trim();

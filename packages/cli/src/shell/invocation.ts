@@ -117,8 +117,8 @@ export function readInvocation(args: readonly string[], commands: readonly Comma
 }
 
 /**
- * The first argument is a host list in `host`, `host ls /` and `host:port/chroot`, but a misspelled command in `lss
- * /app`.
+ * Whether the first argument is a list of hosts, as in `host`, `host ls /` and `host:port/chroot`. A plain name
+ * followed by a path, as in `lss /app`, is treated as a misspelled command.
  */
 function looksLikeHosts(arg: string, [next]: readonly string[]): boolean {
   return /[:,.]/.test(arg) || next === undefined || !next.startsWith("/");

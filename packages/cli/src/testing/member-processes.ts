@@ -61,7 +61,7 @@ export class MemberProcesses {
     return ids.map((id) => `127.0.0.1:${this.#member(id).clientPort}`).join();
   }
 
-  /** The file exists after `configure`. */
+  /** The path of the member's zoo.cfg. The file exists after `configure`. */
   configFile(id: number): string {
     return join(this.#member(id).directory, "zoo.cfg");
   }

@@ -1,6 +1,6 @@
 // The authorization matrix of the HTTP ports: every admin command and every gateway route, for every kind of caller,
-// with and without required authentication, on the leader and on a follower. The matrix of op codes is in the server's
-// `ensemble` module.
+// with and without required authentication, on the leader and on a follower. The matrix of op codes is in
+// ../server/authorization-matrix.test.ts.
 //
 // The cases are generated from the table of admin commands and from the gateway's router, so a new entry fails until it
 // has an expectation. The expectations are written here by hand and do not use the commands' own `access` declarations.
@@ -32,7 +32,10 @@ const PROTECTED_ACL = [
   acl("digest", digestOf("reader"), "r"),
 ];
 
-/** "ip" sends `Authorization: ip`, which carries no credentials. "root" is the superuser. */
+/**
+ * The kinds of caller. "ip" sends `Authorization: ip`, which carries no credentials. "wrong" is a user who is in no
+ * ACL. "root" is the superuser.
+ */
 const CALLERS = ["anonymous", "ip", "wrong", "reader", "owner", "root"] as const;
 type Caller = (typeof CALLERS)[number];
 
@@ -149,7 +152,7 @@ const ADMIN_COMMANDS: Record<string, Expectation> = {
   history: { rule: ifSnapshotsEnabled(namedAdministrator), url: ({ node }) => `?path=${node}`, reveals: [DATA, HASH] },
   top: { rule: namedAdministrator, url: () => "?seconds=0.001" },
   close_session: { rule: namedAdministrator, url: ({ victim }) => `?id=${victim}`, changesState: true },
-  // Only an observer has a learner master.
+  // Only an observer can choose the server that it syncs from, so these voters respond with 409.
   learner_master: { rule: namedAdministrator, url: () => "?id=1", status: 409 },
 };
 
@@ -498,8 +501,8 @@ const ENTRIES: Entry[] = [
 ];
 
 /**
- * The default mode tests every endpoint. Other modes and root ACLs test only the endpoints whose expected result may
- * differ from the default.
+ * Whether an endpoint is tested in this mode. The default mode tests every endpoint. Other modes and root ACLs test
+ * only the endpoints whose expected result may differ from the default.
  */
 function isRelevant({ rule }: Expectation, mode: Mode, isRootOpen: boolean): boolean {
   const differs = (one: Omit<AccessContext, "caller">, other: Omit<AccessContext, "caller">) =>

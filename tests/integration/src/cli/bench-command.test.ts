@@ -26,7 +26,8 @@ const smallRunArgs = [
 ];
 
 /**
- * Two workloads wait for sessions to expire. With a shorter timeout, the others would lose sessions on a busy machine.
+ * Server settings with a short session timeout, because two workloads wait for sessions to expire. With an even shorter
+ * timeout, the other workloads would lose sessions on a busy machine.
  */
 const shortSessions = { tickTime: 50, maxSessionTimeout: 3000 };
 

@@ -50,7 +50,7 @@ test("servers can be added and removed while the ensemble runs, and a restart ke
   const directory = await mkdtemp(join(tmpdir(), "vivarium-ensemble-"));
   t.after(() => rm(directory, { recursive: true, force: true }));
   const dataDirArgs = ["--data-dir", directory];
-  // Below the ephemeral port range.
+  // Pick a random port below the ephemeral port range.
   const port = 20_000 + Math.floor(Math.random() * 9_000);
   const notRunning = await runCommand("add", ...dataDirArgs);
   assert.match(

@@ -4,7 +4,8 @@ import { connect } from "@vivarium/client";
 import { startLiveServer } from "../../../../packages/cli/dist/testing/live-server.js";
 
 /**
- * With header and Stat, a reply with this much data exceeds 1 MiB, at which the server pauses reading from the client.
+ * The size of the node's data. With its header and Stat, the reply exceeds 1 MiB, which is the amount of unsent output
+ * at which the server pauses reading from the client.
  */
 const SIZE_BYTES = 1_048_540;
 const DEADLINE_MS = 10_000;

@@ -55,7 +55,7 @@ async function modeOf(host: string): Promise<string | undefined> {
   return /^Mode: (\w+)/m.exec(await text(socket))?.[1];
 }
 
-/** Only Linux has all of 127.0.0.0/8. */
+/** The test runs only on Linux, which routes all of 127.0.0.0/8 to the loopback interface. */
 test("the commands in docs/membership.md work", { skip: process.platform !== "linux" }, async (t) => {
   const directory = await mkdtemp(join(tmpdir(), "vivarium-members-"));
   t.after(() => rm(directory, { recursive: true }));

@@ -1,4 +1,4 @@
-// `vivarium repair` on the files of a stopped member. The repair itself is tested in ensemble/member-repair.test.ts.
+// Tests `vivarium repair` on the files of a stopped member. The repair itself is tested in member-repair.test.ts.
 
 import assert from "node:assert/strict";
 import { cp, readdir, readFile } from "node:fs/promises";
@@ -73,7 +73,7 @@ const refusals = [
 ];
 
 for (const { name, voters, options, expected } of refusals) {
-  test(`it refuses ${name} and changes nothing`, async (t) => {
+  test(`vivarium repair refuses ${name} and changes nothing`, async (t) => {
     const { file, files } = await stoppedMember(t, voters);
     const before = await files();
     const { code, output } = await repair(file, "--yes", ...options);
@@ -83,7 +83,7 @@ for (const { name, voters, options, expected } of refusals) {
   });
 }
 
-test("it refuses a data directory that is in use", async (t) => {
+test("vivarium repair refuses a data directory that is in use", async (t) => {
   const { file, dataDir } = await stoppedMember(t, 3);
   const lock = await new NodeDisk().lock(dataDir, "a server");
   const { code } = await repair(file, "--yes");

@@ -8,7 +8,10 @@ import { test } from "node:test";
 import { startScript } from "../../../../packages/cli/dist/testing/server-script.js";
 
 const IDLE_CONNECTIONS = 300;
-/** In addition to what Node.js itself reserves, which varies widely between versions. */
+/**
+ * The address space that the server may use in addition to what Node.js itself reserves, which varies widely between
+ * versions.
+ */
 const ADDRESS_SPACE_KIB = 1_020_000;
 
 /** Opens many connections that send nothing. The server closes the ones it refuses immediately. */

@@ -115,7 +115,7 @@ test("--tunnel connects through ssh -W", async (t) => {
   );
 });
 
-test("reconfig changes the members, in zk-shell's form and in zkCli's", async (t) => {
+test("reconfig changes the membership with both zk-shell's and zkCli's syntax", async (t) => {
   const servers = await MemberProcesses.prepare(t, [1, 2, 3], ["reconfigEnabled=true", "skipACL=yes"]);
   for (const id of [1, 2]) await servers.configure(id, { 1: "participant", 2: "participant" });
   await Promise.all([1, 2].map((id) => servers.start(id)));

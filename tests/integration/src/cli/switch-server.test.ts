@@ -69,24 +69,28 @@ test("a signal to the process group or a closed terminal leaves a server running
   }
 });
 
-test("a stop command that fails after it has stopped the server is followed by a start", OPTIONS, async (t) => {
-  const { config, script, launch, serves } = await oneServer(t);
-  await launch();
-  const failing = await script("failing", { stop: "exit 3" });
-  const { code, err } = await vivarium(
-    "migrate",
-    config,
-    "--back",
-    "--yes",
-    "--apache",
-    "false",
-    "--vivarium",
-    failing,
-  );
-  assert.equal(code, 1);
-  assert.match(err, /stop" exited with 3\. The old server is running/);
-  assert.ok(await serves());
-});
+test(
+  "if the stop command fails after it has stopped the server, migrate restarts the old server",
+  OPTIONS,
+  async (t) => {
+    const { config, script, launch, serves } = await oneServer(t);
+    await launch();
+    const failing = await script("failing", { stop: "exit 3" });
+    const { code, err } = await vivarium(
+      "migrate",
+      config,
+      "--back",
+      "--yes",
+      "--apache",
+      "false",
+      "--vivarium",
+      failing,
+    );
+    assert.equal(code, 1);
+    assert.match(err, /stop" exited with 3\. The old server is running/);
+    assert.ok(await serves());
+  },
+);
 
 test("the old server is not restarted if the new server has begun repairing the directory", OPTIONS, async (t) => {
   const { directory, dataDir, config, script, launch } = await oneServer(t);
@@ -126,7 +130,10 @@ test("--check reports the settings that upgrade-check asks for, unless they are 
 const canSwitchUser =
   process.getuid?.() === 0 && spawnSync(process.execPath, [bin, "--version"], UNPRIVILEGED_USER).status === 0;
 
-test("run as root, it starts servers as the owner of the data", { ...OPTIONS, skip: !canSwitchUser }, async (t) => {
+test("when run as root, migrate starts servers as the owner of the data", {
+  ...OPTIONS,
+  skip: !canSwitchUser,
+}, async (t) => {
   const { directory, dataDir, config, script, launch } = await oneServer(t);
   await chmod(directory, 0o755);
   execFileSync("chown", ["-R", `${UNPRIVILEGED_USER.uid}:${UNPRIVILEGED_USER.gid}`, directory]);

@@ -1,8 +1,9 @@
 // The authorization matrix of the client protocol: every op code, for every kind of caller, with and without required
-// authentication, on the leader and through a follower. The matrix of the HTTP ports is in the package `vivarium`.
+// authentication, on the leader and through a follower. The matrix of the HTTP ports is in
+// ../cli/authorization-matrix.test.ts.
 //
-// The cases are generated from `OpCode`, so a new op code fails until it has an expectation. The expectations are written
-// here by hand and are not derived from the server's own tables.
+// The cases are generated from `OpCode`, so a new op code fails until it has an expectation. The expectations are
+// written here by hand and are not derived from the server's own tables.
 
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
@@ -61,7 +62,10 @@ const SECRETS = [DATA, CHILD, HASH];
 
 interface Expectation {
   readonly name?: string;
-  /** `node` is protected, holds DATA, and has the ephemeral child CHILD of another session. */
+  /**
+   * Builds the request. `node` is a protected node that holds DATA, and has the ephemeral child CHILD of another
+   * session.
+   */
   request(node: string): Request;
   /**
    * The caller needs one of these permissions. "session" means that any session may send the request, and "nothing"
@@ -72,7 +76,10 @@ interface Expectation {
   readonly allowed?: string;
   /** The error code for a caller without it. Default NOAUTH. */
   readonly refused?: string;
-  /** What an allowed request does. A refused request does none of it. */
+  /**
+   * The secrets that the reply to an allowed request contains. A refused request reveals nothing, changes nothing and
+   * sets no watch.
+   */
   readonly reveals?: readonly string[];
   readonly changesTree?: true;
   readonly notifies?: true;
@@ -89,7 +96,10 @@ const setWatchesBody = (overrides: Partial<SetWatches2>): SetWatches2 => ({
   ...overrides,
 });
 const write = (needs: number, request: Expectation["request"]): Expectation => ({ needs, request, changesTree: true });
-/** A multi reports NOAUTH in its results, while the reply header has OK. */
+/**
+ * The expectation for an operation inside a multi. A multi reports NOAUTH in its results, while the reply header has
+ * OK.
+ */
 const inMulti = (name: string, needs: number, op: (node: string) => MultiOp): Expectation => ({
   name,
   needs,
@@ -314,7 +324,10 @@ function expected(expectation: Expectation, caller: Caller, { requiredScheme }: 
   return { err: allowed, reveals: visible, changesTree, notifies };
 }
 
-/** The digest of a tree does not cover the nodes below /zookeeper. */
+/**
+ * Returns a fingerprint of a member's tree. It includes the mzxid of the config node, because the tree's digest does
+ * not cover the nodes below /zookeeper.
+ */
 const stateOf = ({ tree }: Member) => `${tree.digest()} ${tree.nodes.mzxid(tree.nodes.findPath(CONFIG_PATH))}`;
 const bytesOf = (packet: Packet) => Buffer.from(packet.kind === "event" ? packet.path : packet.body);
 

@@ -12,13 +12,13 @@ import { DamagedDataError } from "../../../../packages/server/dist/storage/index
 
 const BLOCK_BYTES = 512;
 const NODES = 40;
-/** Needed because zlib runs in real time, outside the virtual clock. */
+/** Makes the test bed wait for real I/O. This is needed because zlib runs in real time, outside the virtual clock. */
 const REAL_TIME = { readsFiles: true };
 
 interface Case {
   readonly name: string;
   readonly path: string;
-  /** Null: the file is deleted. */
+  /** The damaged content, or null to delete the file. */
   readonly content: Uint8Array | null;
 }
 
@@ -34,7 +34,8 @@ function* damagedVersions(path: string, intact: Uint8Array): Generator<Case> {
     yield { name: `${path}, cut at ${start}`, path, content: intact.slice(0, start) };
     yield withBitFlipped(start + (((start / BLOCK_BYTES) * 131 + 97) % (end - start)));
   }
-  // The magic number, the first record's checksum and length, and the last seal or end mark.
+  // Also flip bits in the magic number, the first record's checksum and length, and the checksum or end marker at the
+  // end of the file.
   for (const at of [0, 23, 24, 26, 27, intact.length - 6, intact.length - 1])
     if (at < intact.length) yield withBitFlipped(at);
 }

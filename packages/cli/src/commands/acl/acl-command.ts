@@ -82,7 +82,7 @@ async function check(
   terminal.print(tableText(["", "allowed", "ACL entry", "role"], rows));
 }
 
-/** Returns undefined if the node does not exist. */
+/** Returns the ACL of a node, or undefined if the node does not exist. */
 async function aclOf(zk: ZooKeeper, path: string): Promise<readonly ACL[] | undefined> {
   try {
     return (await zk.getACL(path)).acl;
@@ -149,7 +149,10 @@ function idsOf(text: string): Id[] {
   return [{ scheme: text.slice(0, colon), id: text.slice(colon + 1) }];
 }
 
-/** @throws UsageError if the file is unreadable or invalid */
+/**
+ * Reads and parses a roles file.
+ * @throws UsageError if the file is unreadable or invalid
+ */
 function readRoles(file: string): { text: Uint8Array; roles: Roles } {
   try {
     const text = readFileSync(file);

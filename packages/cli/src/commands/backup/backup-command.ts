@@ -111,7 +111,7 @@ function readAgeMs(text: string | undefined): number | undefined {
 async function takeToFolder(plan: TakeBackupPlan, folder: BackupFolder, progress: ProgressLine): Promise<ExitCode> {
   const origin = await readOrigin(plan.from, plan.auth);
   try {
-    // Backups contain all data, regardless of ACLs.
+    // Only the owner may read the folder, because backups contain all data, regardless of ACLs.
     await mkdir(folder.path, { recursive: true, mode: FileMode.secretDirectory });
     const lock = await folder.lock("vivarium backup");
     try {
@@ -144,7 +144,8 @@ async function takeToFolder(plan: TakeBackupPlan, folder: BackupFolder, progress
 const sizeText = (bytes: number) => (bytes < 1e6 ? `${Math.ceil(bytes / 1e3)} kB` : `${Math.round(bytes / 1e6)} MB`);
 
 /**
- * A tar header needs the file's size in advance, so the backup is written to a temporary directory and then streamed.
+ * Writes a backup to `output` as a tar archive. A tar header needs the file's size in advance, so the backup is written
+ * to a temporary directory and then streamed.
  */
 async function takeToStream(
   plan: TakeBackupPlan,

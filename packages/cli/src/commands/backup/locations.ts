@@ -11,6 +11,7 @@ import { loadServerConfig } from "../environment/load-server-config.ts";
 import { serverOf } from "./server-status.ts";
 
 /**
+ * Reads the encryption key of a backup. Returns null if no key file was given.
  * @param optionName the option or setting that specified the file, for error messages
  * @throws UsageError, BackupError
  */
@@ -35,13 +36,16 @@ export async function readDataLocation(path: string): Promise<DataLocation> {
   return (await readConfig(path)) ?? { dataDir: path, dataLogDir: path };
 }
 
-/** Undefined if the path is not a file. */
+/** Loads the configuration file at `path`. Returns undefined if the path is not a file. */
 async function readConfig(path: string): Promise<ServerConfig | undefined> {
   const stats = await stat(path).catch(() => null);
   return stats?.isFile() === true ? (await loadServerConfig({ file: path })).config : undefined;
 }
 
-/** @param from a data directory, a zoo.cfg, or the address of an admin server */
+/**
+ * Opens the source from which a backup is taken.
+ * @param from a data directory, a zoo.cfg, or the address of an admin server
+ */
 export async function readOrigin(from: string, auth: string | undefined): Promise<LiveOrigin> {
   if (/^https?:\/\//.test(from)) return liveOrigin(from, auth === undefined ? null : `digest ${auth}`);
   const config = await readConfig(from);

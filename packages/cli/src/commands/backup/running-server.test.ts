@@ -51,7 +51,7 @@ async function start(t: TestContext) {
 
 test("a restored subtree continues its sequence numbers, and log undo exports them", async (t) => {
   const { hosts, zk, append, entries, dataDir, folder } = await start(t);
-  // The remaining names do not reveal the counter's value.
+  // Delete the newest children, so that the parent's sequence counter cannot be derived from the remaining names.
   for (const path of entries.slice(5)) await zk.delete(path);
   const trimmedAt = (await zk.exists("/log"))?.pzxid ?? 0;
   assert.equal((await run(backupCommand, dataDir, "--to", folder)).code, 0);
@@ -71,7 +71,7 @@ test("a backup counts as up to date only if its server is running", async (t) =>
   assert.match((await run(backupCommand, dataDir, "--to", folder)).err, unconfirmed);
 });
 
-test("a backup of a log with a zeroed sector fails, with or without a watermark", async (t) => {
+test("a backup of a log with a zeroed sector fails, with or without the watermark file that records the last durable zxid", async (t) => {
   const { stop, dataDir, folder } = await start(t);
   await stop();
   const log = join(dataDir, "version-2", "log.1");
@@ -83,7 +83,7 @@ test("a backup of a log with a zeroed sector fails, with or without a watermark"
   }
 });
 
-test("the age of the archive is known before its first run, and after the metrics are reset", async (t) => {
+test("the archive age metric has a value before the archive first runs, and after the metrics are reset", async (t) => {
   const { config, server, folder } = await start(t);
   const { stats } = server.status();
   const archive = openArchive(server, config, silentLogger, folder);

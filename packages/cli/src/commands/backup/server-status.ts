@@ -22,7 +22,8 @@ export async function serverOf(
 ): Promise<Pick<Origin, "isStandalone" | "status">> {
   const has = async (...names: string[]) => (await stat(join(dataDir, ...names)).catch(() => null)) !== null;
   const isRunning = async () => (await serverPidFor(dataDir)) !== undefined;
-  // A running member has both files. A restored standalone server has only the epoch file.
+  // Without a configuration, infer the mode from the files: a running ensemble member has both myid and currentEpoch. A
+  // restored standalone server has only currentEpoch.
   const isStandalone =
     config === undefined
       ? (await isRunning()) && !((await has("myid")) && (await has("version-2", "currentEpoch")))
@@ -35,7 +36,10 @@ export async function serverOf(
   return { isStandalone, status };
 }
 
-/** Null if the server is stopped, has no quorum, or has no plaintext client port. */
+/**
+ * Queries this server and the other voters with `srvr`. Returns null if this server is stopped, has no quorum, or has
+ * no plaintext client port.
+ */
 async function queryMembers(config: ServerConfig): Promise<OriginStatus | null> {
   if (config.clientPort === undefined) return null;
   const { clientPort, clientPortAddress = "", membership, tickTimeMs } = config;
@@ -65,7 +69,10 @@ export function statusFrom(local: SrvrResponse | null, others: readonly (SrvrRes
   return { committed: local.zxid, latest: isKnown ? Math.max(0, ...transactions) : null };
 }
 
-/** A member whose server line has no client port is assumed to use the same port as this one. */
+/**
+ * Returns a member's client address. If its server line has no client port, it is assumed to use the same port as the
+ * local server.
+ */
 function clientAddressOf({ addresses, client }: Member, ownPort: number): string {
   const isSpecific = client !== undefined && client.host !== "" && !isWildcardAddress(client.host);
   return formatHostAndPort({

@@ -1,5 +1,3 @@
-/** `vivarium backup verify`: loads each backup, and reports healthy, damaged or too old, or could not check. */
-
 import { zxidHex } from "@vivarium/core/protocol";
 import {
   type Backup,
@@ -17,6 +15,8 @@ import type { ProgressLine } from "../../progress-line.ts";
 import type { Terminal } from "../../terminal.ts";
 
 /**
+ * `vivarium backup verify`: loads each backup in a folder. The exit code shows whether the backups are healthy, are
+ * damaged or too old, or could not be checked.
  * @param maxAgeMs the maximum age of the latest backup
  * @throws BackupError if the folder cannot be read or holds no backup
  */

@@ -48,7 +48,10 @@ export async function compareMembers(
   return { findings, notes: [], unchecked };
 }
 
-/** Compares every member with the largest group of members that agree. A member without a digest is never "equal". */
+/**
+ * Compares every member with the largest group of members that agree. A member without a comparable digest is reported
+ * as not compared, unless its node count differs.
+ */
 export function compareStates(members: readonly MemberState[]): {
   differences: Difference[];
   uncompared: ServerInfo[];
@@ -76,7 +79,8 @@ export function compareStates(members: readonly MemberState[]): {
 function compare(one: MemberState, other: MemberState): string[] | undefined {
   const [a, b] = [one.server.name, other.server.name];
   const evidence: string[] = [];
-  // Only the newest common digest counts: Apache also remembers digests from a snapshot's fuzzy range.
+  // Compare only the newest digest that both members have. Apache ZooKeeper also keeps digests from transactions that
+  // it replayed over a fuzzy snapshot, and those may differ harmlessly.
   const digests = newestCommon(one.digests, other.digests);
   if (digests !== undefined && digests.one !== digests.other) {
     const [firstValue, secondValue] = [digests.one.toString(16), digests.other.toString(16)];

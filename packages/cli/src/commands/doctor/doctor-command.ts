@@ -65,7 +65,10 @@ async function readPlan(line: CommandLine): Promise<Plan> {
   };
 }
 
-/** @throws UsageError */
+/**
+ * Classifies an argument as a list of servers, a configuration file or a data directory.
+ * @throws UsageError
+ */
 async function targetOf(arg: string): Promise<Target> {
   const stats = await stat(arg).catch(() => undefined);
   if (stats === undefined) return { kind: "servers", location: hostsOf(arg) };
@@ -136,7 +139,10 @@ async function examineServerOf({ file, config }: NamedConfig, plan: Plan): Promi
   };
 }
 
-/** @throws UsageError if the argument is not a valid connection string */
+/**
+ * Validates a connection string and returns it.
+ * @throws UsageError if the argument is not a valid connection string
+ */
 function hostsOf(location: string): string {
   try {
     parseConnectString(location);

@@ -70,7 +70,7 @@ async function createServerStarter(t: TestContext) {
   };
 }
 
-/** Only Linux has all of 127.0.0.0/8. */
+/** Test options that skip other platforms: only Linux routes all of 127.0.0.0/8 to the loopback interface. */
 const onLinux = { skip: process.platform !== "linux", timeout: 600_000 };
 
 test("a healthy ensemble has no findings, and each injected problem is found", onLinux, async (t) => {
@@ -85,91 +85,97 @@ test("a healthy ensemble has no findings, and each injected problem is found", o
   const healthy = await examine(hosts.join());
   assert.deepEqual(healthy, { code: 0, findings: [], notes: [] });
 
-  await t.test("a stopped server that is not in the membership", async () => {
+  await t.test("a stopped server that is not in the membership is reported as not serving", async () => {
     const stopped = `${network}.4:2181`;
     const { code, findings } = await examine([...hosts, stopped].join());
     assert.deepEqual([code, findings.map(({ kind, where }) => [kind, where])], [1, [["not-serving", stopped]]]);
   });
 
-  await t.test("problems in the tree and with clients", async () => {
-    const names = Array.from({ length: 800 }, (_, index) => `/app/${"n".repeat(1000)}${index}`);
-    await Promise.all(names.map((name) => zk.create(name)));
-    await zk.create("/large", "x".repeat(800_000));
-    const heldLocks = [await new Mutex(zk, "/locks/a").acquire(), await new Mutex(other, "/locks/b").acquire()];
-    const stop = new AbortController();
-    const waiting = [new Mutex(zk, "/locks/b"), new Mutex(other, "/locks/a")].map((mutex) =>
-      mutex.acquire({ signal: stop.signal }).catch(() => {}),
-    );
-    const port = { host: `${network}.1`, port: 2181 };
-    const sessions = await Promise.all(
-      Array.from({ length: 17 }, () => LoadSession.open(new NodeNetwork(), port, { timeoutMs: 3_000_000 })),
-    );
-    const [droppedSession] = sessions as [LoadSession];
-    const node = { path: "/left", data: new Uint8Array(), acl: [...OPEN_ACL_UNSAFE], flags: 1 };
-    await droppedSession.call(OpCode.create, (writer) => CreateRequest.write(writer, node));
-    droppedSession.drop();
-    await zk.setData("/app", "a write, so that the server notices the dropped connection");
+  await t.test(
+    "large nodes, many children, deadlocks, orphaned ephemeral nodes and too many connections are found",
+    async () => {
+      const names = Array.from({ length: 800 }, (_, index) => `/app/${"n".repeat(1000)}${index}`);
+      await Promise.all(names.map((name) => zk.create(name)));
+      await zk.create("/large", "x".repeat(800_000));
+      const heldLocks = [await new Mutex(zk, "/locks/a").acquire(), await new Mutex(other, "/locks/b").acquire()];
+      const stop = new AbortController();
+      const waiting = [new Mutex(zk, "/locks/b"), new Mutex(other, "/locks/a")].map((mutex) =>
+        mutex.acquire({ signal: stop.signal }).catch(() => {}),
+      );
+      const port = { host: `${network}.1`, port: 2181 };
+      const sessions = await Promise.all(
+        Array.from({ length: 17 }, () => LoadSession.open(new NodeNetwork(), port, { timeoutMs: 3_000_000 })),
+      );
+      const [droppedSession] = sessions as [LoadSession];
+      const node = { path: "/left", data: new Uint8Array(), acl: [...OPEN_ACL_UNSAFE], flags: 1 };
+      await droppedSession.call(OpCode.create, (writer) => CreateRequest.write(writer, node));
+      droppedSession.drop();
+      await zk.setData("/app", "a write, so that the server notices the dropped connection");
 
-    const diagnosis = await examine(hosts.join());
-    assert.deepEqual(kindsOf(diagnosis), [
-      "connections",
-      "deadlock",
-      "large-node",
-      "many-children",
-      "orphaned-ephemerals",
-    ]);
-    assert.deepEqual(diagnosis.findings.find(({ kind }) => kind === "orphaned-ephemerals")?.where, "/left");
-    assert.ok(
-      kindsOf(await examine(hosts.join(), "--nodes", "2")).includes("many-children"),
-      "found by scanning only the parent",
-    );
-    stop.abort();
-    await Promise.all(waiting);
-    for (const handle of heldLocks) await handle.release();
-    await Promise.all(sessions.slice(1).map((session) => session.close()));
-  });
+      const diagnosis = await examine(hosts.join());
+      assert.deepEqual(kindsOf(diagnosis), [
+        "connections",
+        "deadlock",
+        "large-node",
+        "many-children",
+        "orphaned-ephemerals",
+      ]);
+      assert.deepEqual(diagnosis.findings.find(({ kind }) => kind === "orphaned-ephemerals")?.where, "/left");
+      assert.ok(
+        kindsOf(await examine(hosts.join(), "--nodes", "2")).includes("many-children"),
+        "found by scanning only the parent",
+      );
+      stop.abort();
+      await Promise.all(waiting);
+      for (const handle of heldLocks) await handle.release();
+      await Promise.all(sessions.slice(1).map((session) => session.close()));
+    },
+  );
 
-  await t.test("problems on one server", async () => {
-    await third.stop();
-    assert.deepEqual(
-      kindsOf(await examine(hosts.join())).filter((kind) => !/node|children|orphaned/.test(kind)),
-      ["not-serving"],
-    );
-    const disk = new SlowDisk();
-    disk.syncDelayMs = 40;
-    const faulty = await start(3, "syncLimit=77\nmemoryLimit=1000000\ndigest.onMismatch=log\n", {
-      clock: new FastClock(),
-      disk,
-    });
-    const direct = await connect(hosts[2] as string);
-    t.after(() => direct.close());
-    const { tree } = faulty.server;
-    const zxid = tree.lastProcessedZxid;
-    const header = { clientId: 0n, cxid: 0, zxid, time: 1, type: OpCode.setData };
-    tree.apply({
-      header,
-      body: { type: OpCode.setData, path: "/app", data: Buffer.from("ill"), version: 9 },
-      digest: null,
-    });
-    // Only every 128th transaction's digest is kept, and the slow-fsync check needs at least 20 samples.
-    const { fsync } = faulty.status().stats;
-    for (let count = 0; count < 130 || fsync.count < 20; count++) await zk.setData("/large", "small");
-    await direct.sync("/");
-    const diagnosis = await examine(hosts.join());
-    const kinds = kindsOf(diagnosis);
-    for (const kind of [
-      "clock-skew",
-      "configuration-differs",
-      "digest-mismatch",
-      "memory",
-      "slow-fsync",
-      "data-mismatch",
-    ]) {
-      assert.ok(kinds.includes(kind), `${kind} is not among ${kinds}`);
-    }
-    const mismatch = diagnosis.findings.find(({ kind }) => kind === "data-mismatch");
-    assert.match(String(mismatch?.evidence), /They differ in \/app\b/);
-  });
+  await t.test(
+    "a stopped server, clock skew, a slow disk, low memory and diverged data on one server are found",
+    async () => {
+      await third.stop();
+      assert.deepEqual(
+        kindsOf(await examine(hosts.join())).filter((kind) => !/node|children|orphaned/.test(kind)),
+        ["not-serving"],
+      );
+      const disk = new SlowDisk();
+      disk.syncDelayMs = 40;
+      const faulty = await start(3, "syncLimit=77\nmemoryLimit=1000000\ndigest.onMismatch=log\n", {
+        clock: new FastClock(),
+        disk,
+      });
+      const direct = await connect(hosts[2] as string);
+      t.after(() => direct.close());
+      const { tree } = faulty.server;
+      const zxid = tree.lastProcessedZxid;
+      const header = { clientId: 0n, cxid: 0, zxid, time: 1, type: OpCode.setData };
+      tree.apply({
+        header,
+        body: { type: OpCode.setData, path: "/app", data: Buffer.from("ill"), version: 9 },
+        digest: null,
+      });
+      // Only every 128th transaction's digest is kept, and the slow-fsync check needs at least 20 samples.
+      const { fsync } = faulty.status().stats;
+      for (let count = 0; count < 130 || fsync.count < 20; count++) await zk.setData("/large", "small");
+      await direct.sync("/");
+      const diagnosis = await examine(hosts.join());
+      const kinds = kindsOf(diagnosis);
+      for (const kind of [
+        "clock-skew",
+        "configuration-differs",
+        "digest-mismatch",
+        "memory",
+        "slow-fsync",
+        "data-mismatch",
+      ]) {
+        assert.ok(kinds.includes(kind), `${kind} is not among ${kinds}`);
+      }
+      const mismatch = diagnosis.findings.find(({ kind }) => kind === "data-mismatch");
+      assert.match(String(mismatch?.evidence), /They differ in \/app\b/);
+    },
+  );
 });
 
 test(

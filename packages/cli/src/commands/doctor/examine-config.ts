@@ -12,7 +12,10 @@ export interface ExaminedConfig extends Diagnosis {
   readonly config: ServerConfig | undefined;
 }
 
-/** @param isCompared whether several files are compared, in which case this one may be a copy from another machine */
+/**
+ * Checks one configuration file.
+ * @param isCompared whether several files are compared, in which case this one may be a copy from another machine
+ */
 export async function examineConfig(file: string, isCompared: boolean): Promise<ExaminedConfig> {
   const examined = await examineFile(file, isCompared);
   const scripts = environmentFilesBeside(file);

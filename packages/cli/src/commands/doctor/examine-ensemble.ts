@@ -93,7 +93,10 @@ function diagnoseMissingAddresses(members: readonly ServerInfo[]): Diagnosis {
   );
 }
 
-/** If no server responds, a stopped ensemble is indistinguishable from a wrong address or a firewall. */
+/**
+ * Reports the servers as "could not check" when none responds, because a stopped ensemble is indistinguishable from a
+ * wrong address or a firewall.
+ */
 function diagnoseUnreachable(views: readonly ServerView[]): Diagnosis {
   return couldNotCheck(
     ...views.map(
@@ -151,7 +154,7 @@ async function examineTree(zk: ZooKeeper, limit: number): Promise<Diagnosis> {
   for (; next.done !== true; next = await walk.next()) {
     for (const { path, stat, children } of next.value) {
       survey.add({ path, dataBytes: stat.dataLength, children });
-      // A lock's holder and waiters each have an ephemeral sequential node.
+      // Collect the paths that may be locks: a lock's holder and waiters each have an ephemeral sequential node.
       if (stat.ephemeralOwner !== 0n && /\d{10}$/.test(path)) parents.add(path.slice(0, path.lastIndexOf("/")) || "/");
     }
   }

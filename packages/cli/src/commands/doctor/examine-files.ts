@@ -55,7 +55,8 @@ export async function examineFiles(files: ExaminedFiles): Promise<Diagnosis> {
   const diagnosis = await examineOnce(files);
   const needsRecheck =
     diagnosis.unchecked !== undefined || diagnosis.findings.some(({ kind }) => kind.startsWith("damaged-"));
-  // A log that grows between two reads can look as if it had a hole. Real damage is found again.
+  // A log that grows between two reads can look damaged. If the log has changed, check again: real damage is found both
+  // times.
   return needsRecheck && (await newestLogVersion(files)) !== before ? examineOnce(files) : diagnosis;
 }
 
@@ -192,7 +193,8 @@ async function damagedSnapshot(path: string, isNewest: boolean): Promise<Diagnos
     return toDiagnosis();
   } catch (error) {
     if (!(error instanceof DamagedDataError)) throw error;
-    // Apache writes a snapshot under its final name.
+    // Apache ZooKeeper writes a snapshot under its final name, so an unreadable file that is growing is only
+    // unfinished.
     if (isNewest) await delay(GROWTH_WAIT_MS);
     if ((await disk.stat(path))?.sizeBytes !== before?.sizeBytes) {
       return { findings: [], notes: [`${path} is still being written, so the snapshot before it was checked.`] };
@@ -245,7 +247,10 @@ async function checkRecovery(files: ExaminedFiles): Promise<Diagnosis> {
   return diagnosisOf(parts);
 }
 
-/** Reports a stored rejection by the cluster. It applies only while the data is unchanged. */
+/**
+ * Reports a file which records that the cluster refused this member. The record applies only while the member's last
+ * zxid and epoch are unchanged.
+ */
 async function checkStoredRefusal({ snapshots }: Pick<ExaminedFiles, "snapshots">, lastZxid: Zxid): Promise<Diagnosis> {
   const stored = await readRefusal(disk, snapshots);
   if (stored?.lastZxid !== lastZxid || stored.currentEpoch !== (await readEpochs(disk, snapshots)).currentEpoch) {

@@ -4,7 +4,10 @@ import { type Diagnosis, type Finding, plural, REPAIR_ADVICE } from "./finding.t
 import type { MemberState } from "./member-states.ts";
 import type { ServerInfo } from "./query-servers.ts";
 
-/** Open digest alarms and past mismatches. A serving member without metrics counts as not checked. */
+/**
+ * Reports digest alarms (unresolved digest mismatches) and past mismatches. A serving member without metrics counts as
+ * not checked.
+ */
 export function digestAlarms(servers: readonly ServerInfo[]): Diagnosis {
   const unchecked = servers.flatMap(({ name, view, metrics }) => {
     if (!view.isServing) return [`The data of ${name} was not checked, because it is not serving.`];
@@ -13,7 +16,8 @@ export function digestAlarms(servers: readonly ServerInfo[]): Diagnosis {
       `${name} did not respond to mntr, so a digest mismatch would not be detected. Add mntr to 4lw.commands.whitelist.`,
     ];
   });
-  // Apache also counts mismatches in the fuzzy range of a snapshot from its leader, which are harmless.
+  // Apache ZooKeeper also counts harmless mismatches that occur while it replays transactions over a fuzzy snapshot
+  // from its leader.
   const hasPeers = servers.filter(({ view }) => view.isServing).length > 1;
   const apache = servers.filter(({ view }) => hasPeers && view.version?.includes("vivarium") === false);
   const notes = apache

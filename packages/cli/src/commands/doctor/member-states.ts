@@ -20,7 +20,10 @@ const MAX_SAMPLES = 6;
 const SAMPLE_PAUSE_MS = 50;
 const DIGEST_BITS = 48;
 
-/** Samples the serving members at about the same time, until they are at one zxid or it is clear that they are busy. */
+/**
+ * Samples the serving members at about the same time. Repeats until all are at the same zxid, at most MAX_SAMPLES
+ * times.
+ */
 export async function sampleMembers(
   servers: readonly ServerInfo[],
   queryOptions: QueryOptions,
@@ -48,7 +51,10 @@ class Sampler implements MemberState {
     this.#queryOptions = queryOptions;
   }
 
-  /** Returns the member's zxid if it has not moved since the previous sample. */
+  /**
+   * Records the member's current digest and node count. Returns its zxid if the zxid and the count are unchanged since
+   * the previous sample.
+   */
   async sample(): Promise<number | undefined> {
     const metrics = await this.#query("mntr");
     const metric = (name: string) => new RegExp(`^zk_${name}\\t(\\d+)$`, "m").exec(metrics)?.[1];
@@ -75,7 +81,7 @@ class Sampler implements MemberState {
     }
   }
 
-  /** A member that does not respond contributes nothing, and is later reported as not compared. */
+  /** Sends a four-letter word. Returns "" if the member does not respond; it is then reported as not compared. */
   async #query(word: "mntr" | "srvr" | "hash"): Promise<string> {
     const { view, refused } = this.server;
     if (view.client === null || refused.includes(word)) return "";

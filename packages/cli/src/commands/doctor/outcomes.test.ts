@@ -128,7 +128,7 @@ const cases: readonly Case[] = [
 ];
 
 for (const { about, sample = "rolled", inject, ...expected } of cases) {
-  test(`the outcomes for ${about}`, async (t) => {
+  test(`doctor and the verify commands report the expected outcome for ${about}`, async (t) => {
     const data = await folderOf(t);
     await cp(new URL(`../../../../server/src/storage/testdata/apache-3.9.5/${sample}`, import.meta.url), data, {
       recursive: true,

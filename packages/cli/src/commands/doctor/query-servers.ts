@@ -65,6 +65,9 @@ export async function queryServer(view: ServerView, options: Omit<EnsembleViewOp
 const pairs = (text: string, pattern: RegExp): [string, string][] =>
   [...text.matchAll(pattern)].map(([, name = "", value = ""]) => [name, value]);
 
-/** Returns "" on failure. The server's `view` already shows that it is unreachable. */
+/**
+ * Sends a four-letter word and returns the response, or "" on failure. The server's `view` already shows that it is
+ * unreachable.
+ */
 const responseOf = (client: string, word: Word, options: Omit<EnsembleViewOptions, "hosts">): Promise<string> =>
   fourLetterWord(client, word, options).catch(() => "");

@@ -152,7 +152,10 @@ const files: Check = forEachServer(({ name, metrics }) => {
   };
 });
 
-/** Vivarium reports its memory limit. A Java heap always contains garbage, so it is reported only when almost full. */
+/**
+ * Detects a server that is nearly out of memory. Vivarium reports its memory limit. A Java heap always contains
+ * garbage, so it is reported only when almost full.
+ */
 const memory: Check = forEachServer(({ name, metrics, environment }) => {
   const vivariumLimit = metrics.get("memory_data_limit_bytes") ?? metrics.get("memory_limit_bytes");
   const [free, max, total] = ["free", "max", "total"].map(
@@ -176,7 +179,10 @@ const memory: Check = forEachServer(({ name, metrics, environment }) => {
   };
 });
 
-/** Each watch uses memory, and notifying many watchers delays other requests. */
+/**
+ * The number of watches from which a server is reported. Each watch uses memory, and notifying many watchers delays
+ * other requests.
+ */
 const MANY_WATCHES = 1_000_000;
 
 const watches: Check = forEachServer(({ name, metrics }) => {

@@ -2,7 +2,10 @@ import type { Finding } from "./finding.ts";
 import type { ServerInfo } from "./query-servers.ts";
 import { orphanedEphemerals } from "./tree-survey.ts";
 
-/** A disconnected session is normal. It is reported only if its expiry is at least this far away. */
+/**
+ * A disconnected session is reported only if it expires at least this far in the future, because short disconnections
+ * are normal.
+ */
 const MIN_REPORTED_EXPIRY_MS = 5 * 60 * 1000;
 
 /**

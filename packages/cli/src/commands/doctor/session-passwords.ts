@@ -10,7 +10,7 @@ import type { ServerInfo } from "./query-servers.ts";
 type SessionConfig = Pick<ServerConfig, "sessionSecretFile" | "sessionPasswords">;
 
 /**
- * Whether a server on these files has a session secret in use.
+ * Whether a server that starts from these files would derive session passwords from a secret.
  * @param snapshots the version-2 directory of dataDir
  * @throws StorageError
  */
@@ -21,7 +21,10 @@ export async function hasSessionSecret(snapshots: string, config?: SessionConfig
   return stored !== null && stored.epoch >= (await readEpochs(disk, snapshots)).currentEpoch;
 }
 
-/** @param config undefined if only the directory was named */
+/**
+ * Checks whether a server that starts from these files would accept predictable session passwords.
+ * @param config undefined if the user passed a data directory instead of a configuration file
+ */
 export async function examineStoredPasswords(snapshots: string, config?: SessionConfig): Promise<Diagnosis> {
   try {
     // A directory without data is reported by `examineFiles`.

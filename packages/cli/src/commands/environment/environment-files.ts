@@ -7,7 +7,7 @@ import { dirname, resolve } from "node:path";
 import { ConfigError, type ConfigProblem } from "@vivarium/server/internal/config";
 import type { Environment } from "./jvm-flags.ts";
 
-/** In the order in which Apache sources them. */
+/** The names of the environment files, in the order in which Apache's zkEnv.sh sources them. */
 const FILE_NAMES = ["zookeeper-env.sh", "java.env"];
 const ROOT = 0;
 const TIMEOUT_MS = 60_000;
@@ -114,8 +114,9 @@ function filesIn(directory: string): FoundFile[] {
 }
 
 /**
- * The files are executable code. They must belong to a user who already controls the server, and must not gain root
- * privileges.
+ * Returns the user to run the environment files as, and throws if they are not trustworthy. The files are executable
+ * code, so they must belong to a user who already controls the server. If this process is root, they run as their
+ * owner.
  */
 function userToRunAs(files: readonly FoundFile[], configFile: string): { uid?: number; gid?: number } {
   const self = process.getuid?.();

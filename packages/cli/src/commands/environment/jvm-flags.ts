@@ -4,14 +4,14 @@ import { ConfigError, type SystemProperty } from "@vivarium/server/internal/conf
 
 export type Environment = Readonly<Record<string, string | undefined>>;
 
-/** zkServer.sh expands its variables unquoted: they are split at white space, and quotes in them are ordinary characters. */
+/** Splits a variable as zkServer.sh does: at white space, with quotes treated as ordinary characters. */
 const splitLikeShell = (text: string): string[] => text.match(/[^ \t\n]+/g) ?? [];
 
-/** The JVM parses its variables itself: it removes quotes and keeps the white space between them. */
+/** Splits a variable as the JVM does: quotes are removed, and white space between them is kept. */
 const splitLikeJvm = (text: string): string[] =>
   (text.match(/(?:"[^"]*"|'[^']*'|\S)+/g) ?? []).map((token) => token.replace(/"([^"]*)"|'([^']*)'/g, "$1$2"));
 
-/** In rising precedence. */
+/** The environment variables that hold JVM options, and how each is split. Later ones override earlier ones. */
 const VARIABLES = {
   JAVA_TOOL_OPTIONS: splitLikeJvm,
   JDK_JAVA_OPTIONS: splitLikeJvm,

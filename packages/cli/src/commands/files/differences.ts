@@ -27,7 +27,10 @@ export function differencesBetween(
 const contentOf = ({ data, acl, kind, ttlMs }: NodeEntry): string =>
   JSON.stringify([dataFields(data), acl.map(aclText).sort(), kind, ttlMs]);
 
-/** @param withStat whether to include versions, zxids and times */
+/**
+ * Formats a difference as one line that starts with + (added), - (removed) or ~ (changed).
+ * @param withStat whether to include versions, zxids and times
+ */
 export function differenceText({ path, left, right }: Difference, withStat = false): string {
   if (left === null) return `+ ${pathText(path)} ${dataText(right?.data ?? null)}\n`;
   if (right === null) return `- ${pathText(path)} ${dataText(left.data)}\n`;

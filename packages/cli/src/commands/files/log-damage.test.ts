@@ -1,4 +1,7 @@
-/** Tests how the log commands handle gaps and damage in a directory that has a watermark. */
+/**
+ * Tests how the log commands handle gaps and damage in a directory that has a watermark, the file that records the last
+ * durable zxid.
+ */
 import assert from "node:assert/strict";
 import { cp, mkdir, mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
@@ -146,7 +149,7 @@ for (const [name, change, args, expected] of [
   ["a gap is not replayed", zero("snapshot.a", 20, 60), "undo / --to 0x100000001", /^1 .*are missing/s],
   ["a point in a gap is refused", remove(), "undo / --to 0x7", /^1 .*only a snapshot at 0xa or later/s],
 ] as [string, Change, string, RegExp][]) {
-  test(`log ${args}: ${name}`, async (t) => {
+  test(`log ${args} gives the expected exit code and report: ${name}`, async (t) => {
     const directory = await createMemberData(t);
     await change(directory);
     assert.match(await log(...args.split(" "), directory), expected);

@@ -96,7 +96,10 @@ async function readPathAndFiles(line: CommandLine): Promise<{ path: string; file
   return { path: readPath(path), files: await dataFiles(dataDir, line.value("log-dir")) };
 }
 
-/** @throws UsageError if a path is a file instead of a directory */
+/**
+ * Locates the snapshot and log directories of a server.
+ * @throws UsageError if a path is a file instead of a directory
+ */
 export async function dataFiles(dataDir: string, logDir = dataDir): Promise<DataFiles> {
   const disk = new NodeDisk();
   const [snapshots, logs] = [await versionDirectory(disk, dataDir), await versionDirectory(disk, logDir)];

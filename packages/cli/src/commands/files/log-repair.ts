@@ -72,7 +72,10 @@ export async function repairLog({ line, terminal }: Invocation): Promise<ExitCod
   }
 }
 
-/** Transactions that the watermark records as durable, but that the repaired log will not contain. */
+/**
+ * Transactions that were durable, but that the repaired log will not contain. They are known from the watermark, the
+ * file that records the last durable zxid.
+ */
 interface Loss {
   /** The last zxid that remains; -1 if the file keeps no transaction. */
   readonly lastKeptZxid: number;
@@ -91,7 +94,10 @@ async function durableLoss(disk: NodeDisk, file: string, { last }: RewriteResult
   return !hasSnapshots && continuity.replacedAt.includes(durableZxid) ? null : { lastKeptZxid, durableZxid };
 }
 
-/** Lowers the watermark. Otherwise the server would still refuse the shorter log. */
+/**
+ * Lowers the durable zxid in the watermark file to the last transaction that is kept. Otherwise the server would still
+ * refuse the shorter log.
+ */
 async function acceptLoss(disk: NodeDisk, directory: string, { lastKeptZxid }: Loss): Promise<void> {
   const path = join(directory, WATERMARK_FILE);
   const { uid, gid } = await stat(path);

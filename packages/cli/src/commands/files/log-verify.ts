@@ -80,7 +80,7 @@ async function* verify(targets: readonly string[], line: CommandLine, terminal: 
   }
 }
 
-/** Null if the digests match. */
+/** Replays the log onto a snapshot and compares the digests. Returns null if they match. */
 async function digestFindings(files: DataFiles): Promise<LogFindings | null> {
   if ((await listSnapshots(files.disk, files.snapshots)).length === 0) {
     const { watermark, isSplit } = await readWatermark(files.disk, files);

@@ -84,7 +84,7 @@ async function requireRecoverable(disk: Disk, directories: DataDirectories, onWa
   );
 }
 
-/** Reads the whole file, so that a corrupt snapshot does not count among those kept. */
+/** Whether a snapshot is intact. Reads the whole file, so that a corrupt snapshot does not count among those kept. */
 async function isIntact(disk: Disk, snapshot: SnapshotFile): Promise<boolean> {
   const ignore = () => {};
   try {

@@ -6,7 +6,10 @@ export type Point = { readonly zxid: Zxid } | { readonly wallMs: number };
 
 const POINT_FORMATS = "a zxid such as 0x1a0000002f, or a time such as 2026-12-19T03:00Z";
 
-/** @throws UsageError */
+/**
+ * Parses a zxid or a time.
+ * @throws UsageError
+ */
 export function readPoint(text: string): Point {
   if (/^0x[0-9a-f]{1,16}$/i.test(text)) {
     const zxid = Number.parseInt(text, 16);

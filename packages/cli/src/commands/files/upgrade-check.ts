@@ -29,7 +29,10 @@ export async function upgradeCheckCommand({ line, terminal }: Invocation): Promi
   return ExitCode.ok;
 }
 
-/** @throws UsageError */
+/**
+ * Returns the data directory that contains a version-2 directory.
+ * @throws UsageError if `directory` is not named version-2
+ */
 function parentOfVersionDirectory(directory: string): string {
   if (basename(directory) === "version-2") return dirname(directory);
   throw new UsageError(

@@ -40,8 +40,9 @@ export const RETRY_MS = 200;
 const isDown = ({ state }: Pick<ServerView, "state">): boolean => state === "no answer" || state === "not serving";
 
 /**
- * @throws ChangeRefusedError if the change does not apply, for example because the server is not a member or already is
- *   one
+ * Translates a request into the servers that join and leave.
+ * @throws ChangeRefusedError if the change does not apply, such as removing a server that is not a member, or adding an
+ *   existing member
  */
 export function changeFor(request: ChangeRequest, { config, members }: EnsembleConfig): Change {
   if (members.length === 0) {

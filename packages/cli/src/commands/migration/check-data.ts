@@ -34,7 +34,8 @@ export async function checkData(config: VerifyConfig, through: Zxid): Promise<Ch
   const data = await verifyData(config, through).catch(cannotStart);
   if (Array.isArray(data)) return { data: null, findings: data, requirements: [] };
   const findings = data.differsAt === null ? [] : [digestMismatch(config.dataDir, data.differsAt)];
-  // Apache ZooKeeper ignores a quarantine and a refusal, and would serve and vote with that data.
+  // Also report files which record that this member is quarantined or was refused by the cluster. Apache ZooKeeper
+  // ignores those files, and would serve and vote with the untrusted data.
   findings.push(...(await storedIntegrityFindings(new DataDirectories(config).snapshots, data.zxid)));
   return { data, findings, requirements: requirementsOf(data) };
 }
@@ -66,7 +67,10 @@ function requirementsOf({ hasTtlNodes, aclSchemes }: VerifiedData): Requirement[
   return requirements;
 }
 
-/** Modules named by `authProvider.N` are not loaded for a check, so any of them is assumed to provide the scheme. */
+/**
+ * Whether a configuration provides an authentication scheme. Modules named by `authProvider.N` are not loaded for this
+ * check, so any such module is assumed to provide it.
+ */
 function providesScheme(config: ServerConfig, scheme: string): boolean {
   const builtIn = new Map([
     ["sasl", config.hasSaslScheme],

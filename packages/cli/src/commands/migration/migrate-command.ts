@@ -22,7 +22,7 @@ import type { VerifiedData } from "./verify-data.ts";
 
 interface Plan {
   readonly file: string;
-  /** May be undefined with `--check`. */
+  /** The command that starts and stops Apache ZooKeeper. May be undefined with `--check`. */
   readonly apache: string | undefined;
   readonly vivarium: string | undefined;
   readonly isBack: boolean;
@@ -171,9 +171,9 @@ interface Services {
 }
 
 /**
- * If this process exited between stopping one server and starting the other, none would be running. SIGINT, SIGTERM and
- * SIGQUIT therefore only make `work` roll back. SIGHUP is ignored, because losing the terminal is not a request to
- * stop.
+ * Runs `work` without letting a signal exit the process, because an exit between stopping one server and starting the
+ * other would leave none running. SIGINT, SIGTERM and SIGQUIT only make `work` roll back. SIGHUP is ignored, because
+ * losing the terminal is not a request to stop.
  */
 async function withSignalHandling<T>(
   terminal: Terminal,
@@ -194,14 +194,20 @@ async function withSignalHandling<T>(
   }
 }
 
-/** Apache ZooKeeper 3.9.5 does not verify host names by default, so its ensembles may run with certificates that fail here. */
+/**
+ * Returns problems with the members' quorum certificates. Apache ZooKeeper 3.9.5 does not verify host names by default,
+ * so its ensembles may run with certificates that Vivarium rejects.
+ */
 async function blockersFromCertificates(config: ServerConfig, timeoutMs: number): Promise<string[]> {
   if (!config.sslQuorum) return [];
   const { checkMemberCertificates } = await import("@vivarium/server/internal/tls");
   return checkMemberCertificates({ config, timeoutMs });
 }
 
-/** Other users cannot read an installation in root's home directory. Detect that before a server is stopped. */
+/**
+ * Returns a problem if the owner of the data cannot run Vivarium, for example because it is installed in root's home
+ * directory. This is checked before a server is stopped.
+ */
 async function blockersFromOwner(program: string, owner: Owner | undefined): Promise<string[]> {
   if (owner === undefined) return [];
   const { failure } = await runCommand(process.execPath, [program, "--version"], owner);
@@ -211,7 +217,10 @@ async function blockersFromOwner(program: string, owner: Owner | undefined): Pro
   ];
 }
 
-/** The operator's start command may run the server as root, which can only be detected afterwards. */
+/**
+ * Warns if the operator's start command created files as root in the data directories. This can only be detected after
+ * the server has started.
+ */
 async function warnOfRootOwnedFiles(
   { config, owner, known }: { config: ServerConfig; owner: Owner; known: readonly string[] },
   printError: (line: string) => void,
@@ -224,7 +233,10 @@ async function warnOfRootOwnedFiles(
   );
 }
 
-/** At the next boot the old server would start again, and compete with the new one for the ports and the files. */
+/**
+ * Returns advice on disabling the old server at boot. Otherwise it would start again, and compete with the new server
+ * for the ports and the files.
+ */
 function bootAdvice(old: string, { from, to }: Services): string[] {
   const disable = from.systemctl("disable");
   const enable = to.systemctl("enable");
@@ -267,7 +279,10 @@ function nextSteps({ self, others }: Survey, old: string, next: string, { from, 
   ].join("\n");
 }
 
-/** Apache ZooKeeper accepts only computed session passwords. */
+/**
+ * Returns a problem if session passwords are derived from a secret. Apache ZooKeeper accepts only passwords that are
+ * computed from the session ID alone.
+ */
 async function blockersFromSessions(config: ServerConfig): Promise<string[]> {
   if (config.sessionPasswords === "computed") return [];
   if (!(await hasSessionSecret(new DataDirectories(config).snapshots, config))) return [];

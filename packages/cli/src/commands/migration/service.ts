@@ -17,11 +17,17 @@ export interface Service {
   readonly command: string;
   /** If it is a systemd unit: the command that enables or disables its start at boot. */
   systemctl(action: "enable" | "disable"): string | undefined;
-  /** @throws ServiceError */
+  /**
+   * Starts the server.
+   * @throws ServiceError
+   */
   start(): Promise<void>;
   /** Resolves when the server has exited. @throws ServiceError; StillRunningError if its process is still running */
   stop(): Promise<void>;
-  /** @throws ServiceError if the server was started and is known to have exited since */
+  /**
+   * Checks that the server has not exited.
+   * @throws ServiceError if the server was started and is known to have exited since
+   */
   check(): Promise<void>;
 }
 

@@ -77,12 +77,16 @@ async function stop(service: Service): Promise<Error | null> {
   }
 }
 
-/** Restarts the old server. No server may be running. @throws RolledBackError; ServiceError if the restart fails */
+/**
+ * Restarts the old server. The caller must ensure that both servers are stopped.
+ * @throws RolledBackError after the restart; ServiceError if the restart fails
+ */
 async function rollBack(options: SwitchOptions, reason: Error): Promise<never> {
   const { config, from, onProgress } = options;
   onProgress(`Rolling back: ${reason.message}.`);
   try {
-    // The new server may have begun a repair. Apache ZooKeeper ignores the marker, and would vote without its data.
+    // The new server may have begun a repair. Apache ZooKeeper ignores the file that marks an unfinished repair, and
+    // would vote with incomplete data.
     await refuseUnfinishedRepair(new NodeDisk(), new DataDirectories(config));
     await from.start();
     await waitUntilSynced({ ...options, isInterrupted: () => false }, from);
@@ -111,7 +115,10 @@ async function isResponding({ survey }: SwitchOptions): Promise<boolean> {
   return serverView?.responseTimeMs !== null;
 }
 
-/** @throws Error if the server exits, does not catch up in time, or has different data from the leader */
+/**
+ * Waits until the server has caught up with the leader, then verifies its data.
+ * @throws Error if the server exits, does not catch up in time, or has different data from the leader
+ */
 async function waitUntilSynced(options: SwitchOptions, service: Service): Promise<VerifiedData> {
   const { config, survey, withinMs, onProgress, isInterrupted } = options;
   const { members, queryOptions, self } = survey;

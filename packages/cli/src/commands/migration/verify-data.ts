@@ -75,7 +75,8 @@ export async function verifyData(config: VerifyConfig, through: Zxid): Promise<V
 
 function featuresOf(tree: DataTree, config: VerifyConfig): Pick<VerifiedData, "hasTtlNodes" | "aclSchemes"> {
   const { nodes, acls, sessions } = tree;
-  // TTL nodes must be found regardless of the configuration. Session IDs of server 255 look like the TTL marker.
+  // TTL nodes must be found regardless of the configuration. Session IDs of server 255 have the same high byte as the
+  // ephemeralOwner of a TTL node, so owners that are open sessions are excluded below.
   const rules = { extendedTypes: true, emulate353Ttl: config.emulate353TtlNodes };
   const aclIds = new Set<number>();
   let hasTtlNodes = false;

@@ -94,7 +94,10 @@ function loggerFor(terminal: Terminal, { format, level, file: path, ...limits }:
   }
 }
 
-/** @throws UsageError, ConfigError */
+/**
+ * Loads the configuration file named on the command line, and applies the options that override it.
+ * @throws UsageError, ConfigError
+ */
 export async function readConfig(line: CommandLine): Promise<LoadedServerConfig> {
   const [file, ...others] = line.operands;
   if (file !== undefined && /^[0-9]+$/.test(file)) {

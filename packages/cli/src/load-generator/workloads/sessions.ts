@@ -12,7 +12,7 @@ import {
 
 const SETTLE_MS = 3000;
 const TIMEOUT_MS = 30_000;
-/** One third of the session timeout, so that every session pings once. */
+/** How long idle CPU usage is measured: one third of the session timeout, so that every session pings once. */
 const IDLE_MS = TIMEOUT_MS / 3;
 
 /** Measures the server's memory per idle session, and its CPU usage while the sessions only send pings. */

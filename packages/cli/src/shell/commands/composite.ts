@@ -9,7 +9,10 @@ import { integer, oneOrMore, optional, path, required, seconds, text, verbatim, 
 
 const splitArgs = (line: string): string[] => tokenize(line).map(({ text }) => text);
 
-/** Accepts either one unquoted command (`time get /a`) or several quoted commands (`time 'get /a' 'get /b'`). */
+/**
+ * Splits arguments into commands. Accepts either one unquoted command (`time get /a`) or several quoted commands (`time
+ * 'get /a' 'get /b'`).
+ */
 function splitCommands(shell: Shell, args: readonly string[]): string[][] {
   const [first = ""] = args;
   const isSingleCommand =
@@ -167,7 +170,10 @@ const zero = command({
   },
 });
 
-/** Far above any practical node size, but below the maximum length of a JavaScript string. */
+/**
+ * The maximum data length for `fill`. It is far above any practical node size, but below the maximum length of a
+ * JavaScript string.
+ */
 const MAX_FILL_LENGTH = 2 ** 28;
 
 const fill = command({

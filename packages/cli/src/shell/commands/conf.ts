@@ -4,8 +4,8 @@ import { command } from "./command.ts";
 import { integer, oneOf, optional, required } from "./parameters.ts";
 
 /**
- * zk-shell's variables for the differences between servers that `chkzk` tolerates. `metric` is the name in the output
- * of `srvr` or `mntr`.
+ * The thresholds that `chkzk` uses to compare servers, with zk-shell's variable names. `metric` is the name in the
+ * output of `srvr` or `mntr`.
  */
 export const TOLERANCES = [
   { name: "chkzk_znode_delta", metric: "Node count", label: "node counts", defaultValue: 0 },
@@ -18,7 +18,7 @@ export const TOLERANCES = [
 export const conf = command({
   name: "conf",
   topic: "shell",
-  description: "Shows or sets the differences between servers that chkzk tolerates. Values last until the shell exits.",
+  description: "Shows or sets the thresholds that chkzk uses to compare servers. Values last until the shell exits.",
   args: {
     action: required(oneOf(["get", "set", "describe"])),
     variable: optional(oneOf(TOLERANCES.map(({ name }) => name))),

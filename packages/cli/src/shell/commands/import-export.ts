@@ -100,7 +100,10 @@ const apply = command({
   },
 });
 
-/** Raising a sequence counter overwrites nothing, so it is not a conflict. */
+/**
+ * Whether a change would overwrite existing content, which `import` treats as a conflict. Creating a node or raising a
+ * sequence counter overwrites nothing.
+ */
 const overwrites = ({ what }: Change): boolean => what !== "create" && what !== "sequence";
 
 const importTree = command({

@@ -45,7 +45,7 @@ function rejectUnsafeIntegers(json: string): void {
   }
 }
 
-/** Returns undefined for invalid JSON. */
+/** Parses JSON. Returns undefined if the text is invalid. */
 function parse(text: string): Json | undefined {
   try {
     return JSON.parse(text) as Json;

@@ -10,7 +10,7 @@ import { type Command, command } from "./command.ts";
 import { booleanFlag, integer, path, required, valueFlag } from "./parameters.ts";
 import { type TaskContext, walk } from "./walk.ts";
 
-/** The flag names match the field names in the limits node. */
+/** The kinds of limit. Each name is both a flag of `setquota` and a field in the node that stores the limits. */
 const LIMITS = ["count", "bytes", "countHardLimit", "byteHardLimit"] as const;
 
 const setquota = command({

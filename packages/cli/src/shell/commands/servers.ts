@@ -76,7 +76,7 @@ const chkzk = command({
   name: "chkzk",
   topic: "ensemble",
   description:
-    "Checks that all servers are serving, have one leader, and differ by no more than the conf limits. Exits with code 1 otherwise.",
+    "Checks that all servers are serving, that there is one leader, and that their statistics differ by no more than the thresholds set with the conf command. Exits with code 1 otherwise.",
   args: { hosts: optional(text) },
   flags: { verbose: booleanFlag("v", "Show the status of each server"), reverseLookup: ignoredFlag },
   switches: ["verbose", "reverseLookup"],

@@ -24,8 +24,8 @@ export interface VisitedNode {
 const MAX_READS_IN_FLIGHT = 256;
 
 /**
- * Iterating over fetched names does no I/O. Yield to the event loop after this many names, so that Ctrl-C and session
- * pings are handled.
+ * The number of names after which the traversal yields to the event loop. Iterating over fetched names does no I/O, so
+ * Ctrl-C and session pings would otherwise not be handled.
  */
 const NAMES_PER_TURN = 5000;
 

@@ -155,7 +155,10 @@ const deleteall = command({
   },
 });
 
-/** Poll rarely, because Apache ZooKeeper scans all its nodes to count the descendants of one. */
+/**
+ * How often `deleteall` counts the remaining nodes for its progress display. The interval is long, because Apache
+ * ZooKeeper scans all its nodes to count the descendants of one node.
+ */
 const COUNT_EVERY_MS = 1000;
 
 async function deleteWithProgress({ zk, signal, progress }: Shell, root: string): Promise<void> {

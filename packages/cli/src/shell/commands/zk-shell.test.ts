@@ -60,7 +60,7 @@ test("zk-shell's command-line options are accepted", async () => {
   assert.match((await runShellWith([...options, "rmr /z"])).err, /--read-only/);
 });
 
-test("conf sets the differences that chkzk tolerates", async () => {
+test("conf sets the thresholds that chkzk uses to compare servers", async () => {
   const other = await TestServer.start();
   const check = `chkzk ${server.connectString},${other.connectString}`;
   const { out } = await runShellScript(server, [check, "conf set chkzk_znode_delta 100", check]);

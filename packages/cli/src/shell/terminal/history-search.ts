@@ -2,7 +2,7 @@
 
 export class HistorySearch {
   query = "";
-  /** Newest first. */
+  /** The history lines to search, newest first. */
   readonly #lines: readonly string[];
   #index = 0;
   #match = "";

@@ -6,7 +6,7 @@ import { HistorySearch } from "./history-search.ts";
 export interface LineEditorOptions {
   readonly input: Readable & { setRawMode?(isRaw: boolean): unknown };
   readonly output: Writable;
-  /** Newest first. */
+  /** Earlier command lines, newest first. */
   readonly history: readonly string[];
   /** Returns the completions for the last token of a line, and that token as it was typed. */
   readonly complete: (line: string) => Promise<[candidates: string[], word: string]>;
@@ -35,10 +35,10 @@ export class LineEditor {
   readonly #options: LineEditorOptions;
   /** The input that is passed on to readline. */
   readonly #keys = new PassThrough();
-  /** A long paste can be split in the middle of a multi-byte character. */
+  /** Decodes the input across chunks, because a long paste can be split in the middle of a multi-byte character. */
   readonly #decoder = new StringDecoder();
   readonly #readline: Interface;
-  /** Newest first. */
+  /** Earlier command lines, newest first. */
   readonly #history: string[];
   /** Buffered input that has not been processed yet. */
   #pending = "";

@@ -129,8 +129,7 @@ function treeFile(file: string, root: string): Location {
 }
 
 /**
- * Returns undefined if the file does not exist.
- *
+ * Reads a file. Returns undefined if the file does not exist.
  * @throws UsageError if it cannot be read
  */
 function readFileIfExists(file: string): Promise<Buffer | undefined> {

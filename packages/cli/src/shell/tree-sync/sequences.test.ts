@@ -53,7 +53,10 @@ for (const [name, lines] of Object.entries({
   });
 }
 
-/** Without ADMIN permission Vivarium raises a counter as Apache ZooKeeper does: by one per create. */
+/**
+ * An ACL without ADMIN permission. Under this ACL, Vivarium raises a sequence counter as Apache ZooKeeper does: by one
+ * per create.
+ */
 const aclWithoutAdmin = ["world:anyone:cdrw"];
 
 for (const [at, [title, entries, expected]] of (
@@ -66,7 +69,7 @@ for (const [at, [title, entries, expected]] of (
     ["a node without DELETE permission", { "/": { sequence: 9, acl: ["world:anyone:cr"] } }, 9],
   ] as const
 ).entries()) {
-  test(`the next sequence number after an import: ${title}`, async () => {
+  test(`after an import, a sequential create gets the expected number: ${title}`, async () => {
     await writeFile(file, JSON.stringify(entries));
     const { code, err } = await runShellScript(server, [`import ${file} -u /file${at}`]);
     assert.equal(code, 0, err);

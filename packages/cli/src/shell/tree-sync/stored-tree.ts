@@ -41,7 +41,10 @@ export async function* storedTreeText(
   yield* writeEntries(entries(), yaml);
 }
 
-/** `Entry.sequence` by path, for the nodes that have one. */
+/**
+ * Returns the next sequence number by path, for each node that has sequential children or has had a child deleted. See
+ * {@link Entry.sequence}.
+ */
 async function sequencesOf(nodes: NodeBatches): Promise<Map<string, number>> {
   const parents = new Map<string, { sequence: number; pzxid: number; children: number; hasSequential: boolean }>();
   for await (const batch of nodes) {
