@@ -2,7 +2,10 @@ import type { Id } from "@vivarium/core/protocol";
 import type { Clock, Timer } from "@vivarium/core/runtime";
 import type { AuthResult } from "../tree/index.ts";
 
-/** Expiry is rechecked at this interval, because the wall clock can change and timers have a maximum delay. */
+/**
+ * The longest delay between two expiry checks. It is limited because the wall clock can change and timers have a
+ * maximum delay.
+ */
 const MAX_TIMER_MS = 60 * 60 * 1000;
 
 interface ConnectionExpiry {

@@ -1,15 +1,16 @@
-/**
- * The "ip" scheme: a connection's ID is its remote address. In an ACL the ID is an address or a network, such as
- * "10.0.0.0/8" or "2001:db8::/32". An address is not a credential, so "auth" does not expand to it.
- *
- * @see IPAuthenticationProvider
- */
 import type { Id } from "@vivarium/core/protocol";
 import ipaddr from "ipaddr.js";
 import type { AuthContext, AuthProvider } from "../tree/index.ts";
 
 type IpAddress = ipaddr.IPv4 | ipaddr.IPv6;
 
+/**
+ * The "ip" scheme: a connection's ID is its remote address. In an ACL the ID is an address or a network, such as
+ * "10.0.0.0/8" or "2001:db8::/32". An address is not a credential, so an ACL entry with the "auth" scheme does not
+ * expand to it.
+ *
+ * @see IPAuthenticationProvider
+ */
 export class IpProvider implements AuthProvider {
   readonly scheme = "ip";
   readonly isAuthenticated = false;
@@ -58,7 +59,10 @@ const IPV4 = /^\d{1,9}(?:\.\d{1,9}){3}$/;
 /** One to eight groups of at most four digits, without a zone or an embedded IPv4 address. */
 const IPV6_GROUPS = /^[0-9a-f]{1,4}(?::[0-9a-f]{1,4}){0,7}$/i;
 
-/** Accepts only the notations that Apache does. ipaddr.js alone would also accept forms such as "127.1" and "0x7f.0.0.1". */
+/**
+ * Parses an IP address in one of the notations that Apache accepts. ipaddr.js alone would also accept forms such as
+ * "127.1" and "0x7f.0.0.1".
+ */
 function parseAddress(text: string): IpAddress | undefined {
   if (IPV4.test(text)) {
     const octets = text.split(".").map(Number);

@@ -11,7 +11,10 @@ type Derivation = (sessionId: bigint) => Uint8Array;
 /** A secret that a server has generated, or has received from its leader. */
 export interface GeneratedSecret {
   readonly secret: string;
-  /** Whether every server that may serve these sessions has it. If not, it only verifies passwords issued earlier. */
+  /**
+   * Whether every server that may serve these sessions has the secret. If false, the secret is used only to verify
+   * passwords that were issued earlier.
+   */
   readonly isCurrent: boolean;
 }
 
@@ -100,7 +103,10 @@ function derivationFrom(secret: string): Derivation {
   };
 }
 
-/** The HMAC input is longer than a session ID, so the fingerprint cannot reveal part of a password. */
+/**
+ * Returns a nonzero 31-bit fingerprint of the secret. The HMAC input is longer than a session ID, so the fingerprint
+ * cannot reveal part of a password.
+ */
 function fingerprintOf(secret: string): number {
   return createHmac("sha256", secret).update("session secret fingerprint").digest().readUInt32BE() >>> 1 || 1;
 }

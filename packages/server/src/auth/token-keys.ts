@@ -15,7 +15,7 @@ export class TokenKeys {
   readonly #options: TokenKeysOptions;
   #keys: JWTVerifyGetKey;
   #fileVersion: string;
-  /** Concurrent callers share one check, so that a hung disk cannot exhaust the thread pool. */
+  /** The file check in progress. Concurrent callers share it, so that a hung disk cannot exhaust the thread pool. */
   #pendingCheck: Promise<void> | null = null;
 
   private constructor(options: TokenKeysOptions, keys: JWTVerifyGetKey, fileVersion: string) {

@@ -105,8 +105,8 @@ export class TokenProvider implements AuthProvider {
 }
 
 /**
- * A token need not name its key, so several keys can match during key rotation. jose leaves it to the caller to try
- * each.
+ * Verifies a token against every key that may have signed it. A token need not name its key, so several keys can match
+ * during key rotation, and the jose library leaves it to the caller to try each.
  */
 async function verify(token: string, keys: JWTVerifyGetKey, options: JWTVerifyOptions) {
   try {

@@ -4,7 +4,7 @@
 import { type ConfigInput, locationOf } from "./config-input.ts";
 import type { TlsSettings } from "./tls-settings.ts";
 
-/** "TLS" is Java's name for the latest version. */
+/** The accepted protocol names. "TLS" is Java's name for the latest version. */
 const safeProtocols = ["TLSv1.3", "TLSv1.2", "TLS"];
 
 /** Appends an error for each problem that prevents a port from using TLS as configured. */

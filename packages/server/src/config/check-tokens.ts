@@ -3,8 +3,8 @@
 import { type ConfigInput, locationOf } from "./config-input.ts";
 
 /**
- * Only asymmetric algorithms are allowed. A shared secret that verifies tokens can also forge them, and `none` has no
- * signature.
+ * Matches the allowed signature algorithms, which are all asymmetric. A shared secret that verifies tokens can also
+ * forge them, and `none` has no signature.
  */
 const ALGORITHM = /^(?:[RPE]S(?:256|384|512)|EdDSA|Ed25519)$/;
 

@@ -43,7 +43,7 @@ export function compileJavaReplacement(
   return (text) => text.replace(search, expand);
 }
 
-/** Literal texts and group numbers. */
+/** Splits a replacement string into literal texts and group numbers. */
 function replacementParts({ groupCount, groupNumbers }: JavaRegex, replacement: string): (string | number)[] {
   const tokens = replacement.matchAll(/\\(.)|\$\{(\w+)\}|\$(\d+)|./gs);
   return [...tokens].flatMap(([token, escaped, name, digits]): (string | number)[] => {
@@ -64,7 +64,7 @@ function replacementParts({ groupCount, groupNumbers }: JavaRegex, replacement: 
 
 const ANY = "[\\u{0}-\\u{10ffff}]";
 const LINE_ENDS = "\\n\\r\\x85\\u2028\\u2029";
-/** Java's `$` also matches before a final line terminator. */
+/** The translation of Java's `$`, which also matches before a final line terminator. */
 const END = `(?=(?:\\r\\n|(?!(?<=\\r)\\n)[${LINE_ENDS}])?$)`;
 
 const ANCHORS: ReadonlyMap<string, string> = new Map(
@@ -106,7 +106,7 @@ const PROPERTIES: ReadonlyMap<string, string> = new Map([
   ...["L", "Ll", "Lu", "M", "N", "Nd", "P", "S", "Z"].map((name) => [name, `\\p{${name}}`] as const),
 ]);
 
-/** The effect of `(?i)` on these properties depends on the Java release. */
+/** Properties that are refused after `(?i)`, because its effect on them depends on the Java release. */
 const CASED_PROPERTIES = ["Lower", "Upper", "Ll", "Lu"];
 
 /** A translated part of a pattern. */
@@ -124,7 +124,10 @@ function unsupported(construct: string): never {
   throw new JavaRegexError(`${construct} cannot be translated from Java`);
 }
 
-/** Java removes `\Q…\E` before it parses, so a quantifier after `\E` applies to the last quoted character. */
+/**
+ * Replaces each `\Q…\E` section with escaped characters. Java also does this before it parses, so a quantifier after
+ * `\E` applies to the last quoted character.
+ */
 function withoutQuotes(pattern: string): string {
   return pattern.replace(/\\Q(.*?)(?:\\E|$)|\\./gs, (whole, quoted: string | undefined) =>
     quoted === undefined
@@ -274,7 +277,10 @@ class Parser {
     return this.#range(first, last);
   }
 
-  /** Without `(?u)`, Java ignores the case of ASCII letters only. */
+  /**
+   * Translates a character range, adding the other letter case after `(?i)`. Without `(?u)`, Java ignores the case of
+   * ASCII letters only.
+   */
   #range(first: number, last: number): string {
     const span = (from: number, to: number) => (from > to ? "" : `${hex(from)}-${hex(to)}`);
     if (!this.#flags.ignoresCase) return span(first, last);

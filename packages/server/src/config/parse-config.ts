@@ -192,7 +192,10 @@ function fileValues(input: {
 
 const isMembershipKey = ({ name }: NamedValue): boolean => /^(server|group|weight)\./.test(name);
 
-/** A dynamic file may contain only the membership. */
+/**
+ * Returns the entries of a dynamic configuration file, and records an error for each one that is not part of the
+ * membership.
+ */
 function dynamicValues(input: Parameters<typeof fileValues>[0] & { readonly errors: ConfigProblem[] }): NamedValue[] {
   return fileValues(input).filter((named) => {
     const { name, value } = named;
@@ -208,7 +211,8 @@ function dynamicValues(input: Parameters<typeof fileValues>[0] & { readonly erro
 }
 
 /**
- * A reconfiguration writes files such as zoo.cfg.dynamic.100000003. The version in the name overrides a version line.
+ * Returns the membership version in a file name such as zoo.cfg.dynamic.100000003. It overrides a version line in the
+ * file.
  */
 function versionInName(file: string): NamedValue[] {
   const value = /\.([0-9a-fA-F]{1,16})$/.exec(file)?.[1];

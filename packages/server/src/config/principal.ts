@@ -48,7 +48,8 @@ function readRules(text: string): Parsed<NameRules> {
       continue;
     }
     const parts = Number(count);
-    // Apache fails on such a format at each login. An empty text in its place could give two users one identity.
+    // Apache fails at each login if the format refers to a missing component. Substituting an empty string could give
+    // two users the same identity.
     const invalid = format.match(/\$\d*/g)?.find((token) => token === "$" || Number(token.slice(1)) > parts);
     if (invalid !== undefined) return { problem: `only $0 to $${parts} in [${parts}:${format}], not ${invalid}` };
     const all = global !== undefined;

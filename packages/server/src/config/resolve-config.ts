@@ -76,7 +76,10 @@ function orElse(value: number, derived: number): number {
   return value === -1 ? derived : value;
 }
 
-/** A standalone server would start a new, empty cluster, which is what the setting is meant to prevent. */
+/**
+ * Rejects `joinExistingCluster` on a standalone server, which would start the new, empty cluster that the setting is
+ * meant to prevent.
+ */
 function checkStandaloneDoesNotJoin({ values, given, errors }: ConfigInput): void {
   const value = given.get("joinExistingCluster");
   if (!values.joinExistingCluster || value === undefined) return;
@@ -196,7 +199,7 @@ function readAuthProviders({ patterned, errors, warnings }: ConfigInput): Server
       const hint = value.startsWith(apacheProviders)
         ? "Apache's digest, ip, sasl and x509 schemes are built in."
         : "Write the name of a module that provides the scheme, or remove the line.";
-      // On Apache the class may replace a built-in scheme with a stricter one.
+      // A Java class is an error, not a warning: on Apache it may replace a built-in scheme with a stricter one.
       (value === "" ? warnings : errors).push({ ...locationOf(given), message, hint });
       continue;
     }

@@ -104,8 +104,8 @@ export function readJoiner(
 
 /**
  * Detects a dynamic file that was truncated to this server's line, which would cause a split brain. The first dynamic
- * file must agree with the lines in zoo.cfg.bak, and a reconfiguration cannot leave a single voter unless
- * standaloneEnabled=false. In that case `ensemble/configured-membership.ts` checks the file against the data.
+ * file must agree with the lines in zoo.cfg.bak. A later file may list a single voter only with
+ * standaloneEnabled=false; `ensemble/configured-membership.ts` then checks that file against the stored data.
  */
 function isTruncated({ members, version }: VersionedMembership, { id, backup, values }: ConfigInput): boolean {
   if (version === 0 || !isOnlyVoter(members, id)) return false;

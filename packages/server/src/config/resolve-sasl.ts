@@ -37,7 +37,10 @@ export function readJaasFile({ jaas, errors }: ConfigInput): readonly JaasSectio
   }
 }
 
-/** Many files use Kafka's PlainLoginModule. Apache's server reads only the users from it. */
+/**
+ * Whether a login module lists users with passwords. This includes Kafka's PlainLoginModule, which many files use:
+ * Apache's server reads only the users from it.
+ */
 const isDigest = (className: string): boolean => /(^|\.)(Digest|Plain)LoginModule$/.test(className);
 const isKerberos = (className: string): boolean => /(^|\.)Krb5LoginModule$/.test(className);
 
@@ -95,8 +98,9 @@ function readLogin(sections: readonly JaasSection[], name: string, input: Config
 }
 
 /**
- * In FIPS mode Apache 3.9.6 refuses DIGEST-MD5, which every password in clear text enables here. Only an explicit
- * `fips-mode=true` counts: it is also the default of 3.9.5, whose server accepts DIGEST-MD5.
+ * Rejects DIGEST-MD5 credentials if `fips-mode=true` is set explicitly, as Apache 3.9.6 does. Any plaintext password
+ * enables DIGEST-MD5. The default value is not enforced, because Apache 3.9.5 has the same default and accepts
+ * DIGEST-MD5.
  */
 function checkFipsMode({ users, own, kerberos }: SaslLogin, section: string, { given, errors }: ConfigInput): void {
   const fipsMode = given.get("fips-mode");

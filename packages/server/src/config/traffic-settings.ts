@@ -3,7 +3,7 @@
 import { decimal, flag, integer, strictFlag } from "./kinds.ts";
 import { optional, withDefault } from "./setting.ts";
 
-/** The maximum is just below the longest delay that a timer supports. */
+/** A duration in minutes. The maximum is just below the longest delay that a timer supports. */
 const minutes = (min: number) => integer({ min, max: 35_000, unit: "minutes", scale: 60_000 });
 
 export const trafficSettings = {

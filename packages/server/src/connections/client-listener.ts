@@ -35,7 +35,10 @@ export interface ListenerLimits extends IdleLimits {
   tickTimeMs: number;
 }
 
-/** Serves the clients during one term as standalone server, leader, follower or observer. */
+/**
+ * Serves the clients during one term: a period in which this server is continuously a standalone server, leader,
+ * follower or observer.
+ */
 export interface ClientService {
   readonly mayReceiveEvent: ConnectionHost["mayReceiveEvent"];
   readonly watchBytesOf: ConnectionHost["watchBytesOf"];
@@ -48,8 +51,8 @@ export interface ClientService {
   /** Called when the connection closes. Discards its pending requests. */
   closing(connection: ClientConnection): void;
   /**
-   * Called for a throttled connection. Unless the client is the cause, keeps its session alive for `forMs` and returns
-   * true.
+   * Called for a throttled connection. If the client is waiting for the server, keeps its session alive for `forMs` and
+   * returns true. Returns false if the client itself causes the delay.
    */
   keepAliveIfWaiting(connection: ClientConnection, forMs: number, nowMs: number): boolean;
 }
@@ -242,7 +245,9 @@ export class ClientListener implements ConnectionHost {
     this.service = null;
   }
 
-  /** Parks new connections briefly during a leadership transfer, until the next term starts. */
+  /**
+   * Makes new connections wait during a leadership transfer, until the next term starts. See {@link ParkedConnections}.
+   */
   awaitSuccessor(): void {
     this.#parked.startParking();
   }
@@ -454,7 +459,8 @@ export class ClientListener implements ConnectionHost {
 }
 
 /**
- * All sessions of the in-process gateway count as one address, so that HTTP callers cannot displace all other clients.
+ * Returns the address under which a connection counts towards maxCnxns. All connections of the in-process gateway share
+ * one address, so that HTTP callers cannot displace all other clients.
  */
 function poolAddressOf({ isInProcess, remoteAddress }: Connection): string {
   return isInProcess === true ? "gateway" : remoteAddress;

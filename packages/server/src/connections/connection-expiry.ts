@@ -16,7 +16,7 @@ const SWEEP_SLICE = 16;
 export interface IdleLimits {
   /** A connection without a session is closed after this time. */
   sessionlessTimeoutMs: number;
-  /** `failureDetector.connections` */
+  /** The failure detector from the setting `failureDetector.connections`, if any. */
   detector?: DetectorChoice | undefined;
 }
 

@@ -1,4 +1,5 @@
-// Everything that a connection can grow is charged to the memory budget, and the largest consumer is shed.
+// All memory that a client can make its connection use is charged to the memory budget. When the budget is exhausted,
+// the largest consumer is shed (disconnected).
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import {

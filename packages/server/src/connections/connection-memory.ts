@@ -12,8 +12,10 @@ const CONNECTION_BYTES = 4 << 10;
 const TLS_BYTES = 48 << 10;
 /** The memory used by the objects of one identity, excluding its text. */
 const IDENTITY_BYTES = 128;
-/** Unread output or an incomplete request counts as stalled after this time. */
-// It must be longer than a slow turn of the server's event loop.
+/**
+ * Unread output or an incomplete request counts as stalled after this time. The time must be longer than a slow turn of
+ * the server's event loop.
+ */
 const STALLED_MS = 1000;
 /** The memory needed for one request of the default maximum size, its reply, and output up to the high-water mark. */
 const WORKING_BYTES = 4 << 20;
@@ -99,7 +101,10 @@ export class ConnectionMemory implements MemoryConsumer {
     this.#connection.shed();
   }
 
-  /** Charges the connection's current memory use. This or another connection may be shed as a result. */
+  /**
+   * Charges the connection's current memory use. If that exhausts the budget, this or another connection is shed
+   * (disconnected).
+   */
   update(): void {
     const { receiveBuffer, sendBuffer, authInfo, identityBytes, stats } = this.#connection;
     const inputBytes = receiveBuffer.frames.heldBytes;

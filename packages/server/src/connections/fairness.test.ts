@@ -38,7 +38,7 @@ test("all requests are answered, in order on each connection", async () => {
   await bed.stop();
 });
 
-test("a light client is answered before the busy clients are finished", async () => {
+test("a client with a single request is answered before the busy clients are finished", async () => {
   const bed = await TestBed.start(settings);
   const other = await bed.client();
   const clients = await startBusyClients(bed);

@@ -1,7 +1,3 @@
-/**
- * Parks connections that arrive during a leadership transfer until the next term starts. If they were refused, their
- * clients would find the other servers in the same state, back off, and reconnect late.
- */
 import type { Clock, Timer } from "@vivarium/core/runtime";
 import type { ClientConnection } from "./client-connection.ts";
 import { PauseReason } from "./read-control.ts";
@@ -9,6 +5,11 @@ import { PauseReason } from "./read-control.ts";
 /** The longest wait for the next leader. A transfer usually takes a tenth of this. */
 const MAX_PARK_MS = 1000;
 
+/**
+ * Parks connections that arrive during a leadership transfer: they stay open but are not read until this server serves
+ * clients again. If they were refused, their clients would find the other servers in the same state, back off, and
+ * reconnect late.
+ */
 export class ParkedConnections {
   readonly #clock: Clock;
   /** Schedules the connection's input for a later turn. */

@@ -17,7 +17,10 @@ export class PendingLoad {
     if (bytes > this.#largestWriteBytes) this.#largestWriteBytes = bytes;
   }
 
-  /** Adds the weight and returns true, unless the total would exceed the limit. */
+  /**
+   * Adds a request's weight (its cost, as computed by `Backlog`) and returns true. Returns false, without adding it, if
+   * the total would exceed the limit.
+   */
   add(weight: number, limit: number): boolean {
     if (this.#weight + weight > limit) return false;
     this.#weight += weight;

@@ -37,7 +37,9 @@ export class ReadControl {
     return (this.#reasons & reason) !== 0;
   }
 
-  /** Whether requests that have already been received must also wait. */
+  /**
+   * Whether the processing of requests that were already received is paused too, and not only reading from the socket.
+   */
   get isHeldBack(): boolean {
     return (this.#reasons & HOLDS_BACK) !== 0;
   }

@@ -15,7 +15,9 @@ export interface PendingRequest {
   frame: RequestFrame | null;
   /** The size of the request in bytes. */
   size: number;
-  /** The bytes charged to `HeavyWrites`; usually 0. */
+  /**
+   * The bytes charged to `HeavyWrites`, which limits the total size of large writes in flight. 0 for other requests.
+   */
   heavyBytes: number;
   /** The error code to reply with instead of executing the request, for example when it was throttled; usually OK. */
   refusal: number;
@@ -60,7 +62,7 @@ export class ReceiveBuffer {
   readonly readControl: ReadControl;
   readonly frames: FrameBuffer;
   readonly pending = new Fifo<PendingRequest>();
-  /** The number of unanswered syncs among the pending requests, and of writes that wait for them. */
+  /** The number of pending sync requests. `heldWrites` is the number of writes that wait for them. */
   syncs = 0;
   heldWrites = 0;
   readonly load = new PendingLoad();

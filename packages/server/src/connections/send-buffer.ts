@@ -165,7 +165,10 @@ export class SendBuffer {
     this.#reportMemory();
   }
 
-  /** Called for every request, so it queries the socket only if the socket holds one of our buffers. */
+  /**
+   * Returns the size of the output that has not been sent. This runs for every request, so it queries the socket only
+   * if the socket still holds a buffer.
+   */
   #unsentBytes(): number {
     return this.#out.length + (this.#buffersInSocket.length === 0 ? 0 : this.#socket.bufferedBytes);
   }

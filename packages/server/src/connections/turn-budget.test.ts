@@ -48,7 +48,7 @@ test("long-running work can check whether the budget is exhausted", () => {
   assert.equal(budget.isExhausted(), true);
 });
 
-test("quiet turns schedule no callback", () => {
+test("an event-loop turn with little work schedules no end-of-turn callback", () => {
   const { clock, work } = setup();
   for (let i = 0; i < 9; i++) {
     assert.equal(work(0.1), true);

@@ -1,6 +1,6 @@
 import type { Clock } from "@vivarium/core/runtime";
 
-/** Milliseconds per turn for newly arrived work. */
+/** Milliseconds per event-loop turn for newly arrived work. */
 const BUDGET_MS = 4;
 /** Milliseconds per turn for each kind of deferred work. */
 const SLICE_MS = 3;

@@ -55,7 +55,7 @@ export class WatchLimit {
     const { watches, limitBytes, log } = this.#options;
     const largest = (watches.largestWatcher() ??
       unreachable("a non-empty watch table has a watcher")) as ClientConnection;
-    // The connection belongs to the previous term.
+    // The connection was closed when this server last changed its role, so only its watches remain to be removed.
     if (largest.state === "closed") return this.forget(largest);
     log.warn("closed the connection with the most watches because watches exceed watchMemoryLimit", {
       client: largest.describe(),

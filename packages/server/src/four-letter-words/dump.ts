@@ -28,8 +28,8 @@ export function* dump({ server }: FourLetterWordContext): Generator<string, void
 }
 
 /**
- * Returns a Buffer to keep the text off the heap: there may be millions of paths, and a slow reader keeps them in
- * memory for a long time.
+ * Formats paths one per line. Returns a Buffer to keep the text off the heap: there may be millions of paths, and a
+ * slow reader keeps them in memory for a long time.
  */
 function pathLines(paths: readonly string[]): Buffer {
   return Buffer.from(paths.length === 0 ? "" : `\t${paths.map(escapeControls).join("\n\t")}\n`);
@@ -42,7 +42,10 @@ function* linesOf(text: Buffer): Generator<string, void, void> {
   }
 }
 
-/** A learner does not know when sessions expire. */
+/**
+ * Lists the global sessions with their timeouts. Used on a follower or observer, which does not know when sessions
+ * expire.
+ */
 function* globalSessions(sessions: ReadonlyMap<bigint, number>): Generator<string, void, void> {
   yield `Global Sessions(${sessions.size}):\n`;
   const ids = [...sessions.keys()].sort((a, b) => (a < b ? -1 : 1));

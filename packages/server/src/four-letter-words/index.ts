@@ -36,8 +36,8 @@ interface Command {
   /** Whether the command also works while the server is not serving clients. */
   worksWhileNotServing?: boolean;
   /**
-   * Whether required authentication applies, as it does to the equivalent admin command. Set for commands that show
-   * session IDs or znode paths, or change counters.
+   * Whether the command needs authentication on a server that requires it, like the equivalent admin command. Set for
+   * commands that show session IDs or znode paths, or that change counters.
    */
   isRestricted?: boolean;
 }

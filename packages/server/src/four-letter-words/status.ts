@@ -50,7 +50,10 @@ function* connectionsOf({ server, requester }: FourLetterWordContext): Generator
   }
 }
 
-/** The number in brackets mimics Java's selector interest set: 1 while the connection is being read. */
+/**
+ * Formats one connection for `cons` and `stat`. The number in brackets mimics Java's selector interest set: it is 1
+ * while the connection is being read.
+ */
 function connectionLine(c: ClientConnection, { brief }: { brief: boolean }): string {
   const { receiveBuffer, stats, session } = c;
   const { received, sent, latency, last } = stats;

@@ -17,12 +17,12 @@ export interface EnsembleStatus {
   readonly masterId: number | null;
   /** How long this learner has been behind the leader's proposals; 0 if it is caught up or is the leader. */
   readonly lagMs: number;
-  /** In ticks. */
+  /** The settings `initLimit` and `syncLimit`, in ticks. */
   readonly initLimit: number;
   readonly syncLimit: number;
   /** The synced observers that replicate from this server; undefined if it does not serve observers. */
   readonly observers: readonly ObserverLink[] | undefined;
-  /** Undefined unless this server is the leader. */
+  /** The leader's statistics; undefined unless this server is the leader. */
   readonly leader: LeaderMetrics | undefined;
   readonly repair: RepairStatus;
 }
@@ -55,6 +55,6 @@ export interface LeaderMetrics {
   readonly syncedObservers: number;
   /** Unanswered sync requests of the leader's own clients. */
   readonly pendingSyncs: number;
-  /** In bytes; -1 before the first proposal. `toString` returns last/min/max. */
+  /** The sizes of this leader's proposals in bytes; -1 before the first proposal. `toString` returns last/min/max. */
   readonly proposalSizes: { readonly last: number; readonly min: number; readonly max: number; toString(): string };
 }

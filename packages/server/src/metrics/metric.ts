@@ -17,14 +17,14 @@ import type { Distribution } from "./summary.ts";
 
 /** The state from which metrics are read. */
 export interface MetricSource {
-  /** Null while the server is not serving clients. */
+  /** The serving server; null while it is not serving clients. */
   readonly server: ServerInService | null;
   readonly stats: ServerStats;
   readonly digestAlarm?: DigestAlarm["state"];
   readonly sessionPasswords?: SessionPasswordStatus | undefined;
-  /** Undefined on a standalone server. */
+  /** The state of this ensemble member; undefined on a standalone server. */
   readonly ensemble: EnsembleStatus | undefined;
-  /** Undefined unless this server is the leader. */
+  /** The leader's statistics; undefined unless this server is the leader. */
   readonly leader: LeaderMetrics | undefined;
   readonly quotas: QuotaSums;
 }

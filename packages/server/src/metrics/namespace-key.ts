@@ -1,6 +1,6 @@
 /**
- * A namespace is the first component of a path. Clients choose paths, so the number and length of namespaces are
- * limited.
+ * The maximum number of namespaces that are counted separately. A namespace is the first component of a path. Clients
+ * choose paths, so both the number and the length of namespaces are limited.
  */
 const MAX_NAMESPACES = 10_000;
 const MAX_NAME_LENGTH = 255;

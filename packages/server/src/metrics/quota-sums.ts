@@ -2,7 +2,8 @@ import type { ServerInService } from "../service/server-in-service.ts";
 import { namespaceKey } from "./namespace-key.ts";
 
 /**
- * The most quotas that are summed, because the scan blocks the event loop. A quota with a long path counts as several.
+ * The maximum number of quotas that are summed. It is limited because the scan blocks the event loop. A quota with a
+ * long path counts as several.
  */
 const MAX_QUOTAS = 50_000;
 const LONG_PATH = 1024;

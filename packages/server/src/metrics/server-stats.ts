@@ -48,11 +48,11 @@ export class ServerStats {
   connectionRequests = 0;
   /** ConnectRequests that resumed a session. */
   revalidations = 0;
-  /** Refused by a limit on connections or by the connection throttle. */
+  /** Connections refused by a connection limit or by the connection throttle. */
   connectionsRejected = 0;
-  /** Closed because the server was not serving. */
+  /** Connections closed because the server was not serving. */
   connectionsUnserved = 0;
-  /** Ended by their clients without closeSession. */
+  /** Connections that their clients ended without closeSession. */
   connectionsDropped = 0;
   sessionlessExpired = 0;
   /** Plaintext connections from this machine and from other machines. */

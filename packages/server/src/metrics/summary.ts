@@ -48,7 +48,7 @@ const LARGEST = 2 ** 31 - 1;
  * 3% and recording costs one increment.
  */
 export class Distribution extends Summary {
-  /** Allocated on the first measurement, because many distributions are never used. */
+  /** The histogram's bucket counts. Allocated on the first measurement, because many distributions are never used. */
   #buckets: Float64Array | null = null;
 
   override add(value: number): void {
@@ -99,7 +99,10 @@ export function quantileOf(counts: Float64Array, fraction: number): number {
   return Number.NaN;
 }
 
-/** @param value an integer below 2³¹; negative values count as 0 */
+/**
+ * Returns the index of the bucket that counts a value.
+ * @param value an integer below 2³¹; negative values count as 0
+ */
 function bucketOf(value: number): number {
   if (value < STEPS) return Math.max(value, 0);
   const power = 31 - Math.clz32(value);

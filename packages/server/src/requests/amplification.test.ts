@@ -193,7 +193,7 @@ for (const [name, read] of Object.entries({ getData: getData("/n"), multiRead: m
   });
 }
 
-test("heavy writes wait in FIFO order, even behind those of a disconnected client; light writes do not wait", async () => {
+test("large writes wait in FIFO order, even behind those of a disconnected client; small writes do not wait", async () => {
   const bed = await TestBed.start({ globalOutstandingBytes: 100_000 });
   const [gone, impatient, greedy, modest, light] = [
     await bed.client(),
@@ -223,7 +223,7 @@ test("heavy writes wait in FIFO order, even behind those of a disconnected clien
   await bed.stop();
 });
 
-test("small writes whose auth ACL entries expand to a megabyte are heavy, even behind a sync", async () => {
+test("small writes whose auth ACL entries expand to a megabyte count as large writes, even behind a sync", async () => {
   const bed = await TestBed.start({ globalOutstandingBytes: 3e6 });
   const client = await bed.client();
   await client.call(auth("digest", `${"u".repeat(130_000)}:x`));
@@ -317,7 +317,7 @@ test("throttled writes are executed after their client half-closes, even in a bu
   await bed.stop();
 });
 
-test("a session stays alive while its queued heavy writes are admitted, however long ago they arrived", async () => {
+test("a session stays alive while its queued large writes are admitted, however long ago they arrived", async () => {
   const bed = await TestBed.start({ globalOutstandingBytes: 1, globalOutstandingLimit: 2 });
   const client = await bed.client({ timeOut: 4000 });
   bed.disk.syncDelayMs = 900;

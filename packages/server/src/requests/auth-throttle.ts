@@ -16,7 +16,7 @@ const ALLOWANCE_PERIOD_MS = 60_000;
 const BURST_SECONDS = 4;
 
 export interface AuthThrottleOptions {
-  /** 0: no limit. */
+  /** The rate limit for all connections together; 0 means no limit. */
   readonly bytesPerSecond: number;
   readonly clock: Clock;
   /** Called when a waiting connection may proceed. It must call `admits` again. */
@@ -36,7 +36,7 @@ export class AuthThrottle {
   readonly #waiting = new Map<string, Map<ClientConnection, number>>();
   /** Connections whose next packet has already been charged. */
   readonly #woken = new WeakSet<ClientConnection>();
-  /** Negative if the last packet cost more than the bucket held. */
+  /** The bytes left in the token bucket. Negative if the last packet cost more than the bucket held. */
   #tokens: number;
   #filledMs: number;
   #timer: Timer | null = null;

@@ -4,13 +4,16 @@ import type { ClientConnection } from "../connections/client-connection.ts";
 import type { PendingRequest } from "../connections/receive-buffer.ts";
 import { type DataTree, PARSED_BYTE_WEIGHT, readWeight } from "../tree/index.ts";
 
-/** The weight limit: a few milliseconds of work. */
+/** The maximum weight (estimated cost) of one connection's queued requests. It equals a few milliseconds of work. */
 const FULL_WEIGHT = 8 << 20;
-/** Reached only by reads whose nodes grew a lot while they waited. */
+/**
+ * The weight at which the connection is closed. It is reached only if nodes grew much larger while reads of them were
+ * queued.
+ */
 const OVERRUN_WEIGHT = 32 * FULL_WEIGHT;
 /**
- * Estimating the cost of a getData takes nearly as long as answering it. The first reads of a connection therefore skip
- * the estimate, as long as their replies cannot exceed this total size.
+ * The first reads of a connection are admitted without a cost estimate, as long as their replies cannot exceed this
+ * total size. Estimating the cost of a getData takes nearly as long as answering it.
  */
 const UNWEIGHED_BYTES = 32 << 20;
 const SHORT_REQUEST_BYTES = 1024;

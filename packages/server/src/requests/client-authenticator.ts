@@ -217,7 +217,10 @@ export class ClientAuthenticator {
   }
 }
 
-/** An unfinished exchange keeps its state, and may keep a token both as text and parsed. */
+/**
+ * Estimates the memory of an unfinished SASL exchange: its state, and a token that it may keep both as text and in
+ * parsed form.
+ */
 function saslStateBytes(token: Uint8Array): number {
   return 4096 + 4 * token.length;
 }

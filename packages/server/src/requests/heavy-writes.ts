@@ -5,11 +5,12 @@ import type { PendingRequest } from "../connections/receive-buffer.ts";
 import type { DataTree } from "../tree/index.ts";
 
 /**
- * The largest light write. At this size, globalOutstandingLimit light writes take about as much memory as the heavy
- * writes may.
+ * The size up to which a write is "light" and bypasses {@link HeavyWrites}. Larger writes are "heavy". With the default
+ * settings, globalOutstandingLimit writes of this size take about as much memory as globalOutstandingBytes allows for
+ * heavy writes.
  */
 export const LIGHT_WRITE_BYTES = 16 << 10;
-/** A write of this size is light however little memory there is. */
+/** The lower bound of `lightWriteBytes`, which applies even if very little memory is available. */
 const MIN_LIGHT_WRITE_BYTES = 1 << 10;
 /** The encoded scheme of ACL entries that expand to all of the client's identities. */
 const AUTH_SCHEME = encode(ustring, "auth");
@@ -52,7 +53,10 @@ export interface HeavyWritesOptions {
  */
 export class HeavyWrites {
   readonly #options: HeavyWritesOptions;
-  /** Queued and woken connections, with the size of their next writes. Capacity is reserved for woken connections. */
+  /**
+   * The waiting connections, with the size of their next writes. A connection moves to `#woken` when capacity is
+   * reserved for its write.
+   */
   readonly #queue = new Map<ClientConnection, number>();
   readonly #woken = new Map<ClientConnection, number>();
   #bytes = 0;

@@ -24,9 +24,9 @@ import type { OwnedWrite, WriteHost, WritePath } from "./write-path.ts";
 const APPLY_SLICE = 16;
 
 /**
- * Transactions are normally applied with hints from the prepare step, including node digests. A wrong hint would
- * corrupt the predicted and the actual digest alike, and go unnoticed. One in this many transactions is therefore
- * applied without hints, as followers do.
+ * One in this many transactions is applied without hints, as on a follower. Hints are values precomputed by the prepare
+ * step, such as node digests. A wrong hint would corrupt both the predicted and the actual digest, and would otherwise
+ * go unnoticed.
  */
 const SAMPLE_INTERVAL = 64;
 
@@ -183,8 +183,8 @@ export class LeaderPath implements WritePath {
   }
 
   /**
-   * On a standalone server, a sync waits for all proposals. The session may have sent some of them on a lost connection
-   * and may now be checking whether they took effect.
+   * Starts a sync, and returns whether it has to wait. On a standalone server it waits for all proposals, because the
+   * session may have sent some of them on a lost connection and may now be checking whether they took effect.
    */
   sync(connection: ClientConnection, request: PendingRequest): boolean {
     const done = (): void => {
@@ -219,7 +219,10 @@ export class LeaderPath implements WritePath {
     if (!this.#isApplying) this.#notifyWaiters();
   }
 
-  /** Stops applying transactions at the end of the term. The next term handles whatever remains in the log. */
+  /**
+   * Stops applying transactions when this server stops leading. Whatever remains in the log is handled in its next
+   * role.
+   */
   stop(): void {
     this.#isStopped = true;
   }

@@ -121,8 +121,9 @@ export class RequestDispatcher {
   }
 
   /**
-   * Touches the session with the arrival time of its input. That is usually `nowMs`, and passing the same number avoids
-   * an allocation. Time spent queued behind other clients' heavy writes does not count as silence.
+   * Resets the session timeout, counted from the arrival time of the input. That is usually `nowMs`, and passing the
+   * same number avoids an allocation. Time spent waiting behind other clients' large writes does not count as client
+   * inactivity.
    */
   #touchSession(connection: ClientConnection, nowMs: number): boolean {
     const { receiveBuffer } = connection;
@@ -204,7 +205,8 @@ export class RequestDispatcher {
       receiveBuffer.load.isBlocked = !this.#backlog.admitsWrite(connection, request);
       return !receiveBuffer.load.isBlocked && this.heavyWrites.hasCapacity(connection, request, this.#reader);
     }
-    // Auth packets wait for held writes, which must run with the identities that the client had when it sent them.
+    // Auth packets wait for writes that are held behind a sync, because those writes must run with the identities that
+    // the client had when it sent them.
     receiveBuffer.load.isBlocked =
       route === "read" ? !this.#backlog.admitsRead(connection, request, this.#reader) : receiveBuffer.heldWrites > 0;
     if (receiveBuffer.load.isBlocked) return false;

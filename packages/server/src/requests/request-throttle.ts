@@ -95,7 +95,7 @@ export class RequestThrottle {
     this.#orphans++;
   }
 
-  /** Called when an orphaned write is applied or abandoned. */
+  /** Called when a write whose connection has closed is applied or abandoned. See {@link orphaned}. */
   orphanEnded(): void {
     this.#orphans--;
   }
@@ -119,7 +119,10 @@ export class RequestThrottle {
     readControl.pause(PauseReason.limits);
   }
 
-  /** A connection with nothing pending may always send one request, unless `requestThrottleMaxRequests` is reached. */
+  /**
+   * Whether the limits on outstanding requests require this connection to wait. A connection with nothing pending may
+   * always send one request, unless `requestThrottleMaxRequests` is reached.
+   */
   #isFullFor(connection: ClientConnection): boolean {
     const { globalOutstandingLimit, requestThrottleMaxRequests } = this.#limits;
     if (requestThrottleMaxRequests > 0 && this.#inProcess >= requestThrottleMaxRequests) return true;
@@ -140,7 +143,7 @@ export class RequestThrottle {
 
   /** The next connection that can be read again, if there is one. */
   next(): ClientConnection | undefined {
-    // The common case.
+    // Fast path: usually no connection is waiting.
     if (this.#ready.size === 0 && this.#queue.size === 0) return undefined;
     return this.#nextOf(this.#ready) ?? this.#nextOf(this.#queue);
   }

@@ -4,7 +4,10 @@ import { OpCode } from "@vivarium/core/protocol";
 export type Route = "read" | "write" | "auth" | "sasl" | "unimplemented";
 
 const LOWEST_TYPE = OpCode.closeSession;
-/** An array rather than a Map, because it is read twice per request. */
+/**
+ * The route of each request type, indexed by `type - LOWEST_TYPE`. It is an array rather than a Map because it is read
+ * twice per request.
+ */
 const routes: Route[] = [];
 for (const type of [
   OpCode.exists,

@@ -23,7 +23,7 @@ export interface TrafficMonitor {
   /** Whether clients may send trace context. */
   readonly acceptsTraceContext: boolean;
   /**
-   * Called when a term starts.
+   * Called each time the server starts serving clients in a new role (a term).
    * @returns the read function to use during the term
    */
   beginTerm(host: TrafficHost): Read;

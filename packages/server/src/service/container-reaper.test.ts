@@ -6,7 +6,7 @@ import { create, createContainer, createTTL, exists, remove, setData } from "@vi
 import { TestBed } from "./testing/test-bed.ts";
 
 const CHECK_MS = 60_000;
-/** Longer than any test, so that sessions do not end in the middle of it. */
+/** Settings that allow a session timeout longer than any test, so that no session expires during a test. */
 const LONG_SESSION_SETTINGS = { tickTime: 1000, maxSessionTimeout: 10 * CHECK_MS };
 
 test("a container is deleted at the next check after its last child is deleted, but not if it never had a child", async () => {

@@ -42,7 +42,10 @@ const ZLIB_CRC_MIN_BYTES = 256;
 /** The minimum interval between log messages about digest mismatches. */
 const MISMATCH_LOG_INTERVAL_MS = 60_000;
 
-/** Discarding a tree of this size forces a garbage collection. V8 would start one only after another 64 MiB. */
+/**
+ * Discarding a tree of at least this size forces a garbage collection. V8 would otherwise start one only after another
+ * 64 MiB is allocated.
+ */
 const COLLECTED_TREE_BYTES = 8 << 20;
 
 /**

@@ -1,4 +1,4 @@
-/** The digest alarm of one server: opened by a mismatch, closed by other members or by the operator. */
+/** Options for {@link DigestAlarm}. */
 import { join } from "node:path";
 import { type Zxid, zxidHex } from "@vivarium/core/protocol";
 import type { Disk, Logger } from "@vivarium/core/runtime";
@@ -16,7 +16,7 @@ export interface DigestAlarmOptions {
   /** The snapshot directory. */
   readonly directory: string;
   readonly logger: Logger;
-  /** False with `digest.onMismatch=log` or without digests: the alarm never opens. */
+  /** Whether the alarm can open. False with `digest.onMismatch=log` or `digest.enabled=false`. */
   readonly isEnabled: boolean;
   /** Called when the alarm file cannot be written. Shuts the server down. */
   onFatal(message: string, error: Error): void;
@@ -91,7 +91,7 @@ export class DigestAlarm {
     return this.#options.isEnabled;
   }
 
-  /** Other members had the same digest at `zxid`. Closes the alarm unless a difference was seen later. */
+  /** Records that other members had the same digest at `zxid`. Closes the alarm unless a difference was seen later. */
   confirm(zxid: Zxid, evidence: string): void {
     if (this.state !== "quarantined" && zxid >= this.#latestZxid) this.close(evidence);
   }

@@ -9,11 +9,17 @@ import type { ServerConfig } from "../config/index.ts";
 const GROWTH_BYTES_PER_MS = 1 << 20;
 const MIN_INTERVAL_MS = 20;
 const MAX_INTERVAL_MS = 1000;
-/** With more headroom than this, the timer alone is enough. */
+/**
+ * While the process is at least this far below the garbage collection threshold, memory is checked only by the timer,
+ * and not also as buffers are allocated and freed.
+ */
 const NEAR_BYTES = 512 << 20;
 /** Garbage is collected when the allocated memory has grown by this share of the limit, or by the minimum below. */
 const GARBAGE_SHARE = 0.04;
-/** Larger than V8's young generation, which V8 collects promptly on its own. */
+/**
+ * The minimum growth that triggers a collection. It is larger than V8's young generation, which V8 collects promptly on
+ * its own.
+ */
 const MIN_GARBAGE_BYTES = 20 << 20;
 /** After a garbage collection, the next one is delayed by this multiple of its duration. */
 const COOLDOWN_FACTOR = 3;
@@ -27,7 +33,8 @@ export interface MemoryMonitorOptions {
 }
 
 /**
- * Keeps the limit of the memory budget in line with the configuration and the container, and logs what is shed.
+ * Adjusts the limit of the memory budget to the configuration and the container's memory limit, and logs each consumer
+ * that is disconnected to free memory.
  *
  * It also collects garbage while the process is close to its limit. V8 does not know `memoryLimit`, and lets dropped
  * buffers and watches pile up to several times the live data.

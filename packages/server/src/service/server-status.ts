@@ -10,7 +10,7 @@ import type { DigestAlarm } from "./digest-alarm.ts";
 import type { ServerInService } from "./server-in-service.ts";
 
 export interface ServerStatus {
-  /** Null while the server is not serving clients. */
+  /** The serving server; null while it is not serving clients. */
   readonly server: ServerInService | null;
   /** The counters and distributions behind the metrics. */
   readonly stats: ServerStats;
@@ -22,11 +22,11 @@ export interface ServerStatus {
   readonly outOfService?: string | undefined;
   /** The state of the digest alarm; see docs/digests.md. */
   readonly digestAlarm: DigestAlarm["state"];
-  /** Undefined on a standalone server. */
+  /** The state of this ensemble member; undefined on a standalone server. */
   readonly ensemble?: EnsembleStatus;
-  /** Null until the server has a cluster ID; see docs/cluster-identity.md. */
+  /** The cluster ID (see docs/cluster-identity.md); null until the server has one. */
   readonly clusterId: ClusterId | null;
-  /** Undefined until the data is loaded. */
+  /** Which session passwords the server issues and accepts; undefined until the data is loaded. */
   readonly sessionPasswords?: SessionPasswordStatus | undefined;
   /** The ID from the myid file; 0 on a standalone server. */
   readonly serverId: number;

@@ -21,7 +21,7 @@ import { supervised, supervisedEnvironment } from "./supervised-environment.ts";
 import { Termination } from "./termination.ts";
 import { ZooKeeperServer } from "./zookeeper-server.ts";
 
-/** A standalone server has no myid. Like Apache ZooKeeper, it issues session IDs as server 1. */
+/** The server ID in the session IDs of a standalone server, which has no myid file. Apache ZooKeeper also uses 1. */
 const STANDALONE_SERVER_ID = 1;
 
 export interface StandaloneServerOptions {

@@ -62,8 +62,9 @@ export interface ZooKeeperServerOptions {
 }
 
 /**
- * Serves clients for one term as standalone server, leader, follower or observer. The roles differ only in how they
- * handle writes (`WritePath`) and track sessions (`SessionPolicy`), and both are injected.
+ * Serves clients for one term: a period in which this server is continuously a standalone server, leader, follower or
+ * observer. The roles differ only in how they handle writes (`WritePath`) and track sessions (`SessionPolicy`), and
+ * both are injected.
  *
  *   ClientListener ─► SessionEstablisher ─► WritePath (prepare here, or forward to the leader) ─► commit ─► tree
  *                  └► RequestDispatcher ──┴► reads, directly from the tree

@@ -1,11 +1,17 @@
-/** Listening time: monotonic time without a server's stalls. */
+/**
+ * Listening time is monotonic time minus the periods in which the server was stalled and could not read from its
+ * clients.
+ */
 /** The read-only side of a {@link ListeningClock}. */
 export type ListeningTime = Pick<ListeningClock, "at" | "stalledMs">;
 
 /** The listening time of a server that never stalls: the monotonic time itself. */
 export const NEVER_STALLED: ListeningTime = { at: (monotonicMs) => monotonicMs, stalledMs: () => 0 };
 
-/** Timers are not precise to the millisecond. With a tiny `tickTime`, that alone would otherwise stretch every timeout. */
+/**
+ * The lower bound of `maxGapMs`. Timers are not precise to the millisecond, so with a very small `tickTime` normal
+ * timer delays would otherwise count as stalls and lengthen every timeout.
+ */
 const MIN_GAP_MS = 10;
 
 /**

@@ -25,8 +25,8 @@ export interface SessionCloserHost {
 
 /**
  * Proposes closeSession transactions for expired, orphaned and administratively closed sessions. Such a transaction
- * lists all ephemerals of its session and can reach 60 MB. Large ones therefore wait while `globalOutstandingBytes` of
- * them are in flight, like heavy client writes.
+ * lists all ephemerals of its session and can reach 60 MB. Like large client writes, a large one therefore waits while
+ * `globalOutstandingBytes` of such transactions are in flight.
  */
 export class SessionCloser {
   readonly #host: SessionCloserHost;

@@ -8,7 +8,10 @@ import { readEpochs, readSessionSecret, type StoredSessionSecret, writeSessionSe
 
 const SECRET_BYTES = 32;
 
-/** A server's first session ID is its start time in milliseconds, shifted by 16 bits. This is one second of that. */
+/**
+ * The range of session IDs that corresponds to one second. A server's first session ID is its start time in
+ * milliseconds, shifted left by 16 bits.
+ */
 const SESSION_IDS_PER_SECOND = 1000n << 16n;
 
 /** How a server or ensemble moves to secret passwords without losing a session. */
@@ -19,7 +22,7 @@ export interface SessionSecretOptions {
   readonly config: ServerConfig;
   readonly environment: ServerEnvironment;
   readonly logger: Logger;
-  /** Must be loaded. */
+  /** The server's database, which must already be loaded. */
   readonly database: Database;
   readonly passwords: SessionPasswords;
 }
@@ -131,8 +134,8 @@ export class SessionSecret {
 
   /**
    * Whether another program, such as Apache ZooKeeper, has opened a session since this standalone server last started.
-   * Epochs do not reveal that. But the other program's IDs start from its own, later start time, while this server's
-   * IDs grow by at most one per transaction.
+   * The epoch does not reveal that, but the session IDs do: this server's IDs grow by at most one per transaction,
+   * while the other program's IDs start from its later start time.
    */
   #hasForeignSession({ start }: StoredSessionSecret): boolean {
     if (start === undefined) return false;

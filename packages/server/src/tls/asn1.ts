@@ -1,7 +1,7 @@
 /** Checked access to the values that asn1js decodes. Every function throws an Error if the input is malformed. */
 import { type AsnType, Constructed, fromBER, ObjectIdentifier, OctetString } from "asn1js";
 
-/** asn1js allows 10,000 values by default, which a large trust store exceeds. */
+/** The maximum number of decoded values. The default of asn1js, 10,000, is too low for a large trust store. */
 const MAX_NODES = 1_000_000;
 const CONTEXT_SPECIFIC = 3;
 

@@ -25,7 +25,10 @@ const IP_ADDRESS = 7;
 /** The tags of the string types. The classes of asn1js are too broad: its `Utf8String` also covers TIME, for example. */
 const StringTag = { utf8: 0x0c, printable: 0x13, teletex: 0x14, ia5: 0x16, bmp: 0x1e } as const;
 
-/** @param certificate a DER certificate that OpenSSL has already parsed */
+/**
+ * Returns the subject and the subject alternative names of a certificate.
+ * @param certificate a DER certificate that OpenSSL has already parsed
+ */
 export function certificateNames(certificate: Uint8Array): PeerCertificate {
   const fields = elementsOf(elementsOf(decode(certificate))[0]);
   // The version field [0] comes first, but version 1 certificates omit it.
@@ -80,7 +83,7 @@ function alternativeNames(fields: readonly AsnType[]): PeerCertificate["alternat
   });
 }
 
-/** Java does not abbreviate the zero groups of an IPv6 address. */
+/** Formats an IP address as Java does, without abbreviating the zero groups of an IPv6 address. */
 function formatAddress(bytes: Buffer): string {
   if (bytes.length === 4) return bytes.join(".");
   return (bytes.toString("hex").match(/.{4}/g) ?? []).map((group) => Number.parseInt(group, 16).toString(16)).join(":");

@@ -5,8 +5,8 @@ import { createSecureContext, getCiphers } from "node:tls";
 import { StoreError } from "./store-error.ts";
 
 /**
- * In order of preference. All have forward secrecy and authenticated encryption. CBC suites must be enabled with
- * `ciphersuites`.
+ * The default cipher suites, in order of preference. All have forward secrecy and authenticated encryption. CBC suites
+ * must be enabled with `ciphersuites`.
  */
 export const DEFAULT_CIPHER_SUITES = [
   "TLS_AES_256_GCM_SHA384",
@@ -30,8 +30,8 @@ export function opensslCiphers(names: readonly string[]): string {
 }
 
 /**
- * `getCiphers()` omits some supported suites, depending on the Node.js version, so this tries the name. The pattern
- * excludes OpenSSL's group keywords, which have no dash.
+ * Whether OpenSSL accepts a cipher suite name. This is needed because `getCiphers()` omits some supported suites,
+ * depending on the Node.js version. The pattern excludes OpenSSL's group keywords, which have no dash.
  */
 function isAcceptedByOpenssl(cipher: string): boolean {
   try {

@@ -23,10 +23,13 @@ const UNKNOWN_ISSUER_CODES: ReadonlySet<string> = new Set([
   "SELF_SIGNED_CERT_IN_CHAIN",
 ]);
 
-/** The HTTP ports need the names for every request, so they are decoded only once. */
+/** Caches the decoded certificate names of each socket, because the HTTP ports need them for every request. */
 const namesBySocket = new WeakMap<TLSSocket, PeerCertificate>();
 
-/** `getPeerCertificate` returns an empty object if there is no certificate, and null if the socket is closed. */
+/**
+ * Returns the peer's DER certificate, if any. `getPeerCertificate` returns an empty object if there is no certificate,
+ * and null if the socket is closed.
+ */
 const rawCertificateOf = (secured: TLSSocket): Buffer | undefined => secured.getPeerCertificate()?.raw;
 
 /** Returns the names in the peer's certificate, or null if it presented none. @throws Error if they cannot be decoded */

@@ -87,7 +87,7 @@ export class HostCheck {
   }
 }
 
-/** An IPv6 address has many spellings, and may carry a zone. */
+/** Normalizes an IP address for comparison. An IPv6 address has many spellings, and may carry a zone. */
 function canonical(address: string): string {
   return isIP(address) === 6
     ? new SocketAddress({ address: address.replace(/%.*/, ""), family: "ipv6" }).address

@@ -15,8 +15,8 @@ export const systemResolver: HostResolver = {
   },
 
   /**
-   * Neither call is enough alone. `lookupService` returns one name, the canonical one. `reverse` returns every PTR
-   * record, but omits the canonical name of a line in /etc/hosts that has aliases.
+   * Combines two lookups, because each misses some names. `lookupService` returns only the canonical name. `reverse`
+   * returns every PTR record, but omits the canonical name of a line in /etc/hosts that has aliases.
    */
   async namesOf(address) {
     const results = await Promise.allSettled([

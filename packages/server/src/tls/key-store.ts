@@ -61,8 +61,8 @@ async function readEntries(bytes: Buffer, password: string): Promise<StoredEntri
 }
 
 /**
- * PEM does not mark certificates as trusted. Apache ZooKeeper trusts every certificate in a PEM trust store, even if
- * the file also has a key.
+ * Reads a PEM file. PEM does not mark certificates as trusted, so all of them are treated as trusted, as in Apache
+ * ZooKeeper, even if the file also has a key.
  */
 function readPem(text: string, passphrase: string): StoredEntries {
   const blocks = (kind: string) =>

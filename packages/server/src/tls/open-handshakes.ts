@@ -10,7 +10,7 @@ export interface OpenHandshakesOptions {
   readonly config: ServerConfig;
   readonly clock: Clock;
   readonly logger: Logger;
-  /** For host name verification. Default: the operating system. */
+  /** The DNS resolver for host name verification. Default: the operating system's resolver. */
   readonly resolver?: HostResolver;
 }
 
@@ -69,7 +69,10 @@ export async function openHandshakes(options: OpenHandshakesOptions): Promise<Ha
   }
 }
 
-/** As in Apache ZooKeeper, `hostnameVerification=false` also switches off the verification of callers. */
+/**
+ * Whether the host names of connecting peers are verified. As in Apache ZooKeeper, `hostnameVerification=false` also
+ * disables this check.
+ */
 function verifiesCallers({ hostnameVerification, clientHostnameVerification }: TlsSettings): boolean {
   return hostnameVerification && clientHostnameVerification;
 }

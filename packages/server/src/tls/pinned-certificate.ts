@@ -56,7 +56,9 @@ function hasUsableExtensions({ raw }: X509Certificate): boolean {
   }
 }
 
-/** Asks OpenSSL, because the minimum key size depends on its security level. */
+/**
+ * Whether OpenSSL considers the certificate's key too small. The minimum key size depends on OpenSSL's security level.
+ */
 function hasWeakKey(certificate: X509Certificate): boolean {
   try {
     createSecureContext({ cert: certificate.toString() });

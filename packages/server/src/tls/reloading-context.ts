@@ -4,7 +4,10 @@ import type { Clock, Logger, Timer } from "@vivarium/core/runtime";
 import { RevocationChecker } from "./revocation-checker.ts";
 import { filesOf, loadContext, type TlsContext, type TlsFiles } from "./tls-context.ts";
 
-/** The files are polled, because change notifications miss the symlink swaps with which Kubernetes updates secrets. */
+/**
+ * The interval at which the files are checked for changes. They are polled because change notifications miss the
+ * symlink swaps with which Kubernetes updates secrets.
+ */
 const POLL_INTERVAL_MS = 2000;
 
 export interface ReloadingContextOptions {

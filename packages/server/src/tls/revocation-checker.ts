@@ -15,8 +15,9 @@ export interface RevocationCheckerOptions {
 /** The timeout of an OCSP request, during which the handshake waits. */
 const REQUEST_TIMEOUT_MS = 4_000;
 /**
- * Real responses have a few kilobytes. A response is decoded before its signature is verified, and asn1js needs quadratic
- * time for a long OID: a forged response of 64 KiB would block the event loop for half a second.
+ * The maximum size of an OCSP response. Real responses have a few kilobytes. A response is decoded before its signature
+ * is verified, and asn1js needs quadratic time for a long OID: a forged response of 64 KiB would block the event loop
+ * for half a second.
  */
 const MAX_RESPONSE_BYTES = 16 * 1024;
 /**
@@ -25,7 +26,7 @@ const MAX_RESPONSE_BYTES = 16 * 1024;
  */
 const MAX_CACHE_AGE_MS = 5 * 60 * 1000;
 const MAX_CACHE_ENTRIES = 10_000;
-/** Longer than any legitimate chain. */
+/** The maximum number of certificates in a chain. No legitimate chain is that long. */
 const MAX_CHAIN = 8;
 
 interface CacheEntry {

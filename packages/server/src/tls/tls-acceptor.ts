@@ -120,10 +120,12 @@ function connectionKey({ remoteAddress, remotePort, localAddress, localPort }: S
 }
 
 /**
- * As in Java, every certificate in the trust store is a trust anchor. `tls.Server` ignores `allowPartialTrustChain`, so
- * intermediate CAs are marked as trusted here, and `clientCertificateProblem` handles trusted leaf certificates.
+ * Builds the options of the `tls.Server` so that, as in Java, every certificate in the trust store is a trust anchor.
+ * `tls.Server` ignores `allowPartialTrustChain`, so intermediate CAs are marked as trusted here, and
+ * `clientCertificateProblem` handles trusted leaf certificates.
  *
- * OpenSSL does not check the validity period or purpose of a marked CA, so only a CA that passes those checks is marked.
+ * OpenSSL does not check the validity period or purpose of a marked CA, so only a CA that passes those checks is
+ * marked.
  */
 function serverOptions({ options, trusted }: TlsContext, nowMs: number): SecureContextOptions {
   const ca = trusted.map((certificate) => {

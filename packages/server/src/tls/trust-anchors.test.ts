@@ -33,7 +33,12 @@ type Case = readonly [
 const cases: readonly Case[] = [
   ["a leaf of a trusted intermediate CA", intermediate, [leaf], true],
   ["a leaf of a trusted intermediate CA, with its full chain", intermediate, [leaf, intermediate, root], true],
-  ["a leaf of that CA's untrusted root", intermediate, [issue("other", { issuer: root }), root], false],
+  [
+    "a leaf issued by the root CA when only the intermediate CA is trusted",
+    intermediate,
+    [issue("other", { issuer: root }), root],
+    false,
+  ],
   ["an expired leaf of a trusted intermediate CA", intermediate, [expired], false],
   ["a leaf of a trusted intermediate CA that is not for client authentication", intermediate, [wrongPurpose], false],
   ["a leaf of an expired intermediate CA", expiredCa, [issue("other", { issuer: expiredCa })], false],

@@ -8,7 +8,10 @@ import { identityOf, nameOf, pathsOf } from "./request-hook.ts";
 
 /** Exempt requests: those that a client needs to keep or close its session and to restore its watches. */
 const exempt = new Set<number>([OpCode.ping, OpCode.closeSession, OpCode.setWatches, OpCode.setWatches2]);
-/** Clients ping after a third of their timeout, and disconnect after two thirds without a response. */
+/**
+ * The longest delay of a request, as a fraction of the session timeout. Clients ping after a third of their timeout,
+ * and disconnect after two thirds without a response.
+ */
 const SHARE_OF_TIMEOUT = 1 / 4;
 
 /**

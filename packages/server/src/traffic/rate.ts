@@ -5,9 +5,9 @@ import { identityOf, nameOf } from "./request-hook.ts";
 const BURST_MS = 1000;
 
 /**
- * One rateLimit.X rule and its usage per account, using the generic cell rate algorithm (GCRA). Each account stores one
- * number: the time at which its admitted requests would have finished at the rule's rate. Bursts of one second's worth
- * are allowed.
+ * One rateLimit.X rule and its usage, tracked with the generic cell rate algorithm (GCRA). Usage is kept per account:
+ * one identity, or all clients together if the rule names no identity. Each account stores one number: the time at
+ * which its admitted requests would have finished at the rule's rate. Bursts of one second's worth are allowed.
  */
 export class Rate {
   readonly rule: RateRule;

@@ -29,7 +29,7 @@ export interface TopOptions {
   readonly sampleRate?: number;
 }
 
-/** The average gap doubles after this many samples. */
+/** The average number of requests between two samples (the stride) doubles after this many samples. */
 const SAMPLES_PER_STRIDE = 2000;
 const MAX_STRIDE = 2 ** 30;
 /** The maximum rows for paths and for clients. At the limit, the less busy half is discarded. */

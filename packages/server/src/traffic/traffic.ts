@@ -25,7 +25,7 @@ interface TrafficOptions {
 }
 
 /**
- * Runs the per-request features of one server, across all its terms.
+ * Runs the per-request features of one server. The same instance is used across role changes.
  *
  *   onRequest ─► RateLimits ─► each RequestHook (sampling, tracing) ─► … ─► onResponse ─► the hooks' callbacks
  *   read, applied ─► NamespaceBytes

@@ -41,7 +41,9 @@ export type AuditFormat = (event: AuditEvent, atMs: number) => string;
 /** The logger name that the appender in Apache's conf/logback.xml writes. */
 const LOGGER = "o.a.z.a.Slf4jAuditLogger";
 
-/** Apache's format, except that control characters are escaped, so that a client cannot forge a line. */
+/**
+ * Formats an event as Apache does, except that control characters are escaped, so that a client cannot forge a line.
+ */
 export const apacheFormat: AuditFormat = (event, atMs) => {
   const level = event.result === "failure" ? "ERROR" : "INFO";
   const fields = fieldsOf(event).map(([name, value]) => `${name}=${escapeControls(value)}`);

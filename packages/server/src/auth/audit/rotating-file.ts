@@ -43,7 +43,7 @@ export class RotatingFile {
     return file;
   }
 
-  /** `line` must include its newline. */
+  /** Queues a line for writing. `line` must include its newline. */
   write(line: string): void {
     if (this.#bufferedChars + line.length > MAX_BUFFERED_CHARS) {
       this.#droppedLines++;
@@ -90,7 +90,9 @@ export class RotatingFile {
     return this.#file;
   }
 
-  /** If a rotation fails halfway, the next write resumes it. */
+  /**
+   * Closes the file and renames it and its predecessors. If this fails halfway, the next write resumes the rotation.
+   */
   async #rotate(): Promise<void> {
     const { disk } = this.#options;
     const file = this.#file;
