@@ -47,7 +47,7 @@ const garbage = [
 ];
 
 for (const { name, bytes, election } of garbage) {
-  test(`${name} on the quorum and the election port`, async () => {
+  test(`the leader logs a warning and keeps serving when it receives ${name} on its quorum and election ports`, async () => {
     const ensemble = await Ensemble.start();
     const { leader } = ensemble;
     for (const port of [QUORUM_PORT, ELECTION_PORT]) dial(ensemble, leader, port).write(bytes);

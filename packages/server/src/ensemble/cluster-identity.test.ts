@@ -1,4 +1,7 @@
-/** Members of different histories never merge, and members of one history are never refused. */
+/**
+ * Tests that members with different transaction histories never merge, and that members with the same history are never
+ * refused. A "fork" is a member whose history has diverged from the cluster's.
+ */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { CreateMode, zxidEpoch } from "@vivarium/core/protocol";
@@ -188,7 +191,7 @@ test("a fork in a later epoch neither wins the next election nor raises the epoc
   await ensemble.end();
 });
 
-test("an uncommitted tail is still truncated", async () => {
+test("a former leader with uncommitted proposals at the end of its log is truncated and rejoins, instead of being refused as a fork", async () => {
   const ensemble = await Ensemble.start();
   const old = ensemble.leader;
   await write(ensemble, ["/committed"]);
@@ -467,7 +470,7 @@ test("a healthy member does not vote for the leader of another cluster, which wo
   await ensemble.end();
 });
 
-test("a standalone server continues a new history with its ID, above the old zxids", async () => {
+test("a recovered member that runs standalone keeps its new cluster ID, and uses zxids above the old ones", async () => {
   const ensemble = await Ensemble.start(RECONFIG);
   const member = ensemble.member(1);
   await write(ensemble, ["/old"], member);

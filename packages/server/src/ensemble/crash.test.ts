@@ -190,7 +190,7 @@ async function untilLogged(ensemble: Ensemble, member: Member, pattern: RegExp):
   return lines().map(({ fields }) => String(fields["reason"]));
 }
 
-test("the ensemble recovers from repeated leader power failures, whenever the old leader restarts", async () => {
+test("the ensemble recovers from repeated leader power failures, however soon the old leader restarts", async () => {
   const ensemble = await Ensemble.start();
   for (let round = 0; round < 12; round++) {
     await write(await ensemble.client(ensemble.leader), 3, `r${round}-`);

@@ -137,7 +137,7 @@ test("no member is quarantined if all three trees differ", async (t) => {
   assert.ok(ensemble.up.every((member) => member.role !== null && alarmOf(member) !== "closed"));
 });
 
-test("the comparison uses the nodes, not the running digest", async (t) => {
+test("a member with a wrong running digest but correct nodes is not quarantined, because the comparison recomputes the digest", async (t) => {
   const ensemble = await start(t);
   const [follower] = ensemble.followers as [Member];
   follower.tree.nodes.treeDigest.add(1);

@@ -50,7 +50,8 @@ export class DigestParticipant {
     const { tree } = this.#peer.database;
     const comparison: Comparison = { zxid, scan: null, localDigest: null, reports: null };
     this.#comparison = comparison;
-    // Counter 0 is the beginning of the epoch, which every serving member has reached without a transaction.
+    // A zxid with counter 0 marks the start of the epoch. It has no transaction, so every serving member has already
+    // reached it.
     const isReached = tree.lastProcessedZxid >= zxid || zxidCounter(zxid) === 0;
     if (isReached || !tree.digestEnabled) this.#beginScan(comparison);
     else tree.digests.whenApplied(zxid, () => this.#beginScan(comparison));
@@ -87,7 +88,7 @@ export class DigestParticipant {
     if (digestAlarm.state === "closed") return;
     this.#requestAfter(config.tickTimeMs);
     if (this.#channel !== null) {
-      // A new comparison would abandon a scan that is still running.
+      // Do not request a comparison while a scan is running, because the new comparison would cancel that scan.
       if ((this.#comparison?.scan ?? null) === null) this.#channel.request();
     } else if (zxidEpoch(tree.digests.matchedZxid) === this.#epoch) {
       digestAlarm.confirm(
@@ -97,7 +98,10 @@ export class DigestParticipant {
     }
   }
 
-  /** May run while a transaction is being applied, so everything but opening the scan is deferred. */
+  /**
+   * Opens a scan of the tree that recomputes its digest. This may be called while a transaction is being applied, so
+   * the scanning itself is deferred.
+   */
   #beginScan(comparison: Comparison): void {
     const { tree } = this.#peer.database;
     const hasDigest = tree.digestEnabled && !tree.digests.isFuzzy && tree.lastProcessedZxid <= comparison.zxid;

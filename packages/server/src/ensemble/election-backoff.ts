@@ -2,7 +2,7 @@ import { Role } from "@vivarium/core/protocol";
 import type { Clock, Random } from "@vivarium/core/runtime";
 import type { Membership } from "../zab/index.ts";
 
-/** The bounds of the backoff. It applies once two terms in a row have ended without a reset. */
+/** The bounds of the delay before an election. There is no delay after the first term that ends following a reset. */
 const MIN_PAUSE_MS = 10;
 const MAX_PAUSE_MS = 1000;
 

@@ -74,7 +74,8 @@ export class ElectionDriver {
     this.#membership = membership;
     this.#voter = voter;
     this.#now = () => environment.clock.monotonicMs();
-    // Long enough for the declined leader to give up, and for another one to be established.
+    // How long a declined vote is ignored: long enough for that leader to time out, and for another leader to be
+    // established.
     this.#declineMs = 2 * settings.timeouts.initTimeoutMs;
     const log = new LogThrottle({ logger, now: () => environment.clock.monotonicMs() });
     const { timeouts } = settings;
@@ -121,7 +122,10 @@ export class ElectionDriver {
     return this.#machine.historyOf(serverId);
   }
 
-  /** Whether every other voter has reported this leader while this server abstains. */
+  /**
+   * Whether every other voter has named `leader` as its leader in an election notification. Used while this server
+   * abstains from voting.
+   */
   isUnanimous(leader: number): boolean {
     return this.#machine.isUnanimous(leader);
   }

@@ -2,8 +2,9 @@ import type { ServerConfig } from "../config/index.ts";
 import type { Rules } from "../zab/index.ts";
 
 /**
- * A closeSession transaction lists all ephemeral nodes of the session, so it can be far larger than any request
- * (jute.maxbuffer). A learner that rejected such a packet could never follow the leader.
+ * The lowest limit on the size of a packet from another server. A closeSession transaction lists all ephemeral nodes of
+ * the session, so it can be far larger than any request (jute.maxbuffer). A learner that rejected such a packet could
+ * never follow the leader.
  */
 const MAX_PACKET_BYTES = 64 << 20;
 const PACKET_HEADER_BYTES = 4096;
@@ -12,7 +13,7 @@ const PACKET_HEADER_BYTES = 4096;
 export interface EnsembleSettings {
   /** The ZAB safety rules. All are enabled, except in tests that show which failure each rule prevents. */
   readonly rules: Rules;
-  /** In ticks. */
+  /** The initLimit and syncLimit settings, in ticks. */
   readonly initLimit: number;
   readonly syncLimit: number;
   readonly leaderServes: boolean;
@@ -53,7 +54,11 @@ export interface EnsembleSettings {
   };
 }
 
-/** @param config must have `isDistributed` set, which guarantees initLimit and syncLimit */
+/**
+ * Derives the ensemble settings from the server configuration.
+ *
+ * @param config must have `isDistributed` set, which guarantees that initLimit and syncLimit are defined
+ */
 export function ensembleSettings(config: ServerConfig, rules: Rules): EnsembleSettings {
   const { initLimit = 0, syncLimit = 0, tickTimeMs } = config;
   return {

@@ -1,6 +1,6 @@
 /**
- * Limits the rate of the heartbeats that a server sends during a long synchronous step. The interval is half of the
- * failure detector's default margin.
+ * Limits the rate of the heartbeats that a server sends while a long synchronous operation blocks its event loop. The
+ * interval is an eighth of a tick, which is half of the extra delay that the failure detector tolerates by default.
  */
 export class HeartbeatSchedule {
   readonly #intervalMs: number;

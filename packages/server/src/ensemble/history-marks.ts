@@ -16,8 +16,8 @@ export function recentMark(log: CommittedLog, zxid: Zxid): TxnMark | null {
 }
 
 /**
- * Old log files may be purged, be damaged or end in a gap. In those cases the history is unknown, which does not
- * indicate a fork.
+ * Converts an error from reading the log into null, which means "history unknown". Old log files may be purged, be
+ * damaged or end in a gap, and none of that shows that two histories have diverged.
  */
 function unknownHistory(error: Error): null {
   if (error instanceof StorageError || error instanceof ProtocolError) return null;

@@ -1,4 +1,7 @@
-/** Backups and the commit point rely on `lastSafe`: it must cover what is on disk, and nothing that is only applied. */
+/**
+ * Tests `lastSafe`, the last zxid that is both applied and on disk. Backups rely on it, so it must never include a
+ * transaction that is applied but not yet flushed.
+ */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { create } from "@vivarium/test-support";
@@ -11,7 +14,7 @@ const cases = [
 ];
 
 for (const { after, missedWrites, snapshots } of cases) {
-  test(`lastSafe waits for the next log flush after ${after}`, async () => {
+  test(`after ${after}, lastSafe does not advance until the next write is flushed to the log`, async () => {
     const ensemble = await Ensemble.start({ settings: { snapshotSizeFactor: -1 } });
     const [member] = ensemble.followers;
     assert.ok(member);

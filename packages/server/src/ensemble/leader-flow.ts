@@ -76,7 +76,8 @@ export class LeaderFlow {
   #hold(isHeld: boolean): void {
     const { peer, holdCommits } = this.#options;
     this.#poll?.cancel();
-    // This input to the state machine triggers the next `check`, after the sockets have been read.
+    // While commits are held, repeat the input periodically. Each input to the state machine triggers another `check`
+    // after the sockets have been read.
     this.#poll = isHeld ? peer.environment.clock.setTimer(POLL_MS, () => holdCommits(true)) : null;
     if (isHeld === this.#holdsCommits) return;
     this.#holdsCommits = isHeld;

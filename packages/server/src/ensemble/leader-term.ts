@@ -189,7 +189,10 @@ export class LeaderTerm implements Term {
     this.#driver.input({ type: "start" });
   }
 
-  /** Pings the learners. This bypasses the driver, which may be executing the long step that triggered the call. */
+  /**
+   * Pings the learners while a long synchronous operation blocks the event loop. This calls the state machine directly,
+   * because the driver may be executing that operation and would only queue the input.
+   */
   sendHeartbeat(): void {
     const nowMs = this.#peer.environment.clock.monotonicMs();
     if (!this.#heartbeats.isDue(nowMs)) return;

@@ -20,20 +20,23 @@ export interface LearnerConnectionsOptions {
 }
 
 /**
- * A leader opens its quorum port within milliseconds of the election, so a learner that connects too early retries
- * quickly.
+ * The retry policy for connecting to the leader. A leader opens its quorum port within milliseconds of the election, so
+ * a learner that connects too early retries quickly.
  */
 const LEADER_RETRIES = { attempts: 200, pauseMs: 5 };
 /**
- * An observer tries each follower once per round, because a follower serves observers as soon as it is synced. After
- * `ROUNDS` rounds the observer starts a new election, because the leader may have changed.
+ * The retry policy for connecting to an observer master. An observer tries each follower once per round, because a
+ * follower serves observers as soon as it is synced. After `ROUNDS` rounds the observer starts a new election, because
+ * the leader may have changed.
  */
 const SINGLE_ATTEMPT = { attempts: 1, pauseMs: 0 };
 const ROUNDS = 10;
 const ROUND_PAUSE_MS = 100;
 /** The number of bind attempts that means "retry forever". */
 const UNLIMITED_ATTEMPTS = 0;
-/** FOLLOWERINFO and OBSERVERINFO take a few hundred bytes. */
+/**
+ * The size limit for a learner's first packet, FOLLOWERINFO or OBSERVERINFO, which normally takes a few hundred bytes.
+ */
 const MAX_LEARNER_INFO_BYTES = 4096;
 
 /**

@@ -4,7 +4,10 @@ import type { PacketStream } from "../quorum-transport/index.ts";
 import type { Learner } from "../zab/index.ts";
 import type { PeerContext } from "./peer-context.ts";
 
-/** Heartbeats per tick while a sync is stored. The leader stops waiting after one tick without progress. */
+/**
+ * The number of heartbeats per tick that a learner sends while it writes the data from its sync to disk. The leader
+ * stops holding back commits for the learner after one tick without progress.
+ */
 const HEARTBEATS_PER_TICK = 4;
 
 /**

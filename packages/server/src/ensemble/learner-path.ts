@@ -26,7 +26,7 @@ interface PendingForward {
   readonly request: PendingRequest | null;
 }
 
-/** Session, cxid and type. */
+/** The size of a forwarded request's header: session ID, cxid and request type. */
 const FORWARDED_HEADER_BYTES = 16;
 
 /**

@@ -41,7 +41,10 @@ export interface LearnerStreamsOptions {
   readonly reportedSessions: Pick<ReportedSessions, "disconnected">;
 }
 
-/** For `MachineDriver`: a packet's data is borrowed until `onPacket` returns, so a packet that has to wait is copied. */
+/**
+ * The `copyInput` function for {@link MachineDriver}. A packet's data is only valid until `onPacket` returns, so a
+ * packet that has to wait in the driver's queue is copied.
+ */
 export function withCopiedPacket<Input extends { readonly type: string; readonly packet?: QuorumPacket }>(
   input: Input,
 ): Input {
@@ -66,7 +69,10 @@ export class LearnerStreams {
   readonly #deferred = new Map<Link, QuorumPacket>();
   /** The links that `throttleNonVoters` has paused. */
   readonly #paused = new Set<Link>();
-  /** The log on disk is read for one learner at a time, because each read is held in memory. */
+  /**
+   * The chain of pending reads of the log on disk. The log is read for one learner at a time, because each result is
+   * held in memory.
+   */
   #logReads: Promise<unknown> = Promise.resolve();
   #nextLink: Link = 1;
   /** The reason passed to `end`, or null while connections are accepted. */
@@ -108,8 +114,8 @@ export class LearnerStreams {
   }
 
   /**
-   * Looks up the common point at which the learner can compare its history with this server's, then passes its
-   * FOLLOWERINFO or OBSERVERINFO to the state machine.
+   * Looks up the common point: this server's last transaction at or before the learner's last zxid, where the two
+   * histories can be compared. Then passes the learner's FOLLOWERINFO or OBSERVERINFO to the state machine.
    */
   #onLearnerInfo(link: Link, packet: QuorumPacket): void {
     const { peer, work, input, followedEpoch } = this.#options;
@@ -182,7 +188,8 @@ export class LearnerStreams {
    */
   shedNonVoters(): void {
     const { peer, isVoter } = this.#options;
-    // A sync and the largest request must fit, however small the limits are.
+    // The limit always leaves space for one learner's sync and for the largest request, however small
+    // replicationMemoryLimit is.
     const limitBytes = 2 * (peer.limits.backlogBytes + peer.limits.catchUpBytes + peer.config.maxBufferBytes);
     if (this.bufferedBytes <= limitBytes) return;
     const nonVoters = [...this.#streams].filter(([link, { closeReason }]) => closeReason === null && !isVoter(link));
@@ -247,7 +254,8 @@ export class LearnerStreams {
     switch (output.type) {
       case "send":
         this.#send(output.to, output.packet);
-        // The failure detector measures from now, so a local pause before the end of the turn must not delay the ping.
+        // Write a ping immediately. The failure detector starts timing the response now, so a pause of this process
+        // before the end of the event-loop turn would be blamed on the learner.
         if (output.packet.type === QuorumPacketType.PING) this.flush();
         return;
       case "sendSnapshot":

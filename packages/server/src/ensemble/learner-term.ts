@@ -83,7 +83,10 @@ export class LearnerTerm implements Term {
   #hasUnstoredSnapshot = false;
   #isEnded = false;
   readonly #heartbeats: HeartbeatSchedule;
-  /** Set from UPTODATE on if this term only copies the data for a repair or a join. */
+  /**
+   * Decides when the copy is complete, if this term only copies the data for a repair or a join. Null in other terms,
+   * and until UPTODATE is received.
+   */
   #repairSync: RepairSync | null = null;
   #epoch = 0;
   #connectedMs = 0;
@@ -116,7 +119,8 @@ export class LearnerTerm implements Term {
     const isForwardingBehind = (this.#stream?.queuedBytes ?? 0) > this.#peer.limits.outstandingBytes;
     this.#flow?.check(this.#observerPort?.limitBuffers(isForwardingBehind) ?? 0);
     if (this.#server === null || this.#isEnded) return;
-    // The leader's snapshot is fuzzy, but every later transaction that it may contain was committed before UPTODATE.
+    // The tree is consistent now. The leader's snapshot may contain parts of later transactions (it is fuzzy), but all
+    // of those were committed before UPTODATE.
     this.#peer.database.tree.digests.markConsistent();
     this.#server.endOfTurn();
     leaveIfDiskIsBehind(this.#peer);
@@ -375,8 +379,8 @@ export class LearnerTerm implements Term {
   }
 
   /**
-   * Checks the leader's history against this server's. A refusal is final only if the leader is established; otherwise
-   * either server may be the fork.
+   * Checks the leader's history against this server's. A conflict is recorded as a permanent refusal only if a quorum
+   * already follows the leader. Until then, the leader may be the server whose history has diverged.
    */
   #verifyLeader(): void {
     const { identity, marks, rules } = this.#peer;
@@ -397,7 +401,12 @@ export class LearnerTerm implements Term {
     });
   }
 
-  /** @param refusal undefined if the leader gave no reason, which is the case for Apache and older Vivarium servers */
+  /**
+   * Handles a conflict between this server's history and the leader's. Records a final refusal, or ignores this leader
+   * for a limited time if the refusal is not final. Logs an error if `isAlarm` is set.
+   *
+   * @param refusal undefined if the leader gave no reason, which is the case for Apache and older Vivarium servers
+   */
   #onRefused(refusal: Refusal | undefined, { isAlarm }: { isAlarm: boolean }): void {
     const { identity, alarms, database, committedLog } = this.#peer;
     const { leader, peerEpoch, zxid } = this.#vote;

@@ -91,7 +91,8 @@ export class MachineDriver<Input, Output> {
       this.#drain();
     } catch (error) {
       this.stop();
-      // The caller may be reading from a peer, and would mistake a ProtocolError for malformed input from that peer.
+      // Rethrow a ProtocolError as an internal error. The caller may be reading from a peer, and would otherwise blame
+      // that peer for malformed input.
       throw error instanceof ProtocolError
         ? new InvariantError(`unexpected protocol error in a state machine: ${error.message}`)
         : error;

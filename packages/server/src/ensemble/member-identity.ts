@@ -51,14 +51,14 @@ export class MemberIdentity {
   /** Records the commit point periodically while this member serves. */
   #timer: Timer | null = null;
   #isWritingCommitPoint = false;
-  /** The files are written one at a time, in the order of the calls. */
+  /** The chain of pending file writes, which run one at a time in the order of the calls. */
   #pendingWrites: Promise<unknown> = Promise.resolve();
 
   constructor(options: MemberIdentityOptions) {
     this.#options = options;
   }
 
-  /** @throws StorageError */
+  /** Reads the cluster ID, the refusal record and the commit point from disk. @throws StorageError */
   async load(): Promise<void> {
     const { disk } = this.#options.environment;
     this.#storedClusterId = await readClusterId(disk, this.#directory);
@@ -164,7 +164,10 @@ export class MemberIdentity {
 
   // Joining a leader
 
-  /** Returns the extension fields for FOLLOWERINFO or OBSERVERINFO, except for the history. */
+  /**
+   * Returns the fields of Vivarium's extension to FOLLOWERINFO or OBSERVERINFO: the cluster ID and any recorded
+   * refusal. The Learner state machine adds the history fields.
+   */
   async learnerInfoFields(marks: HistoryMarks): Promise<Omit<QuorumExtension, "capabilities">> {
     const clusterId = this.clusterId ?? undefined;
     if (this.#refusal === null) return { clusterId };
@@ -193,7 +196,8 @@ export class MemberIdentity {
       const conflict = forkConflict(commonPoint, { atCommonPoint, committedZxid });
       if (conflict !== null) return conflict;
     }
-    // A crash during the sync must not leave the leader's data under another ID.
+    // Store the leader's cluster ID before the sync. Otherwise a crash during the sync would leave the leader's data on
+    // disk with this member's old ID.
     if (clusterId !== undefined && this.#storedClusterId !== null && this.#storedClusterId.id !== clusterId.id) {
       await this.storeClusterId({ ...clusterId, isConfirmed: false, origin: null }, 0);
     }
@@ -203,7 +207,8 @@ export class MemberIdentity {
   /** Returns the zxid of the commit point if it is after `zxid` and still in this member's log; otherwise -1. */
   async #committedAfter(zxid: Zxid, marks: HistoryMarks): Promise<Zxid> {
     const point = this.#commitPoint;
-    // An oracle may let either of two voters continue alone, which can lose the other voter's last commits by design.
+    // With an oracle (`oraclePath`), the commit point is ignored. The oracle may let either of two voters continue
+    // alone, which by design can lose the other voter's last commits.
     if (point === null || point.zxid <= zxid || this.#options.config.oraclePath !== undefined) return -1;
     return (await marks.markAt(point.zxid))?.checksum === point.checksum ? point.zxid : -1;
   }
@@ -244,7 +249,10 @@ export class MemberIdentity {
     this.#timer = environment.clock.setTimer(config.tickTimeMs, record, { background: true });
   }
 
-  /** Records the final commit point. Must be called before the uncommitted tail of the term is applied. */
+  /**
+   * Records the final commit point. Must be called before the term's logged but uncommitted entries are applied to the
+   * tree.
+   */
   endService(): void {
     if (this.#timer === null) return;
     this.#timer.cancel();
@@ -261,7 +269,7 @@ export class MemberIdentity {
     this.#write(() => writeCommitPoint(environment.disk, this.#directory, mark))
       .catch((error: Error) => {
         if (isProgrammingError(error)) return this.#options.fail("the commit point cannot be written", error);
-        // An older commit point is still valid.
+        // A failed write is not fatal, because the older commit point on disk is still valid.
         log.warn("the commit point cannot be written", { zxid: `0x${zxidHex(mark.zxid)}`, problem: error.message });
       })
       .finally(() => {

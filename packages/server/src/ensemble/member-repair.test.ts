@@ -342,7 +342,7 @@ describe("a damaged member refuses to start and changes no file", () => {
   });
 });
 
-test("an I/O error is not damage", async () => {
+test("an I/O error while reading the log fails the startup, and does not start a repair", async () => {
   const ensemble = await ensembleWithData();
   const member = ensemble.member(1);
   await member.stop();
@@ -373,7 +373,7 @@ test("when all members are damaged they wait, and undoing the repair restores ev
   await ensemble.end();
 });
 
-test("a damaged marker still keeps the member from voting", async () => {
+test("a member under repair does not vote even if its repair marker file is corrupt", async () => {
   const ensemble = await ensembleWithData();
   const [leader, damaged, other] = roles(ensemble);
   await leader.kill();
@@ -422,7 +422,7 @@ test("a leader that finds its log corrupt sends a snapshot to the learner, and w
   await ensemble.end();
 });
 
-test("the membership changes while a member is under repair", async () => {
+test("a member under repair rejoins although the membership has changed in the meantime", async () => {
   const ensemble = await ensembleWithData({ joiners: 1, settings: { reconfigEnabled: true, skipACL: "yes" } });
   const [leader, damaged, leaving] = roles(ensemble);
   const joiner = ensemble.member(4);

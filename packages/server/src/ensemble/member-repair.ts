@@ -39,7 +39,7 @@ export interface MemberRepairOptions {
   readonly database: Database;
   /** Whether this member has found a leader to copy from. */
   hasLeader(): boolean;
-  /** Whether every other voter has reported that leader. */
+  /** Whether every other voter has named `leader` as its leader in an election notification. */
   isUnanimous(leader: number): boolean;
 }
 
@@ -160,7 +160,8 @@ export class MemberRepair {
    */
   verifyCluster(cluster: ClusterId | undefined): string | null {
     const localClusterId = this.#marker?.clusterId;
-    // A provisional ID with an origin belongs to a history that began elsewhere, such as a bootstrap in progress.
+    // An unconfirmed ID is also compared if it has an origin, because its history then began elsewhere, for example in
+    // a bootstrap that is still in progress.
     const isKnown = cluster !== undefined && (cluster.isConfirmed || cluster.origin !== null);
     this.#conflict =
       localClusterId !== undefined && isKnown && cluster.id !== localClusterId
@@ -247,7 +248,10 @@ export class MemberRepair {
     });
   }
 
-  /** An earlier start without joinExistingCluster leaves an empty snapshot, which does not make the server a member. */
+  /**
+   * Whether this server has no data and has never followed a leader. An earlier start without joinExistingCluster
+   * leaves an empty snapshot, which does not count as data.
+   */
   async #isEmpty({ lastProcessedZxid }: LoadedData): Promise<boolean> {
     const { epochs, directories } = this.#options.database.storage;
     if (lastProcessedZxid > 0) return false;
@@ -280,7 +284,8 @@ export class MemberRepair {
     const { database } = this.#options;
     const loaded = await database.load();
     await database.storage.epochs.load(loaded.lastProcessedZxid);
-    // An interrupted copy may come from a leader that was never established, so each attempt starts with a snapshot.
+    // During a repair, report no data so that the leader sends a snapshot. The data from an interrupted attempt may
+    // have come from a leader that was never established.
     return this.isActive ? NO_TRUSTED_DATA : loaded;
   }
 

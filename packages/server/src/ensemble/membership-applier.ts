@@ -19,7 +19,10 @@ export interface MembershipApplierOptions {
    * use.
    */
   moveClientPort(): Promise<void>;
-  /** Rebinds the election listener in the same way. */
+  /**
+   * Rebinds the election listener to the address in this server's current `server.N` line. Waits while the new port is
+   * in use.
+   */
   moveElectionPort(): Promise<void>;
   /** Called on a fatal write error. Shuts the server down. */
   readonly fail: (message: string, error: Error) => void;
@@ -52,7 +55,10 @@ export class MembershipApplier {
   readonly #moveElectionPort: () => void;
   /** The chain of pending file writes, which run one at a time. */
   #writing: Promise<void> = Promise.resolve();
-  /** Entries that wait for a membership to be stored. They are not copied: see `releaseWatermark`. */
+  /**
+   * Log entries that wait for a membership to be stored. They need no copy, because their memory is not reused until
+   * they are logged: see `releaseWatermark`.
+   */
   readonly #delayedEntries = new Fifo<LogEntry>();
   #heldBytes = 0;
   #pendingMembershipWrites = 0;

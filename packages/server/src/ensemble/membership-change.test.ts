@@ -26,7 +26,9 @@ async function sendReconfig(
 
 const configOf = async (client: RawClient): Promise<string> => dataOf(await client.call(getData("/zookeeper/config")));
 
-/** Asserts that every member in `among` has these voters in /zookeeper/config and in its configuration files. */
+/**
+ * Asserts that every member in `membersToCheck` has these voters in /zookeeper/config and in its configuration files.
+ */
 async function assertVoters(
   ensemble: Ensemble,
   voters: readonly number[],
@@ -243,7 +245,7 @@ for (const successor of ["leads", "is killed"] as const) {
   });
 }
 
-test("observers become participants, and participants observers", async () => {
+test("a reconfig can turn an observer into a participant, and a participant into an observer", async () => {
   const ensemble = await Ensemble.start({ observers: 1, settings: RECONFIG_SETTINGS });
   const observer = ensemble.member(4);
   assert.equal(await sendReconfig(ensemble, { joiningServers: serverLine(4) }, observer), "OK");

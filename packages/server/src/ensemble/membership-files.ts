@@ -4,7 +4,10 @@ import type { Disk } from "@vivarium/core/runtime";
 import { dynamicFileText, type ServerConfig, withDynamicFile } from "../config/index.ts";
 import { readSmallFile, writeFileAtomically } from "../storage/index.ts";
 
-/** Returns null if reconfiguration is disabled or the server has no zoo.cfg. */
+/**
+ * Creates the writer of the dynamic configuration files. Returns null if reconfiguration is disabled or the server has
+ * no zoo.cfg.
+ */
 export function membershipFiles(config: ServerConfig, disk: Disk): MembershipFiles | null {
   const { file, reconfigEnabled, given, membership } = config;
   if (file === undefined || !reconfigEnabled) return null;

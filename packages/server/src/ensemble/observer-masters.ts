@@ -41,8 +41,8 @@ export class ObserverMasters {
 
   #ranked(leaderId: number): number[] {
     const { id: ownId, voters, allKnownVoters } = this.#membership;
-    // An observer that a pending reconfig promotes must connect to the leader: the leader may need it for a quorum, and
-    // no follower serves observers until then.
+    // An observer that a pending reconfig promotes must connect to the leader. The leader may need it to form a quorum,
+    // and no follower serves observers until that quorum exists.
     if (this.port === undefined || allKnownVoters.includes(ownId)) return [];
     const masters = voters.filter((id) => id !== leaderId);
     return masters.sort((a, b) => this.#rank(a) - this.#rank(b));

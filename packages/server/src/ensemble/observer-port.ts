@@ -59,7 +59,7 @@ export class ObserverPort {
   readonly #options: ObserverPortOptions;
   readonly #reader = new Reader(EMPTY);
   readonly #reportedSessions: ReportedSessions;
-  /** Null until the port is open. */
+  /** The listener, state machine and connections that serve the observers; null until the port is open. */
   #service: Service | null = null;
   #isEnded = false;
 
@@ -154,7 +154,8 @@ export class ObserverPort {
   }
 
   /**
-   * Adds the sessions of stalled observers to the next ping response, because the leader cannot detect those stalls.
+   * Keeps alive the sessions of observers whose ping responses are overdue, by adding those sessions to this follower's
+   * next ping response. The leader cannot detect such a stall itself. See {@link ReportedSessions}.
    */
   creditStalls(): void {
     this.#reportedSessions.creditStalls(this.#nowMs);

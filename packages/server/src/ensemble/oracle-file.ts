@@ -32,7 +32,7 @@ export class OracleFile {
     this.#options = options;
   }
 
-  /** Returns null if no oracle is configured. */
+  /** Creates the poller for the oracle file. Returns null if no oracle is configured. */
   static of(
     options: Omit<OracleFileOptions, "oracle" | "path"> & { path: string | undefined; membership: Membership },
   ): OracleFile | null {

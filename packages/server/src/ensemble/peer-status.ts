@@ -17,14 +17,16 @@ export interface PeerState {
   readonly secureClientPort: number;
   /** The server that currently handles clients; null if clients are not served. */
   readonly server: ZooKeeperServer | null;
-  /** Null during leader election. */
+  /** The current term; null during leader election. */
   readonly term: Term | null;
   /** Null until the database is open. */
   readonly database: Database | null;
   /** Null until the cluster ID is loaded. */
   readonly identity: MemberIdentity | null;
   readonly sessionPasswords: ServerStatus["sessionPasswords"];
-  /** See `ElectionDriver.foreignLeader`. */
+  /**
+   * The reason why this server ignores the leader of another cluster, if it does. See `ElectionDriver.foreignLeader`.
+   */
   readonly foreignLeader: string | undefined;
   /** Null until the database is open. */
   readonly repair: MemberRepair | null;

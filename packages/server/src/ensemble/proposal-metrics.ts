@@ -3,7 +3,10 @@ import type { ServerStats } from "../service/index.ts";
 
 const CAPACITY = 4096;
 
-/** Uses the zxid's counter, because the remainder of a full zxid needs a slow floating-point division. */
+/**
+ * Returns the index of a proposal in the ring buffers. It uses only the zxid's counter, because the remainder of a full
+ * zxid needs a slow floating-point division.
+ */
 function slotOf(zxid: Zxid): number {
   return zxidCounter(zxid) % CAPACITY;
 }
@@ -27,7 +30,11 @@ export class ProposalTimes {
     this.#proposedAtMs[slot] = nowMs;
   }
 
-  /** @param serverId the server that has flushed the proposal, which may be the leader */
+  /**
+   * Records the latency of an ACK.
+   *
+   * @param serverId the server that has flushed the proposal, which may be the leader
+   */
   acked(serverId: number, zxid: Zxid, nowMs: number): void {
     const slot = slotOf(zxid);
     if (this.#zxids[slot] === zxid) this.#stats.recordAck(serverId, nowMs - (this.#proposedAtMs[slot] as number));

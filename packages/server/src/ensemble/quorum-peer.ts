@@ -101,7 +101,7 @@ export class QuorumPeer implements RunningServer {
   /** Whether this server has ever synced with a leader, even if the history has no transactions. */
   #hasSynced = false;
   #term: Term | null = null;
-  /** Set during leader election if read-only mode is enabled. */
+  /** Serves read-only clients during leader election; null if read-only mode is disabled or a term is running. */
   #readOnly: ReadOnlyService | null = null;
   /** True if a reconfig designated the next leader, so that no election takes place. */
   #isHandover = false;
@@ -434,7 +434,8 @@ export class QuorumPeer implements RunningServer {
   }
 
   #serve(role: Term["name"], server: ZooKeeperServer, epoch: number): void {
-    // The replay after a truncation can quarantine a member in the middle of a term.
+    // After a TRUNC the log is replayed, and a digest mismatch in that replay can quarantine this member in the middle
+    // of a term.
     if (this.#isQuarantined) return this.#endTerm({ reason: "it is quarantined", reload: false });
     invariant(!this.#repair.isActive, "a member under repair serves no clients");
     if (this.#isExcluded)

@@ -15,7 +15,8 @@ import { PeerHandshakes } from "./peer-handshakes.ts";
 const testdata = (name: string) => fileURLToPath(new URL(`../../src/tls/testdata/${name}`, import.meta.url));
 
 /**
- * No host name resolves. server.pem is for 127.0.0.1, elsewhere.pem for elsewhere.example, and bob.pem for bob.example.
+ * The settings of server 1. No host name resolves in these tests. The certificate server.pem is for 127.0.0.1,
+ * elsewhere.pem for elsewhere.example, and bob.pem for bob.example.
  */
 const SETTINGS = {
   dataDir: "/data",

@@ -1,7 +1,10 @@
 import type { Clock, Timer } from "@vivarium/core/runtime";
 import { type ClientListener, SessionExpiry, type ZooKeeperServer } from "../service/index.ts";
 
-/** Most elections finish sooner. The grace period saves clients from having to reconnect twice. */
+/**
+ * The minimum time without a leader before read-only mode starts. Most elections finish sooner, so clients do not have
+ * to reconnect twice.
+ */
 const MIN_GRACE_MS = 2000;
 
 export interface ReadOnlyServiceOptions {

@@ -1,4 +1,4 @@
-/** Implements `vivarium recover`, which rewrites the data and configuration files of one stopped member. */
+/** The suffix of the backup copies that `vivarium recover` makes of the configuration files. */
 
 import { unreachable } from "@vivarium/core/base";
 import { ProtocolError } from "@vivarium/core/jute";
@@ -31,7 +31,10 @@ export interface RecoverMemberOptions extends NewHistorySettings {
 export interface RecoveredMember extends NewHistory {
   /** The backup copies of the previous configuration; empty if the server has no configuration file. */
   readonly keptFiles: readonly string[];
-  /** The tree may contain parts of transactions after `baseZxid`. A warning has been logged. */
+  /**
+   * True if the recovered tree may contain parts of transactions after `baseZxid`. In that case a warning has been
+   * logged.
+   */
   readonly isFuzzy: boolean;
 }
 

@@ -1,7 +1,7 @@
 import type { Zxid } from "@vivarium/core/protocol";
 import type { PeerContext } from "./peer-context.ts";
 
-/** No entry may be reused. */
+/** The release watermark at which the memory of no log entry may be reused. See {@link releaseWatermark}. */
 export const NOTHING_RELEASED: Zxid = -1;
 
 /**

@@ -2,7 +2,7 @@ import { limitInBytes } from "@vivarium/core/base";
 import type { ServerConfig } from "../config/index.ts";
 import { MAX_CATCH_UP_BYTES } from "../zab/index.ts";
 
-/** Half of the hard limit on the send queue of a connection between servers. */
+/** The upper bound of `backlogBytes`: half of the hard limit on the send queue of a connection between servers. */
 const MAX_BACKLOG_BYTES = 128 << 20;
 
 /**
@@ -11,23 +11,30 @@ const MAX_BACKLOG_BYTES = 128 << 20;
  * enforce these limits themselves, and together stay near `replicationMemoryLimit`.
  */
 export interface ReplicationLimits {
-  /** The committed log in memory, and also the range read from the log on disk for one learner. */
+  /**
+   * The limit on the committed log in memory, and also on the range that is read from the log on disk for one learner.
+   */
   readonly catchUpBytes: number;
   /** The cap on `observerMaster.sizeLimit`. */
   readonly observerLogBytes: number;
-  /** Committed transactions in the send queues of all learners together. */
+  /** The limit on the committed transactions in the send queues of all learners together. */
   readonly backlogBytes: number;
-  /** Transactions that wait for this member's own disk. */
+  /** The limit on the transactions that wait to be written to this member's own disk. */
   readonly diskBacklogBytes: number;
-  /** The writes in flight from this member's clients. The leader holds those of all members, in several copies. */
+  /**
+   * The limit on the writes in flight from this member's clients. It is small because the leader holds several copies
+   * of the in-flight writes of every member.
+   */
   readonly writeWindowBytes: number;
   /** When proposed and queued requests exceed this size, the leader stops reading from non-voting learners. */
   readonly outstandingBytes: number;
 }
 
 /**
+ * Divides `replicationMemoryLimit` among a member's replication buffers.
+ *
  * @param budgetBytes the limit of the memory budget
- * @param memberCount voters and observers
+ * @param memberCount the number of voters and observers
  */
 export function replicationLimits(config: ServerConfig, budgetBytes: number, memberCount: number): ReplicationLimits {
   const quarterBytes = Math.ceil(limitInBytes(config.replicationMemoryLimit, budgetBytes) / 4);

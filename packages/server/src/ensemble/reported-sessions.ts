@@ -1,7 +1,10 @@
 import { ListeningClock } from "../service/index.ts";
 import type { Link } from "../zab/index.ts";
 
-/** Learners are pinged every half tick. A reply may be late by a quarter tick before the delay counts as a stall. */
+/**
+ * The longest time between two ping responses, in ticks, that does not count as a stall. Learners are pinged every half
+ * tick, and a response may be a quarter tick late.
+ */
 const MAX_GAP_TICKS = 3 / 4;
 
 export interface ReportedSessionsOptions {
@@ -17,9 +20,12 @@ export interface ReportedSessionsOptions {
 
 interface Learner {
   readonly listening: ListeningClock;
-  /** The sessions that the learner has reported, with their deadlines on the `listening` clock. */
+  /**
+   * The sessions that the learner has reported, with their deadlines on the `listening` clock, which stops while the
+   * learner is stalled.
+   */
   readonly sessions: Map<bigint, { readonly timeoutMs: number; readonly dueMs: number }>;
-  /** The stall time that has already been credited to those sessions. */
+  /** The stall time by which the timeouts of those sessions have already been extended. */
   creditedMs: number;
 }
 
@@ -60,7 +66,10 @@ export class ReportedSessions {
     for (const learner of this.#learners.values()) this.#credit(learner, nowMs);
   }
 
-  /** Credits any final stall, so that the learner's clients have the rest of their timeouts to reach another server. */
+  /**
+   * Forgets a learner whose connection has closed. First extends its sessions by any remaining stall time, so that its
+   * clients have the rest of their timeouts to reach another server.
+   */
   disconnected(link: Link, nowMs: number): void {
     const learner = this.#learners.get(link);
     if (learner === undefined) return;

@@ -143,7 +143,7 @@ test("a standalone server that grows into an ensemble keeps its sessions, and pa
   await ensemble.end();
 });
 
-test("a new history generates a secret, and does not warn of predictable passwords first", async () => {
+test("a recovered member generates a session secret, and logs no warning about predictable passwords", async () => {
   const ensemble = await Ensemble.start({ settings: { ...LONG_SESSIONS, reconfigEnabled: true } });
   const member = ensemble.leader;
   await ensemble.client(member);

@@ -14,7 +14,8 @@ export function watchHandover(term: Term, peer: PeerContext): void {
   const { clock } = peer.environment;
   const { tickTimeMs, observerReconnectDelayMs } = peer.config;
   const reconnectMs = peer.role === Role.observer ? observerReconnectDelayMs : 0;
-  // The previous leader may take a tick to step down, and the successor may need it for a quorum.
+  // A successor waits two ticks, because the previous leader may take one tick to step down, and the successor may need
+  // that server for a quorum.
   const limitMs = term.name === "leader" ? 2 * tickTimeMs : tickTimeMs + reconnectMs;
   const check = (): void => {
     if (term.epoch !== 0) return;

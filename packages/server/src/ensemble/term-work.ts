@@ -5,7 +5,7 @@ import { isProgrammingError } from "@vivarium/core/base";
  * error.
  */
 export interface WorkCallbacks<T> {
-  /** Not called after the term has ended. */
+  /** Called with the operation's result, unless the term has ended. */
   done(result: T): void;
   failed(error: Error): void;
 }

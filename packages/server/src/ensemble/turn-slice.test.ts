@@ -10,7 +10,10 @@ import type { Member } from "./testing/member.ts";
 
 const WRITES = 60;
 const dataFor = (index: number) => String(index).padEnd(17_000, "x");
-/** A slow member's clock runs ahead of the others'. That must not end its term. */
+/**
+ * A long tick, because the clock of a slowed-down member runs ahead of the other clocks, and would otherwise cause
+ * timeouts that end its term.
+ */
 const SETTINGS = { tickTime: 20_000 };
 
 const cases = [

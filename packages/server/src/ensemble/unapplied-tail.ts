@@ -13,7 +13,11 @@ import type { CommittedLog, LogEntry } from "../zab/index.ts";
 export class UnappliedTail {
   readonly #entries = new Fifo<LogEntry>();
 
-  /** @param applied the last zxid applied to the tree */
+  /**
+   * Adds a logged entry, and drops the entries that have been applied.
+   *
+   * @param applied the last zxid applied to the tree
+   */
   push(entry: LogEntry, applied: Zxid): void {
     this.#dropApplied(applied);
     invariant(entry.zxid > (this.#entries.last()?.zxid ?? -1), "entries are appended in zxid order");

@@ -10,7 +10,10 @@ import {
 
 export interface DialOptions {
   network: Network;
-  /** At least one address. Host names are resolved on every dial, because a server's IP address can change. */
+  /**
+   * The server's addresses; at least one. Host names are resolved on every dial, because a server's IP address can
+   * change.
+   */
   addresses: readonly HostAndPort[];
   timeoutMs: number;
   /**
@@ -22,7 +25,10 @@ export interface DialOptions {
   handshake?: Handshake;
   /** Passed to `Network.connect`. */
   zeroCopyReads?: boolean;
-  /** Must set the connection's callbacks before it returns. */
+  /**
+   * Called with the first connection that completes its handshake. It must set the connection's callbacks before it
+   * returns.
+   */
   onConnect: (connection: Connection) => void;
   /** Called when all addresses have failed. */
   onFail: (problem: string) => void;

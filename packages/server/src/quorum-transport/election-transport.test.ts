@@ -23,7 +23,7 @@ const greeting = (serverId: number, host = hostOf(serverId)): Uint8Array =>
 
 interface Server {
   readonly transport: ElectionTransport;
-  /** "from: payload", in order. */
+  /** The received messages in order, each as "sender ID: payload". */
   readonly received: string[];
 }
 
@@ -268,7 +268,7 @@ test("a peer with this server's ID is refused, and its address is logged", async
   assert.equal(record?.fields["itsAddresses"], "10.0.0.8:3888");
 });
 
-test("unknown servers are accepted and answered, never dialled, and forgotten when they disconnect", async () => {
+test("a server outside the membership can connect and receive messages, but is never dialled and is forgotten when it disconnects", async () => {
   const fixture = new ElectionFixture();
   const { transport, received } = await fixture.start(2);
   transport.send(77, payload("dropped"));

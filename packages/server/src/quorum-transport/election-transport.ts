@@ -30,16 +30,19 @@ export interface ElectionTransportOptions {
    * not dialled.
    */
   members: ReadonlyMap<number, Member>;
-  /** `payload` is a view of a reused buffer. Never called synchronously from a method of this transport. */
+  /**
+   * Called for each received message. `payload` is a view of a reused buffer. Never called synchronously from a method
+   * of this transport.
+   */
   onMessage: (from: number, payload: Uint8Array) => void;
   /**
    * Called when a connection to a server ends or cannot be opened. Never called synchronously from a method of this
    * transport.
    */
   onDisconnected?: (serverId: number) => void;
-  /** `quorumListenOnAllIPs` */
+  /** Whether to listen on all local addresses (`quorumListenOnAllIPs`). */
   onAllAddresses?: boolean;
-  /** `tcpKeepAlive` */
+  /** Whether to enable TCP keep-alive (`tcpKeepAlive`). */
   keepAlive?: boolean;
   /** `cnxTimeout`: the connect timeout, in milliseconds. Default 5000. */
   cnxTimeoutMs?: number;
@@ -64,8 +67,9 @@ const DEFAULT_GREETING_TIMEOUT_MS = 5000;
 const DEFAULT_BIND_ATTEMPTS = 3;
 const DEFAULT_MAX_CONNECTIONS = 1000;
 /**
- * Any peer can claim an ID that the membership does not list, as a joining server does. These two limits cap the memory
- * for such peers at 2 MiB. A notification carries the membership's text, which takes about 100 bytes per server.
+ * The limits on the number and message size of peers that the membership does not list. Any peer can claim such an ID,
+ * as a joining server does, so these limits cap their memory at 2 MiB. A notification carries the membership's text,
+ * which takes about 100 bytes per server.
  */
 const MAX_UNLISTED_PEERS = 64;
 const MAX_UNLISTED_MESSAGE_BYTES = 32 << 10;
@@ -109,7 +113,7 @@ export class ElectionTransport {
   /** The peers that were in no membership when they connected. */
   readonly #unlisted = new FairPool<Peer>();
   #listeners: PeerListeners | null = null;
-  /** Closing connections that were opened only to request a dial-back. */
+  /** The connections that were opened only to ask a peer to dial back, and are now closing. */
   readonly #dialBackRequests = new Set<Connection>();
   #nextAnonymousId = -1;
   #isClosed = false;
@@ -451,7 +455,7 @@ export class ElectionTransport {
       });
     }
     before?.close();
-    // A greeting from a pending dial would make the peer close this connection.
+    // Cancel any pending dial, because its greeting would make the peer close the connection that was just adopted.
     peer.dial?.cancel();
     peer.dial = null;
     peer.dialsBackUntilMs = 0;

@@ -16,9 +16,9 @@ export interface DialLeaderOptions extends PacketStreamLimits {
   budgetMs?: number;
   /** While the leader does not respond at all, another connection is opened at this interval. Default: never. */
   redialMs?: number;
-  /** Default 5. */
+  /** The maximum number of connection attempts. Default 5. */
   attempts?: number;
-  /** `leaderConnectDelayDuringRetryMs`, default 100. */
+  /** The pause between attempts, in milliseconds (`leaderConnectDelayDuringRetryMs`). Default 100. */
   pauseMs?: number;
 }
 

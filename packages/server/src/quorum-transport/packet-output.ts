@@ -120,7 +120,11 @@ export class PacketOutput {
     else this.#out = new Writer(0, Math.min(out.bytes.length, CHUNK_BYTES), this.#pool);
   }
 
-  /** @returns whether the operating system has taken all bytes, so that `memory`, which holds them, may be overwritten */
+  /**
+   * Writes `bytes`, which is a view of `memory`, to the connection.
+   *
+   * @returns whether the operating system has taken all bytes, so that `memory` may be overwritten
+   */
   #writeToConnection(bytes: Uint8Array, memory: Uint8Array): boolean {
     this.#isBlocked = !this.#connection.write(bytes);
     if (this.#connection.bufferedBytes === 0) return true;

@@ -23,7 +23,10 @@ export interface PacketStreamOptions extends PacketStreamLimits {
   onBeforeClose?: () => void;
 }
 
-/** Twice the default of jute.maxbuffer, as Apache allows between servers, plus space for headers. */
+/**
+ * The default packet size limit: twice the default of jute.maxbuffer, as Apache allows between servers, plus space for
+ * headers.
+ */
 const MAX_PACKET_BYTES = 2 * 0xfffff + 4096;
 const MAX_QUEUED_BYTES = 256 << 20;
 /** How long a peer has to read the remaining data after `close`, in milliseconds. */
@@ -59,7 +62,7 @@ export class PacketStream {
    * 10.0.0.2:40112").
    */
   name: string;
-  /** The packet's data is borrowed (zero-copy). Copy it to keep it after the call. */
+  /** Called for each received packet. The packet's data is borrowed (zero-copy). Copy it to keep it after the call. */
   onPacket: (packet: QuorumPacket) => void = () => {};
   /** Called when data arrives that does not complete a packet. It shows that the peer is alive. */
   onPartialPacket: () => void = () => {};

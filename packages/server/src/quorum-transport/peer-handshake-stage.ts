@@ -27,7 +27,8 @@ export interface PeerHandshakeStageOptions {
  */
 export function peerHandshakeStage(options: PeerHandshakeStageOptions): HandshakeStage {
   const handshakeTimeoutMs = options.timeoutMs || DEFAULT_HANDSHAKE_LIMITS.handshakeTimeoutMs;
-  // Real peers are few and send immediately. An attacker that reconnects after each eviction must not lock them out.
+  // A pending connection can be evicted at any age. Real peers are few and send immediately, and a grace period would
+  // let an attacker lock them out by reconnecting after each eviction.
   const fairHandshakeMs = 0;
   const limits = {
     ...DEFAULT_HANDSHAKE_LIMITS,

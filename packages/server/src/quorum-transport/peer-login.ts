@@ -175,7 +175,10 @@ class AcceptedLogin extends AuthExchange {
     return encodeQuorumAuth({ status: QuorumAuthStatus.error, token: EMPTY_TOKEN });
   }
 
-  /** A peer that only requests a dial-back closes after its greeting. It is admitted if authentication is optional. */
+  /**
+   * Handles a peer that closes its side before it has authenticated. A peer that only requests a dial-back does so
+   * after its greeting, and is admitted if authentication is optional.
+   */
   protected ended(): void {
     if (this.#loginOptions.optionalAuthClock !== null && this.#login === undefined) {
       this.handOver();
@@ -193,7 +196,10 @@ const NO_LOGIN = "the peer did not authenticate, and quorum.auth.serverRequireSa
 
 class DialledLogin extends AuthExchange {
   readonly #login: SaslClient;
-  /** Input is not parsed while a response is being computed, because protocol data may follow the last token. */
+  /**
+   * True while a response is being computed. Input is not parsed during that time, because protocol data may follow the
+   * last token.
+   */
   #isResponding = false;
   #hasChallenge = false;
 

@@ -34,7 +34,7 @@ class QuorumPortFixture extends TransportFixture {
   }
 }
 
-test("packets go both ways", async () => {
+test("a learner and the leader exchange packets in both directions", async () => {
   const fixture = new QuorumPortFixture();
   await fixture.listenAsLeader(1);
   const learner = await fixture.clock.runUntil(fixture.dialAsLearner(2));

@@ -13,7 +13,7 @@ export interface QuorumListenerOptions extends PacketStreamLimits {
   logger: Logger;
   /** This server's addresses. */
   addresses: readonly MemberAddress[];
-  /** `quorumListenOnAllIPs` */
+  /** Whether to listen on all local addresses (`quorumListenOnAllIPs`). */
   onAllAddresses?: boolean;
   keepAlive?: boolean;
   /** Each stream's initial read timeout, in milliseconds: initLimit × tickTime. */
@@ -23,7 +23,7 @@ export interface QuorumListenerOptions extends PacketStreamLimits {
    * address that has the most connections. Default 1000.
    */
   maxConnections?: number;
-  /** Must set the stream's callbacks before it returns. */
+  /** Called for each accepted connection. It must set the stream's callbacks before it returns. */
   onStream: (stream: PacketStream) => void;
 }
 
@@ -46,7 +46,7 @@ export class QuorumListener {
     this.#warnings = new LogThrottle({ logger, now: () => clock.monotonicMs() });
   }
 
-  /** @throws Error if no address can be bound, in which case this server cannot lead */
+  /** Opens the quorum port. @throws Error if no address can be bound, in which case this server cannot lead */
   static async listen(options: QuorumListenerOptions): Promise<QuorumListener> {
     const listener = new QuorumListener(options);
     listener.#listeners = await listenForPeers({

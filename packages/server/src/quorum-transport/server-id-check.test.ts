@@ -1,4 +1,5 @@
-// The rules themselves are tested with real certificates in ensemble/quorum-tls.test.ts.
+// Tests the order of events during the server ID check. Which IDs and certificates are accepted is tested in
+// ensemble/quorum-tls.test.ts.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { encodeElectionGreeting } from "@vivarium/core/protocol";

@@ -1,8 +1,3 @@
-/**
- * Binds the server ID that a connecting peer claims to its TLS certificate. The ID comes after the TLS handshake, in
- * the election greeting or in the learner's first packet. This handshake step reads the ID and buffers those bytes
- * until the certificate is verified.
- */
 import { ProtocolError, type Reader } from "@vivarium/core/jute";
 import { type Member, QuorumPacketType, readElectionGreeting } from "@vivarium/core/protocol";
 import {
@@ -20,15 +15,21 @@ export interface ServerIdCheckOptions {
   readonly ownId: number | undefined;
   /** The active and the proposed members. Read for each connection, because they can change. */
   readonly members: ReadonlyMap<number, Member>;
-  /** `ssl.quorum.allowUnlistedServers` */
+  /** Whether servers that the membership does not list may connect (`ssl.quorum.allowUnlistedServers`). */
   readonly allowsUnlisted: boolean;
   readonly log: LogThrottle;
 }
 
-/** A packet's type, zxid and data length, and the server ID with which its LearnerInfo begins. */
+/**
+ * The offset at which the server ID ends in a learner's first packet. The ID follows the packet's type, zxid and data
+ * length.
+ */
 const LEARNER_ID_END = 4 + 8 + 4 + 8;
 
-/** Each returns the claimed ID, or undefined if more bytes have to arrive. */
+/**
+ * For each port, a function that reads the server ID that the peer claims. It returns undefined if more bytes have to
+ * arrive.
+ */
 const ID_READERS = {
   election: (reader: Reader): number | undefined => readElectionGreeting(reader)?.serverId,
   quorum: (reader: Reader): number | undefined => {
@@ -43,7 +44,10 @@ const ID_READERS = {
   },
 };
 
-/** Creates the handshake step. It does nothing on outgoing connections, or if host verification is disabled. */
+/**
+ * Creates the handshake step that checks a peer's server ID against its TLS certificate. It does nothing on outgoing
+ * connections, or if host verification is disabled.
+ */
 export function serverIdCheck(options: ServerIdCheckOptions): Handshake {
   return {
     ...plainHandshake,
@@ -59,6 +63,11 @@ interface ServerIdVerificationOptions extends ServerIdCheckOptions {
   verifyServer(hosts: readonly string[]): Promise<string | null>;
 }
 
+/**
+ * Checks the server ID that a connecting peer claims against its TLS certificate. The ID comes after the TLS handshake,
+ * in the election greeting or in the learner's first packet. This handshake step reads the ID and buffers those bytes
+ * until the certificate is verified.
+ */
 class ServerIdVerification extends AuthExchange {
   readonly #options: ServerIdVerificationOptions;
   #isVerifying = false;
@@ -69,7 +78,10 @@ class ServerIdVerification extends AuthExchange {
     this.#options = options;
   }
 
-  /** Consumes nothing: the protocol reads the same bytes afterwards. */
+  /**
+   * Reads the claimed server ID and starts its verification. It consumes no bytes, because the protocol reads the same
+   * bytes afterwards.
+   */
   protected take(reader: Reader): boolean {
     if (this.#isVerifying) return false;
     const { offset } = reader;
@@ -108,7 +120,10 @@ class ServerIdVerification extends AuthExchange {
     if (this.#hasEnded) connection.onEnd();
   }
 
-  /** A server with a smaller ID ends the connection right after its greeting, which must still be delivered. */
+  /**
+   * Postpones the end of the stream while a verification is running. A server with a smaller ID ends the connection
+   * right after its greeting, and that greeting must still be delivered.
+   */
   protected ended(): void {
     if (this.#isVerifying) this.#hasEnded = true;
     else this.connection.end();

@@ -76,7 +76,7 @@ for (const [description, bytes, problem] of malformedCases) {
   });
 }
 
-test("slices are cut about every 64 KiB", () => {
+test("a large snapshot is streamed in slices of about 64 KiB", () => {
   const sizes = [...snapshotStream(InMemorySnapshot.filled(100, 10_000).source())].map(({ length }) => length);
   assert.ok(sizes.length > 10);
   assert.ok(Math.max(...sizes) < 80_000);

@@ -20,7 +20,7 @@ import type { Rules } from "./rules.ts";
 export interface Admission {
   /** Whether a quorum has acknowledged NEWLEADER. */
   readonly isEstablished: boolean;
-  /** Null until the cluster has an ID. */
+  /** The cluster ID; null until the cluster has one. */
   readonly clusterId: ClusterId | null;
   /**
    * Handles FOLLOWERINFO or OBSERVERINFO. A refused learner has no effect on the epoch.
@@ -53,8 +53,9 @@ export function identityRefusal(cluster: ClusterId | null, learner: LearnerLink,
 }
 
 /**
- * A leader of the old history may have no cluster ID. A recovered or restored learner must not pass its cluster ID or
- * its raised epoch to that leader, because these keep the two histories apart.
+ * Refuses a recovered or restored learner if the leader still has the history from before the recovery. Such a leader
+ * may have no cluster ID. It must not adopt the learner's cluster ID or raised epoch, because these keep the two
+ * histories apart.
  * @returns the reason for refusal, worded to follow "server N", or null if the learner passes
  */
 function laterHistoryRefusal({ extension }: LearnerLink, history: History, leaderZxid: Zxid): string | null {
@@ -77,7 +78,10 @@ export class LeaderAdmission implements Admission {
   readonly #dependencies: LeaderAdmissionDependencies;
   /** By server ID: the later epoch that the server reported, and the first PING round sent after that. */
   readonly #laterEpochReports = new Map<number, { readonly epoch: number; readonly round: number }>();
-  /** Only an established leader can detect a foreign history. */
+  /**
+   * Whether a quorum has acknowledged NEWLEADER. Only then can the leader detect that a learner's history belongs to
+   * another ensemble.
+   */
   isEstablished = false;
 
   constructor(dependencies: LeaderAdmissionDependencies) {
@@ -123,8 +127,8 @@ export class LeaderAdmission implements Admission {
   }
 
   /**
-   * A server with a later epoch may be healthy, and this leader may have been deposed without knowing it. That is ruled
-   * out once a quorum has answered a PING sent after the server first reported that epoch.
+   * Whether a quorum has answered a PING that was sent after this server first reported the later `epoch`. Until then
+   * the server may be healthy, and this leader may have been deposed without knowing it.
    */
   #isStillLeaderSince(serverId: number, epoch: number): boolean {
     const pings = this.#dependencies.pings();

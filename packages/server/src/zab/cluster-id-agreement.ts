@@ -49,6 +49,8 @@ export class ClusterIdAgreement {
   }
 
   /**
+   * Confirms the cluster ID if every voter has stored it. In a new cluster, a quorum is enough.
+   *
    * @param hasStored whether a server is known to have stored the ID in this term
    * @returns the ID if this call has confirmed it
    */

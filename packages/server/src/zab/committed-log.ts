@@ -7,7 +7,7 @@ export interface LogEntry {
   readonly entry: Uint8Array;
 }
 
-/** Apache's `zookeeper.commitLogCount`. */
+/** The default number of entries in the committed log (Apache's `zookeeper.commitLogCount`). */
 export const COMMIT_LOG_COUNT = 500;
 
 /**

@@ -80,7 +80,7 @@ for (const [scanMs, pauseMs] of [
   });
 }
 
-test("a member not yet queried ends the pause, but a reconnecting member does not", () => {
+test("the pause between comparisons ends early for a member that has not been queried yet, but not for one that only reconnects", () => {
   const machine = new DigestComparison({ membership: threeVoters, intervalMs: 100, timeoutMs: 1000 });
   const isCompared = (other: number) => {
     const outputs = machine.step({ ...request, witnesses: [1, other] }, 0);

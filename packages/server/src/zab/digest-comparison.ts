@@ -74,7 +74,10 @@ interface Round {
   ownScanMs: number;
 }
 
-/** The pause is at least this multiple of the leader's scan time, so that a large tree is not scanned continuously. */
+/**
+ * The pause between two comparisons is at least this multiple of the leader's scan time, so that a large tree is not
+ * scanned continuously.
+ */
 const PAUSE_FACTOR = 10;
 
 /**

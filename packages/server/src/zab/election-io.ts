@@ -13,7 +13,10 @@ export interface Vote {
 
 export interface ElectionOptions {
   readonly id: number;
-  /** False for observers. An observer that is a voter in the proposed membership still votes. */
+  /**
+   * Whether this server is a participant rather than an observer. An observer that is a voter in the proposed
+   * membership still votes.
+   */
   readonly participant: boolean;
   /** Every notification carries the text of this membership. */
   readonly membership: Membership;
@@ -42,7 +45,8 @@ export type ElectionInput =
       readonly from: number;
       readonly notification: Notification;
       /**
-       * The proposed leader may have a foreign history. Follow it only if it has a quorum without this server's vote.
+       * True if the proposed leader's history may belong to another ensemble. This server then follows that leader only
+       * if it has a quorum without this server's vote.
        */
       readonly isSuspect?: boolean;
     }

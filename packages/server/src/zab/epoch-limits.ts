@@ -9,7 +9,8 @@ import type { History } from "./foreign-history.ts";
 export const MAX_EPOCH_JUMP = 10_000;
 
 /**
- * An empty server has no epoch to compare with. It accepts the lower half of all epochs and keeps the rest in reserve.
+ * The epoch that a server without data assumes when it checks a peer's epoch, because it has none of its own. It
+ * accepts the lower half of all epochs and keeps the rest in reserve.
  */
 const EMPTY_SERVER_EPOCH = MAX_EPOCH >> 1;
 

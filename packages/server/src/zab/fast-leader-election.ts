@@ -10,8 +10,8 @@ const MIN_NOTIFICATION_INTERVAL_MS = 200;
 const MAX_NOTIFICATION_INTERVAL_MS = 60_000;
 
 /**
- * No server announces the end of an election, so an abstaining member polls. Its resend interval grows by at most this
- * factor.
+ * The maximum factor by which an abstaining member's resend interval grows. It is small because no server announces the
+ * end of an election, so the member has to poll.
  */
 const MAX_ABSTAINING_BACKOFF = 4;
 
@@ -68,7 +68,10 @@ export class FastLeaderElection {
   #abstains = false;
   /** While abstaining: the leader that each voter has reported since this election began. */
   readonly #reportedLeaders = new Map<number, number>();
-  /** The leader whose quorum this server will complete with its own vote, and when; see `#offerOwnVote`. */
+  /**
+   * A LEADING server that needs this server's vote for its quorum, and the time at which this server will join it. See
+   * `#offerOwnVote`.
+   */
   #offer: { readonly vote: ReceivedVote; readonly atMs: number } | null = null;
   /** The last leader that this server joined through `#offer`. */
   #lastOffer: Vote | null = null;
@@ -214,7 +217,7 @@ export class FastLeaderElection {
   #onNotificationWhileAbstaining(from: number, notification: Notification, nowMs: number): void {
     const { state, leader } = notification;
     const hasLeader = state === ServerState.FOLLOWING || state === ServerState.LEADING;
-    // The others may still follow this server's previous process.
+    // Ignore reports that name this server as leader: they refer to the process that ran before this server restarted.
     if (!hasLeader || leader === this.#options.id) {
       this.#reportedLeaders.delete(from);
       this.#receivedVotes.delete(from);
@@ -284,11 +287,12 @@ export class FastLeaderElection {
   }
 
   /**
-   * A non-voter has no round of its own. It returns to a voter's earlier round because that voter may need its support:
-   * a reconfiguration in the voter's log can make it a voter.
+   * Whether this non-voter goes back to a voter's earlier election round. It does so because that voter may need its
+   * support: a reconfiguration in the voter's log can make this server a voter.
    *
-   * It does so once per voter and interval. Each change of round is broadcast to all voters and answered by them, so
-   * partitioned voters in different rounds would otherwise cause an exponentially growing flood of notifications.
+   * It goes back at most once per voter and notification interval. Each change of round is broadcast to all voters and
+   * answered by them, so partitioned voters in different rounds would otherwise cause an exponentially growing flood of
+   * notifications.
    */
   #returnsToRoundOf(voter: number, nowMs: number): boolean {
     if (this.#isVoting || nowMs < (this.#nextReturnMs.get(voter) ?? nowMs)) return false;
@@ -341,7 +345,10 @@ export class FastLeaderElection {
     this.#offer ??= { vote, atMs: nowMs + (this.#options.finalizeWaitMs ?? FINALIZE_WAIT_MS) };
   }
 
-  /** False for a leader that lacks part of this server's history, or in whose membership this server is not a voter. */
+  /**
+   * Whether this server would vote for the leader in a notification. It would not if that leader lacks part of this
+   * server's history, or has a membership in which this server is not a voter.
+   */
   #wouldVoteFor({ peerEpoch, zxid, config }: Notification): boolean {
     const ownVote = this.#initial;
     if (!this.#isVoting || ownVote.zxid === -1) return false;

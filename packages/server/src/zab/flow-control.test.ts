@@ -18,15 +18,20 @@ for (const { title, learners, hasHeldCommit = true, holds, shed } of [
     shed: [],
   },
   { title: "writers wait for a learner that makes progress", learners: [learner(1, 1001)], holds: true, shed: [] },
-  { title: "a stalled learner over the limit is shed", learners: [learner(1, 1001, STALLED)], holds: false, shed: [1] },
   {
-    title: "the limit is a total, and only the largest learner is shed",
+    title: "a stalled learner over the limit is disconnected",
+    learners: [learner(1, 1001, STALLED)],
+    holds: false,
+    shed: [1],
+  },
+  {
+    title: "the limit applies to all learners together, and only the learner with the largest backlog is disconnected",
     learners: [learner(1, 500, STALLED), learner(2, 600, STALLED)],
     holds: false,
     shed: [2],
   },
   {
-    title: "no learner is shed until a quorum has acknowledged a proposal",
+    title: "no learner is disconnected until a quorum has acknowledged a proposal",
     learners: [learner(1, 1001, STALLED)],
     hasHeldCommit: false,
     holds: true,

@@ -1,8 +1,8 @@
 import type { LearnerStatus, Link } from "./link-io.ts";
 
 /**
- * Non-voting learners regain wait credit while writers are not waiting for them, at this many milliseconds of credit
- * per millisecond.
+ * The rate at which the credit refills, in milliseconds per millisecond. The credit is the time for which commits may
+ * still be held for non-voting learners. It refills only while commits are not held for them.
  */
 const CREDIT_REFILL = 0.1;
 
@@ -10,7 +10,7 @@ export interface FlowControlOptions {
   /** The maximum total backlog of all learners, in bytes. */
   readonly backlogBytes: number;
   readonly tickTimeMs: number;
-  /** In ticks. */
+  /** The initLimit setting, in ticks. */
   readonly initLimit: number;
 }
 
@@ -57,7 +57,11 @@ export class FlowControl {
     this.#credit = { leftMs: this.#fullCreditMs, atMs: Number.NEGATIVE_INFINITY };
   }
 
-  /** @param hasHeldCommit whether a proposal has its quorum, and waits only because commits are held */
+  /**
+   * Decides whether to hold commits, and which learners to disconnect.
+   *
+   * @param hasHeldCommit whether a proposal has its quorum, and waits only because commits are held
+   */
   decide(learners: readonly LearnerBacklog[], hasHeldCommit: boolean, nowMs: number): FlowDecision {
     const { backlogBytes } = this.#options;
     if (this.#waitsForNonVoter) this.#spendCredit(nowMs);
@@ -97,8 +101,8 @@ export class FlowControl {
   }
 
   /**
-   * Exhausted credit is restored all at once, because a sync needs one long wait and gains nothing from many short
-   * ones.
+   * Deducts the time for which commits were held from the credit. Exhausted credit is restored all at once after the
+   * refill time, because a sync needs one long wait and gains nothing from many short ones.
    */
   #spendCredit(nowMs: number): void {
     const leftMs = this.#credit.leftMs - (nowMs - this.#credit.atMs);

@@ -1,8 +1,9 @@
 /**
- * Evidence that two members have different histories. Missing information is never evidence.
+ * Detects that two members have different histories. Missing information never counts as a conflict.
  *
- * The cluster ID separates histories that started apart. Transaction marks separate histories that share an ID or have
- * none: each zxid is proposed once, so one history has the same bytes at a zxid on every member, committed or not.
+ * Histories that started separately have different cluster IDs. Histories that share an ID, or have none, are compared
+ * by the checksum of a transaction. Each zxid is proposed only once, so members of the same history have the same bytes
+ * at that zxid, whether or not it is committed.
  */
 import {
   type ClusterId,
@@ -20,7 +21,11 @@ export interface MemberIdentity {
   readonly lastZxid: Zxid;
 }
 
-/** @returns why a member cannot belong to this cluster, worded to follow "server N"; null if it can */
+/**
+ * Checks a member's cluster ID and last zxid against a cluster's ID and origin.
+ *
+ * @returns why the member cannot belong to this cluster, worded to follow "server N"; null if it can
+ */
 export function identityConflict(cluster: ClusterId | null, { clusterId, lastZxid }: MemberIdentity): string | null {
   // An empty member has nothing to lose, and adopts the leader's ID.
   if (cluster === null || lastZxid <= 0) return null;
@@ -33,7 +38,10 @@ export function identityConflict(cluster: ClusterId | null, { clusterId, lastZxi
   return `has transactions up to zxid 0x${zxidHex(lastZxid)}, but the cluster went from zxid 0x${zxidHex(origin.baseZxid)} directly to epoch ${origin.epoch}`;
 }
 
-/** The values that a learner compares with the leader's common point. */
+/**
+ * The values that a learner compares with the common point, which is the leader's last transaction at or before the
+ * learner's last zxid.
+ */
 export interface OwnMarks {
   /** The learner's transaction at the common point, or null if its log has none. */
   readonly atCommonPoint: TxnMark | null;
@@ -42,8 +50,9 @@ export interface OwnMarks {
 }
 
 /**
- * @returns why a learner's history has forked from the leader's, worded to follow "server N"; null if there is no
- *   evidence of a fork
+ * Compares a learner's history with the leader's at their common point.
+ *
+ * @returns why the histories have diverged, worded to follow "server N"; null if there is no evidence that they have
  */
 export function forkConflict(point: CommonPoint, { atCommonPoint, committedZxid }: OwnMarks): string | null {
   if (point.checksum !== null && atCommonPoint !== null && atCommonPoint.checksum !== point.checksum) {

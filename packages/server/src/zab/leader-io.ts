@@ -12,7 +12,10 @@ export interface LeaderOptions extends LinkOptions {
   readonly lastZxid: Zxid;
   /** The history that a voter last reported in an election, or undefined. Default: no histories are known. */
   readonly historyOf?: (serverId: number) => History | undefined;
-  /** Default: this leader proposes no cluster ID. */
+  /**
+   * This server's cluster ID, and a random ID to use if the cluster has none. Default: this leader proposes no cluster
+   * ID.
+   */
   readonly identity?: LeaderIdentity;
   /** The setting `maxEpochJump`. */
   readonly maxEpochJump?: number;

@@ -67,7 +67,10 @@ export class Leader {
   #holdsCommits = false;
   /** The zxid of the last membership change that this leader committed; -1 if there was none. */
   #lastChange: Zxid = -1;
-  /** Until then, learners whose role has changed may be reconnecting, and their absence does not end the term. */
+  /**
+   * The end of the grace period after a reconfiguration. Learners whose role has changed may be reconnecting until
+   * then, and their absence does not end the term.
+   */
   #reconnectingUntilMs = 0;
   /** The designated next leader, if any. Used only in the `leaving` phase. */
   #successor: number | undefined;
@@ -100,7 +103,8 @@ export class Leader {
     this.#syncs = new PendingSyncs(this.#links.pings);
     this.#succession = new Succession(options, this.#links, this.#proposals);
     committedLog.keepAfter = lastZxid;
-    // The other voter may have elected this leader and be about to connect.
+    // Do not count as alone for the oracle yet, because the other voter may have elected this leader and be about to
+    // connect.
     if (membership.oracle !== null) membership.oracle.isAlone = false;
   }
 
@@ -264,8 +268,9 @@ export class Leader {
   }
 
   /**
-   * False for the two frequent packets after which an active leader need not count acknowledgements again: a forwarded
-   * request, and the acknowledgement of a proposal that is already committed. Counter 0 acknowledges NEWLEADER instead.
+   * Whether an active leader must count acknowledgements again after this packet. Two frequent packets need no recount:
+   * a forwarded request, and the ACK of a proposal that is already committed. An ACK whose zxid has counter 0
+   * acknowledges NEWLEADER, and does need one.
    */
   #mayCompleteQuorum({ type, zxid }: QuorumPacket): boolean {
     if (type === QuorumPacketType.ACK) return zxid > this.lastCommitted || zxidCounter(zxid) === 0;
@@ -426,7 +431,11 @@ export class Leader {
     this.#completeSyncs(this.#proposals.first);
   }
 
-  /** @param outstanding the first zxid that is not committed */
+  /**
+   * Responds to the clients' sync requests that are complete, and starts a PING round if a request needs one.
+   *
+   * @param outstanding the first zxid that is not committed
+   */
   #completeSyncs(outstanding: Zxid): void {
     if (this.#syncs.needsRound()) this.#links.ping(this.#lastProposed);
     for (let sync = this.#syncs.next(outstanding); sync !== undefined; sync = this.#syncs.next(outstanding)) {

@@ -17,7 +17,10 @@ export class LearnerFeed {
   readonly #outbox: Outbox;
   readonly #proposals: Proposals;
   #followers: readonly LearnerLink[] = [];
-  /** These arrays are replaced instead of modified, because outputs keep references to them. */
+  /**
+   * The links of the followers and of the observers. These arrays are replaced instead of modified, because outputs
+   * keep references to them.
+   */
   #toFollowers: readonly Link[] = [];
   #toObservers: readonly Link[] = [];
 

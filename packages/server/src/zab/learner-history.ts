@@ -60,7 +60,11 @@ export class LearnerHistory {
     this.#pending.push({ zxid, entry });
   }
 
-  /** @param designatedLeader the next leader, if the transaction is a reconfiguration */
+  /**
+   * Marks the oldest uncommitted proposal as committed.
+   *
+   * @param designatedLeader the next leader, if the transaction is a reconfiguration
+   */
   commit(zxid: Zxid, designatedLeader?: number): void {
     const next = this.#pending.at(this.#committedCount);
     if (next?.zxid !== zxid) {

@@ -12,7 +12,7 @@ export interface LearnerOptions {
   readonly tickTimeMs: number;
   /** The timeout for packets from the leader until the learner has acknowledged NEWLEADER, in ticks. */
   readonly initLimit: number;
-  /** The timeout for packets from the leader after that, in ticks. */
+  /** The timeout for packets from the leader after the learner has acknowledged NEWLEADER, in ticks. */
   readonly syncLimit: number;
   /** A failure detector that may suspect the leader before syncLimit expires. Used only while serving clients. */
   readonly leaderDetector?: DetectorChoice | undefined;
@@ -32,7 +32,7 @@ export type LearnerInput =
   /** The connection to the leader is open. */
   | {
       readonly type: "start";
-      /** Added to FOLLOWERINFO or OBSERVERINFO. */
+      /** The fields of Vivarium's protocol extension to add to FOLLOWERINFO or OBSERVERINFO. */
       readonly fields?: Omit<QuorumExtension, "capabilities">;
       /** Caps the acceptedEpoch in that packet, so that a non-voting member does not raise the leader's epoch. */
       readonly maxReportedEpoch?: number;

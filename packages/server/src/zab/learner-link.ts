@@ -33,9 +33,13 @@ export type SyncKind = "snap" | "diff";
 export class LearnerLink {
   readonly link: Link;
   serverId = -1;
-  /** Followers get PROPOSAL and COMMIT, observers INFORM. */
+  /**
+   * Whether the learner is treated as a follower. Followers receive PROPOSAL and COMMIT, and observers receive INFORM.
+   */
   follower = false;
-  /** From FOLLOWERINFO or OBSERVERINFO; null for Apache and for older Vivarium servers. */
+  /**
+   * Vivarium's protocol extension from FOLLOWERINFO or OBSERVERINFO; null for Apache and for older Vivarium servers.
+   */
   extension: QuorumExtension | null = null;
   /** The point at which the learner can compare its history with this server's, or null if unknown. */
   commonPoint: CommonPoint | null = null;
@@ -54,7 +58,10 @@ export class LearnerLink {
   zxid: Zxid = -1;
   /** The connection is closed if no packet arrives by this time. */
   deadlineMs: number;
-  /** Can suspect the learner before `deadlineMs`. Set at UPTODATE if a failure detector is configured. */
+  /**
+   * The failure detector, which can declare the learner failed before `deadlineMs`. Set at UPTODATE if a failure
+   * detector is configured.
+   */
   liveness: LivenessMonitor | undefined;
   /**
    * The unacknowledged proposal that is being timed, and the newest proposal, which is timed next. See Apache's

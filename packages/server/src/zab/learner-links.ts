@@ -61,7 +61,7 @@ export class LearnerLinks {
   #epoch = 0;
   #higherEpoch = 0;
   #isEpochAnnounced = false;
-  /** Null until currentEpoch is durable. No learner may be synced before that. */
+  /** Syncs the learners. Null until currentEpoch is durable, because no learner may be synced before that. */
   #sync: LearnerSync | null = null;
   #isActive = false;
 
@@ -270,7 +270,10 @@ export class LearnerLinks {
     if (hasAcceptedLaterEpoch && admission.shouldYieldTo(serverid)) this.#higherEpoch = acceptedEpoch;
   }
 
-  /** Disconnects a refused learner. Only a voter can do harm, so only a voter raises an alarm. */
+  /**
+   * Disconnects a refused learner. An error is logged only if the learner is a voter, because only a voter could win
+   * the next election.
+   */
   #refuse({ link, serverId }: LearnerLink, reason: string): void {
     this.disconnected(link);
     this.#outbox.push({ type: this.#options.membership.isVoter(serverId) ? "refuse" : "close", link, reason });
@@ -333,8 +336,9 @@ export class LearnerLinks {
   }
 
   /**
-   * Zxid (e, 0) normally means that a learner has everything before epoch e. If `restore` or `recover` chose that zxid,
-   * this holds only in a cluster with the same origin. The leader of any other cluster must send a snapshot.
+   * Whether the learner's last zxid was chosen by a `restore` or `recover` that this cluster does not descend from.
+   * Such a learner needs a snapshot. Its zxid (e, 0) would normally mean that it has this cluster's complete history
+   * before epoch e.
    */
   #hasOtherOrigin({ extension }: LearnerLink, lastZxid: Zxid): boolean {
     const epoch = extension?.clusterId?.origin?.epoch;

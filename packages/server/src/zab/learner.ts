@@ -76,7 +76,10 @@ export class Learner {
   readonly #queuedPackets = new Fifo<QuorumPacket>();
   /** The zxid of the TRUNC or SNAP packet. */
   #target: Zxid = -1;
-  /** True from SNAP until the snapshot is stored. Memory and disk hold different histories during that time. */
+  /**
+   * True from SNAP until the snapshot is stored. During that time, the tree in memory and the files on disk hold
+   * different histories.
+   */
   #memoryOnly = false;
   /** The last transaction of the sync: its flush makes the history durable. */
   #syncEnd: Zxid = -1;
@@ -106,7 +109,10 @@ export class Learner {
     return this.#epoch;
   }
 
-  /** From LEADERINFO; null before that, and under Apache or an older Vivarium server. */
+  /**
+   * Vivarium's protocol extension from LEADERINFO. Null before that packet, and if the leader is an Apache or older
+   * Vivarium server.
+   */
   get leaderExtension(): QuorumExtension | null {
     return this.#leaderExtension;
   }

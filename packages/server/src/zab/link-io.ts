@@ -8,7 +8,9 @@ import type { Membership } from "./membership.ts";
 export type Link = number;
 
 export interface LinkOptions {
-  /** Sent to every admitted Vivarium learner in LEADERINFO. */
+  /**
+   * The secret from which session passwords are derived. It is sent in LEADERINFO to every admitted Vivarium learner.
+   */
   readonly sessionSecret?: string | undefined;
   readonly id: number;
   readonly membership: Membership;
@@ -19,7 +21,10 @@ export interface LinkOptions {
   readonly syncLimit: number;
   /** A failure detector that may suspect a learner before syncLimit expires. Used only after UPTODATE. */
   readonly learnerDetector?: DetectorChoice | undefined;
-  /** Shared by the successive roles of one server. When a role starts, it ends at the last logged zxid. */
+  /**
+   * The recently committed transactions in memory, shared by the successive roles of one server. When a role starts,
+   * this log ends at the last logged zxid.
+   */
   readonly committedLog: CommittedLog;
   /** Whether learners that are too far behind for the committed log may be synced from the transaction log. */
   readonly syncFromDisk?: boolean;

@@ -21,7 +21,7 @@ export interface MembershipOptions {
   readonly joiner?: Member | undefined;
   /** The proposed membership from `zoo.cfg.dynamic.next`, if that file exists. */
   readonly next?: VersionedMembership | undefined;
-  /** `reconfigEnabled` */
+  /** Whether dynamic reconfiguration is enabled (`reconfigEnabled`). */
   readonly mayChange: boolean;
   /** Whether `oraclePath` is set: an external oracle decides which of two voters may continue alone. Default false. */
   readonly hasOracle?: boolean;
@@ -130,7 +130,7 @@ export class Membership {
     return !("problem" in membership) && votersOf(membership).includes(this.id);
   }
 
-  /** A server of weight 0 never leads. */
+  /** Returns a server's highest voting weight in any known membership. A server of weight 0 never leads. */
   weight(id: number): number {
     const isInPeerProposal =
       votersOf(this.#peerProposal).includes(id) && (this.#peerProposal?.weights.get(id) ?? 1) > 0;
@@ -344,7 +344,7 @@ function votersOf(membership: VersionedMembership | null): number[] {
 const addressKey = ({ host, quorumPort, electionPort }: MemberAddress): string =>
   `${host} ${quorumPort} ${electionPort}`;
 
-/** The member may or may not have moved yet, so peers try both its current and its proposed addresses. */
+/** Combines a member's current and proposed addresses. The member may or may not have moved yet, so peers try both. */
 function mergeAddresses(current: Member, next: Member): MemberAddress[] {
   const knownAddresses = new Set(current.addresses.map(addressKey));
   return [...current.addresses, ...next.addresses.filter((address) => !knownAddresses.has(addressKey(address)))];

@@ -155,7 +155,10 @@ export class ObserverMaster {
     this.#deferred.push({ link, packet: copyOfPacket(packet) });
   }
 
-  /** Syncing an observer that is ahead would truncate committed transactions that this follower is about to receive. */
+  /**
+   * Whether an observer's last zxid is ahead of this follower's. Syncing it now would truncate committed transactions
+   * that this follower is about to receive.
+   */
   #isAhead(zxid: Zxid): boolean {
     return zxid > Math.max(this.#last, makeZxid(this.#options.epoch, 0)) && zxidCounter(zxid) > 0;
   }

@@ -25,7 +25,11 @@ export class Outbox {
     this.#outputs.push(output);
   }
 
-  /** @param to the output keeps a reference to this array, so the caller must not modify it afterwards */
+  /**
+   * Adds an output that sends a packet on these links.
+   *
+   * @param to the output keeps a reference to this array, so the caller must not modify it afterwards
+   */
   send(to: readonly Link[], packet: QuorumPacket): void {
     this.#outputs.push({ type: "send", to, packet });
   }

@@ -1,4 +1,4 @@
-/** Encodes, decodes and validates the contents of the packets that a leader sends. */
+/** The size of the designated leader's ID, which precedes the log entry in INFORMANDACTIVATE. */
 import { encode, number, ProtocolError, Reader, utf8Length, utf8Write } from "@vivarium/core/jute";
 import {
   type QuorumPacket,

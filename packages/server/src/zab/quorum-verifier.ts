@@ -15,7 +15,7 @@ export interface QuorumVerifier {
   /** The zxid that created this membership, or 0 if it comes from the initial configuration. */
   readonly version: number;
   readonly voters: readonly number[];
-  /** A server of weight 0 never leads. */
+  /** Returns a server's voting weight. A server of weight 0 never leads. */
   weight(id: number): number;
   hasQuorum(set: ServerSet): boolean;
 }

@@ -41,7 +41,7 @@ function reconfigResult(request: Partial<ReconfigRequest>, context: Partial<Reco
 const text = (...lines: string[]): string => [...lines, "version=100000007"].join("\n");
 const participant = (id: number, client = ""): string => line(id, `:participant${client}`);
 
-test("servers leave and join", () => {
+test("incremental and bulk requests add, remove and change servers", () => {
   for (const [request, expected] of [
     [{}, text(participant(1), participant(2), participant(3))],
     [{ leavingServers: "3" }, text(participant(1), participant(2))],
@@ -67,7 +67,7 @@ test("servers leave and join", () => {
   }
 });
 
-test("a server line that cannot be parsed again or has an unreachable address is rejected", () => {
+test("a server line is rejected if it would not survive being written to the configuration file, or uses port 0 or a conflicting port", () => {
   for (const rest of [
     "s\n4:2888:3888;2181",
     "s\r4:2888:3888;2181",

@@ -1,13 +1,4 @@
-/**
- * Validates a reconfig request and computes the new membership. The error codes and the order of the checks match
- * Apache's, which reports any unexpected exception as MARSHALLINGERROR.
- *
- *   incremental: leaving "1,2", then joining "server.3=host:2888:3888;2181,..."; majority quorums only
- *   bulk:        newMembers, the full text of a dynamic configuration file, separated by newlines or commas
- *   handover:    joining "leader=3", alone or with servers, names the next leader; Apache rejects this extension
- *
- * @see PrepRequestProcessor (OpCode.reconfig), QuorumPeerConfig.parseDynamicConfig
- */
+/** The leader's state and settings against which a reconfig request is validated. */
 import {
   ErrorCode,
   type Member,
@@ -29,7 +20,7 @@ export interface ReconfigurationContext {
   readonly zxid: Zxid;
   /** `standaloneEnabled`: if true, an ensemble must keep at least two voters. */
   readonly standaloneEnabled: boolean;
-  /** `multiAddress.enabled` */
+  /** Whether a server may have several addresses (`multiAddress.enabled`). */
   readonly multiAddressEnabled: boolean;
   /** Whether a quorum of this membership, and the leader that it names, are connected and synced. */
   hasSyncedQuorum(membership: RequestedMembership): boolean;
@@ -54,7 +45,17 @@ const badArguments = (): ReconfigError => new ReconfigError(ErrorCode.BADARGUMEN
 /** The error for an unparsable number or a missing value. */
 const marshallingError = (): ReconfigError => new ReconfigError(ErrorCode.MARSHALLINGERROR);
 
-/** @returns the new membership, or an ErrorCode if the request is rejected */
+/**
+ * Validates a reconfig request and computes the new membership. The error codes and the order of the checks match
+ * Apache's, which reports any unexpected exception as MARSHALLINGERROR. A request has one of three forms:
+ *
+ * - Incremental: leaving "1,2", then joining "server.3=host:2888:3888;2181,...". Only for majority quorums.
+ * - Bulk: newMembers holds the full text of a dynamic configuration file, separated by newlines or commas.
+ * - Handover: joining "leader=3", alone or with servers, names the next leader. Apache rejects this extension.
+ *
+ * @returns the new membership, or an ErrorCode if the request is rejected
+ * @see PrepRequestProcessor (OpCode.reconfig), QuorumPeerConfig.parseDynamicConfig
+ */
 export function applyReconfig(request: ReconfigRequest, context: ReconfigurationContext): RequestedMembership | number {
   const { lastSeen, isInProgress, zxid, standaloneEnabled } = context;
   const { curConfigId, newMembers } = request;
@@ -175,7 +176,10 @@ function canBeReached({ addresses, client }: Member): boolean {
   });
 }
 
-/** Observers require voters. Other cases of too few voters are checked later and have a different error code. */
+/**
+ * Rejects a membership with too few voters in the cases for which Apache returns MARSHALLINGERROR. The other cases are
+ * checked later and return BADARGUMENTS.
+ */
 function checkRoles(membership: VersionedMembership, { standaloneEnabled }: ReconfigurationContext): void {
   const voters = votersOf(membership).length;
   const observers = membership.members.length - voters;

@@ -51,8 +51,9 @@ export interface Rules {
   /** The leader steps down for a voter that has accepted a later epoch, because that voter could never follow it. */
   readonly makeWayForHigherEpoch: boolean;
   /**
-   * The leader refuses a server with a foreign history and does not step down for it. That server would win the next
-   * election, and the other servers would lose the writes that they have acknowledged since.
+   * The leader refuses a server whose history belongs to another ensemble, and does not step down for it. That server
+   * would win the next election, and the other servers would lose the writes that they have acknowledged since the
+   * histories diverged.
    */
   readonly foreignHistoryStaysOut: boolean;
   /** The leader refuses, and does not count, a learner with a more recent history than its own. */

@@ -62,7 +62,11 @@ export function planSyncFromDisk(context: SyncContext, disk: readonly LogEntry[]
   return plan(context, (entries[index - 1] as LogEntry).zxid, entries.slice(index));
 }
 
-/** @param floor the leader's highest zxid that is at most the learner's; `entries` follow it */
+/**
+ * Chooses between DIFF, TRUNC and SNAP.
+ *
+ * @param floor the leader's highest zxid that is at most the learner's; `entries` follow it
+ */
 function plan({ learner, epoch, rules }: SyncContext, floor: Zxid, entries: readonly LogEntry[]): SyncPlan {
   if (floor === learner) return { mode: "diff", entries };
   // Zxid (e, 0) is not a transaction: the learner has the initial history of epoch e. A leader with later transactions

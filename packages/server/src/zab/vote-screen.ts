@@ -8,12 +8,12 @@ import {
 } from "@vivarium/core/protocol";
 import { identityConflict } from "./history-conflict.ts";
 
-/** Low enough that later rounds are still exact integers. */
+/** The highest election round accepted from a peer. It is low enough that later rounds are still exact integers. */
 const MAX_ROUND = 2 ** 52;
 
 /** The local state against which a vote is checked. */
 export interface Voter {
-  /** Null if this server has no cluster ID or no data. */
+  /** This server's cluster ID; null if it has no cluster ID or no data. */
   readonly clusterId: ClusterId | null;
   readonly lastZxid: Zxid;
   readonly maxEpoch: number;
@@ -39,7 +39,10 @@ export class VoteScreen {
   readonly #clusterIds = new Map<number, ClusterId>();
   readonly #declined = new Map<number, { readonly zxid: Zxid; readonly untilMs: number }>();
 
-  /** This server could not follow the elected leader. Ignoring votes for it lets the others elect another one. */
+  /**
+   * Ignores votes for this leader until `untilMs`, because this server could not follow it. That lets the servers elect
+   * another leader.
+   */
   decline({ leader, zxid }: { leader: number; zxid: Zxid }, untilMs: number): void {
     this.#declined.set(leader, { zxid, untilMs });
   }

@@ -44,7 +44,8 @@ export function quarantinedFiles(member: Member): Map<string, Uint8Array> {
 
 /** Asserts that the first quarantine holds exactly these files. */
 export function assertQuarantined(member: Member, files: ReadonlyMap<string, Uint8Array>, message?: string): void {
-  // Recovery updates the watermark before the epoch files are checked, so only its name is compared.
+  // Startup rewrites the watermark file, which records how far the log reaches, before it checks the epoch files. Only
+  // the name of that file is compared.
   const comparable = (all: typeof files) =>
     new Map([...all].map(([path, content]) => [path, basename(path) === WATERMARK_FILE ? null : content]));
   assert.deepEqual(comparable(quarantinedFiles(member)), comparable(files), message);

@@ -18,7 +18,7 @@ import { QuorumPeer } from "../quorum-peer.ts";
 import { loadEnsembleModule, startServerWithRules } from "../start-server.ts";
 import { KillableNetwork } from "./killable-network.ts";
 
-// Loading takes real time, which a virtual clock does not wait for.
+// Load the ensemble code in advance, because the import takes real time, which a virtual clock does not wait for.
 await loadEnsembleModule();
 
 /** zoo.cfg settings by name. */

@@ -21,7 +21,11 @@ export function textOf(voters: readonly number[], version: Zxid, observers: read
   return formatMembership(versioned(voters, version, observers));
 }
 
-/** @param next the proposed membership; without it, reconfiguration is disabled */
+/**
+ * Creates the Membership of the first of these voters.
+ *
+ * @param next the proposed membership; without it, reconfiguration is disabled
+ */
 export function membershipOf(voters: readonly number[], next?: VersionedMembership, hasOracle = false): Membership {
   const [id = 1] = voters;
   return new Membership({ id, active: versioned(voters, 0), next, mayChange: next !== undefined, hasOracle });

@@ -311,7 +311,7 @@ export function runTranscript(text: string, off: string | null = null): string {
     for (const output of machine?.step(parseInput(kind, tokens), nowMs) ?? []) {
       result.push(`  ${outputText(output as Record<string, unknown> & { type: string })}`);
     }
-    // A driver would tick again immediately, in a busy loop.
+    // Report a deadline that is still due after a tick, because a real driver would then tick again in a busy loop.
     if (type === "tick" && machine && machine.deadlineMs <= nowMs) result.push("  the deadline is still due");
   }
   return result.join("\n");
