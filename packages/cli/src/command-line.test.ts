@@ -68,6 +68,8 @@ test("invalid options exit with code 2 and a one-line message", () => {
     [["--prot", "5"], /^vivarium server: unknown option '--prot' \(Did you mean --port\?\)\n$/],
     [["--zzzzzz"], /unknown option '--zzzzzz'\n$/],
     [["-x"], /unknown option '-x'\n$/],
+    [["--zzzzzz=it's\nsecret"], /unknown option '--zzzzzz'\n$/],
+    [["-Dzookeeper.ssl.keyStore.password=secret"], /unknown option '-D'\n$/],
     [["--port"], /option '--port <port>' argument missing\n$/],
     [["--port", "--help"], /Expected a value, not another option\.\n$/],
     [["--config-check=yes"], /unknown option '--config-check=yes'/],

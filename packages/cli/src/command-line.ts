@@ -129,7 +129,11 @@ export function parseCommandLine(
       getOutHelpWidth: () => HELP_WIDTH,
       getErrHelpWidth: () => HELP_WIDTH,
       outputError(text, write) {
-        const message = text.replace(/^error: /, "").replace("\n(Did you mean", " (Did you mean");
+        const message = text
+          .replace(/^error: /, "")
+          // The value of an unknown option may be a password.
+          .replace(/^(unknown option '(?:--[^=']*|-[^-])).*'/s, "$1'")
+          .replace("\n(Did you mean", " (Did you mean");
         write(`${commandPath(command).join(" ")}: ${message}`);
       },
     });
