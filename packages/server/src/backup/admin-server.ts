@@ -32,8 +32,8 @@ export class AdminServer {
   }
 
   /**
-   * Fetches a small metadata file, such as the watermark. Returns null if the server does not have it or does not serve
-   * it.
+   * Fetches a small metadata file, such as `vivarium.watermark`. Returns null if the server does not have it or does
+   * not serve it.
    */
   async smallFile(name: string): Promise<Uint8Array | null> {
     const response = await this.request(`files?name=${name}`, [400, 404]);
@@ -68,7 +68,7 @@ export class AdminServer {
       );
     });
     if (response.ok || tolerated.includes(response.status)) return response;
-    // Commands explain a refusal in `error`, the HTTP listener in `detail`.
+    // An admin command puts the reason for a refusal in `error`. The HTTP listener puts it in `detail`.
     const body = (await response.json().catch(() => null)) as { error?: string | null; detail?: string } | null;
     const error = body?.error ?? body?.detail ?? null;
     const advice = ADVICE[response.status] ?? "Check the server's log for details.";

@@ -8,18 +8,23 @@ import { applyRetention, type Retention } from "./retention.ts";
 import { takeBackup } from "./take-backup.ts";
 
 export interface ArchiveOptions {
-  /** Retried until it succeeds, because the key file or the mount may become available later. */
+  /**
+   * Opens the backup folder. Retried until it succeeds, because the key file or the mount may become available later.
+   */
   openFolder(): Promise<BackupFolder>;
-  /** Returns null while the server is not serving, when its log may hold uncommitted transactions. */
+  /**
+   * Returns the server to copy from. Returns null while it is not serving, because its log may then hold uncommitted
+   * transactions.
+   */
   origin(): Origin | null;
   readonly clock: Clock;
   readonly logger: Logger;
   readonly intervalMs: number;
   /** The age at which a new backup is started from the newest snapshot. */
   readonly renewalMs: number;
-  /** If undefined, all backups are kept. */
+  /** Which backups to keep. If undefined, all backups are kept. */
   readonly retention: Retention | undefined;
-  /** A run has succeeded, and the folder has every write acknowledged before `wallMs`. */
+  /** Called after a successful run. The folder then has every write acknowledged before `wallMs`. */
   onArchived?(wallMs: number): void;
   onFailure?(): void;
 }
@@ -32,7 +37,7 @@ const HOUR_MS = 60 * 60 * 1000;
  */
 export class Archive {
   readonly #options: ArchiveOptions;
-  /** Throttled, because a persistent failure would otherwise be logged on every run. */
+  /** A throttled logger, because a persistent failure would otherwise be logged on every run. */
   readonly #log: LogThrottle;
   readonly #closing = new AbortController();
   #locked: { readonly folder: BackupFolder; readonly lock: DiskLock } | null = null;

@@ -80,7 +80,8 @@ export class Backup extends ReadOnlyDisk {
     const { disk, key } = this.#location;
     const { keyId } = this.#manifest;
     if (keyId !== null && key?.id !== keyId) throw wrongKey(this.path, key);
-    // Otherwise an attacker could replace a signed backup with an unsigned one.
+    // Refuse an unencrypted backup if a key is given. Otherwise an attacker could replace a signed backup with an
+    // unsigned one.
     if (keyId === null && key !== null)
       throw new BackupError(
         `${this.path} is not encrypted, so the key cannot authenticate it`,

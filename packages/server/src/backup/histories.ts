@@ -32,8 +32,8 @@ export function latestBackup(backups: readonly Backup[]): Backup | undefined {
 
 /**
  * Returns the most advanced backup of one history. Committed zxids take precedence over names, because backups that
- * were taken separately are named by the clocks of different machines. If the history has no label, the newest backup
- * is chosen: its backups may never have been compared with each other, so a lower zxid can mean a rollback.
+ * were taken separately are named by the clocks of different machines. If `manifest.history` is empty, the newest
+ * backup is chosen: such backups may never have been compared with each other, so a lower zxid can mean a rollback.
  * @param history newest first, not empty
  */
 function headOf(history: readonly Backup[]): Backup {
@@ -94,7 +94,7 @@ export interface Successor {
 /**
  * Decides whether a new backup belongs to the same history as its predecessor.
  *
- * @param landmarks the landmarks of `before`
+ * @param landmarks the hashes of the oldest znodes in `before`, which identify its ensemble
  * @throws BackupError if the origin was emptied, belongs to an unrelated ensemble, or is behind `before`
  */
 export function continuesHistory(before: Backup, landmarks: readonly string[], next: Successor): boolean {

@@ -20,7 +20,9 @@ export interface StoredFile {
 
 export interface StoredSnapshot extends StoredFile {
   readonly zxid: Zxid;
-  /** The snapshot is fuzzy: it is consistent only after the log has been replayed through this zxid. */
+  /**
+   * The zxid from which the snapshot is consistent. A snapshot is fuzzy, so the log must be replayed through this zxid.
+   */
   readonly wholeFrom: Zxid;
   /** The earliest time that can be restored from this snapshot: the time of its last transaction, if known. */
   readonly latestMs: number;
@@ -204,7 +206,7 @@ class Fields {
     return value;
   }
 
-  /** For fields that older manifests lack. */
+  /** Whether a field is present and not null. Used for fields that older manifests lack. */
   has(name: string): boolean {
     return (this.#values[name] ?? null) !== null;
   }

@@ -1,4 +1,3 @@
-/** The source of a backup: a data directory, the server in this process, or a remote server's admin port. */
 import type { Zxid } from "@vivarium/core/protocol";
 import type { Disk } from "@vivarium/core/runtime";
 import { DataDirectories } from "../storage/index.ts";
@@ -13,8 +12,9 @@ export interface OriginStatus {
   readonly requestedMs?: number;
 }
 
+/** The source of a backup: a data directory, the server in this process, or a remote server's admin port. */
 export interface Origin {
-  /** For messages. */
+  /** The name of the origin in messages. */
   readonly name: string;
   readonly disk: Disk;
   /** The `version-2` directories of its snapshots and logs. */
@@ -24,7 +24,7 @@ export interface Origin {
   through(): Promise<Zxid>;
   /** True if it is known not to be an ensemble member, even though it may have epoch files. */
   readonly isStandalone?: boolean;
-  /** Returns null, or is omitted, if the server is stopped or unreachable. */
+  /** Requests the server's status. Returns null, or is omitted, if the server is stopped or unreachable. */
   status?(): Promise<OriginStatus | null>;
 }
 
@@ -53,7 +53,8 @@ export function originOfServer(disk: Disk, location: DataLocation, getStatus: ()
   let committed = lastSafe;
   const through = async () => {
     const now = getStatus();
-    // Between terms, lastSafe includes the uncommitted tail of the log.
+    // Ignore lastSafe once the server has stopped leading or following, because it then includes uncommitted
+    // transactions.
     if (now.server === server) committed = now.lastSafe;
     return committed;
   };

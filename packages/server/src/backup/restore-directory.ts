@@ -75,7 +75,7 @@ export async function writePlainSnapshot(
     ...location,
     compression: Compression.none,
     lastProcessedZxid: true,
-    // Hexadecimal, so that the next attempt or the server removes an unfinished file.
+    // The suffix must be hexadecimal, so that the next attempt or the server recognizes and removes an unfinished file.
     unfinishedSuffix: "0",
     signal: new AbortController().signal,
     onComplete: () => {},

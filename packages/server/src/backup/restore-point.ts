@@ -74,7 +74,10 @@ function alternativesTo(latest: Backup, backups: readonly Backup[]): string[] {
   return warnings;
 }
 
-/** Each history yields at most one candidate, and all candidates must have the same state. */
+/**
+ * Finds the backup to restore a point from. Each history yields at most one candidate, and all candidates must have the
+ * same state.
+ */
 async function onlyCandidate(backups: readonly Backup[], point: RestorePoint, warnings: string[]): Promise<Candidate> {
   const candidates: Candidate[] = [];
   for (const history of byHistory(backups)) {
@@ -154,7 +157,8 @@ async function lastAt(backup: Backup, timeMs: number): Promise<Zxid | null> {
 }
 
 /**
- * A copy of a member's directory can end with proposals that a later leader truncated.
+ * Checks that the transaction to restore was committed. A copy of a member's directory can end with proposals that a
+ * later leader truncated.
  *
  * @returns warnings if the transaction is not known to be committed
  * @throws BackupError if a newer backup shows that it was truncated

@@ -89,8 +89,8 @@ export interface SuffixRange {
 }
 
 /**
- * A running server may be in the middle of writing a record, so the log is reread as long as the apparent damage
- * changes.
+ * The maximum number of times to read the log. A running server may be in the middle of writing a record, so the log is
+ * reread as long as the apparent damage changes.
  */
 const MAX_ATTEMPTS = 100;
 
@@ -126,10 +126,11 @@ async function readOnce(source: Source, { after, from, limit }: SuffixRange): Pr
     const problem = `the readable log ends at 0x${zxidHex(end)}, but the server had reached 0x${zxidHex(through)}`;
     throw new DamagedDataError(Damage.missing, directory, problem);
   }
-  // A repair that started during this run may have moved files away.
+  // Check the origin again, because a repair that started during this run may have moved files away.
   await refuseSuspectData(origin);
   const latest = status?.latest ?? null;
-  // Purging deletes the oldest snapshots first.
+  // Purging deletes the oldest snapshots first. If all remaining ones are later than the epoch change, a snapshot that
+  // showed a gap there may be gone.
   const mayHideGap =
     Number.isFinite(unprovenAfter) &&
     (await listSnapshots(disk, origin.snapshots)).every(({ zxid }) => zxid > unprovenAfter);
@@ -142,14 +143,17 @@ async function readOnce(source: Source, { after, from, limit }: SuffixRange): Pr
   };
 }
 
-/** A zxid with counter 0 names the start of an epoch, not a transaction that a log could have. */
+/**
+ * Whether a log that ends at `end` reaches `zxid`. A zxid with counter 0 always counts as reached, because it names the
+ * start of an epoch, not a transaction.
+ */
 function reaches(end: Zxid, zxid: Zxid): boolean {
   return end >= zxid || zxidCounter(zxid) === 0;
 }
 
 /**
  * Throws if intact records follow unreadable bytes, because those records cannot be backed up. The exception is a power
- * failure: the server is not running, and its watermark shows an unclean shutdown before those records.
+ * failure: the server is not running, and its `vivarium.watermark` file shows an unclean shutdown before those records.
  */
 async function refuseIntactTail(
   { origin, status }: Source,
@@ -167,7 +171,7 @@ async function refuseIntactTail(
     const scan = () => scanLogFile(file, () => true, basename(path) === last?.file ? last.offset : 0);
     const tail = await tailOf(disk, path, await scan());
     if (tail === null || tail.intact === null || tail.intact.last <= end) return;
-    // A running server completes a record before it writes the next one.
+    // If a second scan gets further, the server was still writing the record, and the log is not damaged.
     if ((await scan()).goodBytes > tail.offset) return;
     throw new DamagedDataError(Damage.corrupt, path, `the log is damaged: ${tailText(tail)}`);
   } finally {

@@ -19,7 +19,10 @@ export interface SnapshotSummary {
   readonly oldest: readonly OldNode[];
 }
 
-/** Two servers that share a node with the same path, czxid and ctime belong to the same ensemble. */
+/**
+ * The identity of a node. Two servers that share a node with the same path, czxid and ctime belong to the same
+ * ensemble.
+ */
 export interface OldNode {
   readonly path: string;
   readonly czxid: Zxid;
@@ -78,7 +81,7 @@ export async function firstCreated(
       },
     });
   } catch (error) {
-    // A server may be writing to the log. The code that copies the log validates it.
+    // Ignore storage errors, because a server may be writing to the log. The log is validated later, when it is copied.
     if (!(error instanceof StorageError)) throw error;
   }
   return nodes.slice(0, LANDMARKS);
@@ -88,7 +91,10 @@ class OldestNodes {
   readonly nodes: OldNode[] = [];
   #youngest: Zxid = Number.POSITIVE_INFINITY;
 
-  /** Called for millions of nodes, so it rejects most of them without allocating. */
+  /**
+   * Keeps a node if it is among the oldest. Called for millions of nodes, so it rejects most of them without
+   * allocating.
+   */
   add(node: SnapshotNode, isEligible: (path: string) => boolean): void {
     const { view, statAt } = node;
     const czxid = view.getInt32(statAt) * TWO_POW_32 + view.getUint32(statAt + 4);

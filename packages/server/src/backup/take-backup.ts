@@ -23,7 +23,7 @@ import { inspectSource, type LogSuffix, readSuffix, type Source } from "./source
 import { firstCreated, landmarkOf, type SnapshotSummary, surveySnapshot } from "./survey-snapshot.ts";
 
 export interface TakeBackupOptions {
-  /** Locked by the caller. */
+  /** The destination folder, which the caller has locked. */
   readonly folder: BackupFolder;
   readonly origin: Origin;
   /** Start a full backup even if the last one could be continued. */
@@ -114,12 +114,15 @@ async function findLink({ manifest }: Backup, { folder, origin, source }: Run): 
   return { isLinked: true, mark };
 }
 
-/** A larger log file is not appended to, because each append recomputes its checksum. */
+/**
+ * The size at which a backup starts a new log file. It is limited because each append recomputes the file's checksum.
+ */
 const MAX_LOG_BYTES = 16 * 1024 * 1024;
 
 /**
+ * Appends the origin's new transactions to an existing backup.
  * @param limit the last transaction to add
- * @returns the reason if it cannot be continued
+ * @returns the result, or a string with the reason why the backup cannot be continued
  */
 async function continueBackup(
   backup: Backup,
@@ -151,7 +154,8 @@ async function continueBackup(
     return { backup, isNew: false, bytes: totalBytesOf(logs) - totalBytesOf(manifest.logs), isCurrent };
   } catch (error) {
     if (error instanceof DamagedDataError && (await hasSnapshotAfter(run.origin, after))) {
-      // Normally the gap of a SNAP sync. If the newest snapshot does not cover it, the new backup fails too.
+      // The cause is normally the gap that a SNAP sync leaves in the log. If the newest snapshot does not cover the
+      // gap, the new backup fails too.
       return error instanceof LogGapError ? error.gap.reason : `${error.file}: ${error.problem}`;
     }
     // The backup's last log file is damaged. Start a new backup, so that writes are protected until the operator
@@ -165,7 +169,10 @@ async function hasSnapshotAfter({ disk, snapshots }: Origin, after: Zxid): Promi
   return (await listSnapshots(disk, snapshots)).some(({ zxid }) => zxid > after);
 }
 
-/** See `Manifest.checkedMs`. A stopped or lagging member proves nothing about the time after its last transaction. */
+/**
+ * Computes `Manifest.checkedMs`. If the origin is stopped or lagging, the backup covers only the time up to its last
+ * transaction.
+ */
 function coveredUntil(coveredMs: number, { parts, isCurrent }: LogSuffix, { requestedMs }: Source): number {
   return Math.max(coveredMs, isCurrent ? requestedMs : 0, ...parts.map(({ latestMs }) => latestMs));
 }
@@ -304,7 +311,10 @@ async function* chunksOf({ path }: SnapshotFile, { origin, onProgress, signal }:
   }
 }
 
-/** @returns all logs of the backup */
+/**
+ * Copies parts of the origin's log into the backup.
+ * @returns all logs of the backup
+ */
 async function storeLogs(backup: Backup, parts: readonly LogPart[], options: TakeBackupOptions): Promise<StoredLog[]> {
   const { origin, signal } = options;
   const logs = [...backup.manifest.logs];

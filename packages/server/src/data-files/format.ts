@@ -12,7 +12,7 @@ export function dataFields(data: Uint8Array | null): { data: string | null; enco
   return { data: bytes.toString("base64"), encoding: "base64" };
 }
 
-/** "world:anyone:cdrwa" */
+/** Formats an ACL entry, for example as "world:anyone:cdrwa". */
 export const aclText = ({ id, perms }: ACL): string => `${id.scheme}:${id.id}:${permsText(perms)}`;
 
 export const zxidText = (zxid: Zxid): string => `0x${zxidHex(zxid)}`;
@@ -27,7 +27,7 @@ export function sessionText(id: bigint): string {
   return text;
 }
 
-/** A cache, because a log repeats the same few session IDs. */
+/** Formatted session IDs, cached because a log repeats the same few IDs. */
 const sessionTexts = new Map<bigint, string>();
 const MAX_CACHED_SESSIONS = 1000;
 

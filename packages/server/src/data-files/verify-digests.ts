@@ -60,7 +60,7 @@ export class DigestReplay implements StateBuilder<DataTree> {
       finish: () => {
         const tree = loader.finish();
         this.#isSnapshotConfirmed = tree.digest() === this.#snapshotDigest;
-        // The tree is known to be exact, so the digests of the following transactions count.
+        // The tree matches the snapshot's digest, so a mismatch in any later transaction is a real error.
         if (this.#isSnapshotConfirmed) tree.digests.markConsistent();
         return tree;
       },

@@ -76,12 +76,12 @@ test("a power failure at any time loses no acknowledged transaction", async () =
 });
 
 /**
- * Closing a session with 100,000 ephemeral nodes produces a 9.2 MB entry, which exceeds the size limit of a commit
- * group.
+ * An entry size above the limit of a commit group. Closing a session with 100,000 ephemeral nodes produces an entry of
+ * this size.
  */
 const LARGER_THAN_A_GROUP_BYTES = 9_200_000;
 
-test("a torn entry larger than a group is recoverable, even as the first entry of its file", async () => {
+test("the server recovers from a torn entry that is larger than a commit group, even if it is the first entry of its file", async () => {
   const recoveredZxids = new Set<number>();
   for (let seed = 0; seed < 8; seed++) {
     const env = createTestEnvironment(100 + seed);
@@ -153,5 +153,5 @@ async function checkRestartAfterFailedSync(dataBytes: number, seeds: number): Pr
 test("data from a failed sync is rewritten before the restarted server appends to the log", () =>
   checkRestartAfterFailedSync(10, 20));
 
-test("an entry larger than a group is also rewritten after a failed sync", () =>
+test("an entry larger than a commit group is also rewritten after a failed sync", () =>
   checkRestartAfterFailedSync(LARGER_THAN_A_GROUP_BYTES, 3));

@@ -11,7 +11,10 @@ export const DIGEST_ALARM_FILE = "digestAlarm";
 const STATES = ["mismatch", "disputed", "quarantined"] as const;
 const CAUSES = ["quorum", "gap"] as const;
 
-/** An open digest alarm. It is kept on disk because a later snapshot would hide the mismatch from the next start. */
+/**
+ * An unresolved digest mismatch. It is kept on disk because a later snapshot would hide the mismatch from the next
+ * start.
+ */
 export interface DigestAlarmRecord {
   /**
    * - `mismatch`: the tree did not match the digest in a transaction or snapshot.

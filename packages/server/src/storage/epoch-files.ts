@@ -14,7 +14,7 @@ export interface Epochs {
 export interface EpochRecord {
   /** The epochs that the files are known to have reached. */
   readonly epochs: Epochs;
-  /** Awaited before an epoch file is written. */
+  /** Records that an epoch is about to be stored. Awaited before the epoch file is written. */
   epochIntended(name: keyof Epochs, epoch: number): Promise<void>;
   epochStored(name: keyof Epochs, epoch: number): void;
 }
@@ -100,7 +100,10 @@ export class EpochFiles {
     this.#acceptedEpoch = await this.#write("acceptedEpoch", epoch);
   }
 
-  /** Never writes a value that contradicts currentEpoch: that would turn a missing file into a wrong one. */
+  /**
+   * Recreates a missing acceptedEpoch file. Throws instead of writing a value below currentEpoch, which would turn a
+   * missing file into a wrong one.
+   */
   async #createAccepted(epoch: number): Promise<number> {
     if (epoch >= this.#currentEpoch) return this.#write("acceptedEpoch", epoch);
     throw this.#error("acceptedEpoch", `the file is missing, although currentEpoch says ${this.#currentEpoch}`);

@@ -17,9 +17,9 @@ import { readTxnLog } from "./txn-log-reader.ts";
 import { readWatermark, type VersionDirectories } from "./watermark-file.ts";
 
 /**
- * The checksum covers only the bytes that all servers log identically. It excludes the tree digest, so that a wrong or
- * disabled digest is not mistaken for a diverged history. It also excludes the body of closeSession, which Apache omits
- * with `closeSessionTxn.enabled=false`.
+ * Returns the zxid and checksum of a log entry. The checksum covers only the bytes that all servers log identically. It
+ * excludes the tree digest, so that a wrong or disabled digest is not mistaken for a diverged history. It also excludes
+ * the body of closeSession, which Apache omits with `closeSessionTxn.enabled=false`.
  *
  * @throws ProtocolError if the entry is not a transaction
  */

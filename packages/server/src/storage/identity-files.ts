@@ -18,8 +18,8 @@ const SESSION_SECRET_FILE = "sessionSecret";
 
 export interface StoredClusterId extends ClusterId {
   /**
-   * The last epoch in which the data was known to belong to this ID. A leader that knows no IDs may have replaced the data
-   * in a later epoch, so a member whose data is newer treats the ID as provisional.
+   * The last epoch in which the data was known to belong to this ID. A leader that does not support cluster IDs may
+   * have replaced the data in a later epoch, so a member whose data is newer treats the ID as provisional.
    */
   readonly epoch: number;
 }
@@ -105,7 +105,10 @@ export function readSessionSecret(disk: Disk, directory: string): Promise<Stored
   return readChecked(disk, join(directory, SESSION_SECRET_FILE));
 }
 
-/** Only the owner can read the file. @throws StorageError */
+/**
+ * Stores the session secret in a file that only its owner can read.
+ * @throws StorageError
+ */
 export function writeSessionSecret(disk: Disk, directory: string, stored: StoredSessionSecret): Promise<void> {
   const text = withChecksum(JSON.stringify(stored));
   return writeFileAtomically(disk, join(directory, SESSION_SECRET_FILE), text, { isSecret: true });

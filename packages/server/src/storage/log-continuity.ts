@@ -19,7 +19,10 @@ export interface ContinuityEvidence {
   /** The zxids in the names of the snapshot files, intact or not. */
   readonly snapshots?: readonly Zxid[];
   readonly watermark?: Watermark | null;
-  /** True if Apache or an older Vivarium has joined a leader since the watermark was written, and so may have truncated. */
+  /**
+   * True if Apache or an older Vivarium has joined a leader with this directory since the watermark file was written.
+   * It may then have truncated the log.
+   */
   readonly hasForeignEpoch?: boolean;
 }
 
@@ -47,9 +50,11 @@ const OUT_OF_ORDER: Succession = { kind: "out of order" };
 export class LogContinuity {
   readonly watermark: Watermark | null;
   readonly hasForeignEpoch: boolean;
-  /** The snapshot replacements in the watermark that still apply. */
+  /**
+   * The zxids at which a snapshot replaced the state, as recorded in the watermark file. Obsolete entries are left out.
+   */
   readonly replacedAt: readonly Zxid[];
-  /** Oldest first. */
+  /** The zxids of the snapshot files, oldest first. */
   readonly #snapshots: readonly Zxid[];
   readonly #epochStarts: ReadonlyMap<Zxid, EpochStart>;
 

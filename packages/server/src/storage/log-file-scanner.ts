@@ -112,7 +112,10 @@ async function scanRecords(window: FileWindow, visit: VisitRecord): Promise<LogF
   }
 }
 
-/** Preallocated space is all zeros. Any data after the first zeros means that a sector of a group was lost. */
+/**
+ * Classifies a log that continues with zeros. Preallocated space is all zeros, so any data after them means that a
+ * sector of the last write was lost.
+ */
 async function endAtZeros(window: FileWindow): Promise<LogFileEnd> {
   const goodBytes = window.position;
   const rest = await window.peek(MAX_GROUP_BYTES);
@@ -121,8 +124,8 @@ async function endAtZeros(window: FileWindow): Promise<LogFileEnd> {
 }
 
 /**
- * Classifies an invalid record as torn or corrupt. A torn write spans at most one group, or one larger record that was
- * written alone.
+ * Classifies an invalid record as torn or corrupt. A torn write spans at most one commit group (the records that are
+ * written and synced together), or one larger record that was written alone.
  */
 async function classifyInvalidRecord(window: FileWindow, reason: string): Promise<LogFileEnd> {
   const goodBytes = window.position;

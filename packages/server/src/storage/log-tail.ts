@@ -130,7 +130,7 @@ export function damageAtEnd(continuity: LogContinuity, ending: LogEnding): Damag
   return corrupt === undefined ? null : new DamagedDataError(Damage.corrupt, corrupt.path, tailText(corrupt));
 }
 
-/** Files that end early without unreadable bytes may also be the result of an operator's manual changes. */
+/** The advice for a log that ends early without unreadable bytes. An operator's manual changes can also cause that. */
 const SHORTENED_ADVICE = `${DAMAGE_ADVICE} If you deleted or replaced files on purpose, or copied them from a running server, move vivarium.watermark out of each version-2 directory: the server then starts without the missing transactions.`;
 
 /**
@@ -160,7 +160,7 @@ function mayTruncate({ watermark, hasForeignEpoch }: LogContinuity, { intact, of
   if (intact === null) return true;
   // The watermark does not cover records that another program wrote later.
   if (watermark.isClean || hasForeignEpoch) return false;
-  // A group is written only after the previous group is durable. So a later group proves that the damaged group was
-  // durable.
+  // A commit group is written only after the previous one is durable. So records from a later group prove that the
+  // damaged group was durable.
   return !watermark.forceSync || intact.to - offset <= MAX_GROUP_BYTES;
 }

@@ -24,10 +24,13 @@ import type { SnapshotFile } from "./file-names.ts";
 import { readSessionSecret, removeRefusal, writeClusterId, writeSessionSecret } from "./identity-files.ts";
 import { StorageError } from "./storage-error.ts";
 
-/** Exceeds the number of elections that the old history can plausibly have had without this server or backup. */
+/**
+ * How far a new history raises the epoch by default. It exceeds the number of elections that this server or backup can
+ * plausibly have missed.
+ */
 export const DEFAULT_EPOCH_INCREMENT = 1000;
 
-/** A new history leaves at least 1,000 epochs for its own elections. */
+/** The highest epoch at which a new history may start. It leaves 1,000 epochs for later elections. */
 const MAX_FIRST_EPOCH = MAX_EPOCH - 1000;
 
 /** The operator's choices. */
@@ -53,7 +56,10 @@ export interface NewHistoryOptions extends NewHistorySettings {
   /** The version-2 directory of dataDir, which the caller has locked. */
   readonly directory: string;
   readonly epochs: EpochFiles;
-  /** Its sessions are closed in place. Its zxid is unchanged afterwards, so it can be used for several members. */
+  /**
+   * The state to start from. Its sessions are closed in place. Its zxid is unchanged afterwards, so it can be used for
+   * several members.
+   */
   readonly tree: HistoryState;
   /** The highest epoch that the old history is known to have reached. */
   readonly lastEpoch: number;
@@ -118,7 +124,10 @@ export async function startNewHistory(options: NewHistoryOptions): Promise<NewHi
   return { clusterId: id, epoch, baseZxid, expiredSessions, snapshotPath: snapshot.path };
 }
 
-/** Uses the tree's own zxid, so that the result is the same for every member, whatever epoch follows. */
+/**
+ * Closes all sessions and returns their number. It uses the tree's own zxid, so that the result is the same for every
+ * member, whatever epoch follows.
+ */
 function expireSessions(tree: HistoryState): number {
   const sessionIds = [...tree.sessions.keys()];
   const type = OpCode.closeSession;

@@ -11,7 +11,7 @@ import { listLogs, listSnapshots, type SnapshotFile } from "./file-names.ts";
 import { looksComplete } from "./snapshot-reader.ts";
 import { StorageError, storageErrorFrom } from "./storage-error.ts";
 
-/** The same minimum as in Apache. */
+/** The minimum number of snapshots that a purge keeps, as in Apache. */
 export const MIN_SNAP_RETAIN_COUNT = 3;
 
 /** @returns the files that were deleted, oldest first. */

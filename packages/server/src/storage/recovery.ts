@@ -36,7 +36,7 @@ export interface StateBuilder<State> {
    * content.
    */
   createSink(zxid: Zxid): SnapshotSink & { finish(): State };
-  /** Must tolerate transactions that the fuzzy snapshot already includes. */
+  /** Applies a logged transaction. It must tolerate transactions that the fuzzy snapshot already includes. */
   apply(state: State, txn: Txn): void;
 }
 
@@ -55,7 +55,7 @@ export type RecoveryOptions<State> = CheckOptions<State> & Pick<StorageConfig, "
 
 export interface Recovered<State> {
   state: State;
-  /** -1 if there were no files and an empty state is not trusted. */
+  /** The zxid of the recovered state; -1 if there were no files and an empty state is not trusted. */
   lastProcessedZxid: Zxid;
   /** The snapshot that was loaded and the wall-clock time at which it was written; null if there was none. */
   snapshot: { readonly zxid: Zxid; readonly wallMs: number } | null;
@@ -70,7 +70,9 @@ export interface Recovered<State> {
   unprovenBoundaries: EpochBoundary[];
   /** The newer snapshots that could not be read. The log had all their transactions. */
   damagedSnapshots: DamagedSnapshot[];
-  /** The unreadable end of the log, beyond the watermark, which recovery truncates. */
+  /**
+   * The unreadable end of the log, which recovery truncates. It lies after the last zxid that was recorded as durable.
+   */
   tornTail: TornTail | null;
 }
 
@@ -117,7 +119,7 @@ export async function recover<State>(
   for (const { path } of empty) await removeLogFile(disk, path);
   const files = scan.files.filter((file) => !empty.includes(file));
   for (const file of files) {
-    // A record that is larger than a group was written alone.
+    // The last write was one commit group, or one larger record that was written alone.
     const lastGroup = { end: file.goodBytes, sizeBytes: Math.max(MAX_GROUP_BYTES, file.goodBytes - file.lastRecordAt) };
     await makeDurable(disk, file.path, file === files.at(-1) ? lastGroup : undefined);
   }
@@ -248,7 +250,10 @@ function isAbsentFromLog(snapshot: Zxid, scan: LogScan, { epochStarts }: Waterma
   return !scan.hasSeenStart && scan.files[0]?.zxid !== snapshot + 1;
 }
 
-/** The `initialize` file is the operator's confirmation, for one start, that an empty directory is intended. */
+/**
+ * Whether the `initialize` file exists. With it the operator confirms, for one start, that an empty directory is
+ * intended.
+ */
 async function hasInitializeFile<State>({ disk, directories }: CheckOptions<State>): Promise<boolean> {
   const path = join(directories.dataLogDir, INITIALIZE_FILE);
   try {

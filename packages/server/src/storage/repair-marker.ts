@@ -33,7 +33,7 @@ export interface RepairMarker {
   readonly clusterId?: string;
 }
 
-/** An unreadable marker still means that the data is incomplete. Everything else is assumed to be the worst case. */
+/** The value used for an unreadable marker. The data is still incomplete, so every field assumes the worst case. */
 const DAMAGED_MARKER: RepairMarker = {
   cause: "damage",
   reason: "an earlier repair is unfinished, and its marker is damaged",

@@ -18,7 +18,9 @@ export const SNAPPY_MAGIC = Uint8Array.of(0x82, 0x53, 0x4e, 0x41, 0x50, 0x50, 0x
 const SNAPPY_VERSIONS = Uint8Array.of(0, 0, 0, 1, 0, 0, 0, 1);
 const SNAPPY_HEADER_BYTES = 16;
 const SNAPPY_BLOCK_BYTES = 32 * 1024;
-/** Other writers may use larger blocks than Java's default. */
+/**
+ * The largest block that is accepted. It is generous because other writers may use larger blocks than Java's default.
+ */
 const SNAPPY_BLOCK_LIMIT_BYTES = 16 * 1024 * 1024;
 
 export function compress(chunks: Chunks, compression: Compression): Chunks {

@@ -135,8 +135,8 @@ export class SnapshotContentParser {
 
   #tail(node: SnapshotNode, tailAt: number): void {
     const { view } = node;
-    // Each biased upper half is in [0, 2^22) if its 64-bit integer is within ±2^53, so one test of their bitwise OR
-    // checks all.
+    // Adding MAX_HIGH to the upper 32 bits of an integer within ±2^53 gives a value in [0, 2^22). So one test of the
+    // bitwise OR of these sums checks all six integers.
     const high = (offset: number) => view.getInt32(tailAt + offset) + MAX_HIGH;
     const highs = high(ACL_ID) | high(CZXID) | high(MZXID) | high(CTIME) | high(MTIME) | high(PZXID);
     if (highs >>> 22 !== 0) throw new ProtocolError("a number beyond 2^53 in a node");

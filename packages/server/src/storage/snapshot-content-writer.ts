@@ -16,7 +16,7 @@ export function* writeContent(writer: Writer, source: SnapshotSource): Generator
   writer.raw(END_MARK);
 }
 
-/** Copies both tables first, because they may change between slices. */
+/** Writes the session table and the ACL table. Both are copied first, because they may change between slices. */
 function* writeTables(writer: Writer, source: SnapshotSource): Generator<void, void, void> {
   const sessions = [...source.sessions];
   const acls = [...source.acls];

@@ -122,7 +122,7 @@ export class SnapshotParser {
     if (version >= DIGEST_VERSION) {
       if (reader.remaining < DIGEST_SECTION_BYTES - 12) throw new ProtocolError("the digest is truncated");
       const treeDigest = reader.long();
-      // Java writes zeros for "none".
+      // Apache writes zeros if there is no digest.
       if (zxid !== 0 || treeDigest !== 0n) this.#sink.digest({ zxid, treeDigest: BigInt.asUintN(64, treeDigest) });
     } else {
       reader.nullableUstring();

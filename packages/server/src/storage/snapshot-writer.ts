@@ -16,7 +16,7 @@ export interface WriteSnapshotOptions {
   /** The version-2 directory of dataDir. */
   directory: string;
   compression: Compression;
-  /** `serializeLastProcessedZxid.enabled` */
+  /** `serializeLastProcessedZxid.enabled`: whether the file ends with the last processed zxid. */
   lastProcessedZxid: boolean;
   /**
    * Makes the temporary file name unique, because an aborted snapshot may still be writing when the next one starts.
@@ -28,7 +28,10 @@ export interface WriteSnapshotOptions {
   onComplete(): void;
 }
 
-/** Periodic syncs keep the final sync short, and limit the delay to concurrent syncs of the log. */
+/**
+ * The number of bytes between syncs. Periodic syncs keep the final sync short, and limit the delay to concurrent syncs
+ * of the log.
+ */
 const SYNC_EVERY_BYTES = 16 * 1024 * 1024;
 
 /**

@@ -21,9 +21,9 @@ export interface StorageConfig {
   dbAutoCreate: boolean;
   dataDirAutoCreate: boolean;
   snapRetainCount: number;
-  /** 0 for no purging. */
+  /** The time between purges of old snapshots and logs; 0 disables purging. */
   purgeIntervalHours: number;
-  /** How long a flushed transaction may stay beyond the watermark. */
+  /** The maximum delay before a flushed transaction is recorded as durable in the `vivarium.watermark` file. */
   watermarkIntervalMs: number;
   /** How many copies of truncated log tails are kept. */
   truncatedLogRetainCount: number;

@@ -294,7 +294,10 @@ export class Storage {
     await this.#truncateFiles({ zxid, mayEmpty: false }).finally(() => this.#watermark.suspend());
   }
 
-  /** The log must be closed. The watermark is lowered first, so that a crash in between does not look like lost data. */
+  /**
+   * Truncates the files. The log must be closed. The watermark (the zxid recorded as durable) is lowered first, so that
+   * a crash in between does not look like lost data.
+   */
   async #truncateFiles(cut: { zxid: Zxid; mayEmpty: boolean }): Promise<void> {
     const beforeChange = (lastKeptZxid: Zxid): Promise<void> =>
       this.#watermark.lower(lastKeptZxid > 0 ? lastKeptZxid : -1);

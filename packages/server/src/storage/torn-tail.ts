@@ -15,7 +15,8 @@ const ADLER_MODULUS = 65521;
 /** The inverse of 2 modulo ADLER_MODULUS. */
 const HALF = 32761;
 /**
- * A shorter run of zeros at the start of a record may be the upper half of the checksum field, which is always zero.
+ * The size of the checksum field. A shorter run of zeros at the start of a record does not indicate a lost sector,
+ * because the upper half of this field is always zero.
  */
 const CHECKSUM_BYTES = 8;
 const CHECKSUM_AT = 4;

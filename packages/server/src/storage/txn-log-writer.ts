@@ -29,7 +29,7 @@ export interface TxnLogWriterOptions {
   flushDelayMs: number;
   /** `maxBatchSize`: a group with this many entries is flushed without further delay. */
   maxBatchSize: number;
-  /** `fsync.warningthresholdms`. */
+  /** `fsync.warningthresholdms`: an fsync that takes longer than this logs a warning. */
   fsyncWarningThresholdMs: number;
   onFlushed(zxid: Zxid): void;
   onSynced(group: SyncedGroup): void;
@@ -59,11 +59,11 @@ interface Group {
   startsFile: boolean;
 }
 
-/** Apache's FilePadding preallocates when less than this is left. */
+/** More space is preallocated when fewer than this many bytes are left, as in Apache's FilePadding. */
 const PADDING_MARGIN_BYTES = 4096;
 /** A buffer that has grown beyond this size is not reused. */
 const KEPT_BUFFER_BYTES = MAX_GROUP_BYTES;
-/** One buffer is filled while the other is written. */
+/** The number of buffers kept for reuse: one is filled while the other is written. */
 const KEPT_BUFFERS = 2;
 const FIRST_BUFFER_BYTES = 64 * 1024;
 
@@ -216,8 +216,9 @@ export class TxnLogWriter {
   }
 
   /**
-   * Submits the next group before reporting the previous one, so that the disk stays busy while `onFlushed` runs. An
-   * exception from `onFlushed` is not a disk error: it is deliberately not caught, and terminates the process.
+   * Writes the waiting groups in order. It submits the next group before reporting the previous one, so that the disk
+   * stays busy while `onFlushed` runs. An exception from `onFlushed` is not a disk error: it is deliberately not
+   * caught, and terminates the process.
    */
   async #writeGroups(): Promise<void> {
     let [group, writing] = this.#startNext();

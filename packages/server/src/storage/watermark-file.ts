@@ -49,7 +49,7 @@ export interface Watermark {
    * another program.
    */
   readonly intendedEpochs?: { readonly acceptedEpoch?: number; readonly currentEpoch?: number };
-  /** Oldest first. */
+  /** The first transaction of each recent epoch and its predecessor, oldest first. */
   readonly epochStarts: readonly EpochStart[];
   /**
    * The zxids at which a snapshot replaced the state, oldest first. Replaying the earlier log does not produce that

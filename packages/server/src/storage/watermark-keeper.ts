@@ -15,14 +15,17 @@ export interface WatermarkKeeperOptions {
   readonly disk: Disk;
   readonly clock: Clock;
   readonly directories: VersionDirectories;
-  /** How long a flushed transaction may stay beyond the watermark. */
+  /** The maximum delay before a flushed transaction is recorded in the watermark file. */
   readonly intervalMs: number;
   /** The current writer; a truncation replaces it. */
   log(): TxnLogWriter;
   onWarning(message: string): void;
 }
 
-/** The file lists this many epoch starts and this many snapshot replacements. Older boundaries become unproven. */
+/**
+ * The maximum number of epoch starts, and of snapshot replacements, in the file. The log's continuity can no longer be
+ * verified at older ones.
+ */
 const KEPT_BOUNDARIES = 256;
 
 /**
@@ -51,7 +54,9 @@ export class WatermarkKeeper {
     return this.#state ?? { acceptedEpoch: 0, currentEpoch: 0 };
   }
 
-  /** Takes over after a recovery, which has made everything up to `watermark.zxid` durable. */
+  /**
+   * Starts maintaining the file. Call it after a recovery, which has made everything up to `watermark.zxid` durable.
+   */
   start(watermark: Watermark): Promise<void> {
     this.#state = watermark;
     this.#log = this.#options.log();
@@ -196,7 +201,7 @@ function lowered(watermark: Watermark, zxid: Zxid): Watermark {
 
 type History = Pick<Watermark, "epochStarts" | "replacedAt">;
 
-/** Drops the boundaries after `zxid`. */
+/** Drops the epoch starts and snapshot replacements after `zxid`. */
 export function withoutHistoryAfter<T extends History>(history: T, zxid: Zxid): T {
   return {
     ...history,

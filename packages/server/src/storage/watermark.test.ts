@@ -1,4 +1,7 @@
-/** The watermark separates corruption of durable data from a write that a crash interrupted. */
+/**
+ * Tests the watermark: the last zxid that the server recorded as durable. Recovery uses it to distinguish corruption of
+ * durable data from a write that a crash interrupted.
+ */
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { makeZxid } from "@vivarium/core/protocol";
@@ -80,7 +83,7 @@ for (const [name, change] of [
   ["a zeroed sector", zeroSector],
   ["a garbled record", flipBit(1100)],
 ] as const) {
-  test(`beyond the watermark, ${name} is truncated, kept and reported`, async () => {
+  test(`after the watermark, ${name} is truncated, and the removed bytes are saved and reported`, async () => {
     const { env } = await startServerWithLog();
     env.disk.kill();
     changeFile(env, "log.1", change);

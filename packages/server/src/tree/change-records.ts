@@ -12,10 +12,11 @@ import { DIGEST_STAT_BYTES, TreeDigest } from "./tree-digest.ts";
 const UNCHANGED: Zxid = -1;
 
 export class ChangeRecord {
-  /** "/" for the root, never "". */
+  /** The node's path. The root is always "/", never "". */
   path: string;
   /**
-   * The newest transaction that changes the node. UNCHANGED if the record only mirrors the tree and is not registered.
+   * The newest transaction that changes the node. UNCHANGED if the record is only a copy of the node in the tree, with
+   * no pending change.
    */
   zxid: Zxid = UNCHANGED;
   exists = false;
@@ -258,7 +259,7 @@ export class ChangeRecords {
       const record = this.#records[this.#oldest++] as ChangeRecord;
       if (record.zxid > zxid || !this.#byPath.delete(record.path)) continue;
       this.#unlistOwner(record);
-      // Release these, because each can be a megabyte.
+      // Drop the references to the path and the ACL, because each can be a megabyte.
       record.path = "";
       record.acl = NO_ACL;
       if (this.#free.length < FREE_RECORDS) this.#free.push(record);
@@ -370,7 +371,10 @@ export class ChangeRecords {
 const UNDIGESTED = "/zookeeper/";
 /** Consumed queue entries are removed in batches of this size, because removal shifts all later entries. */
 const COMPACT_AFTER = 4096;
-/** Enough for a node and its parent for each in-flight request at the default globalOutstandingLimit. */
+/**
+ * The maximum number of records kept for reuse: one for the node and one for its parent, for each in-flight request at
+ * the default globalOutstandingLimit.
+ */
 const FREE_RECORDS = 2048;
 
 function setNumber(view: DataView, at: number, value: number): void {

@@ -46,7 +46,7 @@ function describeNode(tree: DataTree, path: string): ExpectedNode {
   };
 }
 
-/** 64-bit fields are decimal strings in the expectations. */
+/** Converts a Stat field to its form in expected.json, where 64-bit fields are decimal strings. */
 function textOf(key: string, value: number | bigint): string | number {
   return /zxid|time|Owner/.test(key) ? `${value}` : Number(value);
 }
@@ -330,7 +330,7 @@ test("ephemerals whose session is not known are removed on request", () => {
   assert.notEqual(tree.nodes.findPath("/kept"), NONE);
 });
 
-test("containers and TTL nodes become reap candidates by ContainerManager's rules", () => {
+test("containers and TTL nodes become eligible for deletion by the rules of Apache's ContainerManager", () => {
   const tree = new DataTree(options);
   const apply = applier(tree);
   const container = (path: string) => {
@@ -476,7 +476,7 @@ test("replaying a delete also removes descendants that a fuzzy snapshot already 
   assert.equal(tree.nodes.size, 5);
 });
 
-test("a mismatch is reported with both digests", () => {
+test("a digest mismatch is reported with the expected and the actual digest", () => {
   const reported: unknown[] = [];
   const tree = new DataTree({ ...options, onDigestMismatch: (...mismatch) => reported.push(mismatch) });
   const header = { clientId: 1n, cxid: 1, zxid: 1, time: 1, type: OpCode.createSession };
@@ -526,7 +526,7 @@ test("every 128th digest is recorded", () => {
   );
 });
 
-test("a snapshot of a tree that is ahead of its replay records the zxid at which it becomes consistent", () => {
+test("a snapshot of a tree that already has changes beyond its last zxid records the zxid at which it becomes consistent", () => {
   const reported: unknown[] = [];
   const load = (source: DataTree, digest: { zxid: number; treeDigest: bigint }, zxid: number): DataTree => {
     const loader = new SnapshotLoader({ ...options, onDigestMismatch: (...mismatch) => reported.push(mismatch) }, zxid);

@@ -46,7 +46,10 @@ export interface DataTreeOptions extends OwnerRules {
   onRoles?: OnRoles | undefined;
   /** Called periodically while preparing or applying a long transaction, which blocks the event loop. */
   whileBusy?: (() => void) | undefined;
-  /** Records the tree's largest size. Trees that replace one another in a process share it. Default: not shared. */
+  /**
+   * Records the tree's largest size. Pass the same object to a tree that replaces this one, so that the peak carries
+   * over. Default: a new object.
+   */
   peakSize?: { bytes: number } | undefined;
   /** Called after each transaction is applied, including replayed ones. The simulator's checkers use it. */
   onApplied?: ((txn: Txn, tree: DataTree) => void) | undefined;
@@ -154,7 +157,7 @@ export class DataTree {
     this.#peakSize.bytes = this.peakSizeBytes;
     const result = this.#applyBody(txn.body, header, hints);
     if (header.zxid > this.lastProcessedZxid) this.lastProcessedZxid = header.zxid;
-    // Apache can attach the digest of an earlier request to an error record.
+    // Ignore the digest of an error record, because Apache can attach the digest of an earlier request to it.
     if (this.digestEnabled) this.digests.applied(header.zxid, txn.body.type === OpCode.error ? null : txn.digest);
     if (this.#onApplied !== undefined) this.#onApplied(txn, this);
     return result;

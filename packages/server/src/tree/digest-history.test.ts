@@ -27,7 +27,10 @@ test("absent digests and digests on error records are not mismatches", () => {
   assert.equal(replay("+0e+").mismatches.count, 0);
 });
 
-/** An unproven epoch boundary lies before transaction 3. */
+/**
+ * In each case, transaction 3 starts an epoch, and only the digests can show whether transactions are missing before
+ * it.
+ */
 const gaps: readonly [about: string, digests: string, isGap: boolean][] = [
   ["stop matching at the boundary", "++--", true],
   ["stop matching at the first digest after the boundary", "++0--", true],

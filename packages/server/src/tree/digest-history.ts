@@ -50,8 +50,8 @@ export class DigestHistory {
   }
 
   /**
-   * The snapshot digest that replay has yet to reach. Until then the tree is ahead of the replay, and a new snapshot is
-   * fuzzy up to the same zxid.
+   * The digest of the loaded snapshot, until replay reaches its zxid. Until then the tree may contain later changes, so
+   * a new snapshot is fuzzy up to the same zxid.
    */
   get awaited(): ZxidDigest | undefined {
     return this.#snapshotDigest;

@@ -6,7 +6,7 @@ const SHARD_BITS = 10;
  * milliseconds.
  */
 export class HashMap<V> {
-  /** Contains no empty shards. */
+  /** The shards, by the top bits of the hash. Empty shards are removed. */
   readonly #shards = new Map<number, Map<number, V>>();
 
   get isEmpty(): boolean {

@@ -9,17 +9,17 @@ import { LONG_ACL_ENTRIES } from "./auth/grants.ts";
 /** One character outside Latin-1 makes V8 use two bytes for every character of a string. */
 const CHAR_BYTES = 2;
 
-/** A watched path of this length, with its entries in two maps. */
+/** Estimates the heap usage of a watched path of this length, including its entries in two maps. */
 export function heapOfPath(length: number): number {
   return 128 + CHAR_BYTES * length;
 }
 
-/** An entry of a SubtreeMap. */
+/** Estimates the heap usage of a SubtreeMap entry. */
 export function heapOfSubtree(top: string): number {
   return 320 + CHAR_BYTES * top.length;
 }
 
-/** A list in the ACL table. A long list also has an index. */
+/** Estimates the heap usage of a list in the ACL table. A long list also has an index. */
 export function heapOfAcl(acl: readonly ACL[]): number {
   const bytes = acl.reduce((sum, { id }) => sum + 144 + CHAR_BYTES * (id.id?.length ?? 0), 256);
   return acl.length > LONG_ACL_ENTRIES ? 2 * bytes : bytes;

@@ -30,7 +30,7 @@ export class NodeChanges {
 
   /**
    * Adds a new node under `parent`; {@link initStat} must follow. `path[0, pathEnd)` is the full path, and its last
-   * segment begins at `nameStart`. Only the parent's child count changes.
+   * segment begins at `nameStart`. It updates the parent's child count, but not its cversion or pzxid.
    */
   insert(parent: NodeId, path: Uint8Array, nameStart: number, pathEnd: number, data: Uint8Array | null): NodeId {
     const { index, cells, links } = this.#parts;
@@ -60,7 +60,7 @@ export class NodeChanges {
     digests.update(id, crc, digest);
   }
 
-  /** Removes a node without children. Only the parent's child count changes. */
+  /** Removes a node without children. It updates the parent's child count, but not its cversion or pzxid. */
   remove(id: NodeId): void {
     const { index, digests, cells, links, nodes } = this.#parts;
     const memory = this.#memory;

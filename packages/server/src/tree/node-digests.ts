@@ -40,7 +40,7 @@ export class NodeDigests {
     return extra === at.NO_EXTRA ? this.computePrefixCrc(id) : extras.int(extra, at.PREFIX_CRC) >>> 0;
   }
 
-  /** Computes the prefix checksum for a new node at `path[0, pathEnd)`. */
+  /** Computes the checksum of path and data for a new node at `path[0, pathEnd)`. */
   prefixCrcOf(path: Uint8Array, pathEnd: number, data: Uint8Array | null): number {
     if (!this.isEnabled) return 0;
     const crc = this.crc32(path, 0, pathEnd, 0);

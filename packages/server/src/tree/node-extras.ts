@@ -5,7 +5,10 @@ import type { NodeId, NodeMemory } from "./node-memory.ts";
 import * as at from "./node-record.ts";
 import { Kind } from "./node-record.ts";
 
-/** Pairs of a field in a new extra and the field of the main record that provides its initial value. */
+/**
+ * Pairs a field of a node's optional second record (its "extra") with the field of the main record that provides its
+ * initial value.
+ */
 const INITIAL_FIELDS = [
   [at.MZXID, at.CZXID],
   [at.MTIME, at.CTIME],

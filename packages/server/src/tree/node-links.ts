@@ -96,7 +96,10 @@ export class NodeLinks {
     records.setInt(next === NONE ? first : next, at.PREV_SIBLING, previous);
   }
 
-  /** Returns the branch record that belongs to an extra, allocating it if necessary. */
+  /**
+   * Returns the branch record (first child and descendant totals) of the node with this extra record, allocating it if
+   * necessary.
+   */
   #branchOf(extra: number): number {
     const { extras, branches } = this.#memory;
     const before = extras.int(extra, at.BRANCH);

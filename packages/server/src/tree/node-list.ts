@@ -1,8 +1,8 @@
 /**
- * An intrusive list of the nodes of one owner, in insertion order. It is linked through the nodes' extras, so it uses
- * no heap.
+ * An intrusive list of the nodes of one owner, in insertion order. The links are stored in each node's extra record
+ * (see node-record.ts), so the list uses no heap.
  *
- * Invariant: a node is in at most one list, and has an extra, like every node with an owner.
+ * Invariant: a node is in at most one list. It has an extra record, like every node with an owner.
  */
 import { NONE, type NodeId, type NodeMemory } from "./node-memory.ts";
 import * as at from "./node-record.ts";
@@ -21,7 +21,7 @@ export class NodeList {
     return this.#size;
   }
 
-  /** NONE if the list is empty. */
+  /** The first node, or NONE if the list is empty. */
   get first(): NodeId {
     return this.#first;
   }

@@ -3,7 +3,9 @@ import * as at from "./node-record.ts";
 import { RecordPool } from "./node-record.ts";
 import { Slab } from "./slab.ts";
 
-/** Valid until its node is removed, after which it may be reused for another node. */
+/**
+ * Identifies a node in memory. It is valid until the node is removed, after which it may be reused for another node.
+ */
 export type NodeId = number;
 /** The node whose path is both "" and "/". */
 export const ROOT: NodeId = 0;
@@ -42,7 +44,7 @@ export class NodeMemory {
     return this.#scratch;
   }
 
-  /** Reads a field of the node's extra. */
+  /** Reads a field of the node's extra record (see node-record.ts). */
   extraInt(id: NodeId, field: number): number {
     return this.extras.int(this.records.int(id, at.EXTRA), field);
   }

@@ -1,4 +1,4 @@
-/** Reconstructs a node's name and path from the cells of the node and its ancestors. */
+/** Reconstructs a node's name and path from the stored names of the node and its ancestors. */
 import { copyBytes, utf8Read } from "@vivarium/core/jute";
 import { type NodeId, type NodeMemory, ROOT } from "./node-memory.ts";
 import * as at from "./node-record.ts";
@@ -25,7 +25,7 @@ export function pathLength({ records }: NodeMemory, id: NodeId): number {
   return length;
 }
 
-/** Writes {@link pathLength} bytes. */
+/** Copies the node's path ({@link pathLength} bytes) into `target`. */
 export function copyPath(memory: NodeMemory, id: NodeId, target: Uint8Array, offset: number): void {
   const { records } = memory;
   let end = offset + pathLength(memory, id);

@@ -18,11 +18,11 @@ export const EXTRA = 4;
 /** The slab slot that holds the name followed by the data. */
 export const CELL = 5;
 export const NAME_LENGTH = 6;
-/** In bytes; -1 for null. */
+/** The length of the data in bytes; -1 for null. */
 export const DATA_LENGTH = 7;
 export const PARENT = 8;
 export const NEXT_SIBLING = 9;
-/** For the first child this points to the last child, so that appending takes constant time. */
+/** The previous sibling. For the first child this points to the last child, so that appending takes constant time. */
 export const PREV_SIBLING = 10;
 export const DIGEST = 11;
 export const RECORD_INTS = 12;
@@ -67,7 +67,7 @@ export const NO_BRANCH = 0;
 export const Kind = { normal: 0, ephemeral: 1, container: 2, ttl: 3 } as const;
 export type Kind = (typeof Kind)[keyof typeof Kind];
 export const KIND_MASK = 3;
-/** Not part of the tree digest. */
+/** A bit in FLAGS: the node is excluded from the tree digest. */
 export const UNDIGESTED = 4;
 
 const CHUNK_SHIFT = 15;

@@ -1,6 +1,6 @@
 /**
- * Serializes a node's Stat from its records. A node without an extra is unchanged since its creation, so its Stat is
- * determined by czxid and ctime.
+ * Serializes a node's Stat from its records. A node without an extra record (see node-record.ts) is unchanged since its
+ * creation, so its Stat is determined by czxid and ctime.
  */
 import type { NodeId, NodeMemory } from "./node-memory.ts";
 import * as at from "./node-record.ts";

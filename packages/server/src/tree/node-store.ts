@@ -89,7 +89,7 @@ export class NodeStore {
     return pathLength(this.#memory, id);
   }
 
-  /** Writes {@link pathLength} bytes. */
+  /** Copies the node's path ({@link pathLength} bytes) into `target`. */
   copyPath(id: NodeId, target: Uint8Array, offset: number): void {
     copyPath(this.#memory, id, target, offset);
   }
@@ -102,7 +102,7 @@ export class NodeStore {
     return this.#memory.records.int(id, at.NAME_LENGTH);
   }
 
-  /** Writes {@link nameLength} bytes. */
+  /** Copies the node's name ({@link nameLength} bytes) into `target`. */
   copyName(id: NodeId, target: Uint8Array, offset: number): void {
     copyName(this.#memory, id, target, offset);
   }
@@ -161,7 +161,10 @@ export class NodeStore {
     return this.#memory.records.int(id, at.DATA_LENGTH);
   }
 
-  /** Writes {@link dataLength} bytes, or nothing for null. `view` is on the same memory as `target`. */
+  /**
+   * Copies the node's data ({@link dataLength} bytes, or nothing for null) into `target`. `view` must cover the same
+   * memory as `target`.
+   */
   copyData(id: NodeId, target: Uint8Array, view: DataView, offset: number): void {
     const length = this.dataLength(id);
     if (length <= 0) return;

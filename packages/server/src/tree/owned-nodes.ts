@@ -13,7 +13,10 @@ interface Ephemerals {
   pathBytes: number;
 }
 
-/** Limits the total length of the paths returned per reaper round. The remaining nodes wait for the next round. */
+/**
+ * Limits the total length of the paths that one call of `reapCandidates` returns. The remaining nodes wait for the next
+ * call.
+ */
 const MAX_REAPED_CHARS = 4 << 20;
 
 /** The serialized size of a path in a transaction, including its length prefix. */
@@ -23,7 +26,7 @@ export function writtenPathBytes(pathLength: number): number {
 
 /**
  * Tracks the nodes that are deleted automatically: ephemeral nodes by session, and containers and TTL nodes for the
- * reaper.
+ * reaper (the periodic task that deletes them once they expire).
  *
  * @see ContainerManager
  */

@@ -79,7 +79,7 @@ test("deferred inserts are found before and after reserving capacity, and duplic
   assert.throws(() => index.flushDeferred(), /two nodes of one path/);
 });
 
-test("a lookup compares about one path, because hashes differ", () => {
+test("a lookup compares only about one stored path, because hash collisions are rare", () => {
   const paths = new Paths();
   const index = new PathIndex(paths, 0x5eed);
   for (let i = 0; i < 50_000; i++) {

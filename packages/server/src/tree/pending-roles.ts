@@ -3,7 +3,7 @@ import type { Roles } from "./auth/roles.ts";
 
 interface Change {
   readonly zxid: Zxid;
-  /** Null: the roles node is deleted. */
+  /** The new roles, or null if the roles node is deleted. */
   readonly roles: Roles | null;
 }
 
@@ -12,7 +12,7 @@ interface Change {
  * log. If it were checked against the tree's current roles, it could commit after its permission had been revoked.
  */
 export class PendingRoles {
-  /** Oldest first. */
+  /** The pending changes, oldest first. */
   #changes: Change[] = [];
 
   /** The roles for the next transaction, given those that the tree has now. */
@@ -29,7 +29,7 @@ export class PendingRoles {
     if (this.#changes.length > 0) this.#changes = this.#changes.filter((change) => change.zxid !== zxid);
   }
 
-  /** The tree has applied everything up to `zxid`. */
+  /** Drops the changes up to `zxid`, which the tree has now applied. */
   applied(zxid: Zxid): void {
     if (this.#changes.length > 0) this.#changes = this.#changes.filter((change) => change.zxid > zxid);
   }

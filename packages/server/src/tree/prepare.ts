@@ -169,7 +169,10 @@ export class Prepare {
     return { type: OpCode.multi, txns };
   }
 
-  /** Does not check the session: both expiry and an explicit close arrive here, and a second close has no effect. */
+  /**
+   * Prepares a closeSession without checking the session. Both expiry and an explicit close arrive here, and a second
+   * close has no effect.
+   */
   #closeSession(header: TxnHeader): TxnBody {
     const paths2Delete = this.#records.endSession(header.clientId, header.zxid);
     return this.#draft.write({ type: OpCode.closeSession, paths2Delete });

@@ -22,12 +22,12 @@ test("quota text round-trips through parsing and encoding", () => {
   assert.equal(new TextDecoder().decode(track.encode()), "count=5,bytes=2=;byteHardLimit=7");
 });
 
-test("paths", () => {
+test("the limits and stats nodes of a subtree are under /zookeeper/quota", () => {
   assert.equal(quotaLimitsPath("/a/b"), "/zookeeper/quota/a/b/zookeeper_limits");
   assert.equal(quotaStatsPath("/a"), "/zookeeper/quota/a/zookeeper_stats");
 });
 
-test("limits", () => {
+test("quotaExceeded reports whether a write exceeds a soft or a hard limit", () => {
   const cases: [limits: string, stats: string, count: number, bytes: number, expected: string | undefined][] = [
     ["count=-1,bytes=-1", "count=9,bytes=9", 1, 1, undefined],
     ["count=3,bytes=-1", "count=2,bytes=0", 1, 0, undefined],

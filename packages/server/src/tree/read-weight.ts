@@ -12,7 +12,7 @@ export const PARSED_BYTE_WEIGHT = 8;
 export interface ReadToWeigh {
   readonly type: number;
   readonly caller: Caller;
-  /** Positioned at the request record. Its position is restored afterwards. */
+  /** The reader of the request, positioned at its record. Its position is restored afterwards. */
   readonly reader: Reader;
   /** How much each requested node may grow before the read is executed. */
   readonly growthBytes: number;

@@ -89,7 +89,7 @@ const text = (response: unknown) => {
   return data === null ? null : new TextDecoder().decode(data);
 };
 
-test("getData: data, null data, Stat, root by both names", () => {
+test("getData returns the data (which may be null) and the Stat, and accepts both names of the root", () => {
   const { send, nodes } = setup();
   const response = send(OpCode.getData, WatchedPathRequest, path("/a"), GetDataResponse) as GetDataResponse;
   assert.equal(text(response), "hello");
@@ -102,7 +102,7 @@ test("getData: data, null data, Stat, root by both names", () => {
   }
 });
 
-test("errors of reads: missing node, no READ, unknown ACL, unreadable request", () => {
+test("a read fails for a missing node, a missing READ permission, an unknown ACL or a malformed request", () => {
   const ops = [OpCode.getData, OpCode.exists, OpCode.getChildren, OpCode.getChildren2];
   for (const op of ops) {
     const { send, raw, tree } = setup();
@@ -153,7 +153,7 @@ test("getData and exists set data watches, getChildren sets child watches, and e
   }
 });
 
-test("getChildren and getChildren2", () => {
+test("getChildren lists the children, and getChildren2 also returns the Stat", () => {
   const { send } = setup();
   const plain = send(OpCode.getChildren, WatchedPathRequest, path("/a"), GetChildrenResponse) as GetChildrenResponse;
   assert.deepEqual(plain.children.sort(), ["x", "y"]);
@@ -288,7 +288,7 @@ test("setWatches rejects a null list, and treats other negative lengths as empty
   assert.ok(tree.watches.isEmpty);
 });
 
-test("addWatch", () => {
+test("addWatch sets a persistent watch, and rejects an unknown mode", () => {
   const { raw, tree, events } = setup();
   assert.equal(raw(OpCode.addWatch, encode(AddWatchRequest, { path: "/q", mode: 2 })).err, ErrorCode.MARSHALLINGERROR);
   const { body } = raw(OpCode.addWatch, encode(AddWatchRequest, { path: "/q", mode: AddWatchMode.PERSISTENT }));

@@ -244,7 +244,7 @@ export class Reads {
     return false;
   }
 
-  /** NONODE, NOAUTH or OK. */
+  /** Checks that the node exists and that the caller has one of `perms`. Returns NONODE, NOAUTH or OK. */
   #check(node: NodeId, perms: number, caller: Caller): number {
     if (node === NONE) return ErrorCode.NONODE;
     const { acls, roles } = this.#tree;
@@ -257,7 +257,10 @@ export class Reads {
   }
 }
 
-/** Ignores surrounding whitespace as Java's String.trim defines it: all characters from U+0000 to U+0020. */
+/**
+ * Whether a prefix is empty or "/". It ignores surrounding whitespace as Java's String.trim defines it: all characters
+ * from U+0000 to U+0020.
+ */
 function isBlankOrRoot(prefix: string): boolean {
   let slashes = 0;
   for (let i = 0; i < prefix.length; i++) {

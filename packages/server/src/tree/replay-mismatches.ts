@@ -15,7 +15,7 @@ export class ReplayMismatches {
   first: Mismatch | null = null;
   count = 0;
 
-  /** Pass it to the tree as `onDigestMismatch`. */
+  /** Records a mismatch. Pass it to the tree as `onDigestMismatch`. */
   readonly add = (zxid: Zxid, expected: bigint, actual: bigint): void => {
     this.first ??= { zxid, expected, actual };
     this.count++;

@@ -107,7 +107,7 @@ export class Slab {
     }
   }
 
-  /** Points {@link memory} and {@link percentile} to a value, until the next call. */
+  /** Points {@link memory} and {@link at} to a value, until the next call. */
   locate(pointer: number, length: number): void {
     if (length === 0 || length > MAX_SLOT_BYTES) {
       this.memory = length === 0 ? EMPTY : (this.#large[pointer] as Memory);
@@ -149,7 +149,7 @@ export function copyWords(from: DataView, start: number, length: number, target:
   for (; i < length; i++) target.setUint8(at + i, from.getUint8(start + i));
 }
 
-// Steps of 8 up to 64, then eight steps per doubling.
+// Returns the size class for a length. Sizes grow in steps of 8 up to 64, then in eight steps per doubling.
 function classIndex(length: number): number {
   if (length <= 64) return (length - 1) >> 3;
   const doubling = 31 - Math.clz32(length - 1);

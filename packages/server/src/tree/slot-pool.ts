@@ -26,8 +26,8 @@ class Chunk {
  * released, but one is kept while others are in use, so that alternating creates and deletes do not allocate and
  * release it each time.
  *
- * Invariant: a chunk is in the open list exactly when it is not full. A released chunk stays in the list without
- * memory, and gets new memory when it is next used.
+ * Invariant: the linked list `#open` holds exactly the chunks that are not full. A released chunk stays in the list
+ * without memory, and gets new memory when it is next used.
  */
 export abstract class SlotPool {
   /** A slot's chunk is `slot >>> shift`, and its index in the chunk is `slot & mask`. */

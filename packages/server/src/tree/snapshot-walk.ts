@@ -99,7 +99,10 @@ export class SnapshotWalk implements SnapshotSource {
     nodes.copyPersistedStat(id, writer.view, statAt);
   }
 
-  /** Siblings are usually consecutive, so the previous node's path prefix is copied when possible. */
+  /**
+   * Writes the node's path. Siblings are usually consecutive, so the previous node's path prefix is copied when
+   * possible.
+   */
   #writePath(writer: Writer, id: NodeId): void {
     const { nodes } = this.#tree;
     const parent = id === ROOT ? NONE : nodes.parent(id);

@@ -17,7 +17,7 @@ const SLASH = 0x2f;
  */
 export class SubtreeMap<V> {
   readonly #seed: number;
-  /** Buckets are never empty, and almost always have one entry. */
+  /** The subtrees, by the hash of their root path. Buckets are never empty, and almost always have one entry. */
   readonly #byHash = new HashMap<Subtree<V>[]>();
 
   constructor(hashSeed = 0) {

@@ -24,7 +24,10 @@ export interface Prepared {
   readonly err: number;
 }
 
-/** The most by which an entry exceeds its request, excluding expanded lists, for which the writer grows. */
+/**
+ * The space reserved for an entry beyond the size of its request. It excludes expanded lists, such as ACLs; the writer
+ * grows for those.
+ */
 const MARGIN_BYTES = 64 + TXN_HEADER_BYTES + TXN_DIGEST_BYTES;
 
 /**

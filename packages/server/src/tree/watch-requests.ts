@@ -93,7 +93,7 @@ function setWatches(tree: WatchableTree, watcher: Watcher, request: SetWatches):
   }
 }
 
-/** A replayed event belongs to no single transaction, so its zxid is -1. */
+/** Delivers an event that the client missed. It belongs to no single transaction, so its zxid is -1. */
 function replay(watcher: Watcher, path: string, type: EventType, aclId: number): void {
   watcher.process({ type, path, zxid: -1, aclId });
 }
@@ -108,7 +108,7 @@ function addWatch(tree: WatchableTree, watcher: Watcher, reader: Reader, writer:
   return ErrorCode.OK;
 }
 
-/** A null path is accepted and matches no watch. */
+/** Reads a checkWatches or removeWatches request. A null path is accepted and matches no watch. */
 function readWatcherRequest(reader: Reader): { path: string | null; type: WatcherType } {
   const path = reader.nullableUstring();
   const type = reader.int();

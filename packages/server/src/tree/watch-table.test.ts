@@ -92,7 +92,7 @@ test("events on the root have the path /, and a watch on the empty path never fi
   assert.ok(table.has("", recorder, WatcherType.Children));
 });
 
-test("has and remove by type of watcher", () => {
+test("has and remove match only watches of the requested type", () => {
   const types = Object.entries(WatcherType);
   const addWatchByType: Record<string, (table: WatchTable, recorder: RecordingWatcher) => void> = {
     Children: (table, recorder) => table.addChild("/a", recorder),

@@ -125,12 +125,15 @@ export class WatchTable {
   }
 }
 
-/** The tree calls the root "", and clients call it "/". A watch on "" never fires, as in Apache. */
+/** Converts the root's internal path "" to "/". A watch on "" therefore never fires, as in Apache. */
 function clientPath(path: string): string {
   return path === "" ? "/" : path;
 }
 
-/** A deletion triggers both tables, but a watcher that is in both is notified once. */
+/**
+ * Appends the child watchers that are not yet in `watchers`. A deletion triggers both tables, but a watcher that is in
+ * both is notified once.
+ */
 function addMissing(watchers: Watcher[], childWatchers: readonly Watcher[]): void {
   if (childWatchers.length === 0) return;
   const seen = new Set(watchers);

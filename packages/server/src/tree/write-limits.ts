@@ -22,7 +22,10 @@ export class WriteLimits {
     this.#rules = rules;
   }
 
-  /** Checks a create or setACL. Reusing an ACL that is already stored needs no heap. */
+  /**
+   * Whether a create or setACL must be rejected because of the heap limit. Reusing an ACL that is already stored needs
+   * no heap.
+   */
   isOutOfHeap({ path }: WriteOp, acl: readonly ACL[]): boolean {
     const limit = this.#rules.heapBytes;
     if (limit === undefined || this.#tree.heapBytes <= limit) return false;
@@ -44,7 +47,10 @@ export class WriteLimits {
     return isTooMuch;
   }
 
-  /** Uses committed usage, as Apache does, so a burst of in-flight writes can exceed a limit. */
+  /**
+   * Whether a write exceeds an enforced hard quota. It counts only committed usage, as Apache does, so a burst of
+   * in-flight writes can exceed a limit.
+   */
   isOverQuota(path: string, count: number, bytes: number): boolean {
     if (!this.#rules.enforceQuota) return false;
     const prefix = this.#tree.quotas.prefixOf(path);

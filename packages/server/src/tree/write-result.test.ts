@@ -6,7 +6,7 @@ import { NONE } from "./node-store.ts";
 import { encodeRequest, type Fields, PrepareFixture } from "./testing/prepare-fixture.ts";
 import { writeResult } from "./write-result.ts";
 
-test("a refused write has a code and no body", () => {
+test("a rejected write returns its error code and no response body", () => {
   const fixture = new PrepareFixture();
   for (const type of [OpCode.create, OpCode.create2, OpCode.setData, OpCode.delete, OpCode.setACL]) {
     fixture.errorCodeOf(type, { path: "/no/where" });
@@ -27,7 +27,7 @@ function multi(fixture: PrepareFixture, ops: Fields[]): { err: number; body: Uin
   return { err, body: writer.copy() };
 }
 
-test("the parts of a multi show each node as it was at that step", () => {
+test("each result of a multi has the node's Stat right after that operation", () => {
   const { err, body } = multi(new PrepareFixture(), [
     { type: OpCode.create2, path: "/x", data: "1" },
     { type: OpCode.setData, path: "/x", data: "22" },

@@ -52,7 +52,7 @@ export function writeResult(writer: Writer, nodes: NodeStore, requestType: numbe
   return ErrorCode.OK;
 }
 
-/** A failed multi has OK in its header, and reports an error code for each operation. */
+/** Writes the results of a multi. A failed multi has OK in its header, and reports an error code for each operation. */
 function writeMulti(writer: Writer, nodes: NodeStore, results: readonly AppliedTxn[]): number {
   if (results.some((part) => part.err === ErrorCode.SESSIONMOVED)) return ErrorCode.SESSIONMOVED;
   for (const part of results) writePart(writer, nodes, part);

@@ -147,7 +147,10 @@ export class WriteValidator {
     return (parent.cversion + 1) | 0;
   }
 
-  /** Mirrors the tree: after 2147483647 creates the counter overflows, and the tree ignores the lower value. */
+  /**
+   * Raises the parent's cversion, but never lowers it. This matches the tree, which ignores the lower value when the
+   * counter overflows after 2147483647 creates.
+   */
   #growCVersion(parent: ChangeRecord, cversion: number, header: TxnHeader): void {
     if (cversion > parent.cversion) {
       parent.cversion = cversion;
@@ -298,8 +301,8 @@ export class WriteValidator {
   }
 
   /**
-   * Only the superuser may change the roles, because the parent's ACL would let other users delete them. The new
-   * definition must be valid.
+   * Validates a write to the roles node. Only the superuser may change it, because the parent's ACL would let other
+   * users delete it. The new definition must be valid.
    */
   #checkRolesChange({ type, flags, data }: WriteOp, request: WriteRequest): number {
     if (type === OpCode.check) return ErrorCode.OK;

@@ -164,7 +164,10 @@ export class Znodes {
     return stat;
   }
 
-  /** The parent's cversion never decreases, because during replay it may already include later creates. */
+  /**
+   * Updates a parent after a child is created. Its cversion never decreases, because during replay it may already
+   * include later creates.
+   */
   #childCreated(parent: NodeId, parentCVersion: number, zxid: Zxid, digest?: number): void {
     const before = this.nodes.cversion(parent);
     const cversion = parentCVersion === -1 ? (before + 1) | 0 : parentCVersion;
@@ -209,8 +212,8 @@ export class Znodes {
   }
 
   /**
-   * A deleted node can have children only during replay. They were created later, and the transactions that recreate
-   * them are still to be replayed.
+   * Removes all descendants of a node. A deleted node can have children only during replay: they were created later,
+   * and the transactions that recreate them are still to be replayed.
    */
   removeDescendants(node: NodeId): void {
     const { nodes } = this;
@@ -262,7 +265,9 @@ export class Znodes {
     this.acls.release(before);
   }
 
-  /** An invalid definition denies access to all but the superuser, who can fix it. */
+  /**
+   * Reloads the roles from their node. An invalid definition denies access to all but the superuser, who can fix it.
+   */
   #readRoles(): void {
     const node = this.nodes.findPath(ROLES_PATH);
     if (node === NONE && this.roles === null) return;

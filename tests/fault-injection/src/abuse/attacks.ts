@@ -36,7 +36,7 @@ export class Attacker {
   /** Opens a connection that sends these bytes and reads nothing until it is resumed. */
   send(port: number, ...chunks: (Uint8Array | string)[]): Socket {
     const socket = connect({ port, host: "127.0.0.1", localAddress: this.#address }, () => this.connections++);
-    // Being disconnected is the expected result.
+    // Ignore errors, because the server is expected to disconnect the attacker.
     socket.on("error", () => {}).pause();
     for (const chunk of chunks) socket.write(chunk);
     this.#sockets.push(socket);
@@ -82,7 +82,7 @@ const times = <T>(count: number, make: (index: number) => T): T[] => Array.from(
 const frame = (request: Request): Uint8Array => requestFrame(request, request.xid ?? 1);
 let serial = 0;
 
-/** Builds the frames once, so that attacking costs the test less than it costs the server. */
+/** Returns all attacks. Their frames are built once, so that attacking costs the test less than it costs the server. */
 export function allAttacks(): Attack[] {
   const overwrite = frame(setData(LARGE_NODE, new Uint8Array(LARGE_BYTES)));
   const read = frame(getData(LARGE_NODE));

@@ -10,7 +10,10 @@ import { CheckingClient } from "../support/checking-client.ts";
 import { freePort, ServerProcess } from "../support/server-process.ts";
 import { IdleConnection } from "./idle-connection.ts";
 
-/** Loading the gateway's dependencies opens about 200 files at once. */
+/**
+ * The server's file descriptor limit. It cannot be much lower, because loading the gateway's dependencies opens about
+ * 200 files at once.
+ */
 const OPEN_FILES = 400;
 /** Number of idle connections to each port. */
 const IDLE_CONNECTIONS = 500;

@@ -23,15 +23,15 @@ import {
 } from "./attacks.ts";
 
 /**
- * Longer than syncLimit, so that the leader first buffers proposals for the paused follower, then drops it and must
- * sync it again.
+ * How long a follower is paused. It exceeds syncLimit, so that the leader first buffers proposals for the follower,
+ * then drops it and must sync it again.
  */
 const FOLLOWER_STALL_MS = 15_000;
 const FOLLOWER_RUN_MS = 5000;
 const FILL_BYTES = 100_000;
 /**
- * The log throttle allows ten lines of each kind per ten seconds. Without it, wrong passwords alone would log 80 per
- * second.
+ * The highest acceptable logging rate. The log throttle allows ten lines of each kind per ten seconds. Without it,
+ * wrong passwords alone would log 80 per second.
  */
 const MAX_LOG_LINES_PER_SECOND = 25;
 
@@ -239,7 +239,8 @@ function wellBehavedClients(
       async round() {
         const fresh = await CheckingClient.connect({ port, sessionTimeoutMs: deadlineMs });
         try {
-          // An auth reply carries no zxid, so it has to come before the others.
+          // Send the auth request first. Its reply has zxid 0, which would fail the client's zxid order check after
+          // another reply.
           for (const request of [auth("digest", "alice:secret"), getData("/good")]) await expectOk(fresh, request);
         } finally {
           fresh.destroy();

@@ -20,7 +20,7 @@ import type { Reply } from "@vivarium/test-support";
 import { CheckingClient, ConnectionLost } from "../support/checking-client.ts";
 import { EnsembleProcesses } from "../support/ensemble-processes.ts";
 
-/** The original bug crashed a server in about one round in ten. */
+/** The number of attempts. The bug that this test guards against crashed a server in about one round in ten. */
 const ROUNDS = 20;
 const DELETES = 400;
 const SETTINGS = { tickTime: 500, preAllocSize: 0 };

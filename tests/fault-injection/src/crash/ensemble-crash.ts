@@ -8,9 +8,12 @@ import { EnsembleLoad } from "./ensemble-load.ts";
 export interface EnsembleCrashReport extends BaseReport {
   /** Number of znodes in the final tree, which is identical on all members. */
   znodes: number;
-  /** From the last write acknowledged before a kill to the first one after it, in milliseconds. */
+  /**
+   * The write outage after each kill, in milliseconds: from the last write acknowledged before it to the first one
+   * after it.
+   */
   readonly gapsMs: Record<Role, number[]>;
-  /** From the start of a killed member to its first session, in milliseconds. */
+  /** For each restart of a killed member, the time until its first session, in milliseconds. */
   readonly rejoinMs: number[];
 }
 
@@ -100,7 +103,10 @@ class EnsembleCrashTest implements CrashTest<EnsembleCrashReport> {
     }
   }
 
-  /** Small values cause frequent log rolls and snapshots, and make the leader sync followers from disk too. */
+  /**
+   * Picks random server settings. Small values cause frequent log rolls and snapshots, and make the leader sync
+   * followers from disk too.
+   */
   #settings(): Record<string, string | number> {
     return { snapCount: pickOne(this.#random, 60, 200, 1000, 100_000), preAllocSize: pickOne(this.#random, 64, 1024) };
   }

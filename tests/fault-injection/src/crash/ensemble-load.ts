@@ -29,7 +29,7 @@ export interface FinishingServer {
  * to another server and check its tree against their history. At the end, all servers must have the same tree.
  */
 export class EnsembleLoad {
-  /** Writes only when the test starts it. */
+  /** An additional writer that sends pipelined writes at full speed. It runs only when the test starts it. */
   readonly flood = new Flood();
   readonly #ports: () => readonly number[];
   readonly #writers: Writer[] = [];

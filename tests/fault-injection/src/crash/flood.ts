@@ -13,7 +13,7 @@ import { type CheckingClient, ConnectionLost } from "../support/checking-client.
 
 /** The znode that the full-speed writer updates. */
 export const FLOOD_PATH = "/flood";
-/** Writes in flight. */
+/** The number of writes kept in flight. */
 const WINDOW = 1000;
 const WRITE = { path: FLOOD_PATH, data: new Uint8Array(200).fill(0x66), version: -1 };
 

@@ -32,7 +32,10 @@ export interface ReconfigCrashReport extends BaseReport {
   readonly outcomes: Record<Outcome, number>;
   /** How often one server was killed, and how often all were. */
   readonly kills: { one: number; all: number };
-  /** From the last write acknowledged before a kill to the first one after it, in milliseconds. */
+  /**
+   * The write outage after each kill, in milliseconds: from the last write acknowledged before it to the first one
+   * after it.
+   */
   readonly gapsMs: number[];
 }
 
@@ -171,11 +174,11 @@ class ReconfigCrashTest implements CrashTest<ReconfigCrashReport> {
     let isDone = false;
     const reconfig = client.request(OpCode.reconfig, ReconfigRequest, NO_CHANGE).then(
       ({ err }) => err,
-      // The flood uses the same connection and reports the failure.
+      // Ignore a connection failure here. The full-speed writer uses the same connection and handles it.
       () => ErrorCode.OK,
     );
     const writing = flood.write(client, () => isDone);
-    // If the flood fails, `end` rethrows the error.
+    // If the full-speed writer fails, `end` rethrows the error.
     void Promise.allSettled([writing]).then(() => {
       isDone = true;
     });

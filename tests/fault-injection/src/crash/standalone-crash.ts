@@ -112,7 +112,9 @@ class StandaloneCrashTest implements CrashTest<CrashReport> {
     if (errorLine !== null) throw new InvariantViolation(`the server logged an error at startup: ${errorLine[0]}`);
   }
 
-  /** Small values cause frequent log rolls and snapshots. Autopurge runs at every start. */
+  /**
+   * Picks random server settings. Small values cause frequent log rolls and snapshots. Autopurge runs at every start.
+   */
   #settings(): Record<string, string | number> {
     const random = this.#random;
     return {

@@ -34,7 +34,7 @@ export async function checkStandaloneRecovery({ name, dataDir, compare }: Standa
     server = new ServerProcess({ dataDir: copy, port: await freePort() });
     await server.waitUntilServing();
     await compare(server.port);
-    // A digest mismatch during the replay, for example.
+    // Fail on any logged error, such as a digest mismatch during the replay.
     const errorLine = / ERROR .*/.exec(server.output);
     if (errorLine !== null) throw new InvariantViolation(`recovery logged an error:${errorLine[0]}`);
   } catch (error) {

@@ -117,7 +117,7 @@ function bytesOf({ method, address, header, body = "" }: Request): Uint8Array {
   );
 }
 
-/** Replaces a random match of `pattern` with one of `others`. If there is no match, appends the replacement. */
+/** Replaces a random match of `pattern` with one of `replacements`. If there is no match, appends the replacement. */
 function replaceRandomMatch(
   random: SeededRandom,
   text: string,

@@ -20,7 +20,7 @@ export type Subject = (typeof SUBJECTS)[number];
 export interface FuzzOptions {
   /** Total number of malformed inputs: frames, handshakes, SASL tokens and HTTP requests. */
   readonly frames: number;
-  /** Default: all subjects, weighted towards frames. */
+  /** The kinds of input to fuzz. Default: all, weighted towards frames. */
   readonly subjects?: readonly Subject[];
   readonly seed: number;
   /** Resident memory that the server must not exceed, in bytes. */

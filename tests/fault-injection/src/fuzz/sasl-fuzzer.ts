@@ -12,11 +12,14 @@ export const USER = { user: "bob", password: "secret" } as const;
 const NOTHING: Uint8Array = new Uint8Array(0);
 const LONGEST = 900_000;
 
-/** A mutation of a token or of the password. `earlier` is the final token of a previous exchange. */
+/** A mutation of a SASL token or of the password. */
 interface Mutation {
   readonly name: string;
   readonly password?: string;
-  /** Mutates a token. Omitted if the password is wrong instead. */
+  /**
+   * Mutates a token. `previousToken` is the final token of a previous exchange. Omitted if the password is wrong
+   * instead.
+   */
   readonly mutate?: (random: SeededRandom, token: Uint8Array, previousToken: Uint8Array) => Uint8Array;
   /** The login may still succeed, because the mutation may affect only fields that are not authenticated. */
   readonly maySucceed?: true;
@@ -36,7 +39,7 @@ const mutations: readonly Mutation[] = [
   },
   { name: "a wrong password", password: "Secret" },
 ];
-/** Used rarely, so that it does not dominate the load. */
+/** A mutation that sends a very large token. It is used rarely, so that it does not dominate the load. */
 const oversizedToken: Mutation = {
   name: "a token of 900 kB",
   mutate: (random) => new Uint8Array(LONGEST).fill(random.int(256)),

@@ -7,7 +7,7 @@ import type { Fuzzer, Target } from "./fuzzer.ts";
 import { extended, flipBits, pick, truncated } from "./mutations.ts";
 
 const RESPONSE_DEADLINE_MS = 20_000;
-/** Covers the handshake and the first application records. */
+/** The latest offset at which the stream is corrupted. It covers the handshake and the first application records. */
 const MAX_CORRUPTION_OFFSET = 3000;
 /** An incomplete ZooKeeper frame, so that the server keeps reading. */
 const FRAME = new Uint8Array(4000);

@@ -25,7 +25,7 @@ export interface CheckingClientOptions {
   readonly port: number;
   /** A session to resume. Default: a new session. */
   readonly session?: Session;
-  /** Default 30 s. */
+  /** The requested session timeout. Default: 30 s. */
   readonly sessionTimeoutMs?: number;
   /** Connect with TLS. The server's certificate must be valid for localhost. */
   readonly tls?: SecureContextOptions;

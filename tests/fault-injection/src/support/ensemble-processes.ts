@@ -28,7 +28,7 @@ export class EnsembleProcesses {
     this.members = members;
   }
 
-  /** Creates the server directories under `home`, without starting any server. */
+  /** Creates the server directories under `directory`, without starting any server. */
   static async create(directory: string): Promise<EnsembleProcesses> {
     const members: Member[] = [];
     const lines = [...CONFIG];

@@ -11,7 +11,7 @@ const KEPT_OUTPUT = 100_000;
 const START_DEADLINE_MS = 30_000;
 
 export interface ServerOptions {
-  /** If omitted, the data directory and the port come from `configFile`. */
+  /** The data directory. If omitted, it and the port come from `configFile`. */
   readonly dataDir?: string;
   readonly port: number;
   /** A zoo.cfg. The other options override it. */

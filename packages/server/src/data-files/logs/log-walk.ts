@@ -25,7 +25,10 @@ export class LogWalk {
     this.continuity = continuity;
   }
 
-  /** Call it before `entry` is read. @returns how the record follows the one before it; null for the first */
+  /**
+   * Advances the scan to a record. Call it before `entry` is read.
+   * @returns how the record follows the one before it; null for the first
+   */
   record(entry: Reader, zxid: Zxid): Succession | null {
     const step = this.last === null ? null : this.continuity.between(this.last, zxid);
     this.last = zxid;

@@ -25,7 +25,7 @@ const setData: TxnBody = { type: OpCode.setData, path, data, version: 1 };
 
 interface Case {
   readonly title: string;
-  /** Their zxids start at 1. Each is in a separate log file. */
+  /** The transactions to log, each in a separate file. Their zxids start at 1. */
   readonly txns: readonly TxnBody[];
   /** The only snapshot is taken after this zxid. */
   readonly snapshotAt: number;
@@ -56,7 +56,7 @@ const cases: readonly Case[] = [
     readable: [3, 4],
   },
   {
-    title: "a changed ACL holds after the snapshot",
+    title: "a changed ACL applies to the transactions after the snapshot",
     txns: [create(CLOSED), setAcl(OPEN), setData],
     snapshotAt: 2,
     lostLogs: [1, 2],

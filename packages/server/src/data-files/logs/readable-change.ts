@@ -4,7 +4,7 @@ import type { NodeChange } from "./node-history.ts";
 
 /** The permissions of a caller that reads a node's history. */
 export interface HistoryReader {
-  /** The superuser, or any caller if `skipACL` is set. */
+  /** True if ACLs do not apply to the caller: it is the superuser, or `skipACL` is set. */
   readonly isUnlimited: boolean;
   /** Whether the caller has one of the permissions `perms` under this ACL. */
   hasPermission(acl: readonly ACL[], perms: number): boolean;

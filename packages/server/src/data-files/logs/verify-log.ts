@@ -1,6 +1,7 @@
 /**
- * Verifies log files: checksums, continuity, file names, transaction types, and the end of the log against the watermark.
- * The evidence for continuity comes from the directory of each file.
+ * Verifies log files: checksums, continuity, file names and transaction types. It also checks that the log reaches the
+ * watermark, the last zxid that the server recorded as durable. Gaps are judged by the snapshots and the watermark file
+ * in each log's directory.
  */
 import { basename, dirname, resolve } from "node:path";
 import type { Zxid } from "@vivarium/core/protocol";
@@ -23,9 +24,9 @@ import { LogWalk } from "./log-walk.ts";
 import { endText, isDamaged, readLogFile, recordOf } from "./read-log.ts";
 import { SnapshotCover } from "./snapshot-cover.ts";
 
-/** Messages, each without a full stop. */
+/** The findings of a check, as messages without a full stop. */
 export interface LogFindings {
-  /** Damage. */
+  /** Findings that are certainly damage. */
   readonly problems: string[];
   /** Findings that may or may not be damage. */
   readonly unchecked: string[];
@@ -223,7 +224,7 @@ class DirectoryVerifier {
     if (gap !== null) await this.#checkGap(gap, `${gap.reason} after the last record`, tails, findings);
   }
 
-  /** The log must reach back to an intact snapshot. */
+  /** Checks that the log reaches back to an intact snapshot. */
   async #checkStart(first: Zxid, findings: LogFindings): Promise<void> {
     const oldest = this.#cover.files.at(-1);
     const step = oldest === undefined ? null : this.#walk.continuity.between(oldest.zxid, first);
@@ -247,7 +248,10 @@ class DirectoryVerifier {
     }
   }
 
-  /** A gap is healthy if the server continued from a snapshot there, and an intact snapshot covers it. */
+  /**
+   * Reports a gap as harmless or as damage. It is harmless if the server continued from a snapshot there, and an intact
+   * snapshot covers it.
+   */
   async #checkGap(gap: LogGap, text: string, tails: readonly TornTail[], findings: LogFindings): Promise<void> {
     const { files } = this.#cover;
     const isRecorded = this.#walk.continuity.replacedAt.includes(gap.through);

@@ -15,7 +15,7 @@ export interface CompareOptions {
   readonly disk: Disk;
   readonly left: string;
   readonly right: string;
-  /** Default "/". */
+  /** The root of the subtree to compare. Default: "/". */
   readonly top?: string;
   /** If true, also compares versions, zxids and times. By default only data, ACL and owner are compared. */
   readonly withStat?: boolean;
@@ -23,7 +23,7 @@ export interface CompareOptions {
   readonly keptBytes?: number;
 }
 
-/** A side is null if that file does not have the node. */
+/** A node that differs between the two files. `left` or `right` is null if that file does not have the node. */
 export interface Difference {
   readonly path: string;
   readonly left: NodeEntry | null;

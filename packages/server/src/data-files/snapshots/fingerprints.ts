@@ -63,7 +63,7 @@ export class Fingerprints {
     this.setMark(slot, mark);
   }
 
-  /** Called only while nodes are being added, when every mark is still `onlyLeft`. */
+  /** Doubles the table. Called only while nodes are being added, when every mark is still `onlyLeft`. */
   #grow(): void {
     const [fields, marks] = [this.#fields, this.#marks];
     this.#fields = new Uint32Array(2 * fields.length);

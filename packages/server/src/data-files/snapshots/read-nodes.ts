@@ -25,12 +25,12 @@ import { versionDirectory } from "../logs/log-files.ts";
 import { isBelow } from "../logs/selection.ts";
 
 export interface NodeEntry {
-  /** "/" for the root. */
+  /** The node's path; "/" for the root. */
   readonly path: string;
   readonly data: Uint8Array | null;
   readonly acl: readonly ACL[];
   readonly kind: NodeKind;
-  /** Set only for a TTL node. */
+  /** The time to live. Set only for a TTL node. */
   readonly ttlMs?: number;
   readonly stat: StatPersisted;
 }
@@ -106,7 +106,10 @@ export function isBadContent(error: unknown): error is Error {
   return error instanceof ProtocolError || String((error as { code?: unknown }).code).startsWith("Z_");
 }
 
-/** Always decode TTL markers: in practice a session ID never looks like one. */
+/**
+ * How to decode `ephemeralOwner`. TTL markers are always decoded, because in practice a session ID never looks like
+ * one.
+ */
 const RULES = { extendedTypes: true, emulate353Ttl: false };
 
 /** Copies a node out of the reader's reused buffer. */

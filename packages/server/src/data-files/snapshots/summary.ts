@@ -19,7 +19,7 @@ export interface SubtreeTotals {
 export interface SummaryOptions {
   readonly disk: Disk;
   readonly path: string;
-  /** Default "/". */
+  /** The root of the subtree to summarize. Default: "/". */
   readonly top?: string;
   /** The number of levels below `top` that get separate totals. */
   readonly depth: number;

@@ -168,7 +168,10 @@ function sameId(a: Id, b: Id): boolean {
   return a.scheme === b.scheme && a.id === b.id;
 }
 
-/** Uses a map because a request can hold 40,000 entries, and pairwise comparison would take seconds. */
+/**
+ * Removes duplicate entries. It uses a map because a request can hold 40,000 entries, and pairwise comparison would
+ * take seconds.
+ */
 function withoutDuplicates(acl: readonly ACL[]): Iterable<ACL> {
   if (acl.length === 1) return acl;
   return new Map(acl.map((entry) => [JSON.stringify([entry.perms, entry.id.scheme, entry.id.id]), entry])).values();

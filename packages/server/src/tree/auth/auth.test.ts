@@ -54,7 +54,7 @@ test("base64 agrees with Node.js for every length of the last group", () => {
   }
 });
 
-test("digest ids in ACLs have two parts", () => {
+test("digest: an ID in an ACL is valid only if it has two parts", () => {
   const cases: [string, boolean][] = [
     ["bob:x", true],
     [":x", true],
@@ -67,7 +67,7 @@ test("digest ids in ACLs have two parts", () => {
   for (const [id, valid] of cases) assert.equal(digest.isValid(id), valid, id);
 });
 
-test("ip networks", () => {
+test("ip: an address matches only the networks that contain it", () => {
   const cases: [id: string, expression: string, expected: boolean][] = [
     ["127.0.0.1", "127.0.0.1", true],
     ["127.0.0.2", "127.0.0.1", false],
@@ -110,7 +110,7 @@ test("ip: normalizes addresses reported by the operating system", () => {
   assert.deepEqual(ipId("10.0.0.1"), { scheme: "ip", id: "10.0.0.1" });
 });
 
-test("checkACL", () => {
+test("checkACL grants access only to matching IDs, unless skipACL is set", () => {
   const bobReads = [acl(Perms.READ, "digest", bob.id)];
   const cases: [string, boolean, ACL[], number, Id[]][] = [
     ["open", true, OPEN_ACL_UNSAFE, Perms.DELETE, [localAddressId]],
@@ -136,7 +136,7 @@ test("checkACL", () => {
   }
 });
 
-test("fixupACL", () => {
+test("fixupACL expands auth entries, removes duplicates and rejects invalid ACLs", () => {
   const world = OPEN_ACL_UNSAFE[0] as ACL;
   const cases: [string, ACL[] | number, ACL[], Id[]][] = [
     ["the open ACL is unchanged", [world], [world], [localAddressId]],
@@ -164,7 +164,7 @@ test("fixupACL", () => {
   for (const [name, expected, list, ids] of cases) assert.deepEqual(registry.fixupACL(list, ids), expected, name);
 });
 
-test("getACL hides hashes, whoAmI shows names, ids are added once", () => {
+test("getACL hides password hashes, whoAmI shows user names, and a repeated ID is not added twice", () => {
   const list = [acl(31, "digest", "bob:hash"), acl(1, "ip", "::1"), acl(1, "digest", "odd")];
   assert.deepEqual(maskDigests(list), [acl(31, "digest", "bob:x"), acl(1, "ip", "::1"), acl(1, "digest", "odd")]);
   assert.deepEqual(registry.clientInfo([localAddressId, bob, { scheme: "super", id: "" }]), [

@@ -4,7 +4,7 @@ import type { AuthProvider } from "./auth-provider.ts";
 import { base64 } from "./base64.ts";
 
 export interface DigestProviderOptions {
-  /** SHA-1, or the algorithm in `zookeeper.DigestAuthenticationProvider.digestAlg`. */
+  /** The hash function: SHA-1, or the algorithm in `zookeeper.DigestAuthenticationProvider.digestAlg`. */
   hash: (bytes: Uint8Array) => Uint8Array;
   /** The superuser's ID, "user:hash" (`zookeeper.DigestAuthenticationProvider.superDigest`). */
   superDigest?: string | undefined;

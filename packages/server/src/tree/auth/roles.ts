@@ -83,7 +83,10 @@ function newBranch(): Branch {
   return { here: [], below: [], named: new Map(), wildcards: [] };
 }
 
-/** Requests may also name the root "", which must not match the rules for its children. */
+/**
+ * Splits a path into segments. Both "/" and "" mean the root and have none, so that they do not match the rules for the
+ * root's children.
+ */
 function namesOf(path: string): string[] {
   return path === "/" || path === "" ? [] : path.slice(1).split("/");
 }

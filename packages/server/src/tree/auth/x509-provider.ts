@@ -6,7 +6,7 @@ import { isDistinguishedName } from "./distinguished-name.ts";
 export interface AlternativeNameRule {
   /** The GeneralName type, such as 6 for a URI. */
   readonly kind: number;
-  /** Exactly one name must match. */
+  /** Selects the name. Authentication fails unless exactly one name matches. */
   readonly match: RegExp;
   readonly extract: RegExp;
   /** The capture group of `extract` that is the ID; 0 for the entire match. */

@@ -6,7 +6,7 @@ import { Reads } from "../reads.ts";
 import { encodeRequest, localIpId, PrepareFixture } from "./prepare-fixture.ts";
 
 const ROUNDS = 200_000;
-/** CPU time, because other programs may be running. */
+/** Returns CPU time instead of wall-clock time, because other programs may be running. */
 const nowMs = () => process.cpuUsage().user / 1000;
 /** Transactions outstanding at a time, as under load. */
 const DEPTH = 64;
