@@ -18,7 +18,10 @@ const servers = { vivarium: startVivarium, apache: startApache };
 const run = promisify(execFile);
 const median = (numbers) => numbers.toSorted((a, b) => a - b)[Math.floor(numbers.length / 2)];
 
-/** The young generation is large enough that no garbage collection runs while allocations are measured. */
+/**
+ * Node.js flags for the worker. They make V8's young generation so large that no garbage collection runs while
+ * allocations are measured.
+ */
 const flags = ["--expose-gc", "--min-semi-space-size=256", "--max-semi-space-size=256"];
 
 async function measure(name, hostPort, ops) {

@@ -9,7 +9,7 @@ import { withGateway } from "./http.mjs";
 
 const CHILDREN = 300_000;
 const VISITS = 3;
-/** Fast scrolling: about four new rows per frame. */
+/** The scroll speed, which shows about four new rows per frame. */
 const PIXELS_PER_SECOND = 6000;
 const SCROLL_SECONDS = 3;
 const viewport = { width: 1280, height: 800 };
@@ -43,7 +43,8 @@ async function firstView({ record }, browser, { base }) {
 }
 
 /**
- * Counts only frames committed by the page's main thread, because the compositor keeps scrolling while that is blocked.
+ * Computes the frame rate during scrolling from a Chromium trace. It counts only frames committed by the page's main
+ * thread, because the compositor keeps scrolling even while the main thread is blocked.
  */
 function framesPerSecond({ traceEvents }) {
   const times = traceEvents.filter(({ name }) => name === "Commit").map(({ ts }) => ts);

@@ -57,7 +57,10 @@ async function withBareServer({ dataDir }, work) {
   }
 }
 
-/** Alternates between the two servers every second, after two warm-up seconds each. */
+/**
+ * Measures the GET throughput of the gateway and of the bare server. It alternates between them every second, after two
+ * warm-up seconds each.
+ */
 async function reads({ scale, record }, gateway, bare) {
   await put(gateway, "/read", "x".repeat(SIZE_BYTES));
   for (let second = -2; second < scale.seconds; second++) {

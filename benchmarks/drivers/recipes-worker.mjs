@@ -24,10 +24,15 @@ async function lockAndUnlock() {
   return async () => (await mutex.acquire()).release();
 }
 
-/** Each task returns the number of operations in one step, and a function that runs one step. */
+/**
+ * The benchmark tasks by name. Each returns the number of operations in one step, and a function that runs one step.
+ */
 const steps = {
   lock: async () => [1, await lockAndUnlock()],
-  /** Each waiter has a separate session. A step ends when every waiter has held the lock once. */
+  /**
+   * Measures a contended lock. Each waiter has a separate session, and a step ends when every waiter has held the lock
+   * once.
+   */
   async passedLock() {
     const waiters = await times(concurrency, lockAndUnlock);
     return [concurrency, () => Promise.all(waiters.map((waiter) => waiter()))];
@@ -76,7 +81,10 @@ async function perSecond(forSeconds, [operations, step]) {
   return (operations * 1000) / tookMs.sort((a, b) => a - b)[Math.floor(tookMs.length / 2)];
 }
 
-/** Returns the memory in use. Collects several times, because off-heap memory is freed shortly after a collection. */
+/**
+ * Returns the bytes in use. Runs the garbage collector several times, because off-heap memory is freed only shortly
+ * after a collection.
+ */
 async function liveBytes() {
   for (let times = 0; times < 3; times++) {
     globalThis.gc();

@@ -98,7 +98,10 @@ async function apacheShells(hosts) {
   };
 }
 
-/** Creates a target whose servers are started by `start`. `readerOf` creates the stall reader for each server. */
+/**
+ * Creates a benchmark target whose servers are started by `start`. `readerOf` creates, for each server, the object that
+ * reads its event-loop stalls (see stall-reader.ts).
+ */
 function target({ name, role, start, kind, readerOf, runRecipe, dumpLog, backUp, shell, more = {} }) {
   const options = (reader) =>
     reader === undefined ? more : { ...more, env: reader.env, nodeFlags: [...reader.nodeFlags] };
@@ -180,7 +183,10 @@ export const apache = () =>
     shell: apacheShells,
   });
 
-/** The server that only implements the framing. See benchmarks/src/comparison/bare-server.ts. */
+/**
+ * The target for the bare server, which implements only ZooKeeper's message framing and shows the upper bound for
+ * Node.js. See benchmarks/src/comparison/bare-server.ts.
+ */
 export const bare = ({ stallReader }) => ({
   name: "bare Node.js",
   role: "bare",

@@ -32,7 +32,10 @@ async function regressedMetrics(regression: RegressionName): Promise<string[]> {
   return worse.map(({ metric }) => metric);
 }
 
-/** The metrics that each regression must exceed. Others may be exceeded too, because extra work also allocates. */
+/**
+ * For each injected regression, the metrics that must go over budget. Other metrics may go over budget too, because
+ * extra work also allocates memory.
+ */
 const expected: readonly [regression: RegressionName, metrics: string[]][] = [
   ["copies its input", ["buffers", "copied"]],
   ["a closure per write", ["heap"]],

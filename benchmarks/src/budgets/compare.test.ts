@@ -44,7 +44,7 @@ const table: [metric: MetricName, value: number, expected: { worse: string[]; be
 ];
 
 for (const [metric, value, expected] of table) {
-  test(`${metric} ${value} with a budget of ${budget[metric]}`, () => {
+  test(`${metric} ${value} with a budget of ${budget[metric]} is classified correctly as worse, better or unchanged`, () => {
     assert.deepEqual(compareWith(metric, value), expected);
   });
 }

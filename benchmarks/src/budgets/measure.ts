@@ -13,7 +13,10 @@ export interface Measured {
 
 /** Number of warm-up replies and events, enough for V8 to finish optimizing. */
 const WARM_UP_PACKETS = 15_000;
-/** An odd number, for a median. The median excludes rare events such as a hash table resize. */
+/**
+ * The number of heap measurements. It is odd so that the median is a measured value. The median excludes rare events
+ * such as a hash table resize.
+ */
 const HEAP_MEASUREMENTS = 5;
 const COUNT_MEASUREMENTS = 5;
 const ALLOCATORS_SHOWN = 3;

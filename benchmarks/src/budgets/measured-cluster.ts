@@ -78,8 +78,8 @@ export class MeasuredCluster {
   }
 
   /**
-   * Clients connect through FakeConnection. Servers connect through the in-memory network, where only writes are
-   * counted.
+   * Returns the network of one server. Clients connect through FakeConnection. Other servers connect through the
+   * in-memory network, where only writes are counted.
    */
   #networkOf(host: string, index: number): Network {
     const network = this.#network.host(host);

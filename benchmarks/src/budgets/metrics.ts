@@ -14,7 +14,10 @@ export interface Metric {
   readonly slack?: number;
 }
 
-/** Smaller than V8's smallest object, so JIT variation passes but one extra object per request fails. */
+/**
+ * The heap excess per request that is always allowed. It is smaller than V8's smallest object, so JIT variation passes
+ * but one extra object per request fails.
+ */
 const HEAP_SLACK_BYTES = 8;
 
 /** The metrics that make up the cost of a request. Lower is better for all of them. */

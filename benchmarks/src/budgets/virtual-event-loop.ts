@@ -1,11 +1,12 @@
 import type { Clock, Timer } from "@vivarium/core/runtime";
 
 /**
- * Deliberately fractional, like real timestamps. V8 stores integers more compactly, which would skew the heap results.
+ * The virtual time that one event-loop turn takes. It is fractional like real timestamps, because V8 stores integers
+ * more compactly, which would skew the heap results.
  */
 const TURN_MS = 0.27;
 const WALL_START_MS = 1_720_000_000_000;
-/** A limit that only a stuck workload reaches. */
+/** The maximum number of event-loop turns in one `run`. Only a stuck workload reaches it. */
 const MAX_TURNS = 1_000_000;
 
 interface PendingTimer extends Timer {

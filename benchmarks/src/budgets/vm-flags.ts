@@ -3,7 +3,7 @@ export const vmFlags = [
   "--expose-gc",
   // Run garbage collection and compilation on the main thread, at the same points in every run.
   "--single-threaded",
-  // In MB. No measurement allocates this much, so none triggers a garbage collection.
+  // The size of the young generation, in MB. No measurement allocates this much, so none triggers a garbage collection.
   "--min-semi-space-size=128",
   "--max-semi-space-size=128",
   // Keep compiled functions during the collections between measurements.

@@ -176,7 +176,10 @@ function intAt(b: Uint8Array, i: number): number {
   return ((b[i] as number) << 24) | ((b[i + 1] as number) << 16) | ((b[i + 2] as number) << 8) | (b[i + 3] as number);
 }
 
-/** The file is preallocated in large steps, because a size change requires an extra metadata sync. */
+/**
+ * The log file is preallocated in steps of this size, because every change of the file size requires an extra metadata
+ * sync.
+ */
 const STEP_BYTES = 64 << 20;
 
 /** The records of one group commit, and the requests waiting for it. */

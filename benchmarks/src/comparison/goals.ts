@@ -1,7 +1,7 @@
 import type { Scale } from "./suite.ts";
 import { STALL } from "./with-server.ts";
 
-/** The reference with which a candidate's metric is compared. */
+/** The value with which a metric of the candidate (the system being evaluated) is compared. */
 export type Reference =
   | { readonly role: "baseline" | "bare" }
   /** Another metric of the candidate. The ratio is divided by `per` if the two workloads differ in size. */
@@ -24,7 +24,10 @@ const bare = { role: "bare" } as const;
 const LINEAR = 1.3;
 /** Allowed memory growth for ten times the work. The garbage collector grows the heap in a longer run. */
 const BOUNDED = 2;
-/** Tolerance for equal values. It covers pings, which are sent regardless of the writes. */
+/**
+ * The ratio up to which two byte counts are considered equal. The 1% tolerance covers pings, which are sent regardless
+ * of the writes.
+ */
 const EQUAL = 1.01;
 
 /** Returns the performance goals. Most are ratios between two results of the same run. */

@@ -12,7 +12,7 @@ export interface MetricInfo {
 /** One value measured for one target in one round. */
 export interface Measurement {
   readonly role: Role;
-  /** One-based. */
+  /** The number of the round, starting at 1. */
   readonly round: number;
   readonly key: string;
   readonly value: number;

@@ -7,7 +7,10 @@ import type { Program } from "./target.ts";
 const POLL_MS = 50;
 const CTRL_D = "\x04";
 
-/** Unsets NODE_EXTRA_CA_CERTS, which makes Node.js load all certificates at startup and would distort the timing. */
+/**
+ * The environment variables for timed programs. NODE_EXTRA_CA_CERTS is unset, because it makes Node.js load all
+ * certificates at startup, which would distort the timing.
+ */
 export const cleanEnvironment = { ...process.env, NODE_EXTRA_CA_CERTS: undefined };
 
 /**

@@ -12,7 +12,10 @@ import {
 export const network = new NodeNetwork();
 export const HOST = "127.0.0.1";
 const START_DEADLINE_MS = 300_000;
-/** Apache ZooKeeper may never respond on a connection opened before it was ready, so time out early and reconnect. */
+/**
+ * The timeout for one attempt to open a session. It is short because Apache ZooKeeper may never respond on a connection
+ * that was opened before the server was ready.
+ */
 const SESSION_DEADLINE_MS = 200;
 const RETRY_MS = 2;
 /** Time for a server to collect garbage and finish pending writes before its memory is sampled. */

@@ -8,7 +8,7 @@ const spreads = [
   { values: [4, 1, 2, 10], median: 3, min: 1, max: 10 },
 ];
 for (const { values, ...expected } of spreads) {
-  test(`the spread of ${values}`, () => assert.deepEqual(spread(values), expected));
+  test(`the median, minimum and maximum of [${values}] are computed`, () => assert.deepEqual(spread(values), expected));
 }
 
 test("an empty list is rejected", () => assert.throws(() => spread([]), RangeError));

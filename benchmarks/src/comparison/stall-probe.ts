@@ -11,7 +11,7 @@ import { isMainThread } from "node:worker_threads";
 import type { Stall } from "./target.ts";
 
 const RESOLUTION_MS = 2;
-/** Long enough for the timers to have fired. */
+/** A delay after which the sampling timers are sure to have fired. */
 const TICK_MS = 2 * RESOLUTION_MS + 1;
 const file = process.env["VIVARIUM_STALL_FILE"];
 

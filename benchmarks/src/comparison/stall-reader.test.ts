@@ -12,7 +12,10 @@ import { stallReader } from "./stall-reader.ts";
 const WORK_MS = 150;
 const WAIT_MS = 150;
 const STALL_MS = WORK_MS + WAIT_MS;
-/** When it receives a byte, this program blocks, first on the CPU and then idle, and then responds. */
+/**
+ * A test program that stalls when it receives a byte: it runs a busy loop, then blocks without using the CPU, and then
+ * prints "done".
+ */
 const program = `
   process.stdin.once("data", () => {
     const end = process.cpuUsage().user + ${WORK_MS * 1000};

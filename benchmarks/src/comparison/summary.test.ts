@@ -7,7 +7,7 @@ import { results } from "./testing/results.ts";
 const names = { candidate: "Vivarium", baseline: "Apache 3.9.5" };
 const near = (value: number | undefined) => (value === undefined ? undefined : Number(value.toFixed(4)));
 
-test("a goal is checked against the ratio of the medians if both sides were measured", () => {
+test("a goal is checked against the ratio of the medians if the metric and its reference value were both measured", () => {
   const rows = goalRows(results).map(({ title, peer, ratio, goal, isReached }) => ({
     title,
     peer: peer?.name ?? peer?.spread.median,

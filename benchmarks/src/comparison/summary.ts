@@ -1,4 +1,3 @@
-/** Summarizes measurements as table rows with medians, ranges, ratios and goals. */
 import type { Unit } from "../../../packages/cli/dist/load-generator/index.js";
 import { type Goal, goalsOf } from "./goals.ts";
 import type { Results } from "./results.ts";
@@ -6,13 +5,17 @@ import { type Spread, spread } from "./spread.ts";
 import type { Role } from "./target.ts";
 import { STALL, TURN } from "./with-server.ts";
 
+/** One row of a results table: a metric with its median and range, its ratio to a reference value, and its goal. */
 export interface Row {
   readonly title: string;
   readonly unit: Unit;
   readonly candidate: Spread;
-  /** The reference value. It has a name only if that differs from the column heading. */
+  /**
+   * The reference value with which the candidate is compared. `name` is set only if the value does not come from the
+   * baseline server.
+   */
   readonly peer?: { readonly name?: string; readonly spread: Spread };
-  /** The ratio of the medians (candidate ÷ peer), and its range over the rounds. */
+  /** The candidate's median divided by the reference's median, and the range of that ratio over the rounds. */
   readonly ratio?: Spread;
   readonly goal?: string;
   readonly isReached?: boolean;
@@ -20,7 +23,10 @@ export interface Row {
 
 const BARE = "bare Node.js";
 
-/** Returns a metric's value in each round: the median, or the maximum for event-loop stalls and turns. */
+/**
+ * Returns a metric's value in each round. That is the median of the round's measurements, or their maximum for the
+ * metrics of event-loop stalls and event-loop turn times.
+ */
 function byRound({ measurements }: Results, role: Role, key: string): Map<number, number> {
   const rounds = new Map<number, number[]>();
   for (const one of measurements) {
@@ -85,7 +91,7 @@ function worstRow({ metrics, measurements }: Results, goal: Goal): Row[] {
   return [{ title, unit: info.unit, candidate, goal: goalText(goal), isReached: meetsGoal(goal, candidate.max) }];
 }
 
-/** Returns a row for each goal for which both sides were measured. */
+/** Returns a row for each goal whose metric and reference value were both measured. */
 export function goalRows(results: Results): Row[] {
   return goalsOf(results.scale).flatMap((goal) => goalRow(results, goal));
 }

@@ -26,8 +26,8 @@ export interface RunningEnsemble {
 }
 
 /**
- * `candidate` is the system being evaluated, and `baseline` is the system it is compared with. `bare` is a server that
- * only implements the framing and shows the upper bound for Node.js.
+ * The role of a target in a comparison. `candidate` is the system being evaluated, and `baseline` is the system it is
+ * compared with. `bare` is a server that implements only the message framing and shows the upper bound for Node.js.
  */
 export type Role = "candidate" | "baseline" | "bare";
 

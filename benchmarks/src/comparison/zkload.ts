@@ -12,7 +12,10 @@ const run = promisify(execFile);
 const SAMPLE_MS = 100;
 const SOURCE = fileURLToPath(new URL("../../zkload.c", import.meta.url));
 
-/** There are two builds, so that only the TLS suite needs the OpenSSL headers. */
+/**
+ * The compiler flags and requirements of the plain and the TLS build. They are separate so that only the TLS suite
+ * needs the OpenSSL headers.
+ */
 const builds = {
   plain: { flags: [], needs: "a C compiler (apt-get install gcc)" },
   tls: { flags: ["-DTLS", "-lssl", "-lcrypto"], needs: "OpenSSL's headers (apt-get install libssl-dev)" },

@@ -22,13 +22,13 @@ export interface AccountsOptions {
 export interface InProcessServer {
   readonly network: InProcessNetwork;
   /**
-   * If true, each caller address is a separate identity with its own session. If false, only 127.0.0.1 and ::1 are
-   * passed on.
+   * If true, the server sees each caller's address, so each address is a separate identity with its own session. If
+   * false, the server sees only the addresses 127.0.0.1 and ::1, and a placeholder for all others.
    */
   readonly passesAddresses: boolean;
 }
 
-/** Each attempt creates a session on the servers, so credentials that failed are not tried again within this time. */
+/** The minimum time before credentials that failed are tried again. Each attempt creates a session on the servers. */
 const RETRY_MS = 5000;
 const LOOPBACK_ADDRESSES = ["127.0.0.1", "::1"];
 
@@ -59,9 +59,9 @@ interface PooledAccount {
 }
 
 /**
- * Any user name and password is a valid digest identity, so the gateway cannot distinguish fake identities from real
- * ones. During a flood of logins, the newest identities with open streams are evicted first. This protects earlier
- * users at the same address.
+ * Chooses the account to evict when the pool is full. Any user name and password is a valid digest identity, so the
+ * gateway cannot distinguish fake identities from real ones. During a flood of logins, the newest identities with open
+ * streams are evicted first. This protects earlier users at the same address.
  */
 const EVICTION: EvictionPolicy<PooledAccount> = {
   idle: (existing) => existing.find(({ account }) => account.activeRequests === 0 && !account.feeds.hasReaders),

@@ -25,17 +25,17 @@ export type RunAdminCommand = (request: {
 }) => Promise<AdminResponse>;
 
 interface AdminResponse {
-  /** Default 200. */
+  /** The HTTP status. Default 200. */
   readonly status?: number;
   readonly data?: Readonly<Record<string, unknown>>;
 }
 
-/** Generous, because the `history` command reads all transaction logs. */
+/** The timeout of an admin command over HTTP. It is long because the `history` command reads all transaction logs. */
 const TIMEOUT_MS = 60_000;
 
 /**
- * Runs admin commands for the gateway's callers. The server authorizes each command by the caller's identity. The
- * gateway's own address and certificate never count.
+ * Runs admin commands for the gateway's callers. The server authorizes each command by the caller's identity, never by
+ * the gateway's own address or certificate.
  */
 export class AdminServer {
   readonly #commands: string | RunAdminCommand | undefined;
@@ -81,8 +81,8 @@ function runInProcess(run: RunAdminCommand, request: AdminRequest): Promise<Admi
 }
 
 /**
- * Forwards only the credentials. They are required, because the admin port sees the gateway's address instead of the
- * caller's.
+ * Runs a command on a remote admin server, forwarding the caller's credentials. Credentials are required, because the
+ * admin server sees the gateway's address instead of the caller's.
  */
 async function runOverHttp(
   url: string,

@@ -1,10 +1,10 @@
 /** Which entries of a full {@link FairPool} may be evicted. Each function gets one client's entries, oldest first. */
 export interface EvictionPolicy<T> {
-  /** An entry whose loss costs its owner nothing. It can be evicted for any client. */
+  /** Selects an unused entry, whose eviction does not affect its owner. Any client's new entry may replace it. */
   idle?(entries: readonly T[]): T | undefined;
-  /** An entry to take from a client that holds more than an equal share. */
+  /** Selects the entry to evict from a client that holds more than an equal share. */
   surplus?(entries: readonly T[]): T | undefined;
-  /** An entry of the requesting client that its new entry may replace. */
+  /** Selects an entry of the requesting client that the same client's new entry may replace. */
   own?(entries: readonly T[]): T | undefined;
 }
 
@@ -33,7 +33,7 @@ export class FairPool<T> {
     return this.#owners.size >= this.#limit;
   }
 
-  /** Oldest first. */
+  /** Returns the entries of a client, oldest first. */
   entriesOf(client: string): T[] {
     return [...(this.#byClient.get(client) ?? [])];
   }
@@ -50,7 +50,7 @@ export class FairPool<T> {
     if (entries?.delete(entry)) entries.add(entry);
   }
 
-  /** Does nothing if the entry is not in the pool. */
+  /** Removes an entry. Does nothing if the entry is not in the pool. */
   delete(entry: T): void {
     const client = this.#owners.get(entry);
     if (client === undefined) return;

@@ -58,7 +58,7 @@ for (const user of [USER, ATTACKER]) {
   });
 }
 
-test("sign-ins in use can be evicted for another address, and for the same address only when stale", () => {
+test("a sign-in that is in use can be evicted by another address, but by its own address only after a long idle time", () => {
   let nowMs = 0;
   const signIns = new SignIns(3, () => nowMs, new MemoryBudget());
   const open = (client: string) => signIns.open(client, { user: client, authorization: "" }, false);
@@ -115,7 +115,7 @@ test("when the buffer pool is full, the largest request of the address with the 
   assert.deepEqual([granted, grow(USER, "d", 30_000), aborted], [[true, true, false], true, ["b"]]);
 });
 
-test("one address runs at most half of the walks, and waiting addresses take turns", async () => {
+test("one address runs at most half of the concurrent subtree operations, and waiting addresses are served round-robin", async () => {
   const started: string[] = [];
   const finishers: (() => void)[] = [];
   const startAll = async (limit: number, clients: readonly string[]) => {

@@ -7,7 +7,7 @@
 export interface ConnectedClient {
   /** The session ID, such as "0x1000a3c5f2b0000". */
   readonly session: string;
-  /** "127.0.0.1:35658" */
+  /** The client's address and port, such as "127.0.0.1:35658". */
   readonly address: string;
   readonly timeoutMs: number;
   /** When the connection was established, as Unix time in milliseconds. */

@@ -25,7 +25,7 @@ for (const [title, maxJournalBytes, limitBytes] of [
   ["gateway.maxJournalBytes", MIB, Number.POSITIVE_INFINITY],
   ["an eighth of the budget", 32 * MIB, 8 * MIB],
 ] as const) {
-  test(`all journals together stay within ${title}, and the largest lose events first`, async (t) => {
+  test(`the event buffers of all feeds together stay within ${title}, and the largest lose events first`, async (t) => {
     const budget = new MemoryBudget(limitBytes);
     const { server, zk, join } = await feedsOf(t, { maxJournalBytes, budget });
     const quiet = await join("/quiet");
@@ -42,7 +42,7 @@ for (const [title, maxJournalBytes, limitBytes] of [
   });
 }
 
-test("a feed whose pending events exhaust the budget ends", async (t) => {
+test("a feed is closed when its pending events exhaust the memory budget", async (t) => {
   const { server, zk, join } = await feedsOf(t, { maxJournalBytes: MIB, budget: new MemoryBudget(100_000) });
   const feed = await join("/");
   const transaction = zk.multi();
@@ -52,7 +52,7 @@ test("a feed whose pending events exhaust the budget ends", async (t) => {
   assert.equal(feed.isClosed, true);
 });
 
-test("a stream that its client does not read is shed when the budget is exhausted", async (t) => {
+test("a stream that its client does not read is closed when the memory budget is exhausted", async (t) => {
   const budget = new MemoryBudget(300_000);
   const { gateway, server } = await startGateway(t, { budget });
   const zk = await server.connect();
@@ -85,7 +85,7 @@ for (const [title, method, address, body] of requests) {
   });
 }
 
-test("the largest sign-ins are shed when the budget is exhausted", () => {
+test("the largest sign-ins are evicted when the memory budget is exhausted", () => {
   const budget = new MemoryBudget(20_000);
   const signIns = new SignIns(100, () => 0, budget);
   const cookies = [10, 8000, 8000, 8000].map((bytes) =>

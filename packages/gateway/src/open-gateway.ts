@@ -53,7 +53,10 @@ export interface GatewayOptions extends ClientLimitOptions {
   readonly allowedHosts?: readonly string[];
   /** Serves the web console at /console/. Default: no console. */
   readonly console?: ConsoleOptions | undefined;
-  /** The maximum number of HTTP connections. At the limit, the client with the most loses one. Default 10,000. */
+  /**
+   * The maximum number of HTTP connections. At the limit, a connection of the client with the most connections is
+   * closed. Default 10,000.
+   */
   readonly maxConnections?: number;
   /** The maximum number of concurrent event subscriptions. Default 8,000. */
   readonly maxStreams?: number;
@@ -70,11 +73,16 @@ export interface GatewayOptions extends ClientLimitOptions {
   readonly maxBodyBytes?: number;
   /** The maximum total size of large requests and responses in flight. Default 128 MiB. */
   readonly maxBufferedBytes?: number;
-  /** Recent events kept for all readers together. Default 32 MiB, and never more than an eighth of `budget`. */
+  /**
+   * The maximum total size of the recent events that are buffered for slow or reconnecting readers. Default 32 MiB, and
+   * never more than an eighth of `budget`.
+   */
   readonly maxJournalBytes?: number;
   /** The maximum number of concurrent subtree operations. Further ones wait. Default 8. */
   readonly maxWalks?: number;
-  /** Every buffer that a caller can grow is charged here. Default: no limit besides those above. */
+  /**
+   * The memory budget to which every buffer that a caller can grow is charged. Default: no limit besides those above.
+   */
   readonly budget?: MemoryBudget;
   /** Whether /znodes/v1 may respond with JSONP. Default false. */
   readonly allowsJsonp?: boolean;
@@ -103,7 +111,10 @@ const SESSIONS_OVER_TCP = 16;
 const SHARED_IDENTITY_WARNING =
   "gateway: the gateway has its own credentials, so every HTTP caller has the permissions of that identity. Grant it only what anonymous callers may do, or run the gateway in the server's process";
 
-/** Longer than the idle timeout of common proxies, which could otherwise send a request on a closing connection. */
+/**
+ * How long an idle connection stays open. It is longer than the idle timeout of common proxies, which could otherwise
+ * send a request on a closing connection.
+ */
 const IDLE_TIMEOUT_MS = 75_000;
 const REQUEST_TIMEOUT_MS = 60_000;
 

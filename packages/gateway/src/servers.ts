@@ -87,7 +87,10 @@ async function sessionErrorOf(zk: ZooKeeper): Promise<Problem | undefined> {
  */
 export class Servers {
   readonly #options: ServersOptions;
-  /** Views by session, because the membership is read with the caller's identity. */
+  /**
+   * The cached ensemble status of each session. It is not shared, because the membership is read with the caller's
+   * identity.
+   */
   readonly #views = new WeakMap<ZooKeeper, Map<string, CacheEntry>>();
   /**
    * Cached four-letter word results. All callers share them, so that made-up identities cannot multiply a large
@@ -123,7 +126,10 @@ export class Servers {
     return paths.filter((path) => path.startsWith(`${chroot}/`)).map((path) => path.slice(chroot.length));
   }
 
-  /** @throws Problem 401 if the servers refuse this session */
+  /**
+   * Returns the membership of the ensemble and the state of each server.
+   * @throws Problem 401 if the servers refuse this session
+   */
   view(zk: ZooKeeper): Promise<EnsembleView> {
     const cache = this.#views.get(zk) ?? new Map<string, CacheEntry>();
     this.#views.set(zk, cache);

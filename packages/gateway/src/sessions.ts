@@ -21,7 +21,7 @@ export interface HeldSession {
 interface SessionEntry extends HeldSession {
   readonly openedMs: number;
   timer: Timer;
-  /** Whether a request has run in it. Until then it owns no ephemeral node and no lock. */
+  /** Whether a request has run in the session. Until then, the session owns no ephemeral node and no lock. */
   isUsed: boolean;
 }
 
@@ -56,7 +56,10 @@ export class Sessions {
     this.#pool = new FairPool(maxSessions);
   }
 
-  /** Waits until ZooKeeper has granted a session. @throws Problem 503; ConnectionLossError */
+  /**
+   * Opens a session for `client`, and waits until ZooKeeper has granted it.
+   * @throws Problem 503 if a session limit is reached; ConnectionLossError
+   */
   async open(client: string, connect: () => Account, timeoutMs: number): Promise<HeldSession> {
     this.#makeSpaceFor(client);
     const account = connect();
@@ -85,7 +88,10 @@ export class Sessions {
     return session;
   }
 
-  /** A session that has been used is never evicted: it may hold locks. */
+  /**
+   * Evicts an unused session if a limit is reached, and throws Problem 503 if there is none. A session that has been
+   * used is never evicted, because it may hold locks.
+   */
   #makeSpaceFor(client: string): void {
     const clientSessions = this.#pool.entriesOf(client);
     const isAtClientLimit = clientSessions.length >= this.#maxPerClient;
@@ -109,7 +115,7 @@ export class Sessions {
     return zk.environment.clock.setTimer(timeoutMs, () => void this.close(id), { background: true });
   }
 
-  /** Returns undefined if the session is unknown, expired or closed. */
+  /** Looks up a session by ID. Returns undefined if it is unknown, expired or closed. */
   find(id: string): HeldSession | undefined {
     const session = this.#sessionsById.get(id);
     if (session === undefined) return undefined;

@@ -31,7 +31,10 @@ export class SignIns {
   readonly #budget: MemoryBudget;
   /** The sign-ins, keyed by the secret in their cookie. */
   readonly #signInsBySecret = new Map<string, SignIn>();
-  /** Cookies are not isolated by port, so the name includes the port to separate gateways on one host. */
+  /**
+   * The name of the cookie. Cookies are not isolated by port, so `setPort` adds the port to the name to separate
+   * gateways on one host.
+   */
   #cookie = "vivarium";
 
   constructor(limit: number, now: () => number, budget: MemoryBudget) {
@@ -45,8 +48,9 @@ export class SignIns {
   }
 
   /**
+   * Signs a user in.
    * @returns the value of the `Set-Cookie` header
-   * @throws Problem 503
+   * @throws Problem 503 if too many users are signed in
    */
   open(client: string, { user, authorization }: Pick<SignIn, "user" | "authorization">, isSecure: boolean): string {
     if (this.#pool.isFull) this.#evictFor(client);
@@ -85,7 +89,10 @@ export class SignIns {
     signIn.account.close();
   }
 
-  /** Returns undefined if the cookies hold no valid, unexpired sign-in. */
+  /**
+   * Returns the sign-in that the cookies identify, and extends it. Returns undefined if there is none or it has
+   * expired.
+   */
   find(cookies: string | undefined): Pick<SignIn, "user" | "authorization"> | undefined {
     if (cookies === undefined) return undefined;
     const secret = this.#secretIn(cookies);

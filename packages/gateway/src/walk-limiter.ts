@@ -5,15 +5,16 @@ interface Waiter {
   start(): void;
 }
 
-/** The request that a walk belongs to. */
+/** The HTTP request on whose behalf a subtree is traversed. */
 interface Request {
   readonly client: string;
   whenOver(callback: () => void): void;
 }
 
 /**
- * Limits how many operations walk a subtree at a time, because each holds memory in proportion to the subtree. One client
- * gets at most half of the slots. Waiting clients take turns, and their requests are bounded by the number of connections.
+ * Limits how many operations traverse a subtree at a time, because each holds memory in proportion to the subtree. One
+ * client gets at most half of the slots. Waiting clients are served round-robin. The queue needs no limit of its own,
+ * because the connection limit bounds it.
  */
 export class WalkLimiter {
   readonly #limit: number;
@@ -24,7 +25,10 @@ export class WalkLimiter {
     this.#limit = limit;
   }
 
-  /** @throws Problem 503 if the request ends while it waits; otherwise what `walk` throws */
+  /**
+   * Waits for a free slot and runs `walk` in it.
+   * @throws Problem 503 if the request ends while it waits, or the error of `walk`
+   */
   async run<T>(request: Request, walk: () => Promise<T>): Promise<T> {
     const { client } = request;
     await new Promise<void>((start, reject) => {

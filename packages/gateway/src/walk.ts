@@ -32,7 +32,7 @@ let cached:
   | undefined;
 let cacheTimer: Timer | undefined;
 
-/** A string's header and its slot in an array. */
+/** The estimated memory of one name besides its characters: the string's header and its slot in an array. */
 const NAME_OVERHEAD_BYTES = 24;
 
 export function bytesOfNames(names: readonly string[]): number {
@@ -63,7 +63,8 @@ export async function namesBelow(
       const lists = descends ? await Promise.all(batch.map((name) => visibleChildren(zk, childOf(path, name)))) : [];
       for (const [nth, name] of batch.entries()) {
         if (name !== from) {
-          // The page repeats the prefix in every name, so a deep tree makes it far larger than the lists.
+          // Charge each name too. It repeats the full prefix, so in a deep tree the page is far larger than the child
+          // lists.
           if (recursive) hold(NAME_OVERHEAD_BYTES + prefix.length + name.length);
           if (names.push(prefix + name) > limit) return;
         }
@@ -99,7 +100,7 @@ export async function areLeaves(zk: ZooKeeper, path: string, count: number): Pro
 
 async function sortedChildren(zk: ZooKeeper, path: string): Promise<readonly string[]> {
   const cacheEntry = cached?.zk === zk ? cached : undefined;
-  // Reading the data needs the same permission as listing, on every server.
+  // Validate the cached list with getData, which needs the same permission as getChildren on every server version.
   if (cacheEntry?.path === path && cacheEntry.pzxid === (await zk.getData(path)).stat.pzxid) return cacheEntry.names;
   const { children, stat } = await zk.getChildren(path);
   const names = children.sort();

@@ -123,7 +123,7 @@ const MAX_REQUESTS = 60;
 for (const [name, use] of Object.entries(recipeScenarios)) {
   for (const [missing, grantedPermissions] of Object.entries(PERMISSIONS)) {
     recipeTest(
-      `${name} without ${missing}`,
+      `${name} without the ${missing} permission succeeds or reports NoAuthError, and sends few requests`,
       async ({ server, zk, connect, advance }) => {
         await zk.create(PATH, null, { makeParents: true });
         await zk.setACL(PATH, [worldAcl(grantedPermissions)]);

@@ -6,7 +6,7 @@ import { test } from "node:test";
 import type { Stat } from "@vivarium/client";
 import type { LeaderLatch, LockHandle, MultiLock, Mutex } from "./index.ts";
 
-/** Never called. */
+/** Contains uses that the compiler must reject. It is never called. */
 export async function wrongUsesDoNotCompile(mutex: Mutex, multiLock: MultiLock, latch: LeaderLatch): Promise<void> {
   const lock: LockHandle = await mutex.acquire();
   const [created, stat] = await lock.guard((tx) => tx.create("/a", "1").setData("/b", "2"));

@@ -10,8 +10,9 @@ const LOAD = { connections: 30, window: 20, sizeBytes: 1024, readPercent: 50 };
 const IDLE_MS = 3000;
 
 /**
- * Margins at which the detectors are comparable. Under bursts of congestion, the phi detector with the `short` margin
- * has no more false positives than a fixed timeout with the `careful` margin. `npm run detectors` checks this.
+ * The failure detector margins (the extra time allowed for a late heartbeat) at which the detectors are comparable.
+ * Under bursts of congestion, the phi detector with the `short` margin has no more false positives than a fixed timeout
+ * with the `careful` margin. `npm run detectors` checks this.
  */
 export const FAILOVER_MARGINS_MS = { short: 100, careful: 964 };
 
@@ -67,8 +68,7 @@ async function failoverMs(context: RunContext, title: string, settings: Settings
     const diedMs = performance.now();
     try {
       // Wait until the followers detect the failure and drop their connections, which fails these writes. A new client
-      // that
-      // connected before then would also block.
+      // that connected earlier would block too.
       await Promise.allSettled(followerSessions.map((session) => createEmptyNode(session, "/meanwhile")));
       await Promise.all(followers.map(({ port }) => untilServing(port, "/after")));
       return performance.now() - diedMs;

@@ -5,7 +5,7 @@ import { hostsOf, network, untilServing } from "../server-view.ts";
 import { halfTheRounds, type Suite } from "../suite.ts";
 import { filledPath } from "./memory.ts";
 
-/** Produces about 60 MB of log. */
+/** The number of transactions to write. They produce about 60 MB of log. */
 const TRANSACTIONS = 300_000;
 
 /** Compares `vivarium log dump` with Apache's TxnLogToolkit. The same server writes the log for both. */

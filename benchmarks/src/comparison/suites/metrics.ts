@@ -15,14 +15,14 @@ import { withServer } from "../with-server.ts";
 
 const LOAD = { connections: 50, window: 20, sizeBytes: 100, readPercent: 67, seconds: 1 };
 const PAIRS = 8;
-/** Turn off fsync, because variation in disk latency would hide the CPU overhead. */
+/** Settings that turn off fsync, because variation in disk latency would hide the CPU overhead. */
 const NO_FSYNC = { forceSync: "no" };
 const SCRAPES = 40;
 /** The maximum number of namespaces for which a server keeps separate metrics. */
 const NAMESPACES = 100;
-/** Scrape after the load's one-second warm-up. */
+/** The delay from the start of a load until the scrape. It is longer than the load's one-second warm-up. */
 const SCRAPE_AFTER_MS = 1500;
-/** The server throttles back-to-back scrapes. */
+/** The pause between two scrapes. The server would throttle back-to-back scrapes. */
 const BETWEEN_SCRAPES_MS = 100;
 
 /**

@@ -6,7 +6,10 @@ import { ClientPanel } from "./client-panel.tsx";
 
 export interface Client {
   readonly session: string;
-  /** Null while the session is disconnected, as are the other connection fields. */
+  /**
+   * The address of the server that the client is connected to. This and the other connection fields are null while the
+   * session is disconnected.
+   */
   readonly server: string | null;
   readonly address: string | null;
   readonly timeoutMs: number | null;

@@ -23,7 +23,7 @@ export interface DialogProps {
   readonly action?: string;
   readonly isDangerous?: boolean;
   readonly isReady?: boolean;
-  /** The dialog closes when this resolves, and shows the error if it rejects. */
+  /** Runs the dialog's action. The dialog closes when the promise resolves, and shows the error if it rejects. */
   readonly onSubmit?: () => Promise<void>;
   readonly children: ComponentChildren;
 }

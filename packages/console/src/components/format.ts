@@ -2,14 +2,14 @@
 
 const UNITS = ["B", "KB", "MB", "GB"];
 
-/** "512 B", "1.5 KB" */
+/** Formats a size, such as "512 B" or "1.5 KB". */
 export function formatSize(bytes: number): string {
   let [value, unit] = [bytes, 0];
   for (; value >= 1000 && unit < UNITS.length - 1; unit++) value /= 1024;
   return `${value < 10 && unit > 0 ? value.toFixed(1) : Math.round(value)} ${UNITS[unit]}`;
 }
 
-/** "1 node", "2,000 nodes" */
+/** Formats a count with its noun, such as "1 node" or "2,000 nodes". */
 export function formatCount(count: number, singular: string, plural = `${singular}s`): string {
   return `${count.toLocaleString("en")} ${count === 1 ? singular : plural}`;
 }
@@ -23,7 +23,7 @@ const SPANS: readonly [Intl.RelativeTimeFormatUnit, number][] = [
 ];
 const relativeTimeFormat = new Intl.RelativeTimeFormat("en", { numeric: "auto", style: "narrow" });
 
-/** "5min ago" */
+/** Formats a time relative to now, such as "5min ago". */
 export function formatRelativeTime(thenMs: number, nowMs: number): string {
   const seconds = (thenMs - nowMs) / 1000;
   for (const [unit, length] of SPANS) {

@@ -9,7 +9,10 @@ export interface Polled<T> {
   readonly problem: string | undefined;
 }
 
-/** The pause is at least this multiple of the last poll's duration, so expensive requests are sent less often. */
+/**
+ * The minimum pause between polls, as a multiple of the last poll's duration. Expensive requests are therefore sent
+ * less often.
+ */
 const PAUSE_FACTOR = 5;
 const MAX_PAUSE_MS = 15_000;
 

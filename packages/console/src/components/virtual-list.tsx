@@ -17,7 +17,7 @@ export interface VirtualListProps {
    * Identifies the selected row. The list scrolls to the row when this changes, but not when only its index changes.
    */
   readonly chosen: string;
-  /** Change this to report the range again after the rows have changed. */
+  /** A counter that the caller changes when the rows have changed, so that `onRange` is called again. */
   readonly revision: number;
 }
 

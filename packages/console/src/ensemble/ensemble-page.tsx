@@ -30,7 +30,7 @@ interface View {
 }
 
 const POLL_INTERVAL_MS = 2000;
-/** Ten minutes of samples. Kept at module level so that they survive switching views. */
+/** The metric samples of the last ten minutes. They are kept at module level so that they survive switching views. */
 const history = new History(300);
 const MAX_CHANGES = 10;
 const membershipLog = { servers: [] as readonly Server[], changes: [] as readonly { atMs: number; text: string }[] };
@@ -121,7 +121,10 @@ export function EnsemblePage() {
   );
 }
 
-/** `version` is the config version, or undefined if the user cannot reconfigure the ensemble. */
+/**
+ * Shows the state of one server. `version` is the config version, or undefined if the user cannot reconfigure the
+ * ensemble.
+ */
 function ServerCard({ server, version }: { readonly server: Server; readonly version: number | undefined }) {
   const { id, role, state, isServing, client, zxid, epoch, lag, responseTimeMs, lastContactMs, problem } = server;
   const name = id === null ? (client ?? "Server") : `Server ${id}`;

@@ -68,7 +68,10 @@ function measureSample(
     return typeof value === "number" ? value : null;
   };
   if ("now" in measure) return read(sample, measure.now);
-  /** Returns null if the counter has decreased, which means that the server restarted. */
+  /**
+   * Returns the increase of a counter since the previous sample. Returns null if a value is missing, or if the counter
+   * has decreased because the server restarted.
+   */
   const growth = (metric: string): number | null => {
     const [now, then] = [read(sample, metric), read(before, metric)];
     return now === null || then === null || now < then ? null : now - then;

@@ -66,7 +66,10 @@ export function Plot({ title, times, lines, text }: PlotProps) {
   );
 }
 
-/** A canvas cannot use CSS, so the colors are copied from the computed styles of the legend and the container. */
+/**
+ * Returns the uPlot options for a chart. A canvas cannot use CSS, so the colors are copied from the computed styles of
+ * the legend and the container.
+ */
 function optionsFor(box: HTMLElement, text: (value: number) => string): UPlot.Options {
   const marks = [...(box.parentElement?.querySelectorAll(".line") ?? [])];
   const { color: textColor, borderTopColor: grid } = getComputedStyle(box);

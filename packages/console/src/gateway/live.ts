@@ -15,7 +15,10 @@ export interface LiveOptions {
   readonly onGap: () => void;
 }
 
-/** Debounces reconnects, because scrolling changes the visible paths continuously. */
+/**
+ * The delay before resubscribing after the watched paths change. Scrolling changes them continuously, so the changes
+ * are debounced.
+ */
 const DEBOUNCE_MS = 150;
 const FIRST_RETRY_MS = 500;
 const MAX_RETRY_MS = 4000;

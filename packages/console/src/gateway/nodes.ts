@@ -20,7 +20,7 @@ export interface Stat {
 export interface Node {
   readonly path: string;
   readonly stat: Stat;
-  /** Pass this to {@link writeNode} for a conditional write. */
+  /** The ETag of this version of the znode. Pass it to {@link writeNode} for a conditional write. */
   readonly etag: string;
   /** Null for a node without data. */
   readonly data: Uint8Array | null;

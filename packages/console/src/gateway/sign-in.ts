@@ -24,7 +24,7 @@ export const signInStatus = signal<SignInStatus>({
 });
 
 const POLL_INTERVAL_MS = 3000;
-/** A network partition produces no error, so it can only be detected by a timeout. */
+/** The timeout of a status request. A network partition produces no error, so only a timeout can detect it. */
 const TIMEOUT_MS = 8000;
 
 async function loadSignInStatus(): Promise<void> {

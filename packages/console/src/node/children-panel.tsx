@@ -4,7 +4,9 @@ import { usePolled } from "../components/use-polled.ts";
 import { childOf, listPages, type Stat } from "../gateway/nodes.ts";
 import { linkToNode } from "../router.ts";
 
-/** The panel is hidden for a znode with more children. They are still listed in the tree. */
+/**
+ * The maximum number of children for which the panel is shown. The tree lists the children regardless of their number.
+ */
 export const MAX_CHILDREN = 1000;
 const MAX_ROWS = 25;
 const POLL_INTERVAL_MS = 3000;

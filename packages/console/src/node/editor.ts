@@ -22,7 +22,7 @@ export interface EditorOptions {
   readonly onSave: () => void;
 }
 
-/** Grammars are loaded on first use. */
+/** Loaders for the syntax support of each format. A grammar is downloaded on first use. */
 const languages: Readonly<Partial<Record<Format, () => Promise<Extension>>>> = {
   json: async () => (await import("./languages/json.ts")).language,
   yaml: async () => (await import("./languages/yaml.ts")).language,

@@ -1,6 +1,6 @@
 /** Gzip support for import files and for znode data compressed by Curator or the Vivarium client. */
 
-/** Guards against decompression bombs: 1 MB of gzip can expand to 1 GB. */
+/** The maximum decompressed size. It guards against decompression bombs: 1 MB of gzip can expand to 1 GB. */
 const MAX_UNPACKED_BYTES = 32 << 20;
 
 const streamOf = (bytes: Uint8Array) => new Blob([bytes as BlobPart]).stream();
@@ -9,7 +9,7 @@ const bytesIn = async (stream: ReadableStream) => new Uint8Array(await new Respo
 export const gzip = (bytes: Uint8Array): Promise<Uint8Array> =>
   bytesIn(streamOf(bytes).pipeThrough(new CompressionStream("gzip")));
 
-/** Returns undefined if the bytes are not valid gzip or expand beyond the limit. */
+/** Decompresses gzip data. Returns undefined if the bytes are not valid gzip or expand beyond `MAX_UNPACKED_BYTES`. */
 export async function tryGunzip(bytes: Uint8Array | null): Promise<Uint8Array | undefined> {
   if (bytes?.[0] !== 0x1f || bytes[1] !== 0x8b) return undefined;
   let sizeBytes = 0;

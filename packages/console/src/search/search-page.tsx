@@ -14,7 +14,7 @@ interface Search {
 }
 
 const MAX_FOUND = 1000;
-/** Kept at module level, so that the search survives opening a result and going back. */
+/** The most recent search query. It is kept at module level, so that it survives opening a result and going back. */
 const lastSearch = signal({ term: "", inData: true });
 const result = signal<Search | undefined>(undefined);
 

@@ -1,7 +1,7 @@
 export interface Row {
   readonly path: string;
   readonly name: string;
-  /** 0 for the root. */
+  /** The nesting level, which is 0 for the root. */
   readonly depth: number;
   readonly isOpen: boolean;
 }

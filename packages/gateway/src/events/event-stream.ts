@@ -4,7 +4,7 @@ import type { Reply } from "../reply.ts";
 import { type EventId, eventBytes } from "./journal.ts";
 import type { Reader } from "./reader.ts";
 
-/** Sets the delay after which EventSource reconnects. */
+/** The server-sent events field that sets the delay after which EventSource reconnects. */
 const RETRY = Buffer.from("retry: 3000\n");
 /** A comment line, which keeps proxies and clients from closing an idle stream. */
 const HEARTBEAT = Buffer.from(":\n\n");
@@ -35,7 +35,8 @@ export function eventStream(
 
 /**
  * Pipes events to the socket with backpressure, so a slow reader holds at most one event beyond the socket's high-water
- * mark. Unsent bytes are charged to the budget, because the socket keeps them alive after the journal has dropped them.
+ * mark. Unsent bytes are charged to the memory budget, because the socket keeps them in memory even after the feed's
+ * buffer of recent events has dropped them.
  */
 function pipeEvents(readers: readonly Reader[], socket: Socket, { budget, client }: ChargeTarget): void {
   const account = budget.open({ kind: "gateway", owner: client, shed: () => socket.destroy() });

@@ -4,11 +4,11 @@ import { dataJson, statJson } from "../node-json.ts";
 import { Journal } from "./journal.ts";
 import type { JournalPool } from "./journal-pool.ts";
 
-/** How much history the journal keeps for slow or reconnecting readers. */
+/** The size limits of a feed's {@link Journal}, which buffers recent events for slow or reconnecting readers. */
 const LIMITS = { entries: 1000, characters: 2 << 20 };
 /**
- * Larger data is omitted from events, because each slow reader can hold one event in its socket. Clients read the znode
- * instead.
+ * The maximum size of the znode data in an event. Larger data is omitted, because each slow reader can hold one event
+ * in its socket. Clients read the znode instead.
  */
 const MAX_DATA_BYTES = 64 << 10;
 /** The interval at which listeners are called without a change, so that idle streams can send a heartbeat. */
@@ -44,8 +44,8 @@ export class Feed {
   readonly #zk: ZooKeeper;
   readonly #options: FeedOptions;
   /**
-   * The memory account for the feed and its pending events. If the budget sheds it, the feed closes and its readers
-   * reconnect.
+   * The memory account for the feed and its pending events. If the memory budget reclaims this memory, the feed closes
+   * and its readers reconnect.
    */
   readonly #account: MemoryAccount;
   readonly #pending: Pending[] = [];
@@ -132,12 +132,12 @@ export class Feed {
         if (this.#isClosed) return;
         this.#account.release(bytesOf(event));
         this.#journal.push(event.zxid ?? this.#zk.session.lastZxid ?? 0, JSON.stringify(change));
-        // Readers that keep up take the event before the pool can drop it.
+        // Notify the readers first, so that those that keep up take the event before the JournalPool can drop it.
         this.#wake();
         this.#options.journals.update(this.#journal);
       }
     } catch {
-      // The node cannot be read. Readers reconnect and get a `gap`.
+      // The znode cannot be read. Close the feed, so that its readers reconnect and get a `gap` event.
       void this.close();
     } finally {
       this.#isReading = false;
@@ -210,8 +210,9 @@ const LARGE_DATA_BYTES = 4096;
 let lastTurn: Promise<unknown> = Promise.resolve();
 
 /**
- * Resolves for one caller per turn of the event loop, in FIFO order. One write can reach hundreds of feeds, and Node.js
- * accepts only one connection per turn, so encoding all their events at once would lock out new clients.
+ * Waits for an event-loop turn that no other caller of this function uses, in FIFO order. One write can reach hundreds
+ * of feeds, and Node.js accepts only one connection per event-loop turn, so encoding all their events at once would
+ * lock out new clients.
  */
 function nextFreeTurn(): Promise<unknown> {
   lastTurn = lastTurn.then(() => new Promise(setImmediate));

@@ -4,7 +4,7 @@ import { MemoryBudget } from "@vivarium/core/runtime";
 import { TestServer } from "@vivarium/testkit";
 import { FeedPool, Feeds } from "./feeds.ts";
 
-test("a feed stays open while readers return within the linger time, and then closes", async (t) => {
+test("a feed stays open while a reader returns within 30 seconds, and closes after 30 seconds without readers", async (t) => {
   const server = await TestServer.start({ time: "virtual" });
   t.after(() => server.stop());
   const feeds = new Feeds(

@@ -13,14 +13,14 @@ const MAX_LINGERING = 500;
 interface FeedEntry {
   readonly feed: Promise<Feed>;
   readers: number;
-  /** Closes the feed unless a reader returns first. */
+  /** The timer that closes the feed unless a reader returns first. */
   end: Timer | undefined;
 }
 
 /** The request that reads a feed. */
 export interface Subscriber {
   readonly client: string;
-  /** Closes its connection. */
+  /** Closes the connection of the request. */
   abort(): void;
 }
 
@@ -45,7 +45,8 @@ export class FeedPool {
   }
 
   /**
-   * Counts one reader. If the pool is full, the client with the most readers loses its newest stream.
+   * Reserves one of the `maxStreams` slots for a reader. If all are in use, the newest stream of the client with the
+   * most readers is closed.
    * @returns a function that releases the slot
    * @throws Problem 503
    */
@@ -83,7 +84,7 @@ export class Feeds {
     return this.#pool.budget;
   }
 
-  /** Whether any feed has a reader. A session without readers can be evicted unnoticed. */
+  /** Whether any feed has a reader. If none has, evicting the session interrupts no stream. */
   get hasReaders(): boolean {
     return this.#readers > 0;
   }

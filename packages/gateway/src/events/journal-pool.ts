@@ -1,7 +1,10 @@
 import type { MemoryAccount, MemoryBudget } from "@vivarium/core/runtime";
 import type { Journal } from "./journal.ts";
 
-/** The journals trim themselves and are never shed, so they may take only this share of the memory budget. */
+/**
+ * The fraction of the memory budget that all journals together may use. The budget cannot reclaim their memory, so they
+ * must limit themselves.
+ */
 const BUDGET_SHARE = 1 / 8;
 /**
  * The fraction of the limit that remains after trimming. Trimming visits every journal, so it frees enough space to run
@@ -10,8 +13,9 @@ const BUDGET_SHARE = 1 / 8;
 const TRIMMED_SHARE = 3 / 4;
 
 /**
- * One limit for the journals of all feeds (`gateway.maxJournalBytes`). When it is exceeded, the largest journals drop their
- * oldest events. A reader that had not taken those gets a `gap` event.
+ * Limits the total size of all feeds' buffers of recent events ({@link Journal}) to `gateway.maxJournalBytes`. When the
+ * limit is exceeded, the largest journals drop their oldest events. A reader that had not yet received the dropped
+ * events gets a `gap` event.
  */
 export class JournalPool {
   readonly #maxBytes: number;
@@ -27,7 +31,7 @@ export class JournalPool {
     this.#account = budget.open({ kind: "gateway" });
   }
 
-  /** Call after a journal has grown. */
+  /** Records the new size of a journal that has grown, and trims the journals if they exceed the limit. */
   update(journal: Journal): void {
     this.#count(journal);
     const limitBytes = Math.min(this.#maxBytes, BUDGET_SHARE * this.#budget.limitBytes);

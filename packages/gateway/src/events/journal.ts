@@ -11,7 +11,7 @@ export interface Entry {
 }
 
 interface StoredEntry extends Entry {
-  /** The length of its JSON. */
+  /** The length of the event's JSON text. */
   readonly characters: number;
 }
 
@@ -55,12 +55,12 @@ export class Journal {
     return this.#entries.at(-1)?.id ?? this.#since;
   }
 
-  /** The memory that its entries hold. */
+  /** The estimated memory of all entries. */
   get sizeBytes(): number {
     return this.#sizeBytes;
   }
 
-  /** Drops the oldest entries until the rest fits. */
+  /** Drops the oldest entries until the remaining ones use at most `sizeBytes`. */
   trimTo(sizeBytes: number): void {
     while (this.#sizeBytes > sizeBytes) this.#dropOldest();
   }
@@ -99,9 +99,12 @@ export class Journal {
   }
 }
 
-/** @see https://html.spec.whatwg.org/multipage/server-sent-events.html */
+/**
+ * Encodes an event in the server-sent events format.
+ * @see https://html.spec.whatwg.org/multipage/server-sent-events.html
+ */
 export function eventBytes(id: EventId, json: string): Uint8Array {
-  // Not Buffer.from: a small entry would keep a whole slab of Node's buffer pool alive.
+  // Avoid Buffer.from, because a small entry would keep an entire slab of Node's buffer pool in memory.
   return encoder.encode(`id: ${formatEventId(id)}\ndata: ${json}\n\n`);
 }
 

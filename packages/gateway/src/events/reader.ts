@@ -21,7 +21,7 @@ export class Reader {
     this.id = since ?? journal.last;
   }
 
-  /** Whether a gap event is pending because the journal does not reach back to `since`. */
+  /** Whether a `gap` event is pending because the feed's buffer of recent events does not reach back to `since`. */
   get hasMissed(): boolean {
     return this.#hasMissed;
   }

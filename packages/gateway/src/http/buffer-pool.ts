@@ -2,7 +2,7 @@ import type { MemoryAccount, MemoryBudget } from "@vivarium/core/runtime";
 
 /** The buffers of one HTTP request and its response. */
 export interface BufferLease {
-  /** @returns false if the pool has no space, or the lease has ended */
+  /** Reserves more bytes. Returns false if the pool has no space or the lease has ended. */
   grow(bytes: number): boolean;
   release(bytes: number): void;
   close(): void;
@@ -37,7 +37,10 @@ export class BufferPool {
     this.#budget = budget;
   }
 
-  /** @param abort closes the connection; called when the pool or the budget takes the memory back */
+  /**
+   * Starts tracking the buffers of one request.
+   * @param abort closes the connection; called when this pool or the memory budget reclaims the memory
+   */
   lease(owner: string, abort: () => void): BufferLease {
     const client = this.#clients.get(owner) ?? { holders: new Set(), bytes: 0 };
     const close = () => {

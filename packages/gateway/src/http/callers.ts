@@ -48,7 +48,10 @@ export class Callers {
     return this.#proxies.check(address, familyOf(address));
   }
 
-  /** @throws Problem 400 */
+  /**
+   * Identifies the caller of a request.
+   * @throws Problem 400 if `X-Forwarded-For` from a trusted proxy has an invalid address
+   */
   of(socket: Socket, headers: IncomingHttpHeaders): Caller {
     const peer = this.#peers.get(socket) ?? this.#identifyPeer(socket);
     const forwarded = headers["x-forwarded-for"];

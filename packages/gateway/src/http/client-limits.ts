@@ -1,7 +1,10 @@
 import { clientKeyOf } from "@vivarium/core/runtime";
 import { isLoopback } from "./callers.ts";
 
-/** For each limit, 0 means unlimited. The default is 1,000 for remote clients and unlimited for loopback clients. */
+/**
+ * The limits per client address. For each limit, 0 means unlimited. The default is 1,000 for remote clients and
+ * unlimited for loopback clients.
+ */
 export interface ClientLimitOptions {
   readonly maxRequestsPerSecond?: number | undefined;
   readonly maxConnectionsPerClient?: number | undefined;

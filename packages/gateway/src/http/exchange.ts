@@ -7,13 +7,16 @@ import type { BufferLease, BufferPool } from "./buffer-pool.ts";
  * The default Content Security Policy. Znode data may be untrusted HTML, which a browser must never run in this origin.
  */
 const SANDBOX_POLICY = "default-src 'none'; frame-ancestors 'none'; sandbox";
-/** A response up to this size fits into the kernel's socket buffer, and is not counted. */
+/**
+ * The maximum size of a response that is not charged to the buffer pool, because it fits into the kernel's socket
+ * buffer.
+ */
 const SMALL_BYTES = 16 << 10;
 /** The connection is closed if the client reads nothing of a large response for this long. */
 const STALLED_MS = 30_000;
 const EMPTY = Buffer.alloc(0);
 
-/** Shared by all exchanges of a gateway. */
+/** The body size limit and the buffer pool, which all requests of a gateway share. */
 export interface BodyLimits {
   readonly maxBodyBytes: number;
   readonly buffers: BufferPool;
@@ -21,7 +24,10 @@ export interface BodyLimits {
 
 /** One request and its response. The memory of both is accounted for, so that slow clients cannot exhaust it. */
 export class Exchange {
-  /** The client whose share of each pool the request uses. Set once the caller is known. */
+  /**
+   * The client (its address or IPv6 network) to which the request's resources are charged. Set once the caller is
+   * known.
+   */
   client = "";
   readonly #incoming: IncomingMessage;
   readonly #outgoing: ServerResponse;
@@ -34,7 +40,7 @@ export class Exchange {
     this.#limits = limits;
   }
 
-  /** @param name in lowercase */
+  /** Returns a request header. `name` must be in lowercase. */
   readonly header = (name: string): string | undefined => this.#incoming.headers[name] as string | undefined;
 
   /**
@@ -59,7 +65,10 @@ export class Exchange {
     if (!this.#hold(bytes)) throw buffersFull();
   }
 
-  /** @throws Problem 400, 413 or 503 */
+  /**
+   * Reads the complete request body.
+   * @throws Problem 400 if it is incomplete, 413 if it is too large, or 503 if the buffer pool is full
+   */
   body(): Promise<Buffer> {
     const { maxBodyBytes } = this.#limits;
     const incoming = this.#incoming;
@@ -93,7 +102,10 @@ export class Exchange {
     });
   }
 
-  /** @param extraHeaders headers that do not depend on the reply */
+  /**
+   * Sends the response.
+   * @param extraHeaders headers that do not depend on the reply, such as those for CORS
+   */
   send(
     { status, headers, body, stream, policy = SANDBOX_POLICY }: Reply,
     extraHeaders: ReplyHeaders | undefined,
@@ -102,8 +114,8 @@ export class Exchange {
     const { method, socket } = this.#incoming;
     const sizeBytes = typeof body === "string" ? Buffer.byteLength(body) : (body?.length ?? 0);
     if (sizeBytes > SMALL_BYTES) {
-      // After a write, a 503 would wrongly imply that it was not applied. Closing the connection leaves the outcome
-      // unknown.
+      // If the buffer pool is full, only a GET gets a 503. For a write, a 503 would wrongly imply that it was not
+      // applied, so the connection is closed, which leaves the outcome unknown.
       if (!this.#hold(sizeBytes))
         return method === "GET" ? this.send(buffersFull().toReply(), extraHeaders) : this.abort();
       outgoing.setTimeout(STALLED_MS);

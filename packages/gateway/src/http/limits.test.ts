@@ -84,7 +84,7 @@ test("a stalled reader gets a gap when it resumes, and frees its slot when it di
   await once(slowSocket, "readable");
   const poll = () => fixture.send("GET", "/v1/events/?wait=0");
   assert.equal((await poll()).status, 503);
-  // Each NUL takes six bytes in JSON, so this is far more than the socket and the journal can hold.
+  // Each NUL takes six bytes in JSON, so this is far more than the socket and the feed's event buffer can hold.
   for (let count = 0; count < 80; count++) await zk.setData("/", Buffer.alloc(60_000));
   let text = "";
   for await (const chunk of slowSocket) {

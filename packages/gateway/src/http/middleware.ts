@@ -55,7 +55,10 @@ export class Middleware {
     };
   }
 
-  /** @throws Problem 400 or 429 */
+  /**
+   * Identifies the caller and applies the rate limit.
+   * @throws Problem 400 or 429
+   */
   #admit({ socket, headers }: IncomingMessage): Caller {
     const { callers, clientLimits } = this.#options;
     const caller = callers.of(socket, headers);

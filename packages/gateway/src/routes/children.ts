@@ -11,7 +11,7 @@ import { aclJson, Entry } from "./acls.ts";
 
 /** A page ends once it holds this much znode data. */
 const FULL_PAGE_BYTES = 1 << 20;
-/** Bounds memory, because each read can return a megabyte. */
+/** The number of znodes that are read concurrently. It bounds memory, because each read can return a megabyte. */
 const MAX_CONCURRENT_READS = 16;
 /** The maximum size of a page that includes more than names. */
 const MAX_READS = 10_000;
@@ -78,7 +78,10 @@ const list = route({
   },
 });
 
-/** @param zxid the page reflects all transactions up to this one */
+/**
+ * Builds the response for one page.
+ * @param zxid the page reflects all transactions up to this one
+ */
 function pageOf(
   path: string,
   zxid: number,
@@ -123,7 +126,7 @@ async function readChildren(zk: ZooKeeper, path: string, names: readonly string[
   return { children, read };
 }
 
-/** Returns undefined if the child has been deleted, and only its name if the caller may not read it. */
+/** Reads one child. Returns undefined if it has been deleted, and only its name if the caller may not read it. */
 async function readChild(
   zk: ZooKeeper,
   path: string,

@@ -93,7 +93,7 @@ const acquire = route({
   },
 });
 
-/** Returns null on timeout or abort. */
+/** Acquires the mutex. Returns null on timeout or abort. */
 async function tryAcquire(mutex: Mutex, timeoutMs: number, signal: AbortSignal): Promise<LockHandle | null> {
   if (timeoutMs === 0) return mutex.tryAcquire();
   try {

@@ -10,7 +10,7 @@ import { route } from "../route.ts";
 import { aclOf, Entry } from "./acls.ts";
 import { kind, modeOf, ttlMs } from "./node-modes.ts";
 
-/** Versions have 32 bits. */
+/** The largest znode version, which is a signed 32-bit integer. */
 const MAX_VERSION = 2 ** 31 - 1;
 const path = z.string().meta({ pattern: NODE_PATH.belowRoot });
 const version = z.int().min(0).max(MAX_VERSION).optional().describe("The version that the node must have.");

@@ -9,7 +9,7 @@ export const kind = z
   .describe(
     "persistent: kept until it is deleted. ephemeral: deleted when its session ends. container: deleted after its last child is deleted.",
   );
-/** Servers store the TTL in 40 bits. */
+/** The largest TTL. Servers store the TTL in 40 bits. */
 export const MAX_TTL_MS = 2 ** 40 - 1;
 export const ttlMs = z
   .number()

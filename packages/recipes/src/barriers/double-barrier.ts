@@ -174,7 +174,10 @@ export class BarrierMembership implements AsyncDisposable {
     return this.leave();
   }
 
-  /** The first member leaves last, and all others watch only its node. This avoids a herd effect. */
+  /**
+   * Deletes this member's node and waits for the others to leave. The member with the lowest sequence number leaves
+   * last, and all others watch only its node, which avoids a herd effect.
+   */
   async #leave(options: WaitOptions): Promise<void> {
     const { zk, path } = this.#queue;
     const leaving = withDeadline(zk, options, { op: "leave", path }, async (deadline) => {

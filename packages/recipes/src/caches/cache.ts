@@ -5,8 +5,9 @@ import { type CacheOptions, Mirror } from "./mirror.ts";
 import { CacheSelection } from "./selection.ts";
 
 /**
- * Receives the changes of each new view, except the first. A node that was deleted and re-created is reported as a
- * deletion and a creation.
+ * A listener that receives the changes each time a cache publishes a new view (a consistent copy of the cached nodes).
+ * It is not called for the initial load. A node that was deleted and re-created is reported as a deletion and a
+ * creation.
  */
 export type CacheListener = (changes: readonly NodeChange[]) => void;
 
@@ -33,7 +34,7 @@ export abstract class Cache<T> implements AsyncDisposable {
   views = 0;
   #running: Promise<void> | undefined;
 
-  /** `depth` is the number of levels to cache below `path`. */
+  /** Creates a cache of the node at `path` and of `depth` levels below it. */
   protected constructor(zk: ZooKeeper, path: string, depth: number, options: CacheOptions<T>) {
     this.#zk = zk;
     this.path = path;

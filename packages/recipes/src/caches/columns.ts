@@ -60,7 +60,7 @@ export class ByteColumn implements Column<Buffer | null> {
   #sizes = new Int32Array(INITIAL_ROWS).fill(NO_DATA);
   #rows = 0;
 
-  /** Returns a copy, because compaction moves the stored bytes. */
+  /** Returns the data of a row. The result is a copy, because compaction moves the stored bytes. */
   get(row: number): Buffer | null | undefined {
     const start = this.#starts[row] ?? 0;
     const size = this.#sizes[row] ?? NO_DATA;

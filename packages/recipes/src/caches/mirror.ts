@@ -49,7 +49,7 @@ const MAX_READS = 500;
  * nodes, which a comparison of versions (as in Curator's `CuratorCache`) would miss.
  */
 export class Mirror<T> {
-  /** 0 before the first view. */
+  /** The zxid of the published copy, or 0 until the initial load has completed. */
   zxid = 0;
   readonly #zk: ZooKeeper;
   readonly #path: string;
@@ -266,7 +266,7 @@ export class Mirror<T> {
     try {
       await retryOnConnectionLoss(() => this.#zk.exists(this.#path, NO_TIMEOUT));
     } catch (error) {
-      // A NoAuth response serves the purpose as well as any other.
+      // Any response proves that earlier events have arrived, even a NoAuth error.
       if (!(error instanceof NoAuthError)) throw error;
     }
   }

@@ -101,7 +101,8 @@ export class NodeReader<T> {
   }
 
   /**
-   * Returns the names of the children, or none if the node is gone or unreadable. Reading the node itself reports that.
+   * Returns the names of the children. Returns an empty list if the node is deleted or unreadable, because the read of
+   * the node's data already reports both cases.
    */
   async childrenOf(path: string): Promise<string[]> {
     try {

@@ -59,12 +59,12 @@ export class NodeTable<T> {
     return { path, data: this.#data.get(row), czxid, mzxid, ctime, mtime, version, ephemeralOwner };
   }
 
-  /** 0 when there is no such node. */
+  /** Returns the czxid of a node, or 0 if the node is not cached. */
   czxid(path: string): number {
     return this.#number(path, 0);
   }
 
-  /** 0 when there is no such node. */
+  /** Returns the mzxid of a node, or 0 if the node is not cached. */
   mzxid(path: string): number {
     return this.#number(path, 1);
   }

@@ -34,7 +34,7 @@ class Server {
     this.history.add(textOf(this.nodes));
   }
 
-  /** A transaction of one or two writes. */
+  /** Applies a random transaction of one or two writes. */
   write(randomInt: RandomInt, sendsZxid: boolean): void {
     const mzxid = ++this.zxid;
     for (let left = 1 + randomInt(2); left > 0; left--) {
@@ -74,7 +74,10 @@ class ModelCache {
     for (const event of this.#server.events.splice(0, count)) this.timeline.push(event);
   }
 
-  /** `betweenReads` is called before each read, while no response has arrived yet. */
+  /**
+   * Reads the changed nodes and applies the result to the view. Returns false if no consistent view exists yet.
+   * `betweenReads` is called before each read, while no response has arrived yet.
+   */
   catchUp(randomInt: RandomInt, betweenReads: () => void): boolean {
     const { timeline } = this;
     const pushedAtRequest = timeline.pushed;

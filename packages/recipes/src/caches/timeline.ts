@@ -7,10 +7,11 @@ export interface ReadResult<T> {
   readonly problem?: Error;
 }
 
+/** One watch event, together with the result of reading the changed node. */
 export interface Step<T> {
   readonly type: NodeEvent["type"];
   readonly path: string;
-  /** Null if the server sent no zxid (before 3.9). */
+  /** The zxid of the event, or null if the server sent none (before ZooKeeper 3.9). */
   readonly zxid: number | null;
   /** The node after this step: null if it had been deleted again, undefined if not known yet. */
   reading: ReadResult<T> | null | undefined;
@@ -39,7 +40,10 @@ export interface Step<T> {
 export class Timeline<T> {
   #steps: Step<T>[] = [];
   readonly #byPath = new Map<string, Step<T>[]>();
-  /** No view is consistent before this step, because the initial load read the nodes at different times. */
+  /**
+   * The number of steps that the first view must include. An earlier view would be inconsistent, because the initial
+   * load read the nodes at different times.
+   */
   #floor = 0;
   #pushed = 0;
 

@@ -108,7 +108,8 @@ async function waitInQueue<Kind extends string>(
     first = null;
     for (let isWatched = false; ; ) {
       deadline.check();
-      // The node of an abandoned session may still exist on the servers, but it must not acquire.
+      // If the client has a new session, the node of the old one may still exist on the servers, but must not acquire
+      // the lock.
       if (!isCurrentSession()) return "joinAgain";
       if (!members.some(({ name }) => name === ownNode.name)) throw new EvictedError(ownNode.path);
       const blocker = request.rule(members, ownNode);

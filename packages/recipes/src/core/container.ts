@@ -9,7 +9,10 @@ import {
 } from "@vivarium/client";
 import { NO_TIMEOUT, retryOnConnectionLoss } from "@vivarium/client/internal";
 
-/** Limits the retries when another client keeps deleting the parent. */
+/**
+ * The maximum number of times that a missing parent is created. It limits the retries when another client keeps
+ * deleting the parent.
+ */
 export const MAX_PARENT_CREATIONS = 10;
 
 /** Runs `write`. If it fails because `parent` is missing, creates the parent and retries. */

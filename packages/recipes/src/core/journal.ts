@@ -10,7 +10,10 @@ import { NO_TIMEOUT, retryOnConnectionLoss } from "@vivarium/client/internal";
 import { perClient } from "./per-client.ts";
 import { commitWithPrefix, type TransactionBuilder } from "./transaction-prefix.ts";
 
-/** The parent of all journal markers. */
+/**
+ * The parent of the marker nodes, which show whether a transaction with a lost response was applied. See
+ * {@link Journal}.
+ */
 export const JOURNAL_PATH = "/vivarium/journal";
 
 interface Marker {
@@ -19,7 +22,7 @@ interface Marker {
   version: number;
 }
 
-/** A marker is retired at this version, well before the int32 overflows. */
+/** A marker node is no longer used once it reaches this version, well before the int32 overflows. */
 const MAX_VERSION = 2 ** 30;
 
 /**
@@ -69,7 +72,7 @@ class Journal {
       if (!(error instanceof RequestError)) throw error;
       if (error.mayHaveHappened) return this.#determineOutcome(marker, error);
       if (error.index === undefined) throw error;
-      // A negative index means that the marker belonged to an earlier session.
+      // A negative index means that the marker update failed, because the marker belonged to an earlier session.
       return error.index < 0 ? "markGone" : error;
     }
   }

@@ -15,7 +15,10 @@ export interface LockHandleOptions {
   stopAt?: "suspicion" | "loss" | undefined;
 }
 
-/** The fraction of the session timeout that the holder gets to stop its work. */
+/**
+ * A disconnected holder treats its lock as lost when only this fraction of the session timeout remains, so that it has
+ * time to stop its work.
+ */
 const MARGIN = 0.1;
 
 /** The controllers behind a handle's signals, created on first use. */
@@ -97,7 +100,7 @@ class HeldNode {
     else this.#timer = this.queue.zk.environment.clock.setTimer(ms, () => this.lose("session"), { background: true });
   }
 
-  /** All reads share this listener, so that the client deduplicates their watches. */
+  /** The watch listener for the held node. All reads share it, so that the client deduplicates their watches. */
   readonly #onWatchEvent = (): void => {
     if (this.handles > 0) this.#watch();
   };

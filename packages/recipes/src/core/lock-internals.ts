@@ -26,7 +26,10 @@ export class LockInternals<Kind extends string> {
   readonly queue: WaitQueue<Kind>;
   readonly #options: LockOptions;
 
-  /** @throws TypeError if the recipe does not support the format */
+  /**
+   * Sends no request.
+   * @throws TypeError if the recipe does not support the format
+   */
   constructor(zk: ZooKeeper, path: string, names: RecipeNames<Kind>, options: LockOptions & { parentData?: string }) {
     const { format, acl, parentData } = options;
     this.queue = new WaitQueue(zk, path, { names: new NodeNames(names, format), acl, parentData });

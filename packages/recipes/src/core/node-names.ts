@@ -55,7 +55,10 @@ export class NodeNames<Kind extends string> {
   readonly #kinds: KindNames<Kind>;
   readonly #patterns: readonly (readonly [Kind, RegExp])[];
 
-  /** @throws TypeError if the recipe does not support the format */
+  /**
+   * Selects the names that `recipe` defines for `format`.
+   * @throws TypeError if the recipe does not support the format
+   */
   constructor(recipe: RecipeNames<Kind>, format: NodeNameFormat = "curator") {
     const kinds = recipe[format];
     if (kinds === undefined) {
@@ -75,7 +78,7 @@ export class NodeNames<Kind extends string> {
     return MARKERS[this.format](Buffer.from(random.bytes(16)).toString("hex"), sessionId);
   }
 
-  /** The text between marker and sequence number. */
+  /** Returns the part of a node name between the random prefix and the sequence number, such as "lock-". */
   textOf(kind: Kind): string {
     return this.#kinds[kind];
   }

@@ -4,8 +4,9 @@ import { type CallOptions, RequestError, type Transaction } from "@vivarium/clie
 export type TransactionBuilder<Results extends readonly unknown[]> = (tx: Transaction) => Transaction<Results>;
 
 /**
- * Appends the operations of `build` to `prefix` and commits the transaction. The prefix (a lock check or a journal
- * marker update) is hidden from the results and from error indexes.
+ * Appends the operations of `build` to `prefix` and commits the transaction. The prefix holds the recipe's own
+ * operations: a lock check, or the update of a marker node (see journal.ts). It is hidden from the results and from
+ * error indexes.
  * @throws The error of the failing operation. Index 0 is the first operation of `build`, and prefix operations have
  *   negative indexes (-1 is the last).
  */

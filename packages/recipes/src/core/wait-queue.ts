@@ -138,7 +138,10 @@ export class WaitQueue<Kind extends string = string> {
     return this.membersOf(result?.children ?? []);
   }
 
-  /** @throws ForeignNodeError */
+  /**
+   * Parses child names into queue members, ignoring non-sequential nodes.
+   * @throws ForeignNodeError for a sequential node of another format
+   */
   membersOf(children: readonly string[]): Member<Kind>[] {
     const members: Member<Kind>[] = [];
     for (const name of children) {

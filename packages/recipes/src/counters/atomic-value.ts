@@ -33,7 +33,8 @@ interface KnownState {
 }
 
 /**
- * How long a known state is trusted. Later, the node could have been re-created with the same version and other data.
+ * How long the last read or written state may be reused without a new read. After that, the node could have been
+ * re-created with the same version and other data.
  */
 const KNOWN_FOR_MS = 10;
 
@@ -217,7 +218,10 @@ export class AtomicValue<T> {
   }
 }
 
-/** Unchanged data is not written, so that watchers are not woken needlessly. */
+/**
+ * Whether two data values have the same bytes. Unchanged data is not written, so that watchers are not woken
+ * needlessly.
+ */
 const isSame = (data: Data, before: Data | undefined): boolean => bytesOf(data).equals(bytesOf(before));
 
 const MISSING = { data: null, stat: { mzxid: 0 } };

@@ -29,7 +29,7 @@ export interface ServiceProviderOptions<T> {
  * }
  */
 export class NoInstanceError extends RecipeError {
-  /** `isReady` is whether the instances of the service at `path` have been loaded. */
+  /** Creates the error for the service at `path`. `isReady` is whether its instances have been loaded. */
   constructor(path: string, isReady: boolean) {
     const reason = isReady
       ? "no instance is registered and enabled there"
@@ -59,9 +59,12 @@ export class ServiceProvider<T> extends ChildrenCache<ServiceInstance<T>> {
   readonly #strategy: ProviderStrategy<T>;
   readonly #maxErrors: number;
   readonly #exclusionMs: number;
-  /** Keyed by object identity, so an instance that is updated or registered again starts without failures. */
+  /**
+   * The recent errors of each instance. The key is the object's identity, so an instance that is updated or registered
+   * again starts without errors.
+   */
   readonly #failures = new WeakMap<ServiceInstance<T>, Failures>();
-  /** Computed once per change rather than on every `pick`. */
+  /** The enabled instances, computed once per change rather than on every `pick`. */
   readonly #enabled: CacheSelection<readonly ServiceInstance<T>[]> = this.select(({ entries }) =>
     [...entries.values()].filter(({ enabled }) => enabled),
   );

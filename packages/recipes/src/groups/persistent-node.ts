@@ -52,7 +52,10 @@ export class PersistentNode implements AsyncDisposable {
   readonly #zk: ZooKeeper;
   readonly #acl: { acl?: ACL[] };
   #data: Data;
-  /** Incremented by each `set`. #writtenRevision is the revision that the node contains. */
+  /**
+   * The revision of the latest data, incremented by each `set`. #writtenRevision is the revision that the node
+   * contains.
+   */
   #desiredRevision = 1;
   #writtenRevision = 0;
   /** The czxid of the node while this session owns it, otherwise 0. */
@@ -245,7 +248,10 @@ export class PersistentNode implements AsyncDisposable {
     }
   }
 
-  /** A conflicting change or deletion is ignored, because the next step detects it. */
+  /**
+   * Deletes the node if it still has this version. A conflicting change or deletion is ignored, because the caller
+   * reads the node again.
+   */
   async #deleteOld({ version }: Stat): Promise<void> {
     await retryIgnoring(CONFLICT_ERRORS, () => this.#zk.delete(this.path, { version, ...NO_TIMEOUT }));
   }

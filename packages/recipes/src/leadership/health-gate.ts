@@ -24,7 +24,7 @@ export class HealthGate {
     this.#everyMs = healthCheckMs;
   }
 
-  /** A check that throws counts as unhealthy. */
+  /** Runs the health check. A check that throws counts as unhealthy. */
   async #isHealthy(): Promise<boolean> {
     try {
       return this.#healthy === undefined || (await this.#healthy());

@@ -94,7 +94,10 @@ export class MultiLock extends Lock<MultiLockHandle> {
   }
 }
 
-/** Replaces AbortSignal.any, which keeps its source signals alive on Node.js 20. */
+/**
+ * Returns a signal that aborts when any of `signals` does. AbortSignal.any is avoided, because it keeps its source
+ * signals in memory on Node.js 20.
+ */
 function firstOf(signals: readonly AbortSignal[]): AbortSignal {
   const controller = new AbortController();
   for (const signal of signals) {

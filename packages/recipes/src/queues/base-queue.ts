@@ -22,7 +22,10 @@ const MAX_BATCH_BYTES = 256 * 1024;
 const MAX_BATCH_ENTRIES = 500;
 /** The number of entries taken from one listing. It bounds how long a released entry can be overlooked. */
 const MAX_CANDIDATES = 100;
-/** After a collision, a consumer picks at random among up to this many entries, which reduces contention. */
+/**
+ * When another consumer took an entry first, a consumer picks at random among up to this many entries, which reduces
+ * contention.
+ */
 const SPREAD = 8;
 
 /** The base class of the queues. It implements taking, processing and the capacity limit. */
@@ -34,7 +37,9 @@ export abstract class BaseQueue<T> {
   readonly #puts: WriteBatcher<NewEntry, undefined>;
   /** The entries that were unlocked in the last listing, in order. */
   #candidates: Entry[] = [];
-  /** Waiting consumers share one listing. Otherwise each of them would list all entries after every change. */
+  /**
+   * Lists the entries once for all waiting consumers. Otherwise each of them would list all entries after every change.
+   */
   readonly #sharedRefresh: SingleFlight<true>;
   /** Entries that could not be decoded. Each is reported once and then skipped by this instance. */
   readonly #unreadable = new Set<string>();

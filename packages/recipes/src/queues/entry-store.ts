@@ -71,7 +71,10 @@ export class EntryStore<T> {
     return (this.#options.format ?? "curator") === "curator";
   }
 
-  /** @throws CodecError */
+  /**
+   * Encodes a value as the data of an entry node.
+   * @throws CodecError
+   */
   bodyOf(value: T): Data {
     const data = encodeFor(this.path, this.#options.codec, value);
     return this.#isWrapped ? wrap(data) : data;

@@ -95,7 +95,8 @@ export class ShardedQueue<T> {
   }
 
   /**
-   * Selects the shard for puts. Other producers share it, so it is checked again after a tenth of its free capacity.
+   * Selects the shard for puts. Other producers write to it too, so its size is checked again once this producer has
+   * used a tenth of its free capacity.
    */
   async #findTarget(): Promise<void> {
     let number = numbersIn(await this.#children()).at(-1) ?? 0;

@@ -15,7 +15,10 @@ export interface TestContext {
   assertPending(promise: Promise<unknown>): Promise<void>;
 }
 
-/** Returns the existing ephemeral nodes, except journal markers, which live as long as their session. */
+/**
+ * Returns the paths of the existing ephemeral nodes. It omits the marker nodes of exactly-once transactions (see
+ * core/journal.ts), which by design remain until their session ends.
+ */
 export function remainingEphemerals(server: TestServer): string[] {
   return server.leaks().ephemerals.filter((path) => !path.startsWith(JOURNAL_PATH));
 }

@@ -5,7 +5,7 @@ import { recipeTest } from "../testing/recipe-test.ts";
 
 const numberAt = async (zk: ZooKeeper, path: string): Promise<number> => Number((await zk.getData(path)).data);
 
-/** Closes the clients, which deletes their journal markers. */
+/** Closes the clients, which deletes the ephemeral marker nodes of their transactions (see core/journal.ts). */
 const closeClients = (...clients: ZooKeeper[]): Promise<unknown> => Promise.all(clients.map((zk) => zk.close()));
 
 recipeTest("concurrent increments are each applied exactly once", async ({ server, zk, connect }) => {

@@ -79,7 +79,10 @@ export class OptimisticTransaction {
     }
   }
 
-  /** ZooKeeper has no check for a missing node, so create and delete it within the transaction instead. */
+  /**
+   * Makes the transaction fail if the node exists. ZooKeeper has no such check, so the transaction creates and deletes
+   * the node instead.
+   */
   async #checkMissing(path: string): Promise<void> {
     const parent = path.slice(0, path.lastIndexOf("/")) || "/";
     if (parent !== "/" && (await retryOnConnectionLoss(() => this.#zk.exists(parent, NO_TIMEOUT))) === null) {

@@ -16,8 +16,8 @@ const SUPER = "digest super:test";
 const REQUIRE_SASL = { "java.security.auth.login.config": "jaas.conf", sessionRequireClientSASLAuth: "true" };
 
 /**
- * The expected access levels, listed independently of the commands' `access` declarations so that a wrong declaration
- * fails a test. Every other command is public.
+ * The commands that only Vivarium has. This list and the next two state the expected access levels independently of the
+ * commands' `access` declarations, so that a wrong declaration fails a test. Every other command is public.
  */
 const VIVARIUM_ONLY = ["close_session", "files", "history", "learner_master", "top"];
 const PRIVILEGED = [...VIVARIUM_ONLY, "restore", "shed_connections", "snapshot"];

@@ -1,12 +1,12 @@
 /**
- * The only place where admin commands are authorized. What a command needs follows from its `access` declaration,
+ * The only place where admin commands are authorized. A command's requirements follow from its `access` declaration,
  * whichever alias, HTTP method or port it was called by:
  *
- *   declaration                               required authentication   all permissions on /
- *   exposes status, changes nothing           no                        no
- *   exposes sessions, or changes counters     yes                       no
- *   exposes data, changes service or data     yes                       yes
- *   any command of Vivarium's own             yes                       yes, and not through world:anyone
+ * - `origin: "vivarium"`: the caller needs all permissions on /, granted by an ACL entry other than world:anyone.
+ * - `exposes: "data"`, or `changes: "service"` or `"data"`: the caller needs all permissions on /.
+ * - `exposes: "sessions"` or `changes: "counters"`: the caller must authenticate if the server requires authentication,
+ *   as it must for the commands above.
+ * - Any other command is public.
  */
 
 import { type Id, Perms } from "@vivarium/core/protocol";
@@ -25,13 +25,16 @@ export interface Caller {
   readonly certificate: PeerCertificate | null;
   /** The contents of an equivalent auth packet. `auth` is missing for schemes that need no secret, such as `ip`. */
   readonly credentials: { readonly scheme: string; readonly auth?: string | undefined } | undefined;
-  /** "gateway": the gateway in this server's process. */
+  /** How the request arrived: on the admin port, or through the HTTP gateway in this server's process. */
   readonly via: "admin port" | "gateway";
   /** The request's `Host`, if it is not a known name of this server. Such a request may come from DNS rebinding. */
   readonly unknownHost?: string | undefined;
 }
 
-/** @param server null while the server is not in service: then only commands that need no identity are authorized */
+/**
+ * Decides whether a caller may run a command. Returns the caller's identities if so, and otherwise the error response.
+ * @param server null while the server is not serving requests; only commands that need no identity are then authorized
+ */
 export async function authorize(
   { name, access }: { readonly name: string; readonly access: Access },
   caller: Caller,
@@ -66,14 +69,18 @@ export function isForAdministrators({ origin, exposes, changes }: Access): boole
   return origin === "vivarium" || exposes === "data" || changes === "service" || changes === "data";
 }
 
-/** Health checks and monitoring have no credentials, so status stays readable where authentication is required. */
+/**
+ * Whether a command is available without authentication. Health checks and monitoring have no credentials, so status
+ * commands stay public even if the server requires authentication.
+ */
 function isPublic({ exposes, changes }: Access): boolean {
   return exposes !== "sessions" && changes === "nothing";
 }
 
 /**
- * HTTP cannot carry a SASL login, so the superuser also counts: the server has checked its password or certificate
- * against the configuration. Every caller has an `ip` identity, as on the client port.
+ * Whether the caller has authenticated with one of the required schemes. The superuser always passes, because SASL is
+ * not available over HTTP and the server has checked the superuser's password or certificate against the configuration.
+ * The `ip` scheme is always satisfied, as on the client port.
  */
 function meetsRequirement(ids: readonly Id[], required: ReadonlySet<string>): boolean {
   return required.has("ip") || isSuperuser(ids) || ids.some(({ scheme }) => required.has(scheme ?? ""));
@@ -102,7 +109,10 @@ function refuseNonAdministrator(
   if (!isAdministrator((permission) => auth.checkACL(acl, permission, ids)))
     return errorResponse(403, "Not authorized");
 
-  /** Unlike `checkACL`, this ignores world:anyone, an empty ACL and skipACL. */
+  /**
+   * Whether the root's ACL explicitly grants all permissions to these identities. Unlike `checkACL`, this ignores
+   * world:anyone, an empty ACL and skipACL.
+   */
   const isNamedByAcl = (candidates: readonly Id[]) =>
     isAdministrator((permission) =>
       acl.some(
@@ -132,8 +142,9 @@ function matches({ auth }: ServerInService, callerId: Id, entry: Id): boolean {
 }
 
 /**
- * On the admin port a caller has only the identities of its `Authorization` header, as in Apache ZooKeeper. Through the
- * gateway it also has those of its address and certificate, as on the client port.
+ * Returns the identities of a caller. On the admin port, a caller has only the identities of its `Authorization`
+ * header, as in Apache ZooKeeper. Through the gateway, it also has the identities of its address and certificate, as on
+ * the client port.
  *
  * @returns undefined if the credentials are invalid
  */

@@ -9,7 +9,9 @@ import { Hono } from "hono";
 import { chargeResponses } from "./charge-responses.ts";
 import { startAdminFixture } from "./testing/admin-fixture.ts";
 
-test("a caller that does not read a large response is shed", { timeout: 60_000 }, async (t) => {
+test("a caller that does not read a large response is disconnected when the memory budget is exceeded", {
+  timeout: 60_000,
+}, async (t) => {
   const budget = new MemoryBudget(1 << 20);
   const router = new Hono<{ Bindings: HttpBindings }>().use(chargeResponses(budget));
   router.get("/", (c) => c.body(new Uint8Array(32 << 20)));

@@ -4,12 +4,15 @@ import type { MiddlewareHandler } from "hono";
 
 /** Estimated memory of one request, with headers of the largest size that Node.js accepts. */
 const REQUEST_BYTES = 32 << 10;
-/** Node.js has no event for a growing write queue, so it is measured at this interval while a response is unsent. */
+/**
+ * The interval at which the socket's write queue is measured while a response is unsent. Node.js has no event for a
+ * growing write queue.
+ */
 const MEASURE_MS = 20;
 
 /**
- * Charges each request, and the part of its response that the caller has not read, to the memory budget. A caller that
- * is shed loses its connection.
+ * Charges each request, and the part of its response that the caller has not read, to the memory budget. If the budget
+ * reclaims that memory, the caller's connection is closed.
  */
 export function chargeResponses(budget: MemoryBudget): MiddlewareHandler<{ Bindings: HttpBindings }> {
   return async ({ env: { incoming, outgoing } }, next) => {

@@ -71,7 +71,7 @@ async function callerOf(config: ServerConfig, c: Context<Env>): Promise<Caller> 
   const address = forwardedFor?.split(",").at(-1)?.trim() ?? socket.remoteAddress ?? "";
   return {
     via: "admin port",
-    // An IPv4 client of a dual-stack port.
+    // A dual-stack port reports an IPv4 client as ::ffff:a.b.c.d, so remove that prefix.
     address: address.replace(/^::ffff:(?=\d+\.)/, ""),
     certificate: await certificateOf(socket),
     credentials: credentialsOf(c.req.header("authorization")),

@@ -4,11 +4,11 @@ import type { Hono } from "hono";
 import { type ServerConfig, serverNamesOf } from "../config/index.ts";
 import type { Https } from "../tls/index.ts";
 
-/** Long enough to upload a snapshot. */
+/** The time limit for receiving one request. It is long enough to upload a snapshot. */
 const REQUEST_TIMEOUT_MS = 300_000;
 /**
- * The client port reserves more than this, so health checks still get a file descriptor when clients have exhausted
- * theirs.
+ * The number of file descriptors that this port leaves unused. The client port leaves more unused, so health checks can
+ * still connect when ZooKeeper clients have reached their limit.
  */
 const SPARE_DESCRIPTORS = 32;
 

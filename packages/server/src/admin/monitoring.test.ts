@@ -27,7 +27,7 @@ interface Selector {
 }
 
 function selectorsIn(expression: string): Selector[] {
-  // Grafana fills these in.
+  // Substitute the variable that Grafana would fill in.
   const text = expression.replace("$__rate_interval", "5m");
   const selectors: Selector[] = [];
   parser.parse(text).iterate({

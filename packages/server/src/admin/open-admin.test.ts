@@ -20,7 +20,10 @@ async function portOf(listener: Server): Promise<number> {
   return address.port;
 }
 
-/** Below the ephemeral port range, where another socket could take the port before the server binds it. */
+/**
+ * The next port to try. It is below the ephemeral port range, in which another socket could take the port before the
+ * server binds it.
+ */
 let nextPort = 9100;
 
 async function freePort(): Promise<number> {

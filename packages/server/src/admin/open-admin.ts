@@ -18,7 +18,7 @@ import { throttleRequests } from "./throttle.ts";
 type Router = Hono<{ Bindings: HttpBindings }>;
 
 export interface Admin {
-  /** Undefined if the port is disabled or could not be opened. */
+  /** The number of the admin port, or undefined if it is disabled or could not be opened. */
   readonly adminPort: number | undefined;
   readonly metricsPort: number | undefined;
   /** Runs commands for the gateway in this process. Undefined without an admin port. */

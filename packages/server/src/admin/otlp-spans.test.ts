@@ -45,7 +45,7 @@ async function trace(t: TestContext, settings: Record<string, string>, isTraced:
 const attributeOf = ({ attributes }: SentSpan, name: string) =>
   attributes.find(({ key }) => key === name)?.value.stringValue;
 
-test("a request's span is a child of its client's", async (t) => {
+test("the server's span for a request is a child of the client's span", async (t) => {
   const { own, sent } = await trace(t, {}, true);
   assert.deepEqual(
     (await sent).map(({ traceId, parentSpanId }) => [traceId, parentSpanId]),

@@ -14,7 +14,7 @@ test("in a burst, one request starts at once, a hundred wait, and the rest are r
   assert.deepEqual(statuses, [...new Array(101).fill(200), 429, 429, 429, 429]);
 });
 
-test("clients take turns, and a request whose connection has closed is not run", async () => {
+test("clients are served round-robin, and a request whose connection has closed is not run", async () => {
   const order: string[] = [];
   const router = new Hono()
     .use(throttleRequests())

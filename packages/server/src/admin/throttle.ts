@@ -4,15 +4,18 @@ import type { MiddlewareHandler } from "hono";
 
 /** The pause after a request as a multiple of its duration, which limits requests to 20% of event-loop time. */
 const PAUSE_FACTOR = 4;
-/** Caps the pause, because the measured duration may include a suspension of the process. */
+/**
+ * The maximum pause between requests. It is needed because the measured duration may include time in which the process
+ * was suspended.
+ */
 const MAX_PAUSE_MS = 200;
 /** The maximum number of waiting requests per client. */
 const MAX_WAITING = 100;
 
 /**
  * Throttles HTTP requests so that they cannot starve the ZooKeeper clients, which share the event loop. Requests start
- * one at a time, with clients taking turns, and each is followed by a pause proportional to its synchronous work.
- * No request waits for another's response, which may wait for a disk.
+ * one at a time, round-robin by client, and each is followed by a pause proportional to its synchronous work. A request
+ * never waits for the response of another, because that response may be blocked on a disk.
  *
  * A request leaves the queue when its connection closes, so the port's connection limit bounds the queue.
  */

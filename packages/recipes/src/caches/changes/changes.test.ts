@@ -8,7 +8,7 @@ const text = (change: ChangeEvent): string =>
     ? "waitForCatchUp"
     : `${change.type} ${change.path}${"observed" in change && !change.observed ? " ?" : ""}`;
 
-/** Collects until the iteration ends. */
+/** Collects the events of `source` in the background until the iteration ends. */
 function collect(source: AsyncIterable<ChangeEvent>): { received: ChangeEvent[]; ended: Promise<void> } {
   const received: ChangeEvent[] = [];
   const ended = (async () => {

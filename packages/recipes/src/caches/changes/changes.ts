@@ -88,7 +88,10 @@ export async function* changes(
   }
 }
 
-/** Whether the event has a zxid. Servers before 3.9 send none, which requires a rescan, as a gap does. */
+/**
+ * Whether the event has a zxid. Servers before ZooKeeper 3.9 send none. Such an event, like a gap, requires a rescan of
+ * the subtree.
+ */
 function hasZxid(event: WatchEvent): event is Exclude<WatchEvent, { type: "gap" }> & { zxid: number } {
   return event.type !== "gap" && event.zxid !== null;
 }

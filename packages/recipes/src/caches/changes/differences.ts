@@ -16,9 +16,9 @@ export interface NodeChange {
 /** The czxid and mzxid of each node in a scan. */
 export interface ZxidIndex {
   paths(): Iterable<string>;
-  /** 0 when there is no such node. */
+  /** Returns the czxid of a node, or 0 if the node does not exist. */
   czxid(path: string): number;
-  /** 0 when there is no such node. */
+  /** Returns the mzxid of a node, or 0 if the node does not exist. */
   mzxid(path: string): number;
 }
 

@@ -35,7 +35,7 @@ export type Data = Readonly<Record<string, unknown>>;
 
 /** A caller that may run the command. */
 export interface Authorized {
-  /** Its identities. Empty if the command needs none. */
+  /** The caller's identities. Empty if the command needs none. */
   readonly ids: readonly Id[];
 }
 
@@ -45,17 +45,19 @@ export interface Authorized {
  */
 export interface Access {
   /**
-   * "apache": Apache ZooKeeper has the command too, and its access rules apply. "vivarium": only Vivarium has the
-   * command, and stricter rules apply.
+   * Where the command comes from. "apache": Apache ZooKeeper has the command too, and its access rules apply.
+   * "vivarium": only Vivarium has the command, and stricter rules apply.
    */
   readonly origin: "apache" | "vivarium";
   /**
+   * The information that the command reveals:
    * - "status": metrics, settings, membership and client addresses.
    * - "sessions": session IDs, user names and znode paths.
    * - "data": the contents of znodes. `admin.snapshot.enabled=false` disables such a command.
    */
   readonly exposes: "nothing" | "status" | "sessions" | "data";
   /**
+   * The state that the command modifies:
    * - "counters": statistics and the trace mask.
    * - "service": sessions, connections, or the leader that a learner syncs from.
    * - "data": the contents of znodes. `admin.restore.enabled=false` disables such a command.

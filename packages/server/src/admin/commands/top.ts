@@ -1,7 +1,7 @@
 import { type CustomResponseCommand, errorResponse } from "./command.ts";
 
 const MAX_SECONDS = 60;
-/** Limits concurrent samples, because each one installs a request hook that adds overhead to every request. */
+/** The maximum number of concurrent samples. Each one installs a request hook that adds overhead to every request. */
 const MAX_REQUEST_HOOKS = 6;
 const ORDERS = ["requests", "reads", "writes", "bytes"] as const;
 
