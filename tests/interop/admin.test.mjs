@@ -84,7 +84,7 @@ async function responsesOf(start) {
         text: await response.text(),
       });
     };
-    // Commands that reset counters go last.
+    // Send the commands that reset counters last, so that they do not affect the other responses.
     const inOrder = commands.flat().sort((a, b) => /reset|[co]rst|srst/.test(a) - /reset|[co]rst|srst/.test(b));
     for (const name of inOrder) await send({ path: `/commands/${name}` });
     for (const edgeCase of edgeCases) await send(edgeCase);
@@ -118,7 +118,7 @@ function compare(name, expected, actual, sessions) {
   return differences(expectedBody, actualBody, hasVaryingKeys(name), "");
 }
 
-/** Removes the links to commands that Apache 3.9 does not have from the index page. */
+/** Returns the index page without the links to commands that Apache 3.9 does not have. */
 const linksOf = (text) =>
   text
     .replaceAll(/<a href="[^"]*(shed_connections|files|learner_master|close_session|history|top)">.*\n<br\/>\n/g, "")
@@ -188,7 +188,7 @@ async function exchangeSnapshots() {
   }
 }
 
-test("both admin servers respond alike to each request", async (t) => {
+test("the admin servers of Apache and Vivarium give the same response to each request", async (t) => {
   const apache = await responsesOf(startApache);
   const vivarium = await responsesOf(startVivarium);
   const sessions = [apache.session, vivarium.session];
@@ -237,7 +237,7 @@ async function httpsResponses(start) {
   }
 }
 
-test("both admin servers authenticate HTTPS clients alike", async (t) => {
+test("the admin servers of Apache and Vivarium accept and reject the same HTTPS clients", async (t) => {
   await needPrograms(["curl"], ["curl"]);
   const [expected, actual] = [await httpsResponses(startApache), await httpsResponses(startVivarium)];
   for (const name of Object.keys(actual)) await t.test(name, () => assert.equal(actual[name], expected[name]));

@@ -1,6 +1,5 @@
-// Compares the audit logs of Apache and Vivarium after the same operations. Timestamps and session IDs are ignored.
-// The comparison also ignores the order of a client's identities, and the order in which a session's ephemeral nodes
-// are
+// Compares the audit logs of Apache and Vivarium after the same operations. Timestamps and session IDs are ignored. The
+// comparison also ignores the order of a client's identities, and the order in which a session's ephemeral nodes are
 // deleted, because Apache keeps both in hash tables.
 
 import assert from "node:assert/strict";
@@ -67,7 +66,7 @@ async function linesOf(name) {
 const apacheLines = (output) =>
   [...output.matchAll(/Slf4jAuditLogger - (.*)$/gm)].map(([, line]) => normalize(line.split("\t").join(" ")));
 
-/** Vivarium logs the same fields after the message "audit". */
+/** Extracts the audit lines from Vivarium's output, where Apache's fields follow the message "audit". */
 const vivariumLines = (output) =>
   [...output.matchAll(/ audit {2}(.*)$/gm)].map(([, line]) => normalize(line.replace(/="([^"]*)"/g, "=$1")));
 

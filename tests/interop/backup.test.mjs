@@ -25,7 +25,7 @@ async function writeAll(server, options) {
   for (const session of sessions) await (await RawClient.connect({ port: server.port, ...session })).close();
 }
 
-test("backups move from Apache to Vivarium and back", async (t) => {
+test("a backup of Apache is restored into Vivarium, and a backup of Vivarium into Apache", async (t) => {
   const directory = temporaryDir(t);
   const check = (name, problems) => t.test(name, () => assertNoProblems(problems));
   const pathOf = (name) => join(directory, name);

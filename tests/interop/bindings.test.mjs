@@ -30,7 +30,7 @@ async function buildPerlModule() {
   await must("make", [], { cwd: perlModule() });
 }
 
-/** Installs the prerequisites of each section, by heading. */
+/** The function that installs each language's prerequisites, by its heading in docs/bindings.md. */
 const prerequisites = {
   C: () => prepareClient("c"),
   Python: () => prepareClient("kazoo"),

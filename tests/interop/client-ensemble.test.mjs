@@ -15,7 +15,7 @@ import { everythingProperties } from "./lib/write-everything.mjs";
 
 const clientDir = join(repoDir, "packages", "client");
 
-/** Long enough that sessions survive a slow ensemble restart on a busy machine. */
+/** The session timeout. It is long enough that sessions survive a slow ensemble restart on a busy machine. */
 const sessionTimeoutMs = 60_000;
 
 const until = (description, probe) => poll(description, probe, { timeoutMs: 60_000 });
@@ -64,7 +64,7 @@ const ensembleTests = {
     await Promise.all([zk.close(), other.close()]);
   },
   "reads after sync see what was written through another server": async (ensemble) => {
-    // An Apache leader responds to a sync from its own clients immediately, possibly before it has applied all
+    // Skip an Apache leader: it responds to a sync from its own clients immediately, possibly before it has applied all
     // commits.
     const leader = await ensemble.leader();
     const members = ensemble.members.filter((candidate) => candidate !== leader || candidate.kind !== "apache");
@@ -107,7 +107,7 @@ for (const kind of against) {
     try {
       await ensemble.leader();
       const [follower] = await ensemble.followers();
-      await t.test("the contract holds on a follower", async (contract) => {
+      await t.test("the client contract tests pass against a follower", async (contract) => {
         const args = [contractProgram, `127.0.0.1:${follower.port}`];
         await reportChecks(contract, await run(process.execPath, args, { timeoutMs: 180_000 }));
       });

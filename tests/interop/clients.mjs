@@ -177,7 +177,7 @@ export const clients = [
   {
     name: "vivarium-client",
     title: "@vivarium/client (its contract)",
-    // The contract tests are built with the client package.
+    // Nothing to prepare: the contract tests are built with the client package.
     prepare: async () => {},
     command: async ({ direct }) => ({
       file: process.execPath,

@@ -117,7 +117,9 @@ async function load({ server, turns }) {
   for (const client of clients) client.destroy();
 }
 
-/** Leaves state for the next server: a session to resume, and nodes that are not yet due for deletion. */
+/**
+ * Creates state that the next server must take over: a session to resume, and nodes that are not yet due for deletion.
+ */
 async function leavePendingState(directory) {
   const client = await RawClient.connect({ port: directory.server.port, timeOut: 20_000 });
   const root = `/moving-${directory.turns}`;
@@ -249,9 +251,8 @@ for (const testCase of cases) {
     const order = testCase.startsWithVivarium ? orders.vivarium.toReversed() : orders[kind];
     test(`${testCase.title}: ${order.join(" > ")}`, async (t) => {
       let results = await runCase(testCase, order);
-      // Apache sometimes logs a spurious digest mismatch, even after Vivarium has written to the directory. Retry once:
-      // a real
-      // mismatch occurs again.
+      // Apache sometimes logs a spurious digest mismatch, even after Vivarium has written to the directory. Retry once,
+      // because a real mismatch would occur again.
       if (hasOnlyLoggedMismatches(results)) results = await runCase(testCase, order);
       for (const { title, problems } of results) await t.test(title, () => assertNoProblems(problems));
     });

@@ -81,7 +81,7 @@ async function responsesOf(start, properties) {
     const client = await prepare(server);
     const responses = {};
     const halfClosed = {};
-    // Commands that reset counters go last.
+    // Send the commands that reset counters last, so that they do not affect the other responses.
     const resetting = ["srst", "crst"];
     for (const group of [allWords.filter((word) => !resetting.includes(word)), resetting]) {
       for (const word of group) responses[word] = await fourLetterWord(server.port, requestFor(word));
@@ -182,7 +182,9 @@ function compareMetrics(expected, actual) {
   return problems;
 }
 
-/** A half-closed connection must get as many lines as an open one. */
+/**
+ * Returns the commands whose response has a different number of lines on a half-closed connection than on an open one.
+ */
 function compareHalfClosed({ responses, halfClosed }) {
   const lineCount = (text) => text.split("\n").length;
   return allWords

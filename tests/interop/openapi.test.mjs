@@ -16,8 +16,8 @@ import { startVivarium } from "./lib/vivarium.mjs";
 const VERSION = "4.32.5";
 
 /**
- * A valid request can still fail: the node or session may be gone, or two parameters may conflict. OpenAPI cannot
- * express that.
+ * The Schemathesis configuration. It allows error statuses for valid requests, because the node or session may be gone,
+ * or two parameters may conflict. OpenAPI cannot express that.
  */
 const settings = `[checks.positive_data_acceptance]
 expected-statuses = ["2xx", "3xx", 401, 403, 404, 409, 410, 412, 422, 429]

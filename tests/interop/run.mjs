@@ -113,7 +113,7 @@ function runSuite({ name, file }) {
   const suiteOptions = { suite: name, against, long, verbose, isNamed: only !== undefined };
   const flags = [
     "--test",
-    // A failed test can leave a client behind that reconnects forever.
+    // Force the exit, because a failed test can leave a client behind that reconnects forever.
     "--test-force-exit",
     "--test-reporter=spec",
     "--test-reporter-destination=stdout",

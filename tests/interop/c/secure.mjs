@@ -51,8 +51,8 @@ export async function prepareSecureC() {
 }
 
 /**
- * Runs `secure.c`. It gets an IP address, because the C client would try every address of a host name and log each
- * failure.
+ * Runs the compiled `secure.c`. It is given an IP address, because the C client would try every address of a host name
+ * and log each failure.
  */
 export async function secureC({ address, path }, extraArgs, env = process.env) {
   const args = [address.replace("localhost", "127.0.0.1"), path, ...extraArgs];

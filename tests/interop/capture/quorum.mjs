@@ -153,7 +153,7 @@ async function captureDiffAndSnap(ensemble, recorder) {
   await observer.start();
 }
 
-/** The leader logs proposals that never reach a follower, and is then killed. */
+/** Records a TRUNC sync: the leader logs proposals that never reach a follower, is killed, and then rejoins. */
 async function captureTruncation(ensemble, recorder, links) {
   const leader = await ensemble.leader();
   const others = ensemble.members.filter((member) => member !== leader);

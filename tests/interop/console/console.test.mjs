@@ -91,7 +91,8 @@ async function runSteps(t, start, allSteps) {
   }
 }
 
-// The page talks only to the gateway, which the `rest` suite already tests in front of both servers.
+// Run against Apache only with --long. The page talks only to the gateway, which the `rest` suite already tests with
+// both servers.
 if (long && against.includes("apache")) {
   test("the console against apache", (t) => runSteps(t, startApache, { ...steps, ...dataSteps }));
 }

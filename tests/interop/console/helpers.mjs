@@ -26,7 +26,10 @@ export async function confirm(page, name) {
   await page.getByRole("dialog").waitFor({ state: "detached" });
 }
 
-/** @param {Record<string, string>} fields values by label */
+/**
+ * Signs in through the sign-in dialog.
+ * @param {Record<string, string>} fields the values to enter, by field label
+ */
 export async function signIn(page, fields) {
   await button(page, "Sign in").click();
   for (const [label, text] of Object.entries(fields)) await page.getByLabel(label).fill(text);

@@ -21,7 +21,7 @@ import {
   type,
 } from "./helpers.mjs";
 
-/** Makes "root" a superuser. */
+/** Server properties that make the user "root" a superuser. */
 export const superUser = {
   "zookeeper.DigestAuthenticationProvider.superDigest": `root:${createHash("sha1").update("root:pass").digest("base64")}`,
 };
@@ -43,7 +43,7 @@ async function sessionOf(gateway) {
   return { headers: { "zookeeper-session": id } };
 }
 
-/** These tests need a Vivarium server. */
+/** The operator tests, by title. They need a Vivarium server. */
 export const operatorSteps = {
   async "a deadlock is shown, and resolved by closing one of its sessions"({ page, gateway }) {
     const [anna, ben] = [await sessionOf(gateway), await sessionOf(gateway)];

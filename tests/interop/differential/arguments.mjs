@@ -6,7 +6,7 @@ import { openAcl } from "../lib/records.mjs";
 
 const letters = ["x", "y", "z"];
 
-/** A path that may exist. Depth 1 is likelier than depth 3, so that parents exist. */
+/** Returns a valid path that may exist. Shallow paths are more likely than deep ones, so that parents usually exist. */
 export function path(random, { quota = true } = {}) {
   const tops = quota ? ["/a", "/b", "/c", "/q", "/日本"] : ["/a", "/b", "/c", "/日本"];
   let result = random.pick(tops);

@@ -76,29 +76,29 @@ test("times, session IDs and the order of children are not differences", () => {
 });
 
 const injected = {
-  "an error code": { err: -101 },
-  "a zxid": { zxid: 10n },
-  "a version": { stat: { version: 2 } },
-  "a pzxid": { stat: { pzxid: 7n } },
-  "no modification time": { stat: { mtime: 0n } },
+  "a different error code": { err: -101 },
+  "a different reply zxid": { zxid: 10n },
+  "a different node version": { stat: { version: 2 } },
+  "a different pzxid": { stat: { pzxid: 7n } },
+  "a missing modification time": { stat: { mtime: 0n } },
   "two different timestamps for one zxid": { stat: { mzxid: 5n } },
-  "an owner": { stat: { ephemeralOwner: ours.firstSession + 2n } },
-  "no owner": { stat: { ephemeralOwner: 0n } },
+  "a different ephemeral owner": { stat: { ephemeralOwner: ours.firstSession + 2n } },
+  "a missing ephemeral owner": { stat: { ephemeralOwner: 0n } },
   "an extra child": { children: ["x", "y", "z"] },
   "a duplicate child": { children: ["x", "x"] },
   "trailing data": { rest: "!" },
   "a missing event": { events: [event(8n, 3, "/a")] },
   "a different event order": { events: [event(9n, 4, "/"), event(8n, 3, "/a")] },
-  "an event's type": { events: [event(8n, 2, "/a"), event(9n, 4, "/")] },
-  "an event's path": { events: [event(8n, 3, "/b"), event(9n, 4, "/")] },
-  "an event's zxid": { events: [event(-1n, 3, "/a"), event(9n, 4, "/")] },
+  "a different event type": { events: [event(8n, 2, "/a"), event(9n, 4, "/")] },
+  "a different event path": { events: [event(8n, 3, "/b"), event(9n, 4, "/")] },
+  "a different event zxid": { events: [event(-1n, 3, "/a"), event(9n, 4, "/")] },
   "a connection left open": { end: [] },
   silence: { end: [{ kind: "silence" }] },
-  "a session timeout": { connect: { timeOut: 59_999 } },
+  "a different session timeout": { connect: { timeOut: 59_999 } },
   "a password of another session": { connect: { passwd: passwordOf(1n) } },
 };
 for (const [description, change] of Object.entries(injected)) {
-  test(`${description} is a difference`, () => {
+  test(`the comparison detects ${description}`, () => {
     const difference = compare(normalizedMessages(apache), normalizedMessages(ours, change));
     assert.ok(difference?.signature, JSON.stringify(difference));
   });

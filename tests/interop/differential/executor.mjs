@@ -7,7 +7,10 @@ import { Normalizer } from "./normalize.mjs";
 import { passwordOf } from "./password.mjs";
 import { encodeCall } from "./requests.mjs";
 
-/** Longer than any run, because no session may expire unexpectedly during a comparison. */
+/**
+ * The default session timeout. It is longer than any run, because no session may expire unexpectedly during a
+ * comparison.
+ */
 const longTimeOutMs = 60_000;
 
 class Slot {
@@ -18,9 +21,10 @@ class Slot {
 }
 
 /**
- * @typedef {object} Operation
+ * @typedef {object} Operation One step of a differential test.
  * @property {"call" | "burst" | "bytes" | "connect" | "drop" | "expire" | "deleted"} kind
- * @property {number} slot which of the sessions
+ * @property {number} slot the number of the simulated client that performs the step. Each has its own connection and
+ *   session.
  */
 export class Executor {
   #port;
@@ -153,9 +157,8 @@ export class Executor {
     }
     const { sessionId, passwd } = this.#credentials(slot, how);
     const otherConnections = sessionId === 0n ? [] : this.#openConnections(sessionId);
-    // Apache closes a session's existing connection even if the new connection has the wrong password. Close it first,
-    // so
-    // that both servers behave the same.
+    // Apache closes a session's existing connection even if the new connection has the wrong password. Close the
+    // existing connection first, so that both servers behave the same.
     for (const other of how.passwd === undefined || how.passwd === "right" ? [] : otherConnections.splice(0)) {
       await other.connection.drop();
       seen.push(...this.#take(other.number));

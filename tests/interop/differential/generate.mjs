@@ -9,7 +9,7 @@ const slots = 5;
 
 // ---- Request fields. `options.quota` is false where the subtree with a quota must not be touched.
 
-/** Invalid text in a quota node crashes Apache, so those nodes always get valid data. */
+/** Returns a path with random data. Quota nodes always get valid data, because invalid text in them crashes Apache. */
 function pathAndData(random, path) {
   if (typeof path !== "string" || !/zookeeper_(limits|stats)/.test(path)) return { path, data: values.data(random) };
   return { path, data: random.pick(values.limits) };
@@ -36,13 +36,19 @@ const createFlags = (random) =>
   ]);
 
 const create = (random, options) => createFields(random, options, createFlags(random));
-/** Apache treats an in-flight container with ephemeral flags as an ephemeral node, so bursts avoid that combination. */
+/**
+ * Generates the fields of a createContainer. Pipelined requests never use ephemeral flags, because Apache treats such a
+ * container as an ephemeral node while it is in flight.
+ */
 function createContainer(random, options) {
   const flags = random.chance(0.8) ? 4 : createFlags(random);
   return createFields(random, options, options?.quota === false && (flags === 1 || flags === 3) ? 4 : flags);
 }
 
-/** A negative TTL combined with non-TTL flags crashes Apache, so that combination is avoided. */
+/**
+ * Generates the fields of a createTTL. It never combines a negative TTL with non-TTL flags, because that crashes
+ * Apache.
+ */
 function createTTL(random, options) {
   const fields = createFields(random, options, random.chance(0.85) ? random.pick([5, 6]) : createFlags(random));
   const ttl = values.ttl(random);
@@ -55,7 +61,7 @@ const setData = (random, options) => ({
   version: values.version(random),
 });
 
-/** The root keeps its open ACL, so that the other operations remain possible. */
+/** Generates the fields of a setACL. It never changes the root's ACL, so that the other operations remain possible. */
 function setACL(random, options) {
   const fields = { path: values.anyPath(random, options), acl: values.acl(random), version: values.version(random) };
   return fields.path === "/" || fields.path === "" ? { ...fields, path: "/a" } : fields;
@@ -142,7 +148,10 @@ const multiRead = (random) => ({
   }),
 });
 
-/** Watch requests avoid null paths. Apache either accepts them or fails midway, and no client sends them. */
+/**
+ * Path options for watch requests, which never use null paths. Apache either accepts those or fails midway, and no
+ * client sends them.
+ */
 const noNull = { nulls: false };
 const somePaths = (random) => random.list(random.int(0, 4), () => values.anyPath(random, noNull));
 const setWatches = (random) => ({

@@ -10,7 +10,7 @@ import { In } from "../lib/jute.mjs";
 import { readWatcherEvent, responses } from "../lib/records.mjs";
 import { passwordOf } from "./password.mjs";
 
-/** Keeps invalid UTF-8 distinguishable from replacement characters. */
+/** A reader that returns invalid UTF-8 as hex, so that it stays distinguishable from replacement characters. */
 class StrictUtf8Reader extends In {
   string() {
     const bytes = this.buffer();

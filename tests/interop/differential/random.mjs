@@ -6,7 +6,7 @@ export class SeededRandom {
     this.#state = (Math.imul(seed, 0x9e3779b1) ^ 0x5bd1e995) >>> 0;
   }
 
-  /** 0 <= value < 1 */
+  /** Returns a random number from 0 (inclusive) to 1 (exclusive). */
   next() {
     this.#state = (this.#state + 0x6d2b79f5) >>> 0;
     let t = this.#state;

@@ -6,7 +6,10 @@ import { RawClient } from "../lib/raw-client.mjs";
 
 const DIGEST_INTERVAL = 128;
 
-/** Each server creates this node locally with its own timestamps, so only the data is compared. */
+/**
+ * The path of the membership node. Each server creates it locally with its own timestamps, so only its data is
+ * compared.
+ */
 const configPath = "/zookeeper/config";
 
 /** Resolves when all members have caught up with the server at `port`. */

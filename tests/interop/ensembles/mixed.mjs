@@ -123,7 +123,10 @@ const behindFollowers = (kind) => ({
   },
 });
 
-/** Each server announces two addresses when it connects for an election, and accepts connections on both. */
+/**
+ * Tests multiAddress: each server announces two addresses when it connects for an election, and accepts connections on
+ * both.
+ */
 const severalAddresses = {
   title: title("two addresses per server"),
   isLong: true,

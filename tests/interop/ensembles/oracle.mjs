@@ -1,4 +1,5 @@
-// One Vivarium and one Apache server, with an oracle that lets either continue alone when the other is down.
+// Tests an ensemble of one Vivarium and one Apache server with an oracle: the file named by `oraclePath`, which decides
+// whether a server may continue alone when the other is down.
 
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";

@@ -7,7 +7,9 @@ import { EnsembleScenario } from "./scenario.mjs";
 
 const kinds = ["vivarium", "vivarium", "apache"];
 const sids = [1, 2, 3];
-/** A silent peer is detected within one second, and an unreachable new leader is abandoned within four. */
+/**
+ * Short timeouts: a silent peer is detected within one second, and an unreachable new leader is abandoned within four.
+ */
 const config = { tickTime: 250, syncLimit: 4, initLimit: 16, clientPortAddress: "0.0.0.0" };
 
 const forEachFollower = (action) => (net, leader, others) =>

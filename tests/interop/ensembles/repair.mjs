@@ -59,7 +59,10 @@ const underLoad = {
   },
 };
 
-/** No client runs, because its session might not outlast the time without a quorum. */
+/**
+ * Tests that a member under repair does not count toward a quorum. No client runs, because its session might expire
+ * while there is no quorum.
+ */
 const withoutQuorum = {
   title: "mixed: repair under an Apache leader that is missing a quorum",
   async run(options) {

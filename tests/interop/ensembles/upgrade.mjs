@@ -1,6 +1,6 @@
 // Tests the cluster ID across versions, under load. One test upgrades from the last Vivarium commit without cluster
-// IDs.
-// The other migrates to Apache and back. No member may be rejected, and the ensemble must end with one confirmed ID.
+// IDs. The other migrates to Apache and back. No member may be rejected, and the ensemble must end with one confirmed
+// ID.
 
 import { execFileSync } from "node:child_process";
 import { existsSync, mkdirSync, readdirSync, rmSync, symlinkSync, writeFileSync } from "node:fs";

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { must, needPrograms, which } from "./command.mjs";
 import { cached, interopDir } from "./paths.mjs";
 
-/** Without these flags, Chromium keeps trying to reach Google's servers. */
+/** Chromium's command-line flags. Without them, it keeps trying to reach Google's servers. */
 const quietFlags = [
   "--disable-gpu",
   "--disable-background-networking",

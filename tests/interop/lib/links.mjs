@@ -124,7 +124,7 @@ export class Links {
     source.on("end", () => accept(null));
     source.on("error", () => {});
     source.on("close", () => {
-      // Buffered traffic may still be delivered, so the other side stays open until then.
+      // Buffered traffic may still be delivered, so the other side stays open until `release` or `cut` is called.
       if (this.#held.has(`${from} ${to}`)) return;
       this.#wires.delete(wire);
       target.destroySoon();

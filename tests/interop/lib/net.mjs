@@ -13,7 +13,8 @@ export async function freePort() {
 }
 
 /**
- * Recently returned ports. The OS can offer an unbound port twice: among 30 ports, that happens in about 5% of runs.
+ * Recently returned ports, which `freePort` skips. The operating system can offer the same unbound port twice: among 30
+ * ports, that happens in about 5% of runs.
  */
 const recentPorts = [];
 const REMEMBERED_PORTS = 1000;

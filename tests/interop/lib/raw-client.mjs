@@ -78,8 +78,9 @@ export class RawClient {
   }
 
   /**
-   * Sends one request and resolves with its reply, whatever its error code; rejects if the connection ends first.
-   * @param {string | number} name an op name of `records.mjs`, or a bare code with `raw` as its body
+   * Sends one request and resolves with its reply, whatever its error code. Rejects if the connection closes first.
+   * @param {string | number} name an operation name from `records.mjs`, or a numeric op code whose body is the `raw`
+   *   option
    * @returns {Promise<Reply>}
    */
   call(name, fields = {}, { xid = specialXids[name] ?? ++this.#lastXid, raw } = {}) {

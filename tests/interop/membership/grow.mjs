@@ -51,7 +51,7 @@ async function waitForVoters(ensemble, voters) {
   });
 }
 
-/** This step runs only with `--long`. */
+/** The title of the step that runs only with `--long`. */
 const moveLeaderStep = "vivarium member transfers leadership";
 
 /**

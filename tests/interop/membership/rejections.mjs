@@ -71,7 +71,7 @@ async function errorCodesOf(kind, { servers, standaloneEnabled }) {
       [superUser, noOpRequests],
     ]) {
       for (const request of list) {
-        // A successful reconfig can trigger an election.
+        // Retry the connection, because the previous reconfig may have triggered an election.
         const client = await until("a session", () => RawClient.connect({ port, timeOut: 10_000 }));
         if (user) await client.request("auth", { scheme: "digest", auth: user });
         const reply = await client.call("reconfig", request).catch(() => ({ err: "a closed connection" }));

@@ -17,7 +17,10 @@ const rules = join(repoDir, "examples", "monitoring", "alerts.yml");
 const dashboard = join(repoDir, "examples", "monitoring", "grafana.json");
 const needPrometheus = () => needPrograms(["prometheus", "promtool"], ["prometheus"]);
 
-/** For each alert, the series that fire only that alert, as `start+increase per minute`. */
+/**
+ * For each alert, the input time series that make only that alert fire. Values use promtool's notation:
+ * `start+increase` per minute.
+ */
 const alertInputs = {
   Down: { 'up{job="zookeeper"}': "0+0" },
   WithoutLeader: { quorum_size: "3+0" },

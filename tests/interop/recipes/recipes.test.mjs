@@ -91,7 +91,10 @@ async function assertExclusion(first, second) {
 /** The group and discovery recipes that each format supports. */
 const groupRecipes = { curator: ["member", "service"], kazoo: ["member"], go: [] };
 
-/** Vivarium registers as "ours" and the partner as "theirs". Each side must see both. */
+/**
+ * Checks that Vivarium (registered as "ours") and the other library (registered as "theirs") both see both
+ * registrations.
+ */
 async function assertMutuallyVisible(recipe, { format, partner, zk }) {
   const path = `/${format}/${recipe}`;
   const group = new recipes.Group(zk, path, { format });

@@ -1,4 +1,5 @@
-// Passes values between Vivarium and a partner through shared queues and counters, in both directions.
+// Passes values in both directions between Vivarium's recipes and a partner process (Curator or kazoo), through shared
+// queues and counters.
 
 import assert from "node:assert/strict";
 import { step } from "../lib/suite.mjs";

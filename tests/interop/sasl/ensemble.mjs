@@ -13,7 +13,7 @@ const digestModule = "org.apache.zookeeper.server.auth.DigestLoginModule require
 const passwords = (secret) => `QuorumServer { ${digestModule} user_zk="secret"; };
 QuorumLearner { ${digestModule} username="zk" password="${secret}"; };`;
 
-/** The servers are configured by IP address, so the principal uses the address too. */
+/** The servers' Kerberos principal. It contains an IP address, because the servers are configured by IP address. */
 const principal = "zkquorum/127.0.0.1";
 const tickets = (keyTab) =>
   ["QuorumServer", "QuorumLearner"]

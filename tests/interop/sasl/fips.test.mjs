@@ -35,8 +35,8 @@ async function assertClientAdvice({ dir, properties }, extraProperties) {
 }
 
 /**
- * The server with the higher ID opens the election connection, so the ID of the Vivarium server decides which direction
- * is tested.
+ * Checks that a Vivarium server logs the advice to disable FIPS mode. The server with the higher ID opens the election
+ * connection, so `vivariumSid` decides which direction is tested.
  */
 async function assertServerAdvice({ dir, properties }, vivariumSid) {
   const config = {
@@ -61,13 +61,16 @@ async function assertServerAdvice({ dir, properties }, vivariumSid) {
 }
 
 const checks = {
-  "the client names the setting": (setup) => assertClientAdvice(setup, {}),
-  "the client names the setting when SASL is required": (setup) =>
+  "the client's error suggests zookeeper.fips-mode=false when Apache rejects DIGEST-MD5": (setup) =>
+    assertClientAdvice(setup, {}),
+  "the client's error suggests zookeeper.fips-mode=false when Apache requires SASL": (setup) =>
     assertClientAdvice(setup, { "zookeeper.sessionRequireClientSASLAuth": true }),
-  "the client names the setting when failed logins are allowed": (setup) =>
+  "the client's error suggests zookeeper.fips-mode=false when Apache allows failed logins": (setup) =>
     assertClientAdvice(setup, { "zookeeper.allowSaslFailedClients": true }),
-  "the server names the setting when it connects to Apache": (setup) => assertServerAdvice(setup, 2),
-  "the server names the setting when Apache connects to it": (setup) => assertServerAdvice(setup, 1),
+  "the server's log suggests zookeeper.fips-mode=false when it connects to Apache": (setup) =>
+    assertServerAdvice(setup, 2),
+  "the server's log suggests zookeeper.fips-mode=false when Apache connects to it": (setup) =>
+    assertServerAdvice(setup, 1),
 };
 
 for (const [title, action] of Object.entries(checks)) {

@@ -29,9 +29,9 @@ function configurations({ clientKeyTab, serverKeyTab, oldKeyTab, tokens }) {
     {
       jaas: users,
       logins: [
-        { title: "a password", login: bob, expected: "sasl:bob" },
-        { title: "a wrong password", login: { ...bob, password: "Bob's secret" }, expected: "refused" },
-        { title: "an unknown user", login: { ...bob, user: "eve" }, expected: "refused" },
+        { title: "a correct password is accepted", login: bob, expected: "sasl:bob" },
+        { title: "a wrong password is rejected", login: { ...bob, password: "Bob's secret" }, expected: "refused" },
+        { title: "an unknown user is rejected", login: { ...bob, user: "eve" }, expected: "refused" },
         {
           title: "SCRAM-SHA-256",
           login: { ...bob, mechanism: "SCRAM-SHA-256" },
@@ -43,7 +43,13 @@ function configurations({ clientKeyTab, serverKeyTab, oldKeyTab, tokens }) {
     {
       jaas: users,
       properties: { "zookeeper.sessionRequireClientSASLAuth": true },
-      logins: [{ title: "no credentials when SASL is required", login: undefined, expected: "refused" }],
+      logins: [
+        {
+          title: "a client without credentials is rejected when SASL is required",
+          login: undefined,
+          expected: "refused",
+        },
+      ],
     },
     {
       jaas: kerberos(serverKeyTab),
@@ -51,7 +57,9 @@ function configurations({ clientKeyTab, serverKeyTab, oldKeyTab, tokens }) {
     },
     {
       jaas: kerberos(oldKeyTab),
-      logins: [{ title: "Kerberos, with a ticket that the server cannot read", login: ticket, expected: "refused" }],
+      logins: [
+        { title: "a Kerberos ticket that the server cannot decrypt is rejected", login: ticket, expected: "refused" },
+      ],
     },
     {
       jaas: kerberos(serverKeyTab),
@@ -59,16 +67,22 @@ function configurations({ clientKeyTab, serverKeyTab, oldKeyTab, tokens }) {
         "zookeeper.kerberos.removeRealmFromPrincipal": true,
         "zookeeper.security.auth_to_local": "RULE:[1:$1]s/b/p/g",
       },
-      logins: [{ title: "Kerberos with auth_to_local rules", login: ticket, expected: "sasl:pop" }],
+      logins: [
+        { title: "auth_to_local rules map the Kerberos principal to a user name", login: ticket, expected: "sasl:pop" },
+      ],
     },
     {
       jaas: users,
       properties: tokens.settings,
       only: "vivarium",
       logins: [
-        { title: "a bearer token", login: { token: tokens.good }, expected: "token:bob" },
-        { title: "an expired token", login: { token: tokens.expired }, expected: "refused" },
-        { title: "a token of another issuer", login: { token: tokens.forged }, expected: "refused" },
+        { title: "a valid bearer token is accepted", login: { token: tokens.good }, expected: "token:bob" },
+        { title: "an expired token is rejected", login: { token: tokens.expired }, expected: "refused" },
+        {
+          title: "a token signed with an unknown key is rejected",
+          login: { token: tokens.forged },
+          expected: "refused",
+        },
       ],
     },
   ];

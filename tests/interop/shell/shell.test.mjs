@@ -13,7 +13,10 @@ import { everythingProperties } from "../lib/write-everything.mjs";
 import { runBothShells } from "./zk-shell.mjs";
 import { lines } from "./zkcli-lines.mjs";
 
-/** Commands typed after each line. Their output separates the results on stdout and stderr. */
+/**
+ * Marker commands that are typed after each line. Their output shows where each line's result ends on stdout and
+ * stderr.
+ */
 const MARK = {
   typed: "printwatches\nstat /no-such-mark\n",
   out: "printwatches is ",

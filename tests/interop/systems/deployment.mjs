@@ -9,7 +9,7 @@ import { ServerProcess } from "../lib/server-process.mjs";
  * against Apache.
  */
 export const SESSION_MS = 10_000;
-/** Generous, because several JVMs may start at once on two busy cores. */
+/** The time limit for each wait. It is generous, because several JVMs may start at once on two busy cores. */
 export const TIMEOUT_MS = 300_000;
 const RETRY_MS = 1500;
 /** Exit codes of a process that the test stopped or killed. */

@@ -29,7 +29,7 @@ export const hbase = {
 
 function siteXml({ dir, zookeeper }) {
   const ofRole = (role) => ({
-    // HBase substitutes a system property of each process.
+    // HBase replaces the placeholder with the system property `own.port`, which is set separately for each process.
     [`hbase.${role}.port`]: `\${own.port}`,
     [`hbase.${role}.info.port`]: -1,
     [`hbase.${role}.hostname`]: "localhost",
@@ -61,7 +61,7 @@ function siteXml({ dir, zookeeper }) {
 class Servers {
   presence = "/hbase/rs";
   #deployment;
-  /** The first two ports belong to the masters. */
+  /** The RPC ports of the four processes: first the two masters, then the two region servers. */
   #ports;
   #call;
 
@@ -114,7 +114,7 @@ class Servers {
   }
 
   async #kill(port) {
-    // On a local file system, HBase's write-ahead log does not survive a kill.
+    // Flush first, because on a local file system HBase's write-ahead log does not survive a kill.
     await this.#call("flush");
     await this.#deployment.kill(`server${port}`);
   }

@@ -84,7 +84,10 @@ function parseNames(option, optionValue, choices) {
   return names;
 }
 
-/** @returns whether all passed */
+/**
+ * Runs the selected systems and scenarios, and prints the results table.
+ * @returns whether all scenarios passed
+ */
 export async function runSystems(options) {
   const list = parseNames("only", options.only, systems).map((name) => systems[name]);
   const [side] = parseNames("against", options.against, sides);

@@ -32,8 +32,9 @@ export class Jvm {
   #options;
 
   /**
-   * @param {{program: string, artifacts: string[], without?: string[], flags?: string[]}} options `program` is a class
-   *   in java/
+   * @param {{program: string, artifacts: string[], without?: string[], flags?: string[]}} options `program` names a
+   *   class in the java/ folder, `artifacts` are Maven coordinates, `without` lists artifact IDs to exclude, and
+   *   `flags` are JVM options.
    */
   constructor(options) {
     this.#options = options;
@@ -70,7 +71,10 @@ export class Jvm {
     writeFileSync(stamp, input);
   }
 
-  /** @param {string[]} mainArgs the main class and its arguments. The deployment's directory is on the class path. */
+  /**
+   * Returns the command line of a Java process, with the deployment's directory on the class path.
+   * @param {string[]} mainArgs the main class and its arguments
+   */
   command(deployment, mainArgs, properties = {}) {
     const all = { "org.slf4j.simpleLogger.showDateTime": true, "java.io.tmpdir": deployment.dir, ...properties };
     if (deployment.isSecure) Object.assign(all, clientProperties(deployment.dir));

@@ -129,7 +129,7 @@ class Brokers {
     await deployment.eventually("partitions are added", () => this.assertHealthy());
     await deployment.check("a quota is set", async () => assert.match(await call("limit", "bob", 12345), /12345/));
     await call("configureBrokers", "message.max.bytes", 2_000_000);
-    await deployment.eventually("a default reaches both brokers", async () => {
+    await deployment.eventually("a changed cluster-wide default setting reaches both brokers", async () => {
       for (const id of [0, 1]) assert.equal(await call("settingOf", id, "message.max.bytes"), "2000000");
     });
     await call("configureDirectly", "users", "alice", "SCRAM-SHA-256=[password=right]");

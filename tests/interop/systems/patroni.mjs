@@ -10,7 +10,7 @@ import { freePorts, TIMEOUT_MS } from "./deployment.mjs";
 const version = "3.0.2";
 const BIN = "/usr/lib/postgresql/15/bin";
 const SCOPE = "/service/shop";
-/** PostgreSQL refuses to run as root. */
+/** A command prefix that switches to the postgres user if needed, because PostgreSQL refuses to run as root. */
 const AS_USER =
   process.getuid() === 0 ? ["setpriv", "--reuid=postgres", "--regid=postgres", "--clear-groups", "--reset-env"] : [];
 
@@ -84,12 +84,15 @@ class Databases {
   }
 
   #start(node) {
-    // JSON is valid YAML.
+    // Patroni reads YAML, and JSON is valid YAML.
     const file = this.#deployment.file(`${node.name}.yml`, JSON.stringify(settingsOf(this.#deployment, node)));
     this.#deployment.start(node.name, [...AS_USER, "env", "-C", this.#deployment.dir, "patroni", file]);
   }
 
-  /** PostgreSQL outlives a killed Patroni. SIGQUIT stops it and its children without a clean shutdown. */
+  /**
+   * Stops a node's PostgreSQL, which keeps running after Patroni is killed. SIGQUIT stops it and its child processes
+   * without a clean shutdown.
+   */
   #killPostgres({ name }) {
     try {
       const pid = Number.parseInt(readFileSync(join(this.#deployment.dir, name, "postmaster.pid"), "utf8"), 10);

@@ -9,7 +9,7 @@ const version = "4.0.6";
 const jvm = new Jvm({
   program: "Metadata",
   artifacts: [`org.apache.pulsar:pulsar-metadata:${version}`],
-  // Dependencies of the other metadata backends.
+  // Exclude the dependencies that only the other metadata backends need.
   without: ["jetcd-core-shaded", "rocksdbjni", "grpc-netty-shaded"],
 });
 
@@ -73,10 +73,10 @@ class Stores {
         assert.equal(await secondBroker.call("cached", "/policy"), value),
       );
     }
-    await deployment.check("an old version is refused", () =>
+    await deployment.check("a write with an outdated version is rejected", () =>
       assert.rejects(firstBroker.call("putAtVersion", "/policy", 0), /BadVersion/),
     );
-    await deployment.check("a lock has one owner", () =>
+    await deployment.check("the second broker cannot acquire a lock that the first broker holds", () =>
       assert.rejects(secondBroker.call("lock", "/brokers/0"), /LockBusy/),
     );
     await deployment.check("a counter returns unique numbers", async () =>

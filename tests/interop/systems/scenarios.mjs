@@ -67,7 +67,8 @@ export class Workload {
       while (!isDone) await this.#write().then(() => sleep(BETWEEN_ROUNDS_MS));
     };
     await this.#deployment.check(title, async () => {
-      // Wait for both, so that neither starts a process after the deployment has been torn down.
+      // Wait for both the writer and the action, so that neither starts a process after the deployment has been torn
+      // down.
       const outcomes = await Promise.allSettled([writing(), action().finally(() => (isDone = true))]);
       for (const { reason } of outcomes) assert.ifError(reason);
     });
@@ -75,9 +76,8 @@ export class Workload {
   }
 
   /**
-   * Runs `during` for each event and checks that no session was lost. A system would recover from a lost session, but
-   * only
-   * after downtime.
+   * Keeps writing during each of the disruptive `events`, and checks that no session was lost. A system would recover
+   * from a lost session, but only after downtime.
    */
   async assertSessionsSurvive(events) {
     const { presence } = this.#cluster;

@@ -3,7 +3,10 @@
 
 export const columns = { apache: "Apache 3.9, three", one: "Vivarium, one", three: "Vivarium, three" };
 
-/** `runs` lists the scenarios in order, each with the table column that gets its result. */
+/**
+ * The server configurations to test. `runs` lists the scenarios in order, each with the table column that shows its
+ * result.
+ */
 export const setups = [
   { kind: "vivarium", servers: 1, runs: { lifecycle: "one", crashes: "one" } },
   { kind: "vivarium", servers: 3, runs: { lifecycle: "three", crashes: "three", membership: "three" } },

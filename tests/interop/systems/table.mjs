@@ -9,7 +9,10 @@ import { columns, setups } from "./setups.mjs";
 
 /** @typedef {Record<string, {passed: number, failure?: string, date: string}>} Results by `keyOf` */
 
-/** The key includes the system's version, so that results for an old version are not shown for a new one. */
+/**
+ * Returns the key of one table cell. It includes the system's version, so that results for an old version are not shown
+ * for a new one.
+ */
 export const keyOf = ({ name, version }, scenario, column) => `${name} ${version} ${scenario} ${column}`;
 
 /** @param {Results} results */

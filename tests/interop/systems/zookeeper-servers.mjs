@@ -66,7 +66,7 @@ export class ZooKeeperServers {
     for (const { isRunning, sid } of this.#members) assert.ok(isRunning, `ZooKeeper server ${sid} exited unexpectedly`);
   }
 
-  /** Calls `use` with a synced superuser session. */
+  /** Opens a superuser session, calls `sync` so that reads are up to date, and passes the client to `use`. */
   async withSession(use) {
     const hosts = this.#members.map(({ port }) => `127.0.0.1:${port}`).join();
     const login = this.#security?.sasl ? { sasl: { ...LOGIN, mechanism: "DIGEST-MD5" } } : {};

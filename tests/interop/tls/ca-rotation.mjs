@@ -1,4 +1,5 @@
-// Tests the CA rotation in docs/tls.md on a mixed ensemble under load. It must need no restart and no election.
+// Tests the CA rotation procedure from docs/tls.md under load, on an ensemble of Apache and Vivarium servers. The
+// rotation must need no restart and cause no election.
 
 import assert from "node:assert/strict";
 import { once } from "node:events";

@@ -63,7 +63,8 @@ export class CertificateAuthority {
   }
 
   /**
-   * OpenSSL creates the responses, but Node.js serves them, because OpenSSL's server cannot be bound to loopback only.
+   * Starts an OCSP responder. OpenSSL creates the responses, but Node.js serves them, because OpenSSL's server cannot
+   * be bound to loopback only.
    */
   async startResponder() {
     const server = createServer(async (request, response) => {

@@ -36,7 +36,7 @@ const zkCli = {
       if (!shell.text.includes("Created")) return "anonymous";
       await shell.type(`getAcl ${path}`, OWNER);
       const [, scheme, id] = OWNER.exec(shell.text);
-      // zkCli separates ACL entries with commas, so it percent-encodes the commas in a name.
+      // zkCli separates ACL entries with commas, so it percent-encodes the commas in a distinguished name.
       return `${scheme}:${decodeURIComponent(id)}`;
     } finally {
       shell.kill();

@@ -9,7 +9,10 @@ import { temporaryDir } from "../lib/suite.mjs";
 import { CertificateAuthority } from "./certificate-authority.mjs";
 import { NETTY } from "./stores.mjs";
 
-/** OpenSSL offers weak versions and cipher suites only at security level 0. */
+/**
+ * Returns the s_client flags for a TLS version and cipher suites. They set security level 0, because OpenSSL offers
+ * weak versions and suites only at that level.
+ */
 const weak = (version, suites) => [version, "-cipher", `${suites}:@SECLEVEL=0`];
 
 async function probesOf(authority, responderUrl) {
@@ -19,19 +22,38 @@ async function probesOf(authority, responderUrl) {
   const expired = await authority.issue("expired", { responderUrl, isExpired: true });
   const unreachable = await authority.issue("unreachable", { responderUrl: `http://127.0.0.1:${await freePort()}/` });
   return [
-    { title: "TLS 1.3, good by OCSP", certificate: good, flags: ["-tls1_3"], expected: "served" },
-    { title: "revoked by OCSP", certificate: revoked, expected: "refused" },
-    { title: "unreachable OCSP responder", certificate: unreachable, expected: "refused" },
     {
-      title: "no OCSP responder in the certificate",
+      title: "TLS 1.3 with a certificate that OCSP reports as good is accepted",
+      certificate: good,
+      flags: ["-tls1_3"],
+      expected: "served",
+    },
+    { title: "a certificate that OCSP reports as revoked is rejected", certificate: revoked, expected: "refused" },
+    {
+      title: "a certificate whose OCSP responder is unreachable is rejected",
+      certificate: unreachable,
+      expected: "refused",
+    },
+    {
+      title: "a certificate that names no OCSP responder is rejected",
       certificate: await authority.issue("silent"),
       expected: "refused",
     },
     { title: "expired", certificate: expired, expected: "refused" },
     { title: "TLS 1.1", certificate: good, flags: weak("-tls1_1", "ALL"), expected: "refused" },
     { title: "TLS 1.0", certificate: good, flags: weak("-tls1", "ALL"), expected: "refused" },
-    { title: "no encryption", certificate: good, flags: weak("-tls1_2", "eNULL"), expected: "refused" },
-    { title: "an anonymous server", certificate: good, flags: weak("-tls1_2", "aNULL"), expected: "refused" },
+    {
+      title: "cipher suites without encryption are rejected",
+      certificate: good,
+      flags: weak("-tls1_2", "eNULL"),
+      expected: "refused",
+    },
+    {
+      title: "cipher suites without server authentication are rejected",
+      certificate: good,
+      flags: weak("-tls1_2", "aNULL"),
+      expected: "refused",
+    },
     { title: "TLS 1.2", certificate: good, flags: weak("-tls1_2", "ALL"), expected: "served" },
   ];
 }

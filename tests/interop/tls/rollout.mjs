@@ -12,7 +12,10 @@ const rounds = {
   "servers accept only plaintext": {},
 };
 
-/** The stores are configured from the start. They have no effect until TLS is enabled. */
+/**
+ * The key store and trust store settings, which the servers have from the start. They have no effect until TLS is
+ * enabled.
+ */
 const stores = storeSettings("ssl.quorum.", { keyStore: testdata("server.p12"), trustStore: testdata("trust.jks") });
 
 export const tlsRollout = {

@@ -26,7 +26,11 @@ const configurations = ({ bob, untrusted }) => [
   {
     format: "jks",
     cases: [
-      { title: "JKS: a certificate is the identity", certificate: bob, expected: BOB },
+      {
+        title: "JKS: the subject of the client certificate becomes the client's x509 identity",
+        certificate: bob,
+        expected: BOB,
+      },
       { title: "JKS: a missing client certificate is rejected", certificate: undefined, expected: "refused" },
       { title: "JKS: an untrusted certificate is rejected", certificate: untrusted, expected: "refused" },
     ],

@@ -10,7 +10,7 @@ const options = { logLevel: "off" };
 const shell = new Shell("java", await javaArgs("org.apache.zookeeper.ZooKeeperMain", ["-server", address], options));
 const prompt = /CONNECTED\) \d+\] $/;
 
-/** A check that types `[command, expected output]` pairs. */
+/** Runs a check that types each command of the `[command, expected output]` pairs and waits for its output. */
 const checkCommands = (name, pairs) =>
   checks.check(name, async () => {
     for (const [command, expected] of pairs) await shell.type(command, expected);

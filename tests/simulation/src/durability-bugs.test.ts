@@ -20,7 +20,7 @@ interface Bug {
 
 const bugs: readonly Bug[] = [
   {
-    title: "memory of log entries is reused while a reconfig holds them back",
+    title: "the memory of log entries is reused while they still wait for a reconfig to be stored",
     edits: [
       {
         file: "ensemble/release-watermark.ts",
@@ -62,7 +62,7 @@ const bugs: readonly Bug[] = [
     isSuitable: ({ servers }) => servers > 1,
   },
   {
-    title: "a restore to a zxid continues to the end of the backup",
+    title: "a restore ignores the requested zxid and continues to the end of the backup",
     edits: [
       {
         file: "backup/restore-point.ts",

@@ -38,7 +38,8 @@ const cases: readonly Case[] = [
     disabledRules: ["syncJoinsCommittedLog"],
     from: 7777,
     options: { servers: 5, runSize: "short", members: "fixed" },
-    // A learner that has caught up must become leader without a restart, while another one is still behind.
+    // The bug needs a learner that catches up and then becomes leader without a restart, while another learner is still
+    // behind.
     isSuitable: ({ knobs, faults, chaosMs, pace, thinkMs, tickTimeMs }) =>
       knobs.commitLogCount === undefined &&
       faults.isolation === 500 &&

@@ -33,7 +33,8 @@ test("the fault option injects only that kind of fault, and appears in the repla
 });
 
 for (const { bug, ...options } of REGRESSION_SEEDS) {
-  test(`seed ${options.seed} with ${options.servers} servers, which found: ${bug}`, () => assertPasses(options));
+  test(`regression seed ${options.seed} passes with ${options.servers} servers (original bug: ${bug})`, () =>
+    assertPasses(options));
 }
 
 test("detects a server that acknowledges writes before they are durable", async () => {
@@ -47,6 +48,6 @@ test("detects a server that acknowledges writes before they are durable", async 
   assert.ok(rules.has(rule), [...rules].join(", "));
 });
 
-test("twenty more seeds", async () => {
+test("seeds 100 to 119 violate no guarantee with 1, 3 or 5 servers", async () => {
   for (let seed = 100; seed < 120; seed++) await assertPasses({ seed, servers: [1, 1, 3, 5][seed % 4] ?? 1 });
 });

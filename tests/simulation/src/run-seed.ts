@@ -44,15 +44,15 @@ import type { Workload, WorkloadChoice, WorkloadClient, WorkloadOptions } from "
 
 export interface SeedOptions {
   seed: number;
-  /** Default 1. */
+  /** The number of voting servers. Default: 1. */
   servers?: number;
-  /** Default: mixed. */
+  /** Whether the run is long or short. Default: "mixed", which lets the seed choose. */
   runSize?: RunSizeChoice;
   /** What the clients do. Default: calls. */
   workload?: WorkloadChoice;
-  /** Default: mixed. */
+  /** Whether the membership changes during the run. Default: "mixed", which lets the seed choose. */
   members?: MembersChoice;
-  /** Default: none. */
+  /** The failure detectors that servers and clients use. Default: "none". */
   detectors?: DetectorsChoice;
   /** Program faults to enable regardless of the seed. */
   forcedFaults?: readonly ProgramFault[];
@@ -62,7 +62,7 @@ export interface SeedOptions {
   config?: readonly string[];
   /** Protocol rules to switch off, which must cause a violation in some seed. */
   rules?: Partial<Rules>;
-  /** Gets every line of the trace as it happens. */
+  /** Called with each trace line as it is added. */
   print?: (line: string) => void;
 }
 
@@ -75,11 +75,11 @@ export interface SeedReport {
   readonly members: MembersChoice;
   readonly fault?: FaultKind;
   readonly detectors: DetectorsChoice;
-  /** Null if the run passed. */
+  /** The first violation, or null if the run passed. */
   readonly violation: Violation | null;
   /** The stack trace if simulated code threw, otherwise empty. */
   readonly stack: string;
-  /** Equal seeds give equal hashes. */
+  /** The hash of the trace. Runs with the same seed and options have the same hash. */
   readonly hash: string;
   readonly simulatedMs: number;
   readonly events: number;
@@ -90,15 +90,21 @@ export interface SeedReport {
   readonly trace: readonly TraceLine[];
 }
 
-/** Long enough for a server to lose its leader, time out in the election, and start serving read-only clients. */
+/**
+ * How long one server is left without a quorum. This is long enough for it to lose its leader, time out in the
+ * election, and start serving read-only clients.
+ */
 const QUORUM_LOSS_MS = 6000;
 const CLEAN_STOP_SHARE = 1 / 3;
 const BACKUP_RETRY_MS = 500;
-/** An average run has 10,000 events, and a long one some 100,000. */
+/**
+ * The event limit of a run, which detects infinite loops. An average run has 10,000 events, and a long one about
+ * 100,000.
+ */
 const MAX_EVENTS = 2_000_000;
 const PREPARE_MS = 60_000;
 const SLOWEST_MS = 9000;
-/** After many failed elections, servers resend their votes only once a minute. */
+/** The time allowed for an election. After many failed elections, servers resend their votes only once a minute. */
 const ELECTION_MS = 120_000;
 /**
  * After the faults end, every client must get its replies within this time, including restarts, backoff, elections and
@@ -380,8 +386,8 @@ class SeedRun {
   }
 
   /**
-   * An operator restores an early copy of one data directory. The other servers are synced and must bring that server
-   * up to date.
+   * Simulates an operator who restores an early copy of one server's data directory. The other servers must bring that
+   * server up to date.
    */
   async #restoreOldDataDirectory({ server, files }: { server: ServerNode; files: DataFiles }): Promise<void> {
     this.#sim.trace.add("-", "phase", `${server.name} is reset to an early copy of its data directory`);
@@ -394,8 +400,9 @@ class SeedRun {
   }
 
   /**
-   * An operator empties all data directories but one, which starts a new history. Its writes must survive when the last
-   * server returns with the old data. That server must not serve until its directory is emptied too.
+   * Simulates an operator who empties all data directories but one. The emptied servers start a new history, whose
+   * writes must survive when the remaining server returns with the old data. That server must not serve until its
+   * directory is emptied too.
    */
   async #wipeAllButOne(): Promise<void> {
     const rng = this.#sim.rng("mistake");

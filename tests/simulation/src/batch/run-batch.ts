@@ -12,17 +12,17 @@ export interface BatchOptions {
   count: number;
   /** Ensemble sizes, assigned to the seeds round-robin. */
   servers: readonly number[];
-  /** Default: mixed. */
+  /** Whether runs are long or short. Default: "mixed", which lets each seed choose. */
   runSize?: RunSizeChoice;
-  /** Default: calls. */
+  /** Whether clients make plain API calls or use recipes. Default: "calls". */
   workload?: WorkloadChoice;
-  /** Default: mixed. */
+  /** Whether the membership changes during a run. Default: "mixed", which lets each seed choose. */
   members?: MembersChoice;
-  /** Default: none. */
+  /** The failure detectors that servers and clients use. Default: "none". */
   detectors?: DetectorsChoice;
-  /** Default: one per core. */
+  /** The number of worker processes. Default: one per core. */
   workers?: number;
-  /** No more seeds are started after this time. */
+  /** The time limit of the batch. No more seeds are started after it. */
   limitSeconds?: number;
   /** If true, no more seeds are started after the first violation. */
   stopAtFailure?: boolean;
@@ -35,11 +35,14 @@ export interface Job {
 }
 
 const SEEDS_PER_JOB = 4;
-/** A job takes seconds. One that takes this long is in an infinite loop, which the virtual clock cannot detect. */
+/**
+ * The time after which a worker is killed. A job normally takes seconds, so the worker must be in an infinite loop,
+ * which the virtual clock cannot detect.
+ */
 const JOB_TIMEOUT_MS = 5 * 60_000;
 /**
- * A large young generation lets a run finish between two garbage collections, and each worker uses one core. Stack
- * traces are captured only when a failed seed is rerun.
+ * The Node.js flags of a worker. A large young generation lets a run finish between two garbage collections, and
+ * single-threaded collection keeps each worker on one core. Stack traces are captured only when a failed seed is rerun.
  */
 const WORKER_FLAGS = [
   "--min-semi-space-size=64",

@@ -13,9 +13,9 @@ import type { CommittedHistory } from "./committed-history.ts";
 import { violation } from "./violation.ts";
 
 export interface BackupCheck {
-  /** The folder, for messages. */
+  /** The name of the backup folder, used in violation messages. */
   readonly name: string;
-  /** Newest first. */
+  /** The backups in the folder, newest first. */
   readonly backups: readonly Backup[];
   /** The last transaction that a backup run has reported as saved; 0 for none. */
   readonly reported: Zxid;
@@ -63,7 +63,8 @@ async function checkAtZxid(check: BackupCheck, zxid: Zxid, fail: (message: strin
 }
 
 /**
- * A point-in-time restore must contain every transaction that clients could see by that time, and none created later.
+ * Checks a point-in-time restore. It must contain every transaction that clients could see by the requested time, and
+ * none created later.
  */
 async function checkAtTime(check: BackupCheck, fail: (message: string) => void): Promise<void> {
   const { committedHistory, rng, wallOffsetMs } = check;
@@ -79,7 +80,10 @@ async function checkAtTime(check: BackupCheck, fail: (message: string) => void):
   fail(`${at}, but 0x${zxidHex(misplaced.zxid)} was created at ${misplaced.time}`);
 }
 
-/** Restores as the command does, and compares the tree with the model. Null: the restore was refused. */
+/**
+ * Restores a backup as `vivarium restore` does, and compares the tree with the model. Returns null if the restore was
+ * refused.
+ */
 async function restore({ name, backups, committedHistory }: BackupCheck, restorePoint: RestorePoint | undefined) {
   const result = await findRestorePoint(backups, restorePoint).catch((error: Error) => {
     if (error instanceof BackupError) return null;

@@ -29,7 +29,7 @@ export interface MemberFiles {
   readonly name: string;
   readonly config: ServerConfig;
   readonly files: Files;
-  /** A storage fault was injected during the run, and the member may not have noticed it yet. */
+  /** True if a storage fault was injected during the run. The member may not have noticed the damage yet. */
   readonly isDamaged: boolean;
 }
 
@@ -49,8 +49,11 @@ export async function checkFiles(member: MemberFiles, committedHistory: Committe
 
 /**
  * Damages one file in a copy of a member's files. Recovery must then either fail with `DamagedDataError` or produce the
- * complete history. The exception is damage beyond the watermark, which is possible only after an unclean stop: the
- * recovered history may then end early, but not before the watermark.
+ * complete history.
+ *
+ * The exception is damage to log records beyond the watermark (the zxid up to which the server has recorded that its
+ * log is durable). Such records exist only after an unclean stop. The recovered history may then end early, but not
+ * before the watermark.
  *
  * @param rng Chooses the file and the damage.
  */
@@ -110,7 +113,7 @@ async function recoverFromFiles({ config, files }: MemberFiles): Promise<DataTre
 
 const UNREAD_STATS = new ServerStats();
 
-/** A recovered tree must contain the entire committed history. */
+/** Checks that a recovered tree contains the entire committed history. */
 function checkRecovered(name: string, tree: DataTree, committedHistory: CommittedHistory): void {
   checkReaches(name, tree, committedHistory.lastZxid, committedHistory);
   checkTree(`the files of ${name}`, tree, committedHistory);
@@ -128,7 +131,10 @@ function checkReaches(
   committedHistory.report(violation("committed transactions survive", message, name.split(" ")[0] as string));
 }
 
-/** Recovery skips the logs before the newest snapshot, but backups, learners and a fallback to an older snapshot read them. */
+/**
+ * Checks that every log file is intact and matches the committed history. Recovery skips the logs before the newest
+ * snapshot, but they are still needed for backups, for syncing learners and for falling back to an older snapshot.
+ */
 async function checkLogs({ config, files }: MemberFiles, committedHistory: CommittedHistory): Promise<void> {
   const disk = offlineDisk(files);
   for (const log of await listLogs(disk, new DataDirectories(config).logs)) {

@@ -5,7 +5,7 @@ import type { CommittedHistory } from "./committed-history.ts";
 import type { ModelNode, State } from "./model.ts";
 import { violation } from "./violation.ts";
 
-/** For each read, the first zxid of the state that it returned. */
+/** For each read, the zxid of the transaction that produced the state that the read returned. */
 export type ReadStates = Map<Operation, Zxid>;
 
 export interface ReadOptions {
@@ -112,7 +112,7 @@ class SessionReader {
     this.#report(operation, `${message}: ${describeResult(operation)}`);
   }
 
-  /** The oldest matching state that the session may still see. */
+  /** Returns the oldest matching state of the node that the session is still allowed to see. */
   #find(path: string, newest: Zxid, matches: (node: ModelNode | null, from: Zxid) => boolean): State | undefined {
     const states = this.#committedHistory.model.states(path);
     for (let at = Math.max(0, indexAt(states, this.#minZxid)); at < states.length; at++) {
@@ -123,7 +123,7 @@ class SessionReader {
     return undefined;
   }
 
-  /** A multiRead must be atomic: the zxid ranges of the states that it read must overlap. */
+  /** Checks that a multiRead is atomic: there must be one zxid at which all the states that it read were current. */
   #checkMultiRead(operation: Operation): void {
     const { paths, reads, lastSeenZxid } = operation;
     const { model } = this.#committedHistory;

@@ -36,7 +36,8 @@ function checkSubtree(
     committedHistory.report(violation("persistent watches report every change", message, path, session.name));
   };
   const expected = changesIn(path, committedHistory).filter(({ zxid }) => zxid > requestedAt);
-  // The watch was registered at some point between the request and the reply. The first event shows where.
+  // The watch was registered at some point between the request and the reply. The first event received shows which
+  // change was the first one after the registration.
   const first = expected.findIndex(({ zxid }) => zxid > setAt);
   const latest = first === -1 ? expected.length : first;
   const startIndex = events[0] === undefined ? latest : expected.findIndex((change) => matchesEvent(change, events[0]));

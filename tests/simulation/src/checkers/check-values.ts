@@ -15,7 +15,7 @@ export function checkValues(history: History, committedHistory: CommittedHistory
   checkSequences(acknowledged, committedHistory);
 }
 
-/** No two increments may have set the same number. */
+/** Checks that no increment was lost: no two increments may have set a counter to the same number. */
 function checkCounters(acknowledged: readonly Operation[], committedHistory: CommittedHistory): void {
   const setters = new Map<string, Operation>();
   for (const operation of acknowledged) {
@@ -55,7 +55,9 @@ function checkSequences(acknowledged: readonly Operation[], committedHistory: Co
   checkIncreasing(creates, committedHistory);
 }
 
-/** A sequence number requested after another one was returned must be higher. */
+/**
+ * Checks that sequence numbers increase: a create that starts after another one has returned must get a higher number.
+ */
 function checkIncreasing(creates: readonly Operation[], committedHistory: CommittedHistory): void {
   const byReturn = [...creates].sort((a, b) => a.order - b.order);
   const byCall = [...creates].sort((a, b) => a.index - b.index);

@@ -65,8 +65,8 @@ function matchWritesToTxns(history: History, committedHistory: CommittedHistory)
 }
 
 /**
- * A delete has no data that identifies it. Acknowledged deletes are matched to transactions first, then those with an
- * unknown outcome.
+ * Finds the transaction of each delete by session, path and zxid range, because a delete has no unique data that
+ * identifies it. Acknowledged deletes are matched first, then those with an unknown outcome.
  */
 function matchDeletesToTxns(
   history: History,

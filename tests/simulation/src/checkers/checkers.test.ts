@@ -16,7 +16,7 @@ interface Fixture {
   sessionB: SessionRecord;
 }
 
-/** Two sessions and a node /a at 0x3. */
+/** Creates a history with two sessions and a node /a, created at zxid 0x3. */
 function createFixture(): Fixture {
   const builder = new HistoryBuilder();
   const sessionA = builder.session("c1.1", 1n, 1);
@@ -29,7 +29,7 @@ function watch(overrides: Partial<WatchRecord> = {}): WatchRecord {
   return { kind: "data", path: "/a", connection: 1, event: null, extraEventCount: 0, ...overrides };
 }
 
-/** A watch on everything below /a, set at 0x3; returns its list of events. */
+/** Adds a persistent recursive watch on /a, set at zxid 0x3, and returns its list of events. */
 function subtree(session: SessionRecord): SubtreeWatch["events"] {
   const events: SubtreeWatch["events"] = [];
   session.subtreeWatches.push({ path: "/a", requestedAt: 3, setAt: 3, connection: 1, closedOrder: 0, events });
@@ -77,7 +77,7 @@ const histories: readonly {
     build: ({ builder, sessionA }) => builder.setData(sessionA, "/a", "|c1.1#9", { maxSeenBefore: 100 }),
   },
   {
-    name: "a reply that names a zxid before its own transaction",
+    name: "a write whose reply carries a lower zxid than the write's transaction",
     violated: ["a reply carries its zxid"],
     build: ({ builder, sessionA }) => builder.setData(sessionA, "/a", "|c1.1#9", { lastSeenZxid: 3 }),
   },
@@ -136,7 +136,7 @@ const histories: readonly {
     },
   },
   {
-    name: "a session that goes back in time",
+    name: "a session that reads an older state after it has read a newer one",
     violated: ["reads are consistent"],
     build: ({ builder, sessionA, sessionB }) => {
       const stat = builder.stat("/a");
@@ -183,7 +183,7 @@ const histories: readonly {
     },
   },
   {
-    name: "children that a node never had together",
+    name: "a getChildren result that matches no past state of the node",
     violated: ["reads are consistent"],
     build: ({ builder, sessionA }) => {
       builder.create(sessionA, "/a/b", "|c1.1#9");
@@ -191,7 +191,7 @@ const histories: readonly {
     },
   },
   {
-    name: "an error that no state explains",
+    name: "a NoNode error for a node that existed in every state visible to the session",
     violated: ["reads are consistent"],
     build: ({ builder, sessionA }) =>
       builder.call(sessionA, { kind: "setData", path: "/a", data: "|x", outcome: "refused", code: ErrorCode.NONODE }),
@@ -209,7 +209,7 @@ const histories: readonly {
     },
   },
   {
-    name: "a watch that fires in time",
+    name: "a watch event that arrives before the session reads the new data",
     violated: [],
     build: ({ builder, sessionA, sessionB }) => {
       const watchRecord = watch();
@@ -220,7 +220,7 @@ const histories: readonly {
     },
   },
   {
-    name: "new data before its watch event",
+    name: "a session that reads new data before it receives the watch event",
     violated: ["watch events precede data"],
     build: ({ builder, sessionA, sessionB }) => {
       const watchRecord = watch();
@@ -241,7 +241,7 @@ const histories: readonly {
     },
   },
   {
-    name: "a watch event for no change",
+    name: "a watch event for a node that did not change",
     violated: ["watch events precede data"],
     build: ({ builder, sessionB }) => {
       const event = { type: "dataChanged", zxid: 4, order: builder.history.nextOrder(), connection: 1 };
@@ -293,7 +293,7 @@ const histories: readonly {
     },
   },
   {
-    name: "a subtree's changes in order",
+    name: "a recursive watch that reports all changes in order",
     violated: [],
     build: ({ builder, sessionA, sessionB }) => {
       const events = subtree(sessionB);
@@ -325,7 +325,7 @@ const histories: readonly {
     },
   },
   {
-    name: "a sequence number given twice",
+    name: "two sequential creates that return the same sequence number",
     violated: ["sequence numbers are unique", "sequence numbers increase", "a write has the requested effect"],
     build: ({ builder, sessionA }) => {
       for (const number of ["0000000001", "0000000002"]) {
@@ -363,7 +363,7 @@ const histories: readonly {
     },
   },
   {
-    name: "a closeSession that forgets an ephemeral",
+    name: "a closeSession that does not delete one of the session's ephemeral nodes",
     violated: ["closing a session deletes its ephemerals"],
     build: ({ builder, sessionB }) => {
       builder.create(sessionB, "/e", "|c2.1#9", sessionB.id);
@@ -371,7 +371,7 @@ const histories: readonly {
     },
   },
   {
-    name: "a session id that is given out again",
+    name: "a session id that is assigned twice",
     violated: ["session ids are unique"],
     build: ({ builder }) => builder.commit(4, { sessionId: 1n, type: OpCode.createSession }),
   },
@@ -492,7 +492,7 @@ const serverCases: readonly {
     },
   },
   {
-    name: "a server that has another transaction at a zxid",
+    name: "a server that applies a different transaction than the one committed at that zxid",
     violated: ["committed prefixes agree"],
     act: ({ builder, view, tree, txn }) => {
       builder.commit(1, { type: OpCode.error });
@@ -502,7 +502,7 @@ const serverCases: readonly {
     },
   },
   {
-    name: "a server with another digest",
+    name: "a server whose tree digest differs from that of other servers at the same zxid",
     violated: ["equal zxid, equal digest"],
     act: ({ builder, view, tree, txn }) => {
       builder.commit(1, { type: OpCode.error, digest: 77n });
@@ -549,7 +549,7 @@ const serverCases: readonly {
     },
   },
   {
-    name: "replay that is committed once the server serves",
+    name: "replayed transactions, which count as committed only once the server starts serving",
     violated: [],
     act: ({ builder, view, tree, txn }) => {
       const server = view("s1");

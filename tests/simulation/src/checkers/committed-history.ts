@@ -38,12 +38,15 @@ export class CommittedHistory {
     return this.transactions.at(-1)?.zxid ?? 0;
   }
 
-  /** Undefined if nothing is committed under this zxid. */
+  /** Returns the transaction committed with this zxid, or undefined if there is none. */
   get(zxid: Zxid): CommittedTxn | undefined {
     return this.transactions[this.#indexByZxid.get(zxid) ?? -1];
   }
 
-  /** True for a committed transaction, and for the start of an epoch, which is a state but not a transaction. */
+  /**
+   * Whether the zxid identifies a committed state: either a committed transaction, or the start of an epoch (counter
+   * 0), which has no transaction.
+   */
   isCommitted(zxid: Zxid): boolean {
     return zxidCounter(zxid) === 0 || this.#indexByZxid.has(zxid);
   }
@@ -143,7 +146,10 @@ export class CommittedHistory {
     return latestZxid;
   }
 
-  /** A serving server has applied `txn` directly after the transaction `after`. */
+  /**
+   * Records that a serving server has applied `txn` directly after the transaction `after`, and checks that against the
+   * history.
+   */
   recordApplied(server: string, txn: CommittedTxn, after: Zxid): void {
     const existing = this.get(txn.zxid);
     const expectedAfter = this.before(txn.zxid);

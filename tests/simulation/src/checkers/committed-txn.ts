@@ -13,13 +13,13 @@ export interface CommittedTxn {
   readonly type: number;
   /** The timestamp from the leader's clock. */
   readonly time: number;
-  /** In order. Empty for failed transactions and those that change no node. */
+  /** The changes to nodes, in order. Empty for failed transactions and those that change no node. */
   readonly effects: readonly Effect[];
   /** The ephemeral nodes that a closeSession lists for deletion. */
   readonly deletedEphemerals: readonly string[];
   /** The tree digest after this transaction, from the first server that applied it. Null while unknown. */
   digest: bigint | null;
-  /** The simulated time at which a server first made it visible to clients. */
+  /** The simulated time at which a server first made the transaction visible to clients. */
   readonly atMs: number;
 }
 

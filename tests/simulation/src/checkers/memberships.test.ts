@@ -18,17 +18,17 @@ const CASES: [title: string, act: (checker: MembershipChecker) => void, found: R
     /no quorum/,
   ],
   [
-    "a version identifies one membership",
+    "two different memberships with the same version are a violation",
     (checker) => checker.recordActivation("s2", text(5, [1, 2])),
     /other servers use/,
   ],
   [
-    "no server keeps the old membership",
+    "a server that still uses the old membership at the end of the run is a violation",
     (checker) => checker.checkFinalMembership("s1", BEFORE),
     /at the end of the run s1/,
   ],
   [
-    "weights count",
+    "a quorum is decided by the weights of the servers, not by their number",
     (checker) => {
       checker.recordActivation("s3", WEIGHTED);
       checker.checkCommit("s3", 8, [3]);

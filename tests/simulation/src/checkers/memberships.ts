@@ -57,7 +57,8 @@ export class MembershipChecker {
 }
 
 /**
- * A quorum is a majority of the groups, each with a majority of its weight. Without groups, all voters form one group.
+ * Whether `holders` form a quorum: they must have more than half of the weight in more than half of the groups. Without
+ * groups, all voters form one group.
  */
 function isQuorum({ members, groups, weights }: VersionedMembership, holders: readonly number[]): boolean {
   const voters = members.filter(({ role }) => role === Role.participant).map(({ id }) => id);

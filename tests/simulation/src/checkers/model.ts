@@ -29,7 +29,7 @@ export interface ModelSession {
   readonly id: bigint;
   readonly openedAt: Zxid;
   closedAt: Zxid | null;
-  /** The simulated time at which it was closed. */
+  /** The simulated time at which the session was closed. */
   closedMs: number;
   /** True if the server expired the session. */
   expired: boolean;

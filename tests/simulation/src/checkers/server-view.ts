@@ -90,14 +90,20 @@ export class ServerView {
     committedHistory.compareDigest(name, last, tree.digest());
   }
 
-  /** A leader's term starts at a zxid that belongs to no transaction. In that case, returns the last applied zxid. */
+  /**
+   * Returns the zxid of the last transaction in the tree. This differs from `lastProcessedZxid` at the start of an
+   * epoch, whose first zxid belongs to no transaction.
+   */
   #lastOf(tree: ObservedTree, pending: readonly CommittedTxn[]): Zxid {
     const { lastProcessedZxid } = tree;
     if (zxidCounter(lastProcessedZxid) > 0) return lastProcessedZxid;
     return pending.at(-1)?.zxid ?? this.#committedHistory.lastZxidWithDigest(tree.digest(), lastProcessedZxid);
   }
 
-  /** Replay may start at any zxid, depending on the snapshot. The transactions after the first must have no gaps. */
+  /**
+   * Compares the replayed transactions with the committed history. Replay may start at any zxid, depending on the
+   * snapshot, but must have no gaps after that.
+   */
   #comparePending(pending: readonly CommittedTxn[]): void {
     const committedHistory = this.#committedHistory;
     let after = pending[0] === undefined ? 0 : committedHistory.before(pending[0].zxid);

@@ -64,7 +64,7 @@ export class ServerNode {
   readonly id: number;
   #options: ServerNodeOptions;
   #configText: string;
-  /** Cached, because parsing takes as long as the rest of a start. */
+  /** The parsed zoo.cfg. It is cached because parsing takes as long as the rest of a server start. */
   #parsed: { readonly text: string; readonly config: ServerConfig } | null = null;
   #config: ServerConfig | null = null;
   #view: ServerView;
@@ -125,7 +125,11 @@ export class ServerNode {
     return this.#state === "down";
   }
 
-  /** @throws Error while it is not up */
+  /**
+   * The running server.
+   *
+   * @throws Error if the server is not up.
+   */
   get running(): RunningServer {
     if (this.#running === null) throw new Error(`${this.name} is not up`);
     return this.#running;
@@ -291,7 +295,10 @@ export class ServerNode {
     return text.includes("reconfigEnabled=true") ? this.#configOnDisk(text) : configOf(this.id, text);
   }
 
-  /** With reconfiguration enabled, servers rewrite their zoo.cfg, so it must be on the simulated disk. */
+  /**
+   * Loads the configuration from the simulated disk, writing it there first if needed. This is required when
+   * reconfiguration is enabled, because servers then rewrite their zoo.cfg.
+   */
   async #configOnDisk(text: string): Promise<ServerConfig> {
     const { disk } = this.machine;
     if ((await disk.stat(ZOO_CFG)) === null) {
@@ -395,7 +402,7 @@ export class ServerNode {
 
   // --- Stopping
 
-  /** Asks the server to stop, as an operator does. */
+  /** Asks the server to stop. The supervisor then restarts it. */
   stop(): void {
     if (this.isUp) this.running.stop().catch(() => {});
   }

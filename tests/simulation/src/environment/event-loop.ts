@@ -17,7 +17,7 @@ export class Process {
 export class Task implements Timer {
   dueMs: number;
   sequence: number;
-  /** Null for the simulator's own tasks. */
+  /** The process that the task belongs to, or null for the simulator's own tasks. */
   readonly process: Process | null;
   callback: (() => void) | null;
 
@@ -33,7 +33,10 @@ export class Task implements Timer {
   }
 }
 
-/** Not 0, so that an uninitialized timestamp is not mistaken for a valid one. */
+/**
+ * The simulated time at which a run starts. It is not 0, so that an uninitialized timestamp is not mistaken for a valid
+ * one.
+ */
 const START_MS = 1_000_000;
 
 /**
@@ -47,14 +50,14 @@ const START_MS = 1_000_000;
  */
 export class EventLoop {
   nowMs = START_MS;
-  /** Tasks run so far. */
+  /** The number of tasks run so far. */
   count = 0;
   /** Called when a task throws, which is a bug in the simulated code or in the simulator. */
   onError: (error: unknown, owner: Process | null) => void = (error) => {
     throw error;
   };
   #sequence = 0;
-  /** A binary min-heap. */
+  /** The scheduled tasks, in a binary min-heap ordered by due time. */
   readonly #heap: Task[] = [];
   /** Tasks that were due immediately when scheduled. They are already in order and bypass the heap. */
   #readyTasks: Task[] = [];
@@ -147,7 +150,9 @@ export class EventLoop {
   }
 }
 
-/** Used to schedule microtasks. Cheaper than queueMicrotask, which tracks the async context. */
+/**
+ * A resolved promise, used to schedule microtasks. This is cheaper than queueMicrotask, which tracks the async context.
+ */
 const settled = Promise.resolve();
 
 function isBefore(a: Task, b: Task): boolean {

@@ -3,7 +3,7 @@ import type { Clock, Timer } from "@vivarium/core/runtime";
 import type { EventLoop, Process } from "./event-loop.ts";
 import type { MachineHandle } from "./machine-handle.ts";
 
-/** A time in 2024, so that traces and Stats show realistic timestamps. */
+/** The initial wall-clock time. It is in 2024, so that traces and Stats show realistic timestamps. */
 export const WALL_START_MS = 1_720_000_000_000;
 
 /** The clock of one machine. It may drift, and its wall time may jump. */

@@ -6,7 +6,7 @@ import type { SimNetwork } from "./sim-network.ts";
 import type { Simulation } from "./simulation.ts";
 
 export interface MachineOptions {
-  /** As traces show it: "s1", "c2". */
+  /** The machine's name in traces, such as "s1" for a server or "c2" for a client. */
   name: string;
   address: string;
   /** The speed of its clock. 1 means no drift. */
@@ -28,9 +28,9 @@ export class Machine {
   readonly network: Network;
   readonly #loop: EventLoop;
   readonly #net: SimNetwork;
-  /** While no process runs, this is a dead process, so that tasks are dropped. */
+  /** The current process. While none is running, this is a dead process, so that its tasks are dropped. */
   process = new Process("nothing");
-  /** A machine without power does not respond at all, not even to refuse a connection. */
+  /** Whether the machine is powered on. Without power it does not respond at all, not even to refuse a connection. */
   hasPower = false;
   #boots = 0;
 

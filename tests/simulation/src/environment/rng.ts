@@ -16,7 +16,7 @@ export class Rng {
     return this.random.int(below);
   }
 
-  /** `from` to `to`, both included. */
+  /** Returns a random integer from `from` to `to`, inclusive. */
   between(from: number, to: number): number {
     return from + this.random.int(to - from + 1);
   }

@@ -51,13 +51,13 @@ export class SimConnection implements Connection {
   /** True once the process is gone. Incoming data is answered with a reset if the machine has power. */
   #orphaned = false;
   #lastArrivalMs = 0;
-  /** Written before the connection was established. */
+  /** Segments written before the connection was established. */
   readonly #preConnectSegments: Segment[] = [];
   /** Segments that have arrived but have not been passed to the process. */
   readonly #inbox: Segment[] = [];
   /** Segments held back by a network partition. */
   readonly #heldBack: Segment[] = [];
-  /** Bytes written here that the remote process has not received yet. */
+  /** The number of bytes written at this end that the remote process has not received yet. */
   #unread = 0;
   #wantsDrain = false;
   #paused = false;
@@ -75,7 +75,7 @@ export class SimConnection implements Connection {
   }
 
   /**
-   * Pairs this end with its peer, before anything is sent. The listening end delivers nothing until `accepted` is
+   * Pairs this end with its peer, before anything is sent. The listening end delivers nothing until `markAccepted` is
    * called.
    */
   join(peer: SimConnection): void {
@@ -151,7 +151,7 @@ export class SimConnection implements Connection {
     loop.schedule(arrivesMs, null, () => peer.#arrive(segment));
   }
 
-  /** A reset may overtake what was sent before it. */
+  /** Sends a reset to the peer. The reset may overtake data that was sent before it. */
   #sendReset(message: string): void {
     if (this.#link.rng.int(2) === 0) this.#lastArrivalMs = 0;
     this.#transmit({ kind: "reset", error: failure("ECONNRESET", message) });

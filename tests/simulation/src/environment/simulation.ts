@@ -6,8 +6,8 @@ import { SimNetwork } from "./sim-network.ts";
 import { Trace } from "./trace.ts";
 
 /**
- * Each purpose has an independent random stream, so extra draws in one do not change the others. The names seed the
- * streams: renaming one changes every run.
+ * The names of the random streams. Each purpose has an independent stream, so extra draws from one do not change the
+ * others. The names seed the streams: renaming one changes every run.
  */
 export type StreamName =
   | "size"

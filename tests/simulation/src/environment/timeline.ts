@@ -1,10 +1,10 @@
 import { type Violation, violation } from "../checkers/violation.ts";
 import type { Simulation } from "./simulation.ts";
 
-/** Thrown by every waiting method once there is a violation. */
+/** Thrown by every {@link Timeline} method that advances time, once a violation has been reported. */
 export class ViolationError extends Error {}
 
-/** No operation on a disk without faults takes this long. */
+/** The time limit for an operator's command. No operation on a disk without faults takes this long. */
 const WORK_LIMIT_MS = 60_000;
 
 /** Advances simulated time for a seed or scenario, until a condition holds or the first violation is reported. */

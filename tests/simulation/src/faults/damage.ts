@@ -11,12 +11,12 @@ export interface FileDamage {
   readonly path: string;
   /** The file's contents after the damage, or null if the file is deleted. */
   readonly content: Uint8Array | null;
-  /** For traces: "bit 3 of byte 17 flipped in log.1". */
+  /** A description for traces, such as "bit 3 of byte 17 flipped in log.1". */
   readonly description: string;
 }
 
 const SECTOR_BYTES = 512;
-/** A log record's checksum, length and end mark. */
+/** The combined size of a log record's checksum, length and end mark. */
 const RECORD_OVERHEAD_BYTES = 13;
 
 type Corruption = (content: Uint8Array, offset: number, rng: Rng) => Omit<FileDamage, "path">;
@@ -55,7 +55,8 @@ export function drawDamage(rng: Rng, files: Files): FileDamage | null {
   const logs = logsOf(files);
   const snapshots = newestFirst(paths.filter((path) => SNAPSHOT.test(path)));
   const metadata = paths.filter((path) => !LOG.test(path) && !SNAPSHOT.test(path));
-  // Recovery depends on the newest files. After a SNAP sync, the newest snapshot is the only copy of part of the history.
+  // Favor the newest files, because recovery depends on them. After a SNAP sync, the newest snapshot is the only copy
+  // of part of the history.
   const candidates = rng.pick([
     logs,
     logs.slice(0, 2),
@@ -74,8 +75,9 @@ export function drawDamage(rng: Rng, files: Files): FileDamage | null {
 }
 
 /**
- * Whether the damage affects a log record beyond the watermark. After an unclean stop, recovery cannot distinguish such
- * damage from a torn write. This is the only case in which a member may lose acknowledged transactions.
+ * Whether the damage affects a log record beyond the watermark, the zxid up to which the server has recorded that its
+ * log is durable. After an unclean stop, recovery cannot distinguish such damage from a torn write. This is the only
+ * case in which a member may lose acknowledged transactions.
  *
  * @param files The files before the damage.
  */

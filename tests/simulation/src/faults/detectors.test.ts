@@ -9,7 +9,10 @@ import { failureReport, replayCommand } from "../failure-report.ts";
 import { runSeed } from "../run-seed.ts";
 import { TestCluster } from "../scenarios/test-cluster.ts";
 
-/** Servers ping each other every 100 ms, and syncLimit is a second. */
+/**
+ * Starts a cluster and runs it for 2 s, so that the failure detectors collect samples. Servers ping each other every
+ * 100 ms, and syncLimit is one second.
+ */
 async function warmCluster(setting: string): Promise<TestCluster> {
   const cluster = await TestCluster.open({
     rules: {},
@@ -65,7 +68,7 @@ for (const [setting, within] of [
   ["learners=phi", [40, 210]],
   ["learners=phi marginMs=5000", [890, 1110]],
 ] as const) {
-  test(`${setting}: silence is noticed after ${within.join(" to ")} ms`, async () => {
+  test(`${setting}: a partitioned peer is detected after ${within.join(" to ")} ms`, async () => {
     const cluster = await warmCluster(`failureDetector.${setting}`);
     const [follower, , leader] = cluster.firstThree;
     cluster.partition(follower, leader);
@@ -121,7 +124,7 @@ for (const { what, marginMs, pauseMs, within } of [
   },
   { what: "at most maxSessionTimeout", marginMs: 60_000, pauseMs: 0, within: [12_000, 12_400] },
 ] as const) {
-  test(`a silent session lasts ${what}`, async () => {
+  test(`the session of a partitioned client lasts ${what}`, async () => {
     const cluster = await warmCluster(`failureDetector.sessions=histogram marginMs=${marginMs} warmUp=1`);
     await happensWithin(cluster, within, (await partitionedClient(cluster, {}, pauseMs)).isExpired);
   });

@@ -20,7 +20,8 @@ export class Detectors {
   readonly #sim: Simulation;
   readonly #choice: DetectorsChoice;
   /**
-   * The longest time that a ping and a write take without faults. With smaller margins, a run might never stabilize.
+   * The longest time that a ping takes without faults. `#writeMs` is the same for a write. These are the smallest
+   * detector margins used: with less, a run might never stabilize.
    */
   readonly #pingMs: number;
   readonly #writeMs: number;
@@ -32,7 +33,7 @@ export class Detectors {
     this.#writeMs = 3 * this.#pingMs + 2 * syncMs.toMs + flushDelayMs;
   }
 
-  /** Lines for the zoo.cfg of one server. */
+  /** Returns the failure detector lines for the zoo.cfg of one server. */
   ofServer(name: string): string[] {
     return DETECTOR_TARGETS.flatMap((target) => {
       const text = this.#draw(`${name} for ${target}`, this.#pingMs);
@@ -40,7 +41,7 @@ export class Detectors {
     });
   }
 
-  /** Options for one client. */
+  /** Returns the failure detector option for one client. */
   ofClient(name: string): { failureDetector?: DetectorChoice } {
     const text = this.#draw(name, this.#writeMs);
     if (text === undefined) return {};

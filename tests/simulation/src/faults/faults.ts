@@ -48,7 +48,7 @@ export const FILE_FAULTS = [
   "purge",
   /** A bit flips, a sector is zeroed or lost, or a file disappears, on a minority of the servers. */
   "damagedFile",
-  /** An operator takes a backup. In a run with backups, one server also archives continuously. */
+  /** An operator takes a backup. In a run with backups, one server also backs itself up continuously. */
   "backup",
 ] as const;
 

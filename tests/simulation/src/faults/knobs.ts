@@ -1,11 +1,11 @@
-/**
- * Internal sizes and thresholds, drawn per seed as FoundationDB does with its knobs. A simulated run commits about a
- * hundred transactions. With production sizes it would never reuse a pooled chunk, roll a log by size or need a SNAP sync.
- */
 import type { InternalSizes } from "@vivarium/core/base";
 import type { Rng } from "../environment/rng.ts";
 
-/** Values that differ from their defaults. */
+/**
+ * The internal sizes and thresholds that differ from their defaults in one run. They are drawn per seed, as
+ * FoundationDB does with its knobs. A simulated run commits about a hundred transactions, so with production sizes it
+ * would never reuse a pooled chunk, roll a log by size or need a SNAP sync.
+ */
 export interface Knobs {
   readonly sizes: Partial<InternalSizes>;
   /** Keys and values for zoo.cfg. */
@@ -17,7 +17,8 @@ export interface Knobs {
 export const NO_KNOBS: Knobs = { sizes: {}, settings: {} };
 
 const SIZES: Readonly<Record<keyof InternalSizes, readonly number[]>> = {
-  // Chunks of 4096 bytes and more are reused. Smaller ones are only poisoned when they are released.
+  // Released chunks of 4096 bytes or more are reused. Smaller ones are only overwritten with garbage, to expose
+  // use-after-free.
   entryChunkBytes: [128, 512, 4096],
   recordChunkBytes: [512, 2048],
   forwardChunkBytes: [64, 1024],
@@ -40,7 +41,7 @@ const SETTINGS: Readonly<Record<string, readonly number[]>> = {
 
 const COMMIT_LOG_COUNTS = [1, 2, 5, 20];
 
-/** The chance that each knob is changed. Some runs keep all defaults. */
+/** The possible probabilities of changing each knob. Each run picks one, so some runs keep all defaults. */
 const SHARES = [0, 0.5, 0.75, 0.75];
 
 export function drawKnobs(rng: Rng): Knobs {

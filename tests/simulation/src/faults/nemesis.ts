@@ -16,16 +16,20 @@ export interface NemesisOptions {
   swarm: SwarmOptions;
   servers: readonly ServerNode[];
   clients: readonly WorkloadClient[];
-  /** Null in a run without backups. */
+  /** The backup operations of the run, or null in a run without backups. */
   backups: Backups | null;
 }
 
 const MAX_OPERATIONS_BEFORE_CRASH = 60;
-/** Upper bounds for the first xid of a duplicate session, to match both new and long-running clients. */
+/**
+ * Upper bounds for the first xid of a client that duplicates a session. They are chosen so that its xids collide with
+ * those of the original client, whether that client is new or long-running.
+ */
 const XIDS = [1, 20, 400];
 const SNAPSHOT_FILE = /snapshot\./;
 /**
- * After an internal error, a serving server exits at once. A starting server first waits for pending disk operations.
+ * The time within which a server must exit after an internal error. A serving server exits at once, but a starting
+ * server first waits for pending disk operations.
  */
 const EXITS_WITHIN_MS = 10_000;
 /**
@@ -33,14 +37,17 @@ const EXITS_WITHIN_MS = 10_000;
  */
 const BURSTS = 3;
 const MEMBERSHIP_FILES = /^\/conf/;
-/** Logs, snapshots, epoch files, membership files, and everything but logs and snapshots. */
+/**
+ * The groups of files that the slowFile fault can stall: logs, snapshots, epoch files, membership files, and everything
+ * but logs and snapshots.
+ */
 const SLOW_FILES = [/\/log\./, /\/snapshot\./, /Epoch/, MEMBERSHIP_FILES, /^(?!.*\/(log|snapshot)\.)/];
 const ENVIRONMENT_KINDS: ReadonlySet<FaultKind> = new Set(ENVIRONMENT_FAULTS);
 const WRITE_OPERATIONS: readonly DiskOperation[] = ["write", "datasync", "syncDirectory", "rename", "open"];
 
 /**
- * Injects the faults that the swarm configuration selects, each kind at its own rate, and reverts them when the fault
- * phase ends.
+ * Injects the faults that were drawn for the run (see {@link SwarmOptions}), each kind at its own rate, and reverts
+ * them when the fault phase ends.
  */
 export class Nemesis {
   readonly #sim: Simulation;
@@ -122,7 +129,7 @@ export class Nemesis {
     this.#sim.trace.add(source, "fault", message);
   }
 
-  /** Draws the duration of a temporary fault, scaled by the run's pace. */
+  /** Draws the duration of a temporary fault, multiplied by the run's scale factor for fault durations. */
   #durationMs(fromMs: number, toMs: number): number {
     const { pace } = this.#swarm;
     return this.#rng.ms(fromMs * pace, toMs * pace);
@@ -257,8 +264,9 @@ export class Nemesis {
   }
 
   /**
-   * A reconfiguration is most fragile while one server is still writing the new membership and the others commit
-   * without it.
+   * Requests a membership change. In half of the cases it also stalls one server's membership files and sends bursts of
+   * writes, because a reconfiguration is most fragile while one server is still writing the new membership and the
+   * others commit without that server.
    */
   #changeMembers(): boolean {
     const isUnderLoad = this.#programRng.chance(0.5);
@@ -274,7 +282,10 @@ export class Nemesis {
     return true;
   }
 
-  /** Updates the fault count itself, because the outcome is known only asynchronously. */
+  /**
+   * Damages one file of a server. Unlike the other faults, this method updates the fault count itself, because it
+   * learns only asynchronously whether a file was damaged.
+   */
   async #damageFile(): Promise<void> {
     const injected = await this.#storageFaults.inject();
     if (injected === null) return;

@@ -11,7 +11,10 @@ import type { TestClusterOptions } from "../scenarios/topology.ts";
 
 const TIMEOUT_MS = 600;
 const PING_MS = TIMEOUT_MS / 3;
-/** Much longer than the session timeout, but shorter than syncLimit, so that the leader does not change. */
+/**
+ * The duration of a stall: much longer than the session timeout, but shorter than syncLimit, so that the leader does
+ * not change.
+ */
 const STALL_MS = 5 * TIMEOUT_MS;
 const SETTINGS = ["tickTime=200", "initLimit=25", "syncLimit=25"];
 const LOCAL = ["localSessionsEnabled=true"];

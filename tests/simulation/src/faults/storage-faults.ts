@@ -1,13 +1,3 @@
-/**
- * Damages files of running and stopped servers. Only a fixed minority of the voters, and the observers, are ever
- * affected, so the ensemble must lose nothing and recover by itself. A standalone server must refuse to start instead.
- *
- * Three cases cannot be detected by design, and are not injected:
- *
- * - Damage to log records beyond the watermark looks like a write that a power failure tore, and is truncated.
- * - Damage to the watermark file is harmless alone, but hides any other damage.
- * - An epoch file that turns into a higher number looks like one that Apache ZooKeeper wrote. The format has no checksum.
- */
 import { basename } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import { Damage, DamagedDataError, type StorageError, WATERMARK_FILE } from "@vivarium/server/internal/storage";
@@ -26,6 +16,18 @@ function raisesEpoch({ path, content }: FileDamage, files: Files): boolean {
   return path.endsWith("Epoch") && Number(text(content)) > Number(text(files.get(path) ?? null));
 }
 
+/**
+ * Damages files of running and stopped servers. Only a fixed minority of the voters, and the observers, are ever
+ * affected, so the ensemble must lose nothing and recover by itself. A standalone server must refuse to start instead.
+ *
+ * Three cases cannot be detected by design, and are not injected:
+ *
+ * - Damage to log records beyond the watermark (the zxid up to which the log is recorded as durable) looks like a write
+ *   torn by a power failure, and is truncated.
+ * - Damage to the watermark file is harmless alone, but hides any other damage.
+ * - An epoch file that turns into a higher number looks like one that Apache ZooKeeper wrote. The format has no
+ *   checksum.
+ */
 export class StorageFaults {
   readonly #sim: Simulation;
   readonly #rng: Rng;
@@ -62,7 +64,8 @@ export class StorageFaults {
     if (raisesEpoch(damage, files)) return null;
     const paths = [...injected, damage].map(({ path }) => basename(path));
     if (paths.length > 1 && paths.includes(WATERMARK_FILE)) return null;
-    // The decision relied on this watermark, so a power failure must not bring an older one back.
+    // Make the current watermark file durable. The check above relied on it, so a power failure must not bring back an
+    // older version.
     for (const [path, content] of files) if (basename(path) === WATERMARK_FILE) disk.setContent(path, content);
     this.#sim.trace.add(server.name, "fault", `now has ${damage.description}`);
     injected.push({ ...damage, original: files.get(damage.path) as Uint8Array });

@@ -39,9 +39,9 @@ export interface SwarmOptions {
   /** The duration of the fault phase. */
   readonly chaosMs: number;
   readonly tickTimeMs: number;
-  /** In ticks: how long a follower may be out of contact with its leader. This bounds how stale either may be. */
+  /** How long a follower may be out of contact with its leader, in ticks. This bounds how stale either may be. */
   readonly syncLimit: number;
-  /** In ticks: the longest session timeout that servers grant. */
+  /** The longest session timeout that servers grant, in ticks. */
   readonly longestSession: number;
   readonly sessionTimeoutMs: number;
   readonly thinkMs: number;
@@ -55,7 +55,7 @@ export interface SwarmOptions {
   readonly compression: "" | "snappy";
   readonly flushDelayMs: number;
   readonly outstandingLimit: number;
-  /** Sessions are local until they create an ephemeral node. */
+  /** If true, sessions are local until they create an ephemeral node. */
   readonly localSessions: boolean;
   /** The number of read-only clients, which accept a server without a quorum. */
   readonly readers: number;
@@ -67,21 +67,21 @@ export interface SwarmOptions {
 }
 
 const DRIFT_LIMIT = 0.001;
-/** The share of runs with a special ending, among those that allow one. */
+/** The share of runs with an {@link Ending} other than "plain", among the runs whose faults allow one. */
 const ENDING_SHARE = 1 / 2;
 /** The share of ensemble runs with local sessions. */
 const LOCAL_SESSIONS_SHARE = 1 / 4;
 const READERS_SHARE = 1 / 4;
 /** The share of long runs when the size is "mixed". */
 const LONG_SHARE = 1 / 64;
-/** The share of runs that have each program fault. */
+/** The share of runs in which each of the `PROGRAM_FAULTS` is enabled. */
 const PROGRAM_FAULT_SHARE = 0.25;
 /** The share of ensemble runs with membership changes, when the seed chooses. */
 const CHANGING_SHARE = 1 / 4;
 /** The share of runs that have each file fault. */
 const FILE_FAULT_SHARES = { slowFile: 1 / 2, purge: 1 / 4, damagedFile: 1 / 3, backup: 1 / 3 } as const;
 
-/** The options drawn from the "swarm" stream. The others have separate streams. */
+/** The options drawn from the random stream named "swarm". The other options have separate streams. */
 type BaseSwarmOptions = Omit<SwarmOptions, "ending" | "localSessions" | "readers" | "knobs">;
 
 export interface SwarmRequest {
@@ -124,7 +124,8 @@ export function drawSwarm(
 function drawEnding(rng: Rng, servers: number, faults: SwarmOptions["faults"]): Ending {
   // Undetected file damage would make the result of an operator's action unpredictable.
   if (faults.damagedFile !== undefined) return "plain";
-  // Emptying or replacing data directories would also have to handle the files of a changed membership.
+  // Data directories are emptied or replaced only if the membership is fixed, because those endings do not handle the
+  // files that a reconfiguration writes.
   const isFixed = faults.memberChange === undefined;
   const possible: Ending[] = [];
   if (servers > 1) possible.push("recover");
@@ -190,7 +191,10 @@ function drawLong(rng: Rng, servers: number): BaseSwarmOptions {
   };
 }
 
-/** A short run needs frequent faults, and short timeouts so that their consequences fit into the run. */
+/**
+ * Draws the options of a short run. It needs frequent faults, and short timeouts so that the effects of the faults fit
+ * into the run.
+ */
 function drawShort(rng: Rng, servers: number): BaseSwarmOptions {
   const tickTimeMs = rng.pick([100, 200]);
   const chaosMs = rng.between(1000, 4000);

@@ -120,7 +120,7 @@ export class Backups {
       ? originOfServer(machine.disk, config, () => running.status())
       : originOf(machine.disk, config);
     if (origin === null) return false;
-    // A backup whose server died never continues. Treat it as a power failure of the operator's machine.
+    // A backup whose source server died never completes. Treat that as a power failure of the operator's machine.
     if (this.#sourceProcess !== null) this.#store.crash();
     this.#sourceProcess = machine.process;
     const { sim, committedHistory } = this.#options;
@@ -163,7 +163,7 @@ export class Backups {
     }
   }
 
-  /** Stops the archive after its current run. */
+  /** Stops continuous archiving once the backup in progress has finished. */
   stop(): void {
     this.#isArchiving = false;
   }

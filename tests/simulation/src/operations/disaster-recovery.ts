@@ -103,7 +103,8 @@ export async function recoverFromOne(options: DisasterOptions): Promise<Survivor
   const keepSessions = rng.chance(KEEP_SESSIONS_SHARE);
   const { disk, clock } = survivor.machine;
   const replayed = new Map<number, CommittedTxn>();
-  // Closing the old sessions reuses the last zxid, and is not part of the log.
+  // Collect the replayed transactions. Skip those that close the old sessions: they reuse the last zxid and are not
+  // part of the log.
   const onApplied = (txn: Txn): void => {
     if (!replayed.has(txn.header.zxid) && txn.header.time > 0)
       replayed.set(txn.header.zxid, committedFrom(txn, null, 0));
@@ -167,7 +168,7 @@ async function serveNewHistory(
     );
   }
   for (const server of staleServers) server.start();
-  // Both sides log errors about each other.
+  // Servers of the old and the new history log errors about each other.
   if (staleServers.length > 0) for (const server of [...servers, ...staleServers]) server.allowErrors();
   const probe = new ProbeClient(sim, 2, servers);
   probe.write(WRITES);

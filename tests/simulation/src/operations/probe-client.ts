@@ -26,7 +26,10 @@ export class ProbeClient {
     });
   }
 
-  /** Creates an ephemeral node and `count` sequential ones. Stops at the first error: the caller checks `created`. */
+  /**
+   * Creates an ephemeral node and `count` sequential ones. Stops at the first error, so the caller must check
+   * `createdPaths`.
+   */
   write(count: number): void {
     const write = async (): Promise<void> => {
       await this.#zk.create("/probe-session-", "", { mode: CreateMode.EPHEMERAL_SEQUENTIAL });

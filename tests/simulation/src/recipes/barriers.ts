@@ -22,7 +22,7 @@ export const barrier: RecipeTest = {
     await gate.wait({ timeoutMs: drawWaitMs(context) });
     recordResult(`gate ${mzxid} ${zk.session.lastZxid}`);
   },
-  /** The barrier node must have been absent at some point in the zxid range of each successful wait. */
+  /** Checks that the barrier node was absent at some point in the zxid range of each successful wait. */
   check: (committedHistory, results) => {
     const closedRanges: { from: number; to: number }[] = [];
     for (const { zxid, effects } of committedHistory.transactions) {

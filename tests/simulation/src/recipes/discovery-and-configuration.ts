@@ -25,7 +25,7 @@ export const discovery: RecipeTest = {
         await registration.update({ payload: (registration.instance.payload ?? 0) + 1 }, options);
       }
       if (rng.chance(0.2)) {
-        // The registration recreates its node, at most once per second.
+        // Delete the node and wait, so that the registration can recreate it. It does so at most once per second.
         await zk.delete(`${SERVICES}/api/${id}`);
         await sleep(rng.ms(0, 1500));
       }
@@ -88,7 +88,7 @@ export const configuration: RecipeTest = {
     const config = new Configuration<number>(zk, CONFIG, { codec: json<number>(), initial: 0, unit: "any" });
     if (rng.chance(0.4)) return follow(context, config);
     const timeoutMs = drawTimeout(context);
-    // A unique value.
+    // Use a value that is unique within the run.
     const value = 1 + rng.int(2 ** 31);
     const percent = rng.pick([0, 100]);
     const isForAll = rng.chance(0.5);

@@ -6,7 +6,7 @@ import type { RecipeTest } from "./recipe-test-types.ts";
 
 const COMMITS = "/play/commits";
 const SITES = ["a", "b"];
-/** Small, so that several clients take part in each commit. */
+/** The number of distinct two-phase commits. It is small, so that several clients take part in each one. */
 const MAX_COMMITS = 6;
 
 export const twoPhaseCommit: RecipeTest = {
@@ -76,7 +76,10 @@ export const rateLimiter: RecipeTest = {
     await limiter.acquire(1, { timeoutMs: Math.min(drawTimeout(context), 2000) });
     context.recordResult(`permit ${context.name}-${context.rng.int(2 ** 31)}`);
   },
-  /** Every permit advances the shared clock by at least one step of 10 ms (10,000 µs). */
+  /**
+   * Checks that no more permits were granted than the rate allows. Every permit advances the timestamp in the rate
+   * limiter's node by at least one step of 10 ms (10,000 µs).
+   */
   check: (committedHistory, results) => {
     const steps = committedHistory.transactions.flatMap(({ effects }) =>
       effects.flatMap((effect) => (effect.path === RATE && effect.kind !== "delete" ? [Number(effect.data)] : [])),

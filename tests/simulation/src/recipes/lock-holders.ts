@@ -1,6 +1,6 @@
 /**
- * Helpers for lock workloads. Each holder writes its fencing token and lock mode through its guard. The committed
- * history must show no write by a holder after a write by a later, conflicting holder.
+ * Helpers for lock workloads. Each holder writes its fencing token and lock mode with `guard()`, which fails once the
+ * lock is lost. The committed history must show no write by a holder after a write by a later, conflicting holder.
  */
 import type { ZooKeeper } from "@vivarium/client";
 import { zxidHex } from "@vivarium/core/protocol";
@@ -9,7 +9,10 @@ import type { CommittedHistory } from "../checkers/committed-history.ts";
 import { violation } from "../checkers/violation.ts";
 import type { RecipeTestContext } from "./recipe-test-types.ts";
 
-/** Writes several times, so that a concurrent holder's writes would interleave. */
+/**
+ * Writes the holder's fencing token and mode to `paths` several times, so that a concurrent holder's writes would
+ * interleave.
+ */
 export async function writeAsHolder(
   handle: Pick<LockHandle, "guard" | "token">,
   paths: readonly string[],

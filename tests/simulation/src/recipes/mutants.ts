@@ -8,7 +8,10 @@ import { runSeed } from "../run-seed.ts";
 import type { Scenario } from "../scenarios/scenario.ts";
 import type { WorkloadChoice } from "../workload/workload.ts";
 
-/** Any change to the server changes what a seed does, so mutants run with more seeds than the correct code. */
+/**
+ * The number of seeds in which to search for a mutant's failure. It is higher than for the correct code, because any
+ * change to the server changes what a seed does.
+ */
 const SEARCH_SEEDS = 400;
 
 /**
@@ -25,7 +28,10 @@ function runSeeds(workload: WorkloadChoice, count: number): Scenario["run"] {
   };
 }
 
-/** A leaked node is detected either directly or because other clients wait for it forever. */
+/**
+ * Matches the violations that a leaked node causes: it is either detected directly, or other clients wait for it
+ * forever.
+ */
 const LEFT_BEHIND = /recipes leave nothing behind|every client gets its replies/;
 
 /** Disables fencing: a holder that has lost its lock keeps writing. */

@@ -10,7 +10,10 @@ interface QueueSpec {
   readonly make: (context: RecipeTestContext) => Pick<Queue<string>, "put" | "take">;
 }
 
-/** A consumer writes each value to another node, in the same transaction that removes it from the queue. */
+/**
+ * Creates the test for one kind of queue. A consumer writes each value to another node, in the same transaction that
+ * removes the value from the queue.
+ */
 function createQueueTest({ path, make }: QueueSpec): RecipeTest {
   const done = `${path}-done`;
   return {

@@ -38,7 +38,7 @@ export class RecipeClient implements WorkloadClient {
     return this.machine.name;
   }
 
-  /** 0n while there is no session. */
+  /** The id of the current session, or 0n while there is none. */
   get sessionId(): bigint {
     return this.#zk?.session.id ?? 0n;
   }

@@ -6,7 +6,8 @@ import type { Rng } from "../environment/rng.ts";
 export interface RecipeTestContext {
   readonly zk: ZooKeeper;
   /**
-   * For example "c2". Use it as the holder name in nodes, because the host name and process id are not deterministic.
+   * The client's name, such as "c2". Use it as the holder name in nodes, because the host name and process id are not
+   * deterministic.
    */
   readonly name: string;
   readonly rng: Rng;

@@ -12,7 +12,10 @@ import type { RecipeTest } from "./recipe-test-types.ts";
 import { RECIPE_TESTS } from "./registry.ts";
 
 const MAX_RECIPES = 3;
-/** Transaction markers in the journal remain until their session ends. */
+/**
+ * The path under which recipes create ephemeral marker nodes, which show whether a transaction was applied when its
+ * reply is lost. These nodes remain until their session ends by design, so the leak check ignores them.
+ */
 const JOURNAL = "/vivarium/journal/";
 
 /** Returns the recipes that `choice` names, or undefined if the seed chooses them. */
@@ -32,7 +35,7 @@ export function isWorkload(text: string): text is WorkloadChoice {
 /** A workload of clients that use recipes. It checks each recipe's guarantees, and that no recipe leaks nodes. */
 export class RecipeWorkload implements Workload {
   readonly #options: WorkloadOptions;
-  /** Only a few per run, so that clients contend with each other. */
+  /** The recipes tested in this run. There are only a few, so that clients contend with each other. */
   readonly #recipeTests: readonly RecipeTest[];
   readonly #clients: RecipeClient[] = [];
   readonly #results = new Set<string>();
@@ -65,7 +68,10 @@ export class RecipeWorkload implements Workload {
 
   onSessionExpired(): void {}
 
-  /** Canceled operations clean up in the background, so nodes may remain for a short time. */
+  /**
+   * Returns the ephemeral nodes that the clients still own, or null if there are none. Canceled operations clean up in
+   * the background, so nodes may remain for a short time.
+   */
   leakedPaths(): string | null {
     const { model } = this.#options.committedHistory;
     const leakedPaths = this.#clients

@@ -11,7 +11,7 @@ const NODES = ["a", "b", "c"].flatMap((name) => [`${PATH}/${name}`, `${PATH}/${n
 const VIEW = "cached ";
 const LONGEST_MS = 3000;
 
-/** One write, or two in one transaction. */
+/** Commits a transaction with one or two random writes. */
 async function write({ zk, rng }: RecipeTestContext): Promise<void> {
   const tx = zk.multi();
   for (let left = rng.between(1, 2); left > 0; left--) {

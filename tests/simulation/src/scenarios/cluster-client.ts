@@ -10,7 +10,7 @@ export interface ClusterClientOptions {
   readonly session?: ZooKeeper["session"];
 }
 
-/** Longer than any scenario. */
+/** The session timeout. It is longer than any scenario, so that the session never expires. */
 const SESSION_TIMEOUT_MS = 600_000;
 
 /** A client machine with one session, controlled by a scenario. */

@@ -46,7 +46,7 @@ export class ClusterDisks {
     };
   }
 
-  /** Sets the sync latency of matching files. */
+  /** Sets the fsync latency of the files whose paths match `file`. */
   setSyncLatency(server: ServerNode, ms: number, file = /./): void {
     server.machine.disk.latencyMs = (operation, path) => (operation === "datasync" && file.test(path) ? ms : 0);
   }

@@ -124,8 +124,8 @@ export const scenarios: readonly Scenario[] = [
       await cluster.writeMany(s5, "/second", 5);
       cluster.start(s4);
       await cluster.waitUntilServing(s4);
-      // S4 now receives live proposals. Without the rule, its committed log would have a gap where the synced
-      // transactions belong.
+      // S4 now receives live proposals. Without the syncJoinsCommittedLog rule, its committed log would have a gap
+      // where the synced transactions belong.
       await cluster.writeMany(s5, "/third", 5);
       cluster.kill(s5);
       await cluster.waitUntilServing(s2, s3, s4);

@@ -11,7 +11,7 @@ import { TestCluster } from "./test-cluster.ts";
 interface FailurePoint {
   readonly operation: DiskOperation;
   readonly file: RegExp;
-  /** Makes the server attempt the write. */
+  /** Makes the server attempt the disk operation that will fail. */
   readonly provoke: (cluster: TestCluster, victim: ServerNode) => Promise<void>;
   /** A mutation that ignores the failure, and the error that it must cause. */
   readonly ignoreFailure: Edit & { readonly fails: RegExp };

@@ -73,7 +73,7 @@ export class FuzzySnapshot {
     this.#taken.set(path, record);
   }
 
-  /** Writes all nodes that are left. */
+  /** Writes all remaining nodes to the snapshot. */
   finish(): SnapshotSource {
     const source = this.#source;
     assert.ok(source !== null);
@@ -81,7 +81,10 @@ export class FuzzySnapshot {
     return source;
   }
 
-  /** The tree that a server has after a restart. */
+  /**
+   * Loads the snapshot and replays the later transactions, as a server does after a restart. Returns the resulting
+   * tree.
+   */
   reload(): DataTree {
     const source = this.finish();
     const { zxid } = source;

@@ -21,10 +21,10 @@ const rows: Row[] = page
     return { bugs: (cells[0] ?? "").split(", "), shownBy: cells[3] ?? "", line };
   });
 
-/** The bugs collected from other projects, plus four found in Vivarium. */
+/** The number of bugs on the page: those collected from other projects, plus four found in Vivarium. */
 const EXPECTED = 167;
 
-test("every bug is named once", () => {
+test("docs/known-bugs.md lists every bug exactly once", () => {
   const bugs = rows.flatMap(({ bugs }) => bugs);
   assert.equal(new Set(bugs).size, bugs.length);
   assert.equal(bugs.length, EXPECTED);

@@ -25,7 +25,8 @@ export const scenarios: readonly Scenario[] = [
       cluster.disks.setSyncLatency(observer, 200, /log\./);
       cluster.start(observer);
       await cluster.until("the server crashes", () => observer.isDown);
-      // If it is promoted to a voter now, it votes with this epoch, so it must have the epoch's initial history.
+      // If the observer were promoted to a voter now, it would vote with this epoch, so it must have the epoch's
+      // initial history.
       assert.notDeepEqual(
         await cluster.disks.filesWith(observer, "/missed"),
         [],

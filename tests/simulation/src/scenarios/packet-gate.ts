@@ -49,7 +49,7 @@ export class PacketGate {
   }
 }
 
-/** Parses packets up to the first bytes that are not one, such as snapshot data. */
+/** Parses quorum packets, and stops at the first bytes that are not a packet, such as snapshot data. */
 function* packetsIn(bytes: Uint8Array): Generator<{ packet: QuorumPacket; start: number }> {
   const reader = new Reader(bytes);
   while (reader.remaining > 0) {

@@ -19,7 +19,7 @@ import { createServers, type TestClusterOptions } from "./topology.ts";
 
 /** The time for an acknowledged write to reach all servers. */
 const PROPAGATION_MS = 5;
-/** Longer than the maximum interval between election notifications. */
+/** The default time limit for waits. It is longer than the maximum interval between election notifications. */
 const DEFAULT_TIMEOUT_MS = 130_000;
 
 /**
@@ -348,8 +348,8 @@ class LossySimulation extends Simulation {
 }
 
 /**
- * Always picks the outcome that loses data. MemoryFile and MemoryDirectory draw from two outcomes (kept or lost) or
- * from three (all, some or nothing).
+ * A random source that always picks the outcome that loses data in a power failure. MemoryFile and MemoryDirectory draw
+ * from two outcomes (kept or lost) or from three (all, some or nothing).
  */
 class AlwaysLoseRandom extends SeededRandom {
   override int(below: number): number {

@@ -11,7 +11,7 @@ export interface TestClusterOptions {
   readonly rules: Rules;
   /** The number of voters. Default 3. */
   readonly servers?: number;
-  /** Default 0. */
+  /** The number of observers. Default: 0. */
   readonly observers?: number;
   /** More lines for the zoo.cfg of a server. */
   readonly config?: (id: number) => readonly string[];

@@ -19,7 +19,7 @@ export class HistoryBuilder {
   #nowMs = 0;
   #index = 0;
 
-  /** A session whose createSession is committed. */
+  /** Adds a session, and commits its createSession transaction at `zxid`. */
   session(name: string, id: bigint, zxid: Zxid): SessionRecord {
     const session: SessionRecord = {
       name,
@@ -89,7 +89,7 @@ export class HistoryBuilder {
     return operation;
   }
 
-  /** A write that is committed and acknowledged. */
+  /** Records a write that is committed and acknowledged. */
   write(session: SessionRecord, effect: Effect, overrides: Partial<Operation> = {}): Operation {
     const zxid = this.committedHistory.lastZxid + 1;
     const type = { create: OpCode.create2, setData: OpCode.setData, delete: OpCode.delete }[effect.kind];

@@ -11,7 +11,10 @@ const SERVICE = ["service", "connections", "sessions", "requests", "four-letter-
 const SERVICE_AND_ABOVE = [...SERVICE, "ensemble", "simulation"];
 const RECIPES = ["recipes", "simulation"];
 
-/** For each module that a mutant may edit: the modules to load again, which are itself and those that import it. */
+/**
+ * For each module that a mutant may edit, the modules that must be loaded again: the edited module and all modules that
+ * import it.
+ */
 const AFFECTED_MODULES: Readonly<Record<string, readonly string[]>> = {
   protocol: [
     "protocol",

@@ -17,7 +17,7 @@ const SEQUENCES = "/seq/n-";
 const EPHEMERALS = "/eph";
 const LOCKS = "/lock";
 
-/** Creates the nodes that the actions use, `atOnce` at a time. Returns true once all of them exist. */
+/** Creates the nodes that the actions use, `batchSize` at a time. Returns true once all of them exist. */
 export async function prepare({ caller }: Actor, batchSize: number): Promise<boolean> {
   const initialNodes = [
     ...DIRECTORIES.map((path) => ({ path, value: "" })),
@@ -141,7 +141,7 @@ const CLOCK_TOLERANCE = 0.01;
 const lock: Action = async (actor) => {
   const { caller, rng } = actor;
   const created = await caller.create(`${LOCKS}/l-`, { mode: CreateMode.EPHEMERAL_SEQUENTIAL });
-  // The node may have been created, and would never be released.
+  // The lock node may have been created under an unknown name. Only closing the session would release it.
   if (created.outcome === "unknown") return actor.abandonSession();
   if (created.outcome !== "ok") return;
   const ownName = created.createdPath.slice(LOCKS.length + 1);
@@ -161,7 +161,11 @@ const lock: Action = async (actor) => {
   if (released.outcome === "unknown" || released.outcome === "unsent") await actor.abandonSession();
 };
 
-/** @param remainingMs how long the session was guaranteed to last when the client listed the lock nodes */
+/**
+ * Holds the lock briefly, and records the interval in which the client could rely on holding it.
+ *
+ * @param remainingMs how long the session was guaranteed to last when the client listed the lock nodes
+ */
 async function holdLock(actor: Actor, path: string, remainingMs: number): Promise<void> {
   const { caller, rng, nowMs } = actor;
   const fromMs = nowMs();
@@ -171,7 +175,7 @@ async function holdLock(actor: Actor, path: string, remainingMs: number): Promis
   actor.recordLockInterval({ session: caller.session.name, path, fromMs, toMs: Math.min(nowMs(), safeUntilMs) });
 }
 
-/** Watches the registers while performing a few reads and writes. */
+/** Sets a persistent recursive watch on /reg while performing a few reads and writes of the nodes below it. */
 const watchSubtree: Action = async (actor) => {
   const watch = await actor.caller.watchSubtree(REGISTERS);
   if (watch === null) return;

@@ -90,7 +90,7 @@ export class Caller {
     );
   }
 
-  /** A unique suffix is appended to the `data` of each part. */
+  /** Commits the parts as one multi. A unique suffix is appended to the `data` of each part. */
   multi(requestedParts: readonly Part[]): Promise<Operation> {
     const parts = requestedParts.map((part) => ({
       ...part,
@@ -171,7 +171,7 @@ export class Caller {
     );
   }
 
-  /** Sets a persistent recursive watch; null when that failed. */
+  /** Sets a persistent recursive watch. Returns null if the request fails. */
   async watchSubtree(path: string): Promise<{ close(): Promise<void> } | null> {
     const { session, zk } = this;
     const history = this.#history;

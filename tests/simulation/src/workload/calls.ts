@@ -43,7 +43,7 @@ export class CallsWorkload implements Workload {
       checkExpiry({ sessionId, session, committedHistory, leaderLagMs: isLocal ? 0 : leaderLagMs });
   }
 
-  /** These clients leave their nodes in place on purpose. */
+  /** Always returns null, because these clients leave their nodes in place on purpose. */
   leakedPaths(): null {
     return null;
   }

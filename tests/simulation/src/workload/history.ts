@@ -56,7 +56,7 @@ export interface Operation extends Request {
   /** The protocol error code, if the call failed. */
   code: number;
   returnedMs: number;
-  /** The position among all returns and watch events of the run. */
+  /** The position of this call's return among all returns and watch events of the run. */
   order: number;
   /** The session's connection count when the call returned. */
   connection: number;
@@ -78,7 +78,7 @@ export interface WatchRecord {
   /** The session's connection count when the watch was requested. */
   readonly connection: number;
   event: WatchEventRecord | null;
-  /** Events after the first: there must be none. */
+  /** The number of events received after the first. It must be 0 for a one-time watch. */
   extraEventCount: number;
 }
 
@@ -119,9 +119,9 @@ export interface IdempotentWrite {
 
 /** One session of one client, from its first connect to its end. */
 export interface SessionRecord {
-  /** As traces show it: "c2.1" is the first session of client c2. */
+  /** The session's name in traces. For example, "c2.1" is the first session of client c2. */
   readonly name: string;
-  /** 0n until granted. */
+  /** The session id, or 0n until a server has established the session. */
   id: bigint;
   connections: number;
   readonly operations: Operation[];

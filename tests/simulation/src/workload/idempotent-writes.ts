@@ -14,7 +14,7 @@ const REGISTER = `${IDEMPOTENT_WRITES_ROOT}/register`;
 
 type Send = (actor: Actor, write: IdempotentWrite, timeoutMs: number) => Promise<string>;
 
-/** Each function returns the path of the node that it wrote. */
+/** The function that sends each kind of write. Each returns the path of the node that it wrote. */
 const SENDS: Readonly<Record<IdempotentWrite["kind"], Send>> = {
   protectedCreate: async ({ caller, rng }, { data }, timeoutMs) => {
     const mode = rng.pick([CreateMode.EPHEMERAL_SEQUENTIAL, CreateMode.PERSISTENT, CreateMode.PERSISTENT_SEQUENTIAL]);

@@ -16,7 +16,10 @@ const MISSING_PATH = "/absent";
 export class ReaderClient implements WorkloadClient {
   readonly machine: Machine;
   readonly prepared = false;
-  /** Always 0, so that its sessions are never duplicated. */
+  /**
+   * The session id reported to the fault injector. It is always 0, so that the duplicateSession fault skips this
+   * client.
+   */
   readonly sessionId = 0n;
   finished = false;
   readonly #options: ClientIdentity & WorkloadOptions;

@@ -15,7 +15,7 @@ export interface SimClientOptions {
   name: string;
   address: string;
   clockRate: number;
-  /** "10.0.0.1:2181,…" */
+  /** The server addresses, such as "10.0.0.1:2181,10.0.0.2:2181". */
   connectString: string;
   detectors: Detectors;
   sessionTimeoutMs: number;
@@ -41,7 +41,7 @@ export class SimClient implements WorkloadClient {
   readonly machine: Machine;
   readonly #options: SimClientOptions;
   readonly #rng: Rng;
-  /** Each action appears as many times as its weight. */
+  /** The actions to pick from at random. Each appears as many times as its weight. */
   readonly #actions: readonly Action[];
   #caller: Caller | null = null;
   #sessions = 0;

@@ -11,7 +11,7 @@ export type WorkloadChoice = "calls" | "recipes" | `recipes:${string}`;
 export interface WorkloadClient {
   readonly name: string;
   readonly machine: Machine;
-  /** 0 for none. */
+  /** The id of the current session, or 0n if there is none. */
   readonly sessionId: bigint;
   /** True once the setup requested by `prepare` is complete. */
   readonly prepared: boolean;
@@ -40,7 +40,7 @@ export interface WorkloadOptions {
   readonly committedHistory: CommittedHistory;
   readonly swarm: SwarmOptions;
   readonly detectors: Detectors;
-  /** "10.0.0.1:2181,…" */
+  /** The server addresses, such as "10.0.0.1:2181,10.0.0.2:2181". */
   readonly connectString: string;
   /**
    * How long a partitioned follower keeps serving, in milliseconds. The leader may expire its clients' sessions
